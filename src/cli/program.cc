@@ -45,12 +45,12 @@ struct Launch {
   char** words;
   char** environment;
   const sigset_t& mask;
-  const Terminal* terminal;  // null: the program does not get it
+  const Terminal* terminal;  // null: the program does not become the foreground process group
   pid_t parent;
   int report;  // receives errno if the program cannot be executed
 };
 
-// The child's process. Other threads may have held locks during the fork, so this calls only system functions.
+// Runs in the forked child. Calls only system functions, because other threads may have held locks during the fork.
 [[noreturn]] void become_program(const Launch& launch) {
   ::setpgid(0, 0);
   if (launch.terminal != nullptr) launch.terminal->give_to(::getpid());
@@ -91,7 +91,8 @@ Result<std::unique_ptr<Program>> Program::start(const std::vector<std::string>& 
   std::vector<char*> argument_pointers = pointers_to(arguments);
   std::vector<char*> environment_pointers = pointers_to(environment);
   Terminal terminal;
-  // In a pipeline, another program of the same job may need the terminal. The program gets it when it asks for it.
+  // In a pipeline, another process of the same job may need the terminal. The program is then moved to the foreground
+  // only after SIGTTIN or SIGTTOU has stopped the program: see on_stopped().
   const bool has_terminal = terminal.is_ours() && ::isatty(STDIN_FILENO) == 1 && ::isatty(STDOUT_FILENO) == 1;
   int report[2] = {-1, -1};
   if (::pipe2(report, O_CLOEXEC) != 0) {
@@ -158,7 +159,7 @@ std::optional<int> Program::ended() {
 }
 
 void Program::on_stopped(int signal) {
-  if (!terminal_.exists()) return;  // Somebody stopped the program with a signal, and will continue it.
+  if (!terminal_.exists()) return;  // No job control: the sender of the stop signal must send SIGCONT.
   stopped_by_ = signal;
   terminal_.take_back_from(process_);
   if (wants_terminal(signal)) has_terminal_ = true;

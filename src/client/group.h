@@ -1,5 +1,5 @@
-// Group: the programs that run now, as all of them know it. Each member publishes an address and data, and receives
-// numbered views of all members.
+// Group: group membership for client programs. Each member publishes an address and data, and receives numbered views
+// of all members. In this file, a member is a program in the group, not a server of the cluster.
 //
 // A member is the key "<name>/<lease id in hexadecimal>" with the value "<address>\n<data>", under a lease of its own.
 // Views leave out all other keys below "<name>/".
@@ -54,9 +54,12 @@ struct GroupEntry {
 //
 // The number of a view is the revision of the last change of the group, so members that received the same changes have
 // the same number. A change of several members in one revision is one view. Views that follow each other quickly may be
-// left out. A view that was read, and not delivered as a change, could miss the number of a deletion; a member
-// therefore writes its key in the transaction that reads, which makes a new view for all. Only the first view of an
-// observer, and its first one after a compaction, can have a higher number than the equal view of the members.
+// skipped.
+//
+// A range read does not show the revision of the last deletion, so a view from a read is numbered with the revision of
+// the read. A member writes its key in the same transaction, so that this revision is also the group's last change. An
+// observer does not write. Its first view, and its first view after a compaction, can therefore have a higher number
+// than the equal view of the members.
 //
 // If the cluster was restored to an older state, the group is read again, and numbers can fall.
 //
@@ -80,7 +83,7 @@ class Group {
 
   // The last known view. It stays while no server answers.
   const GroupView& view() const { return view_; }
-  // There was no later view than view() at this time. Rises every few seconds while servers answer.
+  // The last time at which view() is known to have been current. Advances every few seconds while servers answer.
   Instant confirmed() const { return confirmed_; }
 
   // The index of this member in view(). Null if this program is not a member: before it has joined, after the local
@@ -135,15 +138,15 @@ class Group {
   std::unique_ptr<Session> session_;  // null for an observer
   Session::ListenerId listener_ = 0;
   Own own_;
-  bool busy_ = false;     // a request or a pause has not ended, or the group has ended
-  uint64_t step_ = 0;     // of the last request; the results of earlier ones are ignored
+  bool busy_ = false;     // a request or a backoff is in progress, or the group has ended
+  uint64_t step_ = 0;     // number of the last request; the results of earlier requests are ignored
   Instant last_write_;    // when a write last succeeded
   uint64_t cluster_ = 0;  // the id of the cluster that the view comes from
   Revision newest_ = 0;   // the cluster had this revision at newest_at_
   Instant newest_at_;
   Instant confirmed_;
-  env::TimerId timer_ = 0;        // ends a pause
-  env::TimerId check_timer_ = 0;  // for the next check
+  env::TimerId timer_ = 0;        // ends the backoff
+  env::TimerId check_timer_ = 0;  // starts the next check of the cluster's id and revision
   std::unique_ptr<Watch> watch_;  // of all keys below the name; null until they were read
   Backoff backoff_;
   Guard guard_;

@@ -8,7 +8,9 @@
 namespace witan::client {
 namespace {
 
+// Age at which a progress notification is trusted as a resume point.
 constexpr Duration kSettled = seconds(5);
+// Time that a server is given to send the history to a new watch.
 constexpr Duration kHistorySent = milliseconds(500);
 
 }  // namespace
@@ -20,8 +22,8 @@ Watch::Watch(Api& api, WatchOptions options, Handlers handlers)
 
 Watch::~Watch() { stream_.remove(id_); }
 
-// Begins with the last revision that was delivered, and on_response() omits its changes. A watch that begins in the
-// future would keep the server from answering request_progress() (etcd #20221).
+// The request starts at the last delivered revision, because a watch that starts at a future revision keeps the server
+// from answering request_progress() (etcd #20221). on_response() drops the repeated events.
 WatchCreateRequest Watch::request() {
   pending_.clear();
   progress_ = 0;
@@ -49,9 +51,10 @@ void Watch::on_response(WatchResponse response) {
   if (!pending_.empty()) deliver(pending_.back().kv.mod_revision);
 }
 
-// An old server can send the answer ahead of changes (etcd #15220). It sends history to new watches only every 100 ms,
-// so the first answers are ignored. The watch would miss changes if it resumed behind a revision that came too early,
-// so it does so only if the stream has worked for a while since.
+// An old etcd server can send a progress notification before the events that the notification covers (etcd #15220). A
+// watch that resumed after the notified revision would miss these events. There are two defences:
+// 1. Notifications are ignored for kHistorySent, because etcd sends history to new watches only every 100 ms.
+// 2. A notification advances next_ only after the stream has worked for another kSettled.
 void Watch::on_progress(Revision revision) {
   const Instant now = api_.loop().now();
   if (now - accepted_ < kHistorySent) return;
@@ -70,7 +73,7 @@ void Watch::on_progress(Revision revision) {
 
 void Watch::on_created(const ResponseHeader& header) {
   accepted_ = api_.loop().now();
-  // A member that lags would start in the past of this client.
+  // The header of a lagging member may have a lower revision than this client has already seen.
   if (next_ == 0) next_ = std::max(header.revision, api_.revision()) + 1;
   api_.saw(header);
   if (auto on_start = std::exchange(handlers_.on_start, nullptr)) on_start(next_ - 1);

@@ -1,7 +1,7 @@
-// Engine: the threads of one client, and the way from calls on any thread to the protocol objects of src/client.
+// Engine: owns the threads of one client, and posts calls from any thread to the protocol objects of src/client.
 //
-// Three threads: the loop speaks the protocol and runs no code of the user, so that leases are kept alive whatever the
-// user does; a second thread runs the callbacks; a third one requests stops.
+// There are three threads. The loop runs the protocol and no user code, so that user code cannot delay lease renewals.
+// The callback thread runs the user's callbacks. The thread of LeaseStops triggers stop tokens when a lease is lost.
 #pragma once
 
 #include <sys/types.h>
@@ -32,7 +32,7 @@ namespace witan::library {
 template <class T>
 using Done = Function<void(Result<T>)>;
 
-// An asynchronous call. Runs on the loop, and passes its result to Done, there or later.
+// An asynchronous call. Runs on the loop, and passes its result to Done, at once or later.
 template <class T>
 using Call = Function<void(client::Api&, Done<T>)>;
 
@@ -58,8 +58,8 @@ class Completion {
 // threads do not exist and a mutex may be locked for ever.
 class Engine {
  public:
-  // The last reference can be dropped on any thread, also on those of the engine. The engine then sends what was begun,
-  // and ends in the background.
+  // The last reference can be dropped on any thread, including the engine's threads. The engine then flushes pending
+  // requests and shuts down in the background.
   static std::shared_ptr<Engine> start(const std::string& endpoints, const ClientOptions& options);
 
   Engine(Result<ClientConfig> config, Duration timeout);
@@ -67,7 +67,8 @@ class Engine {
   Engine(const Engine&) = delete;
   Engine& operator=(const Engine&) = delete;
 
-  // Why no call can work: the process was forked, or the arguments of the client are wrong.
+  // Returns the error with which every call fails, if any: the process was forked, or the client's arguments are
+  // invalid.
   std::optional<Error> refusal() const;
   bool forked() const;
 
@@ -96,7 +97,8 @@ class Engine {
           [callback = std::move(callback), result = std::move(result)]() mutable { callback(std::move(result)); });
     });
   }
-  // Passes the refusal, if there is one, to `callback`: in a forked child at once, because it has no other thread.
+  // Passes the error of refusal() to `callback`; returns false if there is no error. In a forked child the callback
+  // runs inside this call, because the child has no callback thread.
   template <class T>
   bool refuse(const std::function<void(Result<T>)>& callback) {
     auto refused = refusal();

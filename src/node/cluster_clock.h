@@ -30,7 +30,7 @@ class ClusterClock {
   void applied(WallTime stamp, Instant now);
 
   // Returns the stamp for entries that are appended now. Stamps never decrease. While the clocks are behind the newest
-  // stamp, stamps advance at half the pace of real time. Nodes with a TTL and compaction by age are then late, but
+  // stamp, stamps advance at half the pace of real time. Znodes with a TTL and compaction by age are then late, but
   // never early, and they do not stop.
   WallTime stamp(Instant now, WallTime own);
   // Returns the same time as stamp(), without recording it as a stamp.

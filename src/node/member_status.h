@@ -33,7 +33,7 @@ struct Status {
 // The state of this member for operators who use ZooKeeper's tools.
 struct StateStats {
   int64_t znodes = 0;      // visible to clients, "/" and the fixed znodes below /zookeeper included
-  int64_t data_bytes = 0;  // of live keys of every kind, with their metadata
+  int64_t data_bytes = 0;  // size of live keys of every kind, with their metadata
   int64_t memory_bytes = 0;
   size_t sessions = 0;
   size_t session_keys = 0;  // ephemeral znodes
@@ -63,8 +63,8 @@ struct StateStats {
 // The wall clocks of the members, as far as this member knows them from messages. The leader receives messages from all
 // members, a follower only from the leader.
 struct ClockReport {
-  WallTime clock;  // of this member
-  WallTime time;   // with which this member would stamp entries now (core C4)
+  WallTime clock;  // this member's wall clock
+  WallTime time;   // the stamp that this member would give an entry now (core C4)
   struct Member {
     MemberId id;
     int64_t ahead_ms = 0;  // relative to this member's clock; negative: behind

@@ -36,7 +36,9 @@ class ReadQueue {
   void applied(raft::Index index);
   // There is a leader (again). A round that failed is repeated at once.
   void leader_known();
+  // Fails the reads whose deadline has passed, with Refusal::Timeout.
   void expire(Instant now);
+  // Fails all pending reads with Refusal::Stopping.
   void stop();
   bool empty() const { return waiting_.empty() && in_round_.empty() && confirmed_.empty(); }
 

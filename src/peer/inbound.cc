@@ -16,7 +16,7 @@ constexpr Duration kJoinTimeout = seconds(60);    // time for the only call of a
 
 }  // namespace
 
-// The state behind a Responder: sends one reply. If it is destroyed before, it sends NoReply.
+// The state of a Responder: sends one reply. The destructor sends NoReply if reply() was not called.
 class Inbound::PendingCall {
  public:
   PendingCall(Inbound& inbound, uint64_t id) : alive_(inbound.guard_.watch()), inbound_(inbound), id_(id) {}
@@ -67,7 +67,7 @@ void Inbound::check(Instant now) {
 
 void Inbound::close(std::string_view why) {
   if (state_ == State::Closed) return;
-  // A member that does not accept this member connects and closes again and again, so the log line is limited.
+  // The log line is throttled, because a peer that rejects this member connects and closes repeatedly.
   const Instant now = context_.loop.now();
   if (state_ == State::Accepted && caller_.purpose != Purpose::Join) {
     if (now - state_since_ >= context_.options.max_retry || context_.closing_lines.should_log(from(), why, now)) {
@@ -183,7 +183,7 @@ void Inbound::refuse_call(uint64_t call, std::string why) {
 
 void Inbound::send_reply(const raft::Message& message) {
   Chain payload = encode(message, context_.loop.wall());
-  // Dropped, as on an outgoing connection.
+  // The message is dropped if the send queue is full, as on an outgoing connection. Raft tolerates lost messages.
   if (link_.unsent() + payload.size() > context_.options.max_queue_bytes) return;
   link_.send(make_frame(FrameType::Message, std::move(payload)));
 }

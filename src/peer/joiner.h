@@ -16,6 +16,7 @@ class Joiner final : public Disposable, private Link::Owner {
   // `done` is called once, but never inside the constructor, and not after destruction.
   Joiner(Context& context, const env::Address& to, Call call, Duration timeout, Function<void(CallResult)> done);
   ~Joiner() override;
+  // Must be called regularly: sends pings, and closes the connection after the idle timeout.
   void check(Instant now);
 
  private:

@@ -90,6 +90,7 @@ class QueueClient : public Workload {
       act(static_cast<int>(rng_.below(4)));
     });
   }
+  // Sends up to `writes` fenced writes, each after a random delay, and then ends the hold.
   void act(int writes) {
     hold_->until = holder_.surely_until();
     if (writes == 0 || hold_->until <= now()) return end_hold(true);
@@ -129,6 +130,8 @@ class QueueClient : public Workload {
     }
     history_.calls.push_back(std::move(call));
   }
+  // Records the hold in the history. With `in_order` the client usually unlocks or resigns; otherwise the client lets
+  // its lease expire.
   void end_hold(bool in_order) {
     holding_ = false;
     const Instant until = std::min(now(), holder_.surely_until());

@@ -39,16 +39,16 @@ class Nemesis {
   // True if the other voters are a quorum whichever voter is lost.
   bool can_lose_any_voter() const;
 
-  // Each injects its kinds of faults, if their time has come.
+  // Each function injects its kinds of faults at random, at the rates of the plan.
   void disturb_processes();
   void disturb_disks();
   void disturb_network();
   void change_clock();
-  void administer();
+  void administer();  // membership changes, leadership transfers, leader churn and compactions
   void replace_or_remove_member();
   void reconnect_client();
   void disturb_client_machines();
-  void send_stranger();
+  void send_stranger();  // a process that is not a member connects to a peer port
 
   void lose_power();
   void damage_disk();

@@ -1,4 +1,4 @@
-// Scenario: a world whose events are written in a test instead of drawn from a seed:
+// Scenario: a simulated cluster (World) whose events are written in a test instead of drawn from a seed:
 //
 //   Scenario world;
 //   Client client = world.client(1);
@@ -6,7 +6,8 @@
 //   world.member(world.leader()).lose_power();
 //   client.put("a", "2").expect_unknown();
 //
-// At its end, each scenario heals all faults, waits until the world rests, and runs all checkers. For GoogleTest.
+// At its end, each scenario heals all faults, calls World::wait_for_rest(), and runs all checkers. Violations are
+// reported as GoogleTest failures.
 #pragma once
 
 #include <cstdint>
@@ -166,7 +167,7 @@ class Scenario {
  public:
   // `change` alters the plan: sizes, timeouts, speeds. Returns when the members serve requests.
   explicit Scenario(size_t members = 3, const std::function<void(Plan&)>& change = [](Plan&) {});
-  // Heals all faults, waits until the world rests, and runs the checkers.
+  // Heals all faults, waits until the world is quiescent, and runs the checkers.
   ~Scenario();
 
   Client client(MachineId member) { return Client(*this, member, ++clients_); }

@@ -96,8 +96,8 @@ class ZookeeperClient final : private env::ConnectionHandler {
   verify::SessionHistory* session_ = nullptr;  // an element of history_.sessions, whose address is stable
   uint64_t sessions_ = 0;
   std::string password_;
-  // The newest zxid in any packet decides on which members the session can continue. Only replies count for the zxid in
-  // SetWatches, because more events of one revision may follow the first.
+  // last_zxid_ is the highest zxid of any reply or event, and is sent in the handshake. last_answer_zxid_ is sent in
+  // SetWatches and counts replies only, because an event may be followed by more events with the same zxid.
   int64_t last_zxid_ = 0;
   int64_t last_answer_zxid_ = 0;
   Instant promised_{0};  // when the last request that extended the session was sent

@@ -22,6 +22,7 @@ inline constexpr size_t kIncarnationOffset = 29;
 inline constexpr size_t kRequestOffset = 38;
 inline constexpr size_t kFixedSize = 46;
 
+// Protobuf tags: field number << 3 | wire type (5: fixed32, 1: fixed64).
 inline constexpr char kFormatTag = 1 << 3 | 5;
 inline constexpr char kFeatureTag = 2 << 3 | 5;
 inline constexpr char kStampTag = 3 << 3 | 1;
@@ -29,7 +30,8 @@ inline constexpr char kMemberTag = 4 << 3 | 1;
 inline constexpr char kIncarnationTag = 5 << 3 | 1;
 inline constexpr char kRequestTag = 6 << 3 | 1;
 
-inline constexpr uint32_t kFirstBodyField = 16;  // plus the body's index in the variant
+// The field number of a body is kFirstBodyField plus the body's index in the variant.
+inline constexpr uint32_t kFirstBodyField = 16;
 
 // An operation takes two bytes encoded and about 200 bytes decoded. The limits bound the memory that a small entry from
 // a hostile peer can use. Both limits are far above those of the APIs (the default of etcd is 128 operations).

@@ -23,6 +23,8 @@ struct BlobLess {
 
 // One row for each znode that has children, and for each existing znode that had children. The caller reports every key
 // that is created or deleted. Changes of values need no call. Keys that are not paths are ignored.
+//
+// A znode is explicit if its key exists, and implied if only keys below its path exist (core T2).
 class Directories {
  public:
   using Rows = Table<Blob, Directory, BlobLess>;

@@ -244,6 +244,8 @@ std::optional<Failure> Model::failing_put(const Put& put) const {
   return std::nullopt;
 }
 
+// Returns the first failure in the branches that `txn` would run. Checks the puts if `puts` is set, otherwise the
+// ranges.
 Failure Model::check(const Txn& txn, bool puts) const {
   for (const Operation& operation : succeeds(txn) ? txn.success : txn.failure) {
     std::optional<Failure> failure;
@@ -386,6 +388,7 @@ std::string quota_over(const std::string& path, const Tree& limits) {
 
 }  // namespace
 
+// Returns the number of znodes and the bytes of data that count towards the quota at `path`.
 std::pair<int64_t, int64_t> Model::counted(const std::string& path, const Tree& limits) const {
   std::pair<int64_t, int64_t> out;
   for (const auto& [key, row] : tree) {
@@ -602,6 +605,8 @@ Lease* Model::usable(LeaseId id, LeaseKind kind) {
   return it == leases.end() || it->second.kind != kind || it->second.ending ? nullptr : &it->second;
 }
 
+// Deletes at most lease_keys_at_once keys of the lease. Marks the lease as ending if keys remain (core L4b), and
+// deletes the lease otherwise.
 void Model::delete_owned(LeaseId id) {
   Lease& lease = leases.at(id.value);
   int64_t left = lease_keys_at_once;

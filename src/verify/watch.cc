@@ -33,8 +33,8 @@ std::string describe(const WatchEvent& event) {
   return text;
 }
 
-// The first revision that the watcher must deliver. For a watcher that starts at the present it is unknown before
-// `created`.
+// Returns the first revision that the watcher must deliver. Returns nullopt for a watcher without a start revision that
+// has not received `created`.
 std::optional<int64_t> first_revision(const WatchAttachment& attachment) {
   if (attachment.start_revision > 0) return attachment.start_revision;
   if (attachment.messages.empty() || attachment.messages[0].kind != WatchMessage::Kind::Created) return std::nullopt;
@@ -47,6 +47,7 @@ struct Expected {
   bool delivered = false;
 };
 
+// Compares the messages that one watcher received on one stream (the attachment) with the committed history (Truth).
 class WatchChecker {
  public:
   WatchChecker(const Truth& truth, const WatchAttachment& attachment) : truth_(truth), attachment_(attachment) {}
@@ -249,6 +250,7 @@ int64_t next_after(const WatchMessage& message) {
   return message.more_fragments ? last : last + 1;
 }
 
+// Checks that successive attachments of one watcher neither skip nor repeat a revision.
 class Resumption {
  public:
   explicit Resumption(const Truth& truth) : truth_(truth) {}

@@ -33,7 +33,7 @@ class ConnectionTable {
   ConnectionTable(const ConnectionTable&) = delete;
   ConnectionTable& operator=(const ConnectionTable&) = delete;
 
-  // Why add() must not be called now, for the log: "stopping" or "too many connections". Empty: it may be called.
+  // Returns the reason to reject a new connection: "stopping" or "too many connections". Empty if add() may be called.
   std::string_view refusal() const {
     if (stopping_) return "stopping";
     return connections_.size() < max_connections_ ? "" : "too many connections";
@@ -122,7 +122,7 @@ class ConnectionTable {
     }
   }
 
-  // The connection leaves the table first, because its destructor may cancel calls whose answers look for it.
+  // Erases the table entry first, because the connection's destructor may cancel calls whose callbacks call find().
   void remove(uint32_t id) {
     const auto it = connections_.find(id);
     if (it == connections_.end()) return;
