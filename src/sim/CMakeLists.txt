@@ -7,7 +7,8 @@ witan_module(
   HEADERS channel.h cluster_key.h disk.h etcd.h history.h journal.h leader_churn.h lease_holder.h member.h nemesis.h
           observer.h operator.h plan.h program.h recorded_recipes.h scenario.h strangers.h system.h workload.h world.h
           znode_workload.h zookeeper.h zookeeper_client.h
-  TESTS cluster_key_test.cc determinism_test.cc disk_test.cc plan_test.cc scenario.cc scenarios/clocks_test.cc
+  TESTS cluster_key_test.cc determinism_test.cc disk_test.cc lock_client_test.cc plan_test.cc scenario.cc
+        scenarios/clocks_test.cc
         scenarios/copies_test.cc scenarios/deaf_clients_test.cc scenarios/disks_test.cc scenarios/durability_test.cc
         scenarios/failover_test.cc scenarios/leases_test.cc scenarios/library_test.cc scenarios/main.cc
         scenarios/members_test.cc scenarios/reads_test.cc scenarios/sessions_test.cc scenarios/snapshots_test.cc

@@ -207,7 +207,7 @@ class Candidate final : public QueueClient {
   }
   void observe() {
     const std::string stream = fmt::format("{}/{}", name_, ++observers_);
-    channel_.open(
+    const Channel::StreamKey key = channel_.open(
         "/v3electionpb.Election/Observe",
         [this, stream](std::string_view bytes) {
           const verify::KeyVersion seen = etcd::decode_observed(bytes);
@@ -216,6 +216,7 @@ class Candidate final : public QueueClient {
                                                    .value = seen.version.value});
         },
         [this](const RpcResult&) { later(milliseconds(50), milliseconds(500), [this] { observe(); }); });
+    channel_.send(key, etcd::encode_observe(queue_));
   }
 
   etcd::Held leader_;
