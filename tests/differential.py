@@ -118,7 +118,7 @@ def show(outcome):
     return text_format.MessageToString(outcome) or "(empty message)"
 
 
-class Twins:
+class ClientPair:
     """One client of the reference and one of the subject."""
 
     def __init__(self, reference, subject):
@@ -193,13 +193,13 @@ def wanted(request, first_revision, history):
     ]
 
 
-class StreamTwins:
+class StreamPair:
     """The same Watch stream on both servers."""
 
     TIMEOUT_S = 10
 
-    def __init__(self, twins):
-        self.streams = [c.watch() for c in twins.clients]
+    def __init__(self, pair):
+        self.streams = [c.watch() for c in pair.clients]
         self.watchers = [{}, {}]  # one dict per server: watch id -> Watcher
         self.first_revision = {}
         self.pending = [[], []]  # responses without events, in order
@@ -495,20 +495,20 @@ class Run:
     STREAMS = 3
 
     def __init__(self, reference, subject, seed):
-        self.twins = Twins(reference, subject)
+        self.pair = ClientPair(reference, subject)
         self.requests = Requests(seed)
         self.rng = self.requests.rng
         self.history = []
         self.trace = []
         everything = rpc.WatchCreateRequest(key=b"\0", range_end=b"\0", start_revision=1)
-        self.recorder = StreamTwins(self.twins)
+        self.recorder = StreamPair(self.pair)
         self.recorder.create(everything, 1, 0)
-        self.streams = [StreamTwins(self.twins) for _ in range(self.STREAMS)]
+        self.streams = [StreamPair(self.pair) for _ in range(self.STREAMS)]
 
     def close(self):
         for stream in [self.recorder, *self.streams]:
             stream.close()
-        self.twins.close()
+        self.pair.close()
 
     def go(self, steps):
         names, weights = zip(*_WEIGHTS)
@@ -539,7 +539,7 @@ class Run:
         if name == "Compact":
             self.catch_up()  # because a compaction may or may not cancel a watcher that is behind
         self.trace.append(f"{name} {{ {text_format.MessageToString(request, as_one_line=True)} }}")
-        answer = self.twins.call(name, request)
+        answer = self.pair.call(name, request)
         if isinstance(answer, tuple):
             return
         if name == "Compact":
@@ -568,7 +568,7 @@ class Run:
     def keep_alive(self):
         lease = self.some_lease()
         self.trace.append(f"LeaseKeepAlive {lease}")
-        answers = [c.keep_alive(lease)[0] for c in self.twins.clients]
+        answers = [c.keep_alive(lease)[0] for c in self.pair.clients]
         for answer in answers:
             strip_headers(answer)
         if answers[0] != answers[1]:
@@ -613,6 +613,6 @@ class Run:
     def compare_everything(self):
         """Compares the whole state at the end, at the current and at every readable revision."""
         for revision in range(max(1, self.requests.compacted), self.requests.revision + 1):
-            self.twins.call("Range", rpc.RangeRequest(key=b"\0", range_end=b"\0", revision=revision))
+            self.pair.call("Range", rpc.RangeRequest(key=b"\0", range_end=b"\0", revision=revision))
         for lease in LEASES:
-            self.twins.call("LeaseTimeToLive", rpc.LeaseTimeToLiveRequest(ID=lease, keys=True))
+            self.pair.call("LeaseTimeToLive", rpc.LeaseTimeToLiveRequest(ID=lease, keys=True))

@@ -78,25 +78,25 @@ def test_many_random_requests(seed, make_cluster):
 
 
 @pytest.fixture
-def twins(reference, subject):
-    pair = differential.Twins(reference[0].endpoint, subject[0].endpoint)
-    for c in pair.clients:
+def pair(reference, subject):
+    both = differential.ClientPair(reference[0].endpoint, subject[0].endpoint)
+    for c in both.clients:
         for lease in c.call("LeaseLeases").leases:
             c.call("LeaseRevoke", ID=lease.ID)
         c.delete(b"\0", range_end=b"\0")
-    yield pair
-    pair.close()
+    yield both
+    both.close()
 
 
 def _is_etcd():
     return harness.subject_kind() == "etcd"
 
 
-def _same(twins, method, **fields):
+def _same(pair, method, **fields):
     """Compares both responses without their revision, because these tests share servers and do not count writes."""
     outcomes = []
     request = client.UNARY[method][1](**fields)
-    for c in twins.clients:
+    for c in pair.clients:
         try:
             answer = differential.settle(method, request, c.send(method, request))
             if "header" in answer.DESCRIPTOR.fields_by_name:
@@ -108,23 +108,23 @@ def _same(twins, method, **fields):
     return outcomes[0]
 
 
-def test_minimum_lease_ttl(twins):
+def test_minimum_lease_ttl(pair):
     """A TTL below one and a half election timeouts is raised to that value, in whole seconds."""
     for ttl in (-5, 0, 1, 2, 3):
-        granted = _same(twins, "LeaseGrant", ID=500 + ttl, TTL=ttl)
+        granted = _same(pair, "LeaseGrant", ID=500 + ttl, TTL=ttl)
         assert granted.TTL == max(ttl, 2)
-        _same(twins, "LeaseRevoke", ID=500 + ttl)
-    for c in twins.clients:
+        _same(pair, "LeaseRevoke", ID=500 + ttl)
+    for c in pair.clients:
         chosen = c.call("LeaseGrant", TTL=60)
         assert chosen.ID > 0
         c.call("LeaseRevoke", ID=chosen.ID)
-    assert _same(twins, "LeaseGrant", ID=-7, TTL=60).ID == -7
-    _same(twins, "LeaseTimeToLive", ID=-7)
-    _same(twins, "LeaseRevoke", ID=-7)
+    assert _same(pair, "LeaseGrant", ID=-7, TTL=60).ID == -7
+    _same(pair, "LeaseTimeToLive", ID=-7)
+    _same(pair, "LeaseRevoke", ID=-7)
 
 
-def test_expired_lease_deletes_its_keys_in_one_revision(twins):
-    for c in twins.clients:
+def test_expired_lease_deletes_its_keys_in_one_revision(pair):
+    for c in pair.clients:
         with c.watch() as watch:
             watch.create(b"x/", range_end=b"x0", prev_kv=True)
             assert watch.receive().created
@@ -143,17 +143,17 @@ def test_expired_lease_deletes_its_keys_in_one_revision(twins):
             "NOT_FOUND", "etcdserver: requested lease not found")
 
 
-def test_renewed_lease_does_not_expire(twins):
+def test_renewed_lease_does_not_expire(pair):
     """Renewals keep a lease of two seconds for five seconds. After the last renewal it lasts for its full TTL."""
-    for c in twins.clients:
+    for c in pair.clients:
         c.call("LeaseGrant", ID=12, TTL=2)
         c.put(b"kept", b"v", lease=12)
-    with twins.clients[0].watch() as first, twins.clients[1].watch() as second:
+    with pair.clients[0].watch() as first, pair.clients[1].watch() as second:
         for watch in (first, second):
             watch.create(b"kept")
             assert watch.receive().created
         for _ in range(10):
-            for c, watch in zip(twins.clients, (first, second)):
+            for c, watch in zip(pair.clients, (first, second)):
                 assert c.keep_alive(12)[0].TTL == 2
                 with pytest.raises(queue.Empty):
                     watch.receive(timeout_s=0.25)
@@ -162,58 +162,58 @@ def test_renewed_lease_does_not_expire(twins):
 
 
 @pytest.mark.parametrize("alarm", [rpc.NOSPACE, rpc.CORRUPT])
-def test_alarms_refuse_writes(twins, alarm):
+def test_alarms_refuse_writes(pair, alarm):
     """NOSPACE refuses writes that need space, and CORRUPT refuses all writes. Reads and clearing the alarm work."""
     put = rpc.RequestOp(request_put=rpc.PutRequest(key=b"a", value=b"2"))
     erase = rpc.RequestOp(request_delete_range=rpc.DeleteRangeRequest(key=b"zz"))
     read = rpc.RequestOp(request_range=rpc.RangeRequest(key=b"zz"))
-    revision = [c.put(b"a", b"1").header.revision for c in twins.clients]
-    members = [c.call("Status").header.member_id for c in twins.clients]
+    revision = [c.put(b"a", b"1").header.revision for c in pair.clients]
+    members = [c.call("Status").header.member_id for c in pair.clients]
     try:
-        for c, member in zip(twins.clients, members):
+        for c, member in zip(pair.clients, members):
             raised = c.call("Alarm", action=rpc.AlarmRequest.ACTIVATE, memberID=member, alarm=alarm)
             assert [(a.memberID, a.alarm) for a in raised.alarms] == [(member, alarm)]
             assert len(c.call("Alarm", action=rpc.AlarmRequest.GET, alarm=alarm).alarms) == 1
             other = rpc.CORRUPT if alarm == rpc.NOSPACE else rpc.NOSPACE
             assert not c.call("Alarm", action=rpc.AlarmRequest.GET, alarm=other).alarms
         refused = [
-            _same(twins, "Put", key=b"a", value=b"2"),
-            _same(twins, "Txn", success=[put]),
-            _same(twins, "LeaseGrant", ID=13, TTL=60),
+            _same(pair, "Put", key=b"a", value=b"2"),
+            _same(pair, "Txn", success=[put]),
+            _same(pair, "LeaseGrant", ID=13, TTL=60),
         ]
         assert all(isinstance(r, tuple) for r in refused), refused
-        _same(twins, "Txn", success=[erase])
-        _same(twins, "Txn", success=[read])
-        _same(twins, "Range", key=b"a", keys_only=True, serializable=True)
-        _same(twins, "DeleteRange", key=b"a")
-        _same(twins, "LeaseRevoke", ID=13)
-        for c, at in zip(twins.clients, revision):
+        _same(pair, "Txn", success=[erase])
+        _same(pair, "Txn", success=[read])
+        _same(pair, "Range", key=b"a", keys_only=True, serializable=True)
+        _same(pair, "DeleteRange", key=b"a")
+        _same(pair, "LeaseRevoke", ID=13)
+        for c, at in zip(pair.clients, revision):
             if alarm == rpc.CORRUPT:
                 assert c.refusal("Compact", revision=at)[0] == "DATA_LOSS"
             else:
                 c.call("Compact", revision=at)
     finally:
-        for c, member in zip(twins.clients, members):
+        for c, member in zip(pair.clients, members):
             c.call("Alarm", action=rpc.AlarmRequest.DEACTIVATE, memberID=member, alarm=alarm)
-    _same(twins, "Put", key=b"a", value=b"3")
-    assert not _same(twins, "Alarm", action=rpc.AlarmRequest.GET).alarms
+    _same(pair, "Put", key=b"a", value=b"3")
+    assert not _same(pair, "Alarm", action=rpc.AlarmRequest.GET).alarms
 
 
-def test_requests_that_are_too_large(twins):
-    too_large = _same(twins, "Put", key=b"a", value=b"x" * (1536 * 1024 + 1024))
+def test_requests_that_are_too_large(pair):
+    too_large = _same(pair, "Put", key=b"a", value=b"x" * (1536 * 1024 + 1024))
     assert too_large == ("INVALID_ARGUMENT", "etcdserver: request is too large")
-    _same(twins, "Put", key=b"a", value=b"x" * (1536 * 1024 - 1024))
-    for c in twins.clients:
+    _same(pair, "Put", key=b"a", value=b"x" * (1536 * 1024 - 1024))
+    for c in pair.clients:
         code, text = c.refusal("Put", key=b"a", value=b"x" * (2048 * 1024 + 1024))
         assert code == "RESOURCE_EXHAUSTED"
         assert text.startswith("grpc: received message larger than max"), text
-    _same(twins, "Put", key=b"a", value=b"small again")
+    _same(pair, "Put", key=b"a", value=b"small again")
 
 
-def test_unknown_methods_and_services(twins):
+def test_unknown_methods_and_services(pair):
     for path in ("/etcdserverpb.KV/Frobnicate", "/etcdserverpb.Nothing/Range", "/x/y"):
         outcomes = []
-        for c in twins.clients:
+        for c in pair.clients:
             stub = c.channel.unary_unary(path, request_serializer=bytes, response_deserializer=bytes)
             with pytest.raises(grpc.RpcError) as caught:
                 stub(b"", timeout=10)
@@ -222,9 +222,9 @@ def test_unknown_methods_and_services(twins):
         assert outcomes[0][0] == "UNIMPLEMENTED"
 
 
-def test_malformed_protobuf(twins):
+def test_malformed_protobuf(pair):
     """Both servers fail only this call. The error text comes from the decoder and is not compared."""
-    for c in twins.clients:
+    for c in pair.clients:
         stub = c.channel.unary_unary(
             "/etcdserverpb.KV/Put", request_serializer=bytes, response_deserializer=bytes)
         with pytest.raises(grpc.RpcError) as caught:
@@ -233,15 +233,15 @@ def test_malformed_protobuf(twins):
         c.put(b"a", b"1")
 
 
-def test_health(twins):
-    serving = _same(twins, "HealthCheck", service="")
+def test_health(pair):
+    serving = _same(pair, "HealthCheck", service="")
     assert serving.status == protos.health.HealthCheckResponse.SERVING
-    assert _same(twins, "HealthCheck", service="nothing")[0] == "NOT_FOUND"
+    assert _same(pair, "HealthCheck", service="nothing")[0] == "NOT_FOUND"
 
 
-def test_fragments(twins):
+def test_fragments(pair):
     """Only fragments of one response are marked, and together they equal the response of a watch without fragments."""
-    for c in twins.clients:
+    for c in pair.clients:
         first = c.put(b"big/0", b"0" * 1_000_000).header.revision
         for i in range(1, 5):
             c.put(b"big/%d" % i, b"%d" % i * 1_000_000)
@@ -263,9 +263,9 @@ def test_fragments(twins):
         c.delete(b"big/", range_end=b"big0")
 
 
-def test_refused_watches(twins):
+def test_refused_watches(pair):
     seen = []
-    for c in twins.clients:
+    for c in pair.clients:
         answers = []
         with c.watch() as watch:
             for fields in (
@@ -289,8 +289,8 @@ def test_refused_watches(twins):
     assert seen[1] == seen[0]
 
 
-def test_watch_continues_after_the_client_half_closes(twins):
-    for c in twins.clients:
+def test_watch_continues_after_the_client_half_closes(pair):
+    for c in pair.clients:
         with c.watch() as watch:
             watch.create(b"half")
             assert watch.receive().created
@@ -299,8 +299,8 @@ def test_watch_continues_after_the_client_half_closes(twins):
             assert watch.events(1)[0].kv.value == b"1"
 
 
-def test_lock_service(twins):
-    for c in twins.clients:
+def test_lock_service(pair):
+    for c in pair.clients:
         c.call("LeaseGrant", ID=21, TTL=60)
         c.call("LeaseGrant", ID=22, TTL=60)
         first = c.call("Lock", name=b"lock", lease=21)
@@ -316,10 +316,10 @@ def test_lock_service(twins):
         own = c.call("Lock", name=b"own")  # without a lease, the server creates one
         assert own.key.startswith(b"own/")
         c.call("Unlock", key=own.key)
-    _same(twins, "Unlock", key=b"never locked")
-    assert _same(twins, "Lock", name=b"lock", lease=404)[0] == "UNKNOWN"
-    assert _same(twins, "Unlock") == ("UNKNOWN", "etcdserver: key is not provided")
-    too_large = _same(twins, "Lock", name=b"n" * (1536 * 1024 + 100), lease=0)
+    _same(pair, "Unlock", key=b"never locked")
+    assert _same(pair, "Lock", name=b"lock", lease=404)[0] == "UNKNOWN"
+    assert _same(pair, "Unlock") == ("UNKNOWN", "etcdserver: key is not provided")
+    too_large = _same(pair, "Lock", name=b"n" * (1536 * 1024 + 100), lease=0)
     assert too_large == ("UNKNOWN", "etcdserver: request is too large")
 
 
@@ -338,9 +338,9 @@ class _Background:
         return self._future.result(timeout=10)
 
 
-def test_election_service(twins):
+def test_election_service(pair):
     election = protos.election
-    for c in twins.clients:
+    for c in pair.clients:
         c.call("LeaseGrant", ID=31, TTL=60)
         c.call("LeaseGrant", ID=32, TTL=60)
         won = c.call("Campaign", name=b"e", lease=31, value=b"one").leader
@@ -362,23 +362,23 @@ def test_election_service(twins):
         observed.cancel()
         assert c.refusal("Proclaim", leader=won, value=b"late") == ("UNKNOWN", "election: not leader")
         c.call("Resign", leader=second)
-    assert _same(twins, "Leader", name=b"e") == ("UNKNOWN", "election: no leader")
+    assert _same(pair, "Leader", name=b"e") == ("UNKNOWN", "election: no leader")
     missing = ("UNKNOWN", '"leader" field must be provided')
-    assert _same(twins, "Proclaim", value=b"x") == missing
-    assert _same(twins, "Resign") == missing
-    assert _same(twins, "Campaign", name=b"e", lease=404)[0] == "UNKNOWN"
+    assert _same(pair, "Proclaim", value=b"x") == missing
+    assert _same(pair, "Resign") == missing
+    assert _same(pair, "Campaign", name=b"e", lease=404)[0] == "UNKNOWN"
     no_key = election.LeaderKey(name=b"e", lease=404)
     for method in ("Proclaim", "Resign"):
-        assert _same(twins, method, leader=no_key) == ("UNKNOWN", "etcdserver: key is not provided")
+        assert _same(pair, method, leader=no_key) == ("UNKNOWN", "etcdserver: key is not provided")
     nobody = election.LeaderKey(name=b"e", key=b"e/1", lease=404)
-    assert _same(twins, "Proclaim", leader=nobody) == ("UNKNOWN", "etcdserver: requested lease not found")
-    _same(twins, "Resign", leader=nobody)
+    assert _same(pair, "Proclaim", leader=nobody) == ("UNKNOWN", "etcdserver: requested lease not found")
+    _same(pair, "Resign", leader=nobody)
 
 
-def test_snapshot_stream(twins):
+def test_snapshot_stream(pair):
     """Each piece says how many bytes remain. The last 32 bytes are the SHA-256 of all data before and are not
     counted."""
-    for c in twins.clients:
+    for c in pair.clients:
         c.put(b"a", b"x" * 100_000)
         parts = list(c.snapshot())
         blob = b"".join(p.blob for p in parts)
@@ -391,31 +391,31 @@ def test_snapshot_stream(twins):
         assert hashlib.sha256(blob[:-32]).digest() == blob[-32:]
 
 
-def test_maintenance_and_cluster_errors(twins):
-    assert isinstance(_same(twins, "MoveLeader", targetID=1), tuple)
-    assert isinstance(_same(twins, "HashKV", revision=1 << 40), tuple)
+def test_maintenance_and_cluster_errors(pair):
+    assert isinstance(_same(pair, "MoveLeader", targetID=1), tuple)
+    assert isinstance(_same(pair, "HashKV", revision=1 << 40), tuple)
     for method in ("MemberRemove", "MemberPromote"):
-        assert _same(twins, method, ID=1) == ("NOT_FOUND", "etcdserver: member not found")
-    _same(twins, "MemberUpdate", ID=1, peerURLs=["http://127.0.0.1:1"])
-    _same(twins, "MemberUpdate", ID=1, peerURLs=["::nonsense"])
-    _same(twins, "MemberAdd", peerURLs=["nonsense"])
-    _same(twins, "MemberAdd", peerURLs=["http://127.0.0.1:1/path"])
-    _same(twins, "Defragment")
+        assert _same(pair, method, ID=1) == ("NOT_FOUND", "etcdserver: member not found")
+    _same(pair, "MemberUpdate", ID=1, peerURLs=["http://127.0.0.1:1"])
+    _same(pair, "MemberUpdate", ID=1, peerURLs=["::nonsense"])
+    _same(pair, "MemberAdd", peerURLs=["nonsense"])
+    _same(pair, "MemberAdd", peerURLs=["http://127.0.0.1:1/path"])
+    _same(pair, "Defragment")
 
 
 # ---------------------------------------------------------------- single cases: known differences
 
 
-def test_difference_invalid_sort(twins):
+def test_difference_invalid_sort(pair):
     if _is_etcd():
         return  # because the request would crash a 3.4 server
     for fields in ({"sort_order": 7}, {"sort_target": 9, "sort_order": 1}):
-        assert twins.clients[1].refusal("Range", key=b"a", **fields) == (
+        assert pair.clients[1].refusal("Range", key=b"a", **fields) == (
             "INVALID_ARGUMENT", "etcdserver: invalid sort option")
 
 
-def test_difference_tombstone_at_the_compaction(twins):
-    for side, c in enumerate(twins.clients):
+def test_difference_tombstone_at_the_compaction(pair):
+    for side, c in enumerate(pair.clients):
         c.put(b"gone", b"1")
         revision = c.delete(b"gone").header.revision
         c.put(b"stays", b"1")
@@ -428,7 +428,7 @@ def test_difference_tombstone_at_the_compaction(twins):
         assert keys == ([b"stays"] if is_etcd else [b"gone", b"stays"])
 
 
-def test_difference_key_changed_twice(twins):
+def test_difference_key_changed_twice(pair):
     """The responses of the transactions and the resulting data are equal, but the events differ."""
     put = rpc.RequestOp(request_put=rpc.PutRequest(key=b"b", value=b"new", prev_kv=True))
     erase = rpc.RequestOp(request_delete_range=rpc.DeleteRangeRequest(key=b"\0", range_end=b"\0", prev_kv=True))
@@ -442,14 +442,14 @@ def test_difference_key_changed_twice(twins):
         (b"b", nested, ["+ b", "- a", "- b"], ["- b", "- a"]),
     ]
     for other, operations, *told in expected:
-        _same(twins, "Put", key=b"a")
-        _same(twins, "Put", key=other)
-        before = [c.get(b"a").header.revision for c in twins.clients]
-        done = _same(twins, "Txn", success=operations)
+        _same(pair, "Put", key=b"a")
+        _same(pair, "Put", key=other)
+        before = [c.get(b"a").header.revision for c in pair.clients]
+        done = _same(pair, "Txn", success=operations)
         assert done.succeeded
-        left = _same(twins, "Range", key=b"\0", range_end=b"\0", keys_only=True)
+        left = _same(pair, "Range", key=b"\0", range_end=b"\0", keys_only=True)
         assert [kv.key for kv in left.kvs] == ([b"b"] if operations[1] is put else [])
-        for side, c in enumerate(twins.clients):
+        for side, c in enumerate(pair.clients):
             with c.watch() as watch:
                 watch.create(b"\0", range_end=b"\0", start_revision=before[side] + 1)
                 assert watch.receive().created
@@ -458,8 +458,8 @@ def test_difference_key_changed_twice(twins):
             c.delete(b"\0", range_end=b"\0")
 
 
-def test_difference_progress(twins):
-    for side, c in enumerate(twins.clients):
+def test_difference_progress(pair):
+    for side, c in enumerate(pair.clients):
         answers_always = side == 0 or _is_etcd()
         revision = c.put(b"a", b"1").header.revision
         with c.watch() as watch:
@@ -485,9 +485,9 @@ def _expect_progress(watch, expected):
         watch.receive(timeout_s=0.5)
 
 
-def test_difference_lock_after_its_lease(twins):
+def test_difference_lock_after_its_lease(pair):
     """The lease of the waiting client ends before the lock is free."""
-    for side, c in enumerate(twins.clients):
+    for side, c in enumerate(pair.clients):
         c.call("LeaseGrant", ID=23, TTL=60)
         c.call("LeaseGrant", ID=24, TTL=60)
         holder = c.call("Lock", name=b"jepsen", lease=23)
@@ -506,8 +506,8 @@ def test_difference_lock_after_its_lease(twins):
         c.call("LeaseRevoke", ID=23)
 
 
-def test_difference_hash_at_the_compaction(twins):
-    for side, c in enumerate(twins.clients):
+def test_difference_hash_at_the_compaction(pair):
+    for side, c in enumerate(pair.clients):
         revision = c.put(b"a", b"1").header.revision
         c.put(b"a", b"2")
         c.call("Compact", revision=revision)
@@ -520,10 +520,10 @@ def test_difference_hash_at_the_compaction(twins):
         assert c.call("HashKV", revision=revision + 1).compact_revision == revision
 
 
-def test_difference_negative_watch_revision(twins):
+def test_difference_negative_watch_revision(pair):
     if _is_etcd():
         return
-    with twins.clients[1].watch() as watch:
+    with pair.clients[1].watch() as watch:
         watch.create(b"a", start_revision=-1)
         response = watch.receive()
         assert response.created and response.canceled and response.watch_id == -1
@@ -537,14 +537,14 @@ def _range_stream(c, **fields):
     return list(stub(rpc.RangeRequest(**fields), timeout=30))
 
 
-def test_difference_range_stream(twins):
+def test_difference_range_stream(pair):
     """The merged pieces of RangeStream equal the response of Range."""
     with pytest.raises(grpc.RpcError) as caught:
-        _range_stream(twins.clients[0], key=b"a")
+        _range_stream(pair.clients[0], key=b"a")
     assert caught.value.code() == grpc.StatusCode.UNIMPLEMENTED
     if _is_etcd():
         return
-    c = twins.clients[1]
+    c = pair.clients[1]
     for i in range(500):
         c.put(b"rs/%03d" % i, b"%d" % i * 5000)
     for fields in ({}, {"limit": 33}, {"keys_only": True}, {"count_only": True}):

@@ -193,7 +193,7 @@ class Heard(NamedTuple):
     closed: bool
 
 
-class Twin:
+class ClientPair:
     """One client of the script. It has a connection to each server, and a session that may outlive the connections."""
 
     def __init__(self, number):
@@ -287,61 +287,61 @@ class Run:
         self.endpoints = endpoints
         self.excuse = excuse
         self.matcher = Matcher()
-        self.twins = [Twin(i) for i in range(self.CLIENTS)]
+        self.pairs = [ClientPair(i) for i in range(self.CLIENTS)]
         self.points = [(0, 0)]  # zxids of both servers after each step
         self.trace = []
         self._now = (0, 0)
 
     def close(self):
-        for twin in self.twins:
-            twin.forget_connection()
+        for pair in self.pairs:
+            pair.forget_connection()
 
     def go(self, steps):
-        self.connect(self.twins[0])
-        self.exchange(self.twins[0], [Call("auth", ("digest", zookeeper_server.SUPER.encode()))])
+        self.connect(self.pairs[0])
+        self.exchange(self.pairs[0], [Call("auth", ("digest", zookeeper_server.SUPER.encode()))])
         for step in steps:
             self.trace.append(step)
-            getattr(self, "do_" + step.action)(self.twins[step.client % self.CLIENTS], *step.args)
+            getattr(self, "do_" + step.action)(self.pairs[step.client % self.CLIENTS], *step.args)
         self.trace.append(Step("compare everything", 0, ()))
         self.compare_everything()
 
     # -- connections
 
-    def attached(self, twin):
+    def attached(self, pair):
         """Returns the client with a connection. Connects it if needed."""
-        if twin.connections is None:
-            self.connect(twin)
-        return twin
+        if pair.connections is None:
+            self.connect(pair)
+        return pair
 
-    def connect(self, twin, ahead=0, wrong=False, **fields):
+    def connect(self, pair, ahead=0, wrong=False, **fields):
         """Connects with the old session, if there is one. `ahead` is added to the last zxid that the client reports."""
-        old = twin.connections
-        twin.connections, twin.watches = None, Watches()
-        pair = [zk.Connection(endpoint) for endpoint in self.endpoints]
+        old = pair.connections
+        pair.connections, pair.watches = None, Watches()
+        opened = [zk.Connection(endpoint) for endpoint in self.endpoints]
         answers = []
-        for side, connection in enumerate(pair):
+        for side, connection in enumerate(opened):
             session = {"last_zxid": self.points[-1][side] + ahead}
-            if twin.answers:
-                password = bytes(16) if wrong else twin.answers[side].password
-                session |= {"session": twin.answers[side].session, "password": password}
+            if pair.answers:
+                password = bytes(16) if wrong else pair.answers[side].password
+                session |= {"session": pair.answers[side].session, "password": password}
             try:
                 answers.append(connection.connect(**({"timeout_ms": 600_000} | session | fields)))
             except zk.Closed:
                 answers.append(None)
-        self.compare_answers(answers, known=bool(twin.answers) and not wrong)
+        self.compare_answers(answers, known=bool(pair.answers) and not wrong)
         for side, connection in enumerate(old or ()):
             if answers[side] is not None:
                 self.expect_end(connection, NAMES[side], may_stay=side == 0 or not self.excuse)
             connection.close()
         if answers[0] is None or not answers[0].session:
             if answers[0] is not None and not wrong:
-                twin.answers = None  # the session has ended
-            for side, connection in enumerate(pair):
+                pair.answers = None  # the session has ended
+            for side, connection in enumerate(opened):
                 if answers[side] is not None:
                     self.expect_end(connection, NAMES[side])
                 connection.close()
         else:
-            twin.connections, twin.answers = pair, answers
+            pair.connections, pair.answers = opened, answers
 
     def compare_answers(self, answers, known):
         first, second = answers
@@ -383,17 +383,17 @@ class Run:
                 for arg in call.args]
         return getattr(zk, call.name)(*args)
 
-    def exchange(self, twin, calls, sort=False):
+    def exchange(self, pair, calls, sort=False):
         """Sends calls in one piece to both servers. Compares everything up to the last reply or the end."""
-        for side, connection in enumerate(twin.connections):
+        for side, connection in enumerate(pair.connections):
             connection.send(*(self.build(call, side) for call in calls))
-        return self.compare(twin, calls, self.hear_both(twin, len(calls)), sort)
+        return self.compare(pair, calls, self.hear_both(pair, len(calls)), sort)
 
     @staticmethod
-    def hear_both(twin, replies):
-        return [hear(c, name, replies) for c, name in zip(twin.connections, NAMES)]
+    def hear_both(pair, replies):
+        return [hear(c, name, replies) for c, name in zip(pair.connections, NAMES)]
 
-    def compare(self, twin, calls, heard, sort=False):
+    def compare(self, pair, calls, heard, sort=False):
         """Compares the received messages. Returns ZooKeeper's replies. Forgets a closed connection."""
         first, second = (h.items for h in heard)
         if sort:
@@ -403,7 +403,7 @@ class Run:
         context = f"\n--- {NAMES[0]}\n{_shown(heard[0])}\n--- {NAMES[1]}\n{_shown(heard[1])}"
         kinds = [[type(item) for item in items] for items in (first, second)]
         if kinds[0] != kinds[1] or heard[0].closed != heard[1].closed:
-            raise Difference(f"client {twin.number} received different messages{context}")
+            raise Difference(f"client {pair.number} received different messages{context}")
         replies = []
         try:
             for a, b in zip(first, second):
@@ -411,20 +411,20 @@ class Run:
                     self.compare_events(a, b)
                 else:
                     call = calls[len(replies)]
-                    if not self.is_left_over(twin, call, a, b):
+                    if not self.is_left_over(pair, call, a, b):
                         self.compare_replies(call, a, b, len(replies) == len(calls) - 1)
                     replies.append(a)
         except Difference as difference:
-            raise Difference(f"client {twin.number}: {difference}{context}") from None
+            raise Difference(f"client {pair.number}: {difference}{context}") from None
         for event in (item for item in heard[0].items if isinstance(item, zk.Event)):
-            twin.watches.told(event)
+            pair.watches.told(event)
         if heard[0].closed:
-            twin.forget_connection()
+            pair.forget_connection()
         return replies
 
-    def is_left_over(self, twin, call, a, b):
+    def is_left_over(self, pair, call, a, b):
         """Returns whether 3.8 reports a watch that was removed, or that belongs to another connection."""
-        return (self.excuse and call.name == "check_watches" and call.args[0] not in twin.watches
+        return (self.excuse and call.name == "check_watches" and call.args[0] not in pair.watches
                 and (a.err, b.err) == (zk.OK, zk.NO_WATCHER))
 
     def compare_events(self, a, b):
@@ -452,59 +452,59 @@ class Run:
 
     # -- after a step
 
-    def barrier(self, twin, sort=False):
-        for connection in twin.connections:
+    def barrier(self, pair, sort=False):
+        for connection in pair.connections:
             connection.send(zk.sync("/"))
-        heard = self.hear_both(twin, 1)
-        replies = self.compare(twin, [Call("sync", ("/",))], heard, sort)
+        heard = self.hear_both(pair, 1)
+        replies = self.compare(pair, [Call("sync", ("/",))], heard, sort)
         if replies:
             self._now = tuple(h.items[-1].zxid for h in heard)
 
     def finish(self, sort=False):
         """Ends a step: waits until every client has received the events of the step, and stores the current zxids."""
-        for twin in self.twins:
-            if twin.connections:
-                self.barrier(twin, sort)
+        for pair in self.pairs:
+            if pair.connections:
+                self.barrier(pair, sort)
         self.points.append(self._now)
 
     def superuser(self, name, *args):
         """Returns the superuser's reply to a call, which no ACL restricts."""
-        return self.exchange(self.twins[0], [Call(name, args)])[0]
+        return self.exchange(self.pairs[0], [Call(name, args)])[0]
 
     # -- the actions of a script
 
-    def do_drop(self, twin):
+    def do_drop(self, pair):
         """Closes the client's connections without closing its session."""
-        if twin.number:
-            twin.forget_connection()
+        if pair.number:
+            pair.forget_connection()
 
-    def do_connect(self, twin, options):
+    def do_connect(self, pair, options):
         """Attaches the client to its session, whether the old connection is open or closed, or opens a first
         session."""
-        if not twin.number:
+        if not pair.number:
             return
         if options.get("wrong") or options.get("ahead"):
             # 3.8 closes the session's open connection before it checks the password. The script avoids this difference.
-            twin.forget_connection()
-        self.connect(twin, **options)
+            pair.forget_connection()
+        self.connect(pair, **options)
         self.finish()
 
-    def do_close(self, twin):
+    def do_close(self, pair):
         """Closes the session. Its nodes are deleted in any order."""
-        if twin.number and twin.answers:
-            self.exchange(self.attached(twin), [Call("close_session", ())], sort=True)
-            if twin.connections:
-                self.expect_both_end(twin)
-            twin.forget_session()
+        if pair.number and pair.answers:
+            self.exchange(self.attached(pair), [Call("close_session", ())], sort=True)
+            if pair.connections:
+                self.expect_both_end(pair)
+            pair.forget_session()
             self.finish(sort=True)
 
-    def expect_both_end(self, twin):
-        for connection, name in zip(twin.connections, NAMES):
+    def expect_both_end(self, pair):
+        for connection, name in zip(pair.connections, NAMES):
             self.expect_end(connection, name)
 
     def do_stranger(self, _, options):
         """Sends an unusual connect packet on a separate connection."""
-        stranger = Twin(self.CLIENTS)
+        stranger = ClientPair(self.CLIENTS)
         self.connect(stranger, **options)
         if stranger.connections:
             self.exchange(stranger, [Call("close_session", ())])
@@ -520,29 +520,29 @@ class Run:
                 self.superuser("delete", child)
         self.finish()
 
-    def do_packet(self, twin, payload):
+    def do_packet(self, pair, payload):
         """Sends bytes as one packet that is not a valid request."""
-        self.do_bytes(twin, zk.i32(len(payload)) + payload)
+        self.do_bytes(pair, zk.i32(len(payload)) + payload)
 
-    def do_bytes(self, twin, data):
+    def do_bytes(self, pair, data):
         """Sends bytes that need not form a packet."""
-        if twin.number:
-            self.raw(self.attached(twin), data, None)
+        if pair.number:
+            self.raw(self.attached(pair), data, None)
 
-    def do_mangled(self, twin, call, cut, patches, tail):
+    def do_mangled(self, pair, call, cut, patches, tail):
         """Sends a request whose body is truncated, changed or extended."""
-        twin = self.attached(twin)
+        pair = self.attached(pair)
         request = self.build(call, 0)
         body = bytearray(request.body[:cut])
         for at, number in patches:
             if at + 4 <= len(body):
                 body[at:at + 4] = zk.i32(number)
-        self.raw(twin, zk.i32(8 + len(body) + len(tail)) + zk.i32(77) + zk.i32(request.op) + body + tail, request.op)
+        self.raw(pair, zk.i32(8 + len(body) + len(tail)) + zk.i32(77) + zk.i32(request.op) + body + tail, request.op)
 
-    def raw(self, twin, data, op):
+    def raw(self, pair, data, op):
         """Sends bytes, and compares whether a reply, nothing, or the end of the connection follows."""
         heard = []
-        for connection, name in zip(twin.connections, NAMES):
+        for connection, name in zip(pair.connections, NAMES):
             connection.unanswered.append((77, op))
             connection.send_bytes(data)
             if heard and not heard[0].items and not heard[0].closed:
@@ -555,23 +555,23 @@ class Run:
                     raise
                 heard.append(Heard([], False))
         if not heard[0].items and not heard[0].closed:
-            for connection in twin.connections:
+            for connection in pair.connections:
                 connection.unanswered.pop()
-        self.compare(twin, [Call(f"opcode {op}", (data,))], heard)
+        self.compare(pair, [Call(f"opcode {op}", (data,))], heard)
         self.finish()
 
-    def do_call(self, twin, calls):
-        twin = self.attached(twin)
-        plan = Plan(self, twin, calls)
+    def do_call(self, pair, calls):
+        pair = self.attached(pair)
+        plan = Plan(self, pair, calls)
         if not plan.calls:
             return
         replies = []
         for part in _behind_each_set_acl(plan.calls):
-            if twin.connections:
-                replies += self.exchange(twin, part)
+            if pair.connections:
+                replies += self.exchange(pair, part)
         plan.learn(replies)
-        if twin.connections and any(reply.err in (zk.UNIMPLEMENTED, zk.AUTH_FAILED) for reply in replies):
-            self.barrier(twin)
+        if pair.connections and any(reply.err in (zk.UNIMPLEMENTED, zk.AUTH_FAILED) for reply in replies):
+            self.barrier(pair)
         if any(call.name not in _CHANGES_NOTHING for call in plan.calls):
             self.finish()
 
@@ -608,13 +608,13 @@ def _behind_each_set_acl(calls):
 class Plan:
     """The calls of one step, without calls for which the two servers are known to differ."""
 
-    def __init__(self, run, twin, calls):
+    def __init__(self, run, pair, calls):
         self.run = run
-        self.twin = twin
+        self.pair = pair
         self._armed = []  # per call: watches that it set and that were not set before
         self.calls = []
         for call in calls:
-            if not twin.number and call.name in ("auth", "close_session"):
+            if not pair.number and call.name in ("auth", "close_session"):
                 continue
             call = self.allowed(call, calls)
             if call is not None:
@@ -622,7 +622,7 @@ class Plan:
 
     def allowed(self, call, calls):
         armed = []
-        watches = self.twin.watches
+        watches = self.pair.watches
         if call.name == "exists" and self.run.excuse:
             call = self.readable_exists(call, calls)
         if call is None:
@@ -650,7 +650,7 @@ class Plan:
         """3.8 answers `exists` for every client, but 3.9 requires READ (ZOOKEEPER-2590)."""
         if any(other.name in _CHANGES_ACLS for other in calls):
             return None
-        probe = self.run.exchange(self.twin, [Call("get_data", (call.args[0], False))])
+        probe = self.run.exchange(self.pair, [Call("get_data", (call.args[0], False))])
         return call if probe and probe[0].err != zk.NO_AUTH else None
 
     def known_watches(self, call):
@@ -661,9 +661,9 @@ class Plan:
         path, kind = call.args
         if self.run.excuse and not str(path).startswith("/"):
             return None
-        if self.twin.watches.lasting(path):
+        if self.pair.watches.lasting(path):
             call = call._replace(args=(path, 3))
-        others = (t for t in self.run.twins if t is not self.twin)
+        others = (t for t in self.run.pairs if t is not self.pair)
         if self.run.excuse and call.name == "check_watches" and any(path in t.watches for t in others):
             return None
         return call
@@ -675,7 +675,7 @@ class Plan:
         if any(other.name in _CHANGES_ACLS for other in calls):
             one_shot = [()] * 3
         elif paths := sorted({path for vector in one_shot for path in vector}):
-            probes = self.run.exchange(self.twin, [Call("get_data", (path, False)) for path in paths])
+            probes = self.run.exchange(self.pair, [Call("get_data", (path, False)) for path in paths])
             readable = {path for path, probe in zip(paths, probes) if probe.err != zk.NO_AUTH}
             one_shot = [tuple(path for path in vector if path in readable) for vector in one_shot]
         return call._replace(args=(zxid, *one_shot, *vectors[3:]))
@@ -684,15 +684,15 @@ class Plan:
         kinds = ("data", "data", "child", "persistent", "recursive")
         vectors = []
         for kind, paths in zip(kinds, call.args[1:]):
-            kept = [path for path in paths if self.twin.watches.can_arm(path, kind)]
+            kept = [path for path in paths if self.pair.watches.can_arm(path, kind)]
             for path in kept:
-                self.twin.watches.arm(path, kind)
+                self.pair.watches.arm(path, kind)
             vectors.append(tuple(kept))
         return call._replace(args=(call.args[0], *vectors))
 
     def learn(self, replies):
         """Forgets watches that were not set because a call failed, and watches that were removed."""
-        watches = self.twin.watches
+        watches = self.pair.watches
         for call, reply, armed in zip(self.calls, replies, self._armed):
             if reply.err and not (call.name == "exists" and reply.err == zk.NO_NODE):
                 for path, kind in armed:
@@ -702,4 +702,4 @@ class Plan:
 
     def forget(self, path, kind):
         for name in {1: ("child",), 2: ("data",)}.get(kind, ("child", "data", "persistent", "recursive")):
-            self.twin.watches.disarm(path, name)
+            self.pair.watches.disarm(path, name)

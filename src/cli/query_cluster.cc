@@ -85,10 +85,10 @@ Answer decode_reply(const env::Address& address, const Reply& reply) {
   std::string ignored;
   if (parse(reply.answers[kMembers], list, ignored)) out.members.assign(list.members().begin(), list.members().end());
   out.cluster_id = response.header().cluster_id();
-  status.id = response.header().member_id();
+  status.id = MemberId(response.header().member_id());
   status.learner = response.islearner();
   status.version = response.version();
-  status.leader = response.leader();
+  status.leader = MemberId(response.leader());
   status.term = response.raftterm();
   status.committed = response.raftindex();
   status.applied = response.raftappliedindex();
@@ -118,7 +118,7 @@ bool listens_at(const etcdserverpb::Member& member, std::string_view address) {
 
 // Whether the queried endpoint belongs to `member`. An endpoint that did not answer is recognized by its address.
 bool belongs_to(const Answer& answer, const etcdserverpb::Member& member) {
-  return answer.status.id == member.id() || listens_at(member, answer.status.address);
+  return answer.status.id == MemberId(member.id()) || listens_at(member, answer.status.address);
 }
 
 // The addresses of the members that were not queried yet.
@@ -140,12 +140,12 @@ MemberStatus status_of(const etcdserverpb::Member& member, const std::vector<Ans
                    .error = "it has not started yet, so its client address is not known"};
   for (const Answer& answer : answers) {
     const bool silent = !answer.status.answers() && listens_at(member, answer.status.address);
-    if (answer.status.id == member.id() || silent) {
+    if (answer.status.id == MemberId(member.id()) || silent) {
       out = answer.status;
       if (out.answers()) break;
     }
   }
-  out.id = member.id();
+  out.id = MemberId(member.id());
   out.name = member.name();
   out.learner = member.islearner();
   return out;

@@ -18,7 +18,7 @@ std::string hex(uint64_t id) { return fmt::format("{:x}", id); }
 
 std::string name_of(const MemberStatus& member) {
   if (!member.name.empty()) return member.name;
-  return member.id == 0 ? member.address : hex(member.id);
+  return member.id == kNoMember ? member.address : hex(member.id.value);
 }
 
 // "12 B", "1.5 MiB"
@@ -38,7 +38,7 @@ std::string clock_text(int64_t ms) {
 std::string_view role_of(const MemberStatus& member) {
   if (!member.answers()) return "unreachable";
   if (member.learner) return "learner";
-  if (member.leader == 0) return "no leader";
+  if (member.leader == kNoMember) return "no leader";
   return member.leader == member.id ? "leader" : "follower";
 }
 
@@ -48,7 +48,7 @@ std::string error_text(const ClusterStatus& cluster, const std::string& error) {
   if (!error.starts_with("memberID:") || space == std::string::npos) return error;
   const std::string id = error.substr(9, space - 9);
   const auto member =
-      std::ranges::find_if(cluster.members, [&](const auto& m) { return fmt::format("{}", m.id) == id; });
+      std::ranges::find_if(cluster.members, [&](const auto& m) { return fmt::format("{}", m.id.value) == id; });
   return fmt::format("alarm {} of {}", error.substr(space + 7),
                      member == cluster.members.end() ? "member " + id : name_of(*member));
 }
@@ -69,14 +69,14 @@ std::string table(const std::vector<std::vector<std::string>>& rows) {
 
 std::string member_json(const ClusterStatus& cluster, const MemberStatus& member) {
   std::string out = fmt::format(R"({{"id":{},"name":{},"address":{},"reachable":{},"role":{})",
-                                json_string(hex(member.id)), json_string(member.name), json_string(member.address),
-                                member.answers(), json_string(role_of(member)));
+                                json_string(hex(member.id.value)), json_string(member.name),
+                                json_string(member.address), member.answers(), json_string(role_of(member)));
   if (!member.answers()) return out + fmt::format(R"(,"error":{}}})", json_string(member.error));
   const std::optional<int64_t> clock = cluster.clock_ms(member);
   out += fmt::format(
       R"(,"version":{},"leader":{},"term":{},"committed_index":{},"applied_index":{},"lag":{},"revision":{},)"
       R"("size_bytes":{},"in_use_bytes":{},"quota_bytes":{},"clock_difference_ms":{}}})",
-      json_string(member.version), json_string(hex(member.leader)), member.term, member.committed, member.applied,
+      json_string(member.version), json_string(hex(member.leader.value)), member.term, member.committed, member.applied,
       cluster.lag(member), member.revision, member.size, member.in_use, member.quota,
       clock ? fmt::format("{}", *clock) : "null");
   return out;
@@ -97,7 +97,7 @@ void add_member_problems(const ClusterStatus& cluster, std::vector<std::string>&
       out.push_back(fmt::format("{} does not answer: {}", name, member.error));
       continue;
     }
-    if (member.leader == 0) {
+    if (member.leader == kNoMember) {
       out.push_back(fmt::format("{} has no leader", name));
     } else if (!member.serves() && !member.learner) {
       out.push_back(fmt::format("{} does not answer reads: {}", name, member.refusal));
@@ -108,7 +108,7 @@ void add_member_problems(const ClusterStatus& cluster, std::vector<std::string>&
                                 cluster.leader() != nullptr ? "the leader's" : "this machine's", clock_text(*clock)));
     }
     for (const std::string& error : member.errors) {
-      if (member.leader != 0) errors.insert(error_text(cluster, error));
+      if (member.leader != kNoMember) errors.insert(error_text(cluster, error));
     }
   }
   out.insert(out.end(), errors.begin(), errors.end());
@@ -119,7 +119,7 @@ void add_member_problems(const ClusterStatus& cluster, std::vector<std::string>&
 const MemberStatus* ClusterStatus::leader() const {
   const MemberStatus* newest = nullptr;  // a deposed leader may still report itself
   for (const MemberStatus& member : members) {
-    const bool leads = member.answers() && member.leader == member.id && member.id != 0;
+    const bool leads = member.answers() && member.leader == member.id && member.id != kNoMember;
     if (leads && (newest == nullptr || member.term > newest->term)) newest = &member;
   }
   return newest;

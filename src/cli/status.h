@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "base/member_id.h"
 #include "base/time.h"
 #include "env/address.h"
 
@@ -13,14 +14,14 @@ namespace witan::cli {
 
 // State reported by one member. The members after `error` are only valid if `error` is empty.
 struct MemberStatus {
-  uint64_t id = 0;      // 0: unknown, because the endpoint did not answer
-  std::string name;     // empty: the member has not started yet
-  std::string address;  // the address of the request
+  MemberId id = kNoMember;  // kNoMember: unknown, because the endpoint did not answer
+  std::string name;         // empty: the member has not started yet
+  std::string address;      // the address of the request
   bool learner = false;
   std::string error;           // the reason if there was no usable answer
   bool other_cluster = false;  // the member belongs to another cluster
   std::string version;
-  uint64_t leader = 0;  // 0: no leader
+  MemberId leader = kNoMember;
   uint64_t term = 0;
   uint64_t committed = 0;  // log index
   uint64_t applied = 0;

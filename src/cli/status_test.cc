@@ -11,11 +11,11 @@ using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 
 MemberStatus member(uint64_t id, uint64_t leader, uint64_t applied) {
-  return {.id = id,
+  return {.id = MemberId(id),
           .name = "n" + std::to_string(id),
           .address = "h:" + std::to_string(id),
           .version = "3.7.1",
-          .leader = leader,
+          .leader = MemberId(leader),
           .term = 4,
           .committed = applied,
           .applied = applied,
@@ -43,7 +43,7 @@ TEST(StatusTest, EachProblemIsReportedOnceWithTheMembersName) {
   ClusterStatus cluster = three();
   cluster.members[0].clock_ms = -3600'000;
   for (size_t i : {0, 1}) cluster.members[i].errors = {"memberID:3 alarm:NOSPACE"};
-  cluster.members[2] = {.id = 3, .name = "n3", .address = "h:3", .error = "connection refused"};
+  cluster.members[2] = {.id = MemberId(3), .name = "n3", .address = "h:3", .error = "connection refused"};
   EXPECT_THAT(problems_of(cluster), ElementsAre("the clock of n1 differs from the leader's by -3600.0 s",
                                                 "n3 does not answer: connection refused", "alarm NOSPACE of n3"));
   EXPECT_THAT(json_of(cluster), HasSubstr(R"("name":"n3","address":"h:3","reachable":false,"role":"unreachable",)"
@@ -71,7 +71,7 @@ TEST(StatusTest, ExitCodesTellADegradedClusterFromOneThatDoesNotServe) {
 
 TEST(StatusTest, LeaderIsTheOneWithTheHighestTerm) {
   ClusterStatus cluster = three();
-  cluster.members[0].leader = 1;
+  cluster.members[0].leader = MemberId(1);
   cluster.members[0].term = 3;
   EXPECT_EQ(cluster.leader()->name, "n2");
 }

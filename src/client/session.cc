@@ -73,7 +73,7 @@ void Session::on_granted(Instant sent, const Result<LeaseGrantResponse>& respons
   backoff_.reset();
   lease_ = response->id;
   extend(sent, response->ttl);
-  notify(&Listener::on_granted, lease_);
+  notify(&LeaseListener::on_granted, lease_);
   end_waits();
 }
 
@@ -98,7 +98,7 @@ void Session::on_kept_alive(Instant sent, const Result<LeaseKeepAliveResponse>& 
   if (response->ttl <= 0) return lose(Revoke::No);
   backoff_.reset();
   extend(sent, response->ttl);
-  notify(&Listener::on_renewed, lease_);
+  notify(&LeaseListener::on_renewed, lease_);
 }
 
 void Session::extend(Instant sent, int64_t ttl) {
@@ -116,7 +116,7 @@ void Session::lose(Revoke revoke_it) {
   cancel_timers();
   if (revoke_it == Revoke::Yes) revoke(lost);
   if (!closed_) set_timer(api_.loop().now() + api_.pause(backoff_), &Session::grant);
-  notify(&Listener::on_lost, lost);
+  notify(&LeaseListener::on_lost, lost);
 }
 
 void Session::revoke(LeaseId lease) {
@@ -143,21 +143,21 @@ void Session::cancel_timers() {
 
 // ---- Listeners ----------------------------------------------------------------------------------
 
-Session::ListenerId Session::listen(Listener listener) {
-  listeners_.emplace(++last_listener_, std::make_shared<Listener>(std::move(listener)));
+Session::ListenerId Session::listen(LeaseListener listener) {
+  listeners_.emplace(++last_listener_, std::make_shared<LeaseListener>(std::move(listener)));
   return last_listener_;
 }
 
 void Session::unlisten(ListenerId id) { listeners_.erase(id); }
 
-void Session::notify(Function<void(LeaseId)> Listener::* callback, LeaseId lease) {
+void Session::notify(Function<void(LeaseId)> LeaseListener::* callback, LeaseId lease) {
   // Callbacks add and remove listeners. A listener lives until its callback has returned.
   std::vector<ListenerId> ids;
   for (const auto& [id, listener] : listeners_) ids.push_back(id);
   for (const ListenerId id : ids) {
     const auto found = listeners_.find(id);
     if (found == listeners_.end()) continue;
-    const std::shared_ptr<Listener> listener = found->second;
+    const std::shared_ptr<LeaseListener> listener = found->second;
     if ((*listener).*callback) ((*listener).*callback)(lease);
   }
 }

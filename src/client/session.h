@@ -50,13 +50,13 @@ class Session {
   void with_lease(Duration timeout, Function<void(Result<LeaseId>)> done);
 
   // Listeners. They run in the order of their ids. They may add and remove listeners, but must not destroy the session.
-  struct Listener {
+  struct LeaseListener {
     Function<void(LeaseId)> on_lost;     // at the deadline at the latest, or as soon as the loop runs again
     Function<void(LeaseId)> on_granted;  // a new lease; not called for the lease that exists already
     Function<void(LeaseId)> on_renewed;  // deadline() has moved; optional
   };
   using ListenerId = uint64_t;  // never 0
-  ListenerId listen(Listener listener);
+  ListenerId listen(LeaseListener listener);
   void unlisten(ListenerId id);
 
   // Ends the session: listeners learn the loss, and the lease is revoked in the background, which deletes all its keys.
@@ -79,7 +79,7 @@ class Session {
   void revoke(LeaseId lease);
   void set_timer(Instant when, void (Session::*step)());
   void cancel_timers();
-  void notify(Function<void(LeaseId)> Listener::* callback, LeaseId lease);
+  void notify(Function<void(LeaseId)> LeaseListener::* callback, LeaseId lease);
   void end_wait(uint64_t wait);
   void end_waits();
 
@@ -92,7 +92,7 @@ class Session {
   env::TimerId loss_timer_ = 0;  // at deadline_
   Backoff backoff_;
   bool closed_ = false;
-  std::map<ListenerId, std::shared_ptr<Listener>> listeners_;
+  std::map<ListenerId, std::shared_ptr<LeaseListener>> listeners_;
   ListenerId last_listener_ = 0;
   std::map<uint64_t, Function<void(Result<LeaseId>)>> waits_;  // calls of with_lease() without an answer
   uint64_t last_wait_ = 0;

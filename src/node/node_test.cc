@@ -442,7 +442,7 @@ TEST(Upkeep, AlarmRaisedByAClientIsNotClearedByTheLeader) {
   Member& member = cluster[0];
   ASSERT_NE(cluster.leader(), nullptr);
   bool done = false;
-  member.client().propose(store::AlarmChange{.member = 5, .kind = store::AlarmKind::NoSpace, .active = true},
+  member.client().propose(store::AlarmChange{.member = MemberId(5), .kind = store::AlarmKind::NoSpace, .active = true},
                           [&](const Outcome&) { done = true; });
   ASSERT_TRUE(cluster.run_until([&] { return done; }));
   cluster.loop().run_for(seconds(5));

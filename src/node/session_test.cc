@@ -352,7 +352,7 @@ TEST(SessionTime, FailedExpiryIsRetried) {
   Member& member = cluster[0];
   const Session kept = cluster.open(member, 2000);
   const Session left = cluster.open(member, 2000);
-  store::AlarmChange alarm{.member = 5, .kind = store::AlarmKind::Corrupt, .active = true};
+  store::AlarmChange alarm{.member = MemberId(5), .kind = store::AlarmKind::Corrupt, .active = true};
   ASSERT_EQ(cluster.outcome(cluster.propose(member, alarm)), Reason::None);
   cluster.loop().run_for(seconds(5));
   EXPECT_TRUE(cluster.keep(member, kept.id)) << "its revocation has failed, so the session exists";

@@ -121,7 +121,7 @@ store::ChangeBatchPtr StateMachine::apply_command(const raft::Entry& entry) {
     return nullptr;
   }
   const store::Origin& origin = command->header.origin;
-  const bool mine = origin.member == options_.self.value && origin.incarnation == options_.incarnation &&
+  const bool mine = origin.member == options_.self && origin.incarnation == options_.incarnation &&
                     pending_.find(origin.request) != nullptr;
   store::Applied applied = store_->apply(entry.index.value, *command, mine);
   if (applied.changes) {
@@ -144,11 +144,11 @@ void StateMachine::update_leases(const store::Command& command, const store::Rep
   }
   if (reply.failure) {
     // A revocation without an origin was proposed by a leader, which has marked the lease as closing.
-    if (revoke != nullptr && command.header.origin.member == 0) leases_.end_failed(*revoke, term);
+    if (revoke != nullptr && command.header.origin.member == kNoMember) leases_.end_failed(*revoke, term);
     return;
   }
   if (revoke != nullptr) {
-    ++(command.header.origin.member == 0 ? counters_.leases_expired : counters_.leases_revoked);
+    ++(command.header.origin.member == kNoMember ? counters_.leases_expired : counters_.leases_revoked);
     leases_.ended(revoke->id);
     if (revoke->kind == store::LeaseKind::ZooKeeper) announce_session({revoke->id, 0});
   } else if (const auto* grant = std::get_if<store::LeaseGrantResult>(&reply.result)) {
@@ -301,7 +301,7 @@ void StateMachine::propose(ClientId client, ProposalRequest request) {
                                         .generation = request.generation,
                                         .ticket = request.ticket},
                                        loop_.now() + options_.request_timeout);
-  store::set_origin(request.command, store::Origin{options_.self.value, options_.incarnation, number});
+  store::set_origin(request.command, store::Origin{options_.self, options_.incarnation, number});
   proposals_.push_back(Proposal{number, std::move(request.command), ordered ? order_epoch_ : 0});
 }
 

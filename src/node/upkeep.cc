@@ -128,8 +128,7 @@ void Upkeep::check_quota(const store::Store& store) {
         "the data uses {} bytes of the quota of {}: only writes that free memory are accepted (delete data that is not "
         "needed, or raise --memory-quota on every member)",
         bytes, quota);
-    return propose(
-        store::AlarmChange{.member = options_.self.value, .kind = store::AlarmKind::NoSpace, .active = true});
+    return propose(store::AlarmChange{.member = options_.self, .kind = store::AlarmKind::NoSpace, .active = true});
   }
   logger_.info("the data uses {} bytes of the quota of {}: writes are accepted again", bytes, quota);
   for (store::AlarmChange& alarm : alarms) {
@@ -144,11 +143,11 @@ void Upkeep::raise_corrupt(const store::Store& store, const std::vector<MemberId
   const std::vector<store::AlarmChange> alarms = store.alarms();
   for (const MemberId member : members) {
     const bool known = std::ranges::any_of(alarms, [&](const store::AlarmChange& alarm) {
-      return alarm.kind == store::AlarmKind::Corrupt && alarm.member == member.value;
+      return alarm.kind == store::AlarmKind::Corrupt && alarm.member == member;
     });
     if (known) continue;
     logger_.error("raising the CORRUPT alarm for member {:x}", member.value);
-    propose(store::AlarmChange{.member = member.value, .kind = store::AlarmKind::Corrupt, .active = true});
+    propose(store::AlarmChange{.member = member, .kind = store::AlarmKind::Corrupt, .active = true});
   }
 }
 

@@ -66,7 +66,7 @@ TEST_F(UpkeepTest, AlarmIsRaisedAboveTheQuotaAndClearedWhenATenthIsFree) {  // c
   upkeep.check_quota(store);
   EXPECT_EQ(apply_proposals(), 1u) << "an alarm on its way is not proposed again";
   ASSERT_EQ(store.alarms().size(), 1u);
-  EXPECT_EQ(store.alarms()[0].member, 1u);
+  EXPECT_EQ(store.alarms()[0].member, MemberId(1));
   upkeep.check_quota(store);
   EXPECT_EQ(apply_proposals(), 0u);
   apply(store::DeleteRange{.range = {.begin = "large", .single = true}});
@@ -78,7 +78,7 @@ TEST_F(UpkeepTest, AlarmIsRaisedAboveTheQuotaAndClearedWhenATenthIsFree) {  // c
 
 TEST_F(UpkeepTest, AlarmOfAClientIsNotCleared) {
   apply(store::SettingsChange{.memory_quota_bytes = 100'000});
-  apply(store::AlarmChange{.member = 2, .kind = store::AlarmKind::NoSpace, .active = true});
+  apply(store::AlarmChange{.member = MemberId(2), .kind = store::AlarmKind::NoSpace, .active = true});
   upkeep.check_quota(store);
   EXPECT_EQ(apply_proposals(), 0u);
 }

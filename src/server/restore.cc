@@ -101,7 +101,7 @@ std::string describe(const std::string& path, const store::Store& store) {
                                  usage.keys, usage.leases);
   if (usage.leases > 0) text += "a restored lease or session has its full time again, counted from the first start\n";
   for (const store::AlarmChange& alarm : store.alarms()) {
-    text += fmt::format("the alarm {} of member {:x} was active; it is not restored\n",
+    text += fmt::format("the alarm {} of member {} was active; it is not restored\n",
                         alarm.kind == store::AlarmKind::Corrupt ? "CORRUPT" : "NOSPACE", alarm.member);
   }
   return text;

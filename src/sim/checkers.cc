@@ -57,7 +57,7 @@ std::vector<verify::RegisterCall> register_calls(const std::vector<verify::Call>
   for (const verify::Call& call : all) {
     if (!touches_register(call) || (cut && call.invoked >= *cut)) continue;
     out.push_back(register_call(call));
-    if (cut) out.back().outcome = verify::Outcome::Unknown;
+    if (cut) out.back().outcome = verify::CallOutcome::Unknown;
     if (out.size() == kRegisterCalls) cut = call.returned;
   }
   return out;
@@ -195,7 +195,7 @@ std::vector<verify::Violation> World::check_library() {
 std::vector<verify::Violation> World::check_members() {
   verify::Findings findings;
   for (const auto& [machine, member] : members_) {
-    for (const Error& error : member->complaints()) {
+    for (const Error& error : member->corruption_errors()) {
       findings.add("self-check", fmt::format("m{} stopped with a corruption error: {}", machine, error.message));
     }
   }

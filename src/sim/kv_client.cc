@@ -10,14 +10,14 @@
 
 namespace witan::sim {
 
-verify::Outcome outcome_of(const RpcResult& result, verify::Failure* failure) {
+verify::CallOutcome outcome_of(const RpcResult& result, verify::Failure* failure) {
   using enum wire::GrpcStatus;
-  if (result.ok()) return verify::Outcome::Ok;
-  if (result.outcome == RpcOutcome::NotSent) return verify::Outcome::Failed;
-  if (result.outcome == RpcOutcome::Lost) return verify::Outcome::Unknown;
+  if (result.ok()) return verify::CallOutcome::Ok;
+  if (result.outcome == RpcOutcome::NotSent) return verify::CallOutcome::Failed;
+  if (result.outcome == RpcOutcome::Lost) return verify::CallOutcome::Unknown;
   const auto named = [&](verify::Failure what) {
     if (failure != nullptr) *failure = what;
-    return verify::Outcome::Failed;
+    return verify::CallOutcome::Failed;
   };
   if (result.error == "etcdserver: mvcc: required revision has been compacted") {
     return named(verify::Failure::Compacted);
@@ -29,11 +29,11 @@ verify::Outcome outcome_of(const RpcResult& result, verify::Failure* failure) {
   // Members send these errors only for requests that are not in the log.
   if (result.error == "etcdserver: no leader" || result.error == "etcdserver: leader changed" ||
       result.error == "etcdserver: too many requests" || result.error == "etcdserver: rpc not supported for learner") {
-    return verify::Outcome::Failed;
+    return verify::CallOutcome::Failed;
   }
   const bool judged = result.status == InvalidArgument || result.status == FailedPrecondition ||
                       result.status == OutOfRange || result.status == NotFound || result.status == ResourceExhausted;
-  return judged ? verify::Outcome::Failed : verify::Outcome::Unknown;
+  return judged ? verify::CallOutcome::Failed : verify::CallOutcome::Unknown;
 }
 
 namespace {
@@ -174,7 +174,7 @@ void KvClient::done(verify::Call call, const RpcResult& result) {
   call.returned = now();
   verify::Failure failure = verify::Failure::None;
   call.outcome = outcome_of(result, &failure);
-  if (call.outcome == verify::Outcome::Ok) {
+  if (call.outcome == verify::CallOutcome::Ok) {
     call.reply = etcd::decode_reply(call.operation, result.message);
     learn(call);
   } else {
@@ -182,7 +182,7 @@ void KvClient::done(verify::Call call, const RpcResult& result) {
     // After an error the client sometimes connects to another member.
     if (rng_.chance(1, 5)) channel_.reconnect();
   }
-  if (call.outcome == verify::Outcome::Ok || may_change(call.operation)) history_.calls.push_back(std::move(call));
+  if (call.outcome == verify::CallOutcome::Ok || may_change(call.operation)) history_.calls.push_back(std::move(call));
   think();
 }
 

@@ -25,7 +25,7 @@ class Member;
 class Workload;
 class World;
 
-class LeaderChurn final : private Observer::Listener {
+class LeaderChurn final : private Observer::RaftListener {
  public:
   LeaderChurn(World& world, Operator& cluster_operator, Nemesis& nemesis, Rng rng);
   ~LeaderChurn() override;
@@ -48,7 +48,7 @@ class LeaderChurn final : private Observer::Listener {
     bool disk_stalled = false;
   };
 
-  // Observer::Listener
+  // Observer::RaftListener
   void raft_status(MachineId machine, const raft::Status& raft_status) override;
   void committed() override;
 

@@ -148,7 +148,7 @@ class LeaseClient final : public Workload {
                     busy_ = false;
                     call.returned = now();
                     call.outcome = outcome_of(result, &call.reply.failure);
-                    if (call.outcome == verify::Outcome::Ok) {
+                    if (call.outcome == verify::CallOutcome::Ok) {
                       call.reply = etcd::decode_reply(call.operation, result.message);
                     }
                     history_.calls.push_back(std::move(call));

@@ -104,10 +104,11 @@ class LibraryClient final : public Workload {
     later(milliseconds(20), milliseconds(800), [this] {
       if (stopping_) return;
       begin();
-      program_->put(fmt::format("{}{}", kKeyPrefix, rng_.below(context_.plan.clients.keys)), [this](verify::Outcome) {
-        end();
-        put_later();
-      });
+      program_->put(fmt::format("{}{}", kKeyPrefix, rng_.below(context_.plan.clients.keys)),
+                    [this](verify::CallOutcome) {
+                      end();
+                      put_later();
+                    });
     });
   }
 
@@ -124,9 +125,9 @@ class LibraryClient final : public Workload {
       // The library combines increments that begin at the same time.
       if (rng_.chance(1, 3)) {
         begin();
-        counter_->add(1, [this](verify::Outcome) { end(); });
+        counter_->add(1, [this](verify::CallOutcome) { end(); });
       }
-      counter_->add(rng_.between(1, 5), [done](verify::Outcome) { done(); });
+      counter_->add(rng_.between(1, 5), [done](verify::CallOutcome) { done(); });
     });
   }
 

@@ -122,7 +122,7 @@ class QueueClient : public Workload {
   void wrote(verify::Call call, const RpcResult& result) {
     call.returned = now();
     call.outcome = outcome_of(result, &call.reply.failure);
-    if (call.outcome == verify::Outcome::Ok) {
+    if (call.outcome == verify::CallOutcome::Ok) {
       call.reply = etcd::decode_reply(call.operation, result.message);
       if (std::get<verify::TxnReply>(call.reply.answer).succeeded) {
         history_.fenced_writes[queue_].push_back({.token = hold_->token, .revision = call.reply.revision});

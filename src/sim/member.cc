@@ -189,7 +189,7 @@ void Member::replace(std::vector<node::Options::Initial> cluster) {
 void Member::end_soon(uint64_t number, std::optional<Error> error) {
   context_.scheduler.at(context_.scheduler.now(), [this, number, error = std::move(error)]() mutable {
     if (!running() || process_->number != number) return;
-    if (error && error->code == Code::Corrupt && !damaged_) complaints_.push_back(*error);
+    if (error && error->code == Code::Corrupt && !damaged_) corruption_errors_.push_back(*error);
     last_error_ = std::move(error);
     end_process(false);
     disk_.release_locks();

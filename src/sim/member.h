@@ -63,7 +63,7 @@ class Member {
   // violation.
   void put_back(const Disk& copy);
   // Errors about damaged data on a disk that no fault has damaged.
-  const std::vector<Error>& complaints() const { return complaints_; }
+  const std::vector<Error>& corruption_errors() const { return corruption_errors_; }
   // The process has ended because of data that a fault damaged, so a restart would not help.
   bool refuses_to_start() const {
     return damaged_ && !running() && last_error_.has_value() &&
@@ -110,7 +110,7 @@ class Member {
   Process* process_ = nullptr;
   std::vector<std::unique_ptr<Process>> processes_;  // ended processes stay, because others may refer to their loops
   std::optional<Error> last_error_;
-  std::vector<Error> complaints_;
+  std::vector<Error> corruption_errors_;
   bool damaged_ = false;
   uint64_t id_ = 0;
   uint64_t cluster_id_ = 0;

@@ -140,9 +140,9 @@ void Observer::note_command(const raft::Entry& entry, const store::Store& store,
   stamps_ahead_ms_ = std::max(stamps_ahead_ms_, command->header.stamp.ms - Clock::right(scheduler_.now()).ms);
   // A request is proposed again only if it was certainly not applied (core P2).
   const store::Origin& origin = command->header.origin;
-  if (origin.member != 0 && !origins_.emplace(origin.member, origin.incarnation, origin.request).second) {
+  if (origin.member != kNoMember && !origins_.emplace(origin.member.value, origin.incarnation, origin.request).second) {
     findings_.add("twice", fmt::format("request {} of m{} is in the log twice, the second time at entry {}",
-                                       origin.request, machines_.machine_of(origin.member), entry.index));
+                                       origin.request, machines_.machine_of(origin.member.value), entry.index));
   }
   note_session(*command, store, changes != nullptr);
   if (const auto* grant = std::get_if<store::LeaseGrant>(&command->body)) {
@@ -155,7 +155,7 @@ void Observer::note_command(const raft::Entry& entry, const store::Store& store,
   } else if (const auto* revoke = std::get_if<store::LeaseRevoke>(&command->body)) {
     // The session was attached again after its end was proposed, so the session stays.
     if (!leases_ever_.contains(revoke->id.value) || store.lease(revoke->id)) return;
-    note_lease_end(revoke->id, command->header.origin.member == 0, store, changes);
+    note_lease_end(revoke->id, command->header.origin.member == kNoMember, store, changes);
   } else if (const auto* cleanup = std::get_if<store::LeaseCleanup>(&command->body)) {
     note_lease_end(cleanup->id, true, store, changes);
   } else if (const auto* compact = std::get_if<store::Compact>(&command->body)) {

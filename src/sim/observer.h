@@ -39,9 +39,9 @@ class Observer {
   };
 
   // Notified of events within the call of the member. An implementation must react in an event of its own.
-  class Listener {
+  class RaftListener {
    public:
-    virtual ~Listener() = default;
+    virtual ~RaftListener() = default;
     virtual void raft_status(MachineId machine, const raft::Status& raft_status) = 0;
     // Called when the next entry is known to be committed.
     virtual void committed() = 0;
@@ -51,7 +51,7 @@ class Observer {
   ~Observer();
   node::Observer& at(MachineId machine);
   // Sets the only listener; null removes it.
-  void listen(Listener* listener) { listener_ = listener; }
+  void listen(RaftListener* listener) { listener_ = listener; }
 
   const verify::Ledger& ledger() const { return ledger_; }
   // Returns the violations found since the last call.
@@ -114,7 +114,7 @@ class Observer {
   Scheduler& scheduler_;
   const Machines& machines_;
   Rng rng_;
-  Listener* listener_ = nullptr;
+  RaftListener* listener_ = nullptr;
   verify::Ledger ledger_;
   verify::Truth truth_;
   verify::Findings findings_;

@@ -123,17 +123,17 @@ void Program::observe(const std::string& name) {
 
 // ---- Keys ---------------------------------------------------------------------------------------
 
-void Program::put(const std::string& key, Function<void(verify::Outcome)> done) {
+void Program::put(const std::string& key, Function<void(verify::CallOutcome)> done) {
   const std::string value = unique_value();
   verify::Call call{
       .client = options_.number, .operation = verify::Put{.key = key, .value = value}, .invoked = now(), .reply = {}};
   const auto finish = [this](verify::Call ended, const Result<client::PutResponse>& response) {
     ended.returned = now();
     if (response) {
-      ended.outcome = verify::Outcome::Ok;
+      ended.outcome = verify::CallOutcome::Ok;
       ended.reply = {.revision = response->header.revision, .answer = verify::PutReply{}};
     } else if (client::certainly_not_done(response.error())) {
-      ended.outcome = verify::Outcome::Failed;
+      ended.outcome = verify::CallOutcome::Failed;
     }
     history_.calls.push_back(ended);
     return ended.outcome;

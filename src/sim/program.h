@@ -61,7 +61,7 @@ class Program {
 
   // ---- Keys
   // Writes a unique value. `done` gets the outcome.
-  void put(const std::string& key, Function<void(verify::Outcome)> done);
+  void put(const std::string& key, Function<void(verify::CallOutcome)> done);
   // Watches the keys that start with `prefix` from now on.
   void follow(const std::string& prefix);
 

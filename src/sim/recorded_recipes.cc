@@ -46,20 +46,20 @@ RecordedCounter::RecordedCounter(Program& program, const std::string& name)
     : program_(program), history_(counter_history(program.history(), name)),
       counter_(program.session(), recipe_key(name), kCounterTimeout) {}
 
-void RecordedCounter::add(int64_t n, Function<void(verify::Outcome)> done) {
+void RecordedCounter::add(int64_t n, Function<void(verify::CallOutcome)> done) {
   const Instant invoked = program_.now();
   // Other programs learn of an increment before it ends, so it is recorded at its beginning.
   const size_t index = history_.increments.size();
   history_.increments.push_back(
-      {.amount = n, .invoked = invoked, .returned = Instant::never(), .outcome = verify::Outcome::Unknown});
+      {.amount = n, .invoked = invoked, .returned = Instant::never(), .outcome = verify::CallOutcome::Unknown});
   counter_.add(n, [this, invoked, index, done = std::move(done)](const Result<int64_t>& value) mutable {
     verify::Increment& increment = history_.increments[index];
     increment.returned = program_.now();
     if (value) {
-      increment.outcome = verify::Outcome::Ok;
+      increment.outcome = verify::CallOutcome::Ok;
       history_.reads.push_back({.value = *value, .invoked = invoked, .returned = increment.returned});
     } else if (client::certainly_not_done(value.error())) {
-      increment.outcome = verify::Outcome::Failed;
+      increment.outcome = verify::CallOutcome::Failed;
     }
     done(increment.outcome);
   });

@@ -22,7 +22,7 @@ class RecordedCounter {
   RecordedCounter(Program& program, const std::string& name);
 
   // Adds `n` > 0.
-  void add(int64_t n, Function<void(verify::Outcome)> done);
+  void add(int64_t n, Function<void(verify::CallOutcome)> done);
   void read(Function<void()> done);
 
  private:

@@ -38,12 +38,12 @@ Answer& Answer::expect_ok() {
 }
 
 Answer& Answer::expect_failed() {
-  EXPECT_EQ(wait().outcome, verify::Outcome::Failed);
+  EXPECT_EQ(wait().outcome, verify::CallOutcome::Failed);
   return *this;
 }
 
 Answer& Answer::expect_unknown() {
-  EXPECT_EQ(wait().outcome, verify::Outcome::Unknown);
+  EXPECT_EQ(wait().outcome, verify::CallOutcome::Unknown);
   return *this;
 }
 

@@ -36,7 +36,7 @@ class Answer {
  public:
   struct Slot {
     std::optional<RpcResult> result;
-    verify::Outcome outcome = verify::Outcome::Unknown;
+    verify::CallOutcome outcome = verify::CallOutcome::Unknown;
     verify::Reply reply;  // for KV calls
   };
   Answer(Scenario& scenario, std::shared_ptr<Slot> slot) : scenario_(&scenario), slot_(std::move(slot)) {}

@@ -26,7 +26,7 @@ inline constexpr std::string_view kZnodeRoot = "/n";
 inline constexpr int64_t kMaxDrift = 30;
 
 // The outcome of a call that may change data (core P2).
-verify::Outcome outcome_of(const RpcResult& result, verify::Failure* failure = nullptr);
+verify::CallOutcome outcome_of(const RpcResult& result, verify::Failure* failure = nullptr);
 
 class Workload {
  public:

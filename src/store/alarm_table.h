@@ -19,12 +19,12 @@ class AlarmTable {
   }
   const std::vector<AlarmChange>& rows() const { return rows_; }  // by member, then kind
   // Raises or clears alarms and returns the changes. Raising an active alarm returns it again, as etcd does. Raising
-  // kind None does nothing. When clearing, member 0 means every member and None every kind.
+  // kind None does nothing. When clearing, kNoMember means every member and None every kind.
   std::vector<AlarmChange> apply(const AlarmChange& change);
 
  private:
   static Digest digest_of_row(const AlarmChange& row) {
-    return RowHash(RowHash::Kind::Alarm).number(row.member).number(static_cast<uint64_t>(row.kind)).value();
+    return RowHash(RowHash::Kind::Alarm).number(row.member.value).number(static_cast<uint64_t>(row.kind)).value();
   }
   static bool before(const AlarmChange& a, const AlarmChange& b) {
     return std::tie(a.member, a.kind) < std::tie(b.member, b.kind);
@@ -46,7 +46,7 @@ inline std::vector<AlarmChange> AlarmTable::apply(const AlarmChange& change) {
   }
   std::vector<AlarmChange> cleared;
   std::erase_if(rows_, [&](const AlarmChange& row) {
-    const bool gone = (change.member == 0 || change.member == row.member) &&
+    const bool gone = (change.member == kNoMember || change.member == row.member) &&
                       (change.kind == AlarmKind::None || change.kind == row.kind);
     if (gone) {
       digest_.remove(digest_of_row(row));

@@ -104,7 +104,7 @@ struct CommandFormat : MessageFormat {
   }
 
   static void fields(auto& v, Is<AlarmChange> auto& m) {
-    v.field(1, m.member);
+    v.field(1, m.member.value);
     v.field(2, m.kind, AlarmKind::Corrupt);
     v.field(3, m.active);
   }
@@ -172,7 +172,7 @@ void write_fixed_part(char* out, const Header& header, uint32_t feature_level) {
   out[kStampOffset - 1] = kStampTag;
   set_fixed64(out + kStampOffset, static_cast<uint64_t>(header.stamp.ms));
   out[kMemberOffset - 1] = kMemberTag;
-  set_fixed64(out + kMemberOffset, header.origin.member);
+  set_fixed64(out + kMemberOffset, header.origin.member.value);
   out[kIncarnationOffset - 1] = kIncarnationTag;
   set_fixed64(out + kIncarnationOffset, header.origin.incarnation);
   out[kRequestOffset - 1] = kRequestTag;
@@ -192,7 +192,7 @@ uint32_t feature_level_of(const Body& body) {
                       (grant != nullptr && grant->kind == LeaseKind::ZooKeeper) ||
                       (revoke != nullptr && revoke->generation != 0) ||
                       (settings != nullptr && settings->enforce_znode_quotas != 0);
-  return znodes ? kFeatureOfNodes : 1;
+  return znodes ? kFeatureOfZnodes : 1;
 }
 
 }  // namespace
@@ -212,14 +212,14 @@ void set_stamp(Blob& command, WallTime stamp) {
 void set_origin(Blob& command, const Origin& origin) {
   CHECK(has_fixed_part(command), "the bytes are not a command");
   char* const data = command.mutable_data();
-  set_fixed64(data + kMemberOffset, origin.member);
+  set_fixed64(data + kMemberOffset, origin.member.value);
   set_fixed64(data + kIncarnationOffset, origin.incarnation);
   set_fixed64(data + kRequestOffset, origin.request);
 }
 
 Result<Origin> origin_of(std::string_view command) {
   if (!has_fixed_part(command)) return fail(Code::Corrupt, "a log entry does not begin with the header of a command");
-  return Origin{.member = get_fixed64(command.data() + kMemberOffset),
+  return Origin{.member = MemberId(get_fixed64(command.data() + kMemberOffset)),
                 .incarnation = get_fixed64(command.data() + kIncarnationOffset),
                 .request = get_fixed64(command.data() + kRequestOffset)};
 }

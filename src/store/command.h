@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/blob.h"
+#include "base/member_id.h"
 #include "base/result.h"
 #include "base/time.h"
 #include "store/types.h"
@@ -191,7 +192,7 @@ struct LeaseCheckpoint {
 enum class AlarmKind : uint8_t { None = 0, NoSpace = 1, Corrupt = 2 };
 
 struct AlarmChange {
-  uint64_t member = 0;  // 0 when deactivating: all members
+  MemberId member = kNoMember;  // kNoMember when deactivating: all members
   AlarmKind kind = AlarmKind::None;
   bool active = false;
 };
@@ -215,9 +216,9 @@ using Body = std::variant<Nothing, Put, DeleteRange, Range, Txn, Compact, LeaseG
 // ---- The header (core C1) -----------------------------------------------------------------------
 
 struct Origin {
-  uint64_t member = 0;       // the member that replies to the client; 0: no client waits
-  uint64_t incarnation = 0;  // identifies the start of that member's process
-  uint64_t request = 0;      // unique within the incarnation
+  MemberId member = kNoMember;  // the member that replies to the client; kNoMember: no client waits
+  uint64_t incarnation = 0;     // identifies the start of that member's process
+  uint64_t request = 0;         // unique within the incarnation
   friend bool operator==(const Origin&, const Origin&) = default;
 };
 

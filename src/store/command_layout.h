@@ -9,7 +9,7 @@
 namespace witan::store {
 
 inline constexpr uint32_t kCommandFormat = 1;
-inline constexpr uint32_t kFeatureOfNodes = 2;   // sessions and znodes of the ZooKeeper view
+inline constexpr uint32_t kFeatureOfZnodes = 2;  // sessions and znodes of the ZooKeeper view
 inline constexpr uint32_t kFeatureOfEnding = 3;  // leases whose keys are deleted by several entries
 inline constexpr uint32_t kFeatureLevel = 3;     // the highest level that this program supports (core C5)
 

@@ -70,13 +70,14 @@ std::vector<Command> samples() {
   for (const Body& body : std::vector<Body>{
            Nothing{}, put, del, range, txn, Compact{Revision(12)}, LeaseGrant{LeaseId(3), LeaseKind::Consul, 1500},
            LeaseRevoke{LeaseId(INT64_MIN), LeaseKind::ZooKeeper}, LeaseCheckpoint{{{LeaseId(1), 2}, {LeaseId(3), 0}}},
-           AlarmChange{77, AlarmKind::Corrupt, true}, SettingsChange{-1, 1 << 20, 3000, -1, 7}, znode_samples(),
+           AlarmChange{MemberId(77), AlarmKind::Corrupt, true}, SettingsChange{-1, 1 << 20, 3000, -1, 7},
+           znode_samples(),
            ZnodeReads{{{ZnodeQuery::Ephemerals, "/a"}, {ZnodeQuery::Exists, ""}, {ZnodeQuery::Acl, "/"}}},
            SessionOpen{254, 0xffffff, 4000}, SessionAttach{LeaseId(-9), 5000},
            LeaseRevoke{LeaseId(4), LeaseKind::ZooKeeper, 3}, LeaseCleanup{LeaseId(-4)}}) {
     Command command{.body = body};
     command.header.stamp = WallTime{-123456789};
-    command.header.origin = {.member = ~uint64_t{0}, .incarnation = 2, .request = 3};
+    command.header.origin = {.member = MemberId(~uint64_t{0}), .incarnation = 2, .request = 3};
     command.header.session = LeaseId(-7);
     command.header.attach_generation = 8;
     command.header.principals = {"root", ""};
@@ -183,12 +184,12 @@ TEST(Command, NewCommandsNeedHigherFeatureLevels) {
   EXPECT_EQ(level(LeaseRevoke{.id = LeaseId(1)}), 1u);
   EXPECT_EQ(level(SettingsChange{.history_bytes = 5}), 1u);
   EXPECT_EQ(level(LeaseGrant{.id = LeaseId(1)}), 1u);
-  EXPECT_EQ(level(LeaseGrant{.id = LeaseId(1), .kind = LeaseKind::ZooKeeper}), kFeatureOfNodes);
-  EXPECT_EQ(level(ZnodeTxn{}), kFeatureOfNodes);
-  EXPECT_EQ(level(SessionOpen{}), kFeatureOfNodes);
-  EXPECT_EQ(level(SessionAttach{}), kFeatureOfNodes);
-  EXPECT_EQ(level(LeaseRevoke{.id = LeaseId(1), .kind = LeaseKind::ZooKeeper, .generation = 1}), kFeatureOfNodes);
-  EXPECT_EQ(level(SettingsChange{.enforce_znode_quotas = 1}), kFeatureOfNodes);
+  EXPECT_EQ(level(LeaseGrant{.id = LeaseId(1), .kind = LeaseKind::ZooKeeper}), kFeatureOfZnodes);
+  EXPECT_EQ(level(ZnodeTxn{}), kFeatureOfZnodes);
+  EXPECT_EQ(level(SessionOpen{}), kFeatureOfZnodes);
+  EXPECT_EQ(level(SessionAttach{}), kFeatureOfZnodes);
+  EXPECT_EQ(level(LeaseRevoke{.id = LeaseId(1), .kind = LeaseKind::ZooKeeper, .generation = 1}), kFeatureOfZnodes);
+  EXPECT_EQ(level(SettingsChange{.enforce_znode_quotas = 1}), kFeatureOfZnodes);
   EXPECT_EQ(level(SettingsChange{.lease_keys_at_once = 1}), kFeatureOfEnding);
   EXPECT_EQ(level(LeaseCleanup{.id = LeaseId(1)}), kFeatureOfEnding);
 }
@@ -197,9 +198,9 @@ TEST(Command, StampAndOriginAreSetInPlace) {
   Command command{.body = Put{.key = "key", .value = "value"}};
   Blob bytes = encode(command);
   set_stamp(bytes, WallTime{42});
-  set_origin(bytes, {.member = 1, .incarnation = 2, .request = 3});
+  set_origin(bytes, {.member = MemberId(1), .incarnation = 2, .request = 3});
   command.header.stamp = WallTime{42};
-  command.header.origin = {.member = 1, .incarnation = 2, .request = 3};
+  command.header.origin = {.member = MemberId(1), .incarnation = 2, .request = 3};
   EXPECT_EQ(bytes.view(), encode(command).view());
   EXPECT_EQ(*origin_of(bytes), command.header.origin);
 }

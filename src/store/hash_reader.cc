@@ -35,7 +35,7 @@ void HashReader::Progress::add(std::string_view key, const Version& version) {
   out.hash = crc32c(version.value.view(), out.hash);
 }
 
-Outcome<HashReader> Store::start_hash(Revision revision) const {
+OrFailure<HashReader> Store::start_hash(Revision revision) const {
   const Failure failure = state_->readable(revision);
   if (failure) return std::unexpected(failure);
   const HashKv begin{.hashed = revision > Revision(0) ? revision : state_->revision, .compacted = state_->compacted};

@@ -82,7 +82,7 @@ void HiddenTable::set(std::string_view path, VersionRef version) {
 }
 
 void HiddenTable::erase(std::string_view path, Revision at) {
-  CHECK(!is_base(path), "{} is a base node and cannot be deleted", path);
+  CHECK(!is_base(path), "{} is a base znode and cannot be deleted", path);
   take(path);
   const std::string_view parent = parent_of(path);
   HiddenRow above = take(parent);

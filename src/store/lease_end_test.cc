@@ -101,7 +101,7 @@ TEST(LeaseEnd, SnapshotsAndNewClustersKeepEndingLeases) {
 TEST(LeaseEnd, CleanupFailsDuringACorruptAlarm) {
   Ending t;
   t.must(LeaseRevoke{.id = kLease});
-  t.must(AlarmChange{.member = 1, .kind = AlarmKind::Corrupt, .active = true});
+  t.must(AlarmChange{.member = MemberId(1), .kind = AlarmKind::Corrupt, .active = true});
   EXPECT_EQ(t.clean_up(), Reason::CorruptCluster);
   t.must(AlarmChange{});
   EXPECT_EQ(t.clean_up(), Reason::None);

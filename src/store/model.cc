@@ -291,7 +291,7 @@ AlarmResult Model::change_alarm(const AlarmChange& a) {
     return result;
   }
   std::erase_if(alarms, [&](const auto& one) {
-    const bool member = a.member == 0 || a.member == one.first;
+    const bool member = a.member == kNoMember || a.member == one.first;
     const bool gone = member && (a.kind == AlarmKind::None || a.kind == one.second);
     if (gone) result.changed.push_back({.member = one.first, .kind = one.second});
     return gone;

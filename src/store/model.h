@@ -82,7 +82,7 @@ struct Model : Present {
   std::map<int64_t, std::vector<Changed>> history;  // the changes of every revision
   std::map<int64_t, int64_t> stamps;                // the largest stamp at each revision
   std::map<int64_t, Lease> leases;
-  std::set<std::pair<uint64_t, AlarmKind>> alarms;
+  std::set<std::pair<MemberId, AlarmKind>> alarms;
   int64_t largest_stamp = 0;
 
   // Applies a command to the model. Requires that a LeaseGrant contains the id of the lease.

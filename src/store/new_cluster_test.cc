@@ -94,7 +94,7 @@ TEST(NewCluster, LeasesGetTheirFullTtlAndNewLeasesAnUnusedId) {
 
 TEST(NewCluster, AlarmsOfTheOldMembersAreCleared) {
   Tester t;
-  t.must(AlarmChange{.member = 3, .kind = AlarmKind::NoSpace, .active = true});
+  t.must(AlarmChange{.member = MemberId(3), .kind = AlarmKind::NoSpace, .active = true});
   ASSERT_TRUE(t.store.begin_cluster(7, 0));
   EXPECT_TRUE(t.store.alarms().empty());
 }

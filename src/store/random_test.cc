@@ -276,7 +276,7 @@ class Dice {
       case 7: return LeaseCheckpoint{{{lease(), rng_.between(-1, 9000)}, {lease(), rng_.between(0, 100)}}};
       case 8:
         if (!rng_.chance(1, 3)) return Nothing{};
-        return AlarmChange{rng_.below(3), static_cast<AlarmKind>(rng_.below(3)), rng_.chance(1, 4)};
+        return AlarmChange{MemberId(rng_.below(3)), static_cast<AlarmKind>(rng_.below(3)), rng_.chance(1, 4)};
       case 9: return Compact{Revision(rng_.between(std::max<int64_t>(model.compacted - 1, current - 12), current + 1))};
       case 10: return read(current);
       case 11:
@@ -405,8 +405,8 @@ class RandomStream : public testing::TestWithParam<uint64_t> {
   void check_range() {
     const Range r = dice_.read(model_.revision);
     const auto failure = model_.unreadable(r.revision.value);
-    const Outcome<RangeResult> got = store_.range(r);
-    Outcome<RangeReader> reader = store_.start_range(r);
+    const OrFailure<RangeResult> got = store_.range(r);
+    OrFailure<RangeReader> reader = store_.start_range(r);
     ASSERT_EQ(failure.has_value(), !got.has_value());
     ASSERT_EQ(failure.has_value(), !reader.has_value());
     if (failure) {

@@ -44,7 +44,7 @@ TEST(Session, IdsAreUniqueAndBeginWithTheMembersNumber) {
 
 TEST(Session, OpensUnderANospaceAlarmSoThatClientsCanDelete) {
   Sessions t;
-  t.must(AlarmChange{.member = 1, .kind = AlarmKind::NoSpace, .active = true});
+  t.must(AlarmChange{.member = MemberId(1), .kind = AlarmKind::NoSpace, .active = true});
   const LeaseGrantResult session = t.open(1);
   EXPECT_EQ(t.write(session.id, session.generation), Reason::NoSpace);
   EXPECT_EQ(t.end(session.id, session.generation), Reason::None);

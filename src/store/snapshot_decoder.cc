@@ -228,7 +228,7 @@ bool SnapshotDecoder::Progress::read_alarm(std::string_view body) {
   AlarmChange alarm{.active = true};
   uint64_t kind = 0;
   while (r.next()) {
-    if (r.field() == 1) alarm.member = r.uint();
+    if (r.field() == 1) alarm.member = MemberId(r.uint());
     if (r.field() == 2) kind = r.uint();
   }
   if (!r.ok() || kind < 1 || kind > static_cast<uint64_t>(AlarmKind::Corrupt)) return false;

@@ -43,7 +43,7 @@ struct SnapshotEncoder::Progress {
     write_position();
     for (const AlarmChange& alarm : s.alarms.rows()) {
       record(head, RecordType::Alarm, [&](FieldWriter& w) {
-        w.uint(1, alarm.member);
+        w.uint(1, alarm.member.value);
         w.uint(2, static_cast<uint64_t>(alarm.kind));
       });
     }

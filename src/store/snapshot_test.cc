@@ -31,7 +31,7 @@ void fill(Tester& t) {
                          {DeleteRange{.range = {.begin = "/a/b", .single = true}}}}});
   t.put("owned", "z", 5);
   t.must(Compact{Revision(at)});
-  t.must(AlarmChange{.member = 3, .kind = AlarmKind::NoSpace, .active = true});
+  t.must(AlarmChange{.member = MemberId(3), .kind = AlarmKind::NoSpace, .active = true});
   t.must(SettingsChange{.memory_quota_bytes = 99, .history_bytes = 77, .min_lease_ttl_ms = 55});
 }
 
@@ -220,7 +220,7 @@ TEST(Snapshot, RestoresAllTablesAndTheRemainingHistory) {
   EXPECT_EQ(copy.largest_stamp(), WallTime{2000});
   EXPECT_EQ(copy.settings().min_lease_ttl_ms, 55);
   ASSERT_EQ(copy.alarms().size(), 1u);
-  EXPECT_EQ(copy.alarms()[0].member, 3u);
+  EXPECT_EQ(copy.alarms()[0].member, MemberId(3));
   EXPECT_EQ(copy.lease(LeaseId(5))->remaining_ms, 1234);
   EXPECT_EQ(copy.lease(LeaseId(-6))->kind, LeaseKind::Consul);
   ASSERT_EQ(copy.lease_keys(LeaseId(5)).size(), 1u);
@@ -284,7 +284,7 @@ TEST(Snapshot, WritesDuringEncodingAreNotIncluded) {
 TEST(Snapshot, MeasuredSizeIsExact) {
   Tester t;
   fill(t);
-  t.must(AlarmChange{.member = 3, .kind = AlarmKind::NoSpace, .active = false});
+  t.must(AlarmChange{.member = MemberId(3), .kind = AlarmKind::NoSpace, .active = false});
   t.put("big", std::string(100'000, 'x'));
   t.put("empty", "");
   for (int i = 0; i < 50; ++i) t.grant(100 + i);

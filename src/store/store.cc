@@ -55,7 +55,7 @@ Digest Store::digest() const {
 
 VersionRef Store::get(std::string_view key) const { return VersionChain::share(state_->index.latest(key)); }
 
-Outcome<RangeResult> Store::range(const Range& range) const {
+OrFailure<RangeResult> Store::range(const Range& range) const {
   const Failure failure = state_->readable(range.revision);
   if (failure) return std::unexpected(failure);
   Scan scan(*state_, range, range.revision > Revision(0) ? range.revision : state_->revision, nullptr);
@@ -63,7 +63,7 @@ Outcome<RangeResult> Store::range(const Range& range) const {
   return scan.finish();
 }
 
-Outcome<RangeReader> Store::start_range(const Range& range) const {
+OrFailure<RangeReader> Store::start_range(const Range& range) const {
   const Failure failure = state_->readable(range.revision);
   if (failure) return std::unexpected(failure);
   auto scan =
@@ -88,8 +88,8 @@ Revision RangeReader::read_at() const { return scan_->at(); }
 
 // ---- History ------------------------------------------------------------------------------------
 
-Outcome<HistorySlice> Store::history(Revision from, std::span<const KeyRange> ranges, size_t max_changes,
-                                     size_t max_bytes) const {
+OrFailure<HistorySlice> Store::history(Revision from, std::span<const KeyRange> ranges, size_t max_changes,
+                                       size_t max_bytes) const {
   if (from < state_->compacted) {
     return std::unexpected(Failure{.reason = Reason::RevisionCompacted, .compacted = state_->compacted});
   }

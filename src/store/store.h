@@ -39,7 +39,7 @@ struct Settings {
 
 // The result of a read. Contains a Failure instead of an Error, because APIs map its Reason to their own codes.
 template <class T>
-using Outcome = std::expected<T, Failure>;
+using OrFailure = std::expected<T, Failure>;
 
 struct Applied {
   Reply reply;
@@ -122,23 +122,23 @@ class Store {
   VersionRef get(std::string_view key) const;
   // Reads a range in one step; only for ranges that are known to be small. Counting never visits keys (core S5).
   // Failures: RevisionCompacted, RevisionInFuture.
-  Outcome<RangeResult> range(const Range& range) const;
+  OrFailure<RangeResult> range(const Range& range) const;
   // Starts to read a range in slices. Copies the strings of `range`. Failures: as in range().
-  Outcome<RangeReader> start_range(const Range& range) const;
+  OrFailure<RangeReader> start_range(const Range& range) const;
   // Evaluates a transaction that contains only ranges (also nested ones) on the current state, without a log entry.
   // Requires that it has no put or delete. The failure in the reply is as in apply().
   Reply read(const Txn& txn) const;
   // The strings of `txn` must outlive the reader.
   TxnReader start_txn(Txn txn) const;
   // Starts to compute HashKv; 0: the current revision. Failures: RevisionCompacted, RevisionInFuture.
-  Outcome<HashReader> start_hash(Revision revision) const;
+  OrFailure<HashReader> start_hash(Revision revision) const;
 
   // ---- History for watches (core S1, F3) --------------------------------------------------------
   // Returns the changes of revisions >= `from` whose key is in one of `ranges`, oldest first. Visits about
   // `max_changes` changes and returns about `max_bytes`, but always completes at least one revision. If from >
   // revision(), the slice is empty and through == revision(). Failure: RevisionCompacted if from < compacted().
-  Outcome<HistorySlice> history(Revision from, std::span<const KeyRange> ranges, size_t max_changes,
-                                size_t max_bytes) const;
+  OrFailure<HistorySlice> history(Revision from, std::span<const KeyRange> ranges, size_t max_changes,
+                                  size_t max_bytes) const;
   // The newest revision whose stamp is not after `stamp`; at least compacted(). The leader compacts to this revision to
   // keep the history of a time span.
   Revision revision_as_of(WallTime stamp) const;

@@ -603,16 +603,16 @@ TEST(Store, NoSpaceAlarmRejectsOnlyGrowth) {
   Tester t;
   t.grant(7);
   t.put("a", "1", 7);
-  t.must(AlarmChange{.member = 1, .kind = AlarmKind::NoSpace, .active = true});
+  t.must(AlarmChange{.member = MemberId(1), .kind = AlarmKind::NoSpace, .active = true});
   EXPECT_EQ(reason_of(t.apply(Put{.key = "b"})), Reason::NoSpace);
   EXPECT_EQ(reason_of(t.apply(LeaseGrant{.id = LeaseId(8)})), Reason::NoSpace);
   EXPECT_EQ(reason_of(t.apply(Txn{.failure = {{Txn{.success = {{Put{.key = "b"}}}}}}})), Reason::NoSpace);
   EXPECT_EQ(reason_of(t.apply(Txn{.success = {{DeleteRange{}}}})), Reason::None);
   EXPECT_EQ(reason_of(t.apply(LeaseRevoke{.id = LeaseId(7)})), Reason::None);
   EXPECT_EQ(reason_of(t.apply(Compact{t.store.revision()})), Reason::None);
-  t.must(AlarmChange{.member = 2, .kind = AlarmKind::NoSpace, .active = true});
+  t.must(AlarmChange{.member = MemberId(2), .kind = AlarmKind::NoSpace, .active = true});
   EXPECT_EQ(t.store.alarms().size(), 2u);
-  const Applied cleared = t.apply(AlarmChange{.member = 0, .kind = AlarmKind::NoSpace, .active = false});
+  const Applied cleared = t.apply(AlarmChange{.member = kNoMember, .kind = AlarmKind::NoSpace, .active = false});
   EXPECT_EQ(std::get<AlarmResult>(cleared.reply.result).changed.size(), 2u);
   EXPECT_EQ(t.put("b"), 4);
 }
@@ -621,13 +621,13 @@ TEST(Store, CorruptAlarmRejectsAllButRepair) {
   Tester t;
   t.grant(7);
   t.put("a");
-  t.must(AlarmChange{.member = 1, .kind = AlarmKind::Corrupt, .active = true});
+  t.must(AlarmChange{.member = MemberId(1), .kind = AlarmKind::Corrupt, .active = true});
   for (const Body& body : std::vector<Body>{Put{.key = "b"}, DeleteRange{}, Txn{}, Compact{Revision(2)}, LeaseGrant{},
                                             LeaseRevoke{.id = LeaseId(7)}}) {
     EXPECT_EQ(reason_of(t.apply(body)), Reason::CorruptCluster);
   }
   EXPECT_EQ(t.list(), "a=v") << "reads are allowed";
-  t.must(AlarmChange{.member = 1, .active = false});
+  t.must(AlarmChange{.member = MemberId(1), .active = false});
   EXPECT_EQ(t.put("b"), 3);
 }
 
@@ -647,7 +647,7 @@ TEST(Store, DigestDependsOnTheStateNotOnItsHistory) {
   EXPECT_NE(a.store.digest(), before);
   a.must(LeaseRevoke{.id = LeaseId(9)});
   EXPECT_EQ(a.store.digest(), before);
-  a.must(AlarmChange{.member = 1, .kind = AlarmKind::NoSpace, .active = true});
+  a.must(AlarmChange{.member = MemberId(1), .kind = AlarmKind::NoSpace, .active = true});
   EXPECT_NE(a.store.digest(), before);
   a.must(AlarmChange{.active = false});
   EXPECT_EQ(a.store.digest(), before);

@@ -56,7 +56,7 @@ struct Tester {
   std::string list(KeyRangeView range = {}, int64_t revision = 0) const {
     return text(store.range({.range = range, .revision = Revision(revision)}));
   }
-  static std::string text(const Outcome<RangeResult>& result) {
+  static std::string text(const OrFailure<RangeResult>& result) {
     if (!result) return fmt::format("failure {}", static_cast<int>(result.error().reason));
     std::string out;
     for (const KeyVersion& item : result->items)

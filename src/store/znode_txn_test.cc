@@ -290,12 +290,12 @@ TEST(ZnodeMulti, AnEmptyTransactionChangesNothing) {
 TEST(ZnodeMulti, AlarmsRefuseWrites) {
   Tree t;
   t.create("/a");
-  t.must(AlarmChange{.member = 1, .kind = AlarmKind::NoSpace, .active = true});
+  t.must(AlarmChange{.member = MemberId(1), .kind = AlarmKind::NoSpace, .active = true});
   EXPECT_EQ(t.create("/b"), Reason::NoSpace);
   EXPECT_EQ(t.set("/a"), Reason::NoSpace);
   EXPECT_EQ(t.one(CheckZnode{.path = "/a"}), Reason::None);
   EXPECT_EQ(t.del("/a"), Reason::None) << "deletions are allowed, because they free memory";
-  t.must(AlarmChange{.member = 1, .kind = AlarmKind::Corrupt, .active = true});
+  t.must(AlarmChange{.member = MemberId(1), .kind = AlarmKind::Corrupt, .active = true});
   EXPECT_EQ(t.del("/a"), Reason::CorruptCluster);
 }
 

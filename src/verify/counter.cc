@@ -10,8 +10,8 @@ std::vector<Violation> check_counter(const CounterHistory& counter) {
     int64_t least = 0;
     int64_t most = 0;
     for (const Increment& increment : counter.increments) {
-      if (increment.outcome == Outcome::Ok && increment.returned < read.invoked) least += increment.amount;
-      if (increment.outcome != Outcome::Failed && increment.invoked < read.returned) most += increment.amount;
+      if (increment.outcome == CallOutcome::Ok && increment.returned < read.invoked) least += increment.amount;
+      if (increment.outcome != CallOutcome::Failed && increment.invoked < read.returned) most += increment.amount;
     }
     const std::vector<std::string> window{
         fmt::format("read [{}, {}]", describe(read.invoked), describe(read.returned))};

@@ -21,7 +21,7 @@ struct Increment {
   int64_t amount = 1;  // > 0
   Instant invoked;
   Instant returned;
-  Outcome outcome = Outcome::Unknown;
+  CallOutcome outcome = CallOutcome::Unknown;
 };
 
 struct CounterRead {

@@ -10,9 +10,9 @@ namespace {
 // 5 acknowledged, 3 unknown, 7 certainly not done; then one read.
 CounterHistory counter_with(int64_t value) {
   return {.name = "counter",
-          .increments = {{.amount = 5, .invoked = at_ms(1), .returned = at_ms(2), .outcome = Outcome::Ok},
-                         {.amount = 3, .invoked = at_ms(2), .returned = at_ms(9), .outcome = Outcome::Unknown},
-                         {.amount = 7, .invoked = at_ms(3), .returned = at_ms(4), .outcome = Outcome::Failed}},
+          .increments = {{.amount = 5, .invoked = at_ms(1), .returned = at_ms(2), .outcome = CallOutcome::Ok},
+                         {.amount = 3, .invoked = at_ms(2), .returned = at_ms(9), .outcome = CallOutcome::Unknown},
+                         {.amount = 7, .invoked = at_ms(3), .returned = at_ms(4), .outcome = CallOutcome::Failed}},
           .reads = {{.value = value, .invoked = at_ms(20), .returned = at_ms(21)}}};
 }
 

@@ -65,8 +65,8 @@ class CallChecker {
     index_values();
     check_history();
     for (size_t call = 0; call < calls_.size(); ++call) {
-      if (calls_[call].outcome == Outcome::Ok) check_ok(call);
-      if (calls_[call].outcome == Outcome::Failed) check_not_applied(call);
+      if (calls_[call].outcome == CallOutcome::Ok) check_ok(call);
+      if (calls_[call].outcome == CallOutcome::Failed) check_not_applied(call);
     }
     check_causes();
     check_real_time();
@@ -77,7 +77,7 @@ class CallChecker {
   void index_values() {
     for (size_t call = 0; call < calls_.size(); ++call) {
       for (const Put& put : parts<Put>(calls_[call].operation)) writers_[put.value].push_back(call);
-      if (calls_[call].outcome == Outcome::Unknown && !parts<Delete>(calls_[call].operation).empty()) {
+      if (calls_[call].outcome == CallOutcome::Unknown && !parts<Delete>(calls_[call].operation).empty()) {
         unknown_deleters_.push_back(call);
       }
     }
@@ -272,7 +272,7 @@ class CallChecker {
 
   bool could_have_made(size_t index, int64_t revision) const {
     const Call& call = calls_[index];
-    return call.outcome == Outcome::Unknown && truth_.when(revision) >= call.invoked &&
+    return call.outcome == CallOutcome::Unknown && truth_.when(revision) >= call.invoked &&
            evaluate(truth_, call.operation, revision - 1).changes == truth_.changes(revision);
   }
 
@@ -325,7 +325,7 @@ class CallChecker {
 
   void check_position(size_t index, const Position& floor) {
     const Call& call = calls_[index];
-    if (call.outcome == Outcome::Failed) return check_refusal(index, floor);
+    if (call.outcome == CallOutcome::Failed) return check_refusal(index, floor);
     const std::optional<int64_t>& position = positions_[index];
     if (!position || call.serializable || floor.value == 0) return;
     if (*position >= floor.value) return;  // rule `claim` reports two writes with equal positions
@@ -393,7 +393,7 @@ std::string describe(const Call& call) {
   std::string text = fmt::format("client {} member {} [{}, {}] {}{}: {}", call.client, call.member,
                                  describe(call.invoked), describe(call.returned), outcome_name(call.outcome),
                                  call.serializable ? " serializable" : "", describe(call.operation));
-  const bool answered = call.outcome == Outcome::Ok || call.reply.failure != Failure::None;
+  const bool answered = call.outcome == CallOutcome::Ok || call.reply.failure != Failure::None;
   return answered ? text + " => " + describe(call.reply) : text;
 }
 

@@ -44,7 +44,7 @@ struct Call {
   Operation operation;
   Instant invoked;
   Instant returned;  // for an Unknown call: when the client stopped waiting
-  Outcome outcome = Outcome::Unknown;
+  CallOutcome outcome = CallOutcome::Unknown;
   Reply reply;                // for a Failed call only `failure` is set, and only if the server gave a reason
   bool serializable = false;  // a read that may return an old revision
 };

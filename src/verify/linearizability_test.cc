@@ -20,7 +20,7 @@ struct History {
 
   // Adds a successful call of a new client. It is invoked, applied and returned one millisecond apart.
   Call& ok(const Operation& operation) {
-    Call call{.client = static_cast<int>(calls.size()), .operation = operation, .outcome = Outcome::Ok};
+    Call call{.client = static_cast<int>(calls.size()), .operation = operation, .outcome = CallOutcome::Ok};
     call.invoked = at_ms(++now);
     call.reply = commit(truth, operation, at_ms(++now));
     call.returned = at_ms(++now);
@@ -31,13 +31,13 @@ struct History {
 
   // Adds a call whose reply was lost.
   Call& unknown(const Operation& operation, bool applied) {
-    Call call{.operation = operation, .invoked = at_ms(++now), .outcome = Outcome::Unknown};
+    Call call{.operation = operation, .invoked = at_ms(++now), .outcome = CallOutcome::Unknown};
     if (applied) commit(truth, operation, at_ms(++now));
     call.returned = at_ms(++now);
     return calls.emplace_back(std::move(call));
   }
   Call& failed(const Operation& operation, Failure failure = Failure::None) {
-    Call call{.operation = operation, .invoked = at_ms(++now), .outcome = Outcome::Failed};
+    Call call{.operation = operation, .invoked = at_ms(++now), .outcome = CallOutcome::Failed};
     call.returned = at_ms(++now);
     call.reply.failure = failure;
     return calls.emplace_back(std::move(call));
@@ -141,7 +141,7 @@ TEST(Linearizability, ReassignsAnUnknownDeleteThatIsNeededElsewhere) {
 TEST(Linearizability, AcceptsOverlappingCallsInAnyOrder) {
   History history;
   history.put("a", "1");
-  Call slow{.operation = Range{.begin = "a"}, .invoked = at_ms(++history.now), .outcome = Outcome::Ok};
+  Call slow{.operation = Range{.begin = "a"}, .invoked = at_ms(++history.now), .outcome = CallOutcome::Ok};
   slow.reply = evaluate(history.truth, slow.operation, 2).reply;
   history.put("a", "2");
   slow.returned = at_ms(++history.now);
@@ -332,7 +332,7 @@ TEST(Linearizability, RejectsAnUnknownCallAppliedBeforeItWasInvoked) {
 
 TEST(Linearizability, RejectsAFailedCallThatWasApplied) {
   History history;
-  history.unknown(Put{.key = "a", .value = "1"}, true).outcome = Outcome::Failed;
+  history.unknown(Put{.key = "a", .value = "1"}, true).outcome = CallOutcome::Failed;
   EXPECT_BROKEN(history, "not-applied", "unexplained");
 }
 

@@ -6,11 +6,11 @@
 
 namespace witan::verify {
 
-std::string_view outcome_name(Outcome outcome) {
+std::string_view outcome_name(CallOutcome outcome) {
   switch (outcome) {
-    case Outcome::Ok: return "ok";
-    case Outcome::Failed: return "failed";
-    case Outcome::Unknown: return "unknown";
+    case CallOutcome::Ok: return "ok";
+    case CallOutcome::Failed: return "failed";
+    case CallOutcome::Unknown: return "unknown";
   }
   return "?";
 }

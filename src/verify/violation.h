@@ -23,13 +23,13 @@ struct Violation {
 };
 
 // Outcome of a call as its client knows it (core P2).
-enum class Outcome : uint8_t {
+enum class CallOutcome : uint8_t {
   Ok,       // applied, and the reply has the result
   Failed,   // certainly not applied, neither then nor later
   Unknown,  // may be applied, possibly after the client stopped waiting
 };
 
-std::string_view outcome_name(Outcome outcome);
+std::string_view outcome_name(CallOutcome outcome);
 
 // Collects at most kMost violations. One fault can break thousands of calls, and the first few are enough to find it.
 class Findings {

@@ -78,8 +78,8 @@ class Search {
   }
 
   void add(const RegisterCall& call) {
-    if (call.outcome == Outcome::Failed) return;
-    Item item{.certain = call.outcome == Outcome::Ok, .invoked = call.invoked};
+    if (call.outcome == CallOutcome::Failed) return;
+    Item item{.certain = call.outcome == CallOutcome::Ok, .invoked = call.invoked};
     item.returned = item.certain ? call.returned : Instant::never();
     if (const auto* read = std::get_if<RegisterRead>(&call.action)) {
       if (!item.certain) return;
@@ -177,11 +177,11 @@ class Search {
 std::vector<RegisterCall> until(const std::vector<RegisterCall>& calls, Instant end) {
   std::vector<RegisterCall> kept;
   for (const RegisterCall& call : calls) {
-    if (call.outcome == Outcome::Failed || call.invoked > end) continue;
-    const bool open = call.outcome == Outcome::Ok && call.returned > end;
+    if (call.outcome == CallOutcome::Failed || call.invoked > end) continue;
+    const bool open = call.outcome == CallOutcome::Ok && call.returned > end;
     if (open && std::holds_alternative<RegisterRead>(call.action)) continue;
     kept.push_back(call);
-    if (open) kept.back().outcome = Outcome::Unknown;
+    if (open) kept.back().outcome = CallOutcome::Unknown;
   }
   return kept;
 }
@@ -195,7 +195,7 @@ class Shrinker {
   std::vector<RegisterCall> shrink(const std::vector<RegisterCall>& calls) {
     std::vector<Instant> ends;
     for (const RegisterCall& call : calls) {
-      if (call.outcome == Outcome::Ok) ends.push_back(call.returned);
+      if (call.outcome == CallOutcome::Ok) ends.push_back(call.returned);
     }
     std::ranges::sort(ends);
     const auto end = std::ranges::partition_point(ends, [&](Instant at) { return !is_impossible(until(calls, at)); });
@@ -265,14 +265,14 @@ RegisterResult check_register(const std::vector<RegisterCall>& calls, const Regi
 std::string describe(const RegisterCall& call) {
   std::string action = "delete";
   if (const auto* read = std::get_if<RegisterRead>(&call.action)) {
-    action = call.outcome == Outcome::Ok ? "read " + text_of(read->value) : "read";
+    action = call.outcome == CallOutcome::Ok ? "read " + text_of(read->value) : "read";
   } else if (const auto* write = std::get_if<RegisterWrite>(&call.action)) {
     action = "write " + printable(write->value);
   } else if (const auto* swap = std::get_if<RegisterCompareAndSet>(&call.action)) {
     action = fmt::format("swap {} for {}", text_of(swap->expected), text_of(swap->desired));
-    if (call.outcome == Outcome::Ok) action += swap->swapped ? " => yes" : " => no";
+    if (call.outcome == CallOutcome::Ok) action += swap->swapped ? " => yes" : " => no";
   }
-  const Instant returned = call.outcome == Outcome::Unknown ? Instant::never() : call.returned;
+  const Instant returned = call.outcome == CallOutcome::Unknown ? Instant::never() : call.returned;
   return fmt::format("[{}, {}] {}: {}", describe(call.invoked), describe(returned), outcome_name(call.outcome), action);
 }
 

@@ -39,7 +39,7 @@ struct RegisterCall {
   // Meaningful for an Ok call only. A Failed call never takes effect, an Unknown call at any time after `invoked` or
   // never.
   Instant returned;
-  Outcome outcome = Outcome::Ok;
+  CallOutcome outcome = CallOutcome::Ok;
 };
 
 struct RegisterOptions {

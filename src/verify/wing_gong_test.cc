@@ -12,7 +12,7 @@ namespace witan::verify {
 namespace {
 
 RegisterCall call(decltype(RegisterCall::action) action, int64_t invoked, int64_t returned,
-                  Outcome outcome = Outcome::Ok) {
+                  CallOutcome outcome = CallOutcome::Ok) {
   return {.action = std::move(action), .invoked = at_ms(invoked), .returned = at_ms(returned), .outcome = outcome};
 }
 RegisterRead read(RegisterValue value) { return {.value = std::move(value)}; }
@@ -48,17 +48,17 @@ TEST(RegisterChecker, TreatsCallsThatTouchInTimeAsOverlapping) {
 }
 
 TEST(RegisterChecker, AcceptsAnUnknownWriteAppliedAtOnceLaterOrNever) {
-  const RegisterCall lost = call(write("a"), 1, 2, Outcome::Unknown);
+  const RegisterCall lost = call(write("a"), 1, 2, CallOutcome::Unknown);
   EXPECT_ACCEPTED(lost, call(read("a"), 3, 4));
   EXPECT_ACCEPTED(lost, call(read(std::nullopt), 3, 4), call(read("a"), 5, 6));
   EXPECT_ACCEPTED(lost, call(read(std::nullopt), 3, 4));
-  EXPECT_ACCEPTED(call(swap(std::nullopt, "a", false), 1, 2, Outcome::Unknown), call(read("a"), 3, 4));
-  EXPECT_ACCEPTED(call(write("b"), 1, 2), call(RegisterDelete{}, 3, 4, Outcome::Unknown),
+  EXPECT_ACCEPTED(call(swap(std::nullopt, "a", false), 1, 2, CallOutcome::Unknown), call(read("a"), 3, 4));
+  EXPECT_ACCEPTED(call(write("b"), 1, 2), call(RegisterDelete{}, 3, 4, CallOutcome::Unknown),
                   call(read(std::nullopt), 5, 6));
 }
 
 TEST(RegisterChecker, IgnoresTheValuesOfUnknownAndFailedReads) {
-  EXPECT_ACCEPTED(call(read("x"), 1, 2, Outcome::Unknown), call(read("y"), 1, 2, Outcome::Failed));
+  EXPECT_ACCEPTED(call(read("x"), 1, 2, CallOutcome::Unknown), call(read("y"), 1, 2, CallOutcome::Failed));
 }
 
 TEST(RegisterChecker, AcceptsAnInitialValue) {
@@ -80,15 +80,15 @@ TEST(RegisterChecker, RejectsReadsThatGoBack) {
 }
 
 TEST(RegisterChecker, RejectsAFailedWriteThatIsRead) {
-  EXPECT_REJECTED(call(write("a"), 1, 2, Outcome::Failed), call(read("a"), 3, 4));
+  EXPECT_REJECTED(call(write("a"), 1, 2, CallOutcome::Failed), call(read("a"), 3, 4));
 }
 
 TEST(RegisterChecker, RejectsAnUnknownWriteThatIsReadBeforeItWasInvoked) {
-  EXPECT_REJECTED(call(read("a"), 1, 2), call(write("a"), 3, 4, Outcome::Unknown));
+  EXPECT_REJECTED(call(read("a"), 1, 2), call(write("a"), 3, 4, CallOutcome::Unknown));
 }
 
 TEST(RegisterChecker, RejectsAnUnknownWriteThatIsAppliedTwice) {
-  EXPECT_REJECTED(call(write("a"), 1, 2, Outcome::Unknown), call(read("a"), 3, 4), call(RegisterDelete{}, 5, 6),
+  EXPECT_REJECTED(call(write("a"), 1, 2, CallOutcome::Unknown), call(read("a"), 3, 4), call(RegisterDelete{}, 5, 6),
                   call(read("a"), 7, 8));
 }
 
@@ -133,16 +133,16 @@ TEST(RegisterChecker, IsUndecidedWhenTheBudgetIsSpent) {
 bool brute_force(const std::vector<RegisterCall>& calls, std::vector<bool>& done, const RegisterValue& value) {
   const auto must_wait = [&](const RegisterCall& later) {
     for (size_t i = 0; i < calls.size(); ++i) {
-      if (!done[i] && calls[i].outcome == Outcome::Ok && calls[i].returned < later.invoked) return true;
+      if (!done[i] && calls[i].outcome == CallOutcome::Ok && calls[i].returned < later.invoked) return true;
     }
     return false;
   };
   bool all = true;
-  for (size_t i = 0; i < calls.size(); ++i) all = all && (done[i] || calls[i].outcome != Outcome::Ok);
+  for (size_t i = 0; i < calls.size(); ++i) all = all && (done[i] || calls[i].outcome != CallOutcome::Ok);
   if (all) return true;
   for (size_t i = 0; i < calls.size(); ++i) {
-    if (done[i] || calls[i].outcome == Outcome::Failed || must_wait(calls[i])) continue;
-    const bool known = calls[i].outcome == Outcome::Ok;
+    if (done[i] || calls[i].outcome == CallOutcome::Failed || must_wait(calls[i])) continue;
+    const bool known = calls[i].outcome == CallOutcome::Ok;
     RegisterValue next = value;
     if (const auto* reads = std::get_if<RegisterRead>(&calls[i].action)) {
       if (known && reads->value != value) continue;
@@ -170,7 +170,7 @@ RegisterCall random_call(Rng& rng, uint64_t lost) {
   };
   const int64_t invoked = rng.between(0, 12);
   const uint64_t luck = rng.below(8);
-  const Outcome outcome = luck == 0 ? Outcome::Failed : luck <= lost ? Outcome::Unknown : Outcome::Ok;
+  const CallOutcome outcome = luck == 0 ? CallOutcome::Failed : luck <= lost ? CallOutcome::Unknown : CallOutcome::Ok;
   RegisterCall made = call(RegisterDelete{}, invoked, invoked + rng.between(0, 5), outcome);
   switch (rng.below(5)) {
     case 0:
@@ -228,7 +228,7 @@ std::vector<RegisterCall> right_history(Rng& rng, int size) {
     } else {
       value.reset();
     }
-    if (rng.chance(1, 10)) made.outcome = Outcome::Unknown;
+    if (rng.chance(1, 10)) made.outcome = CallOutcome::Unknown;
     calls.push_back(made);
   }
   return calls;
@@ -241,7 +241,7 @@ TEST(RegisterChecker, DecidesHistoriesOfHundredsOfCalls) {
     EXPECT_EQ(verdict(calls), Verdict::Linearizable);
     // A late read of a value that was overwritten long before.
     const auto old = std::ranges::find_if(calls, [](const RegisterCall& c) {
-      return c.outcome == Outcome::Ok && std::holds_alternative<RegisterWrite>(c.action);
+      return c.outcome == CallOutcome::Ok && std::holds_alternative<RegisterWrite>(c.action);
     });
     ASSERT_NE(old, calls.end());
     calls.push_back(call(read(std::get<RegisterWrite>(old->action).value), 2000, 2001));
@@ -252,7 +252,7 @@ TEST(RegisterChecker, DecidesHistoriesOfHundredsOfCalls) {
 TEST(RegisterChecker, DescribesACallInOneLine) {
   EXPECT_EQ(describe(call(swap(std::nullopt, "a", true), 1, 2)),
             R"([1.000000ms, 2.000000ms] ok: swap nothing for "a" => yes)");
-  EXPECT_EQ(describe(call(write("a"), 1, 2, Outcome::Unknown)), R"([1.000000ms, never] unknown: write "a")");
+  EXPECT_EQ(describe(call(write("a"), 1, 2, CallOutcome::Unknown)), R"([1.000000ms, never] unknown: write "a")");
   EXPECT_EQ(describe(call(read(std::nullopt), 1, 2)), "[1.000000ms, 2.000000ms] ok: read nothing");
 }
 

@@ -53,17 +53,17 @@ class ChangeSink {
 template <class Events = PlainEvents>
 class WatchHub {
  public:
-  using Ticket = uint32_t;  // 0: none; reused after detach()
+  using AttachmentId = uint32_t;  // 0: none; reused after detach()
 
   // `client` must outlive the hub. Its listener must pass all changes and gaps to the hub.
   explicit WatchHub(const node::Client& client) : client_(client) {}
 
   // Delivers every change in `range` with a revision >= first to the sink, until detach() or on_detached(). Changes up
   // to the loop's current revision are not delivered, so the caller must have seen them or not need them.
-  Ticket attach(const store::KeyRange& range, store::Revision first, ChangeSink<Events>& sink, uint64_t token);
+  AttachmentId attach(const store::KeyRange& range, store::Revision first, ChangeSink<Events>& sink, uint64_t token);
   // 0 is ignored.
-  void detach(Ticket ticket) {
-    if (ticket != 0) release(ticket);
+  void detach(AttachmentId attachment) {
+    if (attachment != 0) release(attachment);
   }
 
   void on_changes(std::span<const store::ChangeBatchPtr> batches);
@@ -97,8 +97,8 @@ class WatchHub {
 };
 
 template <class Events>
-typename WatchHub<Events>::Ticket WatchHub<Events>::attach(const store::KeyRange& range, store::Revision first,
-                                                           ChangeSink<Events>& sink, uint64_t token) {
+typename WatchHub<Events>::AttachmentId WatchHub<Events>::attach(const store::KeyRange& range, store::Revision first,
+                                                                 ChangeSink<Events>& sink, uint64_t token) {
   uint32_t slot = 0;
   // Freed slots are not reused during dispatch, because touched_ may still contain them.
   if (free_.empty() || dispatching_) {
@@ -120,7 +120,7 @@ typename WatchHub<Events>::Ticket WatchHub<Events>::attach(const store::KeyRange
 template <class Events>
 void WatchHub<Events>::release(uint32_t slot) {
   Entry& entry = entries_[slot];
-  CHECK(entry.sink != nullptr, "watch ticket {} was detached twice", slot);
+  CHECK(entry.sink != nullptr, "watch attachment {} was detached twice", slot);
   index_.erase(entry.range, slot);
   entry.sink = nullptr;
   entry.events.clear();

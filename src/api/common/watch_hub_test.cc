@@ -76,12 +76,12 @@ TEST_F(WatchHubTest, ChangesAreDeliveredToTheWatchersOfTheirKeys) {
 
 // As a blocking query does: it is answered once, and the client then asks again.
 TEST_F(WatchHubTest, SinkMayDetachAndAttachDuringDelivery) {
-  WatchHub<>::Ticket ticket = hub.attach(store::KeyRange::single("a"), store::Revision(2), sink, 1);
+  WatchHub<>::AttachmentId attachment = hub.attach(store::KeyRange::single("a"), store::Revision(2), sink, 1);
   const auto other = hub.attach(store::KeyRange::single("a"), store::Revision(2), sink, 2);
   sink.then = [&] {
-    hub.detach(ticket);
+    hub.detach(attachment);
     hub.detach(other);
-    ticket = hub.attach(store::KeyRange::single("a"), store::Revision(3), sink, 3);
+    attachment = hub.attach(store::KeyRange::single("a"), store::Revision(3), sink, 3);
   };
   change(2, {"a"});
   EXPECT_THAT(sink.seen, ElementsAre("1: a@2")) << "the first sink has detached the second one";

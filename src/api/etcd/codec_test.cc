@@ -299,7 +299,7 @@ TEST(Codec, ResponsesAreDecodedByProtobuf) {
   Rng rng(3);
   for (int i = 0; i < 1000; ++i) {
     const Header header{.cluster = rng.next(),
-                        .member = rng.next(),
+                        .member = MemberId(rng.next()),
                         .revision = store::Revision(random_number(rng)),
                         .term = rng.below(1000)};
     store::RangeResult range;

@@ -121,7 +121,7 @@ class Observe final : public StreamHandler, private ChangeSink {
   }
 
  private:
-  void detach() { service_.watches().detach(std::exchange(ticket_, 0)); }
+  void detach() { service_.watches().detach(std::exchange(attachment_, 0)); }
 
   void read_leader(node::Consistency consistency) {
     detach();
@@ -150,7 +150,7 @@ class Observe final : public StreamHandler, private ChangeSink {
       const store::Revision modified = result.items[0].version->mod_revision;
       if (modified != sent_) send_leader(result.items[0], result.revision);
     }
-    ticket_ = service_.watches().attach(range, result.revision + 1, *this, 0);
+    attachment_ = service_.watches().attach(range, result.revision + 1, *this, 0);
   }
 
   void on_events(uint64_t, std::span<const EventRef> events) override {
@@ -168,7 +168,7 @@ class Observe final : public StreamHandler, private ChangeSink {
   }
 
   void on_detached(uint64_t, store::Revision) override {
-    ticket_ = 0;
+    attachment_ = 0;
     read_leader(node::Consistency::Local);
   }
 
@@ -187,7 +187,7 @@ class Observe final : public StreamHandler, private ChangeSink {
   Prefix prefix_;
   std::optional<std::string> leader_;  // key of the leader
   store::Revision sent_;               // mod_revision of the last value sent
-  WatchHub::Ticket ticket_ = 0;
+  WatchHub::AttachmentId attachment_ = 0;
   bool started_ = false;
   bool reading_ = false;
   bool skipped_ = false;  // a value was skipped because the client was too slow

@@ -10,7 +10,7 @@ void put_header(std::string& out, const Header& header) {
   out.append("\x0a\x00", 2);
   FieldWriter fields(out);
   fields.uint(1, header.cluster);
-  fields.uint(2, header.member);
+  fields.uint(2, header.member.value);
   fields.sint(3, header.revision.value);
   fields.uint(4, header.term);
   out[start + 1] = static_cast<char>(out.size() - start - 2);
@@ -18,7 +18,7 @@ void put_header(std::string& out, const Header& header) {
 
 void fill(etcdserverpb::ResponseHeader& out, const Header& header) {
   out.set_cluster_id(header.cluster);
-  out.set_member_id(header.member);
+  out.set_member_id(header.member.value);
   out.set_revision(header.revision.value);
   out.set_raft_term(header.term);
 }

@@ -5,6 +5,7 @@
 #include <string>
 
 #include "base/coding.h"
+#include "base/member_id.h"
 #include "store/types.h"
 
 namespace etcdserverpb {
@@ -15,7 +16,7 @@ namespace witan::api::etcd {
 
 struct Header {
   uint64_t cluster = 0;
-  uint64_t member = 0;
+  MemberId member = kNoMember;
   store::Revision revision;  // 0: omitted, as in responses of Cluster
   uint64_t term = 0;
 };

@@ -44,7 +44,7 @@ class HttpTest : public ::testing::Test {
     return wire->to_client.flatten();
   }
   void raise(store::AlarmKind kind) {
-    client.apply(store::AlarmChange{.member = 1, .kind = kind, .active = true});
+    client.apply(store::AlarmChange{.member = MemberId(1), .kind = kind, .active = true});
     loop.run();
   }
 

@@ -16,7 +16,7 @@ etcdserverpb::AlarmType alarm_type(store::AlarmKind kind) {
 
 void put_alarm(const store::AlarmChange& alarm, etcdserverpb::AlarmResponse& out) {
   etcdserverpb::AlarmMember& shown = *out.add_alarms();
-  shown.set_memberid(alarm.member);
+  shown.set_memberid(alarm.member.value);
   shown.set_alarm(alarm_type(alarm.kind));
 }
 
@@ -36,7 +36,8 @@ void reply_status(Service& service, CallKey call, const node::Status& status) {
   response.mutable_downgradeinfo()->set_enabled(false);
   if (status.leader == kNoMember) response.add_errors(std::string(text_of(Error::NoLeader)));
   for (const store::AlarmChange& alarm : status.alarms) {
-    response.add_errors(fmt::format("memberID:{} alarm:{}", alarm.member, AlarmType_Name(alarm_type(alarm.kind))));
+    response.add_errors(
+        fmt::format("memberID:{} alarm:{}", alarm.member.value, AlarmType_Name(alarm_type(alarm.kind))));
   }
   service.reply(call, response);
 }
@@ -106,7 +107,7 @@ void maintenance_alarm(Service& service, CallKey call, std::string_view message)
     case etcdserverpb::AlarmRequest::DEACTIVATE:
       if (kind != store::AlarmKind::None) {
         const bool active = request.action() == etcdserverpb::AlarmRequest::ACTIVATE;
-        return change_alarm(service, call, {.member = request.memberid(), .kind = kind, .active = active});
+        return change_alarm(service, call, {.member = MemberId(request.memberid()), .kind = kind, .active = active});
       }
       break;
     default: break;

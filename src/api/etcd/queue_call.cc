@@ -57,7 +57,7 @@ void delete_created_at(Service& service, std::string_view key, store::Revision c
   service.client().propose(txn, [](const node::Outcome&) {});
 }
 
-QueueCall::~QueueCall() { service_.watches().detach(ticket_); }
+QueueCall::~QueueCall() { service_.watches().detach(attachment_); }
 
 void QueueCall::on_cancel() {
   if (created_.value != 0) delete_created_at(service_, key_, std::exchange(created_, store::Revision(0)));
@@ -124,17 +124,17 @@ void QueueCall::on_predecessor(const node::Done& done) {
   const auto& result = std::get<store::RangeResult>(done.reply.result);
   if (result.items.empty()) return planted(Bug::LockWithoutRecheck) ? on_turn(done) : confirm();
   predecessor_ = result.items[0].key.view();
-  ticket_ = service_.watches().attach(store::KeyRange::single(predecessor_), result.revision + 1, *this, 0);
+  attachment_ = service_.watches().attach(store::KeyRange::single(predecessor_), result.revision + 1, *this, 0);
 }
 
 void QueueCall::on_events(uint64_t, std::span<const EventRef> events) {
   if (std::ranges::all_of(events, [](const EventRef& ref) { return static_cast<bool>(ref.get().after); })) return;
-  service_.watches().detach(std::exchange(ticket_, 0));
+  service_.watches().detach(std::exchange(attachment_, 0));
   wait();
 }
 
 void QueueCall::on_detached(uint64_t, store::Revision) {
-  ticket_ = 0;
+  attachment_ = 0;
   wait();
 }
 

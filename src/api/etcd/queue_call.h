@@ -52,8 +52,8 @@ class Prefix {
 Status without_code(Status status);
 // Returns the result of a proposal or read. If it failed, fails the call without the error's code and returns null.
 // `Outcome` is node::Outcome or node::Answer<node::Done>.
-template <class Outcome>
-const node::Done* settle_without_code(Service& service, CallKey call, const Outcome& outcome);
+template <class OutcomeOrAnswer>
+const node::Done* settle_without_code(Service& service, CallKey call, const OutcomeOrAnswer& outcome);
 
 // Calls `then` with `lease`, or with a new lease of kSessionTtlMs if `lease` is 0. If the grant fails, `then` gets the
 // status to answer with.
@@ -121,14 +121,14 @@ class QueueCall : public StreamHandler, private ChangeSink {
   std::string predecessor_;
   int64_t lease_ = 0;
   store::Revision created_;  // create revision of the call's key; 0: the key does not exist
-  WatchHub::Ticket ticket_ = 0;
+  WatchHub::AttachmentId attachment_ = 0;
 };
 
 inline const node::Done& done_of(const node::Outcome& outcome) { return std::get<node::Done>(outcome); }
 inline const node::Done& done_of(const node::Answer<node::Done>& answer) { return *answer; }
 
-template <class Outcome>
-const node::Done* settle_without_code(Service& service, CallKey call, const Outcome& outcome) {
+template <class OutcomeOrAnswer>
+const node::Done* settle_without_code(Service& service, CallKey call, const OutcomeOrAnswer& outcome) {
   std::optional<Status> error = error_of(outcome);
   if (!error) return &done_of(outcome);
   service.fail(call, without_code(*std::move(error)));

@@ -18,7 +18,7 @@ Service::Service(env::Loop& loop, node::Client& client, Transport& transport, co
 Service::~Service() = default;
 
 Header Service::header(store::Revision revision, uint64_t term) const {
-  return {.cluster = client_.cluster_id(), .member = client_.member_id().value, .revision = revision, .term = term};
+  return {.cluster = client_.cluster_id(), .member = client_.member_id(), .revision = revision, .term = term};
 }
 
 void Service::reply(CallKey call, const google::protobuf::MessageLite& message) {

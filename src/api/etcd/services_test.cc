@@ -200,7 +200,7 @@ TEST_F(Services, MemberUrlsAreValidatedAsInEtcd) {
 // ---- Maintenance --------------------------------------------------------------------------------
 
 TEST_F(Services, StatusReportsVersionSizesAndErrors) {
-  api.client.apply(store::AlarmChange{.member = 7, .kind = store::AlarmKind::NoSpace, .active = true});
+  api.client.apply(store::AlarmChange{.member = MemberId(7), .kind = store::AlarmKind::NoSpace, .active = true});
   api.client.set_view({.leader = kNoMember, .term = 4});
   api.loop.run();
   const auto response = ok<StatusResponse>("Maintenance/Status", StatusRequest());

@@ -38,7 +38,7 @@ WatchStream::WatchStream(Service& service, CallKey call) : service_(service), ca
 }
 
 WatchStream::~WatchStream() {
-  for (auto& [id, watcher] : watchers_) service_.watches().detach(std::exchange(watcher.ticket, 0));
+  for (auto& [id, watcher] : watchers_) service_.watches().detach(std::exchange(watcher.attachment, 0));
   service_.loop().cancel(retry_);
   service_.loop().cancel(progress_timer_);
 }
@@ -118,7 +118,7 @@ void WatchStream::refuse(std::string_view reason) {
 void WatchStream::cancel(int64_t id) {
   const auto it = watchers_.find(id);
   if (it == watchers_.end()) return;
-  service_.watches().detach(std::exchange(it->second.ticket, 0));
+  service_.watches().detach(std::exchange(it->second.attachment, 0));
   serials_.erase(it->second.serial);
   watchers_.erase(it);
   etcdserverpb::WatchResponse response = control(id);
@@ -153,11 +153,11 @@ bool WatchStream::congested() const {
 void WatchStream::go_live(Watcher& watcher, store::Revision first) {
   watcher.state = State::Live;
   watcher.next = first;
-  watcher.ticket = service_.watches().attach(watcher.range, first, *this, watcher.serial);
+  watcher.attachment = service_.watches().attach(watcher.range, first, *this, watcher.serial);
 }
 
 void WatchStream::fall_behind(Watcher& watcher, store::Revision from) {
-  service_.watches().detach(std::exchange(watcher.ticket, 0));
+  service_.watches().detach(std::exchange(watcher.attachment, 0));
   watcher.state = State::Behind;
   watcher.next = from;
   behind_.push_back(watcher.serial);
@@ -178,7 +178,7 @@ void WatchStream::on_events(uint64_t serial, std::span<const EventRef> events) {
 void WatchStream::on_detached(uint64_t serial, store::Revision from) {
   Watcher* watcher = find(serial);
   if (watcher == nullptr) return;
-  watcher->ticket = 0;
+  watcher->attachment = 0;
   fall_behind(*watcher, from);
   catch_up();
 }

@@ -45,9 +45,9 @@ class WatchStream final : public StreamHandler, private ChangeSink {
     bool progress = false;
     bool quiet = true;  // nothing was sent since the last progress tick
     State state = State::Dead;
-    WatchHub::Ticket ticket = 0;  // when live
-    store::Revision start;        // as requested; 0: the present
-    store::Revision next;         // live: the first revision wanted
+    WatchHub::AttachmentId attachment = 0;  // when live
+    store::Revision start;                  // as requested; 0: the present
+    store::Revision next;                   // live: the first revision wanted
   };
 
   // ChangeSink; tokens are serials.

@@ -11,18 +11,18 @@ namespace {
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 
-struct Outcome {
+struct ParsedLog {
   std::vector<int64_t> zxids;
   std::vector<uint64_t> offsets;
   std::optional<Problem> problem;
   LogEnd end;
 };
 
-Outcome read(std::string_view bytes, size_t piece = SIZE_MAX) {
+ParsedLog read(std::string_view bytes, size_t piece = SIZE_MAX) {
   StringSource source(bytes, piece);
   Input in(source, 512);
   LogReader log(in);
-  Outcome outcome;
+  ParsedLog outcome;
   if (auto opened = log.open(); !opened) return {.problem = opened.error()};
   while (true) {
     auto next = log.next();
@@ -52,7 +52,7 @@ TEST(LogTest, ReadsRecordsUpToThePreallocatedZeros) {
   const size_t ends = log_file(three(), 0).size();
   for (const size_t zeros : {0, 1, 7, 8, 11, 12, 13, 100000}) {
     for (const size_t piece : {size_t{1}, size_t{100}, SIZE_MAX}) {
-      const Outcome outcome = read(log_file(three(), zeros), piece);
+      const ParsedLog outcome = read(log_file(three(), zeros), piece);
       ASSERT_FALSE(outcome.problem.has_value()) << outcome.problem->what;
       EXPECT_THAT(outcome.zxids, ElementsAre(1, 2, 3));
       EXPECT_EQ(outcome.offsets[0], 16u);
@@ -68,14 +68,14 @@ TEST(LogTest, AnIncompleteRecordEndsTheLog) {
   const std::string whole = log_file(three(), 0);
   // A record without its last byte, 'B', is incomplete, whether the file ends there or continues with zeros.
   for (size_t size = third + 1; size < whole.size(); ++size) {
-    const Outcome outcome = read(std::string_view(whole).substr(0, size));
+    const ParsedLog outcome = read(std::string_view(whole).substr(0, size));
     ASSERT_FALSE(outcome.problem.has_value()) << outcome.problem->what;
     EXPECT_THAT(outcome.zxids, ElementsAre(1, 2));
     EXPECT_EQ(outcome.end.offset, third);
     EXPECT_TRUE(outcome.end.torn || size < third + 8) << size;
   }
   for (size_t size = third + 12; size < whole.size(); ++size) {
-    const Outcome outcome = read(whole.substr(0, size) + std::string(500, '\0'));
+    const ParsedLog outcome = read(whole.substr(0, size) + std::string(500, '\0'));
     ASSERT_FALSE(outcome.problem.has_value()) << outcome.problem->what;
     EXPECT_THAT(outcome.zxids, ElementsAre(1, 2));
     EXPECT_TRUE(outcome.end.torn);
@@ -84,7 +84,7 @@ TEST(LogTest, AnIncompleteRecordEndsTheLog) {
 }
 
 TEST(LogTest, ReportsDataAfterTheEnd) {
-  const Outcome zero = read(log_file({three()[0]}, 5000) + "x");
+  const ParsedLog zero = read(log_file({three()[0]}, 5000) + "x");
   EXPECT_THAT(zero.zxids, ElementsAre(1));
   EXPECT_TRUE(zero.end.more_bytes);
   EXPECT_FALSE(zero.end.torn);
@@ -93,7 +93,7 @@ TEST(LogTest, ReportsDataAfterTheEnd) {
   const size_t second = log_file({three()[0]}, 0).size();
   const size_t third = log_file({three()[0], three()[1]}, 0).size();
   hidden[third - 1] = 'C';
-  const Outcome torn = read(hidden);
+  const ParsedLog torn = read(hidden);
   EXPECT_THAT(torn.zxids, ElementsAre(1));
   EXPECT_EQ(torn.end.offset, second);
   EXPECT_TRUE(torn.end.torn);
@@ -108,7 +108,7 @@ TEST(LogTest, DamageIsReportedWithItsOffset) {
     if (i >= second + 8 && i < second + 12) continue;  // a damaged length can also result in an incomplete record
     std::string bad = good;
     bad[i] = static_cast<char>(bad[i] ^ 0x20);
-    const Outcome outcome = read(bad);
+    const ParsedLog outcome = read(bad);
     ASSERT_TRUE(outcome.problem.has_value()) << i;
     EXPECT_EQ(outcome.problem->offset, second);
     EXPECT_THAT(outcome.problem->what, HasSubstr("checksum"));

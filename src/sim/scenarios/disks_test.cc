@@ -57,7 +57,7 @@ TEST(Disks, AFullDiskStopsOnlyItsMember) {
     world.member(victim).disk().set_full(false);
     world.bring_back(victim);
     world.client(victim).get("a").expect_value("2");
-    EXPECT_TRUE(world.member(victim).complaints().empty());
+    EXPECT_TRUE(world.member(victim).corruption_errors().empty());
   }
 }
 
@@ -97,7 +97,7 @@ TEST(Disks, PowerLossWhileManySegmentsAreTruncated) {
     world.bring_back(old);
     world.client(old).get("a").expect_value("2");
     world.client(old).get("lost").expect_nothing();
-    EXPECT_TRUE(world.member(old).complaints().empty());
+    EXPECT_TRUE(world.member(old).corruption_errors().empty());
   }
 }
 

@@ -154,8 +154,8 @@ TEST(Library, AWaiterThatLosesItsLeaseEntersTheQueueAgain) {
 TEST(Library, AWriteWithALostAnswerIsNotSentAgain) {
   Scenario world;
   Program& program = world.program(kShort);
-  const auto outcomes = std::make_shared<std::vector<verify::Outcome>>();
-  const auto put = [&] { program.put("a", [outcomes](verify::Outcome outcome) { outcomes->push_back(outcome); }); };
+  const auto outcomes = std::make_shared<std::vector<verify::CallOutcome>>();
+  const auto put = [&] { program.put("a", [outcomes](verify::CallOutcome outcome) { outcomes->push_back(outcome); }); };
   put();
   EXPECT_TRUE(world.run_until([&] { return outcomes->size() == 1; }));
   for (const MachineId member : world.world().members()) world.partition_one_way(member, program.machine());
@@ -165,7 +165,7 @@ TEST(Library, AWriteWithALostAnswerIsNotSentAgain) {
   for (const MachineId member : world.world().members()) world.world().network().cut(member, program.machine());
   world.heal_network();
   EXPECT_TRUE(world.run_until([&] { return outcomes->size() == 2; }));
-  EXPECT_EQ(*outcomes, (std::vector{verify::Outcome::Ok, verify::Outcome::Unknown}));
+  EXPECT_EQ(*outcomes, (std::vector{verify::CallOutcome::Ok, verify::CallOutcome::Unknown}));
   world.run_for(seconds(5));
   EXPECT_EQ(world.world().observer().truth().revision(), before + 1);
 }
@@ -194,9 +194,9 @@ TEST(Library, AnIncrementWithALostAnswerCountsOnce) {
   Scenario world;
   Program& program = world.program(seconds(10));
   RecordedCounter counter(program, "counter");
-  const auto outcomes = std::make_shared<std::vector<verify::Outcome>>();
+  const auto outcomes = std::make_shared<std::vector<verify::CallOutcome>>();
   const auto add = [&](int64_t n) {
-    counter.add(n, [outcomes](verify::Outcome outcome) { outcomes->push_back(outcome); });
+    counter.add(n, [outcomes](verify::CallOutcome outcome) { outcomes->push_back(outcome); });
   };
   add(1);
   EXPECT_TRUE(world.run_until([&] { return outcomes->size() == 1; }));
@@ -207,7 +207,7 @@ TEST(Library, AnIncrementWithALostAnswerCountsOnce) {
   for (const MachineId member : world.world().members()) world.world().network().cut(member, program.machine());
   world.heal_network();
   EXPECT_TRUE(world.run_until([&] { return outcomes->size() == 2; }));
-  EXPECT_EQ(*outcomes, (std::vector{verify::Outcome::Ok, verify::Outcome::Ok}));
+  EXPECT_EQ(*outcomes, (std::vector{verify::CallOutcome::Ok, verify::CallOutcome::Ok}));
   EXPECT_EQ(world.world().history().counters.begin()->second.reads.back().value, 3);
 }
 

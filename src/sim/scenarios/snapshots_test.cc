@@ -34,7 +34,7 @@ TEST(Snapshots, PowerLossAtAnyStepOfAnInstallation) {
     // The new state is durable: another power failure must not lose it.
     world.member(victim).lose_power();
     world.bring_back(victim);
-    EXPECT_TRUE(world.member(victim).complaints().empty());
+    EXPECT_TRUE(world.member(victim).corruption_errors().empty());
   }
   EXPECT_TRUE(early);
   EXPECT_TRUE(late);
@@ -62,7 +62,7 @@ TEST(Snapshots, PowerLossAtAnyStepOfWritingASnapshot) {
     world.member(1).lose_power();  // if the power has not failed yet
     world.bring_back(1);
     world.client(1).get("kept").expect_value("1");
-    EXPECT_TRUE(world.member(1).complaints().empty());
+    EXPECT_TRUE(world.member(1).corruption_errors().empty());
   }
 }
 
