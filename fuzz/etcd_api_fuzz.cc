@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "api/etcd/service.h"
-#include "api/etcd/testing.h"
+#include "api/etcd/testing/test_api.h"
 #include "base/check.h"
 #include "base/fuzz_input.h"
 

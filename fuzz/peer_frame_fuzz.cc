@@ -10,7 +10,7 @@
 #include "base/check.h"
 #include "peer/codec.h"
 #include "peer/frame.h"
-#include "peer/testing.h"
+#include "peer/testing/member.h"
 
 namespace witan::peer {
 namespace {

@@ -12,7 +12,7 @@
 #include <vector>
 
 #include "api/zookeeper/handshake.h"
-#include "api/zookeeper/testing.h"
+#include "api/zookeeper/testing/test_client.h"
 #include "base/check.h"
 #include "base/fuzz_input.h"
 

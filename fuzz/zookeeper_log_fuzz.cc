@@ -11,7 +11,7 @@
 #include "base/check.h"
 #include "migrate/zookeeper/directory.h"
 #include "migrate/zookeeper/report.h"
-#include "migrate/zookeeper/testing.h"
+#include "migrate/zookeeper/testing/file_builders.h"
 
 namespace witan::migrate::zookeeper {
 namespace {

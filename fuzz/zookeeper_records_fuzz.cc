@@ -9,7 +9,7 @@
 
 #include "api/zookeeper/path.h"
 #include "api/zookeeper/request_codec.h"
-#include "api/zookeeper/request_codec_testing.h"
+#include "api/zookeeper/testing/client_codec.h"
 #include "base/check.h"
 #include "wire/zookeeper_frames.h"
 

@@ -7,7 +7,7 @@
 #include <string_view>
 
 #include "api/zookeeper/digest_md5.h"
-#include "api/zookeeper/digest_md5_testing.h"
+#include "api/zookeeper/testing/digest_client.h"
 #include "base/check.h"
 
 namespace witan::api::zookeeper {

@@ -12,7 +12,7 @@
 #include "migrate/zookeeper/directory.h"
 #include "migrate/zookeeper/report.h"
 #include "migrate/zookeeper/snapshot.h"
-#include "migrate/zookeeper/testing.h"
+#include "migrate/zookeeper/testing/file_builders.h"
 
 namespace witan::migrate::zookeeper {
 namespace {

@@ -49,8 +49,8 @@ def module_of(path):
 
 
 def is_test(path):
-    """True for tests and test helpers: x_test.cc, x_testing.h, src/<module>/testing/."""
-    return bool(re.search(r"_test\.cc$|(_|/)testing\.(cc|h)$|/testing/", path))
+    """True for tests and test helpers: x_test.cc, src/<module>/testing/."""
+    return bool(re.search(r"_test\.cc$|/testing/", path))
 
 
 def library_of(header):

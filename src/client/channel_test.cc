@@ -13,7 +13,7 @@
 #include "env/testing/test_loop.h"
 #include "env/testing/test_network.h"
 #include "wire/grpc_server.h"
-#include "wire/grpc_test_peer.h"
+#include "wire/testing/grpc_peer.h"
 
 namespace witan::client {
 namespace {

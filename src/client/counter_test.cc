@@ -12,7 +12,7 @@
 
 #include "base/rng.h"
 #include "client/session.h"
-#include "client/testing.h"
+#include "client/testing/fake_etcd.h"
 #include "env/testing/test_loop.h"
 
 namespace witan::client {

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "client/session.h"
-#include "client/testing.h"
+#include "client/testing/fake_etcd.h"
 #include "env/testing/test_loop.h"
 
 namespace witan::client {

@@ -9,7 +9,7 @@
 
 #include <fmt/format.h>
 
-#include "client/testing.h"
+#include "client/testing/fake_etcd.h"
 #include "env/testing/test_loop.h"
 
 namespace witan::client {

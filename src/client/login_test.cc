@@ -8,7 +8,7 @@
 #include <utility>
 
 #include "client/session.h"
-#include "client/testing.h"
+#include "client/testing/fake_etcd.h"
 #include "client/watch.h"
 #include "env/testing/test_loop.h"
 

@@ -11,7 +11,7 @@
 
 #include "client/mutex.h"
 #include "client/session.h"
-#include "client/testing.h"
+#include "client/testing/fake_etcd.h"
 #include "env/testing/test_loop.h"
 
 namespace witan::client {

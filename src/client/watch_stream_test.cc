@@ -10,7 +10,7 @@
 #include <utility>
 #include <vector>
 
-#include "client/testing.h"
+#include "client/testing/fake_etcd.h"
 #include "client/watch.h"
 #include "env/testing/test_loop.h"
 

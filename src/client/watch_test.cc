@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "client/testing.h"
+#include "client/testing/fake_etcd.h"
 #include "env/testing/test_loop.h"
 
 namespace witan::client {

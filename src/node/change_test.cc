@@ -6,7 +6,7 @@
 #include <string>
 #include <utility>
 
-#include "node/testing.h"
+#include "node/testing/cluster.h"
 
 namespace witan::node {
 namespace {

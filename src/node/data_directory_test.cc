@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "node/snapshots.h"
-#include "node/testing.h"
+#include "node/testing/cluster.h"
 #include "store/builder.h"
 #include "wal/snapshot_files.h"
 

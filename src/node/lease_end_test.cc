@@ -5,7 +5,7 @@
 
 #include "base/check.h"
 #include "node/node.h"
-#include "node/testing.h"
+#include "node/testing/cluster.h"
 
 namespace witan::node {
 namespace {

@@ -5,7 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "node/client_snapshots.h"
-#include "node/subscribers_testing.h"
+#include "node/testing/test_client.h"
 #include "store/snapshot.h"
 
 namespace witan::node {

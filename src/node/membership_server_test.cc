@@ -5,7 +5,7 @@
 
 #include <gtest/gtest.h>
 
-#include "node/raft_driver_testing.h"
+#include "node/testing/test_raft.h"
 
 namespace witan::node {
 namespace {

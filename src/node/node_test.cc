@@ -8,7 +8,7 @@
 #include <gtest/gtest.h>
 
 #include "node/snapshots.h"
-#include "node/testing.h"
+#include "node/testing/cluster.h"
 #include "store/snapshot.h"
 
 namespace witan::node {

@@ -7,7 +7,7 @@
 
 #include "base/rng.h"
 #include "node/node.h"
-#include "node/testing.h"
+#include "node/testing/cluster.h"
 #include "store/znode_events.h"
 
 namespace witan::node {

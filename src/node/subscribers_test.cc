@@ -6,7 +6,7 @@
 
 #include <gtest/gtest.h>
 
-#include "node/subscribers_testing.h"
+#include "node/testing/test_client.h"
 
 namespace witan::node {
 namespace {

@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "node/testing.h"
+#include "node/testing/cluster.h"
 #include "wal/snapshot_files.h"
 
 namespace witan::node {

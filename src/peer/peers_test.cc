@@ -7,7 +7,7 @@
 
 #include "peer/codec.h"
 #include "peer/frame.h"
-#include "peer/testing.h"
+#include "peer/testing/member.h"
 
 namespace witan::peer {
 namespace {

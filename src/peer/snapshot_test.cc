@@ -4,7 +4,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "peer/testing.h"
+#include "peer/testing/member.h"
 
 namespace witan::peer {
 namespace {

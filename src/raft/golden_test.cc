@@ -33,7 +33,7 @@
 #include <sstream>
 
 #include "base/check.h"
-#include "raft/testing.h"
+#include "raft/testing/cluster.h"
 
 namespace witan::raft::testing {
 namespace {

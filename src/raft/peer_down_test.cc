@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "raft/single_node.h"
-#include "raft/testing.h"
+#include "raft/testing/cluster.h"
 
 namespace witan::raft::testing {
 namespace {

@@ -6,7 +6,7 @@
 #include <algorithm>
 #include <cstdlib>
 
-#include "raft/testing.h"
+#include "raft/testing/cluster.h"
 
 namespace witan::raft::testing {
 namespace {

@@ -9,7 +9,7 @@
 
 #include "base/check.h"
 #include "raft/raft.h"
-#include "raft/testing.h"
+#include "raft/testing/cluster.h"
 
 namespace witan::raft::testing {
 

@@ -5,7 +5,7 @@
 #include "base/coding.h"
 #include "base/rng.h"
 #include "raft/message.h"
-#include "raft/testing.h"
+#include "raft/testing/cluster.h"
 
 namespace witan::raft {
 namespace {

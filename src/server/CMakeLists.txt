@@ -7,7 +7,7 @@ witan_module(
           properties.h recover.h restore.h sasl_users.h serve.h values.h zoo_file.h zoo_server.h zoo_settings.h
           zookeeper_info.h
   TESTS api_loop_test.cc client_commands_test.cc config_test.cc sasl_users_test.cc zoo_file_test.cc zoo_server_test.cc
-        ../node/client_testing.cc
+        ../node/testing/fake_client.cc
   DEPS base env node store wire migrate/zookeeper api/common api/etcd api/zookeeper os
   TEST_DEPS env/testing
   LIBS CLI11::CLI11 tomlplusplus::tomlplusplus Threads::Threads)

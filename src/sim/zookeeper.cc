@@ -6,7 +6,7 @@
 #include <variant>
 #include <vector>
 
-#include "api/zookeeper/request_codec_testing.h"
+#include "api/zookeeper/testing/client_codec.h"
 #include "base/check.h"
 #include "wire/jute.h"
 

@@ -6,7 +6,7 @@
 #include <tuple>
 
 #include "store/acl.h"
-#include "store/testing.h"
+#include "store/testing/tester.h"
 
 namespace witan::store {
 namespace {

@@ -3,7 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "store/path.h"
-#include "store/testing.h"
+#include "store/testing/tester.h"
 
 namespace witan::store {
 namespace {

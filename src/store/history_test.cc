@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "store/acl.h"
-#include "store/znode_testing.h"
+#include "store/testing/tree.h"
 
 namespace witan::store {
 namespace {

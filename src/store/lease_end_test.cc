@@ -1,7 +1,7 @@
 // Tests of leases that end with more keys than one revision deletes (core L4b).
 #include <gtest/gtest.h>
 
-#include "store/znode_testing.h"
+#include "store/testing/tree.h"
 
 namespace witan::store {
 namespace {

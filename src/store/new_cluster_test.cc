@@ -1,6 +1,6 @@
 #include <gtest/gtest.h>
 
-#include "store/testing.h"
+#include "store/testing/tester.h"
 
 namespace witan::store {
 namespace {

@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "store/znode_testing.h"
+#include "store/testing/tree.h"
 
 namespace witan::store {
 namespace {

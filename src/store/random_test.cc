@@ -1,6 +1,6 @@
-// Compares the store to its model (model.h) with random commands: replies, reads at all revisions, history, leases,
-// directories, znodes and their events. Repeats the checks on a store that was restored from a snapshot, which was
-// written while commands were applied.
+// Compares the store to its model (testing/model.h) with random commands: replies, reads at all revisions, history,
+// leases, directories, znodes and their events. Repeats the checks on a store that was restored from a snapshot, which
+// was written while commands were applied.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -8,10 +8,10 @@
 
 #include "base/rng.h"
 #include "store/acl.h"
-#include "store/model.h"
 #include "store/path.h"
 #include "store/snapshot.h"
 #include "store/store.h"
+#include "store/testing/model.h"
 #include "store/znode_events.h"
 
 namespace witan::store {

@@ -3,7 +3,7 @@
 
 #include <set>
 
-#include "store/testing.h"
+#include "store/testing/tester.h"
 
 namespace witan::store {
 namespace {

@@ -8,7 +8,7 @@
 #include "base/crc32c.h"
 #include "store/acl.h"
 #include "store/snapshot_layout.h"
-#include "store/testing.h"
+#include "store/testing/tester.h"
 
 namespace witan::store {
 namespace {

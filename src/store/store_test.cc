@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "store/history.h"
-#include "store/testing.h"
+#include "store/testing/tester.h"
 
 namespace witan::store {
 namespace {

@@ -4,7 +4,7 @@
 
 #include <utility>
 
-#include "verify/testing.h"
+#include "verify/testing/helpers.h"
 
 namespace witan::verify {
 namespace {

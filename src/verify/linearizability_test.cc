@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "base/rng.h"
-#include "verify/testing.h"
+#include "verify/testing/helpers.h"
 
 namespace witan::verify {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "verify/testing.h"
+#include "verify/testing/helpers.h"
 
 namespace witan::verify {
 namespace {

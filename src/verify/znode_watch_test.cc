@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "verify/session_testing.h"
+#include "verify/testing/session_story.h"
 
 namespace witan::verify {
 namespace {

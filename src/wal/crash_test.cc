@@ -10,7 +10,7 @@
 #include "env/testing/memory_disk.h"
 #include "wal/log.h"
 #include "wal/snapshot_files.h"
-#include "wal/testing.h"
+#include "wal/testing/model_log.h"
 
 namespace witan::wal {
 namespace {

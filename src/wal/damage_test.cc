@@ -9,7 +9,7 @@
 #include "base/crc32c.h"
 #include "env/testing/memory_disk.h"
 #include "wal/log.h"
-#include "wal/testing.h"
+#include "wal/testing/model_log.h"
 
 namespace witan::wal {
 namespace {

@@ -8,7 +8,7 @@
 
 #include "base/rng.h"
 #include "env/testing/memory_disk.h"
-#include "wal/testing.h"
+#include "wal/testing/model_log.h"
 
 namespace witan::wal {
 namespace {

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "wire/grpc_server.h"
-#include "wire/grpc_test_peer.h"
+#include "wire/testing/grpc_peer.h"
 
 namespace witan::wire {
 namespace {

@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "wire/grpc_test_peer.h"
+#include "wire/testing/grpc_peer.h"
 
 namespace witan::wire {
 namespace {

@@ -2,7 +2,8 @@ witan_module(
   NAME api/common
   SOURCES http_server.cc range_index.cc
   HEADERS connection_table.h front_end.h http_server.h range_index.h watch_hub.h
-  TESTS connection_table_test.cc http_server_test.cc range_index_test.cc watch_hub_test.cc ../../node/client_testing.cc
+  TESTS connection_table_test.cc http_server_test.cc range_index_test.cc watch_hub_test.cc
+        ../../node/testing/fake_client.cc
   DEPS base env store wire
   TEST_DEPS env/testing
   PUBLIC_LIBS absl::flat_hash_map)

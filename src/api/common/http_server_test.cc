@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "env/testing/fake_socket.h"
-#include "node/client_testing.h"
+#include "node/testing/fake_client.h"
 
 namespace witan::api {
 namespace {

@@ -11,7 +11,7 @@
 
 #include <fmt/format.h>
 
-#include "node/client_testing.h"
+#include "node/testing/fake_client.h"
 
 namespace witan::api {
 namespace {

@@ -6,9 +6,9 @@ witan_module(
           watch.cc
   HEADERS call.h connection.h counts.h encode.h errors.h event.h handlers.h header.h http.h large_reads.h long_answer.h
           lower.h member_urls.h options.h queue_call.h reads_many.h request.h server.h service.h snapshot_padding.h
-          testing.h watch_hub.h watch_stream.h
+          testing/test_api.h watch_hub.h watch_stream.h
   TESTS codec_test.cc errors_test.cc http_test.cc kv_test.cc large_reads_test.cc queue_test.cc server_test.cc
-        services_test.cc testing.cc watch_model_test.cc watch_test.cc ../../node/client_testing.cc
+        services_test.cc testing/test_api.cc watch_model_test.cc watch_test.cc ../../node/testing/fake_client.cc
   ALONE kv_test.cc codec_test.cc
   DEPS base env store wire proto api/common
   TEST_DEPS env/testing

@@ -8,7 +8,7 @@
 #include <string>
 
 #include "api/etcd/server.h"
-#include "api/etcd/testing.h"
+#include "api/etcd/testing/test_api.h"
 #include "env/metrics.h"
 #include "env/testing/fake_socket.h"
 

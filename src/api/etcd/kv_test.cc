@@ -6,7 +6,7 @@
 
 #include <fmt/format.h>
 
-#include "api/etcd/testing.h"
+#include "api/etcd/testing/test_api.h"
 #include "proto/etcd/rpc.pb.h"
 
 namespace witan::api::etcd {

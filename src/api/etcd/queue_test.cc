@@ -4,7 +4,7 @@
 #include <string>
 
 #include "api/etcd/queue_call.h"
-#include "api/etcd/testing.h"
+#include "api/etcd/testing/test_api.h"
 #include "proto/etcd/election.pb.h"
 #include "proto/etcd/lock.pb.h"
 

@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "api/etcd/server.h"
-#include "api/etcd/testing.h"
+#include "api/etcd/testing/test_api.h"
 #include "env/testing/fake_socket.h"
 #include "proto/etcd/election.pb.h"
 #include "proto/etcd/lock.pb.h"

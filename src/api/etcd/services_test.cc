@@ -6,7 +6,7 @@
 #include "api/etcd/handlers.h"
 #include "api/etcd/member_urls.h"
 #include "api/etcd/snapshot_padding.h"
-#include "api/etcd/testing.h"
+#include "api/etcd/testing/test_api.h"
 #include "base/digest.h"
 #include "proto/etcd/health.pb.h"
 #include "proto/etcd/rpc.pb.h"

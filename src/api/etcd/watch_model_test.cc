@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "api/etcd/testing.h"
+#include "api/etcd/testing/test_api.h"
 #include "base/rng.h"
 #include "proto/etcd/rpc.pb.h"
 

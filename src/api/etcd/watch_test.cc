@@ -4,7 +4,7 @@
 #include <string>
 #include <vector>
 
-#include "api/etcd/testing.h"
+#include "api/etcd/testing/test_api.h"
 #include "proto/etcd/rpc.pb.h"
 
 namespace witan::api::etcd {

@@ -6,15 +6,16 @@ witan_module(
           request_codec.cc request_rules.cc requests.cc results.cc root_znode.cc server.cc server_context.cc
           statistics.cc watch_restore.cc watches.cc
   HEADERS admin.h admin_commands.h answer_queue.h authentication.h codes.h config_updates.h config_znode.h connection.h
-          digest_md5.h digest_md5_testing.h four_letter_commands.h four_letter_handler.h front_end.h handshake.h
+          digest_md5.h testing/digest_client.h four_letter_commands.h four_letter_handler.h front_end.h handshake.h
           identities.h ip_pattern.h liveness.h lower.h metrics.h operators.h options.h path.h reconfig.h reply_codec.h
-          reply_stream.h request_codec.h request_codec_testing.h request_rules.h requests.h results.h root_znode.h
-          server.h server_context.h server_testing.h statistics.h testing.h watch_restore.h watches.h
+          reply_stream.h request_codec.h testing/client_codec.h request_rules.h requests.h results.h root_znode.h
+          server.h server_context.h testing/server_fixture.h statistics.h testing/test_client.h watch_restore.h
+          watches.h
   TESTS answer_queue_test.cc authentication_test.cc codes_test.cc config_updates_test.cc config_znode_test.cc
         digest_md5_test.cc front_end_test.cc handshake_test.cc identities_test.cc ip_pattern_test.cc operators_test.cc
         path_test.cc reconfig_test.cc reply_codec_test.cc reply_stream_test.cc request_codec_test.cc
-        request_codec_testing.cc request_rules_test.cc results_test.cc root_znode_test.cc sasl_test.cc server_test.cc
-        testing.cc watch_restore_test.cc watches_test.cc ../../node/client_testing.cc
+        testing/client_codec.cc request_rules_test.cc results_test.cc root_znode_test.cc sasl_test.cc server_test.cc
+        testing/test_client.cc watch_restore_test.cc watches_test.cc ../../node/testing/fake_client.cc
   DEPS base env store wire api/common
   TEST_DEPS env/testing
   LIBS absl::strings Boost::headers

@@ -8,7 +8,7 @@
 
 #include <fmt/format.h>
 
-#include "api/zookeeper/request_codec_testing.h"
+#include "api/zookeeper/testing/client_codec.h"
 
 namespace witan::api::zookeeper {
 namespace {

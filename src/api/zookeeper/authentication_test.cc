@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "api/zookeeper/digest_md5_testing.h"
+#include "api/zookeeper/testing/digest_client.h"
 
 namespace witan::api::zookeeper {
 namespace {

@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "node/client_testing.h"
+#include "node/testing/fake_client.h"
 #include "store/path.h"
 
 namespace witan::api::zookeeper {

@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
-#include "api/zookeeper/digest_md5_testing.h"
+#include "api/zookeeper/testing/digest_client.h"
 #include "base/rng.h"
 
 namespace witan::api::zookeeper {

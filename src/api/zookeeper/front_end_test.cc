@@ -7,8 +7,8 @@
 #include <string>
 #include <vector>
 
-#include "api/zookeeper/server_testing.h"
-#include "api/zookeeper/testing.h"
+#include "api/zookeeper/testing/server_fixture.h"
+#include "api/zookeeper/testing/test_client.h"
 
 namespace witan::api::zookeeper {
 namespace {

@@ -17,7 +17,7 @@
 #include "api/zookeeper/admin_commands.h"
 #include "api/zookeeper/four_letter_commands.h"
 #include "api/zookeeper/metrics.h"
-#include "api/zookeeper/testing.h"
+#include "api/zookeeper/testing/test_client.h"
 
 namespace witan::api::zookeeper {
 namespace {

@@ -11,7 +11,7 @@
 #include <vector>
 
 #include "api/zookeeper/config_znode.h"
-#include "api/zookeeper/server_testing.h"
+#include "api/zookeeper/testing/server_fixture.h"
 
 namespace witan::api::zookeeper {
 namespace {

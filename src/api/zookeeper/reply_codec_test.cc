@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "api/zookeeper/handshake.h"
-#include "api/zookeeper/request_codec_testing.h"
+#include "api/zookeeper/testing/client_codec.h"
 
 namespace witan::api::zookeeper {
 namespace {

@@ -8,7 +8,7 @@
 #include <string>
 #include <vector>
 
-#include "api/zookeeper/testing.h"
+#include "api/zookeeper/testing/test_client.h"
 
 namespace witan::api::zookeeper {
 namespace {

@@ -8,7 +8,7 @@
 #include <utility>
 #include <vector>
 
-#include "api/zookeeper/request_codec_testing.h"
+#include "api/zookeeper/testing/client_codec.h"
 #include "base/rng.h"
 
 namespace witan::api::zookeeper {

@@ -5,7 +5,7 @@
 #include <string>
 #include <utility>
 
-#include "api/zookeeper/request_codec_testing.h"
+#include "api/zookeeper/testing/client_codec.h"
 
 namespace witan::api::zookeeper {
 namespace {

@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "node/client_testing.h"
+#include "node/testing/fake_client.h"
 
 namespace witan::api::zookeeper {
 namespace {

@@ -9,8 +9,8 @@
 #include <utility>
 #include <vector>
 
-#include "api/zookeeper/digest_md5_testing.h"
-#include "api/zookeeper/server_testing.h"
+#include "api/zookeeper/testing/digest_client.h"
+#include "api/zookeeper/testing/server_fixture.h"
 
 namespace witan::api::zookeeper {
 namespace {

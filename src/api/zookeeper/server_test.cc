@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "api/zookeeper/handshake.h"
-#include "api/zookeeper/server_testing.h"
+#include "api/zookeeper/testing/server_fixture.h"
 
 namespace witan::api::zookeeper {
 namespace {

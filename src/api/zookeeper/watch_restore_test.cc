@@ -13,7 +13,7 @@
 
 #include <fmt/format.h>
 
-#include "api/zookeeper/server_testing.h"
+#include "api/zookeeper/testing/server_fixture.h"
 #include "store/acl.h"
 
 namespace witan::api::zookeeper {

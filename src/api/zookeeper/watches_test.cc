@@ -7,7 +7,7 @@
 #include <string>
 #include <vector>
 
-#include "api/zookeeper/server_testing.h"
+#include "api/zookeeper/testing/server_fixture.h"
 
 namespace witan::api::zookeeper {
 namespace {

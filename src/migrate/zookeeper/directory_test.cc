@@ -5,7 +5,7 @@
 
 #include "migrate/zookeeper/report.h"
 #include "migrate/zookeeper/snapshot.h"
-#include "migrate/zookeeper/testing.h"
+#include "migrate/zookeeper/testing/file_builders.h"
 
 namespace witan::migrate::zookeeper {
 namespace {

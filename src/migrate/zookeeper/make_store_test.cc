@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "migrate/zookeeper/owner.h"
-#include "store/testing.h"
+#include "store/testing/tester.h"
 
 namespace witan::migrate::zookeeper {
 namespace {

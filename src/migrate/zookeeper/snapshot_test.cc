@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "migrate/zookeeper/source.h"
-#include "migrate/zookeeper/testing.h"
+#include "migrate/zookeeper/testing/file_builders.h"
 
 namespace witan::migrate::zookeeper {
 namespace {

@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "migrate/zookeeper/testing.h"
+#include "migrate/zookeeper/testing/file_builders.h"
 
 namespace witan::migrate::zookeeper {
 namespace {

@@ -5,7 +5,7 @@
 
 #include "base/rng.h"
 #include "migrate/zookeeper/owner.h"
-#include "migrate/zookeeper/testing.h"
+#include "migrate/zookeeper/testing/file_builders.h"
 
 namespace witan::migrate::zookeeper {
 namespace {

@@ -1,7 +1,7 @@
 // Scenarios: wall clocks that are wrong by hours or years (core C4).
 #include <gtest/gtest.h>
 
-#include "sim/scenario.h"
+#include "sim/testing/scenario.h"
 
 namespace witan::sim {
 namespace {

@@ -3,7 +3,7 @@
 
 #include <memory>
 
-#include "sim/scenario.h"
+#include "sim/testing/scenario.h"
 
 namespace witan::sim {
 namespace {

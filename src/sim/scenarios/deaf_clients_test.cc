@@ -1,7 +1,7 @@
 // Scenarios with clients that send many requests and read no answer.
 #include <gtest/gtest.h>
 
-#include "sim/scenario.h"
+#include "sim/testing/scenario.h"
 
 namespace witan::sim {
 namespace {

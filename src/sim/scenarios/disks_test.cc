@@ -1,7 +1,7 @@
 // Scenarios: disks that are stalled, full, wiped or damaged.
 #include <gtest/gtest.h>
 
-#include "sim/scenario.h"
+#include "sim/testing/scenario.h"
 
 namespace witan::sim {
 namespace {

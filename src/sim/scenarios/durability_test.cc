@@ -1,7 +1,7 @@
 // Scenarios: acknowledged writes and power failures.
 #include <gtest/gtest.h>
 
-#include "sim/scenario.h"
+#include "sim/testing/scenario.h"
 
 namespace witan::sim {
 namespace {

@@ -1,7 +1,7 @@
 // Scenarios with clients whose member still forwards requests to a failed leader.
 #include <gtest/gtest.h>
 
-#include "sim/scenario.h"
+#include "sim/testing/scenario.h"
 
 namespace witan::sim {
 namespace {

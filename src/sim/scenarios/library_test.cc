@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "sim/recorded_recipes.h"
-#include "sim/scenario.h"
+#include "sim/testing/scenario.h"
 #include "sim/workload.h"
 
 namespace witan::sim {

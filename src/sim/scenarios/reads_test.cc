@@ -1,7 +1,7 @@
 // Scenarios: reads that could be stale.
 #include <gtest/gtest.h>
 
-#include "sim/scenario.h"
+#include "sim/testing/scenario.h"
 
 namespace witan::sim {
 namespace {

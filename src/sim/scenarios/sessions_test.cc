@@ -3,7 +3,7 @@
 
 #include <algorithm>
 
-#include "sim/scenario.h"
+#include "sim/testing/scenario.h"
 
 namespace witan::sim {
 namespace {

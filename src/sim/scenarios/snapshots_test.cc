@@ -1,7 +1,7 @@
 // Scenarios: snapshots that are interrupted by power failures, other snapshots or partitions.
 #include <gtest/gtest.h>
 
-#include "sim/scenario.h"
+#include "sim/testing/scenario.h"
 
 namespace witan::sim {
 namespace {

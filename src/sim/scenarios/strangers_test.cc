@@ -1,7 +1,7 @@
 // Scenarios with processes that are not members and connect to the peer port.
 #include <gtest/gtest.h>
 
-#include "sim/scenario.h"
+#include "sim/testing/scenario.h"
 
 namespace witan::sim {
 namespace {

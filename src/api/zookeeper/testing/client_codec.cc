@@ -1,4 +1,4 @@
-#include "api/zookeeper/request_codec_testing.h"
+#include "api/zookeeper/testing/client_codec.h"
 
 #include <fmt/format.h>
 

@@ -1,4 +1,4 @@
-#include "api/etcd/testing.h"
+#include "api/etcd/testing/test_api.h"
 
 #include <algorithm>
 #include <utility>

@@ -1,4 +1,4 @@
-#include "api/zookeeper/testing.h"
+#include "api/zookeeper/testing/test_client.h"
 
 #include <utility>
 

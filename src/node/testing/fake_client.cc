@@ -1,4 +1,4 @@
-#include "node/client_testing.h"
+#include "node/testing/fake_client.h"
 
 #include <algorithm>
 #include <utility>

@@ -1,4 +1,4 @@
-#include "migrate/zookeeper/testing.h"
+#include "migrate/zookeeper/testing/file_builders.h"
 
 #include <algorithm>
 #include <cstring>

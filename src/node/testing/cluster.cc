@@ -1,4 +1,4 @@
-#include "node/testing.h"
+#include "node/testing/cluster.h"
 
 #include <algorithm>
 #include <utility>

@@ -11,7 +11,7 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
-#include "store/testing.h"
+#include "store/testing/tester.h"
 #include "store/znode_events.h"
 
 namespace witan::store {

@@ -1,4 +1,4 @@
-#include "raft/testing.h"
+#include "raft/testing/cluster.h"
 
 #include <algorithm>
 

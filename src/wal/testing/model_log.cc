@@ -1,4 +1,4 @@
-#include "wal/testing.h"
+#include "wal/testing/model_log.h"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "node/raft_driver_testing.h"
+#include "node/testing/test_raft.h"
 
 #include <optional>
 

@@ -14,7 +14,7 @@
 #include "base/chain.h"
 #include "env/network.h"
 #include "env/testing/fake_socket.h"
-#include "node/client_testing.h"
+#include "node/testing/fake_client.h"
 
 namespace witan::api::zookeeper::testing {
 

@@ -1,4 +1,4 @@
-#include "client/testing.h"
+#include "client/testing/fake_etcd.h"
 
 #include <algorithm>
 #include <compare>

@@ -1,4 +1,4 @@
-#include "store/model.h"
+#include "store/testing/model.h"
 
 #include <algorithm>
 #include <iterator>

@@ -10,9 +10,9 @@
 #include <string_view>
 #include <vector>
 
-#include "api/zookeeper/request_codec_testing.h"
 #include "api/zookeeper/server.h"
-#include "api/zookeeper/testing.h"
+#include "api/zookeeper/testing/client_codec.h"
+#include "api/zookeeper/testing/test_client.h"
 
 namespace witan::api::zookeeper::testing {
 

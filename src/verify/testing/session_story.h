@@ -7,7 +7,7 @@
 #include <vector>
 
 #include "verify/session.h"
-#include "verify/testing.h"
+#include "verify/testing/helpers.h"
 #include "verify/znode_watch.h"
 
 namespace witan::verify {

@@ -1,4 +1,4 @@
-#include "sim/scenario.h"
+#include "sim/testing/scenario.h"
 
 #include <gtest/gtest.h>
 
