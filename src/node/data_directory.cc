@@ -51,7 +51,7 @@ Result<> clear_leftovers(const Options& options, env::Disk& disk) {
     if (!names && names.error().code == Code::NotFound) continue;
     if (!names) return std::unexpected(names.error());
     for (const std::string& name : *names) {
-      if (auto removed = disk.remove(directory + "/" + name); !removed) return removed;
+      TRY(disk.remove(directory + "/" + name));
     }
   }
   return {};
@@ -59,7 +59,7 @@ Result<> clear_leftovers(const Options& options, env::Disk& disk) {
 
 Result<> write_state(wal::SnapshotFiles& files, const raft::SnapshotMeta& meta, store::Store& store) {
   auto writer = TRY(files.write(meta));
-  if (auto appended = append_state(*writer, store); !appended) return appended;
+  TRY(append_state(*writer, store));
   TRY(writer->finish());
   return {};
 }
@@ -77,29 +77,28 @@ Result<> begin_log_after(const Options& options, const DiskContext& context, raf
 // Initializes a vacant directory for `identity`, a founding member, with the state `store`.
 Result<> initialize_with_state(const Options& options, const DiskContext& context, const Identity& identity,
                                std::unique_ptr<store::Store> store, Function<Result<>(const store::Store&)> check) {
-  auto configuration = raft::decode_configuration(identity.initial_configuration);
-  if (!configuration) return std::unexpected(configuration.error());
+  auto configuration = TRY(raft::decode_configuration(identity.initial_configuration));
   const auto lock = TRY(lock_directory(options, context.disk));
   // Checked again, because another process may have used the directory before it was locked.
-  if (auto vacant = check_vacant(options, context.disk); !vacant) return vacant;
-  if (auto begun = begin_change(context.disk, options.data_dir, Change::Restore); !begun) return begun;
-  if (auto cleared = clear_leftovers(options, context.disk); !cleared) return cleared;
+  TRY(check_vacant(options, context.disk));
+  TRY(begin_change(context.disk, options.data_dir, Change::Restore));
+  TRY(clear_leftovers(options, context.disk));
   auto files =
       TRY(wal::SnapshotFiles::open(context.disk, snapshot_directory(options), Logger(context.log, "snapshot")));
 
   const raft::Index index = std::max(kFirstState, raft::Index(store->applied_index()) + 1);
   store->advance(index.value);
   const store::Digest digest = store->digest();
-  const raft::SnapshotMeta meta{.index = index, .term = kFirstTerm, .configuration = std::move(*configuration)};
-  if (auto written = write_state(*files, meta, *store); !written) return written;
+  const raft::SnapshotMeta meta{.index = index, .term = kFirstTerm, .configuration = std::move(configuration)};
+  TRY(write_state(*files, meta, *store));
   store.reset();  // frees the memory for the copy that is read back
   const auto loaded = TRY(load_newest(*files));
   CHECK(loaded.has_value() && loaded->store->digest() == digest,
         "the state that was read back differs from the written one");
-  if (auto checked = check(*loaded->store); !checked) return checked;
+  TRY(check(*loaded->store));
 
-  if (auto begun = begin_log_after(options, context, index); !begun) return begun;
-  if (auto written = write_identity(context.disk, options.data_dir, identity); !written) return written;
+  TRY(begin_log_after(options, context, index));
+  TRY(write_identity(context.disk, options.data_dir, identity));
   (void)end_change(context.disk, options.data_dir, Change::Restore);  // no longer needed, because the identity exists
   return {};
 }
@@ -117,13 +116,13 @@ wal::LogOptions log_options(const Options& options, uint64_t seed) {
 }
 
 Result<std::unique_ptr<env::DirectoryLock>> lock_directory(const Options& options, env::Disk& disk) {
-  if (auto made = disk.make_directory(options.data_dir); !made) return std::unexpected(made.error());
+  TRY(disk.make_directory(options.data_dir));
   return disk.lock(options.data_dir);
 }
 
 Result<> initialize_directory(const Options& options, const DiskContext& context, const Identity& identity) {
-  if (auto cleared = clear_leftovers(options, context.disk); !cleared) return cleared;
-  if (auto created = create_log(options, context, identity); !created) return created;
+  TRY(clear_leftovers(options, context.disk));
+  TRY(create_log(options, context, identity));
   return write_identity(context.disk, options.data_dir, identity);
 }
 
@@ -186,8 +185,8 @@ Result<> check_single_member(const Options& options) {
 Result<Identity> create_cluster_from_state(const Options& options, const DiskContext& context,
                                            std::unique_ptr<store::Store> store,
                                            Function<Result<>(const store::Store&)> check) {
-  if (auto single = check_single_member(options); !single) return std::unexpected(single.error());
-  if (auto vacant = check_vacant(options, context.disk); !vacant) return std::unexpected(vacant.error());
+  TRY(check_single_member(options));
+  TRY(check_vacant(options, context.disk));
   Rng rng = Rng(context.seed).fork("uuid");
   auto identity = make_initial_identity(options, make_uuid(rng));
   if (!identity) return identity;

@@ -75,9 +75,9 @@ Result<> write_identity(env::Disk& disk, const std::string& directory, const Ide
   (void)disk.remove(temporary);  // may exist after a crash; if it cannot be removed, open() below returns the error
   auto file = TRY(disk.open(temporary, env::OpenMode::Create));
   const std::string_view pieces[] = {head, body};
-  if (auto written = file->write_at(0, pieces); !written) return written;
-  if (auto synced = file->sync(); !synced) return synced;
-  if (auto renamed = disk.rename(temporary, directory + "/identity"); !renamed) return renamed;
+  TRY(file->write_at(0, pieces));
+  TRY(file->sync());
+  TRY(disk.rename(temporary, directory + "/identity"));
   return disk.sync_directory(directory);
 }
 

@@ -98,13 +98,10 @@ struct Node::Core {
 
 Result<std::unique_ptr<Node>> Node::open(Options options, Environment environment) {
   auto core = std::make_unique<Core>(std::move(options), environment);
-  auto lock = lock_directory(core->options, environment.disk);
-  if (!lock) return std::unexpected(lock.error());
-  core->lock = std::move(*lock);
-  auto identity = read_identity(environment.disk, core->options.data_dir);
-  if (!identity) return std::unexpected(identity.error());
-  CHECK(identity->has_value(), "open() before prepare()");
-  core->identity = std::move(**identity);
+  core->lock = TRY(lock_directory(core->options, environment.disk));
+  auto identity = TRY(read_identity(environment.disk, core->options.data_dir));
+  CHECK(identity.has_value(), "open() before prepare()");
+  core->identity = std::move(*identity);
   TRY(check_owner(core->identity, core->options.data_dir, core->options.name, core->options.token));
   TRY(core->recover());
   return std::unique_ptr<Node>(new Node(std::move(core)));
@@ -115,12 +112,10 @@ Result<> Node::Core::recover() {
   raft::SnapshotMeta meta;
   uint64_t bytes = 0;
   auto store = std::make_unique<store::Store>();
-  if (auto newest = load_newest(*files); !newest) {
-    return std::unexpected(newest.error());
-  } else if (newest->has_value()) {
-    meta = std::move((*newest)->meta);
-    bytes = (*newest)->bytes;
-    store = std::move((*newest)->store);
+  if (auto newest = TRY(load_newest(*files))) {
+    meta = std::move(newest->meta);
+    bytes = newest->bytes;
+    store = std::move(newest->store);
   }
   make_snapshots(std::move(files), bytes);
   auto initial = TRY(open_log(meta));
@@ -272,7 +267,7 @@ std::unique_ptr<Client> Node::make_client(env::Loop& loop) {
 
 Result<> Node::start() {
   if (!core_->options.peer_listen.host.empty()) {
-    if (auto listening = core_->peers->listen(core_->options.peer_listen); !listening) return listening;
+    TRY(core_->peers->listen(core_->options.peer_listen));
   }
   core_->environment.state_loop.post([state = core_->state.get()] { state->start(); });
   core_->consensus->when_removed([core = core_.get()] { core->on_removed(); });

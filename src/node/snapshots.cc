@@ -34,7 +34,7 @@ Result<> append_state(wal::SnapshotWriter& writer, store::Store& store) {
   for (bool more = true; more;) {
     piece.clear();
     more = encoder.next(kPieceBytes, piece);
-    if (auto appended = writer.append(piece); !appended) return appended;
+    TRY(writer.append(piece));
   }
   return {};
 }

@@ -57,9 +57,7 @@ Result<> apply(const raft::Entry& entry, Survivor& survivor) {
   }
   survivor.store->advance(entry.index.value);
   if (entry.kind != raft::EntryKind::Membership) return {};
-  auto configuration = raft::decode_configuration(entry.data.view());
-  if (!configuration) return std::unexpected(configuration.error());
-  survivor.configuration = std::move(*configuration);
+  survivor.configuration = TRY(raft::decode_configuration(entry.data.view()));
   return {};
 }
 
@@ -91,7 +89,7 @@ Result<> read_state(const Options& options, const DiskContext& context, Survivor
   survivor.configuration = std::move(meta.configuration);
   keep_entries_after({.index = meta.index, .term = meta.term, .configuration = {}}, log.entries);
   for (const raft::Entry& entry : log.entries) {
-    if (auto applied = apply(entry, survivor); !applied) return applied;
+    TRY(apply(entry, survivor));
   }
   return {};
 }
@@ -115,19 +113,16 @@ raft::Configuration single_member(const raft::Configuration& before, const raft:
 Result<Survivor> read_survivor(const std::string& data_dir, const DiskContext& context) {
   const Options options = in_directory(data_dir);
   // Read before the directory is locked, because locking creates a file in it.
-  auto identity = read_identity(context.disk, data_dir);
-  if (!identity) return std::unexpected(identity.error());
-  if (!*identity) {
+  auto identity = TRY(read_identity(context.disk, data_dir));
+  if (!identity) {
     return fail(Code::NotFound,
                 fmt::format("{} is not the data directory of a member: name the one that the member was "
                             "started with (--data-dir)",
                             data_dir));
   }
   Survivor survivor;
-  auto lock = lock_directory(options, context.disk);
-  if (!lock) return std::unexpected(lock.error());
-  survivor.lock = std::move(*lock);
-  survivor.identity = std::move(**identity);
+  survivor.lock = TRY(lock_directory(options, context.disk));
+  survivor.identity = std::move(*identity);
   TRY(read_state(options, context, survivor));
   return survivor;
 }
@@ -157,8 +152,7 @@ Result<Identity> create_cluster_from_survivor(const std::string& data_dir, const
   auto writer = TRY(files->write(meta));
   TRY(append_state(*writer, *survivor.store));
 
-  if (auto marked = begin_change(context.disk, data_dir, Change::Recover); !marked)
-    return std::unexpected(marked.error());
+  TRY(begin_change(context.disk, data_dir, Change::Recover));
   // The identity is written first. A member of the old cluster with the new configuration would elect itself while the
   // other members run.
   Result<> done = write_identity(context.disk, data_dir, identity);

@@ -14,9 +14,8 @@ using ::testing::HasSubstr;
 
 Result<Identity> recover(const std::string& data_dir, env::Disk& disk, uint64_t seed = 7, int64_t bump = 0) {
   const DiskContext context{.disk = disk, .seed = seed};
-  auto survivor = read_survivor(data_dir, context);
-  if (!survivor) return std::unexpected(survivor.error());
-  return create_cluster_from_survivor(data_dir, context, std::move(*survivor), bump);
+  auto survivor = TRY(read_survivor(data_dir, context));
+  return create_cluster_from_survivor(data_dir, context, std::move(survivor), bump);
 }
 
 // Writes `entries` keys, waits until all members have them, and stops all members.

@@ -135,7 +135,7 @@ class PosixFile final : public env::File {
     static constexpr std::array<char, size_t{64} << 10> kZeros{};
     for (uint64_t at = from; at < size;) {
       const std::string_view piece(kZeros.data(), std::min<uint64_t>(kZeros.size(), size - at));
-      if (auto written = write_at(at, std::span(&piece, 1)); !written) return written;
+      TRY(write_at(at, std::span(&piece, 1)));
       at += piece.size();
     }
     return {};

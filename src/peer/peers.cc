@@ -224,9 +224,7 @@ Result<> Peers::listen(const env::Address& address) {
                      .on_accept = core->context.guard.wrap([core](std::unique_ptr<env::Connection> connection) {
                        core->on_accept(std::move(connection));
                      })});
-  Result<std::unique_ptr<env::Listener>> listener = core->context.network.listen(address, std::move(targets));
-  if (!listener) return std::unexpected(std::move(listener.error()));
-  core->listener = std::move(*listener);
+  core->listener = TRY(core->context.network.listen(address, std::move(targets)));
   return {};
 }
 

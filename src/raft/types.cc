@@ -99,9 +99,7 @@ Result<Configuration> decode_configuration(std::string_view bytes) {
   while (reader.next()) {
     switch (reader.field()) {
       case kMember: {
-        Result<Member> member = decode_member(reader.bytes());
-        if (!member) return std::unexpected(member.error());
-        configuration.members.push_back(std::move(*member));
+        configuration.members.push_back(TRY(decode_member(reader.bytes())));
         break;
       }
       case kJoint: configuration.joint = reader.boolean(); break;
@@ -118,7 +116,7 @@ Result<Configuration> decode_configuration(std::string_view bytes) {
     }
   }
   if (!reader.ok()) return fail(Code::Corrupt, "a configuration is damaged");
-  if (Result<> shape = check_shape(configuration); !shape) return std::unexpected(shape.error());
+  TRY(check_shape(configuration));
   return configuration;
 }
 

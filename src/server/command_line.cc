@@ -145,28 +145,22 @@ std::string unknown_command(const std::string& word, const CLI::App& app) {
 Result<> apply_configuration_file(Config& config, std::string path, ConfigSources& sources) {
   if (path.empty()) path = sources.environment("WITAN_CONFIG").value_or("");
   if (path.empty()) return {};
-  const Result<std::string> contents = sources.read_file(path);
-  if (!contents) return std::unexpected(contents.error());
-  return apply_file(config, path, *contents);
+  const std::string contents = TRY(sources.read_file(path));
+  return apply_file(config, path, contents);
 }
 
 Result<> read_sasl_users(Config& config, ConfigSources& sources) {
   if (config.zookeeper.sasl_file.empty()) return {};
-  const Result<std::string> contents = sources.read_file(config.zookeeper.sasl_file);
-  if (!contents) return std::unexpected(contents.error());
-  Result<Passwords> users = parse_sasl_users(config.zookeeper.sasl_file, *contents);
-  if (!users) return std::unexpected(users.error());
-  config.zookeeper.sasl_users = std::move(*users);
+  const std::string contents = TRY(sources.read_file(config.zookeeper.sasl_file));
+  config.zookeeper.sasl_users = TRY(parse_sasl_users(config.zookeeper.sasl_file, contents));
   return {};
 }
 
 // Reads the settings of a command. Later sources override earlier ones: file, environment, flags.
 Result<Config> read_config(const Arguments& arguments, const CLI::App& command, ConfigSources& sources) {
   Config config;
-  const Result<> file_applied = arguments.zoo_path.empty()
-                                    ? apply_configuration_file(config, arguments.config_path, sources)
-                                    : apply_zoo_file(config, arguments.zoo_path, arguments.defined, sources.read_file);
-  if (!file_applied) return std::unexpected(file_applied.error());
+  TRY(arguments.zoo_path.empty() ? apply_configuration_file(config, arguments.config_path, sources)
+                                 : apply_zoo_file(config, arguments.zoo_path, arguments.defined, sources.read_file));
   for (const Setting& setting : settings()) {
     const std::string variable = environment_name(setting.name);
     const std::optional<std::string> text = sources.environment(variable);

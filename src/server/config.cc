@@ -52,9 +52,7 @@ Parsed<void> set_data_dir(Config& config, std::string_view text) {
 Parsed<void> set_etcd_advertise(Config& config, std::string_view text) {
   std::vector<env::Address> addresses;
   for (const std::string_view part : split(text)) {
-    Parsed<env::Address> address = parse_address(part);
-    if (!address) return std::unexpected(std::move(address.error()));
-    addresses.push_back(std::move(*address));
+    addresses.push_back(TRY(parse_address(part)));
   }
   config.etcd_advertise = std::move(addresses);
   return {};
@@ -67,14 +65,13 @@ Parsed<void> set_initial_cluster(Config& config, std::string_view text) {
     if (equals == std::string_view::npos || equals == 0) {
       return std::unexpected(fmt::format("'{}' is not of the form name=host:port", part));
     }
-    Parsed<env::Address> address = parse_address(part.substr(equals + 1));
-    if (!address) return std::unexpected(std::move(address.error()));
+    env::Address address = TRY(parse_address(part.substr(equals + 1)));
     const std::string_view name = part.substr(0, equals);
     for (const NamedAddress& member : members) {
       if (member.name == name) return std::unexpected(fmt::format("the name {} is given twice", name));
-      if (member.address == *address) return std::unexpected(fmt::format("{} is given twice", address->text()));
+      if (member.address == address) return std::unexpected(fmt::format("{} is given twice", address.text()));
     }
-    members.push_back({.name = std::string(name), .address = std::move(*address)});
+    members.push_back({.name = std::string(name), .address = std::move(address)});
   }
   config.initial_cluster = std::move(members);
   return {};
@@ -332,7 +329,7 @@ Result<> check_advertisable(const env::Address& listen, std::string_view api) {
 Result<> check_advertised(const env::Address& listen, std::optional<env::Address>& advertise, std::string_view api,
                           std::string_view who) {
   if (!advertise) {
-    if (auto possible = check_advertisable(listen, api); !possible) return possible;
+    TRY(check_advertisable(listen, api));
     advertise = listen;
   }
   if (!advertise->is_wildcard()) return {};
@@ -345,7 +342,7 @@ Result<> check_etcd(Config& config) {
     return {};
   }
   if (config.etcd_advertise.empty()) {
-    if (auto possible = check_advertisable(*config.etcd_listen, "etcd"); !possible) return possible;
+    TRY(check_advertisable(*config.etcd_listen, "etcd"));
     config.etcd_advertise = {*config.etcd_listen};
   }
   if (!std::ranges::any_of(config.etcd_advertise, &env::Address::is_wildcard)) return {};
@@ -437,9 +434,9 @@ Result<> apply_setting(Config& config, const Setting& setting, std::string_view 
 
 Result<> check(Config& config) {
   for (const auto check_part : {check_etcd, check_peers, check_zookeeper}) {
-    if (auto possible = check_part(config); !possible) return possible;
+    TRY(check_part(config));
   }
-  if (auto possible = check_ports(config); !possible) return possible;
+  TRY(check_ports(config));
   // Thesis 9.2. etcd requires the same factor: below it, normal network jitter causes elections.
   if (config.election < 5 * config.heartbeat) {
     return fail(

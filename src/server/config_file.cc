@@ -41,7 +41,7 @@ Result<> apply_file(Config& config, std::string_view path, std::string_view cont
     const toml::table table = toml::parse(contents, path);
     for (const auto& [key, node] : table) {
       const std::string place = fmt::format("{}, line {}", path, key.source().begin.line);
-      if (auto applied = apply_key(config, key.str(), node, place); !applied) return applied;
+      TRY(apply_key(config, key.str(), node, place));
     }
     return {};
   } catch (const toml::parse_error& error) {

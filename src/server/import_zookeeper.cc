@@ -32,8 +32,8 @@ Result<> import_zookeeper(const ImportZookeeper& options, const node::DiskContex
   if (options.target) {
     // Checked before the data is read, which can take long. create_cluster_from_state() checks it again.
     const node::Options member = node_options(*options.target);
-    if (auto single = node::check_single_member(member); !single) return single;
-    if (auto vacant = node::check_vacant(member, context.disk); !vacant) return vacant;
+    TRY(node::check_single_member(member));
+    TRY(node::check_vacant(member, context.disk));
   }
   auto imported = TRY(zookeeper::read_directory(
       context.disk, {.data_dir = options.data_dir, .data_log_dir = options.data_log_dir, .check_digests = true}));

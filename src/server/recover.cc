@@ -87,7 +87,7 @@ Result<> recover(const Recover& options, const node::DiskContext& context, Funct
   }
   write(kRisk);
   if (!options.yes) {
-    if (auto confirmed = confirm(); !confirmed) return confirmed;
+    TRY(confirm());
   }
   const std::string name = survivor.identity.name;
   const auto identity =

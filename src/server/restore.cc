@@ -42,9 +42,8 @@ std::unexpected<Error> damaged(const std::string& path, std::string_view what) {
 // Returns the size of the state in the file, after the quick checks: the kind of the file, its size and its trailer.
 Result<uint64_t> state_bytes(const std::string& path, env::File& file) {
   const auto size = TRY(file.size());
-  const auto head = read_at(file, 0, 32);
-  if (!head) return std::unexpected(head.error());
-  if (is_bbolt(*head)) {
+  const auto head = TRY(read_at(file, 0, 32));
+  if (is_bbolt(head)) {
     return fail(
         Code::Refused,
         fmt::format("{} is a database of etcd, which cannot be restored here. To move its keys, restore it with "
@@ -52,7 +51,7 @@ Result<uint64_t> state_bytes(const std::string& path, env::File& file) {
                     "etcdctl --endpoints=OLD make-mirror NEW",
                     path));
   }
-  if (!head->starts_with(kStateMagic)) {
+  if (!head.starts_with(kStateMagic)) {
     return fail(
         Code::Invalid,
         fmt::format("{} is not a backup: name a file that `etcdctl snapshot save` wrote from this service", path));

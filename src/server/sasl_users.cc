@@ -141,7 +141,7 @@ class JaasReader {
         TRY(take_module());
       }
       TRY(take_mark('}'));
-      if (auto done = take_mark(';'); !done) return std::unexpected(done.error());
+      TRY(take_mark(';'));
     }
     return std::move(found_);
   }
@@ -166,7 +166,7 @@ class JaasReader {
   // "class flag name=value name=value ... ;"
   Result<> take_module() {
     const Token module = token_;
-    if (auto done = take_text("the class of a login module"); !done) return done;
+    TRY(take_text("the class of a login module"));
     if (wanted_ && module.text != kModule) {
       return wrong_at(path_, module.line,
                       fmt::format("{} uses {}, which is not supported; only {} is", section_, module.text, kModule));
@@ -176,19 +176,19 @@ class JaasReader {
     for (char& c : flag) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
     if (std::ranges::find(kFlags, flag) == std::end(kFlags))
       return expected("required, requisite, sufficient or optional");
-    if (auto done = take_text("required, requisite, sufficient or optional"); !done) return done;
+    TRY(take_text("required, requisite, sufficient or optional"));
     while (!token_.is(';')) {
-      if (auto done = take_option(); !done) return done;
+      TRY(take_option());
     }
     return take_mark(';');
   }
 
   Result<> take_option() {
     const Token name = token_;
-    if (auto done = take_text("an option, or ';'"); !done) return done;
-    if (auto done = take_mark('='); !done) return done;
+    TRY(take_text("an option, or ';'"));
+    TRY(take_mark('='));
     const Token value = token_;
-    if (auto done = take_text("a value"); !done) return done;
+    TRY(take_text("a value"));
     if (!wanted_ || !name.text.starts_with(kUser)) return {};
     if (value.text.find("${") != std::string::npos) {
       return wrong_at(path_, value.line, fmt::format("{}: variables such as ${{...}} are not supported", name.text));

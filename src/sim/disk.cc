@@ -10,7 +10,7 @@
 namespace witan::sim {
 
 Result<> Disk::begin_operation(std::string_view what, const std::string& path, bool needs_space) {
-  if (auto done = MemoryDisk::begin_operation(what, path, needs_space); !done) return done;
+  TRY(MemoryDisk::begin_operation(what, path, needs_space));
   scheduler_.fold(operations());
   if (power_until_ && operations() >= *power_until_) {
     power_until_.reset();

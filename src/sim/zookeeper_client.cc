@@ -18,9 +18,9 @@ using verify::ZnodeRequest;
 ZookeeperClient::ZookeeperClient(Context context, MachineId machine, Loop& loop, History& history, std::string name,
                                  Rng rng)
     : context_(context), loop_(loop), history_(history), machine_(machine), name_(std::move(name)),
-      rng_(std::move(rng)), network_(context.network.at(machine)), alive_(std::make_shared<bool>(true)) {}
+      rng_(std::move(rng)), network_(context.network.at(machine)) {}
 
-ZookeeperClient::~ZookeeperClient() { *alive_ = false; }
+ZookeeperClient::~ZookeeperClient() = default;
 
 // ---- The session --------------------------------------------------------------------------------
 
@@ -64,9 +64,9 @@ void ZookeeperClient::close(Task done) {
 
 void ZookeeperClient::reconnect() {
   if (session_ == nullptr) return;
-  loop_.post([this, alive = alive_, attempt = attempt_] {
-    if (*alive && attempt == attempt_ && session_ != nullptr) break_off(false);
-  });
+  loop_.post(guard_.wrap([this, attempt = attempt_] {
+    if (attempt == attempt_ && session_ != nullptr) break_off(false);
+  }));
 }
 
 Instant ZookeeperClient::surely_until() const {
@@ -82,9 +82,9 @@ void ZookeeperClient::connect() {
   server_ = static_cast<MachineId>(std::stoul(address.host.substr(address.host.rfind('.') + 1)));
   stage_ = Stage::Connecting;
   network_->connect(loop_, address, session_->timeout / 3,
-                    [this, alive = alive_, attempt = ++attempt_](Result<std::unique_ptr<env::Connection>> connection) {
-                      if (*alive && attempt == attempt_) connected(std::move(connection));
-                    });
+                    guard_.wrap([this, attempt = ++attempt_](Result<std::unique_ptr<env::Connection>> connection) {
+                      if (attempt == attempt_) connected(std::move(connection));
+                    }));
 }
 
 // Sends the handshake and SetWatches together, as ZooKeeper's client libraries do.
@@ -133,8 +133,8 @@ void ZookeeperClient::greeted(std::string_view packet) {
 void ZookeeperClient::tick() {
   const Duration third = session_->timeout / 3;
   const Instant next = std::min(last_sent_ + third, last_heard_ + 2 * third);
-  loop_.call_at(std::max(next, loop_.now() + milliseconds(1)), [this, alive = alive_, attempt = attempt_] {
-    if (!*alive || attempt != attempt_ || session_ == nullptr) return;
+  loop_.call_at(std::max(next, loop_.now() + milliseconds(1)), guard_.wrap([this, attempt = attempt_] {
+    if (attempt != attempt_ || session_ == nullptr) return;
     const Duration part = session_->timeout / 3;
     if (loop_.now() >= last_heard_ + 2 * part) return break_off(false);
     if (stage_ == Stage::Open && loop_.now() >= last_sent_ + part) {
@@ -142,7 +142,7 @@ void ZookeeperClient::tick() {
     }
     if (stage_ != Stage::Open) last_sent_ = loop_.now();
     tick();
-  });
+  }));
 }
 
 void ZookeeperClient::break_off(bool over) {
@@ -159,19 +159,16 @@ void ZookeeperClient::break_off(bool over) {
     return;
   }
   if (session_ != session) return;  // a callback has abandoned the session
-  loop_.call_at(loop_.now() + Duration(rng_.between(1'000'000, 100'000'000)),
-                [this, alive = alive_, attempt = attempt_] {
-                  if (*alive && attempt == attempt_ && session_ != nullptr) connect();
-                });
+  loop_.call_at(loop_.now() + Duration(rng_.between(1'000'000, 100'000'000)), guard_.wrap([this, attempt = attempt_] {
+    if (attempt == attempt_ && session_ != nullptr) connect();
+  }));
 }
 
 // ---- Requests and answers -----------------------------------------------------------------------
 
 void ZookeeperClient::ask(ZnodeRequest request, Done done) {
   if (stage_ == Stage::Open) return send(std::move(request), std::move(done));
-  loop_.post([alive = alive_, done = std::move(done)]() mutable {
-    if (*alive) done(nullptr);
-  });
+  loop_.post(guard_.wrap([done = std::move(done)]() mutable { done(nullptr); }));
 }
 
 void ZookeeperClient::send(ZnodeRequest request, Done done) {

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "base/function.h"
+#include "base/guard.h"
 #include "env/network.h"
 #include "sim/history.h"
 #include "sim/member.h"
@@ -91,7 +92,7 @@ class ZookeeperClient final : private env::ConnectionHandler {
   Rng rng_;
   std::unique_ptr<env::Network> network_;
   std::vector<env::Address> endpoints_;
-  std::shared_ptr<bool> alive_;
+  Guard guard_;
 
   verify::SessionHistory* session_ = nullptr;  // an element of history_.sessions, whose address is stable
   uint64_t sessions_ = 0;

@@ -118,7 +118,7 @@ Result<> StoreBuilder::Progress::check(const BuiltZnode& znode) const {
 
 Result<> StoreBuilder::add_znode(BuiltZnode znode) {
   Progress& p = *progress_;
-  if (auto checked = p.check(znode); !checked) return checked;
+  TRY(p.check(znode));
   const ZnodeStat& stat = znode.stat;
   const Blob path(znode.path);
   ZnodeRow row{.acl = znode.acl.empty() ? Blob() : std::move(znode.acl),

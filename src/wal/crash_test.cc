@@ -211,13 +211,11 @@ raft::SnapshotMeta meta_at(uint64_t index) {
 }
 
 Result<> write_snapshot(MemoryDisk& disk, uint64_t index, std::string_view state) {
-  auto files = SnapshotFiles::open(disk, "snap", {});
-  if (!files) return std::unexpected(files.error());
-  auto writer = (*files)->write(meta_at(index));
-  if (!writer) return std::unexpected(writer.error());
-  if (auto written = (*writer)->append(state); !written) return written;
-  if (auto finished = (*writer)->finish(); !finished) return std::unexpected(finished.error());
-  return (*files)->remove_before(Index(index));
+  auto files = TRY(SnapshotFiles::open(disk, "snap", {}));
+  auto writer = TRY(files->write(meta_at(index)));
+  TRY(writer->append(state));
+  TRY(writer->finish());
+  return files->remove_before(Index(index));
 }
 
 std::string state_of(MemoryDisk& disk, Index index) {

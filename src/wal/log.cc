@@ -132,12 +132,12 @@ Result<> Log::append(std::span<const Batch> batches) {
 
 Result<> Log::append_record(size_t total) {
   if (state_.segments.back().used + total > state_.segments.back().size) {
-    if (auto rotated = rotate(total); !rotated) return rotated;
+    TRY(rotate(total));
   }
   const SegmentInfo& segment = state_.segments.back();
   const auto pieces = builder_.finish(segment.generation, state_.next_batch);
-  if (auto written = state_.current->write_at(segment.used, pieces); !written) return written;
-  if (auto synced = state_.current->sync(); !synced) return synced;
+  TRY(state_.current->write_at(segment.used, pieces));
+  TRY(state_.current->sync());
   ++state_.next_batch;
   return {};
 }
@@ -152,7 +152,7 @@ Result<> Log::rotate(size_t total) {
     spare_size_ = size;
   }
   if (spare_size_ < size) {
-    if (auto grown = spare_->allocate(size); !grown) return grown;
+    TRY(spare_->allocate(size));
     spare_size_ = size;
   }
   const uint64_t sequence = state_.segments.empty() ? 1 : state_.segments.back().sequence + 1;
@@ -163,10 +163,10 @@ Result<> Log::rotate(size_t total) {
                              .hard_state = state_.hard_state};
   const std::string bytes = encode(header);
   const std::array<std::string_view, 1> pieces{bytes};
-  if (auto written = spare_->write_at(0, pieces); !written) return written;
-  if (auto synced = spare_->sync(); !synced) return synced;
-  if (auto named = disk_.rename(path_of(kSpareName), path_of(segment_name(sequence))); !named) return named;
-  if (auto synced = disk_.sync_directory(directory_); !synced) return synced;
+  TRY(spare_->write_at(0, pieces));
+  TRY(spare_->sync());
+  TRY(disk_.rename(path_of(kSpareName), path_of(segment_name(sequence))));
+  TRY(disk_.sync_directory(directory_));
   state_.current = std::move(spare_);
   spare_refused_ = false;
   state_.segments.push_back({sequence, header.generation, kSegmentHeaderSize, spare_size_});
@@ -181,8 +181,8 @@ Result<std::unique_ptr<env::File>> Log::make_spare(uint64_t size) {
   }
   auto file = disk_.open(path, env::OpenMode::Create);
   if (!file) return file;
-  if (auto allocated = (*file)->allocate(size); !allocated) return std::unexpected(allocated.error());
-  if (auto synced = (*file)->sync(); !synced) return std::unexpected(synced.error());
+  TRY((*file)->allocate(size));
+  TRY((*file)->sync());
   return file;
 }
 
@@ -222,11 +222,11 @@ Result<> Log::compact(raft::Index index) {
 Result<> Log::drop_segment(const SegmentInfo& segment) {
   const std::string path = path_of(segment_name(segment.sequence));
   if (spare_ != nullptr || segment.size != options_.segment_bytes) {
-    if (auto removed = disk_.remove(path); !removed) return removed;
+    TRY(disk_.remove(path));
     return disk_.sync_directory(directory_);
   }
-  if (auto renamed = disk_.rename(path, path_of(kSpareName)); !renamed) return renamed;
-  if (auto synced = disk_.sync_directory(directory_); !synced) return synced;
+  TRY(disk_.rename(path, path_of(kSpareName)));
+  TRY(disk_.sync_directory(directory_));
   auto file = TRY(disk_.open(path_of(kSpareName), env::OpenMode::ReadWrite));
   spare_ = std::move(file);
   spare_size_ = segment.size;

@@ -53,13 +53,13 @@ class Recovery {
       return header.error().code == Code::Invalid ? too_new(path, header.error().message)
                                                   : damaged(path, 0, header.error().message);
     }
-    if (auto begun = begin_segment(path, sequence, *header); !begun) return begun;
+    TRY(begin_segment(path, sequence, *header));
     const auto end = TRY(read_records(path, *header, contents));
     out_.state.segments.push_back({sequence, header->generation, end, size});
     if (!last) return {};
     // Only the last segment can end with a torn batch (core D2). For every other segment, the header of the next one
     // tells which batches there must be.
-    if (auto tail = check_tail(path, *header, contents, end); !tail) return tail;
+    TRY(check_tail(path, *header, contents, end));
     out_.state.current = std::move(file);
     return {};
   }

@@ -38,7 +38,7 @@ Result<> SnapshotFiles::clean() {
   for (const std::string& name : names) {
     if (!name.ends_with(kTemporarySuffix)) continue;
     logger_.info("{}/{} is an unfinished snapshot and is removed", directory_, name);
-    if (auto removed = disk_.remove(directory_ + "/" + name); !removed) return removed;
+    TRY(disk_.remove(directory_ + "/" + name));
   }
   // A crashed process may have renamed a snapshot without syncing the directory. The name must be durable before the
   // log is cut because of that snapshot.
@@ -109,7 +109,7 @@ Result<> SnapshotFiles::remove_before(raft::Index index) {
   const auto names = TRY(list());
   for (const Name& name : names) {
     if (name.index >= index) break;
-    if (auto removed = disk_.remove(directory_ + "/" + name.text); !removed) return removed;
+    TRY(disk_.remove(directory_ + "/" + name.text));
   }
   return {};
 }

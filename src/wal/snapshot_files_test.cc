@@ -55,17 +55,15 @@ class SnapshotFilesTest : public testing::Test {
   static Result<std::string> read(SnapshotReader& reader) {
     std::string out;
     for (;;) {
-      const auto piece = reader.next();
-      if (!piece) return std::unexpected(piece.error());
-      if (piece->empty()) return out;
-      EXPECT_LE(piece->size(), kMaxBlockSize);
-      out += *piece;
+      const auto piece = TRY(reader.next());
+      if (piece.empty()) return out;
+      EXPECT_LE(piece.size(), kMaxBlockSize);
+      out += piece;
     }
   }
   Result<std::string> read(uint64_t index) {
-    auto reader = files_->read(Index(index));
-    if (!reader) return std::unexpected(reader.error());
-    return read(**reader);
+    auto reader = TRY(files_->read(Index(index)));
+    return read(*reader);
   }
 
   MemoryDisk disk_;
@@ -174,7 +172,7 @@ class SnapshotTransferTest : public SnapshotFilesTest {
       const auto piece = chunks_->read(at, 70'001);
       std::string text(piece->view());
       if (change && *change >= at && *change < at + text.size()) text[*change - at] ^= 1;
-      if (auto taken = (*receiver)->append(at, text); !taken) return taken;
+      TRY((*receiver)->append(at, text));
       at += piece->size();
       EXPECT_EQ((*receiver)->received(), at);
     }

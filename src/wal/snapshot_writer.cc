@@ -41,7 +41,7 @@ UnfinishedFile::~UnfinishedFile() {
 }
 
 Result<> UnfinishedFile::append(std::span<const std::string_view> pieces) {
-  if (auto written = file_->write_at(size_, pieces); !written) return written;
+  TRY(file_->write_at(size_, pieces));
   uint64_t total = 0;
   for (const std::string_view piece : pieces) total += piece.size();
   size_ += total;
@@ -52,8 +52,8 @@ Result<> UnfinishedFile::append(std::span<const std::string_view> pieces) {
 }
 
 Result<> UnfinishedFile::finish(const std::string& final_name) {
-  if (auto synced = file_->sync(); !synced) return synced;
-  if (auto named = disk_.rename(path_, directory_ + "/" + final_name); !named) return named;
+  TRY(file_->sync());
+  TRY(disk_.rename(path_, directory_ + "/" + final_name));
   finished_ = true;
   if (planted(Bug::UnsyncedDirectoryRename)) return {};
   return disk_.sync_directory(directory_);
@@ -84,7 +84,7 @@ SnapshotWriter::~SnapshotWriter() = default;
 Result<std::unique_ptr<SnapshotWriter>> SnapshotWriter::make(std::unique_ptr<UnfinishedFile> file,
                                                              const raft::SnapshotMeta& meta) {
   std::unique_ptr<SnapshotWriter> writer(new SnapshotWriter(std::move(file), meta));
-  if (auto begun = writer->write(encode_snapshot_header(meta), {}); !begun) return std::unexpected(begun.error());
+  TRY(writer->write(encode_snapshot_header(meta), {}));
   return writer;
 }
 
@@ -103,7 +103,7 @@ Result<> SnapshotWriter::write_block(std::string_view raw) {
 Result<> SnapshotWriter::append(std::string_view bytes) {
   while (!bytes.empty()) {
     if (block_.empty() && bytes.size() >= kBlockSize) {
-      if (auto written = write_block(bytes.substr(0, kBlockSize)); !written) return written;
+      TRY(write_block(bytes.substr(0, kBlockSize)));
       bytes.remove_prefix(kBlockSize);
       continue;
     }
@@ -111,7 +111,7 @@ Result<> SnapshotWriter::append(std::string_view bytes) {
     block_.append(bytes.substr(0, n));
     bytes.remove_prefix(n);
     if (block_.size() < kBlockSize) break;
-    if (auto written = write_block(block_); !written) return written;
+    TRY(write_block(block_));
     block_.clear();
   }
   return {};
@@ -119,12 +119,11 @@ Result<> SnapshotWriter::append(std::string_view bytes) {
 
 Result<uint64_t> SnapshotWriter::finish() {
   if (!block_.empty()) {
-    if (auto written = write_block(block_); !written) return std::unexpected(written.error());
+    TRY(write_block(block_));
     block_.clear();
   }
   const uint64_t size = file_->size() + kFooterSize;
-  if (auto written = write(encode_footer(raw_bytes_, size, crc_), {}); !written)
-    return std::unexpected(written.error());
+  TRY(write(encode_footer(raw_bytes_, size, crc_), {}));
   TRY(file_->finish(snapshot_name(index_, term_)));
   return size;
 }
@@ -152,15 +151,13 @@ Result<> SnapshotReceiver::check() {
   if (file_->size() != size_) return wrong("it is not complete");
   if (size_ < kSnapshotPreambleSize + 4 + kFooterSize) return wrong("it is too short");
   std::string footer_bytes(kFooterSize, '\0');
-  auto got = file_->file().read_at(size_ - kFooterSize, footer_bytes);
-  if (!got) return std::unexpected(got.error());
+  TRY(file_->file().read_at(size_ - kFooterSize, footer_bytes));
   const auto footer = decode_footer(footer_bytes);
   if (!footer) return wrong(footer.error().message);
   if (footer->file_bytes != size_) return wrong("its length is wrong");
   if (footer->crc != crc_) return wrong("its checksum is wrong");
   std::string header_bytes(std::min<uint64_t>(size_, kSnapshotPreambleSize + kMaxMetaSize + 4), '\0');
-  got = file_->file().read_at(0, header_bytes);
-  if (!got) return std::unexpected(got.error());
+  TRY(file_->file().read_at(0, header_bytes));
   const auto meta = decode_snapshot_header(header_bytes);
   if (!meta) return wrong(meta.error().message);
   if (*meta != meta_) return wrong("it is not the snapshot that was announced");
@@ -168,7 +165,7 @@ Result<> SnapshotReceiver::check() {
 }
 
 Result<> SnapshotReceiver::finish() {
-  if (auto checked = check(); !checked) return checked;
+  TRY(check());
   return file_->finish(snapshot_name(meta_.index, meta_.term));
 }
 

@@ -156,14 +156,14 @@ constexpr env::Metric kCluster{"etcd_cluster_version", env::MetricKind::Gauge,
 constexpr env::Metric kId{"etcd_server_id", env::MetricKind::Gauge, "Id of this member, in hexadecimal."};
 
 void serve_metrics(Service& service, CallKey call) {
-  service.options().metrics->gather(service.loop(), [&service, call, life = service.life()](env::MetricPage page) {
-    if (life.expired()) return;
+  const auto answer = [&service, call](env::MetricPage page) {
     page.add(kServer, 1, fmt::format("server_version=\"{}\"", kVersion));
     page.add(kCluster, 1, fmt::format("cluster_version=\"{}\"", kClusterVersion.substr(0, kClusterVersion.rfind('.'))));
     page.add(kId, 1, fmt::format("server_id=\"{}\"", service.client().member_id()));
     service.transport().answer(
         call, {.status = 200, .content_type = "text/plain; version=0.0.4; charset=utf-8", .body = page.text()});
-  });
+  };
+  service.options().metrics->gather(service.loop(), service.guard().wrap(answer));
 }
 
 PlainAnswer version_answer() {
@@ -232,9 +232,8 @@ void serve_http(Service& service, CallKey call, const wire::PlainRequest& reques
   const HttpTarget target = parse_target(request.path);
   const std::string_view path = target.path;
   const auto later = [&](PlainAnswer answer) {
-    service.loop().post([&service, call, life = service.life(), answer = std::move(answer)] {
-      if (!life.expired()) service.transport().answer(call, answer);
-    });
+    service.loop().post(service.guard().wrap(
+        [&service, call, answer = std::move(answer)] { service.transport().answer(call, answer); }));
   };
   if (path == "/metrics" && service.options().metrics != nullptr) return serve_metrics(service, call);
   const bool known =

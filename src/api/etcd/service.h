@@ -11,6 +11,7 @@
 #include "api/etcd/header.h"
 #include "api/etcd/options.h"
 #include "api/etcd/watch_hub.h"
+#include "base/guard.h"
 #include "base/log.h"
 #include "base/rng.h"
 #include "env/loop.h"
@@ -41,8 +42,8 @@ class Service {
   Rng& rng() { return rng_; }
   Counts& counts() { return counts_; }
   env::Turns& turns() { return turns_; }
-  // Expires with the Service. Needed by callbacks that can run after its destruction; callbacks of the client cannot.
-  std::weak_ptr<const bool> life() const { return life_; }
+  // Guards callbacks that can run after the Service is destroyed. Callbacks of the client need no guard.
+  const Guard& guard() const { return guard_; }
 
   // Response header of this member with the revision and term of a reply.
   Header header(store::Revision revision, uint64_t term) const;
@@ -73,7 +74,7 @@ class Service {
   WatchHub watches_;
   Counts counts_;
   env::Turns turns_;
-  std::shared_ptr<const bool> life_ = std::make_shared<const bool>(true);
+  Guard guard_;
 };
 
 // Status of a failed proposal or read; nothing after success.

@@ -209,15 +209,12 @@ void read_config_acl(ReconfigTaskPtr task) {
 std::expected<node::ReplaceMembers, ErrorCode> parse_reconfig(const ReconfigRequest& request) {
   node::ReplaceMembers out;
   out.whole = request.new_members.has_value();
-  auto joining = read_joiners(out.whole ? *request.new_members : request.joining_servers.value_or(std::string_view()));
-  if (!joining) return std::unexpected(joining.error());
-  out.joining = std::move(*joining);
+  out.joining =
+      TRY(read_joiners(out.whole ? *request.new_members : request.joining_servers.value_or(std::string_view())));
   if (out.whole) {
     if (std::ranges::all_of(out.joining, &JoiningMember::learner)) return std::unexpected(ErrorCode::MarshallingError);
   } else {
-    auto leaving = read_leavers(request.leaving_servers.value_or(std::string_view()));
-    if (!leaving) return std::unexpected(leaving.error());
-    out.leaving = std::move(*leaving);
+    out.leaving = TRY(read_leavers(request.leaving_servers.value_or(std::string_view())));
   }
   if (request.config_id != -1) out.expected_version = static_cast<uint64_t>(request.config_id);
   return out;

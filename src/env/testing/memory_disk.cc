@@ -39,7 +39,7 @@ class MemoryDisk::Handle final : public File {
     return change({.kind = Change::Kind::Write, .at = offset, .bytes = std::move(all)}, "write", grows);
   }
   Result<> sync() override {
-    if (auto done = disk_.begin_operation("sync", path_, false); !done) return done;
+    TRY(disk_.begin_operation("sync", path_, false));
     if (stale()) return {};
     if (inode_->pending.empty()) return {};
     ++disk_.durable_version_;
@@ -91,7 +91,7 @@ Result<std::unique_ptr<File>> MemoryDisk::open(const std::string& path, OpenMode
   const auto found = live_.find(path);
   if (mode == OpenMode::Create) {
     if (found != live_.end()) return fail(Code::Exists, path + " exists");
-    if (auto done = begin_operation("create", path, true); !done) return std::unexpected(done.error());
+    TRY(begin_operation("create", path, true));
     auto inode = std::make_shared<Inode>();
     live_[path] = inode;
     pending_names_.push_back({.from = {}, .to = path, .file = inode});
@@ -122,7 +122,7 @@ Result<std::vector<std::string>> MemoryDisk::list(const std::string& directory) 
 Result<> MemoryDisk::rename(const std::string& from, const std::string& to) {
   const auto found = live_.find(from);
   if (found == live_.end()) return fail(Code::NotFound, from + " does not exist");
-  if (auto done = begin_operation("rename", from, false); !done) return done;
+  TRY(begin_operation("rename", from, false));
   const InodeRef inode = found->second;
   live_.erase(found);
   live_[to] = inode;
@@ -132,14 +132,14 @@ Result<> MemoryDisk::rename(const std::string& from, const std::string& to) {
 
 Result<> MemoryDisk::remove(const std::string& path) {
   if (!live_.contains(path)) return fail(Code::NotFound, path + " does not exist");
-  if (auto done = begin_operation("remove", path, false); !done) return done;
+  TRY(begin_operation("remove", path, false));
   live_.erase(path);
   pending_names_.push_back({.from = path, .to = {}, .file = nullptr});
   return {};
 }
 
 Result<> MemoryDisk::sync_directory(const std::string& directory) {
-  if (auto done = begin_operation("sync directory", directory, false); !done) return done;
+  TRY(begin_operation("sync directory", directory, false));
   ++durable_version_;
   std::erase_if(pending_names_, [&](const NameChange& change) {
     if (!lies_in(change.to.empty() ? change.from : change.to, directory)) return false;

@@ -223,9 +223,8 @@ Result<> DirectoryReader::load_snapshot() {
                             logs_.logs.front().path, data_.directory));
   }
   for (const DataFile& file : data_.snapshots) {
-    const Result<bool> valid = try_snapshot(file);
-    if (!valid) return std::unexpected(valid.error());
-    if (*valid) return {};
+    const bool valid = TRY(try_snapshot(file));
+    if (valid) return {};
   }
   return fail(Code::Corrupt,
               fmt::format("{} has no valid snapshot. {} {}", data_.directory, report_.notes.back(), kUseAnotherCopy));
@@ -295,7 +294,7 @@ Result<> DirectoryReader::replay_log(const DataFile& file, bool newest) {
     auto next = log.next();
     if (!next) return decode_error(file.path, next.error());
     if (!*next) return finish_log(file, log);
-    if (auto done = replay(file, log.record_offset(), **next); !done) return done;
+    TRY(replay(file, log.record_offset(), **next));
   }
 }
 
@@ -311,13 +310,13 @@ Result<> DirectoryReader::replay_logs() {
                     logs_.directory));
   }
   for (; first != logs.end(); ++first) {
-    if (auto done = replay_log(*first, std::next(first) == logs.end()); !done) return done;
+    TRY(replay_log(*first, std::next(first) == logs.end()));
   }
   return {};
 }
 
 Result<Imported> DirectoryReader::run() {
-  if (auto done = find_files(); !done) return std::unexpected(done.error());
+  TRY(find_files());
   TRY(load_snapshot());
   TRY(replay_logs());
   TRY(digests_.finish(logs_.directory, last_zxid_));

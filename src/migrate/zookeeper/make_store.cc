@@ -144,7 +144,7 @@ class Comparison {
 
   Result<> znodes() const {
     for (size_t at = 0; at < imported_.znodes.size(); at += kZnodesAtOnce) {
-      if (auto same = compare_range(at, std::min(at + kZnodesAtOnce, imported_.znodes.size())); !same) return same;
+      TRY(compare_range(at, std::min(at + kZnodesAtOnce, imported_.znodes.size())));
     }
     const auto whole = read({{.query = store::ZnodeQuery::Descendants, .path = "/"}});
     if (whole.items[0].count != base_.descendants(imported_.znodes)) return differs("/", "number of descendants");
@@ -240,7 +240,7 @@ Result<std::unique_ptr<store::Store>> make_store(Imported& imported) {
 
 Result<> compare(const store::Store& store, const Imported& imported) {
   const Comparison comparison(store, imported);
-  if (auto same = comparison.znodes(); !same) return same;
+  TRY(comparison.znodes());
   return comparison.sessions();
 }
 

@@ -38,11 +38,10 @@ GzipSource::~GzipSource() { inflateEnd(stream_.get()); }
 
 Result<bool> GzipSource::fill() {
   if (stream_->avail_in > 0) return true;
-  const Result<size_t> got = compressed_.read(in_);
-  if (!got) return std::unexpected(got.error());
+  const size_t got = TRY(compressed_.read(in_));
   stream_->next_in = reinterpret_cast<Bytef*>(in_.data());
-  stream_->avail_in = static_cast<uInt>(*got);
-  return *got > 0;
+  stream_->avail_in = static_cast<uInt>(got);
+  return got > 0;
 }
 
 Result<size_t> GzipSource::read(std::span<char> out) {
@@ -50,9 +49,8 @@ Result<size_t> GzipSource::read(std::span<char> out) {
   stream_->next_out = reinterpret_cast<Bytef*>(out.data());
   stream_->avail_out = static_cast<uInt>(room);
   while (stream_->avail_out == room) {
-    const Result<bool> more = fill();
-    if (!more) return std::unexpected(more.error());
-    if (!*more) {
+    const bool more = TRY(fill());
+    if (!more) {
       if (between_members_) return 0;
       return fail(Code::Corrupt, "the gzip data ends too early");
     }

@@ -98,7 +98,7 @@ inline std::string snapshot_of(Store& store) {
 
 inline Result<std::unique_ptr<Store>> restore(std::string_view bytes) {
   SnapshotDecoder decoder;
-  if (Result<> fed = decoder.feed(bytes); !fed) return std::unexpected(fed.error());
+  TRY(decoder.feed(bytes));
   return decoder.finish();
 }
 
