@@ -11,9 +11,9 @@
 namespace witan::client {
 namespace {
 
-// Least time that a repeatable request may use on one member.
+// Minimum timeout of one attempt of a repeatable request.
 constexpr Duration kShortestAttempt = milliseconds(500);
-// Silence of a server after which the channel pings it. Servers reject shorter intervals than 5 s.
+// The channel pings a server that was silent for this time. Servers reject intervals below 5 s.
 constexpr Duration kPingAfter = seconds(6);
 
 // Errors whose gRPC status does not tell whether the request was executed. Texts of etcd 3.7.1
@@ -121,7 +121,7 @@ void Api::start(std::string_view path, const Request& request, Kind kind, Durati
            .done = [this, done = std::move(done)](Result<std::string> bytes) mutable {
              if (!bytes) return done(std::unexpected(std::move(bytes).error()));
              Response response;
-             // Each response has a header, so it is not empty.
+             // A valid response is never empty, because each response has a header.
              if (bytes->empty() || !decode(*bytes, response)) {
                return done(fail(Code::Unknown, "the server sent an invalid response"));
              }
@@ -170,8 +170,8 @@ void Api::on_result(Call call, RpcResult result) {
 void Api::on_error(Call call, Error error) {
   const bool unavailable = error.code == Code::Unavailable;
   if (!unavailable && error.code != Code::Unknown) return call.done(std::unexpected(std::move(error)));
-  // The connection exists, but the member has no leader or does not answer in time. A member that has executed other
-  // requests meanwhile is only slow: all calls on the connection would be lost, and their retries would slow it more.
+  // The connection exists, but the member has no leader or does not answer in time. If the member has executed other
+  // requests meanwhile, the connection stays, because retries of all its calls would add load to a slow member.
   if (channel_.connected() && served_ <= call.sent) change_member();
   const bool repeatable = call.kind == Kind::Repeatable ||
                           (call.kind == Kind::Write && (unavailable || planted(Bug::UnknownWriteRepeated)));
@@ -187,7 +187,7 @@ void Api::repeat(Call call, Error error, bool repeatable) {
 void Api::change_member() { channel_.reconnect(); }
 
 void Api::saw(const ResponseHeader& header) {
-  // The revisions of another cluster, which replaced this one at the same addresses, are not comparable.
+  // Another cluster can take over the same addresses. Revisions of different clusters are not comparable.
   if (std::exchange(cluster_, header.cluster_id) != header.cluster_id) revision_ = 0;
   revision_ = std::max(revision_, header.revision);
 }

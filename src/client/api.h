@@ -1,4 +1,4 @@
-// Api: typed, asynchronous calls of etcd's v3 API over one Channel. Everything else in this module is built on it.
+// Api: typed, asynchronous calls of etcd's v3 API over one Channel. The other classes of this module use the Api.
 #pragma once
 
 #include <cstdint>
@@ -35,12 +35,11 @@ inline bool certainly_not_done(const Error& error) {
   return error.code != Code::Unknown && error.code != Code::Timeout;
 }
 
-// Converts the end of a call that failed.
+// Converts the result of a failed call to an Error.
 Error error_of(const RpcResult& result);
 
 // All calls and callbacks run on the loop of the channel. A callback runs once, and never inside the call that started
-// the operation. It must not destroy the Api. Callbacks that are due when the Api is destroyed are destroyed without a
-// call.
+// the operation. Callbacks must not destroy the Api. The destructor drops pending callbacks.
 //
 // Retries, each after a pause (Backoff) and until `timeout` has passed:
 //   - requests that were certainly not executed because a member had no connection or no leader;
@@ -52,38 +51,38 @@ class Api {
   template <class Response>
   using Done = Function<void(Result<Response>)>;
 
-  // `loop` must be the channel's. Both must outlive the Api. `endpoints` must not be empty; the Api chooses among them
-  // and sets those of the channel.
+  // `loop` must be the channel's loop. The loop and the channel must outlive the Api. `endpoints` must not be empty,
+  // and replaces the endpoints of the channel.
   Api(env::Loop& loop, Channel& channel, std::vector<env::Address> endpoints, Rng rng);
   ~Api();
   Api(const Api&) = delete;
   Api& operator=(const Api&) = delete;
 
-  // Makes the requests in the name of `user`. Called before the first request.
+  // Authenticates all requests as `user`. Must be called before the first request.
   void set_user(User user);
 
   void range(const RangeRequest& request, Duration timeout, Done<RangeResponse> done);
   void put(const PutRequest& request, Duration timeout, Done<PutResponse> done);
   void delete_range(const DeleteRangeRequest& request, Duration timeout, Done<DeleteRangeResponse> done);
-  // A transaction of ranges only is a read.
+  // A transaction that contains only ranges is retried like a read.
   void txn(const TxnRequest& request, Duration timeout, Done<TxnResponse> done);
 
-  // These two are sent once, without retries, because callers compute deadlines from the time of the call.
+  // Grants and keep-alives are not retried, because callers compute deadlines from the time of the call.
   void grant(const LeaseGrantRequest& request, Duration timeout, Done<LeaseGrantResponse> done);
   // The response has the ttl 0 if the lease does not exist.
   void keep_alive(const LeaseKeepAliveRequest& request, Duration timeout, Done<LeaseKeepAliveResponse> done);
   // NotFound: the lease has ended, perhaps by an earlier attempt of this call.
   void revoke(const LeaseRevokeRequest& request, Duration timeout, Done<LeaseRevokeResponse> done);
 
-  // Closes the present connection, so that the next call connects to another member. Other calls on the connection may
-  // end as Unknown. For callers that found that the member does not serve them.
+  // Closes the current connection, so that the next call connects to another member. Other calls on the connection may
+  // end as Unknown.
   void change_member();
 
   env::Loop& loop() const { return loop_; }
   Channel& channel() const { return channel_; }
   WatchStream& watch_stream() const { return *watch_stream_; }  // used by Watch
   Login* login() const { return login_.get(); }                 // null without a user
-  // The highest revision that any response has shown. States below it belong to the past for this client.
+  // The highest revision in any response so far. A state with a lower revision is stale.
   Revision revision() const { return revision_; }
   void saw(const ResponseHeader& header);
   // Returns the pause before the next attempt of an operation that failed.
@@ -96,7 +95,7 @@ class Api {
     std::string request;
     Kind kind = Kind::Write;
     Instant deadline;
-    Instant sent;        // the last attempt
+    Instant sent;        // time of the last attempt
     uint64_t token = 0;  // the number of the token that the last attempt used
     Backoff backoff;
     Function<void(Result<std::string>)> done;

@@ -10,8 +10,8 @@
 
 namespace witan::client {
 
-// The pauses grow from 50 ms to 2 s by doubling. Each is shortened by a random part, at most half, so that clients that
-// failed together do not return together. No pause is 0, so a failing operation never runs in a tight loop.
+// The pauses double from 50 ms to 2 s. Random jitter shortens each pause by up to half, so that clients that failed
+// together do not retry together. No pause is 0, so a failing operation never runs in a tight loop.
 class Backoff {
  public:
   static constexpr Duration kFirst = milliseconds(50);

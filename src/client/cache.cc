@@ -95,7 +95,7 @@ void Cache::on_page(const RangeResponse& page) {
 
 void Cache::on_page_error(const Error& error) {
   if (is_refusal(error)) fail_waiters(error);
-  // After a compaction the other pages of this revision are lost.
+  // The remaining pages cannot be read after their revision was compacted.
   const bool compacted = error.code == Code::OutOfRange;
   set_timer(api_.pause(backoff_), compacted ? &Cache::list : &Cache::read_page);
 }
@@ -153,8 +153,8 @@ void Cache::on_progress(Revision revision) {
   report({.changes = {}, .revision = revision_});
 }
 
-// Compares the cache with the cluster. A watch alone would not notice that the cluster was restored to an older state:
-// it would wait for changes above its revision.
+// Compares the cache with the cluster to detect a restore to an older state. A watch cannot detect a restore, because
+// the watch only waits for changes above its revision.
 void Cache::check() {
   const auto next = [this, sent = api_.loop().now(), before = revision_](const Result<RangeResponse>& response) {
     set_timer(kCheckInterval, &Cache::check);
@@ -173,10 +173,10 @@ void Cache::on_checked(const ResponseHeader& header, Instant sent, Revision befo
 }
 
 // ---- Progress -----------------------------------------------------------------------------------
-// Servers send no changes of other keys. The cache therefore asks for the revision that its watch has reached, when
-// somebody waits for a higher one than the cache has. Servers do not always answer, so the request is repeated. The
-// first request comes after a pause, because a change of a cached key arrives by itself, and etcd 3.4 can send the
-// answer ahead of the change (etcd #15220).
+// Requests a progress notification while a caller waits for a revision above the cache's, because changes outside the
+// range produce no events. The request is retried, because servers do not always answer. The first request is delayed,
+// because an event may make the request unnecessary, and because etcd 3.4 can send the notification ahead of the event
+// (etcd #15220).
 
 void Cache::catch_up() {
   if (watch_ == nullptr) return;
@@ -239,7 +239,7 @@ void Cache::report(const CacheUpdate& update) {
     if (waiter.revision <= revision_) ready.push_back(id);
   }
   for (const WaitId id : ready) finish_waiter(id, {});
-  // The next wait begins with a pause of its own.
+  // The first poll of the next wait is delayed again.
   if (newest_ == 0 && waiters_.empty()) api_.loop().cancel(std::exchange(poll_timer_, 0));
 }
 

@@ -32,7 +32,7 @@ struct CacheUpdate {
 // revision fall. All calls and callbacks run on the loop of the Api. Callbacks must not destroy the cache.
 class Cache {
  public:
-  // Begins to read at once. `range_end` is as in RangeRequest. Calls `on_update` after each change of the state below.
+  // Starts to read at once. `range_end` is as in RangeRequest. Calls `on_update` after each change of the cached state.
   // The first update contains all keys that exist. `api` must outlive the cache.
   Cache(Api& api, std::string key, std::string range_end, Function<void(const CacheUpdate&)> on_update);
   // Destroys the callbacks of wait_for() without a call.
@@ -92,18 +92,18 @@ class Cache {
   Instant confirmed_;
   uint64_t cluster_ = 0;  // the id of the cluster that the state comes from
 
-  // Each listing and each watch is a phase of its own. Answers to requests of earlier phases are ignored.
+  // Each listing and each watch starts a new phase. Responses to requests of earlier phases are ignored.
   uint64_t phase_ = 0;
   env::TimerId timer_ = 0;  // for the next page or check()
   Backoff backoff_;
 
   std::vector<Item> listed_;    // the pages so far
-  ResponseHeader list_header_;  // of the first page, whose revision all pages have
+  ResponseHeader list_header_;  // header of the first page; all pages have its revision
   Instant list_begun_;
   int64_t page_limit_;  // keys
 
   std::unique_ptr<Watch> watch_;  // null during a listing
-  Revision newest_ = 0;           // the cluster had this revision at `newest_at_`; 0: the cache has it, too
+  Revision newest_ = 0;           // the cluster's revision at `newest_at_`; 0: the cache has caught up
   Instant newest_at_;
   env::TimerId poll_timer_ = 0;
   Instant poll_at_;      // of poll_timer_

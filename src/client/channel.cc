@@ -11,8 +11,7 @@ namespace {
 
 constexpr Duration kConnectTimeout = seconds(2);
 
-// etcd's error of a learner, which serves no clients. The client knows only addresses, so it learns from this error
-// that it must connect to another member.
+// etcd's error text from a learner, which serves no clients. The channel connects to another member after this error.
 constexpr std::string_view kLearnerError = "etcdserver: rpc not supported for learner";
 
 // HTTP/2's error code of a stream that the server has certainly not processed (RFC 9113, 8.7).
@@ -164,8 +163,8 @@ void Channel::on_bytes(std::string_view bytes) {
   if (server_is_leaving()) leave_with_server();
 }
 
-// The server has asked for another connection (GOAWAY). Unary calls may finish on this one; streams are cut off,
-// because they would live until the server closes the connection.
+// Handles GOAWAY. Unary calls may finish on the old connection. Streams are closed, because they would otherwise stay
+// open until the server closes the connection.
 void Channel::leave_with_server() {
   for (const auto& [key, call] : calls_) {
     if (call.unary && call.started()) return;
@@ -214,8 +213,8 @@ void Channel::shut_down() {
   reconnect();
 }
 
-// Ends all calls that were sent on the connection. The others were added after it broke: they wait for the next
-// connection, or fail if there will be none.
+// Ends all calls that were sent on the connection. Unsent calls wait for the next connection or fail, depending on
+// `unsent`.
 void Channel::disconnect(Unsent unsent, const std::string& reason) {
   ++attempt_;
   connecting_ = false;

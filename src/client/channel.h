@@ -46,7 +46,7 @@ class Channel : private env::ConnectionHandler {
  public:
   // `loop` and `network` must outlive the channel. `rng` chooses among the endpoints.
   Channel(env::Loop& loop, env::Network& network, Rng rng);
-  // Closes the connection. Callbacks that are still due are destroyed without a call.
+  // Closes the connection and drops pending callbacks.
   ~Channel() override;
   Channel(const Channel&) = delete;
   Channel& operator=(const Channel&) = delete;
@@ -54,20 +54,20 @@ class Channel : private env::ConnectionHandler {
   // How the channel chooses the endpoint of a connection.
   enum class Choice : uint8_t {
     Random,
-    InTurn,  // so that each connection goes to another endpoint than the one before
+    InTurn,  // round robin
   };
   // Sets the addresses for the next connection; an existing connection stays. Must be called with at least one address
   // before the first call.
   void set_endpoints(std::vector<env::Address> endpoints, Choice choice = Choice::Random);
-  // Closes a connection whose server is silent although a call is open: after `span` it is pinged, and after another
-  // `span` the connection is closed. 0, the default, disables this. Servers reject pings at intervals below 5 s.
+  // Enables pings while a call is open. The channel pings a server that was silent for `span`, and closes the
+  // connection after another `span` of silence. The default 0 disables pings. Servers reject intervals below 5 s.
   void set_keep_alive(Duration span) { keep_alive_ = span; }
   // The address of the last connection or attempt. Its host is empty before the first one.
   const env::Address& endpoint() const { return endpoint_; }
   bool connected() const { return connection_ != nullptr; }
 
   using Headers = wire::GrpcClientConnection::Headers;
-  // Sets headers that all calls and streams send which start afterwards, in addition to gRPC's and their own.
+  // Sets headers that are added to all later calls and streams.
   void set_common_headers(Headers headers) { common_headers_ = std::move(headers); }
 
   // Sends a unary call. `done` runs once, after `timeout` at the latest.
@@ -83,8 +83,8 @@ class Channel : private env::ConnectionHandler {
   // Resets the stream. Its callbacks are not called afterwards.
   void close(StreamKey key);
 
-  // Closes the present connection, so that the next call connects to an endpoint that is chosen again. Several calls
-  // for the same connection have the effect of one.
+  // Closes the current connection, so that the next call chooses an endpoint again. Repeated calls for the same
+  // connection have no further effect.
   void reconnect();
   // Closes the connection and never connects again. Later unary calls end as NotSent, after their timeout at the
   // latest. Later streams never end, so their owner must close() them.

@@ -15,7 +15,7 @@ namespace {
 
 constexpr Duration kShortestTransaction = milliseconds(500);
 constexpr int kPatience = 3;            // conflicts of a batch before its session asks the others to pause
-constexpr Duration kCalm = seconds(4);  // after this time without a waiting session the pauses begin small again
+constexpr Duration kCalm = seconds(4);  // the pauses are reset after this time without a waiting session
 constexpr char kLeaseEnded[] = "the lease ended before the outcome of the increment was known";
 constexpr size_t kLongestQuotation = 100;  // bytes of a key's value in an error text
 
@@ -90,8 +90,8 @@ void Counter::finish(int64_t before, Duration pause) {
   set_timer(pause, &Counter::begin);
 }
 
-// Fails the increments whose time ends before `limit`. They stay in a batch that may have been done, because the values
-// after the other increments depend on them.
+// Fails the increments whose deadline is before `limit`. A failed increment stays in a batch that may have been
+// applied, because the results of the other increments include its amount.
 void Counter::fail_late(Instant limit, const Error& error) {
   for (Add& add : batch_) {
     if (add.done && add.deadline <= limit) {
@@ -107,7 +107,7 @@ void Counter::fail_all(const Error& error) {
   set_timer({}, &Counter::begin);
 }
 
-// Returns when the time of the first increment of the batch ends that has no result; `never` if all have one.
+// Returns the deadline of the batch's first increment without a result; `never` if all increments have results.
 Instant Counter::deadline() const {
   const auto first = std::ranges::find_if(batch_, [](const Add& add) { return static_cast<bool>(add.done); });
   return first == batch_.end() ? Instant::never() : first->deadline;
@@ -122,14 +122,13 @@ void Counter::set_timer(Duration pause, void (Counter::*step)()) {
 }
 
 // ---- Transactions -------------------------------------------------------------------------------
-// A transaction puts the new value if nobody else has changed the counter, and a marker with the id of the batch if the
-// marker is unchanged, too. So only one of several copies of a transaction can succeed, and the marker shows whether
-// one did:
+// A transaction writes the new value and a marker with the id of the batch, if the counter and the marker are
+// unchanged. At most one copy of a transaction can therefore succeed, and the marker records the success:
 // 1. The answer to a transaction is lost.
-// 2. A copy of the transaction fails, because the first one or another session has changed the counter.
-// 3. The marker has the id of the batch: the first transaction succeeded. Otherwise it never will.
-// The marker disappears if the lease ends. A copy with a new marker succeeds only if the counter is unchanged, so if
-// the first transaction did not succeed and never will. If the counter has changed, the outcome stays unknown. Test:
+// 2. The retry fails, because the first transaction or another session has changed the counter.
+// 3. If the marker has the id of the batch, the first transaction succeeded. Otherwise that transaction cannot succeed.
+// The marker is deleted when its lease expires. A retry with a new marker is safe, because the retry succeeds only if
+// the counter is unchanged. If the counter has changed, the outcome stays unknown. Test:
 // CounterTest.AcknowledgedIncrementsCountOnce
 
 void Counter::attempt() {
@@ -173,7 +172,7 @@ std::optional<int64_t> Counter::sum() const {
   return sum;
 }
 
-// Without a sum, the transaction only finds out whether the value from which the overflow was computed is the latest.
+// After an overflow, the transaction only checks that the cached value of the counter is current.
 TxnRequest Counter::request(std::optional<int64_t> sum) const {
   const std::string waiting = key_ + ".adds/waiting";
   TxnRequest request;
@@ -212,7 +211,7 @@ void Counter::on_conflict(const TxnResponse& response) {
   }
   if (marker_lost_) return fail_all({Code::Unknown, kLeaseEnded});
   if (marker_revision_ != 0) unsure_ = false;
-  changed_ = unsure_;  // the lease may have ended without the session's knowledge, and the marker with it
+  changed_ = unsure_;  // the lease may have expired unnoticed, which deletes the marker
   if (!value) return fail_all(value.error());
   ++conflicts_;
   attempt();
@@ -230,11 +229,10 @@ void Counter::on_error(const Error& error) {
 }
 
 // ---- Fairness -----------------------------------------------------------------------------------
-// A session with a long way to the servers would never succeed against a near one that increments without a pause,
-// because the counter always changes while its transaction is on the way. After some conflicts, its failing
-// transactions put the key "<key>.adds/waiting". A session that succeeds and sees that this key has changed pauses
-// before its next transaction, and longer each time. Increments that begin meanwhile are combined. Test:
-// CounterTest.DistantSessionIsNotStarved
+// Prevents starvation. A session with high latency always conflicts with a fast session that increments continuously.
+// After some conflicts, the failing transactions of the slow session write the key "<key>.adds/waiting". A successful
+// session that sees a change of this key pauses before its next transaction, and longer each time. Increments that
+// begin during the pause are combined. Test: CounterTest.DistantSessionIsNotStarved
 
 Duration Counter::yield(const RangeResponse* waiting) {
   if (waiting == nullptr || waiting->kvs.empty()) return {};

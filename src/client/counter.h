@@ -1,5 +1,5 @@
-// Counter: a number that programs on several machines increment. Each increment counts once, whatever happens to the
-// requests.
+// Counter: a number that programs on several machines increment. Each increment counts once, even if requests are lost
+// or retried.
 #pragma once
 
 #include <cstdint>
@@ -19,15 +19,15 @@
 
 namespace witan::client {
 
-// The key of the counter contains its value as decimal text; an absent key counts as 0. Keys below "<key>.adds/" show
-// which increments were done. They belong to the session's lease.
+// The key of the counter contains its value as decimal text; an absent key counts as 0. Marker keys below "<key>.adds/"
+// record which increments were applied. The markers belong to the session's lease.
 //
 // All calls and callbacks run on the loop of the session's Api. Callbacks must not destroy the counter.
 class Counter {
  public:
   // Calls end after `timeout` at the latest. `session` must outlive the counter.
   Counter(Session& session, std::string key, Duration timeout);
-  // Destroys callbacks that are still due without a call.
+  // Drops pending callbacks.
   ~Counter();
   Counter(const Counter&) = delete;
   Counter& operator=(const Counter&) = delete;
@@ -76,7 +76,7 @@ class Counter {
   bool busy_ = false;      // there is a batch, or begin() will run
   uint64_t batch_id_ = 0;
   bool unsure_ = false;       // a transaction of the batch has an unknown outcome
-  bool changed_ = false;      // unsure_, and the counter has changed since, without a marker that shows by whom
+  bool changed_ = false;      // unsure_, and the counter has changed, but no marker identifies the writer
   bool marker_lost_ = false;  // unsure_, and the lease of that transaction has ended
   int conflicts_ = 0;         // of the batch
   env::TimerId timer_ = 0;

@@ -88,7 +88,7 @@ void Observer::on_batch(const WatchBatch& batch) {
 void Observer::report(std::optional<Leader> leader) {
   if (reported_ && *reported_ == leader) return;
   reported_ = leader;
-  // The callback may destroy the observer, and with it the function.
+  // The callback may destroy the observer, which owns the callback.
   const auto alive = guard_.watch();
   auto on_change = std::move(on_change_);
   on_change(std::move(leader));

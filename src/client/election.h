@@ -37,8 +37,7 @@ class Election {
   // Ends a campaign or a leadership, in the background. `resigned`, if set, runs when the key is certainly gone.
   void resign(Ticket ticket, Function<void()> resigned = {}) { session_.queue().leave(ticket, std::move(resigned)); }
 
-  // The fencing token of a leadership: each leader has a higher one than all leaders before. Equal to Election.Rev() in
-  // Go.
+  // The fencing token of a leadership. Tokens increase from leader to leader. Equal to Election.Rev() in Go.
   static Revision token(const Place& leadership) { return leadership.create_revision; }
 
   const std::string& name() const { return name_; }

@@ -16,7 +16,7 @@ constexpr Duration kGroupCheckInterval = seconds(3);
 
 std::string member_key(const std::string& prefix, LeaseId lease) { return fmt::format("{}{:x}", prefix, lease); }
 
-// Returns null for a key that no member has written in this form.
+// Returns null if the key or its value does not have the format of a member.
 std::optional<GroupMember> parse_member(const std::string& prefix, const KeyValue& kv) {
   const size_t line = kv.value.find('\n');
   if (kv.lease == 0 || line == std::string::npos || kv.key != member_key(prefix, kv.lease)) return std::nullopt;
@@ -56,7 +56,7 @@ Group::Group(Api& api, const std::string& name, Handlers handlers)
 Group::Group(Api& api, const std::string& name, GroupEntry entry, Handlers handlers)
     : api_(api), prefix_(name + "/"), entry_(std::move(entry)), handlers_(std::move(handlers)),
       session_(std::make_unique<Session>(api, SessionOptions{.ttl = entry_.ttl})) {
-  // Listeners must not destroy the session, but on_change may. It therefore runs later.
+  // on_change runs later, because on_change may destroy the session and a listener must not.
   listener_ = session_->listen({.on_lost = [this](LeaseId) { api_.loop().post(guard_.wrap([this] { notify(); })); },
                                 .on_granted = [this](LeaseId) { restart(); },
                                 .on_renewed = {}});
@@ -91,7 +91,7 @@ void Group::leave() {
 
 RangeRequest Group::all_keys() const { return {.key = prefix_, .range_end = prefix_end(prefix_)}; }
 
-// Returns the callback of a request. It is void once another request has begun.
+// Wraps the callback of a request, so that the callback does nothing after another request has started.
 template <class Next>
 auto Group::then(Next next) {
   busy_ = true;
@@ -163,7 +163,7 @@ void Group::on_write(const TxnResponse& response, std::string written, Instant s
     learn(revision, own->kvs.empty() ? KeyValue() : own->kvs.front());
     return retry();
   }
-  // Writes that follow each other quickly repair a key that another program keeps changing.
+  // Frequent writes mean that another program keeps changing the key.
   const Instant now = api_.loop().now();
   if (now - std::exchange(last_write_, now) > 2 * Backoff::kLongest) backoff_.reset();
   learn(revision, {.mod_revision = revision, .value = std::move(written), .lease = own_.lease});
@@ -223,8 +223,8 @@ void Group::on_watch_end(const WatchEnd& end_of_watch) {
   proceed();
 }
 
-// Compares the watch with the cluster. A watch alone would not notice that the cluster was restored to an older state:
-// it would wait for changes above its revision.
+// Compares the watch with the cluster to detect a restore to an older state. A watch cannot detect a restore, because
+// the watch only waits for changes above its revision.
 void Group::check_later() {
   api_.loop().cancel(check_timer_);
   check_timer_ = api_.loop().call_at(api_.loop().now() + kGroupCheckInterval, [this] {
@@ -258,7 +258,7 @@ void Group::learn(Revision revision, const KeyValue& own) {
 }
 
 void Group::notify() {
-  // The callback may destroy the group, and with it the function.
+  // The callback may destroy the group, which owns the callback.
   const auto alive = guard_.watch();
   auto on_change = std::move(handlers_.on_change);
   on_change();

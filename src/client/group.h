@@ -26,7 +26,7 @@
 namespace witan::client {
 
 struct GroupMember {
-  std::string key;  // never reused: a program that joins again has another one
+  std::string key;  // never reused: a program that joins again gets a new key
   std::string address;
   std::string data;
   Revision joined = 0;  // create revision of the key
@@ -49,8 +49,8 @@ struct GroupEntry {
   Duration ttl = seconds(10);  // of the lease: others remove a silent member after this time
 };
 
-// Observes a group, and is a member of it if made with a GroupEntry. All calls and callbacks run on the loop of the
-// Api.
+// Observes a group. Also joins the group if constructed with a GroupEntry. All calls and callbacks run on the loop of
+// the Api.
 //
 // The number of a view is the revision of the last change of the group, so members that received the same changes have
 // the same number. A change of several members in one revision is one view. Views that follow each other quickly may be
@@ -81,14 +81,14 @@ class Group {
   Group(const Group&) = delete;
   Group& operator=(const Group&) = delete;
 
-  // The last known view. It stays while no server answers.
+  // The last known view, which is kept while no server answers.
   const GroupView& view() const { return view_; }
   // The last time at which view() is known to have been current. Advances every few seconds while servers answer.
   Instant confirmed() const { return confirmed_; }
 
-  // The index of this member in view(). Null if this program is not a member: before it has joined, after the local
-  // deadline of its lease, which is before the others can remove it, and after leave(). Compares the clock with the
-  // deadline at every call.
+  // The index of this member in view(). Null before the program has joined, after leave(), and after the local deadline
+  // of the lease. The local deadline passes before the servers can expire the lease. Every call compares the clock with
+  // the deadline.
   std::optional<size_t> self() const;
   // Replaces the data of this member, in the background. Requires a group that was made with a GroupEntry.
   void update(std::string data);

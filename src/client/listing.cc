@@ -9,7 +9,7 @@
 namespace witan::client {
 namespace {
 
-constexpr int kMostAttempts = 3;  // each ends because the history was compacted
+constexpr int kMostAttempts = 3;  // a compaction restarts the listing
 
 // The number of keys in a page doubles or halves after each page, until a page has about kPageBytes. Values have up to
 // 1.5 MiB at etcd, so the largest page stays below gRPC's limit of 2 GiB, whatever the sizes of the next values are.

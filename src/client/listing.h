@@ -1,4 +1,4 @@
-// read_all: all keys of a range at one revision, however many they are.
+// read_all: reads a range of any size at one revision.
 #pragma once
 
 #include <string>

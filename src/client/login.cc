@@ -74,7 +74,7 @@ bool Login::is_refusal(const Error& error) {
 void Login::on_refused(uint64_t token) {
   if (token != token_ || asking_) return;
   ready_ = false;
-  // A server refuses every request with an old token, also the one for a new token.
+  // A server rejects every request with an expired token, including Authenticate.
   channel_.set_common_headers({});
 }
 

@@ -19,8 +19,8 @@ struct User {
   std::string password;
 };
 
-// Exchanges the password for a token, and adds the token to all later calls of the channel. Tokens end, after some
-// minutes or when a member restarts; the next request is then refused, and a new token is needed.
+// Exchanges the password for a token, and adds the token to all later calls of the channel. A token expires after some
+// minutes or when a member restarts. The server then rejects the next request, and a new token is needed.
 class Login {
  public:
   // `loop` and `channel` must outlive the object.
@@ -28,17 +28,17 @@ class Login {
   Login(const Login&) = delete;
   Login& operator=(const Login&) = delete;
 
-  // Whether requests can be sent: the channel has a token, or the cluster wants none.
+  // Whether requests can be sent: the channel has a token, or authentication is disabled.
   bool ready() const { return ready_; }
-  // Calls `done` when requests can be sent, or with the reason why not. Errors: Unavailable; Invalid if the password is
+  // Calls `done` when requests can be sent or the login has failed. Errors: Unavailable; Invalid if the password is
   // wrong.
   void wait(Duration timeout, Function<void(Result<>)> done);
 
-  // The number of the present token. It rises with each token.
+  // The sequence number of the current token.
   uint64_t token() const { return token_; }
   // Whether a request was refused, and certainly not executed, because it had no valid token.
   static bool is_refusal(const Error& error);
-  // A request with this token was refused: the next one needs a new token.
+  // Reports that a server rejected this token, so that the next request gets a new token.
   void on_refused(uint64_t token);
 
  private:

@@ -100,7 +100,7 @@ enum class CompareTarget : uint8_t { Version, Create, Mod, Value, Lease };
 // A condition on a key: "its <target> is <result> than <operand>". All numbers of an absent key are 0. An absent key
 // has no value, so each compare of its value is false.
 struct Compare {
-  // In the order of CompareTarget, which must be the index of the alternative. The functions below guarantee it.
+  // The index of each alternative must equal its CompareTarget. The functions below select the right alternative.
   using Operand = std::variant<int64_t, int64_t, int64_t, std::string, int64_t>;
 
   CompareResult result = CompareResult::Equal;
@@ -219,7 +219,7 @@ struct AuthenticateResponse {
 
 template <class Message>
 std::string encode(const Message& message);
-// Returns false if the bytes are damaged; `message` is then useless. Unknown fields are skipped.
+// Returns false if the bytes are damaged; the content of `message` is then unspecified. Unknown fields are skipped.
 template <class Message>
 [[nodiscard]] bool decode(std::string_view bytes, Message& message);
 

@@ -1,5 +1,5 @@
-// Mutex: a lock that programs on several machines share. A lock without fencing is only an optimisation: use token() or
-// Place::owns() for everything that must not happen twice.
+// Mutex: a lock that programs on several machines share. A paused holder can lose the lock unnoticed, so fence every
+// action that must be exclusive with token() or Place::owns().
 #pragma once
 
 #include <string>
@@ -28,8 +28,8 @@ class Mutex {
   // Ends an attempt or releases the lock, in the background. `unlocked`, if set, runs when the key is certainly gone.
   void unlock(Ticket ticket, Function<void()> unlocked = {}) { session_.queue().leave(ticket, std::move(unlocked)); }
 
-  // The fencing token of a lock: each holder has a higher one than all holders before. Equal to ETCD_LOCK_REV of
-  // `etcdctl lock` and to Mutex.Header().Revision in Go.
+  // The fencing token of a lock. Tokens increase from holder to holder. Equal to ETCD_LOCK_REV of `etcdctl lock` and to
+  // Mutex.Header().Revision in Go.
   static Revision token(const Place& lock) { return lock.granted; }
 
   const std::string& name() const { return name_; }

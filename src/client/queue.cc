@@ -22,8 +22,8 @@ bool is_transient(const Error& error) {
 
 }  // namespace
 
-// One attempt to get a place, from enter() until its key is certainly gone. Each step sends one request or waits; the
-// next step makes the callbacks of the one before void.
+// One attempt to get a place, from enter() until its key is deleted. Each step sends one request or waits. A new step
+// disables the callbacks of the previous step.
 //
 //   start -> put -> hold                             uncontended
 //                -> wait -> look -> hold             contended; look() may lead to wait() again
@@ -55,10 +55,10 @@ class Queue::Attempt {
     limit_timer_ = loop().call_at(limit, [this] { time_out(); });
   }
 
-  // Makes an attempt that has not started delete the session's key, which an earlier attempt has left.
+  // Turns an attempt that has not started into a cleanup, which deletes the key of an earlier attempt.
   void only_remove() { leaving_ = true; }
 
-  // Begins, when the attempt is the first one of the session on its name, and again after the loss of the lease.
+  // Called when the attempt becomes the session's first attempt on its name, and again after the loss of the lease.
   void start() {
     begin_step();
     active_ = true;
@@ -85,21 +85,21 @@ class Queue::Attempt {
     planted(Bug::WaiterLostWithLease) ? begin_step() : start();
   }
 
-  // Ends the attempt with an error. Destroys it, unless its key must be removed first.
+  // Fails the attempt. Destroys the attempt, unless its key must be deleted first.
   void fail(Error error) {
     auto done = std::move(done_);
     leave({});
     if (done) done(std::unexpected(std::move(error)));
   }
 
-  // Ends the attempt with an error, and destroys it. The key is left to the end of the lease.
+  // Fails and destroys the attempt. The key is deleted when the lease ends.
   void abandon(Error error) {
     auto done = std::move(done_);
     finish();
     if (done) done(std::unexpected(std::move(error)));
   }
 
-  // Gives up. Destroys the attempt, unless its key must be removed first.
+  // Cancels the attempt. Destroys the attempt, unless its key must be deleted first.
   void leave(Function<void()> left) {
     if (left) left_.push_back(std::move(left));
     if (std::exchange(leaving_, true)) return;
@@ -125,7 +125,7 @@ class Queue::Attempt {
     loop().cancel(std::exchange(timer_, 0));
     watch_.reset();
   }
-  // Returns a callback that is void once another step has begun.
+  // Wraps a callback, so that the callback does nothing after another step has started.
   template <class Next>
   auto then(Next next) {
     begin_step();
@@ -153,7 +153,7 @@ class Queue::Attempt {
             .max_create_revision = last};
   }
 
-  // Creates the key unless it exists, and reads the key created before it.
+  // Creates the attempt's key if absent, and reads the preceding key of the queue.
   void put() {
     TxnRequest request;
     request.compare = {Compare::create_revision(key_, CompareResult::Equal, 0)};
@@ -205,8 +205,8 @@ class Queue::Attempt {
     look();
   }
 
-  // Reads the own key and the one created before it. The own key may be gone: the lease can end while the attempt waits
-  // (etcd #11456).
+  // Reads the attempt's key and the preceding key. The attempt's key may be missing, because the lease can expire
+  // during the wait (etcd #11456).
   void look() {
     TxnRequest request;
     request.success = {{RangeRequest{.key = key_, .keys_only = true}}, {newest(created_ - 1, 1)}};

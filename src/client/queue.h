@@ -1,4 +1,4 @@
-// Queue: the places of one session in the queues of locks and elections. Mutex and Election are built on it.
+// Queue: the places of one session in the queues of locks and elections. Implements Mutex and Election.
 //
 // The layout is that of etcd's Go package `concurrency`, so that programs in C++ and Go and `etcdctl lock` wait for
 // each other: a place is the key "<name>/<lease id in hexadecimal>" under the session's lease, and the key with the
@@ -23,7 +23,7 @@
 
 namespace witan::client {
 
-using Ticket = uint64_t;  // names an attempt and the place that it got; never 0, and never reused within a session
+using Ticket = uint64_t;  // identifies an attempt and its place; never 0, and never reused within a session
 
 // The first place of a queue: a lock that is held, or a leadership. Valid as long as the session holds `lease`.
 struct Place {
@@ -33,8 +33,8 @@ struct Place {
   Revision create_revision = 0;  // of `key`
   Revision granted = 0;          // revision of the answer that showed that the place is the first one
 
-  // The condition of a fenced transaction. It fails for ever once the key was deleted, so before anyone else can get
-  // the first place.
+  // The condition of a fenced transaction. The condition fails permanently once the key is deleted. No other session
+  // can get the first place before the deletion.
   Compare owns() const {
     if (planted(Bug::FencingLeftOut)) return Compare::create_revision(key, CompareResult::Greater, -1);
     return Compare::create_revision(key, CompareResult::Equal, create_revision);
@@ -55,14 +55,14 @@ class Queue {
   //   Refused      another key below "<name>/" has no lease, so it would block the queue for ever; the message names it
   //   Unavailable  the session was closed
   //   others       as returned by the server
-  // A limit in the past means a single try, which waits for servers, but not for others.
-  // An attempt that loses its lease while it waits enters again with the next lease, at the end of the queue. Never
-  // ends because servers are unreachable, except by `limit`. An uncontended attempt takes one request.
+  // With a limit in the past, the attempt waits for the servers but not for other holders. An attempt that loses its
+  // lease enters again at the end of the queue with the next lease. Requests to unreachable servers are retried until
+  // `limit`. An uncontended attempt takes one request.
   Ticket enter(std::string name, std::string value, Instant limit, Function<void(Result<Place>)> done);
 
-  // Gives up an attempt or a place. The `done` of an attempt is not called any more. The key is deleted in the
-  // background: with one request, which is repeated until the key is certainly gone. `left`, if set, is then called,
-  // also if the place had been lost before. Ignores tickets that have ended, but calls `left`.
+  // Cancels an attempt or releases a place. The `done` of the attempt is dropped. The key is deleted in the background,
+  // with retries. `left`, if set, runs after the deletion. `left` also runs if the place was already lost or the ticket
+  // has ended.
   void leave(Ticket ticket, Function<void()> left = {});
 
   // Ends all attempts with an error. Called by the session when it closes.
@@ -75,7 +75,7 @@ class Queue {
   void finish(Ticket ticket);
   template <class Action>
   void for_each(Action action);
-  // The session's key in a queue may appear late, because the outcome of its creation was lost.
+  // Records that the session's key may appear late, because the outcome of its creation is unknown.
   void doubt(const std::string& key);
   // Deletes the key when it appears after the last attempt on its name.
   void sweep(const Attempt& last);

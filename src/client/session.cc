@@ -13,7 +13,7 @@ namespace {
 constexpr Duration kShortestTimeout = milliseconds(500);
 constexpr Duration kLongestTimeout = seconds(5);
 
-// The time of a lease that the session uses. The rest covers clocks that run at different speeds.
+// The part of the TTL that the session relies on. The rest is a margin for clock drift.
 Duration usable(int64_t ttl) { return Duration(seconds(ttl)) / 10 * 9; }
 
 }  // namespace
@@ -92,7 +92,7 @@ void Session::keep_alive() {
 
 void Session::on_kept_alive(Instant sent, const Result<LeaseKeepAliveResponse>& response) {
   const Instant now = api_.loop().now();
-  // The process was paused. Its code may have seen that the lease is lost, so the renewal came too late.
+  // The process was paused past the deadline. The renewal is ignored, because callers may have seen the loss.
   if (now >= deadline_) return lose(Revoke::Yes);
   if (!response) return set_timer(now + api_.pause(backoff_), &Session::keep_alive);
   if (response->ttl <= 0) return lose(Revoke::No);
@@ -109,7 +109,7 @@ void Session::extend(Instant sent, int64_t ttl) {
   set_timer(std::max(loop.now(), sent + Duration(seconds(ttl)) / 3), &Session::keep_alive);
 }
 
-// Revokes a lease that may still exist, so that others need not wait for its end.
+// Revokes a lease that may still exist, so that other sessions need not wait for its expiry.
 void Session::lose(Revoke revoke_it) {
   const LeaseId lost = std::exchange(lease_, 0);
   deadline_ = {};

@@ -22,9 +22,9 @@ struct SessionOptions {
   Duration ttl = seconds(10);  // rounded up to whole seconds. The server may choose a longer one
 };
 
-// The lease's local deadline is the time of the call of the last answered grant or keep-alive, plus the TTL in that
-// answer, less a tenth of it. The lease is lost at the deadline, before a server can give what it protects to others. A
-// lost lease stays lost, even if a late answer shows that the server had renewed it.
+// The local deadline of the lease is the start of the last answered grant or keep-alive, plus 90% of the TTL in the
+// response. The session treats the lease as lost at the deadline, which passes before a server can expire the lease. A
+// lost lease stays lost, even if a late response reports a renewal.
 //
 // All calls and callbacks run on the loop of the Api.
 class Session {
@@ -36,20 +36,20 @@ class Session {
   Session(const Session&) = delete;
   Session& operator=(const Session&) = delete;
 
-  // The lease that the session holds now; 0 if it holds none. Compares the clock with the deadline at every call, so
-  // that a process that was paused learns its loss from the first call.
+  // The lease that the session holds now; 0 if none. Every call compares the clock with the deadline, so that a process
+  // detects the loss immediately after a pause.
   LeaseId lease() const;
   // Whether the session holds this lease now.
   bool holds(LeaseId lease) const { return lease != 0 && this->lease() == lease; }
   // The local deadline of lease(); in the past if there is none.
   Instant deadline() const { return deadline_; }
-  // Asks a server at once whether the lease exists. For callers whose request was refused because the lease has ended.
+  // Asks a server at once whether the lease exists. Called after a server has reported the lease as not found.
   void check(LeaseId lease);
-  // Calls `done` with the lease as soon as the session holds one. Errors: Unavailable if it holds none after `timeout`,
-  // or if it is closed. The destructor of the session destroys `done` without a call.
+  // Calls `done` as soon as the session holds a lease. Errors: Unavailable after `timeout`, or if the session is
+  // closed. The destructor of the session drops `done`.
   void with_lease(Duration timeout, Function<void(Result<LeaseId>)> done);
 
-  // Listeners. They run in the order of their ids. They may add and remove listeners, but must not destroy the session.
+  // Listeners run in the order of their ids. A listener may add and remove listeners, but must not destroy the session.
   struct LeaseListener {
     Function<void(LeaseId)> on_lost;     // at the deadline at the latest, or as soon as the loop runs again
     Function<void(LeaseId)> on_granted;  // a new lease; not called for the lease that exists already
@@ -59,8 +59,8 @@ class Session {
   ListenerId listen(LeaseListener listener);
   void unlisten(ListenerId id);
 
-  // Ends the session: listeners learn the loss, and the lease is revoked in the background, which deletes all its keys.
-  // The session takes no other lease.
+  // Ends the session and notifies the listeners of the loss. Revokes the lease in the background, which deletes all its
+  // keys. The session requests no further lease.
   void close();
   bool closed() const { return closed_; }
 

@@ -20,8 +20,8 @@ namespace {
 
 using TableNodes = std::vector<std::shared_ptr<const TableNode>>;
 
-// Most items of a node. A change copies one node of each level, so large nodes make changes slow, and small ones take
-// more memory.
+// Maximum number of items in a node. Large nodes make changes slow, because a change copies one node of each level.
+// Small nodes take more memory.
 constexpr size_t kMostItems = 64;
 
 // Returns the index of the first item above the key.
@@ -89,7 +89,7 @@ void collect(const TableNode& node, std::string_view first, std::optional<std::s
              std::vector<Item>& out) {
   const bool leaf = node.children.empty();
   size_t i = first_above(node, first);
-  // The item before is `first` itself, or it begins a child that can contain `first`.
+  // The preceding item is either `first` or the start of a child that can contain `first`.
   if (i > 0 && (!leaf || node.items[i - 1].key() == first)) --i;
   for (; i < node.items.size() && (!end || node.items[i].key() < *end); ++i) {
     if (leaf) {

@@ -1,5 +1,5 @@
-// Table: the keys of a cache at one revision, as an immutable tree. A changed table shares most of its memory with the
-// table before, so that readers can keep a consistent state while the cache moves on.
+// Table: the keys of a cache at one revision, as an immutable tree. Versions of a table share most of their memory, so
+// that readers can keep a consistent state while the cache is updated.
 #pragma once
 
 #include <cstddef>
@@ -41,7 +41,7 @@ class Item {
 
 struct TableNode;
 
-// Different Table objects may be used on different threads; one object may not, as with an int.
+// Different Table objects may be used on different threads. A single object is not thread-safe.
 class Table {
  public:
   // Requires: `items` are in the order of their keys.
@@ -52,7 +52,7 @@ class Table {
   // Returns the keys from `key` to `range_end` (as in RangeRequest), in order.
   std::vector<Item> list(std::string_view key, std::string_view range_end) const;
 
-  // Both take the time of a search, and leave copies of this table as they are.
+  // Updates take logarithmic time, and do not affect copies of this table.
   void put(const Item& item);
   void erase(std::string_view key);
 
@@ -74,8 +74,8 @@ struct TableChange {
   friend bool operator==(const TableChange&, const TableChange&) = default;
 };
 
-// Returns the changes that lead from one list of items to another, in the order of the keys. Both must be sorted. A
-// deletion gets `revision`, because its own is not known.
+// Returns the difference between two sorted lists of items, in the order of the keys. Deletions are reported at
+// `revision`, because their real revisions are unknown.
 std::vector<TableChange> difference(const std::vector<Item>& before, const std::vector<Item>& after, Revision revision);
 
 }  // namespace witan::client

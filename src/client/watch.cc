@@ -45,8 +45,8 @@ void Watch::on_response(WatchResponse response) {
     if (event.kv.mod_revision >= next_) pending_.push_back(std::move(event));
   }
   if (response.fragment) return;
-  // The revision of a response with events may be higher than that of events which are still to come, because a server
-  // sends history in parts.
+  // The revision in a response header can be higher than the revisions of later events, because a server sends history
+  // in parts.
   if (progress) return deliver(response.header.revision);
   if (!pending_.empty()) deliver(pending_.back().kv.mod_revision);
 }
@@ -64,7 +64,7 @@ void Watch::on_progress(Revision revision) {
     progress_at_ = now;
   }
   if (!handlers_.on_progress) return;
-  // The callback may destroy the watch, and with it the handlers.
+  // The callback may destroy the watch, which owns the handlers.
   const auto alive = guard_.watch();
   auto on_progress = std::move(handlers_.on_progress);
   on_progress(revision);
@@ -89,7 +89,7 @@ void Watch::on_canceled(const WatchResponse& response) {
 void Watch::deliver(Revision revision) {
   if (revision < next_) return;
   next_ = revision + 1;
-  // The callback may destroy the watch, and with it the handlers.
+  // The callback may destroy the watch, which owns the handlers.
   const auto alive = guard_.watch();
   auto on_batch = std::move(handlers_.on_batch);
   on_batch({.events = std::exchange(pending_, {}), .revision = revision});

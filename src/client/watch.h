@@ -21,7 +21,7 @@ struct WatchOptions {
   std::string range_end;  // as in RangeRequest
   Revision start = 0;     // the first revision to deliver; 0: changes from now on
   bool prev_kv = false;   // events contain the state before the change
-  // For request_progress(): servers do not answer it while any watch of the same stream is behind.
+  // Needed for request_progress(), because servers send no progress while any watch of the same stream is behind.
   bool own_stream = false;
 };
 
@@ -37,11 +37,11 @@ struct WatchEnd {
   Revision compact_revision = 0;  // if compacted: the first revision that a new watch can start from
 };
 
-// Delivers each event once. After any loss of the connection the watch resumes behind the last delivered revision, also
-// on a member that lags: such a member delivers nothing until it has caught up. Never ends because servers are
-// unreachable. All calls and callbacks run on the loop of the Api. A callback may destroy the watch.
+// Delivers each event once. After a lost connection the watch resumes after the last delivered revision. A lagging
+// member delivers nothing until it has caught up. The watch retries for ever while servers are unreachable. All calls
+// and callbacks run on the loop of the Api. A callback may destroy the watch.
 //
-// The watches of an Api share one stream, so there may be many of them.
+// The watches of an Api share one stream, so the server's limit on streams does not limit watches.
 class Watch final : private WatchStream::Watcher {
  public:
   struct Handlers {
@@ -60,9 +60,9 @@ class Watch final : private WatchStream::Watcher {
   Watch(const Watch&) = delete;
   Watch& operator=(const Watch&) = delete;
 
-  // Asks the server how far the watch has come. The server does not answer while it still sends older changes, so the
-  // request must be repeated. etcd before 3.4.25 and 3.5.8 can answer too early (etcd #15220), above all a new watch,
-  // so answers within half a second of a new stream are ignored.
+  // Requests a progress notification. The caller must retry, because a server does not answer while it sends older
+  // changes. Answers in the first half second of a stream are ignored, because etcd before 3.4.25 and 3.5.8 can answer
+  // too early (etcd #15220).
   void request_progress() { stream_.request_progress(); }
 
  private:
@@ -82,7 +82,7 @@ class Watch final : private WatchStream::Watcher {
   std::vector<Event> pending_;  // fragments of a response that is not complete
   Instant accepted_;            // when a server accepted the watch on the present stream
   Revision progress_ = 0;       // an answer to request_progress() on this stream; 0: none
-  Instant progress_at_;         // when it arrived
+  Instant progress_at_;         // when progress_ arrived
   const std::unique_ptr<WatchStream> own_stream_;  // null: the watch uses the stream of the Api
   WatchStream& stream_;
   WatchStream::WatchId id_ = 0;

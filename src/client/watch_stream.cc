@@ -45,7 +45,7 @@ void WatchStream::open() {
   token_ = login != nullptr ? login->token() : 0;
   opened_ = api_.loop().now();
   unanswered_.clear();
-  // A member without a leader learns of no changes. With `hasleader` it ends the stream.
+  // `hasleader` makes a member without a leader close the stream, because such a member receives no changes.
   stream_ = api_.channel().open(
       "/etcdserverpb.Watch/Watch", [this](std::string_view bytes) { on_message(bytes); },
       [this](const RpcResult& result) { on_end(result); }, {{"hasleader", "true"}});
@@ -78,7 +78,7 @@ void WatchStream::close() {
 void WatchStream::reopen() {
   close();
   if (watchers_.empty()) return;
-  // A stream that ends soon counts as a failure, also if the server had accepted it.
+  // A short-lived stream counts as a failure, even if the server had accepted the stream.
   const Instant now = api_.loop().now();
   if (now - opened_ > Backoff::kLongest) backoff_.reset();
   timer_ = api_.loop().call_at(now + api_.pause(backoff_), [this] { open(); });
@@ -88,7 +88,7 @@ void WatchStream::on_end(const RpcResult& result) {
   stream_ = 0;
   const Error error = error_of(result);
   if (!result.ok() && is_final(error) && !unanswered_.empty()) {
-    // The server reads the requests in their order, so its error belongs to the first one without an answer.
+    // The error belongs to the first unanswered request, because the server reads requests in order.
     const WatchId first = unanswered_.front();
     reopen();
     return refuse(first, error);
@@ -128,7 +128,7 @@ void WatchStream::on_message(std::string_view bytes) {
 void WatchStream::on_progress(Revision revision) {
   std::vector<WatchId> ids;
   for (const auto& [id, entry] : watchers_) {
-    // The server did not know this watch and all later ones yet.
+    // The server has not created this watch or any later watch yet.
     if (!unanswered_.empty() && id >= unanswered_.front()) break;
     ids.push_back(id);
   }

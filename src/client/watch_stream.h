@@ -18,21 +18,21 @@
 
 namespace witan::client {
 
-// The stream is opened for the first watch and closed after the last one. If it breaks, the watches are created again
-// on a new stream. Responses are passed on at once and never held back, so a watch cannot delay the others.
+// The stream is open while there are watches. If the stream breaks, the watches are created again on a new stream.
+// Responses are delivered without buffering, so a watch cannot delay other watches.
 class WatchStream {
  public:
   using WatchId = int64_t;  // never 0, and never reused
 
-  // A watch on the stream. Its callbacks may add and remove watches, itself included. If it is the only one, they may
-  // also destroy the stream.
+  // A watch on the stream. Callbacks may add and remove any watch. The callbacks of a stream's only watch may also
+  // destroy the stream.
   class Watcher {
    public:
     virtual ~Watcher() = default;
-    // Returns the request that creates the watch, without an id. Called for each new stream; the responses to earlier
-    // requests have ended then.
+    // Returns the request that creates the watch, without an id. Called for each new stream. No responses of earlier
+    // streams are delivered afterwards.
     virtual WatchCreateRequest request() = 0;
-    // The response belongs to this watch. If it says `canceled`, the watch was removed from the stream.
+    // Delivers a response for this watch. If `canceled` is set, the watch was removed from the stream.
     virtual void on_response(WatchResponse response) = 0;
     // The answer to request_progress(): all changes up to `revision` were delivered.
     virtual void on_progress(Revision revision) = 0;
@@ -55,7 +55,7 @@ class WatchStream {
  private:
   struct Entry {
     Watcher* watcher = nullptr;
-    bool refused = false;  // once, since the last request that was accepted; perhaps for an old token
+    bool refused = false;  // the last request was rejected, perhaps because of an expired token
   };
 
   void open();

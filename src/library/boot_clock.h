@@ -1,5 +1,5 @@
-// A loop and a network on CLOCK_BOOTTIME, which continues while the machine is suspended. Leases end in the cluster
-// during that time, so their local deadlines must pass, too.
+// A loop and a network on CLOCK_BOOTTIME, which advances while the machine is suspended. Local deadlines need this
+// clock, because the cluster expires leases during a suspension.
 #pragma once
 
 #include <memory>
@@ -15,8 +15,8 @@ namespace witan::library {
 
 Instant boot_now();
 
-// Gives the tasks and timers of `loop` another clock. A timer that was set before the machine was suspended runs late
-// by the time of the suspension. Objects that depend on a deadline therefore compare it with now(), too.
+// Wraps `loop` with CLOCK_BOOTTIME. A suspension still delays the timers that are already set. Objects must therefore
+// also compare their deadlines with now().
 class BootLoop final : public env::Loop {
  public:
   explicit BootLoop(env::Loop& loop) : loop_(loop) {}

@@ -50,7 +50,7 @@ struct CacheView {
   Instant confirmed;
 };
 
-// The latest view. The loop replaces it, and threads of the user read it.
+// The latest view, written by the loop and read by user threads.
 class LatestCacheView {
  public:
   CacheView get() const {
@@ -112,7 +112,7 @@ class CacheFollower {
     });
   }
 
-  // A user who was too slow receives the difference to the present state.
+  // Skipped updates are delivered as one difference to the current state.
   void on_delivered(size_t size) {
     undelivered_ -= size;
     if (undelivered_ != 0 || !std::exchange(behind_, false)) return;
@@ -129,7 +129,7 @@ class CacheFollower {
   client::Table delivered_;  // the state after the last update that was passed to the user
   bool began_ = false;       // an update was passed to the user
   bool behind_ = false;      // later updates were left out
-  size_t undelivered_ = 0;   // bytes that wait for the user
+  size_t undelivered_ = 0;   // bytes queued for the user's callback
   Guard guard_;
   client::Cache cache_;
 };
@@ -182,7 +182,7 @@ Result<> CacheState::wait_for(client::Revision revision, const Wait& wait) {
     waiting->id =
         follower.cache().wait_for(revision, limit, [waiting](Result<> each) { waiting->end(std::move(each)); });
   });
-  // The request to stop is posted after the wait, so the wait has its id.
+  // The cancellation is posted after the wait, so the id of the wait is already set.
   const std::stop_callback stopped(wait.stop(), [this, waiting] {
     follower_.run([waiting](CacheFollower& follower) {
       follower.cache().stop_waiting(waiting->id);

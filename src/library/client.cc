@@ -87,7 +87,7 @@ class ChangeSubscription final : public Subscription {
                                 .on_start = [this](client::Revision revision) { on_start(revision); }});
   }
 
-  // Tells the user from which revision on a new watch reports changes.
+  // Notifies the user of the revision at which a new watch starts.
   void on_start(client::Revision revision) {
     if (std::exchange(started_, true)) return;
     deliver(Changes{.revision = revision}, 0);
@@ -128,7 +128,7 @@ class ChangeSubscription final : public Subscription {
   const Cancelled cancelled_;
   const SharedCallback<Changes> on_changes_;
   std::unique_ptr<client::Watch> watch_;  // null while the user is slow
-  size_t undelivered_ = 0;                // bytes that wait for the user
+  size_t undelivered_ = 0;                // bytes queued for the user's callback
   bool started_ = false;
   Guard guard_;
 };

@@ -29,7 +29,7 @@ class CounterState {
 
 namespace {
 
-// Keeps the counter until the call has ended, because its destructor would give up the increment.
+// Holds the counter until the call completes, because the counter's destructor would cancel the increment.
 Done<int64_t> keep(std::shared_ptr<CounterState> state, Done<int64_t> done) {
   return [state = std::move(state), done = std::move(done)](Result<int64_t> value) mutable { done(std::move(value)); };
 }

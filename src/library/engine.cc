@@ -17,7 +17,8 @@ namespace {
 
 constexpr Duration kFlushTimeout = seconds(1);  // for the last requests of a client that ends
 
-// Blocks all signals while threads are started, which inherit the mask: signals belong to the threads of the program.
+// Blocks all signals while threads are started. The threads inherit the mask, so that only the program's own threads
+// receive signals.
 class SignalsBlocked {
  public:
   SignalsBlocked() {
@@ -33,7 +34,7 @@ class SignalsBlocked {
   sigset_t before_;
 };
 
-// Ends engines on threads of their own, and joins these threads at the end of the process.
+// Shuts down each engine on a separate thread, and joins these threads when the process exits.
 class Closers {
  public:
   Closers() = default;
@@ -54,7 +55,7 @@ class Closers {
   }
 
  private:
-  // Joining a thread that does not exist in a forked child would never end.
+  // A join would block for ever in a forked child, because the threads do not exist there.
   void forget_threads_of_parent() {
     const pid_t now = ::getpid();
     if (std::exchange(process_, now) == now) return;
@@ -74,7 +75,7 @@ Closers& closers() {
 }  // namespace
 
 std::shared_ptr<Engine> Engine::start(const std::string& endpoints, const ClientOptions& options) {
-  // The static object must exist before any static client, so that it is destroyed after them.
+  // The static object is constructed before any static client, so that the object outlives all clients.
   closers();
   const SignalsBlocked blocked;
   return std::shared_ptr<Engine>(new Engine(parse_client_config(endpoints, options), options.timeout),
@@ -133,7 +134,7 @@ void Engine::post(Function<void(client::Api&)> task) {
 }
 
 void Engine::flush() {
-  // A member reads the requests of a connection in order. Its answer to the last one shows that it has the others, too.
+  // The response to a final read confirms all earlier requests, because a member reads a connection in order.
   wait<bool>([](client::Api& api, Done<bool> done) {
     if (!api.channel().connected()) return done(false);
     const client::RangeRequest last{.key = "witan", .count_only = true};  // any key will do

@@ -72,10 +72,9 @@ class Engine {
   std::optional<Error> refusal() const;
   bool forked() const;
 
-  // Runs `task` on the loop, in the order of the calls. Destroys the task without a call if the arguments of the client
-  // are wrong.
+  // Runs `task` on the loop, in the order of the calls. Drops the task if the arguments of the client are invalid.
   void post(Function<void(client::Api&)> task);
-  // Runs `task`, which calls the user, after all earlier callbacks.
+  // Runs `task` on the callback thread, after all earlier callbacks.
   void call_back(Task task) { callbacks_.loop().post(std::move(task)); }
 
   // Waits for the result of `call`.
@@ -88,7 +87,7 @@ class Engine {
                   [promise = std::move(promise)](Result<T> value) mutable { promise.set_value(std::move(value)); });
     return result.get();
   }
-  // Passes the result of `call` to `callback`, on the thread for callbacks.
+  // Passes the result of `call` to `callback`, on the callback thread.
   template <class T>
   void begin(Call<T> call, std::function<void(Result<T>)> callback) {
     if (refuse(callback)) return;
@@ -121,7 +120,7 @@ class Engine {
       call(api, std::move(done));
     });
   }
-  // Waits until the servers have received what was sent before, for a second at most.
+  // Waits until the servers have received all earlier requests, for a second at most.
   void flush();
 
   const pid_t process_;
@@ -159,7 +158,7 @@ class OnLoop {
   OnLoop(const OnLoop&) = delete;
   OnLoop& operator=(const OnLoop&) = delete;
 
-  // Runs `task` after all earlier ones. Requires: the process was not forked.
+  // Runs `task` after all earlier tasks. Requires: the process was not forked.
   void run(Function<void(T&)> task) {
     engine_->post([slot = slot_.get(), task = std::move(task)](client::Api&) mutable { task(*slot->object); });
   }

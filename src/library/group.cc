@@ -14,12 +14,12 @@
 namespace witan {
 namespace library {
 
-// The latest view of a group. The loop writes it, and threads of the user wait for it.
+// The latest view of a group, written by the loop and awaited by user threads.
 class LatestView {
  public:
   explicit LatestView(const LeaseStops& stops) : stops_(stops) {}
 
-  // `lease` is that of this program if it is a member.
+  // `lease` is the lease of this program's membership, if any.
   void set(GroupView view, client::LeaseId lease) {
     {
       const std::lock_guard lock(mutex_);
@@ -50,8 +50,8 @@ class LatestView {
   }
 
  private:
-  // Compares the clock with the deadline of the lease, because a process that was paused reads a view before the loop
-  // has noticed the loss. These two require mutex_.
+  // Compares the clock with the deadline of the lease, because after a pause a thread can read a view before the loop
+  // detects the loss. Both functions require mutex_.
   std::optional<size_t> self() const { return stops_.remaining(lease_) > Duration::zero() ? view_.self : std::nullopt; }
   GroupView checked_view() const {
     GroupView view = view_;
@@ -122,7 +122,7 @@ class GroupFollower {
   }
 
   void stop_view() { request_stop(stop_, lease_, stop_id_); }
-  // Requests the stop on the thread for stops, because it runs code of the user.
+  // Requests the stop on the thread of LeaseStops, because stop callbacks run user code.
   void request_stop(const std::stop_source& stop, client::LeaseId lease, LeaseStops::StopId id) {
     if (lease != 0) stops_.remove(lease, id);
     stops_.add(0, stop);
@@ -132,7 +132,7 @@ class GroupFollower {
   const std::shared_ptr<LatestView> latest_;
   std::unique_ptr<client::Group> group_;
   std::stop_source stop_;           // of the latest view
-  client::LeaseId lease_ = 0;       // whose loss also requests the stop; 0: none
+  client::LeaseId lease_ = 0;       // the loss of this lease also triggers stop_; 0: none
   LeaseStops::StopId stop_id_ = 0;  // of stop_ and lease_
 };
 
@@ -155,7 +155,7 @@ class GroupState {
   }
 
  private:
-  // Returns nothing for an invalid membership, whose group then fails every call.
+  // Returns nothing if the membership is invalid. Every call of the group then fails.
   std::optional<Membership> checked(std::optional<Membership> membership) {
     if (!membership || membership->address.find('\n') == std::string::npos) return membership;
     latest_->end({Code::Invalid, "the address of a member of a group must not contain a line feed"});

@@ -78,7 +78,7 @@ void LeaseStops::run() {
       arm();
     }
     uint64_t expirations = 0;
-    // An interrupted read only costs another turn.
+    // An interrupted read is harmless, because the loop repeats.
     [[maybe_unused]] const ssize_t size = ::read(timer_.get(), &expirations, sizeof(expirations));
   }
 }

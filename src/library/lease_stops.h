@@ -1,5 +1,5 @@
-// LeaseStops: requests stops when leases are lost, on a thread of its own. Neither a busy loop nor a callback of the
-// user can delay the stops.
+// LeaseStops: triggers stop tokens when leases are lost. Uses a separate thread, so that neither a busy loop nor a user
+// callback can delay a stop.
 #pragma once
 
 #include <cstdint>
@@ -19,14 +19,14 @@ namespace witan::library {
 class LeaseStops {
  public:
   LeaseStops();
-  // Joins the thread. Must not be called on it.
+  // Joins the thread, so the destructor must run on another thread.
   ~LeaseStops();
   LeaseStops(const LeaseStops&) = delete;
   LeaseStops& operator=(const LeaseStops&) = delete;
 
   // The lease is held until `deadline` (CLOCK_BOOTTIME). Called again after each renewal.
   void set_deadline(client::LeaseId lease, Instant deadline);
-  // Requests the stops of the lease now.
+  // Triggers all stop tokens of the lease now.
   void lose(client::LeaseId lease);
   // The time until the deadline of the lease; 0 if it is lost.
   Duration remaining(client::LeaseId lease) const;
@@ -34,7 +34,7 @@ class LeaseStops {
   // Requests `stop` when the lease is lost; at once if it is lost already.
   using StopId = uint64_t;
   StopId add(client::LeaseId lease, std::stop_source stop);
-  // The stop is not requested any more, unless the request has begun.
+  // Unregisters the stop source. A stop request that has already begun still completes.
   void remove(client::LeaseId lease, StopId id);
 
  private:
@@ -52,7 +52,7 @@ class LeaseStops {
   std::vector<std::stop_source> due_;  // stops of leases that are lost already
   StopId last_id_ = 0;
   bool ending_ = false;
-  os::Descriptor timer_;  // a timerfd on CLOCK_BOOTTIME. It is armed with mutex_ held, for the next work of the thread
+  os::Descriptor timer_;  // a timerfd on CLOCK_BOOTTIME that wakes the thread; armed with mutex_ held
   std::thread thread_;
 };
 

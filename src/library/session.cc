@@ -63,7 +63,7 @@ Result<client::Place> SessionState::enter(const std::string& name, std::string v
     attempt->ticket = session.queue().enter(std::move(name), std::move(value), limit,
                                             [attempt](auto result) { attempt->end(std::move(result)); });
   });
-  // The request to stop is posted after the attempt, so the attempt has its ticket.
+  // The cancellation is posted after the attempt, so the ticket is already set.
   const std::stop_callback stopped(wait.stop(), [this, attempt, &name] {
     run([attempt, error = wait_ended(name)](client::Session& session) {
       if (!attempt->ended) session.queue().leave(attempt->ticket);

@@ -51,7 +51,7 @@ class SessionState {
 
   // Waits for the first place in the queue of `name`. Errors: Timeout if the wait ended; otherwise those of Queue.
   Result<client::Place> enter(const std::string& name, std::string value, const Wait& wait);
-  // Gives up a place, in the background.
+  // Releases a place in the background.
   void leave(client::Ticket ticket);
 
   // Runs `task` on the loop. Requires: the process was not forked.
@@ -79,7 +79,7 @@ struct HoldingState {
   const client::Revision token;
   std::stop_source stop;
   const LeaseStops::StopId stop_id;
-  // Transactions share it, because they can outlive the holding.
+  // The flag is shared with transactions, because a transaction can outlive the lock or leadership.
   const std::shared_ptr<std::atomic<bool>> released = std::make_shared<std::atomic<bool>>(false);
 };
 

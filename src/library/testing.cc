@@ -40,8 +40,8 @@
 namespace witan::library {
 namespace {
 
-// Finds ports for two listeners. Another program could take a port before the server does, but the kernel chooses ports
-// again only after a long time.
+// Finds free ports for two listeners. Another program is unlikely to take a port before the server binds the port,
+// because the kernel rarely reuses a port soon.
 std::array<uint16_t, 2> free_ports() {
   const os::Descriptor sockets[] = {os::Descriptor(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)),
                                     os::Descriptor(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0))};
@@ -58,7 +58,7 @@ std::array<uint16_t, 2> free_ports() {
   return ports;
 }
 
-// A connection of a client, and the one to the server that belongs to it.
+// A client connection and the matching connection to the server.
 class Relay {
  public:
   Relay(std::unique_ptr<env::Connection> client, Function<void()> ended)
@@ -72,7 +72,7 @@ class Relay {
     client_.connection->start(client_);
     server_.connection->start(server_);
   }
-  // While the relay is held, it reads nothing, so it does not notice either that an end closes.
+  // A held relay reads nothing, and therefore does not detect a closed connection.
   void hold(bool held) {
     held_ = held;
     if (!connected()) return;
@@ -114,7 +114,7 @@ class Relay {
   bool held_ = false;
 };
 
-// Passes the connections of clients on to the server, and can cut them off. Lives on a loop.
+// Forwards client connections to the server, and can simulate a partition. Runs on a loop.
 class Proxy {
  public:
   Proxy(os::Loop& loop, os::Network& network, env::Address server)
@@ -125,7 +125,7 @@ class Proxy {
   }
 
   const env::Address& address() const { return address_; }
-  // Connections are refused while the server does not run, unless it is cut off.
+  // Connections are refused while the server is down, except during a partition.
   void set_running(bool running) {
     running_ = running;
     update();
@@ -213,7 +213,7 @@ class ServerProcess {
   void start() {
     const std::lock_guard lock(mutex_);
     if (process_ != 0) end();
-    // The kernel ends the server together with the thread that started it, so that must be a thread of this object.
+    // A thread of this object starts the server, because the kernel kills the server when its parent thread exits.
     call([this] { spawn(); });
     const Client client(server_.text(), {.timeout = std::chrono::seconds(1)});
     for (int patience = 60; patience > 0; --patience) {

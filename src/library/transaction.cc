@@ -23,7 +23,7 @@ Error holding_lost(const client::Place& place) {
   return {Code::Refused, "nothing was changed, because " + place.key + " is lost"};
 }
 
-// The reason why the conditions did not hold. The failure branch of a transaction with a holding reads its key.
+// Returns the reason why the conditions failed. The failure branch of a fenced transaction reads the holder's key.
 Error explain(const client::TxnResponse& response, const std::optional<client::Place>& holding) {
   const client::RangeResponse* owner = holding ? response.range(0) : nullptr;
   const bool lost =

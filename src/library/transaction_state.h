@@ -36,7 +36,7 @@ struct TransactionState {
   std::shared_ptr<Engine> engine;
   client::TxnRequest request;
   std::vector<LeasedPut> leased_puts;
-  std::optional<client::Place> holding;               // the transaction fails if this is lost
+  std::optional<client::Place> holding;               // the transaction fails if this place is lost
   std::shared_ptr<const std::atomic<bool>> released;  // whether the program has released `holding`
 };
 

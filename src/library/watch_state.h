@@ -1,4 +1,4 @@
-// WatchState: a subscription that lives on the loop and calls the user on the thread for callbacks.
+// WatchState: a subscription that runs on the loop and notifies the user on the callback thread.
 #pragma once
 
 #include <atomic>
@@ -18,7 +18,7 @@ class Subscription {
   virtual ~Subscription() = default;
 };
 
-// Set when the handle is destroyed. Callbacks that are queued then do not run any more.
+// Set when the handle is destroyed, so that queued callbacks are skipped.
 using Cancelled = std::shared_ptr<std::atomic<bool>>;
 
 // The callback of the user. All deliveries call the same object, because it may have state.

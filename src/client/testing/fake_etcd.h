@@ -1,5 +1,5 @@
-// FakeEtcd: a model of an etcd cluster in memory, for tests of clients. Behind it is one store without consensus; its
-// members differ only in how far their watches have come. TestClient: a simulated client process that can be paused.
+// FakeEtcd: a model of an etcd cluster in memory, for tests of clients. All members share one store without consensus,
+// and differ only in the progress of their watches. TestClient: a simulated client process that can be paused.
 #pragma once
 
 #include <cstddef>
@@ -73,7 +73,7 @@ class FakeEtcd {
   static constexpr Duration kLate = seconds(2);
   // Applies the fault to the next request of this method ("Txn"), after the faults that were set before.
   void fail_next(const std::string& method, Fault fault) { faults_[method].push_back(fault); }
-  // While a member lags, its watches do not learn of new changes.
+  // The watches of a lagging member receive no new changes.
   void set_lag(size_t member, bool lags);
   // Whether responses of watches are split into one response for each event.
   void set_fragments(bool fragments) { fragments_ = fragments; }
@@ -85,9 +85,9 @@ class FakeEtcd {
   static constexpr std::string_view kForbidden = "forbidden";  // no watch of this key is permitted
 
   // ---- Authentication
-  // From now on requests need a token, and only this user gets one.
+  // Enables authentication with a single user.
   void require_password(User user) { user_ = std::move(user); }
-  // The tokens end that were given out so far.
+  // Expires all tokens that were issued so far.
   void end_tokens() { ++token_; }
 
   // Number of watches and of streams that carry them, on all connections.
@@ -168,7 +168,7 @@ class TestClient {
   TestClient(const TestClient&) = delete;
   TestClient& operator=(const TestClient&) = delete;
 
-  // A paused process runs no code; what it is sent waits in its sockets.
+  // A paused process runs no code. Incoming bytes wait in its sockets.
   void pause(bool paused) { process.set_paused(paused); }
 
   env::testing::TestProcess& process;  // belongs to the real loop
