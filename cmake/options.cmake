@@ -13,13 +13,15 @@ set(WITAN_SANITIZE "" CACHE STRING "Sanitizers to build with, as for -fsanitize=
 option(WITAN_FUZZ "Build the libFuzzer targets (clang only)" OFF)
 option(WITAN_TESTS "Also build unit tests and benchmarks" ON)
 option(WITAN_UNITY "Compile several sources of a module as one" ON)
-set(WITAN_UNITY_SIZE 6 CACHE STRING "Sources per unity file; more make a full build faster and a rebuild slower")
+set(WITAN_UNITY_SIZE 20 CACHE STRING "Sources per unity file; more make a full build faster and a rebuild slower")
 option(WITAN_PLANTED_BUGS "Build with deliberate bugs that tests switch on (base/planted.h); never for releases" OFF)
 
 # NDEBUG is never defined: our own assertions (CHECK) and those of the libraries are always active.
-set(CMAKE_CXX_FLAGS_RELEASE "-O2 -g1")
+# A release has the names of its functions, but no line tables, which would take a fifth of the build time.
+set(CMAKE_CXX_FLAGS_RELEASE "-O2")
 set(CMAKE_CXX_FLAGS_DEBUG "-O0 -g")
-set(WITAN_TEST_FLAGS $<$<CONFIG:Release>:-O1>) # for test code, which is compiled more often than it runs
+set(WITAN_TEST_FLAGS $<IF:$<CONFIG:Release>,-O1,-O0>) # for test code, which is compiled more often than it runs
+set(WITAN_COLD_FLAGS $<$<CONFIG:Release>:-O1>) # for code that runs once in a process
 set(CMAKE_C_FLAGS_RELEASE "${CMAKE_CXX_FLAGS_RELEASE}")
 
 # The modules are also parts of the shared client library. It exports only what its public headers mark with WITAN_API.
@@ -49,6 +51,8 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   # False positives of g++ 12.2 at -O2 inside std::string, std::variant and std::expected (GCC PR 105651, 105562).
   list(APPEND WITAN_WARNINGS -Wno-restrict -Wno-maybe-uninitialized -Wno-array-bounds -Wno-stringop-overflow
        -Wno-stringop-overread -Wno-free-nonheap-object)
+  # g++ collects its garbage only above a gigabyte, which few files reach.
+  add_compile_options(--param=ggc-min-heapsize=1048576)
   # False positive in unity builds, because g++ treats an included source as a header.
   list(APPEND WITAN_WARNINGS -Wno-subobject-linkage)
 else()

@@ -35,8 +35,7 @@ endfunction()
 # builds them.
 add_custom_target(extras)
 
-# Parses the most used library headers once, to save time. Each file still includes all headers that it uses; the check
-# of headers verifies that.
+# Parses the most used library headers once, to save time. Each file still includes all headers that it uses.
 function(witan_precompile NAME)
   add_library(${NAME} OBJECT "${CMAKE_SOURCE_DIR}/cmake/precompiled.cc")
   target_compile_options(${NAME} PRIVATE ${WITAN_WARNINGS}) # -Wpedantic changes a macro: flags must be equal
@@ -59,8 +58,13 @@ endfunction()
 
 # Compiles several sources of TARGET as one, so that shared headers are parsed once and shared templates are
 # instantiated once. Names in anonymous namespaces must therefore be unique within a module.
+# The units have about the same size, at most WITAN_UNITY_SIZE.
 function(witan_unity TARGET)
-  set_target_properties(${TARGET} PROPERTIES UNITY_BUILD ${WITAN_UNITY} UNITY_BUILD_BATCH_SIZE ${WITAN_UNITY_SIZE})
+  get_target_property(sources ${TARGET} SOURCES)
+  list(LENGTH sources count)
+  math(EXPR units "(${count} - 1) / ${WITAN_UNITY_SIZE} + 1")
+  math(EXPR size "(${count} - 1) / ${units} + 1")
+  set_target_properties(${TARGET} PROPERTIES UNITY_BUILD ${WITAN_UNITY} UNITY_BUILD_BATCH_SIZE ${size})
 endfunction()
 
 # witan_module(NAME <module> SOURCES <a.cc>... HEADERS <a.h>... TESTS <a_test.cc>... ALONE <a.cc>... DEPS <modules>...
@@ -109,7 +113,7 @@ function(witan_refuse_leftovers WHAT LEFTOVERS)
 endfunction()
 
 # Generates a .cc file for each header that only includes the header, twice: the header must compile alone and have a
-# guard.
+# guard. The precompiled headers hide a missing include of a library, so `./dev tidy` looks for those.
 function(witan_check_headers TARGET MODULE HEADERS)
   if(NOT WITAN_TESTS OR NOT HEADERS)
     return()
@@ -123,7 +127,7 @@ function(witan_check_headers TARGET MODULE HEADERS)
   add_library(${TARGET}_headers OBJECT EXCLUDE_FROM_ALL ${checks})
   add_dependencies(extras ${TARGET}_headers)
   witan_own_code(${TARGET}_headers)
-  target_compile_options(${TARGET}_headers PRIVATE -O0 -g0)
+  target_precompile_headers(${TARGET}_headers REUSE_FROM witan_precompiled)
   target_link_libraries(${TARGET}_headers PRIVATE ${TARGET})
 endfunction()
 
@@ -261,6 +265,8 @@ function(witan_executable KIND FOLDER)
   add_executable(${target} ${ARG_SOURCES})
   set_target_properties(${target} PROPERTIES OUTPUT_NAME ${ARG_NAME} RUNTIME_OUTPUT_DIRECTORY "${FOLDER}")
   witan_own_code(${target})
+  witan_unity(${target})
+  target_precompile_headers(${target} REUSE_FROM witan_precompiled)
   target_link_libraries(${target} PRIVATE ${deps} ${ARG_LIBS} Threads::Threads)
   if(KIND STREQUAL "benchmark")
     set_target_properties(${target} PROPERTIES EXCLUDE_FROM_ALL ON)

@@ -1,3 +1,5 @@
+set(WITAN_UNITY_SIZE 8) # so that `./dev test node` answers within 30 s after a change
+
 witan_module(
   NAME node
   SOURCES bootstrap.cc calls.cc change_requests.cc client_snapshots.cc cluster_clock.cc consensus.cc data_directory.cc
