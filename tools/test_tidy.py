@@ -404,3 +404,8 @@ def test_exception_without_a_matching_problem_is_a_problem():
 def test_exception_without_a_reason_is_a_problem():
     left = tidy.judge(Tree({"README.md": "a \n"}), "text | README.md | space |\n")
     assert sorted(problem.rule for problem in left) == ["exceptions", "text"]
+
+
+def test_header_includes_the_precompiled_headers_that_it_uses():
+    files = {"src/base/a.h": "#include <map>\n", "src/base/b.h": '#include "base/a.h"\nstd::map<int, std::set<int>> x;'}
+    assert found(rules.check_precompiled, files) == ["src/base/b.h:2: std::set needs <set> [include]"]

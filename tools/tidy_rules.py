@@ -103,6 +103,25 @@ def check_libraries(tree):
                 yield Problem("heavy", source.path, line, f"{header} in a header; keep {library} in .cc files")
 
 
+def check_precompiled(tree):
+    """A header includes the precompiled headers that it uses, because no compiler notices if one is missing."""
+    headers = {source.path.split("/", 1)[1]: source for source in tree.cpp if source.path.endswith(".h")}
+
+    def reachable(name, seen):
+        if name not in seen:
+            seen.add(name)
+            for _, _, included in headers[name].includes if name in headers else ():
+                reachable(included, seen)
+        return seen
+
+    for name, source in headers.items():
+        included = reachable(name, set())
+        for symbol, header in table.PRECOMPILED.items():
+            used = header not in included and re.search(rf"\b{symbol}\b", source.code)
+            if used and module_of(source.path):
+                yield Problem("include", source.path, source.line_of(used.start()), f"{symbol} needs <{header}>")
+
+
 def check_words(tree):
     """Only os uses clocks, threads, randomness and other system services directly."""
     for source in tree.product:
@@ -303,6 +322,7 @@ def check_lines(path, text):
 RULES = (
     check_modules,
     check_libraries,
+    check_precompiled,
     check_words,
     check_statics,
     check_hash_order,

@@ -28,23 +28,24 @@ MODULES = {
     "raft": Module(("base",)),
     "verify": Module(("base",)),
     "store": Module(("base",), libraries=("protobuf", "zstd")),
-    "wire": Module(("base",), libraries=("protobuf", "nghttp2", "beast", "json", "ldns")),
+    "wire": Module(("base",), libraries=("protobuf", "nghttp2", "beast", "json", "ldns", "zlib")),
     "proto": Module(),
-    "client": Module(("base", "env", "wire")),
+    "registry": Module(("base", "env", "wire")),
+    "client": Module(("base", "env", "wire", "registry")),
     "wal": Module(("base", "env"), RAFT_TYPES, ("zstd",)),
     "peer": Module(("base", "env", "wire"), RAFT_TYPES, ("protobuf",)),
     "node": Module(("base", "env", "raft", "store", "wal", "peer")),
     "api/common": Module(BELOW_API, API_SEES),
     "api/etcd": Module(API_USES, API_SEES, ("protobuf", "json")),
     "api/zookeeper": Module(API_USES, (*API_SEES, "store/acl.h", "store/znode_events.h", "store/path.h"), ("json",)),
-    "api/consul": Module(API_USES, API_SEES, ("json",)),
+    "api/consul": Module((*API_USES, "registry"), API_SEES, ("re2",)),
     "migrate/zookeeper": Module(
         ("base", "env"),
         ("store/acl.h", "store/builder.h", "store/path.h", "store/store.h"),
         ("zlib", "snappy"),
     ),
     "os": Module(("base", "env"), libraries=("asio", "openssl", "spdlog", "prometheus", "posix")),
-    "library": Module(("witan", "base", "env", "client", "os"), libraries=("posix",)),
+    "library": Module(("witan", "base", "env", "registry", "client", "os"), libraries=("posix",)),
     "sim": Module((ANYTHING,), libraries=("protobuf",)),
     "cli": Module((ANYTHING,), libraries=("protobuf", "posix")),
     "server": Module((ANYTHING,), libraries=("cli11", "toml++")),
@@ -67,6 +68,7 @@ LIBRARIES = {
     "boost/beast": "beast",
     "boost/json": "json",
     "ldns/": "ldns",
+    "re2/": "re2",
     "openssl/": "openssl",
     "spdlog/": "spdlog",
     "prometheus/": "prometheus",
@@ -95,6 +97,17 @@ COMMON_LIBRARIES = ("fmt", "absl")
 
 # Libraries that are slow to compile or define macros: included only in .cc files.
 HEAVY = ("asio", "beast", "json", "protobuf", "nghttp2", "openssl", "spdlog")
+
+# Names that cmake/precompiled.h provides, and their headers.
+PRECOMPILED = {
+    **{f"std::{name}": name for name in "array atomic deque expected map optional set span variant vector".split()},
+    **{f"absl::{n}": f"absl/container/{n}.h" for n in "btree_map btree_set flat_hash_map flat_hash_set".split()},
+    "absl::InlinedVector": "absl/container/inlined_vector.h",
+    "fmt::format": "fmt/format.h",
+    "std::function": "functional",
+    "std::shared_ptr": "memory",
+    "std::unique_ptr": "memory",
+}
 
 # Modules with threads. The client library has blocking functions that may be called from any thread, and the commands
 # of cli call these functions while they wait for signals.
