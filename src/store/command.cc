@@ -44,6 +44,7 @@ struct CommandFormat : MessageFormat {
     v.field(4, m.ignore_value);
     v.field(5, m.ignore_lease);
     v.field(6, m.want_previous);
+    v.field(7, m.lease_kind, LeaseKind::Consul);
   }
   static void fields(auto& v, Is<DeleteRange> auto& m) {
     v.field(1, m.range);

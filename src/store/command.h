@@ -27,6 +27,7 @@ struct Put {
   bool ignore_value = false;  // keep the present value; the key must exist
   bool ignore_lease = false;  // keep the present lease; the key must exist
   bool want_previous = false;
+  LeaseKind lease_kind = LeaseKind::Etcd;  // or Consul; a lease of another kind is not found (core L1)
 };
 
 struct DeleteRange {

@@ -61,8 +61,9 @@ Failure check_put(const State& state, const Put& put) {
 }
 
 Failure check_lease(const State& state, const Put& put) {
-  // A put can only use leases of the kind Etcd. Other kinds have their own operations (core L1).
-  if (!put.ignore_lease && put.lease != LeaseId(0) && !state.leases.has(put.lease, LeaseKind::Etcd)) {
+  if (put.ignore_lease || put.lease == LeaseId(0)) return {};
+  // Sessions of ZooKeeper own only znodes, which have their own operations (core L1).
+  if (put.lease_kind == LeaseKind::ZooKeeper || !state.leases.has(put.lease, put.lease_kind)) {
     return {.reason = Reason::LeaseNotFound};
   }
   return {};

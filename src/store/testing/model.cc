@@ -238,7 +238,8 @@ std::optional<Failure> Model::failing_put(const Put& put) const {
   }
   if (put.ignore_lease || put.lease.value == 0) return std::nullopt;
   const auto it = leases.find(put.lease.value);
-  if (it == leases.end() || it->second.kind != LeaseKind::Etcd || it->second.ending) {
+  if (it == leases.end() || it->second.kind != put.lease_kind || put.lease_kind == LeaseKind::ZooKeeper ||
+      it->second.ending) {
     return Failure{.reason = Reason::LeaseNotFound};
   }
   return std::nullopt;
