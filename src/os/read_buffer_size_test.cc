@@ -7,6 +7,9 @@ namespace {
 
 TEST(ReadBufferSize, GrowsAfterAFullReadAndShrinksAfterManySmallOnes) {
   ReadBufferSize size;
+  for (int i = 0; i < 100; ++i) size.on_read(200);
+  EXPECT_EQ(size.value(), ReadBufferSize::kFirst);
+  size.on_read(ReadBufferSize::kFirst);
   EXPECT_EQ(size.value(), ReadBufferSize::kSmall);
   size.on_read(100);
   EXPECT_EQ(size.value(), ReadBufferSize::kSmall);

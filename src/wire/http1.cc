@@ -3,7 +3,7 @@
 #include <optional>
 #include <utility>
 
-#include <fmt/format.h>
+#include <absl/strings/ascii.h>
 #include <boost/beast/http/parser.hpp>
 #include <boost/beast/http/status.hpp>
 #include <boost/beast/http/string_body.hpp>
@@ -19,13 +19,16 @@ constexpr size_t kShortestLastChunk = 5;
 struct Http1Decoder::Impl {
   std::string bytes;
   std::optional<http::request_parser<http::string_body>> parser;
+  uint64_t max_body = 0;
   unsigned error = 0;
+  bool continued = false;  // take_expectation() has seen the header of this request
 
   http::request_parser<http::string_body>& current() {
     if (!parser) {
       parser.emplace();
       parser->header_limit(kMaxHeader);
-      parser->body_limit(kMaxBody);
+      parser->body_limit(max_body);
+      continued = false;
       parser->eager(true);
     }
     return *parser;
@@ -47,7 +50,7 @@ unsigned status_of(const boost::system::error_code& error) {
 
 }  // namespace
 
-Http1Decoder::Http1Decoder() : impl_(std::make_unique<Impl>()) {}
+Http1Decoder::Http1Decoder(uint64_t max_body) : impl_(std::make_unique<Impl>()) { impl_->max_body = max_body; }
 Http1Decoder::~Http1Decoder() = default;
 Http1Decoder::Http1Decoder(Http1Decoder&&) noexcept = default;
 Http1Decoder& Http1Decoder::operator=(Http1Decoder&&) noexcept = default;
@@ -80,21 +83,50 @@ Http1Decoder::Input Http1Decoder::next(Http1Request& request) {
   }
   impl.bytes.erase(0, taken);
   if (!whole) return Input::More;
-  const auto& message = impl.parser->get();
+  if (impl.bytes.empty()) impl.bytes.shrink_to_fit();
+  auto& message = impl.parser->get();
   request.method = std::string(message.method_string());
   request.target = std::string(message.target());
   request.keep_alive = message.keep_alive();
+  request.body = std::move(message.body());
+  request.headers.clear();
+  for (const auto& field : message) {
+    absl::AsciiStrToLower(&request.headers.emplace_back(field.name_string(), field.value()).first);
+  }
   impl.parser.reset();
   return Input::Request;
 }
 
-std::string encode_http1_response(const Http1Response& response, std::string_view body) {
+bool Http1Decoder::take_expectation() {
+  if (!impl_->parser || !impl_->parser->is_header_done() || std::exchange(impl_->continued, true)) return false;
+  return boost::beast::iequals(impl_->parser->get()[http::field::expect], "100-continue");
+}
+
+std::string_view Http1Request::header(std::string_view name) const {
+  for (const auto& [key, value] : headers) {
+    if (key == name) return value;
+  }
+  return {};
+}
+
+std::string encode_http1_head(const Http1Response& response, size_t body_bytes) {
   const std::string_view reason = http::obsolete_reason(http::int_to_status(response.status));
-  std::string out =
-      fmt::format("HTTP/1.1 {} {}\r\nContent-Type: {}\r\nContent-Length: {}\r\nConnection: {}\r\n", response.status,
-                  reason, response.content_type, body.size(), response.keep_alive ? "keep-alive" : "close");
-  if (!response.allow.empty()) out += fmt::format("Allow: {}\r\n", response.allow);
-  out += "\r\n";
+  std::string out;
+  out.reserve(128 + response.headers.size());
+  const auto line = [&](std::string_view start, std::string_view rest) {
+    if (!rest.empty()) out.append(start).append(rest).append("\r\n");
+  };
+  line("HTTP/1.1 " + std::to_string(response.status) + ' ', reason);
+  line("Content-Type: ", response.content_type);
+  line("Content-Length: ", std::to_string(body_bytes));
+  line("Connection: ", response.keep_alive ? "keep-alive" : "close");
+  line("Allow: ", response.allow);
+  out.append(response.headers).append("\r\n");
+  return out;
+}
+
+std::string encode_http1_response(const Http1Response& response, std::string_view body) {
+  std::string out = encode_http1_head(response, body.size());
   if (!response.head) out += body;
   return out;
 }

@@ -5,20 +5,27 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
 namespace witan::wire {
 
 struct Http1Request {
-  std::string method;       // "GET"
-  std::string target;       // "/commands/ruok?x=1", as received
-  bool keep_alive = false;  // according to the version and the Connection header
+  std::string method;                                        // "GET"
+  std::string target;                                        // "/commands/ruok?x=1", as received
+  bool keep_alive = false;                                   // according to the version and the Connection header
+  std::vector<std::pair<std::string, std::string>> headers;  // the names are in lower case
+  std::string body;
+
+  // The value of the first header with this lower-case name; empty if there is none.
+  std::string_view header(std::string_view name) const;
 };
 
-// Parses the requests of a connection one after the other. Bodies are read and discarded.
+// Parses the requests of a connection one after the other.
 class Http1Decoder {
  public:
   static constexpr uint32_t kMaxHeader = 8 << 10;  // size of the request line and all headers; more is Bad
-  static constexpr uint64_t kMaxBody = 64 << 10;   // size of a body; more is Bad
+  static constexpr uint64_t kMaxBody = 64 << 10;   // the default of `max_body`
 
   enum class Input : uint8_t {
     More,     // no complete request is left
@@ -26,7 +33,8 @@ class Http1Decoder {
     Bad,      // see error_status(); no request follows
   };
 
-  Http1Decoder();
+  // A body of more than `max_body` bytes is Bad.
+  explicit Http1Decoder(uint64_t max_body = kMaxBody);
   ~Http1Decoder();
   Http1Decoder(Http1Decoder&&) noexcept;
   Http1Decoder& operator=(Http1Decoder&&) noexcept;
@@ -34,6 +42,8 @@ class Http1Decoder {
   // Adds received bytes, and copies those that are not parsed yet.
   void feed(std::string_view bytes);
   Input next(Http1Request& request);
+  // True once for an incomplete request whose client waits for kHttp1Continue before it sends the body.
+  bool take_expectation();
   // The status to answer a Bad request with: 400, 413, 431 or 501.
   unsigned error_status() const;
   // Number of bytes that are not parsed yet.
@@ -44,15 +54,20 @@ class Http1Decoder {
   std::unique_ptr<Impl> impl_;
 };
 
+inline constexpr std::string_view kHttp1Continue = "HTTP/1.1 100 Continue\r\n\r\n";
+
 struct Http1Response {
   unsigned status = 200;
-  std::string_view content_type;
-  std::string_view allow;  // value of the Allow header, for status 405; empty: no such header
+  std::string_view content_type;  // empty: no such header
+  std::string_view allow;         // value of the Allow header, for status 405; empty: no such header
   bool keep_alive = false;
-  bool head = false;  // response to a HEAD request: only the length of the body is sent
+  bool head = false;         // response to a HEAD request: only the length of the body is sent
+  std::string_view headers;  // further lines, each with "\r\n"
 };
 
 // Returns the complete response, with a Content-Length.
 std::string encode_http1_response(const Http1Response& response, std::string_view body);
+// Returns the part of the response before the body.
+std::string encode_http1_head(const Http1Response& response, size_t body_bytes);
 
 }  // namespace witan::wire

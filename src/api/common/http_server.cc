@@ -1,5 +1,6 @@
 #include "api/common/http_server.h"
 
+#include <span>
 #include <utility>
 
 #include "base/chain.h"
@@ -11,18 +12,19 @@ namespace {
 constexpr Duration kLongestClose = seconds(10);
 // Unsent bytes above which the next request of a connection waits. This is more than the socket's low-water mark, so
 // on_drained() follows.
-constexpr size_t kMaxUnsent = size_t{1} << 20;
+constexpr size_t kMaxUnsent = size_t{128} << 10;
 
 }  // namespace
 
-// One HTTP/1 connection, which serves one request at a time. Reading is paused from a request until its answer is
-// flushed.
+// One HTTP/1 connection, which serves one request at a time. Reading is paused while a further request waits.
+// Otherwise reading continues, so that the departure of a client is noticed during a long request.
 class HttpServer::Connection final : private env::ConnectionHandler {
  public:
   Connection(HttpServer& server, uint32_t id, std::unique_ptr<env::Connection> socket)
-      : server_(server), id_(id), socket_(std::move(socket)) {}
+      : server_(server), id_(id), socket_(std::move(socket)), decoder_(server.options_.max_body) {}
   ~Connection() override {
     server_.loop_.cancel(timer_);
+    count_input(0);
     if (awaited_ != 0) server_.handler_.on_cancel({id_, awaited_});
   }
 
@@ -30,6 +32,8 @@ class HttpServer::Connection final : private env::ConnectionHandler {
     close_in(server_.options_.idle);
     socket_->start(*this);
   }
+
+  const std::string& remote() const { return socket_->peer().remote; }
 
   void answer(uint32_t request, const HttpResponse& response) {
     if (request != awaited_) return;
@@ -53,12 +57,17 @@ class HttpServer::Connection final : private env::ConnectionHandler {
  private:
   void on_bytes(std::string_view bytes) override {
     if (closing_) return;
+    count_input(input_ + bytes.size());
     decoder_.feed(bytes);
-    if (!busy_) next_request();
+    busy_ ? socket_->pause_reading(true) : next_request();
   }
-  void on_drained() override { flush(); }
+  void on_drained() override {
+    unread_body_ = nullptr;
+    flush();
+  }
   bool on_input_ended() override {
     input_ended_ = true;
+    if (awaited_ != 0) server_.handler_.on_input_ended({id_, awaited_});
     return busy_ || closing_;
   }
   void on_closed(std::string_view /*reason*/) override {
@@ -66,32 +75,59 @@ class HttpServer::Connection final : private env::ConnectionHandler {
     server_.connections_.remove_later(id_);
   }
 
+  void count_input(size_t bytes) { server_.input_ += bytes - std::exchange(input_, bytes); }
+
   void next_request() {
-    switch (decoder_.next(request_)) {
-      case wire::Http1Decoder::Input::More: return input_ended_ ? leave() : socket_->pause_reading(false);
-      case wire::Http1Decoder::Input::Bad:
-        request_ = {};  // the connection is not kept
-        return write(server_.handler_.on_malformed(decoder_.error_status()));
+    if (input_ > wire::Http1Decoder::kMaxHeader && server_.input_ > server_.options_.max_input) return refuse(503);
+    wire::Http1Request request;
+    switch (decoder_.next(request)) {
+      case wire::Http1Decoder::Input::More: return input_ended_ ? leave() : read_more();
+      case wire::Http1Decoder::Input::Bad: return refuse(decoder_.error_status());
       case wire::Http1Decoder::Input::Request: break;
     }
     busy_ = true;
+    keep_alive_ = request.keep_alive;
+    head_ = request.method == "HEAD";
     if (++last_request_ == 0) ++last_request_;
     awaited_ = last_request_;
     server_.loop_.cancel(std::exchange(timer_, 0));
-    socket_->pause_reading(true);
-    server_.handler_.on_request({id_, awaited_}, request_);
+    socket_->pause_reading(decoder_.waiting() > 0);
+    server_.handler_.on_request({id_, awaited_}, request);
+  }
+
+  void read_more() {
+    socket_->pause_reading(false);
+    if (!decoder_.take_expectation()) return;
+    Chain bytes;
+    bytes.append(wire::kHttp1Continue);
+    socket_->write(std::move(bytes));
+  }
+
+  void refuse(unsigned status) {
+    keep_alive_ = head_ = false;
+    decoder_ = wire::Http1Decoder();
+    write(server_.handler_.on_malformed(status));
   }
 
   void write(const HttpResponse& response) {
-    const bool keep = request_.keep_alive && !stopping_;
+    const bool keep = keep_alive_ && !stopping_;
+    const auto shared = response.shared_body ? std::span(*response.shared_body) : std::span<const Blob>();
+    size_t size = response.body.size();
+    for (const Blob& piece : shared) size += piece.size();
     Chain bytes;
-    bytes.append(wire::encode_http1_response({.status = response.status,
-                                              .content_type = response.content_type,
-                                              .allow = response.allow,
-                                              .keep_alive = keep,
-                                              .head = request_.method == "HEAD"},
-                                             response.body));
+    bytes.append(wire::encode_http1_head({.status = response.status,
+                                          .content_type = response.content_type,
+                                          .allow = response.allow,
+                                          .keep_alive = keep,
+                                          .headers = response.headers},
+                                         size));
+    if (!head_) {
+      bytes.append(response.body);
+      for (const Blob& piece : shared) bytes.append(piece);
+    }
     socket_->write(std::move(bytes));
+    if (socket_->unsent() > kMaxUnsent) unread_body_ = response.shared_body;
+    count_input(decoder_.waiting());
     if (!keep) return leave();
     close_in(server_.options_.idle);
     server_.connections_.flush_later(id_);
@@ -116,10 +152,13 @@ class HttpServer::Connection final : private env::ConnectionHandler {
   const uint32_t id_;
   std::unique_ptr<env::Connection> socket_;
   wire::Http1Decoder decoder_;
-  wire::Http1Request request_;  // the last one
+  std::shared_ptr<const std::vector<Blob>> unread_body_;
+  size_t input_ = 0;  // this connection's share of HttpServer::input_
   uint32_t last_request_ = 0;
-  uint32_t awaited_ = 0;  // the request that has no answer yet; 0: none
-  bool busy_ = false;     // from a request until flush() after its answer
+  uint32_t awaited_ = 0;     // the request that has no answer yet; 0: none
+  bool busy_ = false;        // from a request until flush() after its answer
+  bool keep_alive_ = false;  // of the last request
+  bool head_ = false;        // the last request has the method HEAD
   bool stopping_ = false;
   bool closing_ = false;
   bool input_ended_ = false;
@@ -139,6 +178,8 @@ void HttpServer::accept(std::unique_ptr<env::Connection> connection) {
 void HttpServer::answer(HttpKey key, const HttpResponse& response) {
   if (Connection* connection = connections_.find(key.connection)) connection->answer(key.request, response);
 }
+
+const std::string& HttpServer::remote(HttpKey key) const { return connections_.find(key.connection)->remote(); }
 
 void HttpServer::stop(Task done) {
   connections_.stop(options_.stop_grace, [](Connection& connection) { connection.stop(); }, std::move(done));

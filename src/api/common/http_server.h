@@ -7,8 +7,10 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "api/common/connection_table.h"
+#include "base/blob.h"
 #include "base/function.h"
 #include "base/time.h"
 #include "env/loop.h"
@@ -25,23 +27,29 @@ struct HttpKey {
   friend bool operator==(const HttpKey&, const HttpKey&) = default;
 };
 
-// The texts behind the views are constants.
+// The views are not needed after HttpServer::answer().
 struct HttpResponse {
   unsigned status = 200;
   std::string_view content_type = "application/json";
   std::string_view allow;  // value of the Allow header, for status 405; empty: no such header
   std::string body;
+  std::string_view headers;  // further lines, each with "\r\n"
+  // Follows `body`, without a copy. A connection keeps the pointer while its client has much left to read.
+  std::shared_ptr<const std::vector<Blob>> shared_body;
 };
 
 class HttpHandler {
  public:
   virtual ~HttpHandler() = default;
   // Serves a request, by one call of HttpServer::answer(), during this call or at any later time. `request` is valid
-  // until then. The next request of the connection is served after the answer.
+  // during this call. The next request of the connection is served after the answer.
   virtual void on_request(HttpKey key, const wire::Http1Request& request) = 0;
+  // The client closed its sending side before the answer. It may have left, so a long wait should end now.
+  virtual void on_input_ended(HttpKey /*key*/) {}
   // The connection ended before the answer. Also called by ~HttpServer() and close_all().
   virtual void on_cancel(HttpKey /*key*/) {}
-  // The response to bytes that are no request, before the connection is closed. `status` is 400, 413, 431 or 501.
+  // The response to bytes that are no request, before the connection is closed. `status` is 400, 413, 431 or 501;
+  // or 503 if HttpOptions::max_input is reached.
   virtual HttpResponse on_malformed(unsigned status) {
     return {.status = status, .content_type = "text/plain", .body = "malformed HTTP request\n"};
   }
@@ -51,6 +59,8 @@ struct HttpOptions {
   Duration idle = seconds(30);       // a connection without a request is closed after this
   size_t max_connections = 100;      // further ones are closed at once
   Duration stop_grace = seconds(2);  // time for requests in progress when the server stops
+  size_t max_body = wire::Http1Decoder::kMaxBody;
+  size_t max_input = size_t{256} << 20;  // bytes of all unanswered requests; above it, large requests are refused
 };
 
 // All calls run on `loop`. `loop` and `handler` must outlive the server.
@@ -66,6 +76,8 @@ class HttpServer {
   void accept(std::unique_ptr<env::Connection> connection);
   std::string_view refusal() const { return connections_.refusal(); }
   void answer(HttpKey key, const HttpResponse& response);
+  // The client of an unanswered request: "127.0.0.1:4711".
+  const std::string& remote(HttpKey key) const;
 
   // Refuses new connections and requests, and closes each connection after its request in progress was answered.
   // `done` runs on the loop when no connection is left, at the latest after HttpOptions::stop_grace.
@@ -81,6 +93,7 @@ class HttpServer {
   env::Loop& loop_;
   HttpHandler& handler_;
   const HttpOptions options_;
+  size_t input_ = 0;  // see HttpOptions::max_input
   ConnectionTable<Connection> connections_;
 };
 

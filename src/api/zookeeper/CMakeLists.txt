@@ -18,5 +18,5 @@ witan_module(
         testing/test_client.cc watch_restore_test.cc watches_test.cc ../../node/testing/fake_client.cc
   DEPS base env store wire api/common
   TEST_DEPS env/testing
-  LIBS absl::strings Boost::headers
+  LIBS absl::strings witan::json
   PUBLIC_LIBS absl::btree absl::flat_hash_map absl::flat_hash_set)

@@ -4,8 +4,7 @@
 #include <iterator>
 
 #include <fmt/format.h>
-// This file compiles the sources of Boost's JSON library, so that its shared library need not be installed.
-#include <boost/json/src.hpp>
+#include <boost/json.hpp>
 
 #include "api/zookeeper/four_letter_commands.h"
 #include "api/zookeeper/metrics.h"
