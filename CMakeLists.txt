@@ -8,8 +8,8 @@ include(witan)
 enable_testing()
 
 # All modules, from the bottom of the dependency table to its top. A module is a folder of src/ with a CMakeLists.txt.
-set(WITAN_ALL_MODULES base env env/testing raft store wire proto client wal peer node migrate/zookeeper api/common
-    api/etcd api/zookeeper os library verify sim cli server)
+set(WITAN_ALL_MODULES base env env/testing raft store wire proto registry client wal peer node migrate/zookeeper
+    api/common api/etcd api/zookeeper api/consul os library verify sim cli server)
 set(WITAN_MODULES "" CACHE STRING "Configure only these modules (a list); empty: all modules")
 
 foreach(module IN LISTS WITAN_ALL_MODULES)

@@ -256,6 +256,8 @@ class WitanServer(Server):
     kind = "witan"
     ready_line = "ready to serve client requests"
     zookeeper_listen = "off"
+    consul_listen = "127.0.0.1:0"  # the registry runs, as it does by default
+    dns_listen = "off"
 
     def argv(self):
         o = self.options
@@ -264,6 +266,7 @@ class WitanServer(Server):
             "--etcd-listen", self.client_port.address, "--etcd-advertise", self.client_port.address,
             "--peer-listen", self.peer_port.address, "--peer-advertise", self.peer_port.address,
             "--zookeeper-listen", self.zookeeper_listen,
+            "--consul-listen", self.consul_listen, "--dns-listen", self.dns_listen,
             "--initial-cluster", self.initial_cluster,
             "--initial-cluster-state", self.initial_state,
             "--initial-cluster-token", o.token,

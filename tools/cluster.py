@@ -15,6 +15,8 @@ from project import Failed, say
 # The port for etcd clients; the peer port is the next one. The ports of member i are higher by 10 * (i - 1).
 FIRST_PORT = 2379
 FIRST_ZOOKEEPER_PORT = 2181
+FIRST_CONSUL_PORT = 8500
+FIRST_DNS_PORT = 8600
 READY = "ready to serve client requests"
 PATIENCE_S = 30
 GRACE_S = 10
@@ -28,18 +30,21 @@ class Member:
         self.client = f"127.0.0.1:{FIRST_PORT + 10 * (number - 1)}"
         self.peer = f"127.0.0.1:{FIRST_PORT + 1 + 10 * (number - 1)}"
         self.zookeeper = f"127.0.0.1:{FIRST_ZOOKEEPER_PORT + 10 * (number - 1)}"
+        self.consul = f"127.0.0.1:{FIRST_CONSUL_PORT + 10 * (number - 1)}"
+        self.dns = f"127.0.0.1:{FIRST_DNS_PORT + 10 * (number - 1)}"
         self.data = folder / self.name
         self.ready = threading.Event()
         self.process = None
         self.reported = False
 
     def addresses(self):
-        return self.client, self.zookeeper, self.peer
+        return self.client, self.zookeeper, self.consul, self.dns, self.peer
 
     def start(self, everyone, extra):
         command = [
             str(project.witan()), "serve", "--name", self.name, "--data-dir", str(self.data),
             "--etcd-listen", self.client, "--zookeeper-listen", self.zookeeper, "--peer-listen", self.peer,
+            "--consul-listen", self.consul, "--dns-listen", self.dns,
             "--initial-cluster", ",".join(f"{member.name}={member.peer}" for member in everyone), *extra,
         ]
         # A separate session: Ctrl-C in the terminal must reach the process only once, through stop().
@@ -98,8 +103,8 @@ def wait_until_ready(members):
 def greet(members):
     print()
     for member in members:
-        addresses = f"etcd {member.client}  ZooKeeper {member.zookeeper}  peers {member.peer}"
-        say(f"{member.name}  {addresses}  data {member.data}  pid {member.process.pid}")
+        addresses = f"etcd {member.client}  ZooKeeper {member.zookeeper}  Consul {member.consul}  DNS {member.dns}"
+        say(f"{member.name}  {addresses}  peers {member.peer}  data {member.data}  pid {member.process.pid}")
     endpoints = ",".join(member.client for member in members)
     say("try it from another terminal:")
     print(f"\n  ETCDCTL_API=3 etcdctl --endpoints={endpoints} endpoint status -w table\n", flush=True)

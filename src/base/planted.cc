@@ -89,6 +89,12 @@ constexpr std::array kBugs = {
             "A cache that reads its keys again after a compaction does not report those that were deleted meanwhile."},
     BugInfo{Bug::UpdatedMemberMovesBack, "updated-member-moves-back",
             "A member of a group that publishes new data moves to the end of the views that its group receives."},
+    BugInfo{Bug::QueryAheadOfView, "query-ahead-of-view",
+            "A member answers a stale blocking query before its view has reached the index of the query."},
+    BugInfo{Bug::WakeUpLostAtRebuild, "wake-up-lost-at-rebuild",
+            "A new view of the registry assumes that nothing changed before it was built."},
+    BugInfo{Bug::LockDelayIgnored, "lock-delay-ignored", "A session of Consul gets a lock during the lock-delay."},
+    BugInfo{Bug::SessionLastsOneTtl, "session-lasts-one-ttl", "A session of Consul ends after one TTL instead of two."},
 };
 
 }  // namespace

@@ -53,6 +53,10 @@ enum class Bug : uint8_t {
   IncrementRepeated,
   CacheHidesDeletions,
   UpdatedMemberMovesBack,
+  QueryAheadOfView,
+  WakeUpLostAtRebuild,
+  LockDelayIgnored,
+  SessionLastsOneTtl,
 };
 
 struct BugInfo {

@@ -272,6 +272,8 @@ class ServerProcess {
                                       peer_.text(),
                                       "--peer-advertise",
                                       peer_.text(),
+                                      "--consul-listen=127.0.0.1:0",  // so that health checks run
+                                      "--dns-listen=off",
                                       "--zookeeper-listen",
                                       "off",
                                       "--initial-cluster",

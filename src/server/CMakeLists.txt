@@ -8,11 +8,12 @@ witan_module(
           zookeeper_info.h
   TESTS api_loop_test.cc client_commands_test.cc config_test.cc sasl_users_test.cc zoo_file_test.cc zoo_server_test.cc
         ../node/testing/fake_client.cc
-  DEPS base env node store wire migrate/zookeeper api/common api/etcd api/zookeeper os
+  DEPS base env node store wire migrate/zookeeper api/common api/etcd api/zookeeper api/consul os
   TEST_DEPS env/testing
   LIBS CLI11::CLI11 tomlplusplus::tomlplusplus Threads::Threads)
 
 if(TARGET witan_server)
+  target_compile_options(witan_server PRIVATE ${WITAN_COLD_FLAGS})
   # Sanitizers bring an allocator of their own.
   set(allocator witan::jemalloc)
   if(WITAN_SANITIZE)

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "api/consul/server.h"
 #include "api/zookeeper/path.h"
 #include "base/digest.h"
 
@@ -133,6 +134,28 @@ Parsed<void> set_zookeeper_sasl_super(Config& config, std::string_view text) {
     if (user.empty()) return std::unexpected(std::string("expected names of users, separated by commas"));
     config.zookeeper.sasl_super.emplace_back(user);
   }
+  return {};
+}
+
+Parsed<void> set_datacenter(Config& config, std::string_view text) {
+  if (text.empty() || text.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_") != std::string_view::npos) {
+    return std::unexpected(std::string("expected lower-case letters, digits, dashes and underscores"));
+  }
+  config.consul.options.datacenter = text;
+  return {};
+}
+
+// People write a path without its last slash, so the slash is added.
+std::string as_prefix(std::string_view text) { return fmt::format("{}{}", text, text.ends_with('/') ? "" : "/"); }
+
+Parsed<void> set_consul_root(Config& config, std::string_view text) {
+  config.consul.options.kv_root = as_prefix(text);
+  return {};
+}
+
+Parsed<void> set_prefixes(std::optional<registry::Texts>& into, std::string_view text) {
+  into.emplace();
+  if (text != "off") std::ranges::transform(split(text), std::back_inserter(*into), as_prefix);
   return {};
 }
 
@@ -275,6 +298,21 @@ constexpr Setting kSettings[] = {
     {"zookeeper-4lw", "WORDS", "enabled four-letter words, or * for all (default srvr)", set_zookeeper_words},
     {"zookeeper-admin-listen", "ADDRESS|off", "address of ZooKeeper's AdminServer, which uses HTTP (default off)",
      [](Config& c, std::string_view t) { return set_listen(c.zookeeper.admin_listen, t); }},
+    {"consul-listen", "ADDRESS|off", "address for clients of Consul's HTTP API (default 127.0.0.1:8500)",
+     [](Config& c, std::string_view t) { return set_listen(c.consul.listen, t); }},
+    {"consul-datacenter", "NAME", "name of the datacenter; set it on all members (default dc1)", set_datacenter},
+    {"consul-root", "PATH", "prefix of Consul's KV entries; stored for the whole cluster (default /consul)",
+     set_consul_root},
+    {"consul-min-session-ttl", "DURATION", "minimum TTL of a session of Consul (default 10s)",
+     [](Config& c, std::string_view t) { return store_parsed(parse_duration(t), c.consul.options.min_session_ttl); }},
+    {"curator-prefixes", "PATHS|off",
+     "base paths of Curator's service discovery that the registry shows; stored for the whole cluster",
+     [](Config& c, std::string_view t) { return set_prefixes(c.consul.options.curator_prefixes, t); }},
+    {"endpoint-prefixes", "PREFIXES|off",
+     "prefixes of etcd's naming/endpoints that the registry shows; stored for the whole cluster",
+     [](Config& c, std::string_view t) { return set_prefixes(c.consul.options.endpoint_prefixes, t); }},
+    {"dns-listen", "ADDRESS|off", "address for DNS queries, over UDP and TCP (default 127.0.0.1:8600)",
+     [](Config& c, std::string_view t) { return set_listen(c.consul.dns_listen, t); }},
     {"initial-cluster", "N1=ADDRESS,...", "members of a new cluster (default: only this member)", set_initial_cluster},
     {"initial-cluster-state", "new|existing", "create a cluster, or join one that has added this member (default new)",
      set_initial_cluster_state},
@@ -366,10 +404,9 @@ Result<> check_ports(const Config& config) {
     std::string_view name;
     const std::optional<env::Address>& listen;
   };
-  const Port ports[] = {{"etcd", config.etcd_listen},
-                        {"peer", config.peer_listen},
-                        {"zookeeper", config.zookeeper.listen},
-                        {"zookeeper-admin", config.zookeeper.admin_listen}};
+  const Port ports[] = {{"etcd", config.etcd_listen},           {"peer", config.peer_listen},
+                        {"zookeeper", config.zookeeper.listen}, {"zookeeper-admin", config.zookeeper.admin_listen},
+                        {"consul", config.consul.listen},       {"dns", config.consul.dns_listen}};
   for (const Port& a : ports) {
     for (const Port& b : ports) {
       if (&a >= &b || !a.listen || a.listen != b.listen || a.listen->port == 0) continue;
@@ -377,8 +414,10 @@ Result<> check_ports(const Config& config) {
                                              b.name, a.listen->text()));
     }
   }
-  if (!config.etcd_listen && !config.zookeeper.listen) {
-    return fail(Code::Invalid, "--etcd-listen and --zookeeper-listen are both off: no client could connect");
+  if (!config.etcd_listen && !config.zookeeper.listen && !config.consul.listen && !config.consul.dns_listen) {
+    return fail(
+        Code::Invalid,
+        "--etcd-listen, --zookeeper-listen, --consul-listen and --dns-listen are all off: no client could connect");
   }
   if (config.zookeeper.admin_listen && !config.zookeeper.listen) {
     return fail(Code::Invalid, "--zookeeper-admin-listen needs --zookeeper-listen, because it reports on that API");
@@ -437,6 +476,7 @@ Result<> check(Config& config) {
     TRY(check_part(config));
   }
   TRY(check_ports(config));
+  TRY(api::consul::check_definitions(config.consul.options));
   // Thesis 9.2. etcd requires the same factor: below it, normal network jitter causes elections.
   if (config.election < 5 * config.heartbeat) {
     return fail(
@@ -459,6 +499,12 @@ void warn_of_open_ports(Config& config) {
         "protect: "
         "restrict the port to your own hosts",
         config.etcd_listen->text()));
+  }
+  if (config.consul.listen && !is_loopback(*config.consul.listen)) {
+    config.warnings.push_back(fmt::format(
+        "any host that reaches Consul's port {} can change the registry, and make the members probe any address: "
+        "restrict the port to your own hosts",
+        config.consul.listen->text()));
   }
   // With a ZooKeeper configuration file there is no warning, because the replaced server was as open.
   if (config.zookeeper.listen && !config.zookeeper.file && !is_loopback(*config.zookeeper.listen)) {

@@ -10,6 +10,7 @@
 #include <utility>
 #include <vector>
 
+#include "api/consul/options.h"
 #include "base/log.h"
 #include "base/result.h"
 #include "base/time.h"
@@ -68,6 +69,13 @@ struct ZooKeeperConfig {
   std::optional<ZooKeeperFile> file;  // only for `witan zookeeper`
 };
 
+// Settings of the registry, which runs if one of its two ports is on.
+struct ConsulConfig {
+  std::optional<env::Address> listen = env::Address{.host = "127.0.0.1", .port = 8500};      // none: off
+  std::optional<env::Address> dns_listen = env::Address{.host = "127.0.0.1", .port = 8600};  // none: off
+  api::consul::Options options;  // serve() sets the name, the address and the seed
+};
+
 struct Config {
   std::string name = "n1";
   std::string data_dir = "witan-data";
@@ -79,6 +87,7 @@ struct Config {
   std::string cluster_key_file;                // empty: members do not authenticate each other
   bool insecure_peers = false;                 // allows a peer port without a key that other machines can reach
   ZooKeeperConfig zookeeper;
+  ConsulConfig consul;
   std::vector<std::string> warnings;          // complete sentences for the log
   std::vector<NamedAddress> initial_cluster;  // empty: check() sets it to this member
   bool join_existing = false;

@@ -220,7 +220,9 @@ TEST_F(CommandLineTest, ApisCanBeTurnedOff) {
   const Config alone = config({"--peer-listen", "off", "--zookeeper-listen", "off"});
   EXPECT_EQ(alone.initial_cluster.size(), 1u);
   EXPECT_FALSE(alone.peer_listen || alone.zookeeper.listen || alone.zookeeper.admin_listen);
-  EXPECT_THAT(refusal({"--etcd-listen", "off", "--zookeeper-listen", "off"}), HasSubstr("no client could connect"));
+  EXPECT_THAT(
+      refusal({"--etcd-listen", "off", "--zookeeper-listen", "off", "--consul-listen", "off", "--dns-listen", "off"}),
+      HasSubstr("no client could connect"));
   EXPECT_THAT(refusal({"--peer-listen", "off", "--initial-cluster", "n1=h:1,n2=h:2"}), HasSubstr("--peer-listen off"));
   EXPECT_THAT(refusal({"--zookeeper-listen", "off", "--zookeeper-admin-listen", "h:1"}),
               HasSubstr("--zookeeper-admin-listen"));

@@ -12,6 +12,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "api/consul/server.h"
 #include "api/etcd/server.h"
 #include "api/zookeeper/front_end.h"
 #include "base/rng.h"
@@ -101,6 +102,7 @@ class MemberProcess {
   Result<std::string> listen(const env::Address& address, Targets targets);
   Targets add_etcd();
   Targets add_zookeeper();
+  Targets add_consul();
   void on_ready();
   void on_signal(int number);
   void on_removed(const Error& error);
@@ -157,8 +159,8 @@ int MemberProcess::run() {
         options_.memory_quota >> 20);
   }
   if (const auto checked = check_import(); !checked) return fail_with(checked.error());
-  for (const auto& listen :
-       {config_.peer_listen, config_.etcd_listen, config_.zookeeper.listen, config_.zookeeper.admin_listen}) {
+  for (const auto& listen : {config_.peer_listen, config_.etcd_listen, config_.zookeeper.listen,
+                             config_.zookeeper.admin_listen, config_.consul.listen, config_.consul.dns_listen}) {
     if (listen) os::wait_for_own_name(*listen, log_);
   }
   if (const auto prepared = prepare(); !prepared) return fail_with(prepared.error());
@@ -226,6 +228,7 @@ void MemberProcess::make_api_loops() {
 Result<> MemberProcess::serve_apis() {
   TRY(serve_api("etcd", config_.etcd_listen, &MemberProcess::add_etcd));
   TRY(serve_api("ZooKeeper", config_.zookeeper.listen, &MemberProcess::add_zookeeper));
+  TRY(serve_api("Consul", config_.consul.listen, &MemberProcess::add_consul));
   if (!config_.zookeeper.admin_listen) return {};
   // The AdminServer runs on one loop only.
   std::vector<env::AcceptTarget> admin;
@@ -289,6 +292,21 @@ MemberProcess::Targets MemberProcess::add_zookeeper() {
           return std::make_unique<api::zookeeper::ZooKeeperFrontEnd>(loop, client, options, *handle, log);
         }));
   }
+  return targets;
+}
+
+// The registry has one view, so it runs on one loop only.
+MemberProcess::Targets MemberProcess::add_consul() {
+  api::consul::Options options = config_.consul.options;
+  options.name = config_.name;
+  if (config_.peer_advertise->host != "localhost") options.address = config_.peer_advertise->host;
+  options.seed = Rng(seed_).fork("consul").next();
+  ApiLoop& api_loop = *api_loops_.back();
+  Targets targets;
+  targets.push_back(api_loop.add(node_->make_client(api_loop.loop()),
+                                 [options, log = log_.named("registry")](env::Loop& loop, node::Client& client) {
+                                   return std::make_unique<api::consul::Server>(loop, client, options, nullptr, log);
+                                 }));
   return targets;
 }
 

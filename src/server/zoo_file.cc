@@ -230,6 +230,8 @@ Result<> apply_zoo_file(Config& config, const std::string& path, std::span<const
   if (settings.data_dir.empty()) return fail(Code::Invalid, fmt::format("{}: dataDir is missing", path));
   config.data_dir = settings.data_dir + "/witan";
   config.etcd_listen.reset();
+  config.consul.listen.reset();
+  config.consul.dns_listen.reset();
   const ZooServer* const self = TRY(find_own_server(settings, path, read_file));
   if (is_single_server(settings)) {
     config.peer_listen.reset();

@@ -1,0 +1,228 @@
+// The endpoints of /v1/agent for services and checks. They act on the node of the caller (agent_node()).
+#include <algorithm>
+#include <utility>
+
+#include <absl/strings/match.h>
+
+#include "api/consul/registration.h"
+#include "api/consul/routes.h"
+#include "base/digest.h"
+#include "base/json.h"
+
+namespace witan::api::consul {
+namespace {
+
+std::string node_of(const Request& request, const View& view) { return agent_node(view, request.caller).name; }
+
+// Derived and foreign records do not belong to an agent.
+template <class Ptr>
+std::vector<Ptr> only_writable(std::vector<Ptr> records) {
+  std::erase_if(records, [](const Ptr& record) { return !record->source.writable(); });
+  return records;
+}
+
+template <class Record>
+Result<Record> require_known(std::optional<Record> record, std::string_view noun, std::string_view id) {
+  if (record && record->source.writable()) return std::move(*record);
+  return fail(Code::NotFound, fmt::format("Unknown {0} ID {1}. Ensure that the {0} ID is passed, not the {0} name.",
+                                          noun, json_string(id)));
+}
+
+Result<registry::Service> own_service(const Request& request, Draft& draft) {
+  return require_known(find_service(draft, node_of(request, draft.view()), request.argument), "service",
+                       request.argument);
+}
+
+Result<registry::Check> own_check(const Request& request, Draft& draft) {
+  return require_known(find_check(draft, node_of(request, draft.view()), request.argument), "check", request.argument);
+}
+
+// ---- Registration
+
+Result<Reply> register_for_caller(const Request& request, Draft& draft, Registration registration) {
+  if (std::ranges::any_of(registration.checks, [](const auto& check) { return !check.command.empty(); })) {
+    return fail(Code::Refused,
+                "Scripts are disabled on this agent from remote calls; define the check in a member's configuration");
+  }
+  TRY(register_on(draft, agent_node(draft.view(), request.caller), std::move(registration)));
+  return empty_reply();
+}
+
+Result<Reply> register_service(const Request& request, Draft& draft) {
+  Registration registration = TRY(parse_service_registration(request.body));
+  const std::string_view replace = request.target.get("replace-existing-checks");
+  if (replace.empty() ? request.target.has("replace-existing-checks") : replace == "true") {
+    const std::string node = node_of(request, draft.view());
+    for (const registry::CheckPtr& old : draft.view().catalog().checks_of(node, registration.service->id)) {
+      const auto same = [&](const CheckDefinition& one) { return absl::EqualsIgnoreCase(one.check.id, old->id); };
+      if (std::ranges::none_of(registration.checks, same)) delete_check(draft, node, old->id);
+    }
+  }
+  return register_for_caller(request, draft, std::move(registration));
+}
+
+Result<Reply> register_check(const Request& request, Draft& draft) {
+  return register_for_caller(request, draft, TRY(parse_check_registration(request.body)));
+}
+
+Result<Reply> deregister_service(const Request& request, Draft& draft) {
+  const registry::Service service = TRY(own_service(request, draft));
+  delete_service(draft, service.node, service.id);
+  return empty_reply();
+}
+
+Result<Reply> deregister_check(const Request& request, Draft& draft) {
+  const registry::Check check = TRY(own_check(request, draft));
+  delete_check(draft, check.node, check.id);
+  return empty_reply();
+}
+
+// Maintenance is a critical check: of the service in the argument, or else of the node.
+Result<Reply> maintenance(const Request& request, Draft& draft) {
+  if (!request.target.has("enable")) return fail(Code::Invalid, "Missing value for enable");
+  const std::string_view value = request.target.get("enable");
+  const bool enable = TRY(parse_flag(value, "Invalid value for enable: " + json_string(value)));
+  const bool of_node = request.argument.empty();
+  if (!of_node) TRY(own_service(request, draft));
+  registry::Check check{.id = of_node ? "_node_maintenance" : "_service_maintenance:" + request.argument,
+                        .name = of_node ? "Node Maintenance Mode" : "Service Maintenance Mode",
+                        .service_id = request.argument,
+                        .notes = std::string(request.target.get("reason"))};
+  if (check.notes.empty()) {
+    check.notes =
+        fmt::format("Maintenance mode is enabled for this {}, but no reason was provided. This is a default message.",
+                    of_node ? "node" : "service");
+  }
+  if (enable) return register_for_caller(request, draft, {.checks = {{check}}});
+  delete_check(draft, node_of(request, draft.view()), check.id);
+  return empty_reply();
+}
+
+// ---- Reports of TTL checks
+
+Result<Reply> report_ttl(const Request& request, Draft& draft, registry::Status status, std::string_view output) {
+  registry::Check check = TRY(own_check(request, draft));
+  if (check.probe.kind != registry::CheckKind::Ttl) {
+    return fail(Code::Refused, fmt::format("CheckID {} does not have associated TTL", json_string(check.id)));
+  }
+  report(draft, std::move(check), status, output);
+  return empty_reply();
+}
+
+template <registry::Status kStatus>
+Result<Reply> report_as(const Request& request, Draft& draft) {
+  return report_ttl(request, draft, kStatus, request.target.get("note"));
+}
+
+Result<Reply> update_check(const Request& request, Draft& draft) {
+  const RequestBody body(request.body);
+  const std::string name = body.root()["Status"].text();
+  const std::string output = body.root()["Output"].text();
+  TRY(body.check());
+  const std::optional<registry::Status> status = registry::parse_status(name);
+  if (!status) return fail(Code::Invalid, fmt::format("Invalid check status: '{}'", name));
+  return report_ttl(request, draft, *status, output);
+}
+
+// ---- Reads
+
+Result<Reply> agent_services(const Request& request, Draft& draft) {
+  const View& view = draft.view();
+  const auto services = only_writable(view.catalog().services_on(node_of(request, view)));
+  return collection_reply(
+      services.size(), request.target.get("filter"),
+      [services, dc = view.options().datacenter](size_t i) { return agent_service_json(*services[i], dc); },
+      [services](size_t i) { return services[i]->id; });
+}
+
+Result<Reply> agent_checks(const Request& request, Draft& draft) {
+  const registry::Catalog& catalog = draft.view().catalog();
+  const auto checks = only_writable(catalog.checks_on(node_of(request, draft.view())));
+  std::vector<registry::ServicePtr> services;
+  for (const registry::CheckPtr& check : checks) services.push_back(catalog.service(check->node, check->service_id));
+  return collection_reply(
+      checks.size(), request.target.get("filter"),
+      [checks, services](size_t i) { return check_json(*checks[i], services[i].get()); },
+      [checks](size_t i) { return checks[i]->id; });
+}
+
+std::string service_hash(const Request& request, const View& view) {
+  const registry::ServicePtr service = view.catalog().service(node_of(request, view), request.argument);
+  const auto digest = sha1(service ? encode(*service) : "");
+  return fmt::format("{:02x}", fmt::join(std::span(digest).first(8), ""));
+}
+
+Scope node_of_caller(const Request& request, const View& view) {
+  return scope_of(topic_of(registry::Subject::Node, node_of(request, view)));
+}
+
+Result<Reply> agent_service(const Request& request, const View& view) {
+  const registry::ServicePtr service = view.catalog().service(node_of(request, view), request.argument);
+  if (!service || !service->source.writable()) return fail(Code::NotFound, "unknown service ID: " + request.argument);
+  const std::string hash = service_hash(request, view);
+  return Reply{.headers = fmt::format("X-Consul-Contenthash: {}\r\n", hash),
+               .head = agent_service_json(*service, view.options().datacenter, hash)};
+}
+
+std::string local_health_json(const registry::Instance& instance, std::string_view dc) {
+  wire::JsonWriter out;
+  out.open('{').field("AggregatedStatus", status_name(instance.status()));
+  out.key("Service").raw(agent_service_json(*instance.service, dc)).key("Checks").open('[');
+  for (const registry::CheckPtr& check : only_writable(instance.checks)) {
+    out.raw(check_json(*check, check->service_id.empty() ? nullptr : instance.service.get()));
+  }
+  return out.close(']').close('}').take();
+}
+
+// For load balancers: the status code is the worst status of the instances with an id or a name.
+Result<Reply> local_health(const Request& request, Draft& draft) {
+  const View& view = draft.view();
+  const bool by_id = request.target.path.starts_with("/v1/agent/health/service/id/");
+  std::vector<registry::Instance> found;
+  registry::Status worst = registry::Status::Passing;
+  for (const auto& service : only_writable(view.catalog().services_on(node_of(request, view)))) {
+    if ((by_id ? service->id : service->name) != request.argument) continue;
+    worst = std::max(worst, found.emplace_back(view.catalog().instance(service)).status());
+  }
+  if (found.empty()) {
+    return fail(Code::NotFound, by_id ? fmt::format("ServiceId {} not found", request.argument)
+                                      : fmt::format("ServiceName {} Not Found", request.argument));
+  }
+  const unsigned status = std::array{200u, 429u, 503u}[static_cast<size_t>(worst)];
+  if (request.target.get("format") == "text") return text_reply(status, std::string(status_name(worst)));
+  const auto json = [dc = view.options().datacenter](const auto& one) { return local_health_json(one, dc); };
+  Reply reply = by_id ? json_reply(json(found.front())) : *list_reply(std::move(found), "", json);
+  reply.status = status;
+  return reply;
+}
+
+constexpr Route kAgentRoutes[] = {
+    {.method = "PUT", .path = "/v1/agent/service/register", .write = register_service},
+    {.method = "PUT", .path = "/v1/agent/service/deregister/", .write = deregister_service},
+    {.method = "PUT", .path = "/v1/agent/service/maintenance/", .write = maintenance, .missing = "Missing service ID"},
+    {.method = "PUT", .path = "/v1/agent/maintenance", .write = maintenance},
+    {.method = "PUT", .path = "/v1/agent/check/register", .write = register_check},
+    {.method = "PUT", .path = "/v1/agent/check/deregister/", .write = deregister_check},
+    {.method = "PUT", .path = "/v1/agent/check/pass/", .write = report_as<registry::Status::Passing>},
+    {.method = "PUT", .path = "/v1/agent/check/warn/", .write = report_as<registry::Status::Warning>},
+    {.method = "PUT", .path = "/v1/agent/check/fail/", .write = report_as<registry::Status::Critical>},
+    {.method = "PUT", .path = "/v1/agent/check/update/", .write = update_check},
+    {.method = "GET", .path = "/v1/agent/services", .write = agent_services},
+    {.method = "GET", .path = "/v1/agent/checks", .write = agent_checks},
+    {.method = "GET", .path = "/v1/agent/health/service/id/", .write = local_health, .missing = "Missing serviceID"},
+    {.method = "GET",
+     .path = "/v1/agent/health/service/name/",
+     .write = local_health,
+     .missing = "Missing service Name"},
+    {.method = "GET",
+     .path = "/v1/agent/service/",
+     .read = agent_service,
+     .scope = node_of_caller,
+     .hash = service_hash},
+};
+
+}  // namespace
+
+std::span<const Route> agent_routes() { return kAgentRoutes; }
+
+}  // namespace witan::api::consul

@@ -1,0 +1,215 @@
+// /v1/kv
+#include "api/consul/kv.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include <absl/strings/escaping.h>
+
+#include "api/consul/routes.h"
+#include "base/json.h"
+#include "base/planted.h"
+
+namespace witan::api::consul {
+namespace {
+
+Entry make_entry(std::string key, const Cell& cell, const Cell& attributes) {
+  return {std::move(key), cell, belongs_to(attributes, cell) ? decode_attributes(attributes.value) : Attributes()};
+}
+
+void write_entry(Draft& draft, const Entry& entry, Content content, Attributes attributes) {
+  attributes.flags = content.flags;
+  if (entry.cell && entry.cell.value.view() == content.value && entry.attributes == attributes) return;
+  draft.put(entry.key, content.value);
+  if (attributes == entry.attributes) return;
+  const std::string key = below(kAttributes, entry.key);
+  attributes == Attributes() ? draft.erase(key) : draft.put(key, encode(attributes));
+}
+
+Attributes unlocked(const Attributes& attributes) { return {attributes.flags, attributes.lock_index}; }
+
+}  // namespace
+
+Entry read_entry(Draft& draft, std::string key) {
+  const Cell cell = draft.get(key);
+  const Cell attributes = draft.get(below(kAttributes, key));
+  return make_entry(std::move(key), cell, attributes);
+}
+
+std::string entry_json(const Entry& entry, size_t root) {
+  const Blob& value = entry.cell.value;
+  wire::JsonWriter out;
+  out.open('{').field("LockIndex", entry.attributes.lock_index).field("Key", entry.key.substr(root));
+  out.field("Flags", entry.attributes.flags).key("Value");
+  value.empty() ? out.raw("null") : out.value(absl::Base64Escape({value.data(), value.size()}));
+  out.optional("Session", entry.attributes.session);
+  return out.field("CreateIndex", entry.cell.created).field("ModifyIndex", entry.cell.modified).close('}').take();
+}
+
+void set_entry(Draft& draft, const Entry& entry, Content content) {
+  write_entry(draft, entry, content, entry.attributes);
+}
+
+void delete_entry(Draft& draft, std::string_view key) {
+  draft.erase(key);
+  draft.erase(below(kAttributes, key));
+}
+
+void delete_tree(Draft& draft, std::string_view prefix) {
+  draft.erase_prefix(prefix);
+  draft.erase_prefix(below(kAttributes, prefix));
+}
+
+Result<Acquired> acquire(Draft& draft, const Entry& entry, std::string_view session, Content content) {
+  if (draft.get(below(kLockDelays, entry.key)) && !planted(Bug::LockDelayIgnored)) return Acquired::InLockDelay;
+  if (session.empty()) return fail(Code::Refused, "missing session");
+  const SessionPtr holder = draft.view().session(session);
+  if (!holder || !draft.get(holder->source.key)) return fail(Code::Refused, "invalid session " + json_string(session));
+  const Attributes& before = entry.attributes;
+  if (!before.session.empty() && before.session != holder->id) return Acquired::HeldByOther;
+  const uint64_t lock_index = before.lock_index + (before.session.empty() ? 1 : 0);
+  write_entry(draft, entry, content, {.lock_index = lock_index, .session = holder->id, .release = holder->release});
+  return Acquired::Yes;
+}
+
+Result<bool> release(Draft& draft, const Entry& entry, std::string_view session, Content content) {
+  if (session.empty()) return fail(Code::Refused, "missing session");
+  // The lock of an ended session stays visible until the Reaper breaks it.
+  if (entry.attributes.session != session || !draft.get(session_key(session))) return false;
+  write_entry(draft, entry, content, unlocked(entry.attributes));
+  return true;
+}
+
+void break_lock(Draft& draft, const Entry& entry) {
+  const auto [deletes, delay] = entry.attributes.release;
+  if (delay > Duration::zero()) draft.put(below(kLockDelays, entry.key), wire::duration_text(delay));
+  if (deletes) return delete_entry(draft, entry.key);
+  draft.update(entry.key, std::nullopt);
+  draft.put(below(kAttributes, entry.key), encode(unlocked(entry.attributes)));
+}
+
+void end_session(Draft& draft, std::string_view id) {
+  constexpr size_t kMaxKeyBytes = 32 << 10;
+  draft.erase_with_lease(session_key(id));
+  size_t bytes = 0;
+  for (const std::string& attributes : draft.view().dependents(session_key(id))) {
+    if ((bytes += attributes.size()) > kMaxKeyBytes) break;
+    const Entry entry = read_entry(draft, attributes.substr(kAttributes.size()));
+    if (entry.attributes.session == id) break_lock(draft, entry);
+  }
+}
+
+namespace {
+
+bool reads_many(const Request& request) { return request.target.has("recurse") || request.target.has("keys"); }
+
+Scope kv_scope(const Request& request, const View& view) {
+  const std::string key = view.kv_root() + request.argument;
+  return reads_many(request) ? Scope{prefix_range(topic_of(key))} : Scope{store::KeyRange::single(topic_of(key)), key};
+}
+
+Result<Reply> list_keys(const Request& request, const View& view, const std::string& prefix) {
+  // Consul accepts the misspelling, too.
+  const std::string_view separator = request.target.get(request.target.has("separator") ? "separator" : "seperator");
+  std::vector<Blob> names;
+  store::KeyRange rest = prefix_range(prefix);
+  for (auto keys = view.keys_in(rest); !keys.empty();) {
+    const Blob& key = keys.front().first;
+    const size_t at = separator.empty() ? std::string_view::npos : key.view().find(separator, prefix.size());
+    if (at == std::string_view::npos) {
+      names.push_back(key);
+      keys.advance(1);
+    } else {
+      rest.begin = prefix_range(names.emplace_back(key.view().substr(0, at + separator.size()))).end;
+      keys = view.keys_in(rest);
+    }
+  }
+  if (names.empty() && !request.argument.empty()) return empty_reply(404);
+  return list_reply(std::move(names), "", [root = view.kv_root().size()](const Blob& name) {
+    return wire::JsonWriter().value(name.view().substr(root)).take();
+  });
+}
+
+Result<Reply> get_kv(const Request& request, const View& view) {
+  const std::string key = view.kv_root() + request.argument;
+  if (request.target.has("keys")) return list_keys(request, view, key);
+  const bool many = reads_many(request);
+  if (!many && request.argument.empty()) return fail(Code::Invalid, "Missing key name");
+  std::vector<std::pair<store::KeyVersion, store::VersionRef>> found;  // with the attributes
+  for (const auto& [name, version] : view.keys_in(many ? prefix_range(key) : store::KeyRange::single(key))) {
+    found.push_back({{name, version}, view.find(below(kAttributes, name))});
+  }
+  if (found.empty()) return empty_reply(404);
+  if (!many && request.target.has("raw")) {
+    return Reply{.content_type = "text/plain",
+                 .headers = "X-Content-Type-Options: nosniff\r\nContent-Security-Policy: sandbox\r\n",
+                 .head = std::string(found.front().first.version->value.view())};
+  }
+  return list_reply(std::move(found), "", [root = view.kv_root().size()](const auto& one) {
+    const auto& [entry, attributes] = one;
+    return entry_json(make_entry(std::string(entry.key.view()), cell_of(entry.version), cell_of(attributes)), root);
+  });
+}
+
+Result<> refuse_conflicts(const wire::Target& target, std::initializer_list<std::string_view> names) {
+  if (std::ranges::count_if(names, [&](std::string_view name) { return target.has(name); }) < 2) return {};
+  wire::Texts parameters;
+  for (const auto& [name, value] : target.parameters) parameters.push_back(name + '=' + wire::url_encode(value));
+  std::ranges::sort(parameters);
+  return fail(Code::Invalid, fmt::format("Conflicting flags: {}", fmt::join(parameters, "&")));
+}
+
+// A missing parameter is 0. Consul answers a bad number with status 500.
+Result<uint64_t> kv_number(const wire::Target& target, std::string_view name) {
+  if (const auto number = parse_number(target.has(name) ? target.get(name) : "0", "")) return number;
+  return fail(Code::Refused,
+              fmt::format("strconv.ParseUint: parsing {}: invalid syntax", json_string(target.get(name))));
+}
+
+Result<Reply> put_kv(const Request& request, Draft& draft) {
+  const wire::Target& target = request.target;
+  TRY(refuse_conflicts(target, {"cas", "acquire", "release"}));
+  const Content content{request.body, TRY(kv_number(target, "flags"))};
+  const uint64_t expected = TRY(kv_number(target, "cas"));
+  const std::string key = draft.view().kv_root() + request.argument;
+  if (target.has("acquire")) {
+    return flag_reply(TRY(acquire(draft, read_entry(draft, key), target.get("acquire"), content)) == Acquired::Yes);
+  }
+  if (target.has("release")) {
+    return flag_reply(TRY(release(draft, read_entry(draft, key), target.get("release"), content)));
+  }
+  if (target.has("cas") && std::cmp_not_equal(draft.get(key).modified, expected)) return flag_reply(false);
+  // A plain put does not read the entry, so that concurrent writers of one key do not conflict.
+  if (content.flags == 0 && !draft.get(below(kAttributes, key))) {
+    draft.put_if_different(key, content.value);
+  } else {
+    set_entry(draft, read_entry(draft, key), content);
+  }
+  return flag_reply(true);
+}
+
+Result<Reply> delete_kv(const Request& request, Draft& draft) {
+  const wire::Target& target = request.target;
+  TRY(refuse_conflicts(target, {"cas", "recurse"}));
+  if (!target.has("recurse") && request.argument.empty()) return fail(Code::Invalid, "Missing key name");
+  const std::string key = draft.view().kv_root() + request.argument;
+  if (target.has("cas")) {
+    const uint64_t expected = TRY(kv_number(target, "cas"));
+    if (const Cell cell = draft.get(key); cell && std::cmp_not_equal(cell.modified, expected)) return flag_reply(false);
+  }
+  target.has("recurse") ? delete_tree(draft, key) : delete_entry(draft, key);
+  return flag_reply(true);
+}
+
+constexpr Route kKvRoutes[] = {
+    {.method = "GET", .path = "/v1/kv/", .read = get_kv, .scope = kv_scope},
+    {.method = "PUT", .path = "/v1/kv/", .write = put_kv, .missing = "Missing key name"},
+    {.method = "DELETE", .path = "/v1/kv/", .write = delete_kv},
+};
+
+}  // namespace
+
+std::span<const Route> kv_routes() { return kKvRoutes; }
+
+}  // namespace witan::api::consul

@@ -1,0 +1,54 @@
+// Options: the settings of one member's registry.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "base/time.h"
+#include "registry/records.h"
+
+namespace witan::api::consul {
+
+// The release of Consul whose behaviour this API follows. Clients choose features by this number.
+inline constexpr std::string_view kConsulVersion = "1.21.4";
+// The limit of a KV value and of a transaction, in bytes.
+inline constexpr size_t kMaxBody = 512 << 10;
+// The longest time that a request waits for a leader or for the view, or retries after conflicts.
+inline constexpr Duration kRequestTimeout = seconds(7);
+
+struct DnsOptions {
+  std::string domain = "consul";  // without a final dot
+  Duration node_ttl{};
+  std::map<std::string, Duration> service_ttl;  // by name; a name that ends with '*' is a prefix
+  bool only_passing = false;                    // instances with a warning are left out, too
+  bool enable_truncate = false;                 // a shortened UDP answer has the flag TC
+};
+
+struct Options {
+  std::string name = "n1";            // of this member
+  std::string address = "127.0.0.1";  // at which other members reach this machine; stands for a caller on loopback
+  std::string datacenter = "dc1";
+  DnsOptions dns;
+  Duration min_session_ttl = seconds(10);
+  bool pretty = false;                          // all JSON is indented, as with `consul agent -dev`
+  size_t max_connections = 100'000;             // further HTTP connections are closed at once
+  size_t max_answer_bytes = size_t{512} << 20;  // of all answers in memory; above it, large answers get status 429
+  size_t max_topics = 100'000;                  // whose last change the view remembers
+
+  // The member writes these fields to registry::kSettings at its start. A field that is not set keeps its value.
+  std::optional<std::string> kv_root;
+  std::optional<registry::Texts> curator_prefixes;
+  std::optional<registry::Texts> endpoint_prefixes;
+  // Definitions from the member's own configuration, which it registers at its start. They have the JSON format of
+  // /v1/agent/service/register and /v1/agent/check/register. Only these may have scripts.
+  registry::Texts services;
+  registry::Texts checks;
+
+  uint64_t seed = 0;  // for ids and jitter; must differ between all processes
+};
+
+}  // namespace witan::api::consul

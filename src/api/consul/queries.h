@@ -1,0 +1,82 @@
+// Queries: serves blocking queries. Equal requests share one Query, with one encoded answer and one entry in the index
+// of topics. So a change costs one encoding however many clients wait, and a change of other data costs nothing.
+//
+// The index of an answer is the revision through which the answer is complete. `index=N` waits for a change after N. A
+// timeout answers N again, because clients take any other index for a change. docs/guarantees/consul.md has the rules.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+
+#include "api/common/range_index.h"
+#include "api/consul/live_view.h"
+#include "api/consul/routes.h"
+
+namespace witan::api::consul {
+
+// The parameters that all blocking queries have.
+struct QueryOptions {
+  store::Revision index;  // 0: do not wait
+  Duration wait{};
+  std::string_view consistency = "leader";  // or "consistent", or "stale"; only stale is not linearizable
+  Duration max_stale{};                     // 0: no limit
+  bool cached = false;
+
+  bool stale() const { return consistency == "stale"; }
+};
+// Error: Invalid, with Consul's text.
+Result<QueryOptions> parse_query_options(const wire::Target& target);
+
+class Queries final : private ViewObserver {
+ public:
+  // All references must outlive this object.
+  Queries(env::Loop& loop, LiveView& live, Encoder& encoder, HttpServer& http, Rng rng);
+  ~Queries() override;
+
+  // Answers the request now or later. Error: a parameter is invalid, and the caller must answer.
+  Result<> serve(HttpKey key, const Route& route, Request request);
+  // Ends the wait of a request as a timeout does. Unknown keys are ignored, also by cancel().
+  void end_wait(HttpKey key);
+  void end_all_waits();
+  void cancel(HttpKey key);
+  size_t size() const { return waiters_.size(); }
+
+ private:
+  struct Query;
+  struct Waiter;
+
+  void on_topics(const std::set<std::string>& changed) override;
+  void on_replaced() override;
+
+  Result<std::shared_ptr<Query>> share(const Route& route, Request request);
+  Waiter* find(HttpKey key);
+  void start(Waiter& waiter);
+  void block_or_answer(Waiter& waiter);
+  bool has_news(const Query& query, store::Revision index) const;
+  void wake(uint32_t id, bool certainly_changed);
+  void answer(Waiter& waiter, bool news);
+  void encode(const std::shared_ptr<Query>& query);
+  void cache(const std::shared_ptr<Query>& query, EncodedPtr encoded);
+  void finish(Waiter& waiter, const EncodedPtr& encoded);
+
+  env::Loop& loop_;
+  LiveView& live_;
+  Encoder& encoder_;
+  HttpServer& http_;
+  Rng rng_;
+  // A query lives while a waiter or the cache owns it, and then removes itself from these three.
+  registry::Catalog::Map<std::weak_ptr<Query>> by_text_;
+  std::map<uint32_t, std::weak_ptr<Query>> by_id_;
+  RangeIndex by_topic_;
+  uint32_t last_id_ = 0;
+  size_t cached_bytes_ = 0;
+  std::deque<std::shared_ptr<Query>> cache_;             // oldest first
+  std::map<uint32_t, std::unique_ptr<Waiter>> waiters_;  // by connection
+  Guard guard_;
+};
+
+}  // namespace witan::api::consul

@@ -1,0 +1,231 @@
+#include "api/consul/registration.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <utility>
+
+#include "api/consul/kv.h"
+#include "base/json.h"
+#include "base/utf8.h"
+
+namespace witan::api::consul {
+namespace {
+
+constexpr Duration kOutputInterval = seconds(300);
+constexpr size_t kMaxChecksOfService = 256;
+
+// Reads the record at `key`. Without one, returns `other` if it is derived or foreign.
+template <class Record>
+std::optional<Record> find_record(Draft& draft, const std::string& key, const std::shared_ptr<const Record>& other,
+                                  Result<Record> (*decode)(registry::Source, std::string_view)) {
+  if (const Cell cell = draft.get(key)) {
+    if (Result<Record> record = decode({key, cell.created, cell.modified}, cell.value)) return std::move(*record);
+  }
+  if (other && !other->source.writable()) return *other;
+  return std::nullopt;
+}
+
+Result<> put_record(Draft& draft, const std::string& key, const std::string& value) {
+  if (value.size() > registry::kMaxValue) {
+    return fail(Code::OutOfRange,
+                fmt::format("Registration is too large ({} > {} bytes)", value.size(), registry::kMaxValue));
+  }
+  if (draft.get(key).value.view() != value) draft.put(key, value);
+  return {};
+}
+
+// The keys of the instances on a node that this draft has written.
+std::vector<std::string> written_services(const Draft& draft, std::string_view node) {
+  std::vector<std::string> keys = draft.written(registry::kServices);
+  const std::string middle = fmt::format("/{}/", registry::segment(node));
+  std::erase_if(keys, [&](const std::string& key) { return key.find(middle, registry::kServices.size()) == key.npos; });
+  return keys;
+}
+
+// A heartbeat exists while a TTL check is not critical. Its lease is the timer of the check.
+void keep_heartbeat(Draft& draft, const registry::Check& check) {
+  const std::string key = heartbeat_key(check);
+  if (check.probe.kind != registry::CheckKind::Ttl || check.status == registry::Status::Critical) {
+    return draft.erase_with_lease(key);
+  }
+  if (!draft.renew(draft.get(key).lease)) draft.put(key, "", draft.grant(check.probe.ttl));
+}
+
+// The Reaper would end these sessions, too, but a client expects the end as soon as its request is answered.
+void end_sessions_of_check(Draft& draft, const std::string& key) {
+  const std::vector<std::string> sessions = draft.view().dependents(key);
+  for (const std::string& session : sessions | std::views::take(4))
+    end_session(draft, session.substr(kSessions.size()));
+}
+
+// The output as it is after it was stored and read again.
+std::string stored_output(const registry::Check& check, std::string_view output) {
+  const uint32_t limit = check.probe.max_output == 0 ? registry::kMaxOutput : check.probe.max_output;
+  output = output.substr(0, std::min(limit, registry::kMaxOutput));
+  return is_utf8(output) ? std::string(output) : wire::JsonDocument(json_string(output)).root().text();
+}
+
+}  // namespace
+
+AgentNode agent_node(const View& view, std::string_view caller) {
+  if (caller.starts_with("::ffff:")) caller.remove_prefix(7);
+  const bool local = caller == "127.0.0.1" || caller == "::1";
+  const std::string address(local ? view.options().address : caller);
+  // Existing entries decide first, so that a change of the membership does not move the caller to another node.
+  if (const registry::NodePtr node = view.catalog().node_at(address)) return {node->name, address};
+  for (const registry::Member& member : view.membership().members) {
+    if (member.address.host == address) return {member.name, address};
+  }
+  return {local ? view.options().name : registry::node_of_address(address), address};
+}
+
+std::optional<registry::Node> find_node(Draft& draft, std::string_view name) {
+  return find_record(draft, registry::node_key(name), draft.view().catalog().node(name), registry::decode_node);
+}
+
+std::optional<registry::Service> find_service(Draft& draft, std::string_view node, std::string_view id) {
+  const registry::ServicePtr known = draft.view().catalog().service(node, id);
+  for (const std::string& key : written_services(draft, node)) {
+    if (key.ends_with('/' + registry::segment(id))) return find_record(draft, key, known, registry::decode_service);
+  }
+  return known ? find_record(draft, key_of(*known), known, registry::decode_service) : std::nullopt;
+}
+
+std::optional<registry::Check> find_check(Draft& draft, std::string_view node, std::string_view id) {
+  return find_record(draft, registry::check_key(node, id), draft.view().catalog().check(node, id),
+                     registry::decode_check);
+}
+
+Result<> put_node(Draft& draft, const registry::Node& node) { return put_record(draft, key_of(node), encode(node)); }
+
+Result<> put_service(Draft& draft, const registry::Service& service) {
+  const auto before = find_service(draft, service.node, service.id);
+  if (before && key_of(*before) != key_of(service)) draft.erase(key_of(*before));  // the service has another name now
+  return put_record(draft, key_of(service), encode(service));
+}
+
+Result<> put_check(Draft& draft, const registry::Check& check) {
+  const auto before = find_check(draft, check.node, check.id);
+  if (before && before->probe.ttl != check.probe.ttl) draft.erase_with_lease(heartbeat_key(check));
+  keep_heartbeat(draft, check);
+  if (check.status == registry::Status::Critical) end_sessions_of_check(draft, key_of(check));
+  return put_record(draft, key_of(check), encode(check));
+}
+
+Result<> put_catalog_check(Draft& draft, const CheckDefinition& definition) {
+  const registry::Check& check = definition.check;
+  if (check.id.empty()) return fail(Code::Refused, "Must provide CheckID or Name");
+  if (!definition.valid_status) return fail(Code::Refused, "Status for checks must 'passing', 'warning', 'critical'");
+  if (!find_node(draft, check.node)) return fail(Code::Refused, "Missing node registration");
+  if (!check.service_id.empty() && !find_service(draft, check.node, check.service_id)) {
+    return fail(Code::Refused, "Missing service registration");
+  }
+  return put_check(draft, check);
+}
+
+void delete_node(Draft& draft, std::string_view name) {
+  const View& view = draft.view();
+  const std::string node = registry::segment(name);
+  for (const std::string& key : written_services(draft, name)) draft.erase(key);
+  for (const registry::ServicePtr& service : view.catalog().services_on(name)) draft.erase(key_of(*service));
+  for (const SessionPtr& session : view.sessions()) {
+    if (registry::segment(session->node) == node) end_session(draft, session->id);
+  }
+  draft.erase_prefix(below(registry::kChecks, node + '/'));
+  draft.erase_prefix(below(kHeartbeats, node + '/'));
+  draft.erase(registry::node_key(name));
+}
+
+void delete_service(Draft& draft, std::string_view node, std::string_view id) {
+  if (const auto service = find_service(draft, node, id)) draft.erase(key_of(*service));
+  std::vector<std::string> keys = draft.written(registry::check_key(node, ""));
+  for (const registry::CheckPtr& check : draft.view().catalog().checks_of(node, id)) keys.push_back(key_of(*check));
+  for (const std::string& key : keys) {
+    const auto check = find_record<registry::Check>(draft, key, nullptr, registry::decode_check);
+    if (check && registry::segment(check->service_id) == registry::segment(id)) delete_check(draft, node, check->id);
+  }
+}
+
+void delete_check(Draft& draft, std::string_view node, std::string_view id) {
+  const auto check = find_check(draft, node, id);
+  if (!check || !check->source.writable()) return;
+  draft.erase(check->source.key);
+  draft.erase_with_lease(heartbeat_key(*check));
+  end_sessions_of_check(draft, check->source.key);
+}
+
+bool is_worth_writing(const View& view, const registry::Check& check, registry::Status status, std::string_view output,
+                      WallTime now) {
+  if (status != check.status) return true;
+  if (stored_output(check, output) == check.output) return false;
+  const store::VersionRef version = view.find(check.source.key);
+  return check.output.empty() || std::abs(now.ms - version->modified.ms()) >= kOutputInterval / milliseconds(1);
+}
+
+void report(Draft& draft, registry::Check check, registry::Status status, std::string_view output) {
+  if (is_worth_writing(draft.view(), check, status, output, draft.now())) {
+    check.status = status;
+    check.output = stored_output(check, output);
+    // A value above the limit would hide the check, and its instance would pass.
+    if (encode(check).size() > registry::kMaxValue) check.output = "-";
+    draft.update(check.source.key, encode(check));
+    if (status == registry::Status::Critical) end_sessions_of_check(draft, check.source.key);
+  }
+  keep_heartbeat(draft, check);
+}
+
+Result<Registration> parse_service_registration(std::string_view json) {
+  const RequestBody body(json);
+  const ServiceDefinition definition = read_service(body.root(), "Name");
+  const registry::Service& service = definition.service;
+  const std::vector<wire::Json> listed = body.root()["Checks"].items();
+  if (listed.size() > kMaxChecksOfService) return fail(Code::Invalid, "Invalid check: the service has too many checks");
+  std::vector<CheckDefinition> checks = {read_agent_check(body.root()["Check"])};
+  if (checks.front().check.probe == registry::Probe() && checks.front().unsupported.empty()) checks.clear();
+  for (const wire::Json check : listed) checks.push_back(read_agent_check(check));
+  TRY(body.check());
+  TRY(validate(definition));
+  for (size_t i = 0; i < checks.size(); ++i) {
+    TRY(validate(checks[i]));
+    registry::Check& check = checks[i].check;
+    if (check.id.empty()) check.id = "service:" + service.id + (checks.size() > 1 ? fmt::format(":{}", i + 1) : "");
+    if (check.name.empty()) check.name = fmt::format("Service '{}' check", service.name);
+    check.service_id = service.id;
+  }
+  return Registration{service, std::move(checks)};
+}
+
+Result<Registration> parse_check_registration(std::string_view json) {
+  const RequestBody body(json);
+  CheckDefinition definition = read_agent_check(body.root());
+  TRY(body.check());
+  if (definition.check.name.empty()) return fail(Code::Invalid, "Missing check name");
+  if (!definition.valid_status) return fail(Code::Invalid, "Bad check status");
+  TRY(validate(definition));
+  if (definition.check.id.empty()) definition.check.id = definition.check.name;
+  return Registration{.checks = {std::move(definition)}};
+}
+
+Result<> register_on(Draft& draft, const AgentNode& node, Registration registration) {
+  if (auto& service = registration.service) {
+    service->node = node.name;
+    service->node_address = node.address;
+    TRY(put_service(draft, *service));
+  }
+  for (CheckDefinition& definition : registration.checks) {
+    registry::Check& check = definition.check;
+    check.node = node.name;
+    check.node_address = node.address;
+    if (!check.service_id.empty() && !find_service(draft, node.name, check.service_id)) {
+      return fail(Code::NotFound, fmt::format("ServiceID {} does not exist", json_string(check.service_id)));
+    }
+    if (const auto before = find_check(draft, node.name, check.id); before && before->probe == check.probe) {
+      check.status = before->status;
+      check.output = before->output;
+    }
+    TRY(put_check(draft, check));
+  }
+  return {};
+}
+
+}  // namespace witan::api::consul

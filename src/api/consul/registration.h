@@ -1,0 +1,58 @@
+// Reads and changes nodes, instances and checks through a Draft. The endpoints of the agent and of the catalog,
+// /v1/txn, the Reaper and the CheckRunner share these functions.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "api/consul/codec.h"
+#include "api/consul/draft.h"
+
+namespace witan::api::consul {
+
+// The node on which the agent endpoints act: a member is not the agent of its clients, so each address has a node.
+struct AgentNode {
+  std::string name;
+  std::string address;
+};
+// `caller` is an IP address. A caller on loopback has the address of this member.
+AgentNode agent_node(const View& view, std::string_view caller);
+
+// These three also find derived and foreign records.
+std::optional<registry::Node> find_node(Draft& draft, std::string_view name);
+std::optional<registry::Service> find_service(Draft& draft, std::string_view node, std::string_view id);
+std::optional<registry::Check> find_check(Draft& draft, std::string_view node, std::string_view id);
+
+// Each does nothing if the key has this record already. Error: OutOfRange, above registry::kMaxValue.
+Result<> put_node(Draft& draft, const registry::Node& node);
+Result<> put_service(Draft& draft, const registry::Service& service);
+Result<> put_check(Draft& draft, const registry::Check& check);
+// Further errors: Refused, if the status is invalid, or if the node or the instance of the check does not exist.
+Result<> put_catalog_check(Draft& draft, const CheckDefinition& definition);
+
+// Each also deletes the entries and ends the sessions that depend on the record. Only writable records are deleted.
+void delete_node(Draft& draft, std::string_view name);
+void delete_service(Draft& draft, std::string_view node, std::string_view id);
+void delete_check(Draft& draft, std::string_view node, std::string_view id);
+
+// True if a result must be written: a new status at once, and new output alone at most every five minutes. The first
+// output is written at once, too.
+bool is_worth_writing(const View& view, const registry::Check& check, registry::Status status, std::string_view output,
+                      WallTime now);
+// Records a result of a check that find_check() has returned, and restarts its TTL.
+void report(Draft& draft, registry::Check check, registry::Status status, std::string_view output);
+
+// The content of /v1/agent/service/register, or of /v1/agent/check/register.
+struct Registration {
+  std::optional<registry::Service> service;
+  std::vector<CheckDefinition> checks;
+};
+// Errors: Invalid, with Consul's text.
+Result<Registration> parse_service_registration(std::string_view json);
+Result<Registration> parse_check_registration(std::string_view json);
+// A check that exists with the same probe keeps its status. Errors: OutOfRange; NotFound, for the instance of a check.
+Result<> register_on(Draft& draft, const AgentNode& node, Registration registration);
+
+}  // namespace witan::api::consul

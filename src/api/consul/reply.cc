@@ -1,0 +1,138 @@
+#include "api/consul/reply.h"
+
+#include <charconv>
+#include <optional>
+
+#include "wire/gzip.h"
+
+namespace witan::api::consul {
+
+Result<uint64_t> parse_number(std::string_view text, std::string_view message) {
+  uint64_t number = 0;
+  const auto [end, error] = std::from_chars(text.begin(), text.end(), number);
+  if (error != std::errc() || end != text.end()) return fail(Code::Invalid, std::string(message));
+  return number;
+}
+
+Result<bool> parse_flag(std::string_view text, std::string_view message) {
+  for (const std::string_view word : {"1", "t", "T", "true", "True", "TRUE"}) {
+    if (text == word) return true;
+  }
+  for (const std::string_view word : {"0", "f", "F", "false", "False", "FALSE"}) {
+    if (text == word) return false;
+  }
+  return fail(Code::Invalid, std::string(message));
+}
+
+Reply error_reply(const Error& error) {
+  switch (error.code) {
+    case Code::Invalid: return text_reply(400, error.message);
+    case Code::NotFound: return text_reply(404, error.message);
+    case Code::OutOfRange: return text_reply(413, error.message);
+    case Code::Exhausted: return text_reply(429, error.message);
+    default: return text_reply(500, error.message);
+  }
+}
+
+Result<Reply> collection_reply(size_t count, std::string_view filter, Function<std::string(size_t)> json,
+                               Function<std::string(size_t)> name) {
+  const Filter parsed = TRY(Filter::parse(filter));
+  Reply reply{.head = name ? "{" : "[", .rows = count, .slow_rows = !parsed.empty(), .tail = name ? "}" : "]"};
+  reply.row = [parsed, json = std::move(json), name = std::move(name)](size_t i) mutable -> Result<std::string> {
+    std::string value = json(i);
+    if (!TRY(parsed.matches(value))) return "";
+    return name ? wire::JsonWriter().key(name(i)).raw(value).take() : std::move(value);
+  };
+  return reply;
+}
+
+void send(HttpServer& http, HttpKey key, const EncodedPtr& reply, std::string headers) {
+  headers += reply->headers;
+  http.answer(key, {.status = reply->status,
+                    .content_type = reply->content_type,
+                    .headers = headers,
+                    .shared_body = {reply, &reply->pieces}});
+}
+
+class Encoder::Job {
+ public:
+  Job(Encoder& encoder, Reply reply, Format format)
+      : encoder_(encoder), reply_(std::move(reply)), format_(format), text_(std::move(reply_.head)) {
+    out_->all_memory = encoder.memory_;
+  }
+
+  // Encodes one slice. Returns null if more is left.
+  EncodedPtr step() {
+    const Result<bool> last = add_rows();
+    if (!last) return replace_by(last.error());
+    if (*last || text_.size() >= kPieceBytes) add_piece(*last);
+    // The data behind the rows, a filter and zlib take memory until the end.
+    const size_t work = reply_.rows * 128 + kPieceBytes + (reply_.slow_rows ? 1 << 20 : 0) + wire::Gzip::kMemory;
+    const size_t memory = bytes_ + (*last ? 0 : work);
+    *encoder_.memory_ += memory - std::exchange(out_->memory, memory);
+    if (memory > kPieceBytes && *encoder_.memory_ > encoder_.max_memory_) {
+      return replace_by({Code::Exhausted, "rate limit exceeded: large answers use too much memory; ask for less"});
+    }
+    if (!*last) return nullptr;
+    out_->status = reply_.status;
+    out_->content_type = reply_.content_type;
+    out_->headers = reply_.headers + "Vary: Accept-Encoding\r\nX-Consul-Default-Acl-Policy: allow\r\n";
+    if (gzip_) out_->headers += "Content-Encoding: gzip\r\n";
+    return out_;
+  }
+
+ private:
+  static constexpr size_t kPieceBytes = 64 << 10;
+  static constexpr size_t kCompressFrom = 1400;  // as in Consul
+
+  // The error has no rows and is short, so one step encodes it.
+  EncodedPtr replace_by(const Error& error) { return Job(encoder_, error_reply(error), {}).step(); }
+
+  // Returns true after the last row.
+  Result<bool> add_rows() {
+    const size_t end = std::min(reply_.rows, next_ + (reply_.slow_rows ? 8 : 256));
+    while (next_ < end && text_.size() < kPieceBytes) {
+      const std::string row = TRY(reply_.row(next_++));
+      if (!row.empty() && std::exchange(has_rows_, true)) text_ += ',';
+      text_ += row;
+    }
+    if (next_ == reply_.rows) text_ += reply_.tail;
+    return next_ == reply_.rows;
+  }
+
+  void add_piece(bool last) {
+    std::string piece = std::exchange(text_, {});
+    if (format_.pretty && reply_.content_type.ends_with("json")) {
+      piece = wire::indent_json(piece, depth_) + (last ? "\n" : "");
+    }
+    // Only the last piece can be short, so the first piece decides.
+    if (format_.gzip && !gzip_ && piece.size() >= kCompressFrom) gzip_.emplace();
+    if (gzip_) piece = gzip_->compress(piece, last);
+    bytes_ += piece.size();
+    if (!piece.empty()) out_->pieces.emplace_back(piece);
+  }
+
+  Encoder& encoder_;
+  Reply reply_;
+  const Format format_;
+  std::string text_;  // not in a piece yet
+  size_t next_ = 0;   // row
+  bool has_rows_ = false;
+  size_t depth_ = 0;
+  size_t bytes_ = 0;
+  std::optional<wire::Gzip> gzip_;
+  const std::shared_ptr<Encoded> out_ = std::make_shared<Encoded>();
+};
+
+void Encoder::encode(Result<Reply> reply, Format format, Function<void(EncodedPtr)> done, Function<bool()> wanted) {
+  auto job = std::make_unique<Job>(*this, reply ? std::move(*reply) : error_reply(reply.error()), format);
+  if (EncodedPtr encoded = job->step()) return done(std::move(encoded));
+  turns_.add([job = std::move(job), done = std::move(done), wanted = std::move(wanted)]() mutable {
+    if (wanted && !wanted()) return true;
+    const EncodedPtr encoded = job->step();
+    if (encoded) done(encoded);
+    return encoded != nullptr;
+  });
+}
+
+}  // namespace witan::api::consul

@@ -1,0 +1,106 @@
+// Request and Reply: the input and the output of an endpoint. Encoder turns a Reply into bytes.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "api/common/http_server.h"
+#include "api/consul/filter.h"
+#include "env/turns.h"
+#include "wire/json.h"
+#include "wire/url.h"
+
+namespace witan::api::consul {
+
+inline constexpr std::string_view kPlainText = "text/plain; charset=utf-8";
+
+struct Format {
+  bool gzip = false;  // allowed; short bodies are not compressed
+  bool pretty = false;
+};
+
+struct Request {
+  wire::Target target;
+  std::string argument;  // the path after the fixed part of the route
+  std::string body;
+  std::string caller;  // the IP address of the client; only for endpoints that act on the caller's node
+  Format format;
+};
+
+// Both parse a parameter as Go does. The error is Invalid, with `message`.
+Result<uint64_t> parse_number(std::string_view text, std::string_view message);
+Result<bool> parse_flag(std::string_view text, std::string_view message);
+
+// The body is `head`, the rows with commas between them, and `tail`. Rows are made in later turns, so `row` must own
+// its data. It is called once for each number in order, and returns the empty text to omit the row.
+struct Reply {
+  unsigned status = 200;
+  std::string_view content_type = "application/json";
+  std::string headers;  // lines, each with "\r\n"
+  std::string head;
+  size_t rows = 0;
+  Function<Result<std::string>(size_t)> row;
+  bool slow_rows = false;  // a row may take a millisecond
+  std::string tail;
+};
+
+inline Reply json_reply(std::string json) { return {.head = std::move(json)}; }
+inline Reply flag_reply(bool flag) { return json_reply(flag ? "true" : "false"); }
+inline Reply empty_reply(unsigned status = 200) { return {.status = status, .content_type = {}}; }
+inline Reply text_reply(unsigned status, std::string text) {
+  return {.status = status, .content_type = kPlainText, .head = std::move(text)};
+}
+// Invalid is 400, NotFound 404, OutOfRange 413, Exhausted 429, and every other code 500.
+Reply error_reply(const Error& error);
+
+// A JSON list of the `count` values of `json` that match `filter`. With `name`, an object with these values.
+Result<Reply> collection_reply(size_t count, std::string_view filter, Function<std::string(size_t)> json,
+                               Function<std::string(size_t)> name = nullptr);
+
+template <class Item, class ToJson>
+Result<Reply> list_reply(std::vector<Item> items, std::string_view filter, ToJson json) {
+  const size_t count = items.size();
+  return collection_reply(count, filter, [items = std::move(items), json](size_t i) { return json(items[i]); });
+}
+
+// A finished reply, which any number of connections share.
+struct Encoded {
+  Encoded() = default;
+  Encoded(const Encoded&) = delete;
+  ~Encoded() { *all_memory -= memory; }
+
+  unsigned status = 200;
+  std::string_view content_type;
+  std::string headers;
+  std::vector<Blob> pieces;
+  size_t memory = 0;                   // bytes
+  std::shared_ptr<size_t> all_memory;  // of all replies of the encoder
+};
+using EncodedPtr = std::shared_ptr<const Encoded>;
+
+// `headers` are further lines for this client.
+void send(HttpServer& http, HttpKey key, const EncodedPtr& reply, std::string headers = {});
+
+// Encodes replies in slices (core P4c), and bounds their memory (core P5).
+class Encoder {
+ public:
+  Encoder(env::Loop& loop, size_t max_memory) : turns_(loop), max_memory_(max_memory) {}
+
+  // `done` runs within this call if the reply is short. A long reply becomes status 429 if the replies in memory exceed
+  // the limit. If `wanted` returns false between two slices, the work is dropped and `done` does not run.
+  void encode(Result<Reply> reply, Format format, Function<void(EncodedPtr)> done, Function<bool()> wanted = nullptr);
+
+ private:
+  class Job;
+
+  env::Turns turns_;
+  const size_t max_memory_;
+  const std::shared_ptr<size_t> memory_ = std::make_shared<size_t>(0);
+};
+
+}  // namespace witan::api::consul

@@ -1,0 +1,115 @@
+#include "api/consul/router.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <absl/strings/ascii.h>
+
+#include "wire/gzip.h"
+
+namespace witan::api::consul {
+namespace {
+
+// The routes of the longest matching path. The routes of one path are adjacent in their table.
+std::span<const Route> routes_of(std::string_view path) {
+  std::span<const Route> best;
+  for (const auto table :
+       {catalog_routes(), kv_routes(), agent_routes(), session_routes(), txn_routes(), cluster_routes()}) {
+    for (const Route& route : table) {
+      if (!(route.path.ends_with('/') ? path.starts_with(route.path) : path == route.path)) continue;
+      if (best.empty() || route.path.size() > best.front().path.size()) best = {&route, 1};
+      if (route.path == best.front().path) best = {best.data(), &route + 1};
+    }
+  }
+  return best;
+}
+
+// Removes empty segments, "." and "..", as Go's router does.
+std::string clean_path(std::string_view path) {
+  std::string clean;
+  for (size_t start = 0; start < path.size();) {
+    const std::string_view name = path.substr(start, path.find('/', start) - start);
+    start += name.size() + 1;
+    if (name == "..") {
+      clean.resize(std::min(clean.size(), clean.rfind('/')));
+    } else if (!name.empty() && name != ".") {
+      clean.append("/").append(name);
+    }
+  }
+  if (clean.empty() || path.ends_with('/')) clean += '/';
+  return clean;
+}
+
+Reply redirect_to(std::string_view path, std::string_view target) {
+  const std::string_view query = target.substr(std::min(target.size(), target.find('?')));
+  Reply reply = empty_reply(301);
+  reply.headers = fmt::format("Location: {}{}\r\n", wire::url_encode(path, "/:@"), query);
+  return reply;
+}
+
+Reply no_route(const std::string& path, std::string_view target) {
+  if (path == "/") return text_reply(200, "Consul Agent: UI disabled. Witan serves the HTTP API below /v1/.");
+  if (!routes_of(path + '/').empty()) return redirect_to(path + '/', target);
+  return text_reply(404,
+                    path.contains("/v1/")
+                        ? "Invalid URL path: not a recognized HTTP API endpoint\n"
+                        : "Invalid URL path: if attempting to use the HTTP API, ensure the path starts with '/v1/'\n");
+}
+
+Reply other_method(std::string_view method, std::span<const Route> routes) {
+  Reply reply = method == "OPTIONS" ? empty_reply() : text_reply(405, fmt::format("method {} not allowed", method));
+  reply.headers = "Allow: OPTIONS";
+  for (const Route& route : routes) reply.headers.append(",").append(route.method);
+  reply.headers += "\r\n";
+  return reply;
+}
+
+Result<> check_request(const wire::Http1Request& http, const wire::Target& target, const Options& options) {
+  const auto is_set = [](std::string_view value) { return !value.empty() && value != "default"; };
+  const auto enterprise = [](std::string_view where, std::string_view feature) {
+    return fail(Code::Invalid, fmt::format("Invalid {} - {} are a Consul Enterprise feature", where, feature));
+  };
+  if (is_set(target.get("ns"))) return enterprise("query parameter: \"ns\"", "Namespaces");
+  if (is_set(http.header("x-consul-namespace"))) return enterprise("header: \"X-Consul-Namespace\"", "Namespaces");
+  if (is_set(target.get("partition"))) return enterprise("query parameter: \"partition\"", "Partitions");
+  if (is_set(http.header("x-consul-partition"))) return enterprise("header: \"X-Consul-Partition\"", "Partitions");
+  if (!target.get("peer").empty()) return fail(Code::Refused, "peering must be enabled to use this endpoint");
+  const std::string_view dc = target.get(target.get("datacenter").empty() ? "dc" : "datacenter");
+  if (!dc.empty() && dc != options.datacenter && !target.path.starts_with("/v1/agent/")) {
+    return fail(Code::Refused, "No path to datacenter");
+  }
+  if (http.body.size() <= kMaxBody) return {};
+  return fail(Code::OutOfRange,
+              fmt::format("Request body({} bytes) too large, max size: {} bytes.", http.body.size(), kMaxBody));
+}
+
+}  // namespace
+
+std::expected<Routed, Reply> route(const wire::Http1Request& http, std::string_view remote, const Options& options) {
+  std::optional<wire::Target> target = wire::parse_target(http.target);
+  if (!target || std::ranges::any_of(target->path, absl::ascii_iscntrl)) {
+    return std::unexpected(text_reply(400, "Invalid URL: it has a bad escape or a non-printable character"));
+  }
+  const std::string path = clean_path(target->path);
+  if (path != target->path) return std::unexpected(redirect_to(path, http.target));
+  const std::span<const Route> routes = routes_of(path);
+  if (routes.empty()) return std::unexpected(no_route(path, http.target));
+  const auto found =
+      std::ranges::find_if(routes, [&](auto& one) { return one.method == http.method || one.method == "*"; });
+  if (found == routes.end()) return std::unexpected(other_method(http.method, routes));
+  if (const Result<> valid = check_request(http, *target, options); !valid) {
+    return std::unexpected(error_reply(valid.error()));
+  }
+  if (path == found->path && !found->missing.empty())
+    return std::unexpected(text_reply(400, std::string(found->missing)));
+  const Format format{wire::accepts_gzip(http.header("accept-encoding")), options.pretty || target->has("pretty")};
+  Request request{.target = std::move(*target), .argument = path.substr(found->path.size()), .format = format};
+  if (found->scope == nullptr) request.body = http.body;
+  // Blocking queries without a caller are shared by all clients.
+  if (found->scope == nullptr || found->hash != nullptr) {
+    request.caller = env::parse_address(remote).value_or(env::Address{std::string(remote)}).host;
+  }
+  return Routed{&*found, std::move(request)};
+}
+
+}  // namespace witan::api::consul

@@ -1,0 +1,21 @@
+// route(): finds the endpoint of an HTTP request, and applies the rules that all endpoints share.
+#pragma once
+
+#include <expected>
+#include <string_view>
+
+#include "api/consul/routes.h"
+#include "wire/http1.h"
+
+namespace witan::api::consul {
+
+struct Routed {
+  const Route* route = nullptr;
+  Request request;
+};
+
+// `remote` is the address and port of the client. Returns a Reply if no endpoint is to be called: for an unknown path,
+// a wrong method, OPTIONS, another datacenter or namespace, or a body that is too large.
+std::expected<Routed, Reply> route(const wire::Http1Request& http, std::string_view remote, const Options& options);
+
+}  // namespace witan::api::consul

@@ -1,0 +1,42 @@
+// Server: the registry of a member, with Consul's HTTP API. A member has one Server, on one of its API loops.
+//
+//   change batches -> LiveView -> View -> Queries -> Encoder -> HttpServer
+//                                  |
+//   endpoints, Reaper, CheckRunner +-> Draft -> Committer -> one store::Txn
+#pragma once
+
+#include <memory>
+
+#include "api/common/front_end.h"
+#include "api/consul/options.h"
+#include "api/consul/prober.h"
+#include "base/log.h"
+
+namespace witan::api::consul {
+
+class LiveView;
+
+// Checks the prefixes, services and checks of `options`. Error: Invalid, with the value and the reason.
+Result<> check_definitions(const Options& options);
+
+class Server final : public FrontEnd {
+ public:
+  // `loop` and `client` must outlive the server. Without a prober, this member runs no probes.
+  // Requires that check_definitions() accepts the options.
+  Server(env::Loop& loop, node::Client& client, Options options, std::unique_ptr<Prober> prober, Logger log);
+  ~Server() override;
+
+  // Serves an HTTP connection.
+  void accept(std::unique_ptr<env::Connection> connection) override;
+  void stop(Task done) override;
+  void measure(env::MetricPage& page) override;
+
+  // For the DNS server, which answers from the same view.
+  LiveView& live_view();
+
+ private:
+  class Impl;
+  std::unique_ptr<Impl> impl_;
+};
+
+}  // namespace witan::api::consul

@@ -1,0 +1,146 @@
+// /v1/session
+#include <algorithm>
+#include <utility>
+
+#include "api/consul/kv.h"
+#include "api/consul/registration.h"
+#include "api/consul/routes.h"
+#include "base/json.h"
+#include "base/planted.h"
+
+namespace witan::api::consul {
+namespace {
+
+constexpr Duration kMaxSessionTtl = seconds(86400);
+
+std::string session_json(const SessionPtr& session) {
+  wire::JsonWriter out;
+  out.open('{').field("ID", session->id).field("Name", session->name).field("Node", session->node);
+  out.field("LockDelay", session->release.lock_delay.count());
+  out.field("Behavior", session->release.deletes ? "delete" : "release").field("TTL", session->ttl);
+  out.field("NodeChecks", session->node_checks).key("ServiceChecks");
+  if (session->service_checks.empty()) {
+    out.raw("null");
+  } else {
+    out.open('[');
+    for (const std::string& id : session->service_checks)
+      out.open('{').field("ID", id).field("Namespace", "").close('}');
+    out.close(']');
+  }
+  out.field("CreateIndex", session->source.created).field("ModifyIndex", session->source.modified);
+  return out.close('}').take();
+}
+
+Result<Session> parse_session(std::string_view json) {
+  const RequestBody body(json.empty() ? "{}" : json);
+  const wire::Json in = body.root();
+  Session session{.name = in["Name"].text(),
+                  .node = in["Node"].text(),
+                  .ttl = in["TTL"].text(),
+                  .node_checks = in["NodeChecks"].texts()};
+  for (std::string& id : in["Checks"].texts()) {
+    if (std::ranges::count(session.node_checks, id) == 0) session.node_checks.push_back(std::move(id));
+    if (session.node_checks.size() > 1000) return fail(Code::OutOfRange, "Session has too many checks");
+  }
+  if (!in["NodeChecks"] && !in["Checks"]) session.node_checks = {std::string(registry::kMemberCheck)};
+  for (const wire::Json check : in["ServiceChecks"].items()) {
+    session.service_checks.push_back(check["ID"].text());
+    check.ignore({"Namespace"});
+  }
+  Duration delay = in["LockDelay"].duration(seconds(15));
+  if (delay.count() < 1000) delay = seconds(delay.count());  // Consul takes small numbers as seconds
+  const std::string behavior = in["Behavior"].text();
+  session.release = {behavior == "delete", std::min(delay, kMaxLockDelay)};
+  in.ignore({"ID", "Namespace", "Partition", "CreateIndex", "ModifyIndex"});
+  TRY(body.check());
+  if (!behavior.empty() && behavior != "release" && behavior != "delete") {
+    return fail(Code::Refused, fmt::format("Invalid Behavior setting '{}'", behavior));
+  }
+  return session;
+}
+
+// Zero: the session has no TTL.
+Result<Duration> session_ttl(std::string_view text, Duration least) {
+  const std::optional<Duration> ttl = wire::parse_duration(text.empty() ? "0" : text);
+  if (!ttl) {
+    return fail(Code::Refused,
+                fmt::format("Session TTL '{}' invalid: time: invalid duration {}", text, json_string(text)));
+  }
+  if (*ttl == Duration::zero() || (*ttl >= least && *ttl <= kMaxSessionTtl)) return *ttl;
+  return fail(Code::Refused, fmt::format("Invalid Session TTL '{}', must be between [{}={}]", ttl->count(),
+                                         wire::duration_text(least), wire::duration_text(kMaxSessionTtl)));
+}
+
+Result<Reply> create_session(const Request& request, Draft& draft) {
+  Session session = TRY(parse_session(request.body));
+  const Duration ttl = TRY(session_ttl(session.ttl, draft.view().options().min_session_ttl));
+  const std::string own_node = agent_node(draft.view(), request.caller).name;
+  if (session.node.empty()) session.node = own_node;
+  if (encode(session).size() > registry::kMaxValue) return fail(Code::OutOfRange, "Session is too large");
+  if (session.node != own_node && !find_node(draft, session.node))
+    return fail(Code::Refused, "Missing node registration");
+  for (const std::string& id : session.checks()) {
+    const auto check = find_check(draft, session.node, id);
+    // The machines of clients have no agent, so their serfHealth passes without an entry.
+    if (!check && id != registry::kMemberCheck) {
+      return fail(Code::Refused, fmt::format("Missing check '{}' registration", id));
+    }
+    if (check && check->status == registry::Status::Critical) {
+      return fail(Code::Refused, fmt::format("Check '{}' is in critical state", id));
+    }
+  }
+  do {
+    const uint64_t high = draft.rng().next();
+    session.id = uuid_text(high, draft.rng().next());
+  } while (draft.get(session_key(session.id)));
+  // Consul waits for twice the TTL, so its clients ask for half of the time that they need.
+  const int factor = planted(Bug::SessionLastsOneTtl) ? 1 : 2;
+  draft.put(session_key(session.id), encode(session),
+            ttl == Duration::zero() ? store::LeaseId() : draft.grant(factor * ttl));
+  return json_reply(wire::JsonWriter().open('{').field("ID", session.id).close('}').take());
+}
+
+Result<Reply> destroy_session(const Request& request, Draft& draft) {
+  end_session(draft, request.argument);
+  return flag_reply(true);
+}
+
+Result<Reply> session_info(const Request& request, const View& view) {
+  const SessionPtr session = view.session(request.argument);
+  return json_reply(fmt::format("[{}]", session ? session_json(session) : ""));
+}
+
+Result<Reply> renew_session(const Request& request, Draft& draft) {
+  const store::LeaseId lease = draft.get(session_key(request.argument)).lease;
+  if (!draft.view().session(request.argument) || (lease != store::LeaseId(0) && !draft.renew(lease))) {
+    return fail(Code::NotFound, fmt::format("Session id '{}' not found", request.argument));
+  }
+  return session_info(request, draft.view());
+}
+
+// Lists all sessions, or those of the node in the argument.
+Result<Reply> list_sessions(const Request& request, const View& view) {
+  std::vector<SessionPtr> sessions = view.sessions();
+  if (const std::string node = registry::segment(request.argument); !node.empty()) {
+    std::erase_if(sessions, [&](const SessionPtr& session) { return registry::segment(session->node) != node; });
+  }
+  return list_reply(std::move(sessions), "", session_json);
+}
+
+Scope one_session(const Request& request, const View&) { return scope_of(topic_of(session_key(request.argument))); }
+Scope all_sessions(const Request&, const View&) { return {prefix_range(topic_of(kSessions))}; }
+
+constexpr Route kSessionRoutes[] = {
+    {.method = "PUT", .path = "/v1/session/create", .write = create_session},
+    {.method = "PUT", .path = "/v1/session/destroy/", .write = destroy_session, .missing = "Missing session"},
+    {.method = "PUT", .path = "/v1/session/renew/", .write = renew_session, .missing = "Missing session"},
+    {"GET", "/v1/session/info/", session_info, one_session, nullptr, "Missing session"},
+    {"GET", "/v1/session/node/", list_sessions, all_sessions, nullptr, "Missing node name"},
+    {"GET", "/v1/session/list", list_sessions, all_sessions},
+};
+
+}  // namespace
+
+std::span<const Route> session_routes() { return kSessionRoutes; }
+
+}  // namespace witan::api::consul
