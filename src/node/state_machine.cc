@@ -398,6 +398,7 @@ void StateMachine::tick() {
   tick_timer_ = loop_.call_at(loop_.now() + interval, [this] { tick(); });
   if (stopped_) return;
   expire(loop_.now());
+  subscribers_.report_gaps();
   // The connection to the leader may have been restored without another event.
   send_held();
   check_limits();

@@ -19,6 +19,7 @@ void Subscribers::attach(ClientId client, Attached start) {
 }
 
 void Subscribers::deliver(ClientId client, Delivery delivery) {
+  close_gap(subscribers_[client]);  // a reply must not overtake the changes that it reflects (core F1)
   subscribers_[client].outbox.push_back(std::move(delivery));
   flush_later_.schedule();
 }
@@ -45,12 +46,12 @@ void Subscribers::deliver_changes(const store::ChangeBatchPtr& batch) {
     if (!subscriber.attached) continue;
     const size_t waiting = subscriber.client.backlog->bytes.load(std::memory_order_relaxed);
     if (subscriber.missed_from != store::Revision(0)) {
-      if (waiting > max_backlog_bytes_ / 2) continue;
-      close_gap(subscriber, batch->revision);
+      subscriber.missed_to = batch->revision;
+      if (waiting <= max_backlog_bytes_ / 2) close_gap(subscriber);
       continue;  // the gap includes this batch
     }
     if (waiting > max_backlog_bytes_) {
-      subscriber.missed_from = batch->revision;
+      subscriber.missed_from = subscriber.missed_to = batch->revision;
       continue;
     }
     subscriber.client.backlog->bytes.fetch_add(bytes, std::memory_order_relaxed);
@@ -61,14 +62,21 @@ void Subscribers::deliver_changes(const store::ChangeBatchPtr& batch) {
 void Subscribers::skip_changes(store::Revision before, store::Revision now) {
   for (Subscriber& subscriber : subscribers_) {
     if (!subscriber.attached) continue;
-    close_gap(subscriber, now);
+    close_gap(subscriber);
     subscriber.outbox.push_back(Gap{before + 1, now});
   }
 }
 
-void Subscribers::close_gap(Subscriber& subscriber, store::Revision now) {
+void Subscribers::report_gaps() {
+  for (Subscriber& subscriber : subscribers_) {
+    if (subscriber.missed_from != store::Revision(0)) flush_later_.schedule();
+    close_gap(subscriber);
+  }
+}
+
+void Subscribers::close_gap(Subscriber& subscriber) {
   if (subscriber.missed_from == store::Revision(0)) return;
-  subscriber.outbox.push_back(Gap{std::exchange(subscriber.missed_from, store::Revision(0)), now});
+  subscriber.outbox.push_back(Gap{std::exchange(subscriber.missed_from, store::Revision(0)), subscriber.missed_to});
 }
 
 void Subscribers::flush() {

@@ -45,6 +45,8 @@ class Subscribers {
   // state. The caller calls flush().
   void skip_changes(store::Revision before, store::Revision now);
 
+  // Reports the changes that were dropped so far. Call it regularly, because no further change may come.
+  void report_gaps();
   // Sends all sequences now.
   void flush();
 
@@ -54,9 +56,10 @@ class Subscribers {
     std::vector<Delivery> outbox;
     bool attached = false;
     store::Revision missed_from{0};  // first revision that was dropped because of a full backlog; 0: none
+    store::Revision missed_to{0};
   };
 
-  static void close_gap(Subscriber& subscriber, store::Revision now);
+  static void close_gap(Subscriber& subscriber);
 
   const size_t max_backlog_bytes_;
   std::vector<Subscriber> subscribers_;  // by client id

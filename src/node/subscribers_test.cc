@@ -73,11 +73,26 @@ TEST_F(SmallBacklog, SlowLoopReceivesAGapForTheChangesThatItMissed) {  // core F
   for (const int revision : {2, 3, 4}) subscribers.deliver_changes(empty_batch(revision));
   subscribers.flush();
   loop.run_for({});
-  EXPECT_EQ(first.take(), Lines{"changes 2"}) << "the gap ends only when changes can be delivered again";
+  EXPECT_EQ(first.take(), Lines{"changes 2"});
   for (const int revision : {5, 6}) subscribers.deliver_changes(empty_batch(revision));
   subscribers.flush();
   loop.run_for({});
   EXPECT_EQ(first.take(), (Lines{"gap 3-5", "changes 6"}));
+}
+
+TEST_F(SmallBacklog, GapIsReportedWithoutAFurtherChange) {
+  for (const int revision : {2, 3, 4}) subscribers.deliver_changes(empty_batch(revision));
+  subscribers.report_gaps();
+  loop.run_for({});
+  EXPECT_EQ(first.take(), (Lines{"changes 2", "gap 3-4"}));
+}
+
+TEST_F(SmallBacklog, ReplyDoesNotOvertakeAGap) {  // core F1
+  for (const int revision : {2, 3}) subscribers.deliver_changes(empty_batch(revision));
+  Lines before_reply;
+  subscribers.deliver(0, Task([&] { before_reply = first.take(); }));
+  loop.run_for({});
+  EXPECT_EQ(before_reply, (Lines{"changes 2", "gap 3-3"}));
 }
 
 }  // namespace
