@@ -66,12 +66,13 @@ std::vector<verify::RegisterCall> register_calls(const std::vector<verify::Call>
 std::vector<verify::Violation> check_observations(const History& history, const verify::Truth& truth) {
   verify::Findings findings;
   for (const auto& [stream, seen] : history.observations) {
-    int64_t last = 0;
+    // The next leader may have written its key before the last proclamation of its predecessor.
+    std::pair<int64_t, int64_t> last;
     for (const Observation& one : seen) {
-      if (one.mod_revision < last) {
-        findings.add("observe", fmt::format("{} reported revision {} after {}", stream, one.mod_revision, last));
+      if (std::pair(one.create_revision, one.mod_revision) < last) {
+        findings.add("observe", fmt::format("{} reported revision {} after {}", stream, one.mod_revision, last.second));
       }
-      last = one.mod_revision;
+      last = {one.create_revision, one.mod_revision};
       const bool exists = truth.has(one.mod_revision) &&
                           std::ranges::any_of(truth.changes(one.mod_revision), [&](const verify::Change& change) {
                             return change.after && change.after->value == one.value;
