@@ -8,6 +8,7 @@ witan_module(
           gzip.h json.h url.h zookeeper_frames.h
   TESTS grpc_test.cc grpc_request_head_test.cc grpc_server_test.cc grpc_server_flow_test.cc grpc_server_streams_test.cc
         grpc_limits_test.cc http1_test.cc http1_server_test.cc jute_test.cc keep_alive_test.cc zookeeper_frames_test.cc
+        json_test.cc url_test.cc
   DEPS base
   PUBLIC_LIBS absl::btree
   LIBS witan::nghttp2 witan::json witan::zlib absl::strings absl::time Boost::headers)

@@ -96,6 +96,35 @@ TEST_F(HttpServerTest, RequestsOfAConnectionAreServedOneAfterTheOther) {
   EXPECT_THAT(cancelled, IsEmpty());
 }
 
+TEST_F(HttpServerTest, ReadingContinuesDuringALongRequestUntilAnotherOneArrives) {
+  HttpClient client(loop, server);
+  client.send(kGetA);
+  EXPECT_FALSE(client.paused());
+  client.send("G");
+  EXPECT_TRUE(client.paused());
+}
+
+TEST_F(HttpServerTest, ClientThatExpectsContinueGetsItOnce) {
+  HttpClient client(loop, server);
+  client.send("PUT /a HTTP/1.1\r\nExpect: 100-continue\r\nContent-Length: 2\r\n\r\n");
+  client.send("1");
+  EXPECT_EQ(client.take(), wire::kHttp1Continue);
+  client.send("2");
+  EXPECT_THAT(targets, ElementsAre("/a"));
+}
+
+TEST_F(HttpServerTest, UnfinishedBodiesAreBoundedOverAllConnections) {
+  HttpServer small(loop, *this, {.max_input = 30'000});
+  const std::string part = "PUT /a HTTP/1.1\r\nContent-Length: 60000\r\n\r\n" + std::string(20'000, 'x');
+  HttpClient first(loop, small), second(loop, small), third(loop, small);
+  first.send(part);
+  second.send(part);
+  EXPECT_THAT(second.take(), StartsWith("HTTP/1.1 503"));
+  first.disconnect();
+  third.send(part);
+  EXPECT_THAT(third.take(), IsEmpty());
+}
+
 TEST_F(HttpServerTest, HandlerMayAnswerAtOnce) {
   at_once = true;
   HttpClient client(loop, server);

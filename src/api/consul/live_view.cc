@@ -52,6 +52,7 @@ void LiveView::load(registry::Settings settings) {
   for (const store::KeyRange& range : ranges) read.success.push_back({store::Range{.range = {range.begin, range.end}}});
   // The store of a member that has just joined is empty, so the first view needs the leader.
   client_.read(read, view_->ready() ? node::Consistency::Local : node::Consistency::Linearizable,
+               {.wanted = guard_.watch()},
                guard_.wrap([this, settings = std::move(settings)](node::Answer<node::Done> answer) mutable {
                  on_loaded(std::move(settings), std::move(answer));
                }));

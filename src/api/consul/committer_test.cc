@@ -1,0 +1,62 @@
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "api/consul/testing/test_member.h"
+
+namespace witan::api::consul::testing {
+namespace {
+
+using ::testing::HasSubstr;
+
+TEST(Commit, NewStoreStaysEmpty) {
+  TestMember member;
+  EXPECT_THAT(member.call("GET catalog/services").body(), HasSubstr("consul"));
+  member.loop.run_for(seconds(60));
+  EXPECT_EQ(member.client.proposals, 0u);
+}
+
+TEST(Commit, OnlyOneOfTwoRequestsOnTheSameViewWins) {
+  TestMember member;
+  const std::string one = member.session("{}");
+  const std::string two = member.session("{}");
+  const std::vector<Exchange> all = {member.send("PUT kv/a?cas=0", "1"), member.send("PUT kv/a?cas=0", "2"),
+                                     member.send("PUT kv/l?acquire=" + one), member.send("PUT kv/l?acquire=" + two)};
+  member.loop.run();
+  EXPECT_EQ(all[0].body() + all[1].body() + all[2].body() + all[3].body(), "truefalsetruefalse");
+}
+
+TEST(Commit, PlainPutsDoNotConflictAndEqualValuesKeepTheIndex) {
+  TestMember member;
+  for (const auto* value : {"1", "2", "2", "2"}) member.send("PUT kv/a", value);
+  member.loop.run();
+  EXPECT_EQ(member.client.proposals, 4u);
+  EXPECT_EQ(member.call("GET kv/a").index(), 3);
+}
+
+TEST(Commit, TreeOfATransactionContainsAConcurrentCreation) {
+  TestMember member;
+  member.send("PUT kv/t/new");
+  const auto* ops = R"([{"KV": {"Verb": "get-tree", "Key": "t/"}}, {"KV": {"Verb": "delete-tree", "Key": "t/"}}])";
+  EXPECT_THAT(member.call("PUT txn", ops).body(), HasSubstr("t/new"));
+}
+
+TEST(Commit, WriteWithAnUnknownOutcomeIsNotSentAgain) {
+  TestMember member;
+  member.client.next_outcome = node::Unknown{};
+  EXPECT_EQ(member.call("PUT kv/a").status(), 500u);
+  EXPECT_EQ(member.client.proposals, 1u);
+}
+
+TEST(Commit, RootOfTheEntriesIsReplicated) {
+  TestMember member({.kv_root = "/a/"});
+  member.put("/a/k", "in a");
+  member.put("/b/k", "in b");
+  EXPECT_EQ(member.call("GET kv/k?raw").body(), "in a");
+  member.put("/witan/settings", R"({"kv_root": "/b/"})");
+  EXPECT_EQ(member.call("GET kv/k?raw").body(), "in b");
+  member.put("/witan/settings", R"({"kv_root": "/"})");
+  EXPECT_EQ(member.call("GET kv/a/k").status(), 404u);
+}
+
+}  // namespace
+}  // namespace witan::api::consul::testing

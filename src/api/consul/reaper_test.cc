@@ -1,0 +1,64 @@
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include "api/consul/testing/test_member.h"
+
+namespace witan::api::consul::testing {
+namespace {
+
+using ::testing::HasSubstr;
+
+TEST(Reaping, ExpiredSessionReleasesItsLockAfterTheLockDelay) {
+  TestMember member;
+  member.call("PUT kv/l?acquire=" + member.session(R"({"TTL": "10s", "LockDelay": "3s"})"));
+  const std::string acquire = "PUT kv/l?acquire=" + member.session("{}");
+  member.expire_leases();
+  EXPECT_FALSE(member.call("GET kv/l").body().contains("Session"));
+  member.loop.run_for(milliseconds(2999));
+  EXPECT_EQ(member.call(acquire).body(), "false");
+  member.loop.run_for(milliseconds(2));
+  EXPECT_EQ(member.call(acquire).body(), "true");
+}
+
+TEST(Reaping, EtcdPutKeepsALockAndEtcdDeleteDropsIt) {
+  TestMember member;
+  const std::string id = member.session("{}");
+  member.call("PUT kv/l?flags=7&acquire=" + id);
+  member.put("/consul/l", "other");
+  EXPECT_THAT(member.call("GET kv/l").body(), HasSubstr(id));
+  member.erase("/consul/l");
+  member.put("/consul/l", "again");
+  EXPECT_THAT(member.call("GET kv/l").body(), HasSubstr(R"("LockIndex":0,"Key":"l","Flags":0)"));
+}
+
+TEST(Reaping, SilentTtlCheckEndsItsSessionsAndThenItsInstance) {
+  TestMember member;
+  member.call("PUT agent/service/register",
+              R"({"Name": "w", "Check": {"TTL": "5s", "Status": "passing", "DeregisterCriticalServiceAfter": "1m"}})");
+  for (int i = 0; i < 10; ++i) ASSERT_NE(member.session(R"({"Checks": ["service:w"]})"), "");
+  const size_t proposals = member.client.proposals;
+  member.call("PUT agent/check/pass/service:w");
+  EXPECT_EQ(member.client.proposals, proposals) << "a report is no write";
+  member.expire_leases();
+  EXPECT_EQ(member.call("GET session/list").body(), "[]");
+  member.loop.run_for(seconds(50));
+  member.call("PUT agent/check/pass/service:w");
+  member.expire_leases();
+  member.loop.run_for(seconds(59));
+  EXPECT_THAT(member.call("GET health/service/w").body(), HasSubstr("TTL expired"));
+  member.loop.run_for(seconds(2));
+  EXPECT_EQ(member.call("GET health/service/w").body(), "[]");
+}
+
+TEST(Reaping, FollowerActsIfTheLeaderDoesNot) {
+  TestMember member;
+  member.client.set_view({.leader = MemberId(8)});
+  member.call("PUT kv/l?acquire=" + member.session(R"({"TTL": "10s", "Behavior": "delete"})"));
+  member.expire_leases();
+  EXPECT_EQ(member.call("GET kv/l").status(), 200u);
+  member.loop.run_for(seconds(6));
+  EXPECT_EQ(member.call("GET kv/l").status(), 404u);
+}
+
+}  // namespace
+}  // namespace witan::api::consul::testing
