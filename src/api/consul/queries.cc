@@ -11,6 +11,7 @@ namespace {
 
 constexpr Duration kDefaultWait = seconds(300);
 constexpr Duration kLongestWait = seconds(600);
+constexpr size_t kRowsInTurn = 4096;
 constexpr size_t kMaxCachedQueries = 4096;
 
 // True for parameters that do not change the body of the answer.
@@ -223,6 +224,9 @@ void Queries::wake(uint32_t id, bool certainly_changed) {
 
 void Queries::answer(Waiter& waiter, bool news) {
   const std::shared_ptr<Query> query = waiter.query;
+  if (!query->answer && !query->encoding && rows_of_turn_ > kRowsInTurn) {
+    return postponed_.push_back({waiter.key, news});
+  }
   if (news) {
     const View& view = live_.view();
     const store::VersionRef entry = query->scope.entry.empty() ? store::VersionRef() : view.find(query->scope.entry);
@@ -255,7 +259,17 @@ void Queries::encode(const std::shared_ptr<Query>& query) {
     if (keys->empty()) detach();
     return !keys->empty();
   };
-  encoder_.encode(query->route.read(query->request, live_.view()), query->request.format, done, wanted);
+  Result<Reply> reply = query->route.read(query->request, live_.view());
+  rows_of_turn_ += 64 + (reply ? reply->rows : 0);
+  next_turn_.schedule();
+  encoder_.encode(std::move(reply), query->request.format, done, wanted);
+}
+
+void Queries::answer_postponed() {
+  for (rows_of_turn_ = 0; !postponed_.empty() && rows_of_turn_ <= kRowsInTurn; postponed_.pop_front()) {
+    const auto [key, news] = postponed_.front();
+    if (Waiter* const waiter = find(key)) answer(*waiter, news || has_news(*waiter->query, waiter->options.index));
+  }
 }
 
 void Queries::cache(const std::shared_ptr<Query>& query, EncodedPtr encoded) {

@@ -101,7 +101,9 @@ TEST(BlockingQuery, LongAnswerShowsOneRevisionWhileOthersAreServed) {
   TestMember member;
   for (int i = 0; i < 5000; ++i) member.put(fmt::format("/consul/k{}", i), "");
   const Exchange all = member.send("GET kv/?keys&stale");
-  EXPECT_EQ(member.send("GET kv/k1?stale").status(), 200u);
+  const Exchange other = member.send("GET kv/k1?stale");
+  EXPECT_EQ(other.status(), 0u) << "this turn has collected enough rows";
+  member.loop.run_until([&] { return other.status() == 200; });
   EXPECT_EQ(all.status(), 0u);
   member.erase("/consul/k999");
   EXPECT_EQ(all.index(), 5001);
