@@ -1,4 +1,4 @@
-"""Runs every command of docs/operations.md in order, and compares the output with the page."""
+"""Runs every command of docs/operations.md and docs/registry.md in order, and compares the output with the page."""
 
 import dataclasses
 import os
@@ -11,7 +11,6 @@ import pytest
 
 import harness
 
-PAGE = harness.REPOSITORY / "docs" / "operations.md"
 READY_LINE = harness.WitanServer.ready_line
 # Commands that may fail during an election, or before a learner has caught up. An operator would repeat them.
 REPEATED = re.compile(r"(ETCDCTL_ENDPOINTS=\S+ )?etcdctl (get|put|endpoint health|member list|member promote)\b")
@@ -145,9 +144,10 @@ def terminal(tmp_path):
     terminal.close()
 
 
-def test_commands_of_the_operations_page(terminal):
-    files, steps = read_page(PAGE.read_text("utf-8"))
-    assert len(files) == 3 and len(steps) > 40
+@pytest.mark.parametrize(("page", "members", "commands"), [("operations.md", 3, 40), ("registry.md", 1, 10)])
+def test_commands_of_the_page(terminal, page, members, commands):
+    files, steps = read_page((harness.REPOSITORY / "docs" / page).read_text("utf-8"))
+    assert len(files) == members and len(steps) > commands
     for name, contents in files.items():
         (terminal.directory / name).write_text(terminal.real(contents))
     for step in steps:
