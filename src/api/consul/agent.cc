@@ -189,10 +189,11 @@ Result<Reply> local_health(const Request& request, Draft& draft) {
                                       : fmt::format("ServiceName {} Not Found", request.argument));
   }
   const unsigned status = std::array{200u, 429u, 503u}[static_cast<size_t>(worst)];
-  if (request.target.get("format") == "text") return text_reply(status, std::string(status_name(worst)));
   const auto json = [dc = view.options().datacenter](const auto& one) { return local_health_json(one, dc); };
   Reply reply = by_id ? json_reply(json(found.front())) : *list_reply(std::move(found), "", json);
+  if (request.target.get("format") == "text") reply = text_reply(status, std::string(status_name(worst)));
   reply.status = status;
+  reply.headers = fmt::format("X-Consul-Reason: {}\r\n", status_name(worst));
   return reply;
 }
 

@@ -50,6 +50,12 @@ void write_definition(JsonWriter& out, const registry::Check& check) {
   out.optional("Body", probe.body).optional("TLSServerName", probe.tls_server_name);
   out.optional("TLSSkipVerify", probe.tls_skip_verify).optional("Interval", probe.interval);
   out.optional("Timeout", probe.timeout).optional("DeregisterCriticalServiceAfter", check.deregister_after);
+  out.optional("DisableRedirects", probe.disable_redirects);
+  out.optional(probe.kind == CheckKind::Grpc ? "GRPCUseTLS" : "TCPUseTLS", probe.tls);
+  if (probe.headers.empty()) return;
+  out.key("Header").open('{');
+  for (const auto& [name, values] : probe.headers) out.field(name, values);
+  out.close('}');
 }
 
 constexpr std::string_view kNoProxy = R"({"Mode":"","MeshGateway":{},"Expose":{}})";

@@ -8,6 +8,7 @@
 #include <absl/strings/escaping.h>
 
 #include "api/consul/kv.h"
+#include "api/consul/queries.h"
 #include "api/consul/registration.h"
 #include "api/consul/routes.h"
 #include "base/json.h"
@@ -251,6 +252,7 @@ Result<std::vector<TxnOperation>> parse_txn(std::string_view json) {
 
 Result<Reply> run_txn(const Request& request, Draft& draft) {
   const std::vector<TxnOperation> operations = TRY(parse_txn(request.body));
+  TRY(parse_query_options(request.target));
   TxnPlan plan(draft);
   wire::JsonWriter errors;
   for (size_t i = 0; i < operations.size(); ++i) {
