@@ -9,6 +9,7 @@ os.environ.setdefault("GRPC_VERBOSITY", "ERROR")
 
 import pytest
 
+import consul_server
 import harness
 import zookeeper_server
 
@@ -71,6 +72,21 @@ def make_cluster(tmp_path):
 def make_zookeeper(tmp_path):
     """make_zookeeper(size=1, kind=..., **options) does the same with servers for ZooKeeper clients."""
     yield from _maker(zookeeper_server, tmp_path, "z")
+
+
+@pytest.fixture
+def make_consul(tmp_path):
+    """make_consul(size=1, *flags) does the same with members that serve Consul's clients."""
+    clusters = []
+
+    def make(size=1, *flags):
+        clusters.append(consul_server.cluster(size, tmp_path / f"r{len(clusters)}", *flags))
+        return clusters[-1].start()
+
+    yield make
+    for cluster in clusters:
+        cluster.dispose()
+        _forget(cluster, cluster.directory)
 
 
 def _maker(servers, tmp_path, prefix):

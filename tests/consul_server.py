@@ -83,3 +83,8 @@ def leader_of(members):
         return [server for server in running if server.get("/v1/status/leader").json == server.peer_port.address]
 
     return eventually(leading)[0]
+
+
+def blocked_queries(server):
+    page = call(server.client_port.address, "GET", "/metrics").text
+    return int(page.split("\nwitan_consul_queries ")[1].split()[0])
