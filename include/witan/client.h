@@ -181,6 +181,7 @@ class WITAN_API Client {
  private:
   friend class Cache;
   friend class Group;
+  friend class Registry;
   friend class Session;
   std::shared_ptr<library::Engine> engine_;
 };

@@ -31,6 +31,7 @@ class WITAN_API Session {
   friend class Counter;
   friend class Election;
   friend class Mutex;
+  friend class Registration;
   friend class Transaction;
   std::shared_ptr<library::SessionState> state_;
 };

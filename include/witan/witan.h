@@ -8,6 +8,7 @@
 #include "witan/group.h"
 #include "witan/holding.h"
 #include "witan/mutex.h"
+#include "witan/registry.h"
 #include "witan/result.h"
 #include "witan/session.h"
 #include "witan/wait.h"

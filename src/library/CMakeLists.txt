@@ -1,11 +1,11 @@
 witan_module(
   NAME library
   SOURCES boot_clock.cc cache.cc client.cc client_config.cc counter.cc election.cc engine.cc group.cc lease_stops.cc mutex.cc
-          session.cc testing.cc transaction.cc
+          registry.cc session.cc testing.cc transaction.cc
   HEADERS boot_clock.h client_config.h engine.h lease_stops.h session_state.h transaction_state.h watch_state.h
-  TESTS cache_test.cc client_config_test.cc counter_test.cc library_test.cc
-  ALONE cache_test.cc counter_test.cc library_test.cc
-  DEPS base env client os
+  TESTS cache_test.cc client_config_test.cc counter_test.cc library_test.cc registry_test.cc
+  ALONE cache_test.cc counter_test.cc library_test.cc registry_test.cc
+  DEPS base env registry client os
   LIBS Threads::Threads)
 
 if(TARGET library_test)
