@@ -367,7 +367,7 @@ def test_examples_of_the_help_run(subject, tmp_path):
     program.chmod(0o755)
     path = {"PATH": f"{tmp_path}:{os.environ['PATH']}"}
     count = 0
-    for command in ("put", "get", "watch", "delete", "lock", "elect"):
+    for command in ("put", "get", "watch", "delete", "lock", "elect", "services"):
         text = subprocess.run([harness.require_witan(), command, "--help"], capture_output=True, text=True).stdout
         for example in re.findall(r"^  (witan .*)$", text.partition("Examples:")[2], flags=re.M):
             done = subprocess.run(["timeout", "2", "bash", "-c", example], env=os.environ | path, capture_output=True,

@@ -1,10 +1,10 @@
 witan_module(
   NAME cli
   SOURCES client_command.cc ending.cc hold.cc key_text.cc keys.cc program.cc query_cluster.cc send_requests.cc
-          signal_queue.cc status.cc watchdog.cc
+          services.cc signal_queue.cc status.cc watchdog.cc
   HEADERS actions.h client_command.h ending.h key_text.h program.h send_requests.h signal_queue.h status.h watchdog.h
   TESTS key_text_test.cc program_test.cc status_test.cc
-  DEPS base env wire proto os library
+  DEPS base env wire proto registry os library
   LIBS absl::strings)
 
 if(TARGET witan_cli)

@@ -15,6 +15,7 @@ int act(const Client& client, const ClientCommand& command, const Delete& option
 int act(const Client& client, const ClientCommand& command, const WatchKeys& options);
 int act(const Client& client, const ClientCommand& command, const Observe& options);
 int act(const Client& client, const ClientCommand& command, const Hold& options);
+int act(const Client& client, const ClientCommand& command, const ListServices& options);
 
 // Prints "witan: cannot <task>: <error>", with the endpoints and the next step if no server answered. Returns kError.
 int fail_with(const ClientCommand& command, std::string_view task, const Error& error);

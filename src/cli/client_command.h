@@ -16,7 +16,8 @@ enum ExitCode : int {
   kDone = 0,
   kError = 1,
   kUsage = 2,
-  kMissing = 4,          // 3 is used by `witan status`
+  kUnreadable = 3,  // `witan status` also uses 3 for problems
+  kMissing = 4,
   kNotObtained = 124,    // as `timeout` does
   kLost = 125,           // what was held was lost, and the program was stopped
   kNotExecutable = 126,  // this and the next code are those of shells
@@ -67,10 +68,16 @@ struct Observe {
   std::string name;
 };
 
+// `witan services`.
+struct ListServices {
+  std::string name;       // empty: all services
+  bool problems = false;  // print the unreadable keys instead
+};
+
 struct ClientCommand {
   Connection connection{};
   bool json = false;  // print objects of JSON, one a line
-  std::variant<Get, Put, Delete, WatchKeys, Hold, Observe> action{};
+  std::variant<Get, Put, Delete, WatchKeys, Hold, Observe, ListServices> action{};
 };
 
 // Runs the command and returns the exit code of the process. Called once, on the main thread, before other threads are

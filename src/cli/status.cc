@@ -53,20 +53,6 @@ std::string error_text(const ClusterStatus& cluster, const std::string& error) {
                      member == cluster.members.end() ? "member " + id : name_of(*member));
 }
 
-std::string table(const std::vector<std::vector<std::string>>& rows) {
-  std::vector<size_t> widths;
-  for (const auto& row : rows) {
-    widths.resize(std::max(widths.size(), row.size()));
-    for (size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], row[i].size());
-  }
-  std::string out;
-  for (const auto& row : rows) {
-    for (size_t i = 0; i + 1 < row.size(); ++i) out += fmt::format("{:<{}}  ", row[i], widths[i]);
-    out += row.back() + "\n";
-  }
-  return out;
-}
-
 std::string member_json(const ClusterStatus& cluster, const MemberStatus& member) {
   std::string out = fmt::format(R"({{"id":{},"name":{},"address":{},"reachable":{},"role":{})",
                                 json_string(hex(member.id.value)), json_string(member.name),
@@ -115,6 +101,20 @@ void add_member_problems(const ClusterStatus& cluster, std::vector<std::string>&
 }
 
 }  // namespace
+
+std::string table(const std::vector<std::vector<std::string>>& rows) {
+  std::vector<size_t> widths;
+  for (const auto& row : rows) {
+    widths.resize(std::max(widths.size(), row.size()));
+    for (size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], row[i].size());
+  }
+  std::string out;
+  for (const auto& row : rows) {
+    for (size_t i = 0; i + 1 < row.size(); ++i) out += fmt::format("{:<{}}  ", row[i], widths[i]);
+    out += row.back() + "\n";
+  }
+  return out;
+}
 
 const MemberStatus* ClusterStatus::leader() const {
   const MemberStatus* newest = nullptr;  // a deposed leader may still report itself

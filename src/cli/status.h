@@ -67,4 +67,7 @@ std::string json_of(const ClusterStatus& cluster);
 // Queries the endpoints, and then all other members that they report. Blocks for a few seconds at most.
 ClusterStatus query_cluster(const std::vector<env::Address>& endpoints);
 
+// Returns one line for each row, with aligned columns. No row may be empty.
+std::string table(const std::vector<std::vector<std::string>>& rows);
+
 }  // namespace witan::cli

@@ -14,8 +14,8 @@ constexpr std::string_view kExitCodesHelp = R"(Exit codes:
   0    done
   1    an error, which is printed
   2    wrong usage
-  3    status: the cluster serves its clients, but has a problem
-  4    get, delete: the key does not exist
+  3    status: the cluster serves its clients, but has a problem; services --problems: a key is unreadable
+  4    get, delete: the key does not exist; services: the service has no instance
   124  lock, elect: the wait ended before the lock or the leadership was obtained
   125  lock, elect: the lock or the leadership was lost, and the program was stopped
   126  lock, elect: the program cannot be executed
@@ -88,6 +88,15 @@ constexpr std::string_view kElectHelp = R"(Examples:
       prints the value of the leader and of each later leader until Ctrl-C
 
 `etcdctl elect` and etcd's Go package `concurrency` take part in the same elections.
+)";
+
+constexpr std::string_view kServicesHelp = R"(Examples:
+  witan services
+      prints each instance with its address, its health, and the members that run its checks
+  witan services --json
+      prints an object for each instance, which also has its tags, its key and the output of its checks
+  witan services --problems
+      prints each key of the registry that readers skip, a tab and the reason
 )";
 
 Result<Duration> read_duration(std::string_view flag, const std::string& text, Duration least) {
@@ -174,7 +183,11 @@ std::vector<const CLI::App*> ClientCommands::declare(CLI::App& app) {
   CLI::Option* value =
       elect->add_option("--value", value_, "tells others how to reach this leader (default: host name)");
   elect->add_flag("--observe", observe_, "do not take part; print the value of each leader")->excludes(value);
-  return {get, put, erase, watch, lock, elect};
+
+  CLI::App* services = add(app, "services", "Print the instances of services and their health.", kServicesHelp);
+  CLI::Option* service = services->add_option("NAME", key_, "the service (default: all)");
+  services->add_flag("--problems", problems_, "print the unreadable keys of the registry")->excludes(service);
+  return {get, put, erase, watch, lock, elect, services};
 }
 
 void ClientCommands::take_program(std::vector<std::string>& arguments) {
@@ -204,7 +217,7 @@ Result<cli::ClientCommand> ClientCommands::read(const CLI::App& command) const {
   cli::ClientCommand out{.connection = connection_, .json = json_};
   out.connection.options.timeout = TRY(read_duration("--timeout", timeout_, milliseconds(1)));
   // An empty prefix matches all keys. `delete` refuses it, because an unset variable in a script must not delete them.
-  const bool may_be_empty = prefix_ && name != "delete";
+  const bool may_be_empty = (prefix_ && name != "delete") || name == "services";
   if (key_.empty() && !may_be_empty) return fail(Code::Invalid, "the first argument must not be empty");
   if (name == "get") {
     out.action = cli::Get{.key = key_, .prefix = prefix_, .keys_only = keys_only_};
@@ -215,6 +228,8 @@ Result<cli::ClientCommand> ClientCommands::read(const CLI::App& command) const {
     out.action = cli::Delete{.key = key_, .prefix = prefix_};
   } else if (name == "watch") {
     out.action = cli::WatchKeys{.key = key_, .prefix = prefix_, .from = from_};
+  } else if (name == "services") {
+    out.action = cli::ListServices{.name = key_, .problems = problems_};
   } else if (observe_) {
     if (program_) return fail(Code::Invalid, "--observe only prints the leaders: remove the program");
     out.action = cli::Observe{.name = key_};

@@ -1,4 +1,4 @@
-// ClientCommands: the arguments of the commands that use a running cluster: get, put, delete, watch, lock and elect.
+// ClientCommands: the arguments of the commands that use a running cluster, such as get, lock and services.
 #pragma once
 
 #include <cstdint>
@@ -52,6 +52,7 @@ class ClientCommands {
   std::string ttl_ = "10s";
   std::string wait_;
   bool observe_ = false;
+  bool problems_ = false;
   std::vector<std::string> misplaced_program_;         // see misplaced_program()
   std::optional<std::vector<std::string>> program_{};  // none: there is no --
 };
