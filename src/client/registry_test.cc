@@ -139,6 +139,7 @@ TEST_F(RegistryTest, ForeignInstanceWaitsForEarlierChecks) {
   reader_.network.cut_all();
   etcd_.put("/witan/checks/b/disk", "{}");
   etcd_.compact(etcd_.revision());
+  etcd_.fail_next("Range", Fault::Silence);
   etcd_.put("grpc/web/2", R"({"Addr":"b:2"})");
   EXPECT_EQ(views(), Views{"2 critical;"});
 }
