@@ -84,6 +84,7 @@ LIBRARIES = {
     "unistd.h": "posix",
     "dirent.h": "posix",
     "sched.h": "posix",
+    "spawn.h": "posix",
     "pwd.h": "posix",
     "fcntl.h": "posix",
     "netdb.h": "posix",

@@ -2,6 +2,7 @@ witan_module(
   NAME env
   SOURCES address.cc metrics.cc
   HEADERS address.h connection_counts.h disk.h loop.h machine.h metrics.h network.h once_per_turn.h timer.h turns.h
+          dialer.h launcher.h operation.h
   TESTS env_test.cc metrics_test.cc turns_test.cc
   DEPS base
   PUBLIC_LIBS absl::btree)

@@ -1,6 +1,5 @@
 #include "os/listener.h"
 
-#include <sys/resource.h>
 #include <sys/socket.h>
 #include <unistd.h>
 
@@ -17,6 +16,7 @@
 
 #include "os/descriptor.h"
 #include "os/loop_impl.h"
+#include "os/resources.h"
 #include "os/stream.h"
 
 namespace witan::os {
@@ -30,14 +30,6 @@ constexpr int kAcceptsPerTurn = 64;
 constexpr Duration kFirstBackOff = milliseconds(20);
 constexpr Duration kMaxBackOff = seconds(1);
 constexpr Duration kRefusalWarningInterval = seconds(10);
-
-// Returns the lowest descriptor that an accepted connection may not have. The kernel assigns the lowest free number, so
-// connections below this bound leave `spare` descriptors to the rest of the process, whatever other listeners accept.
-int descriptor_limit(size_t spare) {
-  rlimit limit{};
-  if (spare == 0 || getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur > INT_MAX) return INT_MAX;
-  return static_cast<int>(limit.rlim_cur - std::min<rlim_t>(limit.rlim_cur, spare));
-}
 
 // State shared by the Listener, the acceptor's loop and the posts that carry new connections to their loops.
 struct Accepting {

@@ -17,13 +17,12 @@
 
 #include "os/loop_impl.h"
 #include "os/network.h"
+#include "os/resources.h"
 
 namespace witan::os {
 namespace asio = boost::asio;
 
 namespace {
-
-constexpr size_t kMaxLookUps = 64;  // at the same time; each has a thread
 
 // True if a socket of this machine can be bound to the address.
 bool is_ours(const std::string& address) {
@@ -43,7 +42,8 @@ Result<Addresses> look_up_host(const std::string& host) {
   hints.ai_socktype = SOCK_STREAM;
   addrinfo* found = nullptr;
   const int error = ::getaddrinfo(host.c_str(), nullptr, &hints, &found);
-  if (error != 0) return fail(Code::NotFound, ::gai_strerror(error));
+  const bool shortage = error == EAI_MEMORY || (error == EAI_SYSTEM && is_shortage(errno));
+  if (error != 0) return fail(shortage ? Code::Exhausted : Code::NotFound, ::gai_strerror(error));
   const std::unique_ptr<addrinfo, void (*)(addrinfo*)> owner(found, ::freeaddrinfo);
   Addresses out;
   for (const addrinfo* one = found; one != nullptr; one = one->ai_next) {
@@ -62,6 +62,7 @@ struct Names::State {
   };
 
   LookUp look_up;
+  NamesOptions options;
   mutable std::mutex mutex;
   std::map<std::string, std::vector<Waiter>> pending;  // guarded by mutex, like the members below
   std::map<std::string, Addresses> known;
@@ -72,7 +73,7 @@ struct Names::State {
     {
       const std::lock_guard lock(mutex);
       if (closed) return;
-      if (result) known[host] = *result;
+      if (result && options.remember) known[host] = *result;
       waiters = std::move(pending.extract(host).mapped());
     }
     for (Waiter& waiter : waiters) {
@@ -81,7 +82,8 @@ struct Names::State {
   }
 };
 
-Names::Names(LookUp look_up) : state_(std::make_shared<State>()) {
+Names::Names(LookUp look_up, NamesOptions options) : state_(std::make_shared<State>()) {
+  state_->options = options;
   state_->look_up = look_up ? std::move(look_up) : look_up_host;
 }
 
@@ -97,7 +99,7 @@ void Names::find(Loop& loop, const std::string& host, Done done) {
     const auto [at, is_first] = state_->pending.try_emplace(host);
     at->second.push_back({.handle = loop.impl().handle, .done = std::move(done)});
     if (!is_first) return;
-    if (state_->pending.size() <= kMaxLookUps) {
+    if (state_->pending.size() <= state_->options.max_look_ups) {
       try {
         // A look-up that hangs cannot be cancelled, so its thread is detached.
         std::thread([state = state_, host] { state->finish(host, state->look_up(host)); }).detach();

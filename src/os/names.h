@@ -16,6 +16,11 @@ using Addresses = std::vector<std::string>;  // as text: "127.0.0.1", "fe80::1%e
 // Asks the system's resolver. Blocks until it answers: half a minute and more if a DNS server is silent.
 Result<Addresses> look_up_host(const std::string& host);
 
+struct NamesOptions {
+  size_t max_look_ups = 64;  // at the same time; a further look-up fails with Exhausted
+  bool remember = true;      // keeps each result for last_known(), so the number of hosts must be bounded
+};
+
 // Resolves host names, each on a detached thread of its own, so that a name without an answer does not delay the
 // others. Thread-safe.
 class Names {
@@ -23,7 +28,7 @@ class Names {
   using LookUp = std::function<Result<Addresses>(const std::string& host)>;  // blocks; called on many threads
   using Done = Function<void(Result<Addresses>)>;
 
-  explicit Names(LookUp look_up);
+  explicit Names(LookUp look_up, NamesOptions options = {});
   ~Names();  // drops the callbacks of pending look-ups
   Names(const Names&) = delete;
   Names& operator=(const Names&) = delete;

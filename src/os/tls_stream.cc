@@ -83,6 +83,12 @@ void demand_name(SSL* ssl, const std::string& name) {
   SSL_set_tlsext_host_name(ssl, name.c_str());  // lets a server choose among several certificates
 }
 
+void offer_protocol(SSL* ssl, const std::string& name) {
+  const std::string list = static_cast<char>(name.size()) + name;
+  const auto* const bytes = reinterpret_cast<const unsigned char*>(list.data());
+  CHECK(SSL_set_alpn_protos(ssl, bytes, static_cast<unsigned>(list.size())) == 0);
+}
+
 }  // namespace
 
 // OpenSSL's end of the connection. Received bytes are read in place; encrypted records are sent without joining them.
@@ -150,9 +156,6 @@ Result<std::unique_ptr<const TlsContext>> TlsContext::with_certificates(const Ce
   SSL_CTX* ssl = context->get();
   CHECK(ssl != nullptr && SSL_CTX_set_min_proto_version(ssl, TLS1_2_VERSION) == 1);
   SSL_CTX_set_options(ssl, SSL_OP_NO_RENEGOTIATION);
-  // gRPC servers refuse clients that do not offer HTTP/2 (ALPN, RFC 7301).
-  constexpr std::array<unsigned char, 3> kHttp2 = {2, 'h', '2'};
-  CHECK(SSL_CTX_set_alpn_protos(ssl, kHttp2.data(), kHttp2.size()) == 0);
   // Without this function, OpenSSL would ask for a pass phrase on the terminal.
   SSL_CTX_set_default_passwd_cb(ssl, [](char*, int, int, void*) { return 0; });
 
@@ -181,8 +184,9 @@ TlsStream::TlsStream(env::Loop& loop, std::unique_ptr<env::Connection> below, Ro
   BIO* pipe = TlsPipe::make(*this);
   SSL_set_bio(ssl_, pipe, pipe);
   if (role_.is_client) {
-    SSL_set_verify(ssl_, SSL_VERIFY_PEER, nullptr);
+    SSL_set_verify(ssl_, role_.verify ? SSL_VERIFY_PEER : SSL_VERIFY_NONE, nullptr);
     if (uses_certificates()) demand_name(ssl_, role_.server_name);
+    if (uses_certificates() && !role_.protocol.empty()) offer_protocol(ssl_, role_.protocol);
     SSL_set_connect_state(ssl_);
   } else {
     SSL_set_accept_state(ssl_);
@@ -236,7 +240,7 @@ void TlsStream::advance_handshake() {
 
 std::string TlsStream::certificate_error() const {
   const long verdict = SSL_get_verify_result(ssl_);
-  if (verdict != X509_V_OK) {
+  if (role_.verify && verdict != X509_V_OK) {
     return fmt::format("its certificate is not valid for {}: {}", role_.server_name,
                        X509_verify_cert_error_string(verdict));
   }
@@ -260,6 +264,8 @@ void TlsStream::fail_handshake(Code code, std::string why) {
 
 void TlsStream::on_bytes(std::string_view bytes) {
   if (state_ == State::Ended) return;
+  if (bytes.size() > role_.input_left) return on_closed("the peer sent too many bytes");
+  role_.input_left -= bytes.size();
   if (state_ == State::Handshake && !std::exchange(has_received_, true) && is_plain(bytes)) {
     if (uses_certificates()) return fail_handshake(Code::Unavailable, "it speaks without TLS: use http://");
     Chain answer;

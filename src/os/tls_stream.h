@@ -54,6 +54,10 @@ class TlsStream final : public env::Connection, private env::ConnectionHandler {
     size_t offered = 0;         // index of the key that this end offers
     bool unknown_key = false;   // the other end offered a key that this one does not have
     std::string server_name{};  // name or IP address that the server's certificate must contain
+    bool verify = true;         // false: a client accepts every certificate
+    // Offered by ALPN (RFC 7301), with certificates only; empty: none. gRPC servers refuse clients without "h2".
+    std::string protocol = "h2";
+    uint64_t input_left = UINT64_MAX;  // the connection ends if more encrypted bytes arrive
   };
 
   TlsStream(env::Loop& loop, std::unique_ptr<env::Connection> below, Role role);

@@ -1,0 +1,154 @@
+#include "os/dialer.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "base/guard.h"
+#include "env/timer.h"
+#include "os/names.h"
+#include "os/resources.h"
+#include "os/stream.h"
+#include "os/tls_stream.h"
+
+namespace witan::os {
+namespace {
+
+constexpr Duration kNextAddressAfter = seconds(2);  // if a host has a further address
+constexpr uint64_t kMaxDialedTlsBytes = 4 << 20;
+
+class SystemDialer final : public env::Dialer {
+ public:
+  // A look-up opens sockets without a check of the limit, so look-ups get only a small part of the spare descriptors.
+  SystemDialer(Loop& loop, size_t spare)
+      : loop_(loop), descriptors_(descriptor_limit(spare)),
+        names_(nullptr, {.max_look_ups = std::max<size_t>(spare / 8, 2), .remember = false}) {}
+
+  std::unique_ptr<env::Operation> dial(env::Address address, std::optional<env::DialTls> tls, Done done) override;
+  size_t capacity() const override { return std::max(descriptor_limit(1) / 4, 1); }
+
+ private:
+  class Dial;
+
+  // Created at the first use, because reading the system's authorities takes many milliseconds.
+  Result<const TlsContext*> tls_context() {
+    if (!tls_context_) tls_context_ = TRY(TlsContext::with_certificates({}));
+    return tls_context_.get();
+  }
+
+  Loop& loop_;
+  const int descriptors_;
+  const NetworkOptions stream_options_{};
+  Names names_;  // not shared with a Network, so that slow names of clients do not block the names of members
+  std::unique_ptr<const TlsContext> tls_context_;
+};
+
+class SystemDialer::Dial final : public env::Operation {
+ public:
+  Dial(SystemDialer& dialer, env::Address address, std::optional<env::DialTls> tls, Dialer::Done done)
+      : dialer_(dialer), loop_(dialer.loop_), address_(std::move(address)), tls_(std::move(tls)),
+        done_(std::move(done)) {
+    resolve();
+  }
+
+ private:
+  using ErrorCode = boost::system::error_code;
+
+  static bool is_name(const std::string& text) { return !text.empty() && text.size() <= 255 && !text.contains('\0'); }
+
+  void resolve() {
+    if (!is_name(address_.host) || (tls_ && !is_name(tls_->server_name))) {
+      return finish(fail(Code::Invalid, "invalid host name"));
+    }
+    ErrorCode not_literal;
+    boost::asio::ip::make_address(address_.host, not_literal);
+    if (!not_literal) return on_resolved(Addresses{address_.host});
+    dialer_.names_.find(loop_, address_.host,
+                        guard_.wrap([this](Result<Addresses> found) { on_resolved(std::move(found)); }));
+  }
+
+  void on_resolved(Result<Addresses> found) {
+    if (!found) {
+      return finish(fail(found.error().code, fmt::format("lookup {}: {}", address_.host, found.error().message)));
+    }
+    addresses_ = std::move(*found);
+    connect_next();
+  }
+
+  void connect_next() {
+    ErrorCode error;
+    socket_.close(error);
+    endpoint_ = {boost::asio::ip::make_address(addresses_[tried_++], error), address_.port};
+    if (!error) socket_.open(endpoint_.protocol(), error);
+    if (!error && socket_.native_handle() >= dialer_.descriptors_) {
+      socket_.close(error);
+      error = boost::asio::error::no_descriptors;
+    }
+    if (error) return on_error(error);
+    if (tried_ < addresses_.size()) timer_.start(kNextAddressAfter, [this] { connect_next(); });
+    socket_.async_connect(endpoint_, guard_.wrap([this, attempt = tried_](const ErrorCode& result) {
+      if (attempt != tried_) return;
+      const Loop::Impl::Turn turn(loop_.impl());
+      timer_.cancel();
+      result ? on_error(result) : on_connected();
+    }));
+  }
+
+  void on_error(const ErrorCode& error) {
+    // EADDRNOTAVAIL reports that no local port is free. For IPv6, the usual cause is that IPv6 is switched off.
+    const bool shortage = is_shortage(error.value()) || (error.value() == EADDRNOTAVAIL && endpoint_.address().is_v4());
+    if (!shortage && tried_ < addresses_.size()) return connect_next();
+    finish(fail(shortage ? Code::Exhausted : Code::Unavailable,
+                "connect: " + (error.value() == ECONNREFUSED ? "connection refused" : error.message())));
+  }
+
+  void on_connected() {
+    connection_ = std::make_unique<Stream>(loop_, std::move(socket_), dialer_.stream_options_);
+    if (!tls_) return finish({});
+    const Result<const TlsContext*> context = dialer_.tls_context();
+    if (!context) return finish(fail(Code::Exhausted, context.error().message));
+    TlsStream::Role role{.context = **context,
+                         .is_client = true,
+                         .server_name = tls_->server_name,
+                         .verify = tls_->verify,
+                         .protocol = tls_->protocol,
+                         .input_left = kMaxDialedTlsBytes};
+    auto stream = std::make_unique<TlsStream>(loop_, std::move(connection_), std::move(role));
+    stream->start_handshake({}, [this](Result<> result) { finish(std::move(result)); });
+    connection_ = std::move(stream);
+  }
+
+  // Posts the result, because neither the constructor nor the callback of a handshake may destroy this object.
+  void finish(Result<> result) {
+    loop_.post(guard_.wrap([this, result = std::move(result)] {
+      Dialer::Done done = std::move(done_);
+      result ? done(std::move(connection_)) : done(result.error());
+    }));
+  }
+
+  SystemDialer& dialer_;
+  Loop& loop_;
+  const env::Address address_;
+  const std::optional<env::DialTls> tls_;
+  Dialer::Done done_;
+  Addresses addresses_;
+  size_t tried_ = 0;  // <= addresses_.size()
+  boost::asio::ip::tcp::endpoint endpoint_;
+  boost::asio::ip::tcp::socket socket_{loop_.impl().context};
+  std::unique_ptr<env::Connection> connection_;
+  env::Timer timer_{loop_};
+  Guard guard_;
+};
+
+std::unique_ptr<env::Operation> SystemDialer::dial(env::Address address, std::optional<env::DialTls> tls, Done done) {
+  return std::make_unique<Dial>(*this, std::move(address), std::move(tls), std::move(done));
+}
+
+}  // namespace
+
+std::unique_ptr<env::Dialer> make_dialer(env::Loop& loop, size_t spare_descriptors) {
+  return std::make_unique<SystemDialer>(dynamic_cast<Loop&>(loop), spare_descriptors);
+}
+
+}  // namespace witan::os

@@ -1,0 +1,16 @@
+// env::Launcher over posix_spawn.
+#pragma once
+
+#include <cstddef>
+#include <memory>
+
+#include "env/launcher.h"
+#include "env/loop.h"
+
+namespace witan::os {
+
+// A program inherits the environment and the directory of this process, but no descriptor and no setting of a signal.
+// `spare_descriptors` is as in NetworkOptions.
+std::unique_ptr<env::Launcher> make_launcher(env::Loop& loop, size_t spare_descriptors);
+
+}  // namespace witan::os
