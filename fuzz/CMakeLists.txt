@@ -1,6 +1,7 @@
 # One libFuzzer target for each decoder. The corpus of each target is corpus/<name>/.
 witan_fuzzer(NAME grpc_connection SOURCES grpc_connection_fuzz.cc DEPS wire)
 witan_fuzzer(NAME http1 SOURCES http1_fuzz.cc DEPS wire)
+witan_fuzzer(NAME http1_client SOURCES http1_client_fuzz.cc DEPS wire)
 witan_fuzzer(NAME peer_frame SOURCES peer_frame_fuzz.cc DEPS peer env/testing)
 witan_fuzzer(NAME snapshot_file SOURCES snapshot_file_fuzz.cc DEPS wal env/testing)
 witan_fuzzer(NAME wal_recovery SOURCES wal_recovery_fuzz.cc ../src/wal/testing/model_log.cc DEPS wal env/testing)

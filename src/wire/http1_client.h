@@ -1,0 +1,71 @@
+// The client's side of HTTP/1: URLs, requests and responses. A connection carries one request.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "base/result.h"
+
+namespace witan::wire {
+
+struct HttpUrl {
+  bool tls = false;
+  std::string credentials;  // "user:password", decoded; may be empty
+  std::string authority;    // host and port as they were written
+  std::string host;         // in lower case, without brackets; empty in "http://:80"
+  uint16_t port = 0;
+  std::string target;  // path and query; begins with '/', and has only visible ASCII characters
+};
+
+// Errors: Invalid.
+Result<HttpUrl> parse_http_url(std::string_view text);
+// Resolves the value of a Location header (RFC 3986, 5.2). Errors: Invalid.
+Result<HttpUrl> resolve_http_url(const HttpUrl& base, std::string_view reference);
+
+struct Http1Call {
+  std::string method;
+  HttpUrl url;
+  std::vector<std::pair<std::string, std::string>> headers;
+  std::string body;
+
+  // Adds the header unless the call has a header of this name.
+  void set_default(std::string_view name, std::string_view value);
+  void erase_header(std::string_view name);
+};
+
+// Replaces the headers that delimit a message, and takes the defaults of Host and Authorization from the URL. Errors:
+// Invalid, for a method or a header that could inject a line.
+Result<std::string> encode_http1_call(Http1Call call);
+
+struct Http1Answer {
+  unsigned status = 0;  // 0 until the header is complete and valid
+  std::string reason;
+  std::string location;
+  std::string body;  // the first bytes
+};
+
+// Decodes one response in bounded memory, and skips interim responses (1xx).
+class Http1AnswerDecoder {
+ public:
+  static constexpr size_t kMaxHeader = 32 << 10;  // of all responses together; also limits a trailer
+
+  // `method` is the method of the request. Bytes of the body after the first `kept_body` are discarded.
+  Http1AnswerDecoder(std::string_view method, size_t kept_body);
+  ~Http1AnswerDecoder();
+
+  // Returns true if the response is complete. A body without a length ends only with its connection. Must not be called
+  // again after true or an error. Errors: Invalid.
+  Result<bool> feed(std::string_view bytes);
+  const Http1Answer& answer() const;
+
+ private:
+  class Impl;
+  std::unique_ptr<Impl> impl_;
+};
+
+}  // namespace witan::wire
