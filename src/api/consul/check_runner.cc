@@ -11,7 +11,6 @@ namespace {
 constexpr Duration kCheckerTtl = seconds(5);
 constexpr Duration kShortestInterval = seconds(1);
 constexpr Duration kDefaultInterval = seconds(10);
-constexpr size_t kProbesAtOnce = 4096;  // each has a socket and a buffer; further probes wait
 
 }  // namespace
 
@@ -84,12 +83,16 @@ void CheckRunner::enlist() {
                  guard_.wrap([this](const Result<>&) { enlist_timer_.start(kCheckerTtl / 5, [this] { enlist(); }); }));
 }
 
+bool CheckRunner::is_mine(const registry::Check& check) const {
+  if (check.probe.kind == registry::CheckKind::Script) return scripts_.contains(check.source.key);
+  return check.probe.uses_network() && checker_of(check, checkers_) == live_.view().options().name;
+}
+
 void CheckRunner::examine(const std::string& key) {
   const registry::CheckPtr check = live_.view().catalog().check_at(key);
-  bool mine = check && check->probe.kind == registry::CheckKind::Script && scripts_.contains(key);
+  const bool mine = check && is_mine(*check);
   probed_.erase(key);
   if (check && check->probe.uses_network()) {
-    mine = checker_of(*check, checkers_) == live_.view().options().name;
     probed_.insert(key);
     if (!enlisted_) enlist();
   }
@@ -117,7 +120,7 @@ void CheckRunner::wait(Job& job, Duration delay) {
 
 void CheckRunner::start_due() {
   const View& view = live_.view();
-  for (; !due_.empty() && running_ < kProbesAtOnce; due_.pop_front()) {
+  for (; !due_.empty() && running_ < capacity_; due_.pop_front()) {
     const std::shared_ptr<Job> job = due_.front().lock();
     if (!job) continue;
     const registry::Check& check = *job->check;
@@ -138,6 +141,11 @@ void CheckRunner::on_result(Job& job, ProbeResult result) {
   const registry::Probe& probe = job.check->probe;
   const Duration interval =
       probe.interval == Duration::zero() ? kDefaultInterval : std::max(probe.interval, kShortestInterval);
+  if (!result.conclusive) {
+    // The delay is random, so that a lasting shortage does not always hit the same checks.
+    const int64_t longest = std::min(interval, kDefaultInterval).count();
+    return wait(job, Duration(rng_.between(longest / 2, longest)));
+  }
   const std::optional<registry::Status> status = job.streak.add(probe, result.status);
   // A failure does not improve a critical check to a warning.
   const bool improves_by_failure = status != result.status && job.check->status == registry::Status::Critical;
@@ -145,9 +153,11 @@ void CheckRunner::on_result(Job& job, ProbeResult result) {
       !is_worth_writing(live_.view(), *job.check, *status, result.output, loop_.wall())) {
     return wait(job, interval);
   }
-  // The job ends if its check is deleted, changed or moved. Its result is then dropped.
-  auto plan = [&job, alive = job.guard.watch(), status, output = std::move(result.output)](Draft& draft) -> Result<> {
-    if (!alive.expired()) report(draft, *job.check, *status, output);
+  // The job ends if its check is deleted, changed or moved. Its result is then dropped. The job of a moved check
+  // lives until the rescan reaches its key, so the plan checks the assignment again.
+  auto plan = [this, &job, alive = job.guard.watch(), status,
+               output = std::move(result.output)](Draft& draft) -> Result<> {
+    if (!alive.expired() && is_mine(*job.check)) report(draft, *job.check, *status, output);
     return {};
   };
   committer_.run(std::move(plan), job.guard.wrap([this, &job, interval](const Result<>&) { wait(job, interval); }));

@@ -50,6 +50,7 @@ class CheckRunner final : private ViewObserver {
 
   void read_checkers();
   void enlist();
+  bool is_mine(const registry::Check& check) const;
   void examine(const std::string& key);
   void wait(Job& job, Duration delay);
   void start_due();
@@ -59,6 +60,7 @@ class CheckRunner final : private ViewObserver {
   LiveView& live_;
   Committer& committer_;
   Prober& prober_;
+  const size_t capacity_ = prober_.capacity();
   Rng rng_;
   registry::Catalog::Map<registry::Texts> scripts_;
   std::vector<std::string> checkers_;

@@ -17,7 +17,8 @@ struct ProbeRequest {
 
 struct ProbeResult {
   registry::Status status = registry::Status::Critical;
-  std::string output;  // in Consul's words; at most a few kilobytes
+  std::string output;      // in Consul's words; at most a few kilobytes
+  bool conclusive = true;  // false: this member lacked a resource, so the status says nothing about the target
 };
 
 // A probe in progress. The destructor ends the probe, and no callback follows.
@@ -32,6 +33,8 @@ class Prober {
   // `done` runs on the caller's loop after this call has returned, at the latest after the probe's timeout. `done` may
   // destroy the ProbeRun.
   virtual std::unique_ptr<ProbeRun> start(ProbeRequest request, Function<void(ProbeResult)> done) = 0;
+  // The number of probes that the caller may run at once. Each probe has a socket and buffers.
+  virtual size_t capacity() const { return 4096; }
 };
 
 }  // namespace witan::api::consul
