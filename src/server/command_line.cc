@@ -11,6 +11,7 @@
 
 #include "server/client_commands.h"
 #include "server/completion.h"
+#include "server/definitions_file.h"
 #include "server/zoo_file.h"
 
 namespace witan::server {
@@ -156,6 +157,12 @@ Result<> read_sasl_users(Config& config, ConfigSources& sources) {
   return {};
 }
 
+Result<> read_consul_definitions(ConsulConfig& consul, ConfigSources& sources) {
+  if (consul.definitions_file.empty()) return {};
+  const std::string contents = TRY(sources.read_file(consul.definitions_file));
+  return read_definitions_file(consul.definitions_file, contents, consul.options);
+}
+
 // Reads the settings of a command. Later sources override earlier ones: file, environment, flags.
 Result<Config> read_config(const Arguments& arguments, const CLI::App& command, ConfigSources& sources) {
   Config config;
@@ -174,6 +181,7 @@ Result<Config> read_config(const Arguments& arguments, const CLI::App& command, 
     TRY(apply_setting(config, setting, text, fmt::format("{} {}", flag, text)));
   }
   TRY(read_sasl_users(config, sources));
+  TRY(read_consul_definitions(config.consul, sources));
   TRY(check(config));
   return config;
 }

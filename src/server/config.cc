@@ -148,6 +148,12 @@ Parsed<void> set_datacenter(Config& config, std::string_view text) {
 // People write a path without its last slash, so the slash is added.
 std::string as_prefix(std::string_view text) { return fmt::format("{}{}", text, text.ends_with('/') ? "" : "/"); }
 
+Parsed<void> set_consul_definitions(Config& config, std::string_view text) {
+  if (text.empty()) return std::unexpected(std::string("expected the path of a file"));
+  config.consul.definitions_file = text;
+  return {};
+}
+
 Parsed<void> set_consul_root(Config& config, std::string_view text) {
   config.consul.options.kv_root = as_prefix(text);
   return {};
@@ -301,6 +307,8 @@ constexpr Setting kSettings[] = {
     {"consul-listen", "ADDRESS|off", "address for clients of Consul's HTTP API (default 127.0.0.1:8500)",
      [](Config& c, std::string_view t) { return set_listen(c.consul.listen, t); }},
     {"consul-datacenter", "NAME", "name of the datacenter; set it on all members (default dc1)", set_datacenter},
+    {"consul-definitions", "FILE",
+     "JSON file with this member's services and checks, which may run scripts (default: none)", set_consul_definitions},
     {"consul-root", "PATH", "prefix of Consul's KV entries; stored for the whole cluster (default /consul)",
      set_consul_root},
     {"consul-min-session-ttl", "DURATION", "minimum TTL of a session of Consul (default 10s)",

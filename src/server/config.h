@@ -74,6 +74,7 @@ struct ConsulConfig {
   std::optional<env::Address> listen = env::Address{.host = "127.0.0.1", .port = 8500};      // none: off
   std::optional<env::Address> dns_listen = env::Address{.host = "127.0.0.1", .port = 8600};  // none: off
   api::consul::Options options;  // serve() sets the name, the address and the seed
+  std::string definitions_file;  // its services and checks are added to `options`; empty: none
 };
 
 struct Config {

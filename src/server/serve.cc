@@ -12,6 +12,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "api/consul/probes.h"
 #include "api/consul/server.h"
 #include "api/etcd/server.h"
 #include "api/zookeeper/front_end.h"
@@ -19,7 +20,9 @@
 #include "env/metrics.h"
 #include "node/node.h"
 #include "os/connection_counts.h"
+#include "os/dialer.h"
 #include "os/disk.h"
+#include "os/launcher.h"
 #include "os/loop.h"
 #include "os/machine.h"
 #include "os/network.h"
@@ -49,10 +52,16 @@ api::etcd::Options etcd_options(const Config& config) {
   return out;
 }
 
+size_t spare_descriptors() { return std::min<size_t>(256, os::raise_open_files() / 4); }
+
 // Client connections leave some file descriptors to others, and member connections leave half of those to files.
 os::NetworkOptions network_options(LogSink& log, size_t share) {
-  const size_t spare = std::min<size_t>(256, os::raise_open_files() / 4);
-  return {.spare_descriptors = spare / share, .log = Logger(&log, "net")};
+  return {.spare_descriptors = spare_descriptors() / share, .log = Logger(&log, "net")};
+}
+
+std::unique_ptr<api::consul::Prober> system_prober(env::Loop& loop, const Logger& log) {
+  const size_t spare = spare_descriptors();
+  return api::consul::make_prober(loop, os::make_dialer(loop, spare), os::make_launcher(loop, spare), log);
 }
 
 std::unique_ptr<os::TlsNetwork> secured(env::Network& network, std::vector<os::ClusterKey> keys, Logger log) {
@@ -303,10 +312,10 @@ MemberProcess::Targets MemberProcess::add_consul() {
   options.seed = Rng(seed_).fork("consul").next();
   ApiLoop& api_loop = *api_loops_.back();
   Targets targets;
-  targets.push_back(api_loop.add(node_->make_client(api_loop.loop()),
-                                 [options, log = log_.named("registry")](env::Loop& loop, node::Client& client) {
-                                   return std::make_unique<api::consul::Server>(loop, client, options, nullptr, log);
-                                 }));
+  targets.push_back(api_loop.add(node_->make_client(api_loop.loop()), [options, log = log_.named("registry")](
+                                                                          env::Loop& loop, node::Client& client) {
+    return std::make_unique<api::consul::Server>(loop, client, options, system_prober(loop, log), log);
+  }));
   return targets;
 }
 

@@ -1,0 +1,22 @@
+#include "server/definitions_file.h"
+
+#include <fmt/format.h>
+
+#include "wire/json.h"
+
+namespace witan::server {
+
+Result<> read_definitions_file(std::string_view path, std::string_view contents, api::consul::Options& options) {
+  const wire::JsonDocument document(contents, wire::JsonDocument::UnknownFields::Refuse);
+  const wire::Json root = document.root();
+  if (root["service"]) options.services.push_back(root["service"].encoded());
+  for (const wire::Json service : root["services"].items()) options.services.push_back(service.encoded());
+  if (root["check"]) options.checks.push_back(root["check"].encoded());
+  for (const wire::Json one : root["checks"].items()) options.checks.push_back(one.encoded());
+  const Result<> valid = document.check();
+  if (valid) return {};
+  return fail(Code::Invalid, fmt::format("{}: {}; expected a JSON object with service, services, check or checks", path,
+                                         valid.error().message));
+}
+
+}  // namespace witan::server
