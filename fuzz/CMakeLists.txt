@@ -3,6 +3,7 @@ witan_fuzzer(NAME consul_api SOURCES consul_api_fuzz.cc ../src/api/consul/testin
              ../src/node/testing/fake_client.cc DEPS api/consul env/testing)
 witan_fuzzer(NAME grpc_connection SOURCES grpc_connection_fuzz.cc DEPS wire)
 witan_fuzzer(NAME http1 SOURCES http1_fuzz.cc DEPS wire)
+witan_fuzzer(NAME http1_client SOURCES http1_client_fuzz.cc DEPS wire)
 witan_fuzzer(NAME peer_frame SOURCES peer_frame_fuzz.cc DEPS peer env/testing)
 witan_fuzzer(NAME snapshot_file SOURCES snapshot_file_fuzz.cc DEPS wal env/testing)
 witan_fuzzer(NAME wal_recovery SOURCES wal_recovery_fuzz.cc ../src/wal/testing/model_log.cc DEPS wal env/testing)
