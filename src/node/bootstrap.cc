@@ -22,7 +22,8 @@ std::string list_cluster(const Options& options) {
 
 Result<> check_own_entry(const Options& options) {
   for (const auto& member : options.initial_cluster) {
-    if (member.name != options.name) continue;
+    // `consul agent` knows only the addresses, and uses them as names until each member has published its name.
+    if (member.name != options.name && "http://" + member.name != options.peer_url) continue;
     if (member.peer_url == options.peer_url) return {};
     return fail(Code::Invalid,
                 fmt::format("--initial-cluster gives {} the address {}, but this member advertises {}; make "
