@@ -43,6 +43,8 @@ struct Options {
   std::optional<std::string> kv_root;
   std::optional<registry::Texts> curator_prefixes;
   std::optional<registry::Texts> endpoint_prefixes;
+  // Also writes default settings. The revision is then at least 2, which Go's test harness for Consul waits for.
+  bool always_store_settings = false;
   // Definitions from the member's own configuration, which it registers at its start. They have the JSON format of
   // /v1/agent/service/register and /v1/agent/check/register. Only these may have scripts.
   registry::Texts services;

@@ -140,8 +140,8 @@ class Server::Impl final : public HttpHandler {
 
   Result<> plan_configuration(Draft& draft) {
     const registry::Settings& stored = draft.view().catalog().settings();
-    draft.get(registry::kSettings);
-    if (const auto wanted = with_options(stored, options_); wanted != stored)
+    const bool missing = !draft.get(registry::kSettings) && options_.always_store_settings;
+    if (const auto wanted = with_options(stored, options_); wanted != stored || missing)
       draft.put(registry::kSettings, encode(wanted));
     const AgentNode node = agent_node(draft.view(), "127.0.0.1");
     const std::vector<Registration> definitions = TRY(parse_definitions(options_));
