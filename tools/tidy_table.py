@@ -86,6 +86,7 @@ LIBRARIES = {
     "sched.h": "posix",
     "pwd.h": "posix",
     "fcntl.h": "posix",
+    "ifaddrs.h": "posix",
     "netdb.h": "posix",
     "poll.h": "posix",
     "signal.h": "posix",
