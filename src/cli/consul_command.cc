@@ -1,0 +1,151 @@
+#include "cli/consul_command.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdio>
+#include <cstring>
+
+#include <fmt/format.h>
+
+#include "api/consul/options.h"
+#include "cli/consul_actions.h"
+#include "os/descriptor.h"
+#include "wire/json.h"
+
+namespace witan::cli {
+namespace {
+
+// The values are those of /v1/agent/self.
+Result<int> consul_version(const ConsulClient&, const GoFlags& flags) {
+  constexpr std::string_view kDate = "1970-01-01T00:00:01Z";
+  const std::string format = flags.text("format", "pretty");
+  if (format == "pretty") {
+    return print_line(
+        fmt::format("Consul v{}\nRevision witan\nBuild Date {}\nProtocol 2 spoken by default, understands 2 to 3",
+                    api::consul::kConsulVersion, kDate));
+  }
+  if (format != "json") return fail(Code::Invalid, "Unknown format: " + format);
+  wire::JsonWriter out;
+  out.open('{').field("Version", api::consul::kConsulVersion).field("Revision", "witan").field("Prerelease", "");
+  out.field("BuildDate", kDate).key("RPC").raw(R"({"Default":2,"Min":2,"Max":3})").close('}');
+  size_t depth = 0;
+  return print_line(wire::indent_json(out.take(), depth));
+}
+
+struct ConsulCommand {
+  std::string_view name;
+  std::string_view arguments;  // one word for each; "..." allows any number
+  std::string_view help;
+  std::string_view flags;
+  ConsulAction* action;
+};
+
+constexpr ConsulCommand kConsulCommands[] = {
+    {"catalog datacenters", "", "Print the name of the datacenter.", "", consul_datacenters},
+    {"catalog nodes", "", "List the nodes, or the nodes of one service.",
+     "detailed service=NAME filter=EXPRESSION near=NODE node-meta=KEY=VALUE", consul_nodes},
+    {"catalog services", "", "List the services, or the services of one node.", "tags node=NAME node-meta=KEY=VALUE",
+     consul_services},
+    {"kv delete", "KEY", "Delete an entry, or all entries with a prefix.", "recurse cas modify-index=N",
+     consul_kv_delete},
+    {"kv export", "[PREFIX]", "Print entries as JSON.", "", consul_kv_export},
+    {"kv get", "KEY", "Print a value, or the entries or keys with a prefix.",
+     "base64 detailed keys recurse separator=TEXT", consul_kv_get},
+    {"kv import", "JSON|@FILE|-", "Write the entries that `kv export` printed.", "prefix=PREFIX", consul_kv_import},
+    {"kv put", "KEY [VALUE|@FILE|-]", "Write an entry.", "base64 flags=N cas modify-index=N acquire release session=ID",
+     consul_kv_put},
+    {"lock", "PREFIX PROGRAM...", "Run a program while a lock is held; -n allows several holders.",
+     "n=N name=TEXT timeout=DURATION try=DURATION monitor-retry=N child-exit-code pass-stdin shell verbose",
+     consul_lock},
+    {"members", "", "List the members of the cluster.", "detailed wan status=NAME|NAME filter=EXPRESSION",
+     consul_members},
+    {"services deregister", "[FILE...]", "Deregister services, by id or from JSON files.", "id=ID", consul_deregister},
+    {"services register", "[FILE...]", "Register services, from flags or from JSON files.",
+     "name=NAME id=ID address=HOST port=N tag=TAG meta=KEY=VALUE kind=KIND", consul_register},
+    {"version", "", "Print the release of Consul that Witan follows.", "format=pretty|json", consul_version},
+};
+
+Result<int> run_consul_action(const ConsulCommand& command, std::span<const std::string> words) {
+  const bool offline = command.action == consul_version;
+  const std::string known = fmt::format("{} {}", command.flags, offline ? "" : kConsulClientFlags);
+  const GoFlags flags = TRY(GoFlags::parse(words, known));
+  if (flags.help) {
+    return print_line(fmt::format("Usage: consul {} [flags] {}\n\n{}\n\n{}", command.name, command.arguments,
+                                  command.help, GoFlags::describe(known)));
+  }
+  const size_t most = words_in(command.arguments).size();
+  if (flags.arguments.size() > most && !command.arguments.contains("...")) {
+    return fail(Code::Invalid, fmt::format("Too many arguments (expected {}, got {})", most, flags.arguments.size()));
+  }
+  if (offline) return command.action({}, flags);
+  return command.action(TRY(in_context("Error connecting to Consul agent", ConsulClient::from(flags))), flags);
+}
+
+int print_consul_usage(std::span<const std::string> words) {
+  std::string text = "Usage: consul COMMAND [-help] [flags] [arguments]\n\nWitan has these commands of Consul:\n";
+  text += fmt::format("  {:21}Run a server.\n", "agent");
+  bool is_group = false;
+  for (const ConsulCommand& command : kConsulCommands) {
+    text += fmt::format("  {:21}{}\n", command.name, command.help);
+    is_group = is_group || (!words.empty() && command.name.starts_with(words[0] + ' '));
+  }
+  const bool asked = !words.empty() && (words.back() == "-h" || words.back().ends_with("-help"));
+  std::fputs(text.c_str(), asked ? stdout : stderr);
+  return asked ? 0 : is_group ? 1 : 127;
+}
+
+}  // namespace
+
+int run_consul_command(std::span<const std::string> words) {
+  if (words.size() == 1 && (words[0] == "-v" || words[0] == "-version" || words[0] == "--version")) {
+    return *consul_version({}, {});
+  }
+  for (const ConsulCommand& command : kConsulCommands) {
+    const std::vector<std::string_view> name = words_in(command.name);
+    if (words.size() < name.size() || !std::equal(name.begin(), name.end(), words.begin())) continue;
+    Result<int> code = run_consul_action(command, words.subspan(name.size()));
+    if (std::ferror(stdout) != 0) code = fail(Code::Io, "Error! The output could not be written");
+    if (!code) std::fprintf(stderr, "%s\n", code.error().message.c_str());
+    return code.value_or(1);
+  }
+  return print_consul_usage(words);
+}
+
+int print_line(std::string_view line) {
+  std::fwrite(line.data(), 1, line.size(), stdout);
+  std::fputc('\n', stdout);
+  std::fflush(stdout);
+  return 0;
+}
+
+int print_columns(const std::vector<std::vector<std::string>>& rows, size_t gap) {
+  std::vector<size_t> widths;
+  for (const auto& row : rows) {
+    widths.resize(std::max(widths.size(), row.size()));
+    for (size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], row[i].size());
+  }
+  for (const auto& row : rows) {
+    std::string line;
+    for (size_t i = 0; i + 1 < row.size(); ++i) line.append(row[i]).append(widths[i] + gap - row[i].size(), ' ');
+    print_line(line + row.back());
+  }
+  return 0;
+}
+
+Result<std::string> read_input(const std::string& path) {
+  const os::Descriptor file(path == "-" ? ::dup(STDIN_FILENO) : ::open(path.c_str(), O_RDONLY | O_CLOEXEC));
+  std::string out;
+  char buffer[1 << 16];
+  while (out.size() <= size_t{1} << 30) {
+    const ssize_t count = file.valid() ? ::read(file.get(), buffer, sizeof buffer) : -1;
+    if (count < 0) return fail(Code::Io, fmt::format("Error! Failed to read file: {}: {}", path, std::strerror(errno)));
+    if (count == 0) return out;
+    out.append(buffer, count);
+  }
+  return fail(Code::Exhausted, fmt::format("Error! Failed to read file: {} is larger than 1 GiB", path));
+}
+
+}  // namespace witan::cli
