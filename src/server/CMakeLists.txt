@@ -2,13 +2,13 @@ witan_module(
   NAME server
   SOURCES api_loop.cc client_commands.cc command_line.cc completion.cc config.cc config_file.cc ignored_zoo_settings.cc import_zookeeper.cc
           node_options.cc properties.cc recover.cc restore.cc sasl_users.cc serve.cc values.cc zoo_file.cc
-          zoo_server.cc zoo_settings.cc zookeeper_info.cc
+          zoo_server.cc zoo_settings.cc zookeeper_info.cc consul_agent.cc consul_config.cc consul_settings.cc
   HEADERS accept_gate.h api_loop.h client_commands.h command_line.h completion.h config.h ignored_zoo_settings.h import_zookeeper.h node_options.h
           properties.h recover.h restore.h sasl_users.h serve.h values.h zoo_file.h zoo_server.h zoo_settings.h
-          zookeeper_info.h
+          zookeeper_info.h consul_agent.h consul_config.h consul_settings.h
   TESTS api_loop_test.cc client_commands_test.cc config_test.cc sasl_users_test.cc zoo_file_test.cc zoo_server_test.cc
-        ../node/testing/fake_client.cc
-  DEPS base env node store wire migrate/zookeeper api/common api/etcd api/zookeeper api/consul os
+        consul_config_test.cc ../node/testing/fake_client.cc
+  DEPS base env node store wire migrate/zookeeper api/common api/etcd api/zookeeper api/consul os cli
   TEST_DEPS env/testing
   LIBS CLI11::CLI11 tomlplusplus::tomlplusplus Threads::Threads)
 
@@ -20,6 +20,8 @@ if(TARGET witan_server)
     set(allocator "")
   endif()
   witan_program(NAME witan SOURCES main.cc DEPS server cli os LIBS ${allocator})
+  add_custom_command(TARGET witan POST_BUILD BYPRODUCTS "${CMAKE_BINARY_DIR}/consul"
+                     COMMAND "${CMAKE_COMMAND}" -E create_symlink witan "${CMAKE_BINARY_DIR}/consul")
   if(TARGET library_test)
     add_dependencies(library_test witan) # which the test starts
   endif()

@@ -149,24 +149,12 @@ Result<> apply_configuration_file(Config& config, std::string path, ConfigSource
   return apply_file(config, path, contents);
 }
 
-Result<> read_sasl_users(Config& config, ConfigSources& sources) {
-  if (config.zookeeper.sasl_file.empty()) return {};
-  const std::string contents = TRY(sources.read_file(config.zookeeper.sasl_file));
-  config.zookeeper.sasl_users = TRY(parse_sasl_users(config.zookeeper.sasl_file, contents));
-  return {};
-}
-
 // Reads the settings of a command. Later sources override earlier ones: file, environment, flags.
 Result<Config> read_config(const Arguments& arguments, const CLI::App& command, ConfigSources& sources) {
   Config config;
   TRY(arguments.zoo_path.empty() ? apply_configuration_file(config, arguments.config_path, sources)
                                  : apply_zoo_file(config, arguments.zoo_path, arguments.defined, sources.read_file));
-  for (const Setting& setting : settings()) {
-    const std::string variable = environment_name(setting.name);
-    const std::optional<std::string> text = sources.environment(variable);
-    if (!text) continue;
-    TRY(apply_setting(config, setting, *text, fmt::format("{}={}", variable, *text)));
-  }
+  TRY(apply_environment(config, sources));
   for (const Setting& setting : settings()) {
     const std::string flag = "--" + std::string(setting.name);
     if (!arguments.given.contains(setting.name) || command.count(flag) == 0) continue;
@@ -432,7 +420,28 @@ Invocation read_with(CLI::App& app, const std::vector<Command>& commands, std::v
 
 }  // namespace
 
+Result<> apply_environment(Config& config, ConfigSources& sources) {
+  for (const Setting& setting : settings()) {
+    const std::string variable = environment_name(setting.name);
+    const std::optional<std::string> text = sources.environment(variable);
+    if (!text) continue;
+    TRY(apply_setting(config, setting, *text, fmt::format("{}={}", variable, *text)));
+  }
+  return {};
+}
+
+Result<> read_sasl_users(Config& config, ConfigSources& sources) {
+  if (config.zookeeper.sasl_file.empty()) return {};
+  const std::string contents = TRY(sources.read_file(config.zookeeper.sasl_file));
+  config.zookeeper.sasl_users = TRY(parse_sasl_users(config.zookeeper.sasl_file, contents));
+  return {};
+}
+
 Invocation read_command_line(std::vector<std::string> arguments, ConfigSources& sources) {
+  // Consul's flags have another syntax, so CLI11 only lists this command.
+  if (!arguments.empty() && arguments[0] == "consul") {
+    return {.consul = std::vector(arguments.begin() + 1, arguments.end())};
+  }
   CLI::App app("Witan: a coordination service for etcd and ZooKeeper clients.", "witan");
   app.footer(fmt::format("{}\n{}", kExamples, kExitCodesHelp));
   const std::string version = fmt::format("witan {}\n", kVersion);
@@ -450,6 +459,8 @@ Invocation read_command_line(std::vector<std::string> arguments, ConfigSources& 
   std::vector<Command> commands = {
       {declare_serve(app, member), run},
       {declare_zookeeper(app, member), run},
+      {app.add_subcommand("consul", "Run a command of Consul: agent, kv, catalog, services, lock, members."),
+       [](const CLI::App&) { return usage_error("consul must be the first argument"); }},
       {declare_import(app, imported), [&](const CLI::App&) { return import_zookeeper(imported, sources); }},
       {declare_restore(app, restored), [&](const CLI::App& it) { return restore(restored, it, sources); }},
       {declare_recover(app, recovered), [&](const CLI::App& it) { return recover(recovered, it, sources); }},

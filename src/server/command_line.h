@@ -21,6 +21,11 @@ struct ConfigSources {
   Function<Result<std::string>(const std::string& path)> read_file;
 };
 
+// Applies the WITAN_ variables of all settings.
+Result<> apply_environment(Config& config, ConfigSources& sources);
+// Reads the file of zookeeper-sasl-users, if this setting is used.
+Result<> read_sasl_users(Config& config, ConfigSources& sources);
+
 // `witan import zookeeper DIR`.
 struct ImportZookeeper {
   std::string data_dir;          // ZooKeeper's dataDir
@@ -59,6 +64,7 @@ struct MakeKey {
 // The parsed command. At most one of the optional members is set; without one, `text` is printed and the process ends.
 struct Invocation {
   std::optional<Config> serve;
+  std::optional<std::vector<std::string>> consul;  // the words after `consul`
   std::optional<ImportZookeeper> import_zookeeper;
   std::optional<Restore> restore;
   std::optional<Recover> recover;

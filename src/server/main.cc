@@ -19,6 +19,7 @@
 #include "os/log.h"
 #include "os/machine.h"
 #include "server/command_line.h"
+#include "server/consul_agent.h"
 #include "server/import_zookeeper.h"
 #include "server/recover.h"
 #include "server/restore.h"
@@ -103,6 +104,7 @@ int run(std::vector<std::string> words) {
   if (invocation.status) return show_status(*invocation.status);
   if (invocation.client) return cli::run(*invocation.client);
   if (invocation.make_key) return make_key(*invocation.make_key);
+  if (invocation.consul) return run_consul(*invocation.consul, sources);
   if (!invocation.serve) return invocation.exit_code;
   const auto log = os::make_log_sink({.format = invocation.serve->log_format, .level = invocation.serve->log_level});
   return serve(*invocation.serve, *log);
@@ -113,7 +115,11 @@ int run(std::vector<std::string> words) {
 
 int main(int argc, char** argv) {
   try {
-    return witan::server::run(std::vector<std::string>(argv + 1, argv + argc));
+    std::vector<std::string> words(argv + 1, argv + argc);
+    // Test harnesses also use names such as consul.linux64.
+    const std::string_view program = argv[0];
+    if (program.substr(program.rfind('/') + 1).starts_with("consul")) words.insert(words.begin(), "consul");
+    return witan::server::run(std::move(words));
   } catch (const std::exception& error) {
     // The standard library throws if there is no memory or no thread; this program's code does not throw.
     std::fprintf(stderr, "witan: %s\n", error.what());
