@@ -149,11 +149,13 @@ Parsed<void> set_datacenter(Config& config, std::string_view text) {
 std::string as_prefix(std::string_view text) { return fmt::format("{}{}", text, text.ends_with('/') ? "" : "/"); }
 
 Parsed<void> set_consul_root(Config& config, std::string_view text) {
+  if (text.empty()) return std::unexpected(std::string("expected a path"));
   config.consul.options.kv_root = as_prefix(text);
   return {};
 }
 
 Parsed<void> set_prefixes(std::optional<registry::Texts>& into, std::string_view text) {
+  if (text.empty()) return std::unexpected(std::string("expected a path"));
   into.emplace();
   if (text != "off") std::ranges::transform(split(text), std::back_inserter(*into), as_prefix);
   return {};
