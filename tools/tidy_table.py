@@ -87,6 +87,7 @@ LIBRARIES = {
     "spawn.h": "posix",
     "pwd.h": "posix",
     "fcntl.h": "posix",
+    "ifaddrs.h": "posix",
     "netdb.h": "posix",
     "poll.h": "posix",
     "signal.h": "posix",
