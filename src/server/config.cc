@@ -145,6 +145,26 @@ Parsed<void> set_datacenter(Config& config, std::string_view text) {
   return {};
 }
 
+Parsed<void> set_domain(std::string& into, std::string_view text) {
+  if (text.ends_with('.')) text.remove_suffix(1);
+  if (text.empty()) return std::unexpected(std::string("expected a domain, such as consul"));
+  into = text;
+  return {};
+}
+
+Parsed<void> set_service_ttls(Config& config, std::string_view text) {
+  auto& ttls = config.consul.options.dns.service_ttl;
+  ttls.clear();
+  for (const std::string_view part : split(text)) {
+    const size_t equals = part.find('=');
+    if (equals == std::string_view::npos || equals == 0) {
+      return std::unexpected(fmt::format("'{}' is not of the form name=duration", part));
+    }
+    ttls[std::string(part.substr(0, equals))] = TRY(parse_duration(part.substr(equals + 1)));
+  }
+  return {};
+}
+
 // People write a path without its last slash, so the slash is added.
 std::string as_prefix(std::string_view text) { return fmt::format("{}{}", text, text.ends_with('/') ? "" : "/"); }
 
@@ -313,6 +333,28 @@ constexpr Setting kSettings[] = {
      [](Config& c, std::string_view t) { return set_prefixes(c.consul.options.endpoint_prefixes, t); }},
     {"dns-listen", "ADDRESS|off", "address for DNS queries, over UDP and TCP (default 127.0.0.1:8600)",
      [](Config& c, std::string_view t) { return set_listen(c.consul.dns_listen, t); }},
+    {"dns-domain", "NAME", "domain of the names in DNS (default consul)",
+     [](Config& c, std::string_view t) { return set_domain(c.consul.options.dns.domain, t); }},
+    {"dns-alt-domain", "NAME", "second domain with the same names (default: none)",
+     [](Config& c, std::string_view t) { return set_domain(c.consul.options.dns.alt_domain, t); }},
+    {"dns-node-ttl", "DURATION", "TTL of the records of nodes (default 0)",
+     [](Config& c, std::string_view t) { return store_parsed(parse_duration(t), c.consul.options.dns.node_ttl); }},
+    {"dns-service-ttl", "NAME=TTL,...", "TTL of the records of services, such as web=5s,db*=1s,*=10s (default 0)",
+     set_service_ttls},
+    {"dns-negative-ttl", "DURATION", "TTL of answers without records (default 0)",
+     [](Config& c, std::string_view t) { return store_parsed(parse_duration(t), c.consul.options.dns.negative_ttl); }},
+    {"dns-only-passing", "true|false", "also leave out instances with a warning (default false)",
+     [](Config& c, std::string_view t) { return set_bool(c.consul.options.dns.only_passing, t); }},
+    {"dns-enable-truncate", "true|false", "mark shortened answers, so that clients retry over TCP (default false)",
+     [](Config& c, std::string_view t) { return set_bool(c.consul.options.dns.enable_truncate, t); }},
+    {"dns-udp-answer-limit", "N", "records in a UDP answer without EDNS, from 1 to 8 (default 3)",
+     [](Config& c, std::string_view t) {
+       return store_parsed(parse_number(t, 1, 8), c.consul.options.dns.udp_answer_limit);
+     }},
+    {"dns-a-record-limit", "N", "addresses of a service in one answer (default 0: no limit)",
+     [](Config& c, std::string_view t) {
+       return store_parsed(parse_number(t, 0, 4096), c.consul.options.dns.a_record_limit);
+     }},
     {"initial-cluster", "N1=ADDRESS,...", "members of a new cluster (default: only this member)", set_initial_cluster},
     {"initial-cluster-state", "new|existing", "create a cluster, or join one that has added this member (default new)",
      set_initial_cluster_state},

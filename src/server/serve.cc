@@ -25,6 +25,7 @@
 #include "os/network.h"
 #include "os/signals.h"
 #include "os/tls_network.h"
+#include "os/udp_socket.h"
 #include "os/worker.h"
 #include "peer/frame.h"
 #include "server/api_loop.h"
@@ -103,6 +104,8 @@ class MemberProcess {
   Targets add_etcd();
   Targets add_zookeeper();
   Targets add_consul();
+  Result<> serve_dns();
+  Targets add_dns();
   void on_ready();
   void on_signal(int number);
   void on_removed(const Error& error);
@@ -129,7 +132,8 @@ class MemberProcess {
   os::ConnectionCounts zookeeper_addresses_;  // connections per client address, over all API loops
   std::vector<std::shared_ptr<api::zookeeper::LoopHandle>> zookeeper_handles_;  // of each API loop
   std::vector<std::unique_ptr<ApiLoop>> api_loops_;
-  os::Machine machine_;  // after api_loops_, because its answers are posted to them
+  api::consul::Server* registry_ = nullptr;  // set and used on the last API loop only
+  os::Machine machine_;                      // after api_loops_, because its answers are posted to them
   env::Metrics metrics_;
   std::vector<std::unique_ptr<env::Listener>> listeners_;
   std::vector<std::string> served_;  // "etcd on 127.0.0.1:2379", for the log
@@ -229,6 +233,7 @@ Result<> MemberProcess::serve_apis() {
   TRY(serve_api("etcd", config_.etcd_listen, &MemberProcess::add_etcd));
   TRY(serve_api("ZooKeeper", config_.zookeeper.listen, &MemberProcess::add_zookeeper));
   TRY(serve_api("Consul", config_.consul.listen, &MemberProcess::add_consul));
+  TRY(serve_dns());
   if (!config_.zookeeper.admin_listen) return {};
   // The AdminServer runs on one loop only.
   std::vector<env::AcceptTarget> admin;
@@ -303,11 +308,34 @@ MemberProcess::Targets MemberProcess::add_consul() {
   options.seed = Rng(seed_).fork("consul").next();
   ApiLoop& api_loop = *api_loops_.back();
   Targets targets;
-  targets.push_back(api_loop.add(node_->make_client(api_loop.loop()),
-                                 [options, log = log_.named("registry")](env::Loop& loop, node::Client& client) {
-                                   return std::make_unique<api::consul::Server>(loop, client, options, nullptr, log);
-                                 }));
+  targets.push_back(api_loop.add(node_->make_client(api_loop.loop()), [this, options, log = log_.named("registry")](
+                                                                          env::Loop& loop, node::Client& client) {
+    auto server = std::make_unique<api::consul::Server>(loop, client, options, nullptr, log);
+    registry_ = server.get();
+    return server;
+  }));
   return targets;
+}
+
+// DNS connections do not wait until the member is ready, because SERVFAIL makes a client ask another member at once.
+MemberProcess::Targets MemberProcess::add_dns() {
+  if (!config_.consul.listen) add_consul();
+  Targets targets;
+  targets.push_back(
+      {.loop = &api_loops_.back()->loop(), .on_accept = [this](std::unique_ptr<env::Connection> connection) {
+         registry_->accept_dns(std::move(connection));
+       }});
+  return targets;
+}
+
+// UDP uses the address of the TCP listener, in which the host name and port 0 are resolved.
+Result<> MemberProcess::serve_dns() {
+  TRY(serve_api("DNS", config_.consul.dns_listen, &MemberProcess::add_dns));
+  if (!config_.consul.dns_listen) return {};
+  env::Loop& loop = api_loops_.back()->loop();
+  auto socket = TRY(os::bind_udp(loop, listeners_.back()->local()));
+  loop.post([this, socket = std::move(socket)]() mutable { registry_->serve_dns(std::move(socket)); });
+  return {};
 }
 
 Result<> MemberProcess::start() {

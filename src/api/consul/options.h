@@ -26,6 +26,10 @@ struct DnsOptions {
   std::map<std::string, Duration> service_ttl;  // by name; a name that ends with '*' is a prefix
   bool only_passing = false;                    // instances with a warning are left out, too
   bool enable_truncate = false;                 // a shortened UDP answer has the flag TC
+  std::string alt_domain;                       // a second domain with the same names; empty: none
+  Duration negative_ttl{};                      // of answers without records
+  size_t udp_answer_limit = 3;                  // records in a UDP answer without EDNS
+  size_t a_record_limit = 0;                    // addresses of a service in any answer; 0: no limit
 };
 
 struct Options {

@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "api/consul/check_runner.h"
+#include "api/consul/dns_server.h"
 #include "api/consul/queries.h"
 #include "api/consul/reaper.h"
 #include "api/consul/registration.h"
@@ -44,6 +45,7 @@ registry::Settings with_options(const registry::Settings& stored, const Options&
 }  // namespace
 
 Result<> check_definitions(const Options& options) {
+  TRY(check_dns_domains(options));
   TRY(parse_definitions(options));
   TRY(registry::decode_settings(encode(with_options({}, options))));
   return {};
@@ -59,7 +61,7 @@ class Server::Impl final : public HttpHandler {
               {.idle = seconds(120), .max_connections = options_.max_connections, .max_body = 4 * kMaxBody}),
         live_(loop, client, options_), encoder_(loop, options_.max_answer_bytes),
         committer_(loop, client, live_, rng_.fork("ids")), queries_(loop, live_, encoder_, http_, rng_.fork("jitter")),
-        reaper_(loop, live_, committer_, log_), configure_timer_(loop) {
+        reaper_(loop, live_, committer_, log_), dns_(loop, live_, rng_.fork("dns")), configure_timer_(loop) {
     if (prober_) runner_.emplace(loop, live_, committer_, *prober_, rng_.fork("probes"));
     configure();
   }
@@ -165,6 +167,7 @@ class Server::Impl final : public HttpHandler {
   Committer committer_;
   Queries queries_;
   Reaper reaper_;
+  DnsServer dns_;
   std::optional<CheckRunner> runner_;
   env::Timer configure_timer_;
   bool configured_ = false;
@@ -178,8 +181,12 @@ Server::~Server() = default;
 
 void Server::accept(std::unique_ptr<env::Connection> connection) { impl_->http_.accept(std::move(connection)); }
 
+void Server::serve_dns(std::unique_ptr<env::DatagramSocket> socket) { impl_->dns_.serve(std::move(socket)); }
+
+void Server::accept_dns(std::unique_ptr<env::Connection> connection) { impl_->dns_.accept(std::move(connection)); }
+
 void Server::stop(Task done) {
-  impl_->http_.stop(std::move(done));
+  impl_->http_.stop([this, done = std::move(done)]() mutable { impl_->dns_.stop(std::move(done)); });
   impl_->queries_.end_all_waits();
 }
 
@@ -192,6 +199,7 @@ void Server::measure(env::MetricPage& page) {
   add(kProbesMetric, impl_->runner_ ? impl_->runner_->size() : 0);
   add(kQueriesMetric, impl_->queries_.size());
   add(kRequestsMetric, impl_->requests_);
+  impl_->dns_.measure(page);
 }
 
 LiveView& Server::live_view() { return impl_->live_; }

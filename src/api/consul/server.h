@@ -1,4 +1,4 @@
-// Server: the registry of a member, with Consul's HTTP API. A member has one Server, on one of its API loops.
+// Server: the registry of a member, with Consul's HTTP API and DNS. A member has one Server, on one of its API loops.
 //
 //   change batches -> LiveView -> View -> Queries -> Encoder -> HttpServer
 //                                  |
@@ -11,12 +11,13 @@
 #include "api/consul/options.h"
 #include "api/consul/prober.h"
 #include "base/log.h"
+#include "env/datagram_socket.h"
 
 namespace witan::api::consul {
 
 class LiveView;
 
-// Checks the prefixes, services and checks of `options`. Error: Invalid, with the value and the reason.
+// Checks the domains, prefixes, services and checks of `options`. Error: Invalid, with the value and the reason.
 Result<> check_definitions(const Options& options);
 
 class Server final : public FrontEnd {
@@ -31,7 +32,10 @@ class Server final : public FrontEnd {
   void stop(Task done) override;
   void measure(env::MetricPage& page) override;
 
-  // For the DNS server, which answers from the same view.
+  // Serve DNS over UDP and TCP. Both may be called before the member is ready.
+  void serve_dns(std::unique_ptr<env::DatagramSocket> socket);
+  void accept_dns(std::unique_ptr<env::Connection> connection);
+
   LiveView& live_view();
 
  private:

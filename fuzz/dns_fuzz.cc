@@ -1,0 +1,64 @@
+// Sends hostile DNS messages to the resolver. Checks that each response is well-formed, has the id of the query, fits
+// into the buffer of the client, and is itself not answered.
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include <fmt/format.h>
+#define HAVE_STDBOOL_H 1  // otherwise ldns defines `bool` as a macro
+#include <ldns/ldns.h>
+
+#include "api/consul/dns_resolver.h"
+#include "base/check.h"
+
+namespace witan::api::consul {
+namespace {
+
+registry::Catalog make_catalog() {
+  registry::Catalog catalog;
+  const registry::Member members[] = {{.name = "n1", .id = "1", .address = {"::1", 2380}}};
+  catalog.set_members(members);
+  catalog.put({"/witan/nodes/n"}, fmt::format(R"({{"address": "10.0.0.1", "meta": {{"a=": "{:600}"}}}})", 1));
+  catalog.put({"/witan/services/loop/n/loop"}, R"({"address": "loop.service.dc1.consul"})");
+  for (int i = 0; i < 30; ++i) {
+    catalog.put({fmt::format("/witan/services/web/n/{}", i)},
+                fmt::format(R"({{"address": "{}{}", "tags": ["v1"]}})", i % 2 == 0 ? "10.0.1." : "fd00::", i));
+  }
+  return catalog;
+}
+
+void check_response(std::string_view message, DnsTransport transport) {
+  static const registry::Catalog catalog = make_catalog();
+  static const Options options;
+  const std::string response = DnsResolver(options, Rng(1)).answer(message, transport, &catalog, {});
+  const auto query = wire::decode_dns_query(message);
+  CHECK(response.empty() == !query);
+  if (!query) return;
+  CHECK(response.starts_with(message.substr(0, 2)));
+  CHECK(transport == DnsTransport::Tcp || response.size() <= std::max<size_t>(512, query->udp_size.value_or(0)));
+  CHECK(!wire::decode_dns_query(response));
+  // ldns_wire2pkt() is not used, because that function ignores bytes after the last record.
+  const auto* const bytes = reinterpret_cast<const uint8_t*>(response.data());
+  const int questions = LDNS_QDCOUNT(bytes);
+  size_t offset = LDNS_HEADER_SIZE;
+  for (int i = 0; i < questions + LDNS_ANCOUNT(bytes) + LDNS_NSCOUNT(bytes) + LDNS_ARCOUNT(bytes); ++i) {
+    ldns_rr* record = nullptr;
+    const ldns_pkt_section section = i < questions ? LDNS_SECTION_QUESTION : LDNS_SECTION_ANSWER;
+    CHECK(ldns_wire2rr(&record, bytes, response.size(), &offset, section) == LDNS_STATUS_OK);
+    ldns_rr_free(record);
+  }
+  CHECK(offset == response.size());
+}
+
+}  // namespace
+}  // namespace witan::api::consul
+
+extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+  using witan::api::consul::DnsTransport;
+  for (const DnsTransport transport : {DnsTransport::Udp, DnsTransport::Tcp}) {
+    witan::api::consul::check_response({reinterpret_cast<const char*>(data), size}, transport);
+  }
+  return 0;
+}
