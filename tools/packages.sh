@@ -95,8 +95,10 @@ if ! apt-cache show --no-all-versions "${wanted[@]}" > /dev/null 2>&1 || ! insta
     exit 1
   fi
 fi
-if [[ " ${wanted[*]} " == *" etcd-server "* ]]; then
+for pair in etcd-server=etcd.service haproxy=haproxy.service; do
+  package=${pair%=*} service=${pair#*=}
+  [[ " ${wanted[*]} " == *" $package "* ]] || continue
   # Without systemctl, use Debian's helper. It runs only for maintainer scripts, so the variable must be set.
-  systemctl disable --no-reload --quiet etcd.service 2> /dev/null ||
-    DPKG_MAINTSCRIPT_PACKAGE=etcd-server deb-systemd-helper disable etcd.service || true
-fi
+  systemctl disable --no-reload --quiet "$service" 2> /dev/null ||
+    DPKG_MAINTSCRIPT_PACKAGE=$package deb-systemd-helper disable "$service" || true
+done
