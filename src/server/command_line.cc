@@ -168,8 +168,7 @@ Result<Config> read_config(const Arguments& arguments, const CLI::App& command, 
     const std::string& text = arguments.given.at(setting.name);
     TRY(apply_setting(config, setting, text, fmt::format("{} {}", flag, text)));
   }
-  TRY(read_sasl_users(config, sources));
-  TRY(read_consul_definitions(config.consul, sources));
+  TRY(read_named_files(config, sources));
   TRY(check(config));
   return config;
 }
@@ -438,7 +437,8 @@ Result<> apply_environment(Config& config, ConfigSources& sources) {
   return {};
 }
 
-Result<> read_sasl_users(Config& config, ConfigSources& sources) {
+Result<> read_named_files(Config& config, ConfigSources& sources) {
+  TRY(read_consul_definitions(config.consul, sources));
   if (config.zookeeper.sasl_file.empty()) return {};
   const std::string contents = TRY(sources.read_file(config.zookeeper.sasl_file));
   config.zookeeper.sasl_users = TRY(parse_sasl_users(config.zookeeper.sasl_file, contents));

@@ -23,8 +23,8 @@ struct ConfigSources {
 
 // Applies the WITAN_ variables of all settings.
 Result<> apply_environment(Config& config, ConfigSources& sources);
-// Reads the file of zookeeper-sasl-users, if this setting is used.
-Result<> read_sasl_users(Config& config, ConfigSources& sources);
+// Reads the files of consul-definitions and zookeeper-sasl-users, if these settings are used.
+Result<> read_named_files(Config& config, ConfigSources& sources);
 
 // `witan import zookeeper DIR`.
 struct ImportZookeeper {

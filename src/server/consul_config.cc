@@ -30,6 +30,7 @@ constexpr AgentFlag kAgentFlags[] = {
     {"data-dir=DIRECTORY", R"("data_dir":$)"},
     {"node=NAME", R"("node_name":$)"},
     {"datacenter=NAME", R"("datacenter":$)"},
+    {"alt-domain=NAME", R"("alt_domain":$)"},
     {"domain=NAME", R"("domain":$)"},
     {"client=HOST", R"("client_addr":$)"},
     {"http-port=PORT", R"("ports":{"http":#})"},
@@ -53,7 +54,7 @@ constexpr AgentFlag kAgentFlags[] = {
 };
 
 constexpr std::string_view kOtherAgentFlags =
-    "advertise-wan= alt-domain= auto-reload-config disable-host-node-id disable-keyring-file grpc-port= grpc-tls-port= "
+    "advertise-wan= auto-reload-config disable-host-node-id disable-keyring-file grpc-port= grpc-tls-port= "
     "hcl= https-port= join-wan= "
     "log-file= log-rotate-bytes= log-rotate-duration= log-rotate-max-files= node-id= node-meta= protocol= "
     "raft-protocol= recursor= rejoin "
@@ -223,10 +224,12 @@ Result<> apply_agent_basics(Config& config, const AgentSettings& agent) {
   config.consul.dns_listen = TRY(agent_listen(agent, agent.dns_addr, agent.dns_port));
   config.consul.options = agent.options;
   config.consul.options.always_store_settings = true;
-  std::string& domain = config.consul.options.dns.domain;
-  absl::AsciiStrToLower(&domain);
-  if (domain.ends_with('.')) domain.pop_back();
-  if (domain.empty()) return fail(Code::Invalid, "domain: expected a name such as consul");
+  api::consul::DnsOptions& dns = config.consul.options.dns;
+  for (std::string* domain : {&dns.domain, &dns.alt_domain}) {
+    absl::AsciiStrToLower(domain);
+    if (domain->ends_with('.')) domain->pop_back();
+  }
+  if (dns.domain.empty()) return fail(Code::Invalid, "domain: expected a name such as consul");
   if (agent.log_json) config.log_format = os::LogFormat::Json;
   const std::string level = absl::AsciiStrToLower(agent.log_level);
   TRY(apply_setting(config, *find_setting("log-level"),
@@ -306,7 +309,7 @@ Result<AgentConfig> read_agent_config(const cli::GoFlags& flags, AgentSources& s
   config.data_dir.clear();
   if (!flags.is_on("dev")) config.data_dir = TRY(agent_data_dir(agent, sources));
   TRY(apply_environment(config, sources.common));
-  TRY(read_sasl_users(config, sources.common));
+  TRY(read_named_files(config, sources.common));
   TRY(check(config));
   TRY(check_agent_scripts(config, agent));
   TRY(check_agent_exposure(config, agent));

@@ -35,35 +35,29 @@ constexpr AgentKeys kAgentSecurityKeys[] = {
 constexpr AgentKeys kAgentKeysWithoutEffect[] = {
     {"",
      "acl_agent_master_token acl_agent_token acl_default_policy acl_down_policy acl_enforce_version_8 acl_token "
-     "acl_ttl "
-     "advertise_addr_ipv4 advertise_addr_ipv6 advertise_addr_wan advertise_reconnect_timeout alt_domain "
-     "auto_reload_config autopilot cache "
-     "check_output_max_size check_update_interval config_entries connect default_query_time "
-     "disable_anonymous_signature disable_coordinates "
-     "disable_host_node_id disable_http_unprintable_char_filter disable_keyring_file disable_remote_exec "
-     "disable_update_check discard_check_output "
-     "discovery_max_stale enable_agent_tls_for_checks enable_central_service_config enable_debug enable_syslog "
-     "encrypt_verify_incoming "
-     "encrypt_verify_outgoing experiments gossip_lan gossip_wan leave_on_terminate license_path limits locality "
-     "log_file log_rotate_bytes "
-     "log_rotate_duration log_rotate_max_files max_query_time node_id node_meta partition peering performance "
-     "primary_datacenter primary_gateways "
-     "protocol raft_boltdb raft_logstore raft_protocol raft_snapshot_interval raft_snapshot_threshold "
-     "raft_trailing_logs reconnect_timeout "
-     "reconnect_timeout_wan recursors rejoin_after_leave reporting retry_interval retry_interval_wan retry_join_wan "
-     "retry_max retry_max_wan rpc "
+     "acl_ttl advertise_addr_ipv4 advertise_addr_ipv6 advertise_addr_wan advertise_reconnect_timeout "
+     "auto_reload_config autopilot cache check_output_max_size check_update_interval config_entries connect "
+     "default_query_time disable_anonymous_signature disable_coordinates disable_host_node_id "
+     "disable_http_unprintable_char_filter disable_keyring_file disable_remote_exec disable_update_check "
+     "discard_check_output discovery_max_stale enable_agent_tls_for_checks enable_central_service_config "
+     "enable_debug enable_syslog encrypt_verify_incoming encrypt_verify_outgoing experiments gossip_lan gossip_wan "
+     "leave_on_terminate license_path limits locality log_file log_rotate_bytes log_rotate_duration "
+     "log_rotate_max_files max_query_time node_id node_meta partition peering performance primary_datacenter "
+     "primary_gateways protocol raft_boltdb raft_logstore raft_protocol raft_snapshot_interval "
+     "raft_snapshot_threshold raft_trailing_logs reconnect_timeout reconnect_timeout_wan recursors "
+     "rejoin_after_leave reporting retry_interval retry_interval_wan retry_join_wan retry_max retry_max_wan rpc "
      "segment segments serf_wan server_name server_rejoin_age_max skip_leave_on_interrupt start_join_wan "
-     "syslog_facility tagged_addresses "
-     "telemetry translate_wan_addrs ui ui_config ui_content_path ui_dir unix_sockets use_streaming_backend version "
-     "watches xds"},
+     "syslog_facility tagged_addresses telemetry translate_wan_addrs ui ui_config ui_content_path ui_dir "
+     "unix_sockets use_streaming_backend version watches xds"},
     {"", kTlsDetails},
     {"acl",
      "default_policy disabled_ttl down_policy enable_key_list_policy enable_token_persistence enable_token_replication "
      "policy_ttl role_ttl token_ttl tokens"},
     {"addresses", "https grpc grpc_tls"},
     {"dns_config",
-     "a_record_limit allow_stale cache_max_age disable_compression enable_additional_node_meta_txt max_stale "
-     "prefer_namespace recursor_strategy recursor_timeout soa udp_answer_limit use_cache"},
+     "allow_stale cache_max_age disable_compression enable_additional_node_meta_txt max_stale "
+     "prefer_namespace recursor_strategy recursor_timeout use_cache"},
+    {"dns_config.soa", "expire refresh retry"},
     {"http_config", "max_header_bytes response_headers use_cache"},
     {"ports",
      "https grpc grpc_tls serf_wan expose_min_port expose_max_port proxy_min_port proxy_max_port sidecar_min_port "
@@ -112,6 +106,10 @@ void merge_registry_options(api::consul::Options& options, const wire::Json& roo
   for (const std::string_view key : {"check", "checks"}) merge_definitions(options.checks, root[key]);
   const wire::Json dns = root["dns_config"];
   merge_value(options.dns.domain, root["domain"]);
+  merge_value(options.dns.alt_domain, root["alt_domain"]);
+  options.dns.udp_answer_limit = dns["udp_answer_limit"].number(options.dns.udp_answer_limit);
+  options.dns.a_record_limit = dns["a_record_limit"].number(options.dns.a_record_limit);
+  if (const wire::Json ttl = dns["soa"]["min_ttl"]) options.dns.negative_ttl = seconds(ttl.number<uint32_t>());
   merge_value(options.dns.node_ttl, dns["node_ttl"]);
   merge_value(options.dns.only_passing, dns["only_passing"]);
   merge_value(options.dns.enable_truncate, dns["enable_truncate"]);

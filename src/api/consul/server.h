@@ -36,6 +36,7 @@ class Server final : public FrontEnd {
   void serve_dns(std::unique_ptr<env::DatagramSocket> socket);
   void accept_dns(std::unique_ptr<env::Connection> connection);
 
+  // For tests.
   LiveView& live_view();
 
  private:
