@@ -13,7 +13,7 @@ set(WITAN_SANITIZE "" CACHE STRING "Sanitizers to build with, as for -fsanitize=
 option(WITAN_FUZZ "Build the libFuzzer targets (clang only)" OFF)
 option(WITAN_TESTS "Also build unit tests and benchmarks" ON)
 option(WITAN_UNITY "Compile several sources of a module as one" ON)
-set(WITAN_UNITY_SIZE 20 CACHE STRING "Sources per unity file; more make a full build faster and a rebuild slower")
+set(WITAN_UNITY_SIZE 36 CACHE STRING "Sources per unity file; more make a full build faster and a rebuild slower")
 option(WITAN_PLANTED_BUGS "Build with deliberate bugs that tests switch on (base/planted.h); never for releases" OFF)
 
 # NDEBUG is never defined: our own assertions (CHECK) and those of the libraries are always active.

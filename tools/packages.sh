@@ -95,7 +95,7 @@ if ! apt-cache show --no-all-versions "${wanted[@]}" > /dev/null 2>&1 || ! insta
     exit 1
   fi
 fi
-for pair in etcd-server=etcd.service haproxy=haproxy.service; do
+for pair in etcd-server=etcd.service haproxy=haproxy.service prometheus=prometheus.service; do
   package=${pair%=*} service=${pair#*=}
   [[ " ${wanted[*]} " == *" $package "* ]] || continue
   # Without systemctl, use Debian's helper. It runs only for maintainer scripts, so the variable must be set.

@@ -58,7 +58,9 @@ def build(preset, *targets, tests=True):
     """Builds `targets` of `preset` (default: all targets) and shows the progress."""
     configure(preset, tests)
     say(f"building {preset}" + (f": {' '.join(targets)}" if targets else ""))
-    command = ["ninja", "-C", str(build_dir(preset)), "-j", JOBS, *targets]
+    # Huge pages make the compiler faster, because its memory is large and scattered.
+    command = ["env", "GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.top_pad=67108864"]
+    command += ["ninja", "-C", str(build_dir(preset)), "-j", JOBS, *targets]
     run = progress.on_terminal if sys.stdout.isatty() else progress.in_log
     if run(command, ROOT) != 0:
         raise Failed(f"building {preset} failed")

@@ -206,8 +206,8 @@ def run_short(options, tally):
     if run_preset("release", name, tally, "witan"):
         if not name:
             sim.test(tally, int(project.JOBS), sim.SHORT, sim.LIBRARY_SHORT)
-        # Two files at a time, because these tests mostly wait for elections and leases.
-        run_pytest("tests", tally, name=name, marked="not long", at_once=1 if name else 2)
+        # Several files at a time, because these tests mostly wait for elections and leases.
+        run_pytest("tests", tally, name=name, marked="not long", at_once=1 if name else 4)
 
 
 def run_rest(options, tally):

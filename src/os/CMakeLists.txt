@@ -1,3 +1,6 @@
+# ThreadSanitizer must see the locks of spdlog, so sanitized builds compile its sources.
+set(spdlog $<IF:$<BOOL:${WITAN_SANITIZE}>,spdlog::spdlog_header_only,spdlog::spdlog>)
+
 witan_module(
   NAME os
   SOURCES asio.cc cluster_key.cc connection_counts.cc dialer.cc disk.cc interfaces.cc launcher.cc listener.cc log.cc
@@ -8,9 +11,9 @@ witan_module(
           signals.h stream.h tls_network.h tls_stream.h udp_socket.h worker.h
   TESTS certificates_test.cc connection_counts_test.cc disk_test.cc log_test.cc loop_test.cc machine_test.cc
         memory_test.cc network_test.cc read_buffer_size_test.cc signals_test.cc tls_network_test.cc worker_test.cc
-  ALONE certificates_test.cc tls_network_test.cc interfaces.cc
+  ALONE certificates_test.cc tls_network_test.cc interfaces.cc log.cc
   DEPS env
-  LIBS OpenSSL::SSL Boost::headers spdlog::spdlog_header_only absl::flat_hash_map Threads::Threads)
+  LIBS OpenSSL::SSL Boost::headers ${spdlog} absl::flat_hash_map Threads::Threads)
 
 # Asio is compiled once, in asio.cc, instead of in every file that includes it.
 foreach(target witan_os witan_os_headers os_test)

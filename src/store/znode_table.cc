@@ -20,7 +20,7 @@ Digest digest_of_row(std::string_view path, const ZnodeRow& row) {
 }
 
 // A share of a B-tree node, and the buffer of the path.
-int64_t row_bytes(std::string_view path) {
+int64_t znode_row_bytes(std::string_view path) {
   return static_cast<int64_t>(sizeof(ZnodeRow) + 16 + path.size()) + kBlobBytes;
 }
 
@@ -54,7 +54,7 @@ void ZnodeTable::set(std::string_view path, ZnodeRow row) {
   if (row == row_without(path)) return;
   row.acl = intern(row.acl);
   digest_.add(digest_of_row(path, row));
-  memory_ += row_bytes(path);
+  memory_ += znode_row_bytes(path);
   const Blob key(path);
   if (row.kind != ZnodeKind::Ordinary) expiring_.insert(key);
   rows_.insert(key, std::move(row));
@@ -64,7 +64,7 @@ void ZnodeTable::drop(std::string_view path) {
   const ZnodeRow* const row = empty() ? nullptr : rows_.find(path);
   if (row == nullptr) return;
   digest_.remove(digest_of_row(path, *row));
-  memory_ -= row_bytes(path);
+  memory_ -= znode_row_bytes(path);
   if (row->kind != ZnodeKind::Ordinary) expiring_.erase(expiring_.find(path));
   const Blob acl = row->acl;
   rows_.erase(path);
