@@ -66,12 +66,13 @@ std::vector<verify::RegisterCall> register_calls(const std::vector<verify::Call>
 std::vector<verify::Violation> check_observations(const History& history, const verify::Truth& truth) {
   verify::Findings findings;
   for (const auto& [stream, seen] : history.observations) {
-    int64_t last = 0;
+    // The next leader may have written its key before the last proclamation of its predecessor.
+    std::pair<int64_t, int64_t> last;
     for (const Observation& one : seen) {
-      if (one.mod_revision < last) {
-        findings.add("observe", fmt::format("{} reported revision {} after {}", stream, one.mod_revision, last));
+      if (std::pair(one.create_revision, one.mod_revision) < last) {
+        findings.add("observe", fmt::format("{} reported revision {} after {}", stream, one.mod_revision, last.second));
       }
-      last = one.mod_revision;
+      last = {one.create_revision, one.mod_revision};
       const bool exists = truth.has(one.mod_revision) &&
                           std::ranges::any_of(truth.changes(one.mod_revision), [&](const verify::Change& change) {
                             return change.after && change.after->value == one.value;
@@ -115,11 +116,14 @@ std::vector<verify::Violation> World::run_checkers() {
     for (verify::Violation& violation : more) out.push_back(std::move(violation));
   };
   const verify::Truth& truth = observer_.truth();
+  std::vector<std::string> internal;
+  for (const auto prefix : {kLockPrefix, kElectionPrefix, kZnodeRoot, kLibraryPrefix, kConsulRoot, kRegistryRoot}) {
+    internal.emplace_back(prefix);
+  }
   add(verify::check_linearizability(truth, history_.calls,
                                     {.lease_ends = observer_.lease_end_revisions(),
                                      .unfinished_ends = observer_.unfinished_ends(),
-                                     .internal_prefixes = {std::string(kLockPrefix), std::string(kElectionPrefix),
-                                                           std::string(kZnodeRoot), std::string(kLibraryPrefix)}}));
+                                     .internal_prefixes = std::move(internal)}));
   const verify::RegisterResult result = verify::check_register(register_calls(history_.calls));
   if (result.verdict == verify::Verdict::Undecided) count("undecided register histories");
   add(result.violations);
@@ -142,6 +146,7 @@ std::vector<verify::Violation> World::run_checkers() {
   add(check_sessions());
   for (const auto& [queue, holds] : history_.holds) add(verify::check_mutex(holds, history_.fenced_writes[queue]));
   add(check_library());
+  if (plan_.settings.consul) add(check_consul());
   add(check_observations(history_, truth));
   add(check_grants(history_, truth));
   add(check_members());
@@ -188,6 +193,17 @@ std::vector<verify::Violation> World::check_library() {
     add(verify::check_counter(counter));
   }
   return out;
+}
+
+std::vector<verify::Violation> World::check_consul() {
+  // The network delays some packets even without faults, and an answer needs several packets in a row.
+  const Duration late = plan_.network.late_per_mille > 0 ? plan_.network.late : Duration{0};
+  return verify::check_consul(observer_.truth(), history_.consul,
+                              {.max_drift_per_mille = kMaxDrift,
+                               .election = plan_.settings.election,
+                               .wake_up = seconds(1) + 10 * late,
+                               .recovered = recovered_,
+                               .progress = observer_.leader_progress()});
 }
 
 // Members check their own state and the state of each other. A reported difference is a bug, unless a fault damaged
@@ -250,6 +266,19 @@ void World::count_library() {
   }
 }
 
+void World::count_consul() {
+  for (const verify::ConsulQuery& query : history_.consul.queries) {
+    count(query.answer_index == query.index ? "consul: queries that timed out" : "consul: queries with a new index");
+    if (query.ranges.size() > 1 && !query.modified.empty()) count("consul: answers with instances");
+  }
+  for (const verify::ConsulWrite& write : history_.consul.writes) {
+    const bool acquires = write.kind == verify::ConsulWrite::Kind::Acquire;
+    count(fmt::format("consul: {} {}", acquires ? "acquires" : "other writes", verify::outcome_name(write.outcome)));
+  }
+  count("consul: sessions", history_.consul.sessions.size());
+  for (const auto& [key, session] : history_.consul.sessions) count("consul: renewals", session.lease.renewals.size());
+}
+
 void World::count_everything() {
   count("calls", history_.calls.size());
   for (const verify::Call& call : history_.calls) {
@@ -287,6 +316,7 @@ void World::count_everything() {
   for (const auto& [queue, writes] : history_.fenced_writes) count("fenced writes", writes.size());
   for (const auto& [stream, seen] : history_.observations) count("observations", seen.size());
   if (!history_.counted_on.empty()) count_library();
+  if (plan_.settings.consul) count_consul();
   count("revisions", static_cast<uint64_t>(observer_.truth().revision()));
   count("entries", observer_.ledger().highest().index);
   count("elections", observer_.elections());

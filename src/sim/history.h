@@ -7,6 +7,7 @@
 #include <string>
 #include <vector>
 
+#include "verify/consul.h"
 #include "verify/counter.h"
 #include "verify/feed.h"
 #include "verify/group.h"
@@ -39,6 +40,7 @@ struct History {
   std::map<std::string, std::vector<verify::FencedWrite>> fenced_writes;
   std::vector<Grant> grants;
   std::map<std::string, std::vector<Observation>> observations;  // by stream
+  verify::ConsulHistory consul;
 
   // ---- Programs that use the client library
   std::map<std::string, verify::HoldingHistory> holdings;  // by lock or election

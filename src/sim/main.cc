@@ -24,10 +24,12 @@ namespace witan::sim {
 namespace {
 
 constexpr const char* kUsage =
-    "usage: witan-sim FIRST [COUNT] [--library] [--twice N] [--trace] [--json] [--stop] [--leader-churn] [--bug NAME]\n"
+    "usage: witan-sim FIRST [COUNT] [--library | --consul] [--twice N] [--trace] [--json] [--stop]\n"
+    "                 [--leader-churn] [--bug NAME]\n"
     "       witan-sim --list-bugs\n"
     "  runs the worlds of the seeds FIRST, FIRST + 1, ...\n"
     "  --library  runs worlds whose clients use the C++ client library\n"
+    "  --consul   runs worlds whose clients use Consul's HTTP API\n"
     "  --twice N  runs every Nth world twice and compares the events of both runs\n"
     "  --trace    prints the log lines of all members\n"
     "  --json     prints one line of JSON per world\n"
@@ -45,7 +47,7 @@ struct Options {
   bool trace = false;
   bool json = false;
   bool stop = false;
-  bool library = false;
+  Plan (*draw)(uint64_t seed) = draw_plan;
   bool only_leader_churn = false;
   bool list_bugs = false;
 };
@@ -60,7 +62,11 @@ std::optional<Options> parse(int argc, char** argv) {
     } else if (word == "--json") {
       options.json = true;
     } else if (word == "--library") {
-      options.library = true;
+      options.draw = draw_library_plan;
+      current_kind = " --library";
+    } else if (word == "--consul") {
+      options.draw = draw_consul_plan;
+      current_kind = " --consul";
     } else if (word == "--stop") {
       options.stop = true;
     } else if (word == "--leader-churn") {
@@ -118,7 +124,7 @@ std::optional<verify::Violation> compare(const Plan& plan, World& first) {
 
 bool run_seed(uint64_t seed, const Options& options) {
   current_seed = seed;
-  const Plan plan = options.library ? draw_library_plan(seed) : draw_plan(seed);
+  const Plan plan = options.draw(seed);
   if (options.only_leader_churn && !plan.only_leader_churn) return true;
   if (!options.json) fmt::print("seed {}: {}\n", seed, describe(plan));
   World world(plan);
@@ -147,7 +153,6 @@ int run(int argc, char** argv) {
     for (const BugInfo& bug : planted_bugs()) fmt::print("{}\t{}\n", bug.name, bug.what);
     return 0;
   }
-  if (options->library) current_kind = " --library";
   on_death([](std::string_view) {
     fmt::print(stderr, "in the world of seed {}; `./dev sim{} {}` repeats it\n", current_seed, current_kind,
                current_seed);

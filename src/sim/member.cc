@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "api/consul/server.h"
 #include "base/check.h"
 #include "sim/cluster_key.h"
 
@@ -62,6 +63,9 @@ struct Member::Process {
   std::vector<std::unique_ptr<Api>> apis;
   std::unique_ptr<env::Listener> listener;
   std::unique_ptr<env::Listener> zookeeper_listener;
+  std::unique_ptr<node::Client> consul_client;  // null unless the plan has Consul's API
+  std::unique_ptr<api::consul::Server> consul;  // on the last API loop
+  std::unique_ptr<env::Listener> consul_listener;
   size_t servers_left = 0;
   bool stopping = false;
 };
@@ -123,6 +127,7 @@ void Member::open() {
   process.node->on_fatal([this, number = process.number](Error error) { end_soon(number, std::move(error)); });
   process.node->on_removed([this, number = process.number](Error error) { end_soon(number, std::move(error)); });
   install(process);
+  if (context_.plan.settings.consul) install_consul(process);
   process.node->on_ready([this] { serve(); });
   if (auto started = process.node->start(); !started) return end_soon(process.number, std::move(started.error()));
   // A member without a known leader also serves clients after some time, as in the real process.
@@ -151,6 +156,20 @@ void Member::install(Process& process) {
   }
 }
 
+void Member::install_consul(Process& process) {
+  Loop& loop = *process.apis.back()->loop;
+  process.consul_client = process.node->make_client(loop);
+  loop.post([this, &process, &loop] {
+    api::consul::Options consul{.name = options_.name,
+                                .address = Network::host_of(machine_),
+                                .min_session_ttl = milliseconds(500),
+                                .max_topics = context_.plan.settings.consul_topics,
+                                .seed = Rng(process.seed).fork("consul").next()};
+    process.consul = std::make_unique<api::consul::Server>(loop, *process.consul_client, std::move(consul), nullptr,
+                                                           Logger(context_.log, "consul"));
+  });
+}
+
 void Member::serve() {
   Process& process = *process_;
   if (process.listener || process.stopping) return;
@@ -171,6 +190,12 @@ void Member::serve() {
   };
   process.listener = listen(client_address(), std::move(etcd));
   process.zookeeper_listener = listen(zookeeper_address(), std::move(zookeeper));
+  if (!process.consul_client) return;
+  std::vector<env::AcceptTarget> consul;
+  consul.push_back({process.apis.back()->loop, [&process](std::unique_ptr<env::Connection> connection) {
+                      if (process.consul) process.consul->accept(std::move(connection));
+                    }});
+  process.consul_listener = listen(consul_address(), std::move(consul));
 }
 
 void Member::replace(std::vector<node::Options::Initial> cluster) {
@@ -204,6 +229,9 @@ void Member::end_process(bool power_lost) {
   process.file_worker.close();
   process.listener.reset();
   process.zookeeper_listener.reset();
+  process.consul_listener.reset();
+  process.consul.reset();
+  process.consul_client.reset();
   for (const auto& api : process.apis) {
     api->server.reset();
     api->client.reset();
@@ -239,16 +267,18 @@ void Member::stop() {
   process.stopping = true;
   process.listener.reset();
   process.zookeeper_listener.reset();
-  process.servers_left = 2 * process.apis.size();
+  process.consul_listener.reset();
+  process.servers_left = 2 * process.apis.size() + (process.consul_client ? 1 : 0);
   const auto leave = [this, number = process.number] {
     process_->node->stop([this, number] { end_soon(number, std::nullopt); });
   };
+  const auto stopped = [&process, leave] {
+    process.node_loop.post([&process, leave] {
+      if (--process.servers_left == 0) leave();
+    });
+  };
+  if (process.consul_client) process.apis.back()->loop->post([&process, stopped] { process.consul->stop(stopped); });
   for (const auto& api : process.apis) {
-    const auto stopped = [&process, leave] {
-      process.node_loop.post([&process, leave] {
-        if (--process.servers_left == 0) leave();
-      });
-    };
     api->loop->post([&api = *api, stopped] {
       api.server->stop(stopped);
       api.zookeeper->stop(stopped);

@@ -29,6 +29,7 @@ class Member {
   static constexpr uint16_t kPeerPort = 2380;
   static constexpr uint16_t kClientPort = 2379;
   static constexpr uint16_t kZookeeperPort = 2181;
+  static constexpr uint16_t kConsulPort = 8500;
 
   // `options` needs no addresses, because the constructor sets those of the machine.
   Member(Context context, MachineId machine, node::Options options, node::Observer& observer, Rng rng);
@@ -82,6 +83,7 @@ class Member {
   uint64_t cluster_id() const { return cluster_id_; }
   env::Address client_address() const { return {.host = Network::host_of(machine_), .port = kClientPort}; }
   env::Address zookeeper_address() const { return {.host = Network::host_of(machine_), .port = kZookeeperPort}; }
+  env::Address consul_address() const { return {.host = Network::host_of(machine_), .port = kConsulPort}; }
   Disk& disk() { return disk_; }
   DiskPace& pace() { return pace_; }
   Clock& clock() { return clock_; }
@@ -95,6 +97,7 @@ class Member {
   void prepared(uint64_t number, Result<> result);
   void open();
   void install(Process& process);
+  void install_consul(Process& process);
   void serve();
   void end_soon(uint64_t number, std::optional<Error> error);
   void end_process(bool power_lost);

@@ -109,6 +109,7 @@ void Observer::applied(MachineId machine, const raft::Entry& entry, const store:
   applied_[machine] = entry.index.value;
   ledger_.applied(machine, entry.index.value, entry.term.value, content_of(entry), digest_of(store), scheduler_.now());
   scheduler_.fold(entry.index.value * 16 + machine);
+  if (machine == leader_ && entry.term.value == term_) leader_progress_.push_back({scheduler_.now(), term_});
   if (first) commit(entry, store, changes);
 }
 

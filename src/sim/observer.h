@@ -14,6 +14,7 @@
 #include "node/observer.h"
 #include "sim/disk.h"
 #include "sim/system.h"
+#include "verify/consul.h"
 #include "verify/ledger.h"
 #include "verify/session.h"
 #include "verify/truth.h"
@@ -69,6 +70,7 @@ class Observer {
   // The machine that became leader in the highest term so far; 0: none yet.
   MachineId leader() const { return leader_; }
   uint64_t term() const { return term_; }
+  const std::vector<verify::LeaderProgress>& leader_progress() const { return leader_progress_; }
   // The highest term of any member so far.
   uint64_t highest_term() const { return highest_term_; }
   // The voters of the last committed configuration.
@@ -133,6 +135,7 @@ class Observer {
     std::optional<verify::LogImage> image;
   };
   std::map<MachineId, KnownImage> images_;
+  std::vector<verify::LeaderProgress> leader_progress_;
   int64_t stamps_ahead_ms_ = 0;
   MachineId leader_ = 0;
   uint64_t term_ = 0;

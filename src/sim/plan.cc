@@ -172,6 +172,12 @@ std::string describe_clients(const Clients& c, Duration zookeeper_tick) {
       c.znodes, to_ms(c.think), c.value_bytes);
 }
 
+std::string describe_consul(const Plan& plan) {
+  if (!plan.settings.consul) return "";
+  return fmt::format("; Consul: {} writers, {} readers, {} lockers, {} topics", plan.clients.consul_writers,
+                     plan.clients.consul_readers, plan.clients.consul_lockers, plan.settings.consul_topics);
+}
+
 struct NamedRate {
   std::string_view name;
   int FaultRates::* rate;
@@ -255,11 +261,26 @@ Plan draw_library_plan(uint64_t seed) {
   return plan;
 }
 
+Plan draw_consul_plan(uint64_t seed) {
+  Plan plan = draw_library_plan(seed);
+  Rng rng = Rng(seed).fork("consul");
+  plan.settings.consul = true;
+  plan.settings.consul_topics = one_of(rng, std::array<size_t, 4>{1, 6, 100'000, 100'000});
+  plan.clients.library = 0;
+  plan.clients.consul_writers = 1 + rng.below(2);
+  plan.clients.consul_readers = 3 + rng.below(4);
+  plan.clients.consul_lockers = 2 + rng.below(2);
+  plan.clients.think = std::max<Duration>(plan.clients.think, milliseconds(40));
+  plan.fault_period = seconds(20);
+  return plan;
+}
+
 std::string describe(const Plan& plan) {
-  return fmt::format("{}, {}, {}; clients: {}; {}; {} deaf clients, {} clients with the library{}",
+  return fmt::format("{}, {}, {}; clients: {}; {}; {} deaf clients, {} clients with the library{}{}",
                      describe_members(plan), describe_machines(plan.machines), describe_network(plan.network),
                      describe_clients(plan.clients, plan.settings.zookeeper_tick), describe_faults(plan.faults),
-                     plan.clients.deaf, plan.clients.library, plan.cluster_key ? ", members with a key" : "");
+                     plan.clients.deaf, plan.clients.library, plan.cluster_key ? ", members with a key" : "",
+                     describe_consul(plan));
 }
 
 }  // namespace witan::sim

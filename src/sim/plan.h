@@ -31,6 +31,9 @@ struct MemberSettings {
   int64_t history_bytes = int64_t{1} << 30;
 
   Duration zookeeper_tick = milliseconds(500);  // sessions may be as short as two ticks
+
+  bool consul = false;             // members serve Consul's HTTP API
+  size_t consul_topics = 100'000;  // topics whose last change a view remembers
 };
 
 struct Machines {
@@ -56,6 +59,10 @@ struct Clients {
 
   size_t deaf = 0;     // send many requests and read no answer
   size_t library = 0;  // use the C++ client library
+
+  size_t consul_writers = 0;  // change KV entries and services
+  size_t consul_readers = 0;  // send blocking queries
+  size_t consul_lockers = 0;  // have sessions and compete for locks
 
   Duration think = milliseconds(20);  // average time between two calls of a client
   size_t value_bytes = 16;            // maximum, without the part that makes the value unique
@@ -114,6 +121,8 @@ struct Plan {
 Plan draw_plan(uint64_t seed);
 // Draws the same cluster and faults, but nearly all clients use the C++ client library, and clients fail, too.
 Plan draw_library_plan(uint64_t seed);
+// Draws the cluster and faults of draw_library_plan(), but nearly all clients use Consul's HTTP API.
+Plan draw_consul_plan(uint64_t seed);
 // Formats the plan as one line.
 std::string describe(const Plan& plan);
 

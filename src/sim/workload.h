@@ -22,6 +22,9 @@ inline constexpr std::string_view kElectionPrefix = "election/";
 inline constexpr std::string_view kLibraryPrefix = "library/";
 // The parent of all ZooKeeper nodes of a world. It exists before the first ZooKeeper client starts.
 inline constexpr std::string_view kZnodeRoot = "/n";
+// The keys of Consul's KV entries, and the keys of sessions, locks and services.
+inline constexpr std::string_view kConsulRoot = "/consul/";
+inline constexpr std::string_view kRegistryRoot = "/witan/";
 // The maximum drift of a member's clock, in either direction, in parts per thousand.
 inline constexpr int64_t kMaxDrift = 30;
 
@@ -85,5 +88,9 @@ std::unique_ptr<Workload> make_deaf_client(Context context, MachineId machine, i
 std::unique_ptr<Workload> make_znode_client(Context context, MachineId machine, int number, History& history, Rng rng);
 std::unique_ptr<Workload> make_znode_lock_client(Context context, MachineId machine, int number, History& history,
                                                  Rng rng);
+// Use Consul's HTTP API.
+std::unique_ptr<Workload> make_consul_writer(Context context, MachineId machine, int number, History& history, Rng rng);
+std::unique_ptr<Workload> make_consul_reader(Context context, MachineId machine, int number, History& history, Rng rng);
+std::unique_ptr<Workload> make_consul_locker(Context context, MachineId machine, int number, History& history, Rng rng);
 
 }  // namespace witan::sim

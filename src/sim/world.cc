@@ -17,6 +17,7 @@ namespace {
 constexpr Duration kStartPatience = seconds(60);
 constexpr Duration kAfterHealing = seconds(3);   // clients continue without faults for this time
 constexpr Duration kRestPatience = seconds(60);  // the limit for wait_for_rest()
+constexpr Duration kAfterRecovery = seconds(5);
 constexpr Duration kGoodbye = seconds(4);
 constexpr MachineId kStrangers = 999;
 
@@ -162,6 +163,9 @@ void World::make_workloads() {
   make(plan_.clients.znode_lock, make_znode_lock_client);
   make(plan_.clients.deaf, make_deaf_client);
   make(plan_.clients.library, make_library_client);
+  make(plan_.clients.consul_writers, make_consul_writer);
+  make(plan_.clients.consul_readers, make_consul_reader);
+  make(plan_.clients.consul_lockers, make_consul_locker);
   update_endpoints();
 }
 
@@ -207,6 +211,7 @@ Verdict World::run() {
   }
   end_of_faults_ = scheduler_.now();
   run_for(kAfterHealing);
+  if (plan_.settings.consul) run_recovered();
   for (const auto& workload : workloads_) workload->stop();
   if (auto violation = wait_for_rest(kRestPatience)) verdict.violations.push_back(std::move(*violation));
   for (const auto& workload : workloads_) workload->finish();
@@ -222,6 +227,22 @@ Verdict World::run() {
   verdict.events = scheduler_.events();
   verdict.hash = scheduler_.hash();
   return verdict;
+}
+
+// Waits until all members apply new entries, and lets the clients continue. The checkers apply time limits to this
+// phase.
+void World::run_recovered() {
+  const uint64_t highest = observer_.ledger().highest().index;
+  const auto current = [&](MachineId machine) {
+    return member(machine).refuses_to_start() || observer_.applied_by(machine) > highest;
+  };
+  for (const Instant end = scheduler_.now() + kRestPatience; !std::ranges::all_of(should_run_, current);) {
+    if (scheduler_.now() >= end) return findings_.add("healing", "a member applies no new entries after the faults");
+    start_stopped_members();
+    run_for(milliseconds(250));
+  }
+  recovered_ = scheduler_.now();
+  run_for(kAfterRecovery);
 }
 
 void World::heal() {
@@ -307,7 +328,7 @@ std::string World::missing_for_rest() {
     return session.id != 0 && session.abandoned != Instant::never() && !observer_.lease_ends().contains(session.id);
   });
   if (missing.empty() && alive != history_.sessions.end()) missing = alive->name + ": its session has not ended";
-  if (missing.empty() && !history_.counted_on.empty()) missing = lease_of_program();
+  if (missing.empty() && (plan_.settings.consul || !history_.counted_on.empty())) missing = lease_of_program();
   const auto ending = std::ranges::find_if(observer_.lease_ends(),
                                            [](const auto& end) { return end.second.emptied == Instant::never(); });
   if (missing.empty() && ending != observer_.lease_ends().end()) {

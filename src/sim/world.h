@@ -116,13 +116,16 @@ class World final : private Observer::Machines {
   std::string lease_of_program() const;
   bool can_learn_removal(MachineId machine) const;
   void start_stopped_members();
+  void run_recovered();
   std::vector<verify::Violation> check_sessions();
   std::vector<verify::Violation> check_members();
   std::vector<verify::Violation> check_stamps();
   std::vector<verify::Violation> check_strangers();
   std::vector<verify::Violation> check_library();
+  std::vector<verify::Violation> check_consul();
   void count_everything();
   void count_library();
+  void count_consul();
 
   const Plan plan_;
   Rng rng_;
@@ -141,6 +144,7 @@ class World final : private Observer::Machines {
   std::unique_ptr<Operator> operator_;
   std::unique_ptr<Nemesis> nemesis_;
   Instant end_of_faults_{0};
+  Instant recovered_ = Instant::never();  // set by run_recovered()
   size_t most_backlog_ = 0;
   std::map<std::string, uint64_t> counts_;
   verify::Findings findings_;
