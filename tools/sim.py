@@ -8,6 +8,7 @@ import collections
 import json
 import os
 import random
+import re
 import subprocess
 import sys
 import time
@@ -24,6 +25,9 @@ LONG = (101, 500, 150)
 # The same for worlds whose clients use the C++ client library.
 LIBRARY_SHORT = (1, 40, 0)
 LIBRARY_LONG = (41, 200, 50)
+# The same for worlds whose clients use Consul's HTTP API.
+CONSUL_SHORT = (1, 20, 0)
+CONSUL_LONG = (21, 80, 20)
 MOST = 10_000_000  # maximum number of seeds in one run
 TWICE = 20  # every 20th world runs twice, and the results are compared
 # Deliberate bugs that random worlds must find, and the highest seed at which they must have found them. It is several
@@ -79,6 +83,14 @@ FOUND_WITH_LIBRARY_WITHIN = {
     "increment-repeated": 100,
     "cache-hides-deletions": 150,
     "updated-member-moves-back": 50,
+}
+
+# The same for Consul's API.
+FOUND_WITH_CONSUL_WITHIN = {
+    "query-ahead-of-view": 100,
+    "wake-up-lost-at-rebuild": 400,
+    "lock-delay-ignored": 50,
+    "session-lasts-one-ttl": 50,
 }
 
 
@@ -157,7 +169,7 @@ class Runner:
             seed = self.next
             summary.worlds += 1
             summary.failed.append((seed, [f"died with status {self.done.returncode}"]))
-            kind = "--library " if "--library" in self.command else ""
+            kind = "".join(f"{word} " for word in self.command if word in ("--library", "--consul"))
             errors += f"seed {seed} ended the process; ./dev sim {kind}{seed} repeats it\n"
             self.next += 1
         return errors
@@ -195,7 +207,7 @@ def command(options):
         answer = os.fdopen(os.dup(1), "w")
         os.dup2(2, 1)
     project.build("release", "witan-sim")
-    kind = ["--library"] if options.library else []
+    kind = ["--library"] if options.library else ["--consul"] if options.consul else []
     if options.seed is not None and options.seeds is None and options.minutes is None:
         say(f"commit {commit()}")
         arguments = ["--twice", "1", *kind] + (["--trace"] if options.trace else [])
@@ -221,7 +233,9 @@ def add_arguments(command):
     command.add_argument("--seeds", type=int, help="number of worlds")
     command.add_argument("--minutes", type=float, help="time limit (default 1, or none with --seeds)")
     command.add_argument("--jobs", type=int, default=int(project.JOBS), help=f"processes (default {project.JOBS})")
-    command.add_argument("--library", action="store_true", help="worlds whose clients use the C++ client library")
+    kind = command.add_mutually_exclusive_group()
+    kind.add_argument("--library", action="store_true", help="worlds whose clients use the C++ client library")
+    kind.add_argument("--consul", action="store_true", help="worlds whose clients use Consul's HTTP API")
     command.add_argument("--trace", action="store_true", help="with one seed: also print the log lines of the members")
     command.add_argument("--json", action="store_true", help="print the summary as JSON")
 
@@ -229,10 +243,11 @@ def add_arguments(command):
 # ---- For ./dev test -----------------------------------------------------------------------------
 
 
-def test(tally, jobs, worlds, library):
-    """Runs worlds, and then those whose clients use the library. Both are (first seed, fixed, random) as SHORT."""
+def test(tally, jobs, worlds, library, consul):
+    """Runs the three kinds of worlds. The seeds of each kind are (first seed, fixed, random) as SHORT."""
     test_seeds(tally, jobs, worlds, "simulator", [])
     test_seeds(tally, jobs, library, "simulator with the client library", ["--library"])
+    test_seeds(tally, jobs, consul, "simulator with Consul's clients", ["--consul"])
 
 
 def test_seeds(tally, jobs, worlds, title, arguments):
@@ -259,9 +274,15 @@ def bugs():
     return [line.split("\t")[0] for line in listed.stdout.splitlines()]
 
 
-def find_bug(name, limit, *only):
+def recorded(name):
+    """Returns the seed and the scenario that the tables of docs/guarantees give for the bug, or (None, None)."""
+    pages = "".join(page.read_text() for page in sorted((ROOT / "docs" / "guarantees").glob("*.md")))
+    row = re.search(rf"\| {name} \| (\d+) \|[^|]*\| `(\w+\.\w+)`", pages)
+    return (int(row[1]), row[2]) if row else (None, None)
+
+
+def find_bug(name, first, limit, *only):
     """Returns the first seed that shows the bug, with the violated rules, or None if no seed up to `limit` does."""
-    first = FIRST_SEED.get(name, 1)
     done = subprocess.run(
         [program("planted"), str(first), str(limit - first + 1), "--json", "--stop", *only, "--bug", name],
         stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, errors="replace",
@@ -270,25 +291,23 @@ def find_bug(name, limit, *only):
     if done.returncode not in (0, 1):
         said = [line for line in done.stderr.splitlines() if "CHECK failed" in line]
         last = worlds[-1]["seed"] if worlds else first - 1
-        return last + 1, said[:1] or [f"the process died with status {done.returncode}"]
+        named = re.search(r"in the world of seed (\d+)", done.stderr)  # --leader-churn skips seeds
+        return int(named[1]) if named else last + 1, said[:1] or [f"the process died with status {done.returncode}"]
     if not worlds or not worlds[-1]["violations"]:
         return None
     return worlds[-1]["seed"], sorted(set(worlds[-1]["violations"]))
 
 
-def scenarios_that_fail(name):
-    """Names of the scenarios that fail with the bug. A crash of the test process counts as a failure."""
-    results = project.build_dir("planted") / f"scenarios-{name}.json"
-    results.unlink(missing_ok=True)
+def failing_scenario(name, pattern="*"):
+    """Returns the first scenario that fails with the bug, or None. A crash during a scenario counts as a failure."""
     scenarios = project.build_dir("planted") / "src" / "sim" / "sim_test"
     done = subprocess.run(
-        [str(scenarios), "--bug", name, f"--gtest_output=json:{results}"], stdout=subprocess.PIPE,
-        stderr=subprocess.STDOUT, text=True, errors="replace", timeout=600,
+        [str(scenarios), "--bug", name, "--gtest_fail_fast", "--gtest_color=no", f"--gtest_filter={pattern}"],
+        capture_output=True, text=True, errors="replace", timeout=600,
     )
-    if not results.exists():
-        return ["(the process died)"] if done.returncode != 0 else []
-    suites = json.loads(results.read_text())["testsuites"]
-    return [f"{suite['name']}.{case['name']}" for suite in suites for case in suite["testsuite"] if "failures" in case]
+    failed = re.findall(r"\[  FAILED  \] ([\w./]+)", done.stdout)[:1]
+    last_started = re.findall(r"\[ RUN      \] (\S+)", done.stdout)[-1:]
+    return next(iter(failed + last_started), None) if done.returncode != 0 else None
 
 
 def test_bugs(tally):
@@ -301,9 +320,9 @@ def test_bugs(tally):
         tally.failures.append("building planted")
         return
     with ThreadPoolExecutor(int(project.JOBS)) as pool:
-        for name, (scenarios, found) in zip(bugs(), pool.map(detect, bugs())):
-            say(f"planted {name}: {', '.join(scenarios) if scenarios else 'NO SCENARIO FAILS'}")
-            tally.add(f"planted bug {name}, by scenarios", bool(scenarios))
+        for name, (scenario, found) in zip(bugs(), pool.map(detect, bugs())):
+            say(f"planted {name}: {scenario or 'NO SCENARIO FAILS'}")
+            tally.add(f"planted bug {name}, by scenarios", scenario is not None)
             say(f"planted {name}: " + (f"seed {found[0]}: {', '.join(found[1])}" if found else "NOT FOUND by seeds"))
             tally.add(f"planted bug {name}, within {worlds_for(name)[0]} seeds", found is not None)
 
@@ -312,12 +331,17 @@ def worlds_for(name):
     """Returns the highest seed at which the bug must be found, and the option that chooses the worlds."""
     if name in FOUND_WITH_LIBRARY_WITHIN:
         return FOUND_WITH_LIBRARY_WITHIN[name], ["--library"]
+    if name in FOUND_WITH_CONSUL_WITHIN:
+        return FOUND_WITH_CONSUL_WITHIN[name], ["--consul"]
     if name in FOUND_WITH_LEADER_CHURN_WITHIN:
         return FOUND_WITH_LEADER_CHURN_WITHIN[name], ["--leader-churn"]
     return FOUND_WITHIN[name], []
 
 
 def detect(name):
-    """Returns the scenarios that fail with the bug, and the result of find_bug()."""
+    """Returns the results of failing_scenario() and find_bug(). Searches only if the recorded cases miss the bug."""
     limit, only = worlds_for(name)
-    return scenarios_that_fail(name), find_bug(name, limit, *only)
+    seed, known = recorded(name)
+    scenario = failing_scenario(name, known) if known else None
+    found = find_bug(name, seed, seed, *only) if seed and seed <= limit else None
+    return scenario or failing_scenario(name), found or find_bug(name, FIRST_SEED.get(name, 1), limit, *only)

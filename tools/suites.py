@@ -205,7 +205,7 @@ def run_short(options, tally):
     run_pytest("tools", tally, name=name)
     if run_preset("release", name, tally, "witan"):
         if not name:
-            sim.test(tally, int(project.JOBS), sim.SHORT, sim.LIBRARY_SHORT)
+            sim.test(tally, int(project.JOBS), sim.SHORT, sim.LIBRARY_SHORT, sim.CONSUL_SHORT)
         # Two files at a time, because these tests mostly wait for elections and leases.
         run_pytest("tests", tally, name=name, marked="not long", at_once=1 if name else 2)
 
@@ -217,7 +217,7 @@ def run_rest(options, tally):
         if not name:
             build_extras(tally)
         if not name or name in "simulator":
-            sim.test(tally, int(project.JOBS), sim.LONG, sim.LIBRARY_LONG)
+            sim.test(tally, int(project.JOBS), sim.LONG, sim.LIBRARY_LONG, sim.CONSUL_LONG)
         run_pytest("tests", tally, name=name, marked="long" if name else "long and not soak", at_once=1 if name else 2)
     if not name or name in "planted":
         sim.test_bugs(tally)
