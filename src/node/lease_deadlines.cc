@@ -15,11 +15,16 @@ Instant after(Instant now, int64_t ms) {
   constexpr int64_t kForeverMs = int64_t{100} * 365 * 24 * 3600 * 1000;
   return ms >= kForeverMs ? Instant::never() : now + milliseconds(ms);
 }
+
+// All sessions are due at the same instants, so that they share log entries.
+Instant next_full_second(Instant time) { return time + (seconds(1) - Duration(time.ns) % seconds(1)); }
 }  // namespace
 
 Instant LeaseDeadlines::checkpoint_time(const Lease& lease) {
   const int64_t basis = lease.checkpoint_ms > 0 ? lease.checkpoint_ms : lease.ttl_ms;
-  if (basis / 2 < kShortestCheckpointMs || lease.expires == Instant::never()) return Instant::never();
+  if (lease.resetting || lease.expires == Instant::never()) return Instant::never();
+  if (lease.kind == store::LeaseKind::Consul) return next_full_second(lease.expires - milliseconds(basis));
+  if (basis / 2 < kShortestCheckpointMs) return Instant::never();
   return lease.expires - milliseconds(basis / 2);
 }
 
@@ -90,6 +95,7 @@ void LeaseDeadlines::checkpointed(store::LeaseId id, int64_t remaining_ms) {
   if (it == leases_.end()) return;
   Lease& lease = it->second;
   lease.checkpoint_ms = remaining_ms;
+  if (remaining_ms == 0) lease.resetting = false;
   if (lease.closing) return;
   unschedule(id, lease);
   schedule(id, lease, lease.expires);
@@ -100,10 +106,10 @@ LeaseDeadlines::Renewal LeaseDeadlines::renew(Instant now, store::LeaseId id, st
   if (it == leases_.end() || it->second.kind != kind) return Renewal::NotFound;
   Lease& lease = it->second;
   if (lease.closing) return Renewal::Closing;
-  if (lease.checkpoint_ms > 0) return Renewal::NeedsReset;
+  lease.resetting = lease.checkpoint_ms > 0;
   unschedule(id, lease);
-  schedule(id, lease, expiry(now, lease, lease.ttl_ms));
-  return Renewal::Renewed;
+  schedule(id, lease, lease.resetting ? lease.expires : expiry(now, lease, lease.ttl_ms));
+  return lease.resetting ? Renewal::NeedsReset : Renewal::Renewed;
 }
 
 std::optional<LeaseDeadlines::Time> LeaseDeadlines::time_of(Instant now, store::LeaseId id,
@@ -141,9 +147,11 @@ std::vector<store::LeaseCheckpoint::Item> LeaseDeadlines::take_checkpoints(Insta
     Lease& lease = leases_.at(id);
     const int64_t remaining = std::max<int64_t>(to_ms(lease.expires - now), 1);
     out.push_back({id, remaining});
+    lease.checkpoint_ms = remaining;  // core L3a
     // The checkpoint is not applied yet, so the next one is scheduled here, after half of the remaining time.
     checkpoints_.erase(checkpoints_.begin());
     lease.checkpoint_at = now + milliseconds(std::max(remaining / 2, kShortestCheckpointMs));
+    if (lease.kind == store::LeaseKind::Consul) lease.checkpoint_at = next_full_second(now);
     checkpoints_.emplace(lease.checkpoint_at, id);
   }
   return out;

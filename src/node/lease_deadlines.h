@@ -65,7 +65,7 @@ class LeaseDeadlines {
 
   // Returns remaining times that need a checkpoint. A lease needs one when it has used half of the time that a new
   // leader would give it. Therefore a lease that is renewed in time needs none, and the number of checkpoints of any
-  // other lease is logarithmic in its TTL.
+  // other lease is logarithmic in its TTL. Sessions of Consul get one each second (core L3b).
   std::vector<store::LeaseCheckpoint::Item> take_checkpoints(Instant now, size_t limit);
 
   Instant next_deadline() const;
@@ -79,6 +79,7 @@ class LeaseDeadlines {
     Instant expires;
     Instant checkpoint_at;
     bool closing = false;
+    bool resetting = false;  // a reset is on its way into the log, and no checkpoint may follow it
   };
   using Deadlines = std::set<std::pair<Instant, store::LeaseId>>;
 

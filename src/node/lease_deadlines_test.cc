@@ -73,6 +73,17 @@ TEST(LeaseDeadlines, RenewalOfALeaseWithACheckpointNeedsAReset) {  // core L3
   EXPECT_EQ(deadlines.time_of(at(20), kA, kEtcd)->remaining_ms, 600'000);
 }
 
+TEST(LeaseDeadlines, RenewalDoesNotOvertakeACheckpointThatIsNotAppliedYet) {  // core L3a
+  LeaseDeadlines deadlines = leading({{kA, kEtcd, 60'000, 0}});
+  ASSERT_EQ(deadlines.take_checkpoints(at(30'000), 100).size(), 1u);
+  EXPECT_EQ(deadlines.renew(at(30'001), kA, kEtcd), LeaseDeadlines::Renewal::NeedsReset);
+  deadlines.checkpointed(kA, 30'000);
+  EXPECT_TRUE(deadlines.take_checkpoints(at(50'000), 100).empty()) << "it would follow the reset in the log";
+  deadlines.checkpointed(kA, 0);
+  EXPECT_EQ(deadlines.renew(at(50'001), kA, kEtcd), LeaseDeadlines::Renewal::Renewed);
+  EXPECT_EQ(deadlines.take_checkpoints(at(80'001), 100).size(), 1u);
+}
+
 TEST(LeaseDeadlines, RenewedLeasesNeedNoCheckpointsAndOthersFew) {
   LeaseDeadlines deadlines = leading({{kA, kEtcd, 600'000, 0}, {kB, kEtcd, 600'000, 0}});
   int checkpoints = 0;

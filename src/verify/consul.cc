@@ -131,30 +131,30 @@ class ConsulChecker {
       if (!renewal.acknowledged || renewal.ttl > Duration{0}) renewed = std::max(renewed, renewal.returned);
     }
     const Instant ended = lease.ended.value_or(Instant::never());
-    const Duration work = longest_work(renewed, ended);
+    const Duration work = leaders_work(renewed, ended);
     if (work <= lease.ttl / (1000 - rules_.max_drift_per_mille) * 1000 + kSessionSlack) return;
     findings_.add("session-late",
-                  fmt::format("{} should last {} ms, but a leader kept the session for {} ms", key,
+                  fmt::format("{} should last {} ms, but leaders kept the session for {} ms", key,
                               lease.ttl / milliseconds(1), work / milliseconds(1)),
                   {"renewed until " + describe(renewed), "ended at " + describe(ended)});
   }
 
-  // Returns the longest time that one leader worked between the instants, without the allowance of a new leader.
-  Duration longest_work(Instant from, Instant to) const {
-    Duration longest{0};
+  // Returns the time that leaders worked between the instants, without the allowance of each new leader.
+  Duration leaders_work(Instant from, Instant to) const {
+    Duration earlier{0};  // of all terms but the last
     Duration work{0};
     for (size_t i = 1; i < rules_.progress.size(); ++i) {
       const LeaderProgress& before = rules_.progress[i - 1];
       const LeaderProgress& now = rules_.progress[i];
       if (now.when <= from || before.when >= to) continue;
       if (now.term != before.term) {
-        work = -rules_.election;
+        earlier += std::max(work, Duration{0});
+        work = -(rules_.election + seconds(1));
       } else if (now.when - before.when <= kLeaderlessGap || before.when >= rules_.recovered) {
         work += std::min(now.when, to) - std::max(before.when, from);
       }
-      longest = std::max(longest, work);
     }
-    return longest;
+    return earlier + std::max(work, Duration{0});
   }
 
   const Truth& truth_;

@@ -11,8 +11,8 @@
 //   lock-delay    after a session has ended as the holder, no session acquires the lock during the lock-delay
 //   early, false-renewal, false-end
 //                 the rules of verify/lease.h, for a lease of twice the session's TTL
-//   session-late  after the last renewal, a leader works for at most 2 TTL + 2 s until the session ends. A new leader
-//                 counts again and adds an election timeout, because renewals are not logged (core L2, L3)
+//   session-late  after the last renewal, leaders work for at most 2 TTL + 2 s until the session ends. A new leader
+//                 adds an election timeout and the second since the last checkpoint (core L3b)
 #pragma once
 
 #include <cstdint>

@@ -144,11 +144,11 @@ TEST_F(ConsulSamples, TimeWithoutALeaderDoesNotCount) {
   EXPECT_EQ(broken(), "session-late");
 }
 
-TEST_F(ConsulSamples, ANewLeaderCountsAgain) {
+TEST_F(ConsulSamples, ANewLeaderContinuesTheCount) {
   end_session("s1", 7000);
   end_session("s2", 7100);
-  lead(1, 0, 1000);
-  lead(2, 2000, 8000);
+  lead(1, 0, 3000);
+  lead(2, 4000, 8000);
   EXPECT_EQ(broken(), "session-late");
 }
 

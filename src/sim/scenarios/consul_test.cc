@@ -96,6 +96,15 @@ TEST_F(Consul, ALockDelayOutlastsItsLeader) {
   EXPECT_TRUE(acquire(other_));
 }
 
+TEST_F(Consul, ANewLeaderDoesNotExtendASession) {  // core L3b
+  create_session(other_, seconds(10));
+  world_.run_for(seconds(9));
+  world_.member(world_.leader()).kill();
+  world_.run_for(milliseconds(13'500));  // 2 TTL + 2 s in all, and half a second for the election
+  other_.renew_session();
+  EXPECT_EQ(wait(other_).status, 404);
+}
+
 TEST_F(Consul, ASessionEndsAfterTwiceItsTtl) {
   create_session(other_, seconds(10));
   world_.run_for(milliseconds(19'900));
