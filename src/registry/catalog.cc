@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <initializer_list>
+#include <tuple>
 
 namespace witan::registry {
 namespace {
@@ -231,14 +232,32 @@ std::vector<ServicePtr> Catalog::services_on(std::string_view node) const {
 
 std::vector<Instance> Catalog::instances(std::string_view service) const {
   std::vector<Instance> out;
-  for (const ServicePtr& one : all_below(services_, path_of({service}))) out.push_back(instance(one));
+  Instance base;
+  for (const ServicePtr& one : all_below(services_, path_of({service}))) {
+    if (base.node != node(one->node)) base = node_part(one->node);
+    out.push_back(complete(base, one));
+  }
   return out;
 }
 
-Instance Catalog::instance(const ServicePtr& service) const {
-  Instance out{node(service->node), service, checks_of(service->node, "")};
-  for (CheckPtr& check : checks_of(service->node, service->id)) out.checks.push_back(std::move(check));
-  return out;
+Instance Catalog::instance(const ServicePtr& service) const { return complete(node_part(service->node), service); }
+
+// Each instance repeats the checks of its node, so their number is limited. The worst checks stay.
+Instance Catalog::node_part(std::string_view name) const {
+  constexpr size_t kMaxNodeChecks = 64;
+  std::vector<CheckPtr> checks = checks_of(name, "");
+  if (checks.size() > kMaxNodeChecks) {
+    const auto worse = [](auto& a, auto& b) { return std::tie(b->status, a->id) < std::tie(a->status, b->id); };
+    std::partial_sort(checks.begin(), checks.begin() + kMaxNodeChecks, checks.end(), worse);
+    checks = std::vector(checks.begin(), checks.begin() + kMaxNodeChecks);
+  }
+  return {node(name), nullptr, std::move(checks)};
+}
+
+Instance Catalog::complete(Instance base, const ServicePtr& service) const {
+  base.service = service;
+  for (CheckPtr& check : checks_of(service->node, service->id)) base.checks.push_back(std::move(check));
+  return base;
 }
 
 CheckPtr Catalog::check(std::string_view node, std::string_view id) const {

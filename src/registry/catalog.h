@@ -31,7 +31,7 @@ inline constexpr std::string_view kMemberCheck = "serfHealth";
 struct Instance {
   NodePtr node;
   ServicePtr service;
-  std::vector<CheckPtr> checks;  // of the node, then of the instance
+  std::vector<CheckPtr> checks;  // of the node (the worst 64), then of the instance
 
   Status status() const;
   const std::string& address() const { return service->address.empty() ? node->address : service->address; }
@@ -99,6 +99,8 @@ class Catalog {
   size_t check_count() const { return checks_.size(); }
 
  private:
+  Instance node_part(std::string_view name) const;
+  Instance complete(Instance base, const ServicePtr& service) const;
   Result<> add(Source source, std::string_view value);
   void remove(std::string_view key);
   void index(const ServicePtr& service, bool present);

@@ -35,6 +35,15 @@ TEST(Catalog, UnreadableValueHidesNothingElse) {
   EXPECT_TRUE(catalog.problems().empty());
 }
 
+TEST(Catalog, InstanceHasOnlyTheWorstOfManyChecksOfItsNode) {
+  Catalog catalog;
+  catalog.put({"/witan/services/web/n/1"}, "{}");
+  for (int i = 0; i < 100; ++i) catalog.put({fmt::format("/witan/checks/n/{}", i)}, R"({"status": "passing"})");
+  catalog.put({"/witan/checks/n/z"}, "{}");
+  EXPECT_EQ(catalog.instances("web").at(0).checks.size(), 64u);
+  EXPECT_EQ(catalog.instances("web").at(0).status(), Status::Critical);
+}
+
 TEST(Catalog, LossOfAMemberMovesOnlyItsChecks) {
   const Texts three = {"n1", "n2", "n3"};
   std::map<std::string_view, int> counts;

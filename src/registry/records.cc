@@ -57,6 +57,7 @@ template <class Record>
 Result<Record> with_source(Record record, Source& source) {
   const std::string key = key_of(record);
   if (key.contains("//") || key.ends_with('/')) return fail(Code::Invalid, "a name is empty");
+  if (key.size() > kMaxKey) return fail(Code::Invalid, fmt::format("the key has more than {} bytes", kMaxKey));
   if (key != source.key) return fail(Code::Invalid, fmt::format("the key of this entry must be {}", key));
   record.source = std::move(source);
   return record;
@@ -118,6 +119,7 @@ Result<Service> foreign_service(Source& source, std::string_view path, const env
                   .source = std::move(source)};
   if (service.name.empty() || service.id.empty()) return fail(Code::Invalid, "a name is empty");
   if (address.host.empty()) return fail(Code::Invalid, "the entry has no address");
+  if (key_of(service).size() > kMaxKey) return fail(Code::Invalid, "the names are too long");
   if (!metadata.is_object()) return service;
   for (const auto& [name, value] : metadata.fields()) {
     if (value.is_text()) service.meta.emplace(name, value.text());

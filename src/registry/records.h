@@ -25,6 +25,7 @@ inline constexpr std::string_view kServices = "/witan/services/";
 inline constexpr std::string_view kChecks = "/witan/checks/";
 inline constexpr std::string_view kCheckers = "/witan/checkers/";
 inline constexpr std::string_view kSettings = "/witan/settings";
+inline constexpr size_t kMaxKey = 1024;  // bytes; indexes and answers repeat the names in a key many times
 inline constexpr size_t kMaxValue = 64 << 10;
 inline constexpr uint32_t kMaxOutput = 4096;
 

@@ -76,7 +76,7 @@ void CheckRunner::enlist() {
   const auto plan = [](Draft& draft) -> Result<> {
     const std::string& name = draft.view().options().name;
     const std::string key = below(registry::kCheckers, registry::segment(name));
-    if (!draft.renew(draft.get(key).lease)) draft.put(key, name, draft.grant(kCheckerTtl));
+    if (!draft.renew(key)) draft.put(key, name, kCheckerTtl);
     return {};
   };
   committer_.run(plan,

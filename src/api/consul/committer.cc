@@ -34,8 +34,8 @@ struct Committer::Work {
   Plan plan;
   Function<void(Result<>)> done;
   Instant deadline;
-  std::vector<store::LeaseId> ended;    // leases whose renewal failed
-  std::vector<store::LeaseId> granted;  // in this attempt
+  std::vector<store::LeaseId> ended;  // leases whose renewal failed
+  std::vector<Lease> granted;         // in this attempt
   std::optional<Draft> draft;
 };
 
@@ -49,7 +49,7 @@ void Committer::run_stale(Plan plan, Function<void(Result<>)> done) {
 
 // Starts an attempt. The view must be current, because a refusal of the plan is not checked by a commit.
 void Committer::sync(WorkPtr work) {
-  for (const store::LeaseId lease : std::exchange(work->granted, {})) revoke(lease);
+  for (const Lease lease : std::exchange(work->granted, {})) revoke(lease);
   if (loop_.now() > work->deadline) {
     return work->done(fail(Code::Unavailable, "other writes conflicted with this request for too long; try again"));
   }
@@ -71,15 +71,14 @@ void Committer::proceed(WorkPtr work) {
 }
 
 void Committer::renew(WorkPtr work) {
-  const store::LeaseId lease = work->draft->leases().renewals.back();
+  const Lease lease = work->draft->leases().renewals.back();
   work->draft->leases().renewals.pop_back();
-  client_.renew_lease(lease, store::LeaseKind::Consul,
-                      guard_.wrap([this, lease, work = std::move(work)](auto renewal) mutable {
-                        if (!renewal) return work->done(error_of(renewal.error()));
-                        if (renewal->ttl_ms > 0) return proceed(std::move(work));
-                        work->ended.push_back(lease);
-                        sync(std::move(work));
-                      }));
+  client_.renew_lease(lease.id, lease.kind, guard_.wrap([this, lease, work = std::move(work)](auto renewal) mutable {
+    if (!renewal) return work->done(error_of(renewal.error()));
+    if (renewal->ttl_ms > 0) return proceed(std::move(work));
+    work->ended.push_back(lease.id);
+    sync(std::move(work));
+  }));
 }
 
 // A lease that is left behind by an error owns no key, and expires.
@@ -89,7 +88,7 @@ void Committer::grant(WorkPtr work) {
     const Result<bool> applied = was_applied(outcome);
     if (!applied) return work->done(applied.error());
     if (!*applied) return sync(std::move(work));
-    work->granted.push_back(lease.id);
+    work->granted.push_back({lease.id, lease.kind});
     proceed(std::move(work));
   }));
 }
@@ -104,13 +103,13 @@ void Committer::commit(WorkPtr work) {
     if (!applied) return work->done(applied.error());
     if (!*applied) return sync(std::move(work));
     work->draft->set_revision(std::get<node::Done>(outcome).reply.revision);
-    for (const store::LeaseId lease : work->draft->leases().revocations) revoke(lease);
+    for (const Lease lease : work->draft->leases().revocations) revoke(lease);
     work->done(Result<>());
   }));
 }
 
-void Committer::revoke(store::LeaseId lease) {
-  client_.propose(store::LeaseRevoke{lease, store::LeaseKind::Consul}, [](const node::Outcome&) {});
+void Committer::revoke(Lease lease) {
+  client_.propose(store::LeaseRevoke{lease.id, lease.kind}, [](const node::Outcome&) {});
 }
 
 }  // namespace witan::api::consul

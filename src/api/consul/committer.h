@@ -34,7 +34,7 @@ class Committer {
   void renew(WorkPtr work);
   void grant(WorkPtr work);
   void commit(WorkPtr work);
-  void revoke(store::LeaseId lease);
+  void revoke(Lease lease);
 
   env::Loop& loop_;
   node::Client& client_;

@@ -47,6 +47,36 @@ TEST(Commit, WriteWithAnUnknownOutcomeIsNotSentAgain) {
   EXPECT_EQ(member.client.proposals, 1u);
 }
 
+TEST(Commit, LongNamesAndLongListsOfChecksAreRefused) {
+  TestMember member;
+  const std::string node = fmt::format(R"({{"Node": "{}", "Address": "h"}})", std::string(30'000, '!'));
+  const auto checks = fmt::format(R"({{"NodeChecks": ["{}"]}})", fmt::join(wire::Texts(100, "serfHealth"), "\",\""));
+  EXPECT_EQ(member.call("PUT catalog/register", node).status(), 413u);
+  EXPECT_EQ(member.call("PUT session/create", checks).status(), 413u);
+  member.put("/witan/sessions/a", node);
+  member.put("/witan/sessions/b", checks);
+  EXPECT_EQ(member.call("GET session/list").body(), "[]");
+}
+
+TEST(Commit, FailureOfTheLargestCheckIsNotLost) {
+  TestMember member;
+  const auto service = [](size_t notes) {
+    return R"({"Name": "w", "Check": {"TTL": "1m", "Status": "passing", "Notes": ")" + std::string(notes, 'x') + "\"}}";
+  };
+  for (size_t notes = 65'400; member.call("PUT agent/service/register", service(notes)).status() == 413;) --notes;
+  EXPECT_EQ(member.call("PUT agent/check/fail/service:w").status(), 200u);
+  EXPECT_EQ(member.call("GET health/service/w?passing").body(), "[]");
+}
+
+TEST(Commit, FailureOfACheckEndsItsSessionsInTheSameTransaction) {
+  TestMember member;
+  member.client.set_view({.leader = MemberId(8)});  // so that the Reaper waits
+  member.call("PUT agent/check/register", R"({"Name": "c", "TTL": "1m", "Status": "passing"})");
+  for (int i = 0; i < 10; ++i) ASSERT_NE(member.session(R"({"Checks": ["c"]})"), "");
+  member.call("PUT agent/check/fail/c");
+  EXPECT_EQ(member.call("GET session/list").body(), "[]");
+}
+
 TEST(Commit, RootOfTheEntriesIsReplicated) {
   TestMember member({.kv_root = "/a/"});
   member.put("/a/k", "in a");

@@ -4,6 +4,14 @@
 #include <utility>
 
 namespace witan::api::consul {
+namespace {
+
+// Heartbeats have plain leases, because there may be too many for a checkpoint each second (core L3b).
+store::LeaseKind lease_kind_of(std::string_view key) {
+  return key.starts_with(kSessions) ? store::LeaseKind::Consul : store::LeaseKind::Etcd;
+}
+
+}  // namespace
 
 Cell cell_of(const store::VersionRef& version) {
   if (!version) return {};
@@ -48,7 +56,12 @@ void Draft::add_put(Write::Kind kind, std::string_view key, Blob value, store::L
   writes_.push_back({kind, {std::string(key), {}}, std::move(value), lease});
 }
 
-void Draft::put(std::string_view key, std::string_view value, store::LeaseId lease) {
+void Draft::put(std::string_view key, std::string_view value, Duration ttl) {
+  store::LeaseId lease;
+  if (ttl > Duration::zero()) {
+    lease = store::LeaseId(rng_.between(int64_t{1} << 48, std::numeric_limits<int64_t>::max()));
+    leases_.grants.push_back({lease, lease_kind_of(key), std::chrono::ceil<milliseconds>(ttl).count()});
+  }
   add_put(Write::Kind::Put, key, Blob(value), lease);
 }
 
@@ -72,23 +85,19 @@ void Draft::erase_prefix(std::string_view prefix) {
   writes_.push_back({Write::Kind::Erase, prefix_range(prefix)});
 }
 
-store::LeaseId Draft::grant(Duration ttl) {
-  const store::LeaseId id(rng_.between(int64_t{1} << 48, std::numeric_limits<int64_t>::max()));
-  leases_.grants.push_back({id, store::LeaseKind::Consul, std::chrono::ceil<milliseconds>(ttl).count()});
-  return id;
-}
-
-bool Draft::renew(store::LeaseId lease) {
+bool Draft::renew(std::string_view key) {
+  const store::LeaseId lease = get(key).lease;
   if (lease == store::LeaseId(0) || std::ranges::count(ended_, lease) > 0) return false;
   // A lease of this draft does not exist yet, and will start with its full time.
-  if (std::ranges::count(leases_.grants, lease, &store::LeaseGrant::id) == 0) leases_.renewals.push_back(lease);
+  if (std::ranges::count(leases_.grants, lease, &store::LeaseGrant::id) == 0)
+    leases_.renewals.push_back({lease, lease_kind_of(key)});
   return true;
 }
 
 void Draft::erase_with_lease(std::string_view key) {
   const Cell cell = get(key);
   if (cell) erase(key);
-  if (cell.lease != store::LeaseId(0)) leases_.revocations.push_back(cell.lease);
+  if (cell.lease != store::LeaseId(0)) leases_.revocations.push_back({cell.lease, lease_kind_of(key)});
 }
 
 store::Txn Draft::txn() const {
@@ -103,8 +112,7 @@ store::Txn Draft::txn() const {
   }
   for (const Write& write : writes_) {
     const std::string_view key = write.range.begin;
-    const store::Put put{
-        .key = key, .value = write.value, .lease = write.lease, .lease_kind = store::LeaseKind::Consul};
+    const store::Put put{.key = key, .value = write.value, .lease = write.lease, .lease_kind = lease_kind_of(key)};
     const store::Compare same{
         .range = {.begin = key, .single = true}, .target = CompareTarget::Value, .value = put.value};
     auto& operation = txn.success.emplace_back().what;

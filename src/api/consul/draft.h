@@ -31,13 +31,18 @@ struct Cell {
 };
 Cell cell_of(const store::VersionRef& version);
 
+struct Lease {
+  store::LeaseId id;
+  store::LeaseKind kind;
+};
+
 class Draft {
  public:
-  // The work on leases of the kind Consul that belongs to the transaction.
+  // The work on leases that belongs to the transaction.
   struct Leases {
-    std::vector<store::LeaseId> renewals;     // first
-    std::vector<store::LeaseGrant> grants;    // then these, and then the transaction
-    std::vector<store::LeaseId> revocations;  // after a commit
+    std::vector<Lease> renewals;            // first
+    std::vector<store::LeaseGrant> grants;  // then these, and then the transaction
+    std::vector<Lease> revocations;         // after a commit
   };
 
   // `ended` are the leases whose renewal failed in earlier attempts. Only txn(), leases() and set_revision() may be
@@ -58,7 +63,8 @@ class Draft {
   std::vector<std::string> written(std::string_view prefix) const;
 
   // ---- Writes
-  void put(std::string_view key, std::string_view value, store::LeaseId lease = {});
+  // With a `ttl`, a new lease owns the key.
+  void put(std::string_view key, std::string_view value, Duration ttl = {});
   // Keeps the lease of the key. Without `value`, only the revision changes. Requires that get() has found the key.
   void update(std::string_view key, std::optional<std::string_view> value);
   // Does nothing if the key has this value at apply, so the caller need not read the key. The draft must not read the
@@ -68,9 +74,8 @@ class Draft {
   void erase_prefix(std::string_view prefix);
 
   // ---- Leases
-  store::LeaseId grant(Duration ttl);
-  // Returns false if the lease is 0 or has ended. An end that shows only later causes a new attempt.
-  bool renew(store::LeaseId lease);
+  // Renews the lease of a key. Returns false if there is none. An end that shows only later causes a new attempt.
+  bool renew(std::string_view key);
   // Deletes a key, and revokes its lease.
   void erase_with_lease(std::string_view key);
 

@@ -25,7 +25,13 @@ std::optional<Record> find_record(Draft& draft, const std::string& key, const st
   return std::nullopt;
 }
 
+Result<> check_key_size(std::string_view key) {
+  if (key.size() <= registry::kMaxKey) return {};
+  return fail(Code::OutOfRange, fmt::format("Names are too long ({} > {} bytes)", key.size(), registry::kMaxKey));
+}
+
 Result<> put_record(Draft& draft, const std::string& key, const std::string& value) {
+  TRY(check_key_size(key));
   if (value.size() > registry::kMaxValue) {
     return fail(Code::OutOfRange,
                 fmt::format("Registration is too large ({} > {} bytes)", value.size(), registry::kMaxValue));
@@ -48,14 +54,18 @@ void keep_heartbeat(Draft& draft, const registry::Check& check) {
   if (check.probe.kind != registry::CheckKind::Ttl || check.status == registry::Status::Critical) {
     return draft.erase_with_lease(key);
   }
-  if (!draft.renew(draft.get(key).lease)) draft.put(key, "", draft.grant(check.probe.ttl));
+  if (!draft.renew(key)) draft.put(key, "", check.probe.ttl);
 }
 
-// The Reaper would end these sessions, too, but a client expects the end as soon as its request is answered.
+// The sessions end in the same transaction, because the check may pass again before the Reaper acts. The size of a
+// transaction is limited, so the Reaper breaks most of their locks.
 void end_sessions_of_check(Draft& draft, const std::string& key) {
+  constexpr size_t kWithLocks = 4;
+  constexpr size_t kMost = 5000;
   const std::vector<std::string> sessions = draft.view().dependents(key);
-  for (const std::string& session : sessions | std::views::take(4))
-    end_session(draft, session.substr(kSessions.size()));
+  for (size_t i = 0; i < std::min(sessions.size(), kMost); ++i) {
+    i < kWithLocks ? end_session(draft, sessions[i].substr(kSessions.size())) : draft.erase_with_lease(sessions[i]);
+  }
 }
 
 // The output as it is after it was stored and read again.
@@ -167,9 +177,15 @@ void report(Draft& draft, registry::Check check, registry::Status status, std::s
     check.status = status;
     check.output = stored_output(check, output);
     // A value above the limit would hide the check, and its instance would pass.
-    if (encode(check).size() > registry::kMaxValue) check.output = "-";
+    if (encode(check).size() > registry::kMaxValue) {
+      check.notes = "";
+      check.output = "the check is too large; register a smaller one";
+      check.name = check.id;
+      check.status = registry::Status::Critical;
+      check.probe = {};
+    }
     draft.update(check.source.key, encode(check));
-    if (status == registry::Status::Critical) end_sessions_of_check(draft, check.source.key);
+    if (check.status == registry::Status::Critical) end_sessions_of_check(draft, check.source.key);
   }
   keep_heartbeat(draft, check);
 }
@@ -185,6 +201,7 @@ Result<Registration> parse_service_registration(std::string_view json) {
   for (const wire::Json check : listed) checks.push_back(read_agent_check(check));
   TRY(body.check());
   TRY(validate(definition));
+  TRY(check_key_size(key_of(service)));
   for (size_t i = 0; i < checks.size(); ++i) {
     TRY(validate(checks[i]));
     registry::Check& check = checks[i].check;

@@ -54,7 +54,8 @@ SessionPtr decode_session(registry::Source source, std::string_view value) {
                   .node_checks = in["node_checks"].texts(),
                   .service_checks = in["service_checks"].texts(),
                   .source = std::move(source)};
-  if (!document.check() || session.id.empty() || session_key(session.id) != session.source.key) return nullptr;
+  if (!document.check() || !session.within_limits()) return nullptr;
+  if (session.id.empty() || session_key(session.id) != session.source.key) return nullptr;
   return std::make_shared<const Session>(std::move(session));
 }
 

@@ -17,6 +17,7 @@ inline constexpr std::string_view kSessions = "/witan/sessions/";
 inline constexpr std::string_view kHeartbeats = "/witan/heartbeats/";
 inline constexpr std::string_view kCaRoot = "/witan/ca-root";
 inline constexpr Duration kMaxLockDelay = seconds(60);
+inline constexpr size_t kMaxSessionChecks = 64;
 
 inline std::string below(std::string_view prefix, std::string_view rest) { return std::string(prefix).append(rest); }
 std::string session_key(std::string_view id);
@@ -42,6 +43,11 @@ struct Session {
 
   // The ids of both lists.
   registry::Texts checks() const;
+  // The view keeps a key with the node and the id for each check, so all three are limited.
+  bool within_limits() const {
+    return node_checks.size() + service_checks.size() <= kMaxSessionChecks &&
+           node.size() + id.size() <= registry::kMaxKey;
+  }
 };
 using SessionPtr = std::shared_ptr<const Session>;
 

@@ -40,7 +40,7 @@ Result<Session> parse_session(std::string_view json) {
                   .node_checks = in["NodeChecks"].texts()};
   for (std::string& id : in["Checks"].texts()) {
     if (std::ranges::count(session.node_checks, id) == 0) session.node_checks.push_back(std::move(id));
-    if (session.node_checks.size() > 1000) return fail(Code::OutOfRange, "Session has too many checks");
+    if (session.node_checks.size() > kMaxSessionChecks) return fail(Code::OutOfRange, "Session has too many checks");
   }
   if (!in["NodeChecks"] && !in["Checks"]) session.node_checks = {std::string(registry::kMemberCheck)};
   for (const wire::Json check : in["ServiceChecks"].items()) {
@@ -76,7 +76,12 @@ Result<Reply> create_session(const Request& request, Draft& draft) {
   const Duration ttl = TRY(session_ttl(session.ttl, draft.view().options().min_session_ttl));
   const std::string own_node = agent_node(draft.view(), request.caller).name;
   if (session.node.empty()) session.node = own_node;
-  if (encode(session).size() > registry::kMaxValue) return fail(Code::OutOfRange, "Session is too large");
+  do {
+    const uint64_t high = draft.rng().next();
+    session.id = uuid_text(high, draft.rng().next());
+  } while (draft.get(session_key(session.id)));
+  if (!session.within_limits() || encode(session).size() > registry::kMaxValue)
+    return fail(Code::OutOfRange, "Session is too large");
   if (session.node != own_node && !find_node(draft, session.node))
     return fail(Code::Refused, "Missing node registration");
   for (const std::string& id : session.checks()) {
@@ -89,14 +94,9 @@ Result<Reply> create_session(const Request& request, Draft& draft) {
       return fail(Code::Refused, fmt::format("Check '{}' is in critical state", id));
     }
   }
-  do {
-    const uint64_t high = draft.rng().next();
-    session.id = uuid_text(high, draft.rng().next());
-  } while (draft.get(session_key(session.id)));
   // Consul waits for twice the TTL, so its clients ask for half of the time that they need.
   const int factor = planted(Bug::SessionLastsOneTtl) ? 1 : 2;
-  draft.put(session_key(session.id), encode(session),
-            ttl == Duration::zero() ? store::LeaseId() : draft.grant(factor * ttl));
+  draft.put(session_key(session.id), encode(session), factor * ttl);
   return json_reply(wire::JsonWriter().open('{').field("ID", session.id).close('}').take());
 }
 
@@ -111,8 +111,8 @@ Result<Reply> session_info(const Request& request, const View& view) {
 }
 
 Result<Reply> renew_session(const Request& request, Draft& draft) {
-  const store::LeaseId lease = draft.get(session_key(request.argument)).lease;
-  if (!draft.view().session(request.argument) || (lease != store::LeaseId(0) && !draft.renew(lease))) {
+  const std::string key = session_key(request.argument);
+  if (!draft.view().session(request.argument) || (draft.get(key).lease != store::LeaseId(0) && !draft.renew(key))) {
     return fail(Code::NotFound, fmt::format("Session id '{}' not found", request.argument));
   }
   return session_info(request, draft.view());
