@@ -53,6 +53,8 @@ async function main() {
 
   console.log("kill the leader");
   await once(process.stdin, "data");
+  // Node removes closed connections from its pool only at the end of this turn of its event loop.
+  await new Promise((resolve) => setTimeout(resolve, 100));
 
   assert.equal((await client.health.service({ service: "web", passing: true })).length, 1);
   await register("web-2");
