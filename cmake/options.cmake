@@ -21,7 +21,6 @@ option(WITAN_PLANTED_BUGS "Build with deliberate bugs that tests switch on (base
 set(CMAKE_CXX_FLAGS_RELEASE "-O2")
 set(CMAKE_CXX_FLAGS_DEBUG "-O0 -g")
 set(WITAN_TEST_FLAGS $<IF:$<CONFIG:Release>,-O1,-O0>) # for test code, which is compiled more often than it runs
-set(WITAN_COLD_FLAGS $<$<CONFIG:Release>:-O1>) # for code that runs once in a process
 set(CMAKE_C_FLAGS_RELEASE "${CMAKE_CXX_FLAGS_RELEASE}")
 
 # The modules are also parts of the shared client library. It exports only what its public headers mark with WITAN_API.
@@ -73,5 +72,17 @@ if(WITAN_FUZZ)
   if(NOT CMAKE_CXX_COMPILER_ID STREQUAL "Clang")
     message(FATAL_ERROR "WITAN_FUZZ needs clang: libFuzzer is part of it")
   endif()
-  add_compile_options(-fsanitize=fuzzer-no-link)
+  # The counters of -fsanitize=fuzzer-no-link. That flag itself would have to be the same for the precompiled headers.
+  set(WITAN_COVERAGE_FLAGS -fsanitize-coverage=inline-8bit-counters,pc-table,indirect-calls,trace-cmp)
 endif()
+
+# The speed of these modules does not matter, so they are compiled like tests.
+set(WITAN_COLD_MODULES cli server)
+if(WITAN_SANITIZE)
+  list(APPEND WITAN_COLD_MODULES library os)
+endif()
+if(WITAN_SANITIZE STREQUAL "thread")
+  list(APPEND WITAN_COLD_MODULES client migrate/zookeeper)
+endif()
+# No fuzzer runs these modules, and the counters of coverage would slow down their tests.
+set(WITAN_UNFUZZED_MODULES client node os library verify sim cli server)

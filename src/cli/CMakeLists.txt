@@ -8,7 +8,3 @@ witan_module(
   TESTS key_text_test.cc program_test.cc status_test.cc
   DEPS base env wire proto registry os library
   LIBS absl::strings)
-
-if(TARGET witan_cli)
-  target_compile_options(witan_cli PRIVATE ${WITAN_COLD_FLAGS})
-endif()

@@ -1,5 +1,8 @@
 # ThreadSanitizer must see the locks of spdlog, so sanitized builds compile its sources.
-set(spdlog $<IF:$<BOOL:${WITAN_SANITIZE}>,spdlog::spdlog_header_only,spdlog::spdlog>)
+set(spdlog spdlog::spdlog)
+if(WITAN_SANITIZE)
+  set(spdlog spdlog::spdlog_header_only)
+endif()
 
 witan_module(
   NAME os

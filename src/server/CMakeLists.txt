@@ -15,7 +15,6 @@ witan_module(
   LIBS CLI11::CLI11 tomlplusplus::tomlplusplus Threads::Threads)
 
 if(TARGET witan_server)
-  target_compile_options(witan_server PRIVATE ${WITAN_COLD_FLAGS})
   # Sanitizers bring an allocator of their own.
   set(allocator witan::jemalloc)
   if(WITAN_SANITIZE)
