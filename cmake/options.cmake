@@ -13,7 +13,7 @@ set(WITAN_SANITIZE "" CACHE STRING "Sanitizers to build with, as for -fsanitize=
 option(WITAN_FUZZ "Build the libFuzzer targets (clang only)" OFF)
 option(WITAN_TESTS "Also build unit tests and benchmarks" ON)
 option(WITAN_UNITY "Compile several sources of a module as one" ON)
-set(WITAN_UNITY_SIZE 36 CACHE STRING "Sources per unity file; more make a full build faster and a rebuild slower")
+set(WITAN_UNITY_SIZE 40 CACHE STRING "Sources per unity file; more make a full build faster and a rebuild slower")
 option(WITAN_PLANTED_BUGS "Build with deliberate bugs that tests switch on (base/planted.h); never for releases" OFF)
 
 # NDEBUG is never defined: our own assertions (CHECK) and those of the libraries are always active.
@@ -76,12 +76,12 @@ if(WITAN_FUZZ)
   set(WITAN_COVERAGE_FLAGS -fsanitize-coverage=inline-8bit-counters,pc-table,indirect-calls,trace-cmp)
 endif()
 
-# The speed of these modules does not matter, so they are compiled like tests.
-set(WITAN_COLD_MODULES cli server)
+# The speed of these modules matters little, so they are compiled like tests.
+set(WITAN_COLD_MODULES library cli server)
 if(WITAN_SANITIZE)
-  list(APPEND WITAN_COLD_MODULES library os)
+  list(APPEND WITAN_COLD_MODULES os)
 endif()
-if(WITAN_SANITIZE STREQUAL "thread")
+if(NOT WITAN_FUZZ)
   list(APPEND WITAN_COLD_MODULES client migrate/zookeeper)
 endif()
 # No fuzzer runs these modules, and the counters of coverage would slow down their tests.

@@ -37,7 +37,7 @@ def witan():
 def configure(preset, tests=True):
     """Configures `preset` if it is not configured yet. Ninja itself detects changes of CMakeLists.txt files.
 
-    Without `tests`, only the packages for the programs must be installed. Adding tests later does not rebuild anything.
+    Without `tests`, only the packages for the programs must be installed. Adding tests later rebuilds only node.
     """
     cache = build_dir(preset) / "CMakeCache.txt"
     if (build_dir(preset) / "build.ninja").exists() and cache.exists():

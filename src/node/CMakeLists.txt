@@ -1,4 +1,7 @@
-set(WITAN_UNITY_SIZE 8) # so that `./dev test node` answers within 30 s after a change
+# Small units let `./dev test node` answer within 30 s after a change. Other builds are faster with one unit.
+if(WITAN_TESTS AND NOT WITAN_SANITIZE AND NOT WITAN_PLANTED_BUGS)
+  set(WITAN_UNITY_SIZE 8)
+endif()
 
 witan_module(
   NAME node

@@ -1,3 +1,5 @@
+set(WITAN_UNITY_SIZE 12) # this module is built last, and two units keep two cores busy
+
 witan_module(
   NAME server
   SOURCES api_loop.cc client_commands.cc command_line.cc completion.cc config.cc config_file.cc consul_agent.cc
