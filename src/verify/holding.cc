@@ -1,6 +1,7 @@
 #include "verify/holding.h"
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 #include <fmt/format.h>
@@ -18,7 +19,7 @@ class HoldingChecker {
  public:
   HoldingChecker(const Truth& truth, const HoldingHistory& history)
       : truth_(truth), history_(history), in_order_(history.holdings) {
-    std::ranges::stable_sort(in_order_, {}, &Holding::granted);
+    std::ranges::sort(in_order_, {}, [](const Holding& one) { return std::tie(one.granted, one.from, one.holder); });
   }
 
   std::vector<Violation> run() {
