@@ -325,3 +325,21 @@ def test_reply_on_a_wildcard_address_comes_from_the_queried_address(tmp_path, wi
         # dig ignores a reply from another address.
         enter = ["nsenter", f"--target={members[0].pid}", "--user", "--net", "--preserve-credentials"]
         subprocess.run([*enter, "dig", "-r", "-b", "127.0.0.1", "@127.0.0.9", "consul"], check=True, timeout=30)
+
+
+class ServerWithDefaultPorts(harness.WitanServer):
+    def argv(self):
+        argv = super().argv()
+        first = argv.index("--consul-listen")
+        return argv[:first] + argv[first + 4:]
+
+
+def test_taken_port_prevents_the_start_only_if_it_was_asked_for(tmp_path):
+    with harness.Cluster("witan", 2, tmp_path, server_class=ServerWithDefaultPorts) as members:
+        logs = "".join(server.output.text() for server in members.servers)
+        for flag in ("consul", "dns"):
+            assert f"the default address of --{flag}-listen is not served" in logs
+            other = harness.WitanServer(flag, tmp_path / flag)
+            setattr(other, f"{flag}_listen", members[0].endpoint)
+            members.servers.append(other)
+            assert other.start().wait_exit() == 1

@@ -326,8 +326,11 @@ constexpr Setting kSettings[] = {
     {"zookeeper-4lw", "WORDS", "enabled four-letter words, or * for all (default srvr)", set_zookeeper_words},
     {"zookeeper-admin-listen", "ADDRESS|off", "address of ZooKeeper's AdminServer, which uses HTTP (default off)",
      [](Config& c, std::string_view t) { return set_listen(c.zookeeper.admin_listen, t); }},
-    {"consul-listen", "ADDRESS|off", "address for clients of Consul's HTTP API (default 127.0.0.1:8500)",
-     [](Config& c, std::string_view t) { return set_listen(c.consul.listen, t); }},
+    {"consul-listen", "ADDRESS|off", "address for clients of Consul's HTTP API (default 127.0.0.1:8500, if it is free)",
+     [](Config& c, std::string_view t) {
+       c.consul.listen_required = true;
+       return set_listen(c.consul.listen, t);
+     }},
     {"consul-datacenter", "NAME", "name of the datacenter; set it on all members (default dc1)", set_datacenter},
     {"consul-definitions", "FILE",
      "JSON file with this member's services and checks, which may run scripts (default: none)", set_consul_definitions},
@@ -341,8 +344,11 @@ constexpr Setting kSettings[] = {
     {"endpoint-prefixes", "PREFIXES|off",
      "prefixes of etcd's naming/endpoints that the registry shows; stored for the whole cluster",
      [](Config& c, std::string_view t) { return set_prefixes(c.consul.options.endpoint_prefixes, t); }},
-    {"dns-listen", "ADDRESS|off", "address for DNS queries, over UDP and TCP (default 127.0.0.1:8600)",
-     [](Config& c, std::string_view t) { return set_listen(c.consul.dns_listen, t); }},
+    {"dns-listen", "ADDRESS|off", "address for DNS queries, over UDP and TCP (default 127.0.0.1:8600, if it is free)",
+     [](Config& c, std::string_view t) {
+       c.consul.dns_required = true;
+       return set_listen(c.consul.dns_listen, t);
+     }},
     {"dns-domain", "NAME", "domain of the names in DNS (default consul)",
      [](Config& c, std::string_view t) { return set_domain(c.consul.options.dns.domain, t); }},
     {"dns-alt-domain", "NAME", "second domain with the same names (default: none)",

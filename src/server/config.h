@@ -73,6 +73,9 @@ struct ZooKeeperConfig {
 struct ConsulConfig {
   std::optional<env::Address> listen = env::Address{.host = "127.0.0.1", .port = 8500};      // none: off
   std::optional<env::Address> dns_listen = env::Address{.host = "127.0.0.1", .port = 8600};  // none: off
+  // False for a default address. Another member or a real Consul may have that port, which must not prevent the start.
+  bool listen_required = false;
+  bool dns_required = false;
   api::consul::Options options;  // serve() sets the name, the address and the seed
   std::string definitions_file;  // its services and checks are added to `options`; empty: none
 };

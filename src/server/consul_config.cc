@@ -222,6 +222,7 @@ Result<> apply_agent_basics(Config& config, const AgentSettings& agent) {
   config.zookeeper.listen.reset();
   config.consul.listen = TRY(agent_listen(agent, agent.http_addr, agent.http_port));
   config.consul.dns_listen = TRY(agent_listen(agent, agent.dns_addr, agent.dns_port));
+  config.consul.listen_required = config.consul.dns_required = true;
   config.consul.options = agent.options;
   config.consul.options.always_store_settings = true;
   api::consul::DnsOptions& dns = config.consul.options.dns;

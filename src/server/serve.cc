@@ -241,8 +241,15 @@ void MemberProcess::make_api_loops() {
 Result<> MemberProcess::serve_apis() {
   TRY(serve_api("etcd", config_.etcd_listen, &MemberProcess::add_etcd));
   TRY(serve_api("ZooKeeper", config_.zookeeper.listen, &MemberProcess::add_zookeeper));
-  TRY(serve_api("Consul", config_.consul.listen, &MemberProcess::add_consul));
-  TRY(serve_dns());
+  const auto fail_if = [this](bool required, std::string_view flag, Result<> served) -> Result<> {
+    if (served || required) return served;
+    log_.warn("the default address of {} is not served: {}", flag, served.error().message);
+    return {};
+  };
+  const ConsulConfig& consul = config_.consul;
+  TRY(fail_if(consul.listen_required, "--consul-listen",
+              serve_api("Consul", consul.listen, &MemberProcess::add_consul)));
+  TRY(fail_if(consul.dns_required, "--dns-listen", serve_dns()));
   if (!config_.zookeeper.admin_listen) return {};
   // The AdminServer runs on one loop only.
   std::vector<env::AcceptTarget> admin;
