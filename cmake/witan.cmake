@@ -198,6 +198,7 @@ function(witan_proto)
   list(TRANSFORM paths PREPEND "${from}/")
 
   set(generated "")
+  set(unity "")
   foreach(proto IN LISTS inputs)
     string(REGEX REPLACE "\\.proto$" "" stem "${to}/${proto}")
     add_custom_command(
@@ -206,12 +207,18 @@ function(witan_proto)
       DEPENDS ${paths}
       COMMENT "protoc ${proto}"
       VERBATIM)
-    list(APPEND generated "${stem}.pb.cc")
+    list(APPEND generated "${stem}.pb.h")
+    # The sources are compiled as one. Each has two arrays with the same names, which get a suffix.
+    get_filename_component(name "${stem}" NAME)
+    string(APPEND unity "#include \"${stem}.pb.h\"\n"
+           "#define schemas schemas_${name}\n#define file_default_instances instances_${name}\n"
+           "#include \"${stem}.pb.cc\"\n#undef schemas\n#undef file_default_instances\n")
   endforeach()
+  file(CONFIGURE OUTPUT protos.cc CONTENT "${unity}")
   file(MAKE_DIRECTORY "${to}")
 
   witan_target_name(${ARG_MODULE} module)
-  add_library(${module}_proto STATIC ${generated})
+  add_library(${module}_proto STATIC "${CMAKE_CURRENT_BINARY_DIR}/protos.cc" ${generated})
   target_compile_options(${module}_proto PRIVATE -w -g0 ${WITAN_TEST_FLAGS} ${WITAN_COVERAGE_FLAGS})
   target_include_directories(${module}_proto SYSTEM PUBLIC "${CMAKE_BINARY_DIR}/generated" "${to}")
   target_link_libraries(${module}_proto PUBLIC protobuf::libprotobuf)

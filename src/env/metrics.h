@@ -5,13 +5,12 @@
 #include <array>
 #include <cstddef>
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
-
-#include <absl/container/btree_map.h>
 
 #include "base/function.h"
 #include "base/time.h"
@@ -65,12 +64,12 @@ class MetricPage {
   };
   struct Family {
     Metric metric;
-    absl::btree_map<std::string, Series> series;  // by labels
+    std::map<std::string, Series> series;  // by labels
   };
   Series& at(const Metric& metric, std::string_view labels);
   const Series* find(std::string_view name, std::string_view labels) const;
 
-  absl::btree_map<std::string_view, Family> families_;  // by name
+  std::map<std::string_view, Family> families_;  // by name
 };
 
 // Escapes `text` for use between the quotes of a label.

@@ -1,12 +1,13 @@
 // LeaseTable: leases of all kinds (core L1) and the keys that they own.
 #pragma once
 
+#include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string_view>
 #include <vector>
 
-#include <absl/container/btree_map.h>
 #include <absl/container/btree_set.h>
 #include <absl/container/flat_hash_map.h>
 
@@ -85,8 +86,8 @@ class LeaseTable {
 
   struct Walking {
     LeaseId id;
-    std::optional<Blob> passed;                  // keys up to this one were returned
-    absl::btree_map<Blob, bool, BlobLess> kept;  // changed keys above `passed`; true: owned when the walk began
+    std::optional<Blob> passed;           // keys up to this one were returned
+    std::map<Blob, bool, BlobLess> kept;  // changed keys above `passed`; true: owned when the walk began
   };
 
   LeaseInfo info_of(LeaseId id, const LeaseRow& row) const;
@@ -95,7 +96,7 @@ class LeaseTable {
   DigestSum& digest_;
   Rows rows_;
   absl::flat_hash_map<LeaseId, Keys> keys_;  // only leases with keys; never iterated
-  absl::btree_set<LeaseId> ending_;
+  std::set<LeaseId> ending_;
   size_t attached_ = 0;
   size_t sessions_ = 0;
   size_t session_keys_ = 0;

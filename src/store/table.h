@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstdint>
 #include <deque>
+#include <map>
 #include <memory>
 #include <optional>
 #include <set>
@@ -25,7 +26,7 @@ class OldRows {
     Moment until;            // the last moment at which the row had this content
     std::optional<Row> row;  // nullopt: absent
   };
-  using Rows = absl::btree_map<Key, std::vector<Old>, Less>;
+  using Rows = std::map<Key, std::vector<Old>, Less>;
 
   Moment hold() {
     held_.insert(++newest_);
@@ -71,8 +72,8 @@ class Table {
  private:
   using Map = absl::btree_map<Key, Row, Less>;
   struct Walking {
-    std::optional<Key> passed;                            // rows up to this key were returned
-    absl::btree_map<Key, std::optional<Row>, Less> kept;  // old content of changed rows above `passed`; nullopt: absent
+    std::optional<Key> passed;                     // rows up to this key were returned
+    std::map<Key, std::optional<Row>, Less> kept;  // old content of changed rows above `passed`; nullopt: absent
   };
   using Olds = OldRows<Key, Row, Less>;
 

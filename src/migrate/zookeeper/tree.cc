@@ -168,7 +168,7 @@ void Tree::close_session(const CloseSession& close, const Header& header) {
   for (const std::string& path : close.paths) remove(path, header.zxid);
   const auto owned = ephemerals_.find(header.session);
   if (owned == ephemerals_.end()) return;
-  const absl::btree_set<std::string> rest = std::move(owned->second);
+  const std::set<std::string> rest = std::move(owned->second);
   ephemerals_.erase(owned);
   for (const std::string& path : rest) remove(path, header.zxid);
 }

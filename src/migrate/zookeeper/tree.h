@@ -4,11 +4,12 @@
 #include <cstdint>
 #include <expected>
 #include <functional>
+#include <map>
+#include <set>
 #include <string>
 #include <string_view>
 
 #include <absl/container/btree_map.h>
-#include <absl/container/btree_set.h>
 
 #include "migrate/zookeeper/digest.h"
 #include "migrate/zookeeper/imported.h"
@@ -93,11 +94,11 @@ class Tree {
   std::vector<AclList> keep_used_acls();
 
   Znodes znodes_;
-  absl::btree_map<int64_t, int32_t> sessions_;
-  absl::btree_map<int64_t, absl::btree_set<std::string>> ephemerals_;  // paths by session
+  std::map<int64_t, int32_t> sessions_;
+  std::map<int64_t, std::set<std::string>> ephemerals_;  // paths by session
   std::vector<AclList> acls_;
-  absl::btree_map<AclList, uint32_t> acl_indexes_;
-  absl::btree_map<int64_t, uint32_t> acl_ids_;  // index into acls_ by the snapshot's ACL ids
+  std::map<AclList, uint32_t> acl_indexes_;
+  std::map<int64_t, uint32_t> acl_ids_;  // index into acls_ by the snapshot's ACL ids
   TreeDigest digest_;
 };
 
