@@ -180,8 +180,18 @@ void write_fixed_part(char* out, const Header& header, uint32_t feature_level) {
   set_fixed64(out + kRequestOffset, header.origin.request);
 }
 
+// `what` is a Body or the content of an Operation.
+template <class Variant>
+bool names_lease_kind(const Variant& what) {
+  if (const auto* const put = std::get_if<Put>(&what)) return put->lease_kind != LeaseKind::Etcd;
+  const auto* const txn = std::get_if<Txn>(&what);
+  const auto names = [](const Operation& operation) { return names_lease_kind(operation.what); };
+  return txn != nullptr && (std::ranges::any_of(txn->success, names) || std::ranges::any_of(txn->failure, names));
+}
+
 // The feature level that a member needs to apply the command (core C5).
 uint32_t feature_level_of(const Body& body) {
+  if (names_lease_kind(body)) return kFeatureOfConsul;
   const auto* const grant = std::get_if<LeaseGrant>(&body);
   const auto* const revoke = std::get_if<LeaseRevoke>(&body);
   const auto* const settings = std::get_if<SettingsChange>(&body);

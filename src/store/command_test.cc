@@ -192,6 +192,10 @@ TEST(Command, NewCommandsNeedHigherFeatureLevels) {
   EXPECT_EQ(level(SettingsChange{.enforce_znode_quotas = 1}), kFeatureOfZnodes);
   EXPECT_EQ(level(SettingsChange{.lease_keys_at_once = 1}), kFeatureOfEnding);
   EXPECT_EQ(level(LeaseCleanup{.id = LeaseId(1)}), kFeatureOfEnding);
+  const Put of_session{.key = "k", .lease = LeaseId(1), .lease_kind = LeaseKind::Consul};
+  EXPECT_EQ(level(of_session), kFeatureOfConsul);
+  EXPECT_EQ(level(Txn{.failure = {{Txn{.success = {{of_session}}}}}}), kFeatureOfConsul);
+  EXPECT_EQ(level(Txn{.success = {{Put{.key = "k"}}}}), 1u);
 }
 
 TEST(Command, StampAndOriginAreSetInPlace) {
