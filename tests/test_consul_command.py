@@ -185,6 +185,13 @@ def test_lost_lock_stops_the_program(agent, limit):
     assert holder.wait() == 0
 
 
+def test_program_and_its_children_die_with_the_command(agent):
+    holder = agent.spawn("lock", "killed", "sleep 60 & echo held; wait")
+    assert holder.line(30) == "held"
+    holder.process.kill()
+    assert holder.line(5) is None  # No process has the output open any more.
+
+
 @pytest.mark.long
 def test_program_stops_before_its_session_can_expire(agent, tmp_path):
     renewed = agent.hold("renewed")

@@ -25,7 +25,8 @@ std::string how_to_connect(const Connection& connection) {
 
 std::string advice_for(const Connection& connection, const Error& error) {
   switch (error.code) {
-    case Code::Unavailable: return how_to_connect(connection);
+    case Code::Unavailable:
+      return how_to_connect(connection) + "\nMembers also cannot answer while most of the cluster is down.";
     case Code::Timeout:
     case Code::Unknown: return "\nThe change may have been made or not: read the key before you repeat the command.";
     case Code::Exhausted:
