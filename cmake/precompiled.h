@@ -6,7 +6,6 @@
 #include <absl/container/flat_hash_map.h>
 #include <absl/container/flat_hash_set.h>
 #include <absl/container/inlined_vector.h>
-#include <absl/functional/any_invocable.h>
 #include <fmt/format.h>
 #include <algorithm>
 #include <array>
@@ -33,3 +32,9 @@
 #include <utility>
 #include <variant>
 #include <vector>
+
+// libfmt contains this function, but its header does not say so. Without the declaration, each file that calls
+// fmt::format_to compiles the formatters of all types again.
+#if FMT_VERSION == 90100
+extern template void fmt::detail::vformat_to(buffer<char>&, string_view, format_args, locale_ref);
+#endif

@@ -3,18 +3,21 @@
 
 #include <concepts>
 #include <cstdint>
+#include <memory>
+#include <new>
 #include <optional>
 #include <stdexcept>
 #include <string>
 #include <string_view>
 #include <type_traits>
 #include <utility>
-#include <variant>
 #include <version>
 
 #if defined(__cpp_lib_expected)
 #include <expected>
 #endif
+
+#include "witan/export.h"
 
 namespace witan {
 
@@ -78,52 +81,62 @@ template <class E>
 inline constexpr bool is_outcome<std::unexpected<E>> = true;
 #endif
 
-[[noreturn]] inline void throw_no_value(const Error& error) {
-  throw std::logic_error("a Result without a value was read: " + error.message);
-}
+[[noreturn]] WITAN_API void throw_no_value(const Error& error);
+[[noreturn]] WITAN_API void throw_no_error();
 
 }  // namespace detail
 
 // The layout and the functions are the same in C++20 and C++23. The functions behave like those of std::expected, with
-// one difference: * and -> are checked, too. Reading the value of an error throws std::logic_error, and reading the
-// error of a value throws std::bad_variant_access; both are bugs of the caller.
+// one difference: * and -> are checked, too. Reading the value of an error, or the error of a value, is a bug of the
+// caller and throws std::logic_error. The move constructor of T must not throw.
 template <class T>
 class Result {
  public:
   using value_type = T;
 
-  Result() = default;
+  Result()
+    requires std::is_default_constructible_v<T>
+      : value_() {}
   template <class U = T>
     requires(!detail::is_outcome<std::remove_cvref_t<U>> && std::is_constructible_v<T, U>)
-  explicit(!std::is_convertible_v<U, T>) Result(U&& value) : state_(std::in_place_index<0>, std::forward<U>(value)) {}
+  explicit(!std::is_convertible_v<U, T>) Result(U&& value) : value_(std::forward<U>(value)) {}
   template <class U>
     requires(!std::same_as<U, T> && std::is_convertible_v<U, T>)
-  Result(Result<U> other) : state_(std::in_place_index<1>) {
-    if (other.has_value()) {
-      state_.template emplace<0>(std::move(other).value());
-    } else {
-      state_.template emplace<1>(std::move(other).error());
-    }
+  Result(Result<U> other) {
+    construct(std::move(other));
   }
   // The constructors from errors are templates, so that a list in braces initialises the value.
   template <std::same_as<Error> E>
-  Result(E error) : state_(std::in_place_index<1>, std::move(error)) {}
+  Result(E error) : error_(std::move(error)), has_value_(false) {}
 #if defined(__cpp_lib_expected)
   template <std::same_as<Error> E>
-  Result(std::unexpected<E> error) : state_(std::in_place_index<1>, std::move(error).error()) {}
+  Result(std::unexpected<E> error) : error_(std::move(error).error()), has_value_(false) {}
 #endif
 
-  bool has_value() const noexcept { return state_.index() == 0; }
+  Result(const Result& other)
+    requires std::is_copy_constructible_v<T>
+  {
+    construct(other);
+  }
+  Result(Result&& other) noexcept { construct(std::move(other)); }
+  Result& operator=(Result other) noexcept {
+    destroy();
+    construct(std::move(other));
+    return *this;
+  }
+  ~Result() { destroy(); }
+
+  bool has_value() const noexcept { return has_value_; }
   explicit operator bool() const noexcept { return has_value(); }
 
-  T& value() & { return *checked(state_); }
-  const T& value() const& { return *checked(state_); }
-  T&& value() && { return std::move(*checked(state_)); }
-  T& operator*() & { return *checked(state_); }
-  const T& operator*() const& { return *checked(state_); }
-  T&& operator*() && { return std::move(*checked(state_)); }
-  T* operator->() { return checked(state_); }
-  const T* operator->() const { return checked(state_); }
+  T& value() & { return value_of(*this); }
+  const T& value() const& { return value_of(*this); }
+  T&& value() && { return std::move(value_of(*this)); }
+  T& operator*() & { return value_of(*this); }
+  const T& operator*() const& { return value_of(*this); }
+  T&& operator*() && { return std::move(value_of(*this)); }
+  T* operator->() { return std::addressof(value_of(*this)); }
+  const T* operator->() const { return std::addressof(value_of(*this)); }
 
   template <class U>
   T value_or(U&& other) const& {
@@ -134,22 +147,47 @@ class Result {
     return has_value() ? std::move(*this).value() : static_cast<T>(std::forward<U>(other));
   }
 
-  Error& error() & { return std::get<1>(state_); }
-  const Error& error() const& { return std::get<1>(state_); }
-  Error&& error() && { return std::get<1>(std::move(state_)); }
+  Error& error() & { return error_of(*this); }
+  const Error& error() const& { return error_of(*this); }
+  Error&& error() && { return std::move(error_of(*this)); }
 
   // Also compares with a value or an error, which are converted.
-  friend bool operator==(const Result&, const Result&) = default;
-
- private:
-  template <class State>
-  static auto checked(State& state) {
-    const auto value = std::get_if<0>(&state);
-    if (value == nullptr) detail::throw_no_value(std::get<1>(state));
-    return value;
+  friend bool operator==(const Result& a, const Result& b) {
+    return a.has_value_ == b.has_value_ && (a.has_value_ ? a.value_ == b.value_ : a.error_ == b.error_);
   }
 
-  std::variant<T, Error> state_;
+ private:
+  template <class U>
+  friend class Result;
+
+  template <class Other>
+  void construct(Other&& other) {
+    has_value_ = other.has_value_;
+    if (has_value_) {
+      ::new (std::addressof(value_)) T(std::forward<Other>(other).value_);
+    } else {
+      ::new (&error_) Error(std::forward<Other>(other).error_);
+    }
+  }
+  void destroy() noexcept { has_value_ ? value_.~T() : error_.~Error(); }
+
+  template <class Self>
+  static auto& value_of(Self& self) {
+    if (!self.has_value_) detail::throw_no_value(self.error_);
+    return self.value_;
+  }
+  template <class Self>
+  static auto& error_of(Self& self) {
+    if (self.has_value_) detail::throw_no_error();
+    return self.error_;
+  }
+
+  // A std::variant would add many templates to the build for each T.
+  union {
+    T value_;
+    Error error_;
+  };
+  bool has_value_ = true;
 };
 
 // Result<>: success without a value, or an error.
@@ -174,9 +212,15 @@ class Result<void> {
   }
   void operator*() const { value(); }
 
-  Error& error() & { return error_.value(); }
-  const Error& error() const& { return error_.value(); }
-  Error&& error() && { return std::move(error_).value(); }
+  Error& error() & {
+    if (!error_) detail::throw_no_error();
+    return *error_;
+  }
+  const Error& error() const& {
+    if (!error_) detail::throw_no_error();
+    return *error_;
+  }
+  Error&& error() && { return std::move(error()); }
 
   friend bool operator==(const Result&, const Result&) = default;
 

@@ -10,7 +10,7 @@ DeathHook death_hook = nullptr;
 
 void on_death(DeathHook hook) { death_hook = hook; }
 
-void die(const char* file, int line, std::string_view condition, const std::string& message) {
+void die(const char* file, int line, std::string_view condition, std::string_view message) {
   const std::string text =
       fmt::format("{}:{}: CHECK failed: {}{}{}", file, line, condition, message.empty() ? "" : ": ", message);
   std::fprintf(stderr, "%s\n", text.c_str());

@@ -10,7 +10,7 @@
 namespace witan {
 
 // Prints the message to standard error and aborts. Never returns, never throws.
-[[noreturn]] void die(const char* file, int line, std::string_view condition, const std::string& message);
+[[noreturn]] void die(const char* file, int line, std::string_view condition, std::string_view message = {});
 
 // Installs a function that is called with the text of a failed CHECK before the process aborts. The simulator uses it
 // to print the seed of the world. The hook is process-wide; install it once, from main().
@@ -23,6 +23,6 @@ void on_death(DeathHook hook);
 #define CHECK(condition, ...) \
   do { \
     if (!(condition)) [[unlikely]] { \
-      ::witan::die(__FILE__, __LINE__, #condition, ::fmt::format("" __VA_ARGS__)); \
+      ::witan::die(__FILE__, __LINE__, #condition __VA_OPT__(, ::fmt::format(__VA_ARGS__))); \
     } \
   } while (false)

@@ -34,27 +34,23 @@ class Logger {
 
   template <class... Args>
   void debug(fmt::format_string<Args...> format, Args&&... args) const {
-    write(LogLevel::Debug, format, std::forward<Args>(args)...);
+    write(LogLevel::Debug, format, fmt::make_format_args(args...));
   }
   template <class... Args>
   void info(fmt::format_string<Args...> format, Args&&... args) const {
-    write(LogLevel::Info, format, std::forward<Args>(args)...);
+    write(LogLevel::Info, format, fmt::make_format_args(args...));
   }
   template <class... Args>
   void warn(fmt::format_string<Args...> format, Args&&... args) const {
-    write(LogLevel::Warn, format, std::forward<Args>(args)...);
+    write(LogLevel::Warn, format, fmt::make_format_args(args...));
   }
   template <class... Args>
   void error(fmt::format_string<Args...> format, Args&&... args) const {
-    write(LogLevel::Error, format, std::forward<Args>(args)...);
+    write(LogLevel::Error, format, fmt::make_format_args(args...));
   }
 
  private:
-  template <class... Args>
-  void write(LogLevel level, fmt::format_string<Args...> format, Args&&... args) const {
-    if (sink_ == nullptr || !sink_->enabled(level)) return;
-    sink_->write(level, module_, fmt::format(format, std::forward<Args>(args)...));
-  }
+  void write(LogLevel level, fmt::string_view format, fmt::format_args args) const;
 
   LogSink* sink_ = nullptr;
   std::string module_;

@@ -9,9 +9,8 @@
 
 namespace witan {
 
-inline std::unexpected<Error> fail(Code code, std::string message) {
-  return std::unexpected<Error>(Error{code, std::move(message)});
-}
+std::unexpected<Error> fail(Code code, std::string message);
+std::unexpected<Error> fail(Code code, const char* message);
 
 }  // namespace witan
 

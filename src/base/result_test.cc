@@ -47,6 +47,28 @@ TEST(Result, ConvertsToAResultOfAWiderType) {
   static_assert(!std::is_convertible_v<Result<std::string>, Result<bool>>);
 }
 
+TEST(Result, AssignmentReplacesAValueOrAnError) {
+  const auto shared = std::make_shared<int>(1);
+  {
+    Result<std::shared_ptr<int>> first = shared;
+    Result<std::shared_ptr<int>> second = fail(Code::Io, std::string(100, 'x'));
+    std::swap(first, second);
+    EXPECT_EQ(first.error().message.size(), 100u);
+    first = second;
+    EXPECT_EQ(shared.use_count(), 3);
+    second = fail(Code::Io, "y");
+    EXPECT_EQ(shared.use_count(), 2);
+    EXPECT_NE(first, second);
+  }
+  EXPECT_EQ(shared.use_count(), 1);
+  static_assert(!std::is_copy_constructible_v<Result<std::unique_ptr<int>>>);
+}
+
+TEST(Result, ReadingAMissingErrorThrows) {
+  EXPECT_THROW((void)Result<int>(1).error(), std::logic_error);
+  EXPECT_THROW((void)Result<>().error(), std::logic_error);
+}
+
 TEST(Result, ReadingAMissingValueThrows) {
   const Result<Pair> failed = fail(Code::NotFound, "no pair");
   EXPECT_THROW((void)failed.value(), std::logic_error);
