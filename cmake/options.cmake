@@ -33,10 +33,8 @@ set(CMAKE_VISIBILITY_INLINES_HIDDEN ON)
 # produce equal objects and share the cache of ccache.
 add_compile_options("-ffile-prefix-map=${CMAKE_SOURCE_DIR}/=")
 
-find_program(WITAN_CCACHE ccache)
-if(WITAN_CCACHE AND NOT CMAKE_CXX_COMPILER_LAUNCHER)
-  set(CMAKE_C_COMPILER_LAUNCHER "${WITAN_CCACHE}")
-  set(CMAKE_CXX_COMPILER_LAUNCHER "${WITAN_CCACHE}")
+if(NOT CMAKE_CXX_COMPILER_LAUNCHER)
+  set(CMAKE_CXX_COMPILER_LAUNCHER "${CMAKE_SOURCE_DIR}/cmake/compile.sh")
 endif()
 
 # The strictest set of warnings that both compilers pass. Warnings about changes of signedness are off: codecs mix sizes

@@ -10,12 +10,6 @@ import progress
 ROOT = Path(__file__).resolve().parent.parent
 JOBS = str(os.cpu_count() or 2)
 
-# Clones in different folders share the cache of ccache.
-os.environ.setdefault("CCACHE_BASEDIR", str(ROOT))
-os.environ.setdefault("CCACHE_NOHASHDIR", "true")
-# ccache needs these settings to cache files that use a precompiled header.
-os.environ.setdefault("CCACHE_SLOPPINESS", "pch_defines,time_macros,include_file_mtime,include_file_ctime")
-
 
 class Failed(Exception):
     """A ./dev command failed. The text gives the reason and is printed for the user."""
@@ -58,9 +52,7 @@ def build(preset, *targets, tests=True):
     """Builds `targets` of `preset` (default: all targets) and shows the progress."""
     configure(preset, tests)
     say(f"building {preset}" + (f": {' '.join(targets)}" if targets else ""))
-    # Huge pages make the compiler faster, because its memory is large and scattered.
-    command = ["env", "GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.top_pad=67108864"]
-    command += ["ninja", "-C", str(build_dir(preset)), "-j", JOBS, *targets]
+    command = ["ninja", "-C", str(build_dir(preset)), "-j", JOBS, *targets]
     run = progress.on_terminal if sys.stdout.isatty() else progress.in_log
     if run(command, ROOT) != 0:
         raise Failed(f"building {preset} failed")

@@ -4,7 +4,6 @@ witan_module(
           registry.cc session.cc testing.cc transaction.cc
   HEADERS boot_clock.h client_config.h engine.h lease_stops.h session_state.h transaction_state.h watch_state.h
   TESTS cache_test.cc client_config_test.cc counter_test.cc library_test.cc registry_test.cc
-  ALONE cache_test.cc counter_test.cc library_test.cc registry_test.cc
   DEPS base env registry client os
   LIBS Threads::Threads)
 
@@ -13,7 +12,7 @@ if(TARGET library_test)
 endif()
 
 # The library for programs outside this repository. `cmake --install <build> --component client` installs it.
-if(TARGET witan_library AND NOT WITAN_SANITIZE)
+if(NOT WITAN_SANITIZE)
   include(GNUInstallDirs)
   include(CMakePackageConfigHelpers)
   add_library(witan_shared SHARED $<TARGET_OBJECTS:witan_library>)

@@ -16,8 +16,7 @@
 #include "witan/testing.h"
 #include "witan/witan.h"
 
-namespace witan {
-namespace {
+namespace witan::cache_test {
 
 using namespace std::chrono_literals;
 
@@ -155,5 +154,4 @@ TEST_F(LibraryCacheTest, ManyKeysAreReadySoonAndTakeLittleMemory) {
   EXPECT_EQ(cache.list()->entries.size(), kKeys);
 }
 
-}  // namespace
-}  // namespace witan
+}  // namespace witan::cache_test

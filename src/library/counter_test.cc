@@ -14,8 +14,7 @@
 #include "witan/testing.h"
 #include "witan/witan.h"
 
-namespace witan {
-namespace {
+namespace witan::counter_test {
 
 using namespace std::chrono_literals;
 
@@ -83,5 +82,4 @@ TEST_F(LibraryCounterTest, CallbackReceivesTheValueAfterTheCounterIsDestroyed) {
   EXPECT_EQ(value.error().code, Code::Invalid);
 }
 
-}  // namespace
-}  // namespace witan
+}  // namespace witan::counter_test

@@ -18,8 +18,7 @@
 #include "witan/testing.h"
 #include "witan/witan.h"
 
-namespace witan {
-namespace {
+namespace witan::library_test {
 
 using namespace std::chrono_literals;
 
@@ -353,5 +352,4 @@ TEST_F(LibraryTest, MalformedEndpointFailsEveryCall) {
   EXPECT_EQ(code_of(no_file.get("/a")), Code::Invalid);
 }
 
-}  // namespace
-}  // namespace witan
+}  // namespace witan::library_test

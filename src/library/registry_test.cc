@@ -11,8 +11,7 @@
 
 #include "witan/testing.h"
 
-namespace witan {
-namespace {
+namespace witan::registry_test {
 
 using namespace std::chrono_literals;
 
@@ -64,5 +63,4 @@ TEST_F(LibraryRegistryTest, ProbeTargetsTheEndpointOfTheInstance) {
   expect(Probe::grpc(), R"("kind":"grpc","target":"[::1]:1")");
 }
 
-}  // namespace
-}  // namespace witan
+}  // namespace witan::registry_test

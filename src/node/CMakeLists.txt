@@ -19,11 +19,18 @@ witan_module(
           testing/test_raft.h read_executor.h read_queue.h record_publisher.h remote.h snapshot_port.h
           snapshot_transfer.h snapshot_trigger.h snapshots.h state_counters.h state_machine.h state_rebuild.h
           subscribers.h testing/test_client.h survivor.h testing/cluster.h upkeep.h
-  TESTS calls_test.cc change_requests_test.cc change_test.cc testing/fake_client.cc cluster_clock_test.cc
+  TESTS calls_test.cc change_requests_test.cc change_test.cc cluster_clock_test.cc
         data_directory_test.cc digests_test.cc leader_stats_test.cc leadership_transfer_test.cc lease_deadlines_test.cc
         lease_end_test.cc lease_ends_test.cc log_end_query_test.cc long_work_test.cc membership_server_test.cc
         membership_test.cc node_test.cc pending_proposals_test.cc proposal_appender_test.cc proposal_sender_test.cc
         raft_driver_test.cc testing/test_raft.cc record_publisher_test.cc session_test.cc state_counters_test.cc
         state_rebuild_test.cc subscribers_test.cc survivor_test.cc testing/cluster.cc upkeep_test.cc
   DEPS base env raft store wal peer
-  TEST_DEPS env/testing)
+  TEST_DEPS env/testing
+  TEST_LIBS witan_fake_client)
+
+# The tests and fuzzers of the APIs use this client in place of a node.
+add_library(witan_fake_client STATIC EXCLUDE_FROM_ALL testing/fake_client.cc)
+witan_own_code(witan_fake_client)
+target_precompile_headers(witan_fake_client REUSE_FROM witan_precompiled)
+target_link_libraries(witan_fake_client PUBLIC witan_store witan_env_testing)

@@ -14,7 +14,7 @@ witan_module(
           signals.h stream.h tls_network.h tls_stream.h udp_socket.h worker.h
   TESTS certificates_test.cc connection_counts_test.cc disk_test.cc log_test.cc loop_test.cc machine_test.cc
         memory_test.cc network_test.cc read_buffer_size_test.cc signals_test.cc tls_network_test.cc worker_test.cc
-  ALONE certificates_test.cc tls_network_test.cc interfaces.cc log.cc
+  ALONE interfaces.cc log.cc
   DEPS env
   LIBS OpenSSL::SSL Boost::headers ${spdlog} absl::flat_hash_map Threads::Threads)
 

@@ -25,8 +25,7 @@
 #include "os/network.h"
 #include "os/tls_network.h"
 
-namespace witan::os {
-namespace {
+namespace witan::os::certificates_test {
 
 using testing::HasSubstr;
 
@@ -226,5 +225,4 @@ TEST_F(CertificatesTest, UnusableFilesAreNamed) {
   EXPECT_THAT(error({.authorities = {}, .certificate = certificate_, .key = other}).message, HasSubstr(other));
 }
 
-}  // namespace
-}  // namespace witan::os
+}  // namespace witan::os::certificates_test

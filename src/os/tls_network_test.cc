@@ -19,8 +19,7 @@
 #include "os/loop.h"
 #include "os/network.h"
 
-namespace witan::os {
-namespace {
+namespace witan::os::tls_network_test {
 
 using env::Connection;
 using testing::HasSubstr;
@@ -366,5 +365,4 @@ TEST(ClusterKey, NeedsAtLeast256BitsInHexadecimal) {
   EXPECT_FALSE(parse_cluster_keys(many));
 }
 
-}  // namespace
-}  // namespace witan::os
+}  // namespace witan::os::tls_network_test

@@ -12,22 +12,21 @@ witan_module(
           properties.h recover.h restore.h sasl_users.h serve.h values.h zoo_file.h zoo_server.h zoo_settings.h
           zookeeper_info.h
   TESTS api_loop_test.cc client_commands_test.cc config_test.cc consul_config_test.cc sasl_users_test.cc
-        zoo_file_test.cc zoo_server_test.cc ../node/testing/fake_client.cc
+        zoo_file_test.cc zoo_server_test.cc
   DEPS base env node store wire migrate/zookeeper api/common api/etcd api/zookeeper api/consul os cli
   TEST_DEPS env/testing
+  TEST_LIBS witan_fake_client
   LIBS CLI11::CLI11 tomlplusplus::tomlplusplus Threads::Threads)
 
-if(TARGET witan_server)
-  # Sanitizers bring an allocator of their own.
-  set(allocator witan::jemalloc)
-  if(WITAN_SANITIZE)
-    set(allocator "")
-  endif()
-  witan_program(NAME witan SOURCES main.cc DEPS server cli os LIBS ${allocator})
-  add_custom_command(TARGET witan POST_BUILD BYPRODUCTS "${CMAKE_BINARY_DIR}/consul"
-                     COMMAND "${CMAKE_COMMAND}" -E create_symlink witan "${CMAKE_BINARY_DIR}/consul")
-  if(TARGET library_test)
-    add_dependencies(library_test witan) # which the test starts
-  endif()
-  configure_file(zkServer.sh "${CMAKE_BINARY_DIR}/zkServer.sh" COPYONLY)
+# Sanitizers bring an allocator of their own.
+set(allocator witan::jemalloc)
+if(WITAN_SANITIZE)
+  set(allocator "")
 endif()
+witan_program(NAME witan SOURCES main.cc DEPS server cli os LIBS ${allocator})
+add_custom_command(TARGET witan POST_BUILD BYPRODUCTS "${CMAKE_BINARY_DIR}/consul"
+                   COMMAND "${CMAKE_COMMAND}" -E create_symlink witan "${CMAKE_BINARY_DIR}/consul")
+if(TARGET library_test)
+  add_dependencies(library_test witan) # which the test starts
+endif()
+configure_file(zkServer.sh "${CMAKE_BINARY_DIR}/zkServer.sh" COPYONLY)

@@ -14,11 +14,9 @@ witan_module(
         scenarios/sessions_test.cc scenarios/snapshots_test.cc scenarios/strangers_test.cc scenarios/watches_test.cc
   DEPS base env env/testing os raft store wire wal peer node proto client api/etcd api/zookeeper api/consul verify)
 
-if(TARGET witan_sim)
-  # As the server; sanitizers bring an allocator of their own.
-  set(allocator witan::jemalloc)
-  if(WITAN_SANITIZE)
-    set(allocator "")
-  endif()
-  witan_program(NAME witan-sim SOURCES main.cc DEPS sim LIBS ${allocator})
+# As the server; sanitizers bring an allocator of their own.
+set(allocator witan::jemalloc)
+if(WITAN_SANITIZE)
+  set(allocator "")
 endif()
+witan_program(NAME witan-sim SOURCES main.cc DEPS sim LIBS ${allocator})

@@ -23,21 +23,9 @@ struct Leased {
   std::vector<Violation> check() const { return check_lease(lease, rules); }
 };
 
-#define EXPECT_ACCEPTED(leased) \
-  { \
-    const auto violations = (leased).check(); \
-    EXPECT_TRUE(violations.empty()) << told(violations); \
-  }
-#define EXPECT_BROKEN(leased, ...) \
-  { \
-    const auto violations = (leased).check(); \
-    EXPECT_EQ(broken(violations), (Rules{__VA_ARGS__})) << told(violations); \
-    for (const Violation& violation : violations) EXPECT_FALSE(violation.window.empty()); \
-  }
-
 TEST(LeaseChecker, AcceptsALeaseThatNeverEnds) {
   Leased leased;
-  EXPECT_ACCEPTED(leased);
+  EXPECT_ACCEPTED(leased.check());
 }
 
 TEST(LeaseChecker, AcceptsAnEndAfterTheLastRenewalsTtl) {
@@ -45,7 +33,7 @@ TEST(LeaseChecker, AcceptsAnEndAfterTheLastRenewalsTtl) {
   leased.lease.abandoned = at_ms(510);
   leased.lease.ended = at_ms(1400);  // renewed at 500, plus 90 % of the TTL
   leased.renew(1450, Duration{0});
-  EXPECT_ACCEPTED(leased);
+  EXPECT_ACCEPTED(leased.check());
 }
 
 TEST(LeaseChecker, AcceptsAnEarlyEndAfterARevoke) {
@@ -53,7 +41,7 @@ TEST(LeaseChecker, AcceptsAnEarlyEndAfterARevoke) {
   leased.lease.revoke_sent = at_ms(600);
   leased.lease.ended = at_ms(620);
   leased.lease.revoke_acknowledged = at_ms(640);
-  EXPECT_ACCEPTED(leased);
+  EXPECT_ACCEPTED(leased.check());
 }
 
 TEST(LeaseChecker, AcceptsAGrantThatWasNeverApplied) {
@@ -62,7 +50,7 @@ TEST(LeaseChecker, AcceptsAGrantThatWasNeverApplied) {
   leased.lease.abandoned = at_ms(10);
   leased.lease.renewals.clear();
   leased.renew(500, Duration{0});
-  EXPECT_ACCEPTED(leased);
+  EXPECT_ACCEPTED(leased.check());
 }
 
 TEST(LeaseChecker, AcceptsRenewalsWithoutAReply) {
@@ -70,22 +58,22 @@ TEST(LeaseChecker, AcceptsRenewalsWithoutAReply) {
   leased.lease.ended = at_ms(1500);
   leased.renew(1000, Duration{0}).acknowledged = false;
   leased.renew(1600, Duration{0}).acknowledged = false;
-  EXPECT_ACCEPTED(leased);
+  EXPECT_ACCEPTED(leased.check());
 }
 
 TEST(LeaseChecker, RejectsAnEndBeforeTheGrantedTtl) {
   Leased leased;
   leased.lease.renewals.clear();
   leased.lease.ended = at_ms(899);
-  EXPECT_BROKEN(leased, "early");
+  EXPECT_BROKEN(leased.check(), "early");
   leased.lease.ended = at_ms(900);
-  EXPECT_ACCEPTED(leased);
+  EXPECT_ACCEPTED(leased.check());
 }
 
 TEST(LeaseChecker, RejectsAnEndBeforeTheRenewedTtl) {
   Leased leased;
   leased.lease.ended = at_ms(1399);
-  EXPECT_BROKEN(leased, "early");
+  EXPECT_BROKEN(leased.check(), "early");
 }
 
 // The renewal was sent before the end and acknowledged after it, so the lease should have been extended.
@@ -93,45 +81,45 @@ TEST(LeaseChecker, RejectsAnEndWhileARenewalIsInFlight) {
   Leased leased;
   leased.renew(1495, seconds(1));
   leased.lease.ended = at_ms(1500);
-  EXPECT_BROKEN(leased, "early");
+  EXPECT_BROKEN(leased.check(), "early");
 }
 
 TEST(LeaseChecker, RejectsAnEarlyEndBeforeTheRevoke) {
   Leased leased;
   leased.lease.ended = at_ms(600);
   leased.lease.revoke_sent = at_ms(601);
-  EXPECT_BROKEN(leased, "early");
+  EXPECT_BROKEN(leased.check(), "early");
 }
 
 TEST(LeaseChecker, RejectsARenewalAcknowledgedAfterTheEnd) {
   Leased leased;
   leased.lease.ended = at_ms(1500);
   leased.renew(1501, seconds(1));
-  EXPECT_BROKEN(leased, "false-renewal");
+  EXPECT_BROKEN(leased.check(), "false-renewal");
 }
 
 TEST(LeaseChecker, RejectsAnAcknowledgedRenewalOfALeaseThatWasNeverGranted) {
   Leased leased;
   leased.lease.granted = false;
-  EXPECT_BROKEN(leased, "false-renewal");
+  EXPECT_BROKEN(leased.check(), "false-renewal");
 }
 
 TEST(LeaseChecker, RejectsLeaseNotFoundBeforeTheEnd) {
   Leased leased;
   leased.lease.ended = at_ms(1511);
   leased.renew(1500, Duration{0});
-  EXPECT_BROKEN(leased, "false-end");
+  EXPECT_BROKEN(leased.check(), "false-end");
   leased.lease.ended.reset();
-  EXPECT_BROKEN(leased, "false-end");
+  EXPECT_BROKEN(leased.check(), "false-end");
 }
 
 TEST(LeaseChecker, RejectsAnAcknowledgedRevokeBeforeTheEnd) {
   Leased leased;
   leased.lease.revoke_sent = at_ms(600);
   leased.lease.revoke_acknowledged = at_ms(640);
-  EXPECT_BROKEN(leased, "false-end");
+  EXPECT_BROKEN(leased.check(), "false-end");
   leased.lease.ended = at_ms(641);
-  EXPECT_BROKEN(leased, "false-end");
+  EXPECT_BROKEN(leased.check(), "false-end");
 }
 
 TEST(LeaseChecker, RejectsARevokeThatIsAcknowledgedBeforeTheLastKeyIsDeleted) {
@@ -140,9 +128,9 @@ TEST(LeaseChecker, RejectsARevokeThatIsAcknowledgedBeforeTheLastKeyIsDeleted) {
   leased.lease.ended = at_ms(620);
   leased.lease.revoke_acknowledged = at_ms(640);
   leased.lease.emptied = at_ms(641);
-  EXPECT_BROKEN(leased, "false-end");
+  EXPECT_BROKEN(leased.check(), "false-end");
   leased.lease.emptied = at_ms(640);
-  EXPECT_ACCEPTED(leased);
+  EXPECT_ACCEPTED(leased.check());
 }
 
 // The lease is due at 3411 ms: the faults end at 2000, a clock that is 10 % slow needs 1111 for the TTL, and the grace
@@ -150,20 +138,20 @@ TEST(LeaseChecker, RejectsARevokeThatIsAcknowledgedBeforeTheLastKeyIsDeleted) {
 TEST(LeaseChecker, RejectsAnAbandonedLeaseThatDoesNotEnd) {
   Leased leased;
   leased.lease.abandoned = at_ms(510);
-  EXPECT_BROKEN(leased, "late");
+  EXPECT_BROKEN(leased.check(), "late");
   leased.lease.ended = at_ms(3412);
-  EXPECT_BROKEN(leased, "late");
+  EXPECT_BROKEN(leased.check(), "late");
   leased.lease.ended = at_ms(3411);
-  EXPECT_ACCEPTED(leased);
+  EXPECT_ACCEPTED(leased.check());
 }
 
 TEST(LeaseChecker, IgnoresAnEndThatIsDueAfterTheRun) {
   Leased leased;
   leased.lease.abandoned = at_ms(510);
   leased.rules.end_of_world = at_ms(3411);
-  EXPECT_ACCEPTED(leased);
+  EXPECT_ACCEPTED(leased.check());
   leased.rules.end_of_world = at_ms(3412);
-  EXPECT_BROKEN(leased, "late");
+  EXPECT_BROKEN(leased.check(), "late");
 }
 
 }  // namespace

@@ -6,8 +6,7 @@
 #include "base/rng.h"
 #include "verify/testing/helpers.h"
 
-namespace witan::verify {
-namespace {
+namespace witan::verify::linearizability_test {
 
 const std::string kEnd(1, '\0');
 
@@ -51,18 +50,6 @@ struct History {
   std::vector<Violation> check() const { return check_linearizability(truth, calls, explanations); }
 };
 
-#define EXPECT_ACCEPTED(history) \
-  { \
-    const auto violations = (history).check(); \
-    EXPECT_TRUE(violations.empty()) << told(violations); \
-  }
-#define EXPECT_BROKEN(history, ...) \
-  { \
-    const auto violations = (history).check(); \
-    EXPECT_EQ(broken(violations), (Rules{__VA_ARGS__})) << told(violations); \
-    for (const Violation& violation : violations) EXPECT_FALSE(violation.window.empty()); \
-  }
-
 TEST(Linearizability, AcceptsTheHistoryOfACorrectServer) {
   History history;
   history.put("a", "1");
@@ -76,7 +63,7 @@ TEST(Linearizability, AcceptsTheHistoryOfACorrectServer) {
                  .then = {Put{.key = "b", .value = "4"}},
                  .otherwise = {Range{.begin = "a", .end = kEnd}}});
   history.ok(Delete{.begin = "a", .end = kEnd});
-  EXPECT_ACCEPTED(history);
+  EXPECT_ACCEPTED(history.check());
   EXPECT_EQ(history.truth.revision(), 5);
 }
 
@@ -88,7 +75,7 @@ TEST(Linearizability, AcceptsRevisionsOfLeaseEndsAndOfTheLockService) {
   history.explanations.internal_prefixes = {"locks/"};
   history.made(Put{.key = "locks/x", .value = ""});
   history.get("a");
-  EXPECT_ACCEPTED(history);
+  EXPECT_ACCEPTED(history.check());
 }
 
 TEST(Linearizability, AcceptsUnknownCallsWhetherAppliedOrNot) {
@@ -98,7 +85,7 @@ TEST(Linearizability, AcceptsUnknownCallsWhetherAppliedOrNot) {
   history.unknown(Delete{.begin = "a"}, true);
   history.unknown(Delete{.begin = "a"}, true);  // finds no key
   history.get("a");
-  EXPECT_ACCEPTED(history);
+  EXPECT_ACCEPTED(history.check());
 }
 
 TEST(Linearizability, AcceptsAnUnknownCallAppliedAfterItsClientStoppedWaiting) {
@@ -108,7 +95,7 @@ TEST(Linearizability, AcceptsAnUnknownCallAppliedAfterItsClientStoppedWaiting) {
   history.get("a");
   history.made(put);
   history.get("a");
-  EXPECT_ACCEPTED(history);
+  EXPECT_ACCEPTED(history.check());
 }
 
 // The wide delete would have deleted both keys at once, so it did not make the first of the two revisions.
@@ -120,7 +107,7 @@ TEST(Linearizability, AssignsARevisionToTheUnknownDeleteThatFits) {
   history.unknown(Delete{.begin = "a", .end = "b"}, false);
   history.made(Delete{.begin = "a"});
   history.made(Delete{.begin = "c"});
-  EXPECT_ACCEPTED(history);
+  EXPECT_ACCEPTED(history.check());
 }
 
 // Both deletes could have deleted "a", but only the wide delete could have deleted "c".
@@ -132,10 +119,10 @@ TEST(Linearizability, ReassignsAnUnknownDeleteThatIsNeededElsewhere) {
   history.made(Delete{.begin = "a"});
   history.put("c", "2");
   history.made(Delete{.begin = "c"});
-  EXPECT_ACCEPTED(history);
+  EXPECT_ACCEPTED(history.check());
   history.put("c", "3");
   history.made(Delete{.begin = "c"});  // a third delete, and only two were sent
-  EXPECT_BROKEN(history, "unexplained");
+  EXPECT_BROKEN(history.check(), "unexplained");
 }
 
 TEST(Linearizability, AcceptsOverlappingCallsInAnyOrder) {
@@ -146,7 +133,7 @@ TEST(Linearizability, AcceptsOverlappingCallsInAnyOrder) {
   history.put("a", "2");
   slow.returned = at_ms(++history.now);
   history.calls.push_back(slow);
-  EXPECT_ACCEPTED(history);
+  EXPECT_ACCEPTED(history.check());
 }
 
 TEST(Linearizability, AcceptsASerializableReadOfAnOldRevision) {
@@ -156,7 +143,7 @@ TEST(Linearizability, AcceptsASerializableReadOfAnOldRevision) {
   Call& read = history.get("a");
   read.serializable = true;
   read.reply = evaluate(history.truth, read.operation, 2).reply;
-  EXPECT_ACCEPTED(history);
+  EXPECT_ACCEPTED(history.check());
 }
 
 TEST(Linearizability, AcceptsPossibleReasonsOfFailures) {
@@ -168,7 +155,7 @@ TEST(Linearizability, AcceptsPossibleReasonsOfFailures) {
   history.failed(Range{.begin = "a", .revision = 4}, Failure::FutureRevision);
   history.failed(Put{.key = "a", .value = "3", .lease = 4}, Failure::LeaseNotFound);
   history.failed(Put{.key = "a", .value = "4"});
-  EXPECT_ACCEPTED(history);
+  EXPECT_ACCEPTED(history.check());
 }
 
 TEST(Linearizability, RejectsAChangeWithAWrongBefore) {
@@ -179,14 +166,14 @@ TEST(Linearizability, RejectsAChangeWithAWrongBefore) {
   before.value = "x";
   const Version after{.value = "2", .create_revision = 2, .mod_revision = 3, .version = 2};
   history.truth.append(3, {{.key = "a", .before = before, .after = after}}, at_ms(++history.now));
-  EXPECT_BROKEN(history, "history");
+  EXPECT_BROKEN(history.check(), "history");
 }
 
 TEST(Linearizability, RejectsADeleteOfAMissingKey) {
   History history;
   history.explanations.internal_prefixes = {""};
   history.truth.append(2, {{.key = "a"}}, at_ms(++history.now));
-  EXPECT_BROKEN(history, "history");
+  EXPECT_BROKEN(history.check(), "history");
 }
 
 TEST(Linearizability, RejectsAChangeWithWrongRevisionsOrVersion) {
@@ -199,7 +186,7 @@ TEST(Linearizability, RejectsAChangeWithWrongRevisionsOrVersion) {
     int64_t* fields[] = {&after.create_revision, &after.mod_revision, &after.version};
     ++*fields[field];
     history.truth.append(3, {{.key = "a", .before = before, .after = after}}, at_ms(++history.now));
-    EXPECT_BROKEN(history, "history");
+    EXPECT_BROKEN(history.check(), "history");
   }
 }
 
@@ -208,14 +195,14 @@ TEST(Linearizability, RejectsAWrongReplyOfARead) {
   history.put("a", "1");
   Call& read = history.get("a");
   std::get<RangeReply>(read.reply.answer).kvs[0].version.value = "2";
-  EXPECT_BROKEN(history, "reply");
+  EXPECT_BROKEN(history.check(), "reply");
 }
 
 TEST(Linearizability, RejectsAWrongCount) {
   History history;
   history.put("a", "1");
   std::get<RangeReply>(history.get("a").reply.answer).count = 2;
-  EXPECT_BROKEN(history, "reply");
+  EXPECT_BROKEN(history.check(), "reply");
 }
 
 TEST(Linearizability, RejectsAWrongPreviousValue) {
@@ -224,7 +211,7 @@ TEST(Linearizability, RejectsAWrongPreviousValue) {
   history.put("a", "2");
   Call& put = history.ok(Put{.key = "a", .value = "3", .prev_kv = true});
   std::get<PutReply>(put.reply.answer).previous = history.truth.at("a", 2);
-  EXPECT_BROKEN(history, "reply");
+  EXPECT_BROKEN(history.check(), "reply");
 }
 
 TEST(Linearizability, RejectsAWrongReplyOfASerializableRead) {
@@ -233,20 +220,20 @@ TEST(Linearizability, RejectsAWrongReplyOfASerializableRead) {
   Call& read = history.get("a");
   read.serializable = true;
   std::get<RangeReply>(read.reply.answer) = RangeReply{};
-  EXPECT_BROKEN(history, "reply");
+  EXPECT_BROKEN(history.check(), "reply");
 }
 
 TEST(Linearizability, RejectsAReplyWithARevisionThatDoesNotExist) {
   History history;
   history.put("a", "1");
   history.get("a").reply.revision = 3;
-  EXPECT_BROKEN(history, "reply");
+  EXPECT_BROKEN(history.check(), "reply");
 }
 
 TEST(Linearizability, RejectsASuccessfulCallWithAFailure) {
   History history;
   history.get("a").reply.failure = Failure::Compacted;
-  EXPECT_BROKEN(history, "reply");
+  EXPECT_BROKEN(history.check(), "reply");
 }
 
 TEST(Linearizability, RejectsImpossibleReasonsOfFailures) {
@@ -255,22 +242,22 @@ TEST(Linearizability, RejectsImpossibleReasonsOfFailures) {
   history.put("a", "2");
   History compacted = history;
   compacted.failed(Range{.begin = "a", .revision = 2}, Failure::Compacted);
-  EXPECT_BROKEN(compacted, "reply");
+  EXPECT_BROKEN(compacted.check(), "reply");
   History future = history;
   future.failed(Range{.begin = "a", .revision = 3}, Failure::FutureRevision);
-  EXPECT_BROKEN(future, "reply");
+  EXPECT_BROKEN(future.check(), "reply");
   future.calls.back().serializable = true;  // a lagging member may return this
-  EXPECT_ACCEPTED(future);
+  EXPECT_ACCEPTED(future.check());
   History lease = history;
   lease.failed(Put{.key = "a", .value = "3"}, Failure::LeaseNotFound);
-  EXPECT_BROKEN(lease, "reply");
+  EXPECT_BROKEN(lease.check(), "reply");
 }
 
 TEST(Linearizability, RejectsAnEffectThatDiffersFromTheCall) {
   History history;
   Call& put = history.put("a", "1");
   put.operation = Put{.key = "a", .value = "other"};
-  EXPECT_BROKEN(history, "effect");
+  EXPECT_BROKEN(history.check(), "effect");
 }
 
 TEST(Linearizability, RejectsALostUpdate) {
@@ -281,7 +268,7 @@ TEST(Linearizability, RejectsALostUpdate) {
   Call& swap = history.ok(Txn{.when = {{.key = "a", .target = Compare::Target::Version, .number = 2}},
                               .then = {Put{.key = "a", .value = "3"}}});
   std::get<Txn>(swap.operation).when[0].number = 1;
-  EXPECT_BROKEN(history, "effect");
+  EXPECT_BROKEN(history.check(), "effect");
 }
 
 TEST(Linearizability, RejectsADeleteThatMissesAnExistingKey) {
@@ -289,14 +276,14 @@ TEST(Linearizability, RejectsADeleteThatMissesAnExistingKey) {
   history.put("a", "1");
   Call& remove = history.ok(Delete{.begin = "b"});
   remove.operation = Delete{.begin = "a"};
-  EXPECT_BROKEN(history, "effect");
+  EXPECT_BROKEN(history.check(), "effect");
 }
 
 TEST(Linearizability, RejectsTwoCallsWithOneRevision) {
   History history;
   Call again = history.put("a", "1");
   history.calls.push_back(again);
-  EXPECT_BROKEN(history, "claim");
+  EXPECT_BROKEN(history.check(), "claim");
 }
 
 TEST(Linearizability, RejectsACallWithTheRevisionOfALeaseEnd) {
@@ -304,14 +291,14 @@ TEST(Linearizability, RejectsACallWithTheRevisionOfALeaseEnd) {
   history.ok(Put{.key = "a", .value = "1", .lease = 7});
   history.ok(Delete{.begin = "a"});
   history.explanations.lease_ends = {3};
-  EXPECT_BROKEN(history, "claim");
+  EXPECT_BROKEN(history.check(), "claim");
 }
 
 TEST(Linearizability, RejectsARevisionWithoutACause) {
   History history;
   history.made(Put{.key = "a", .value = "1"});
   history.explanations.internal_prefixes = {"locks/"};
-  EXPECT_BROKEN(history, "unexplained");
+  EXPECT_BROKEN(history.check(), "unexplained");
 }
 
 TEST(Linearizability, RejectsAnUnknownCallThatIsAppliedTwice) {
@@ -319,7 +306,7 @@ TEST(Linearizability, RejectsAnUnknownCallThatIsAppliedTwice) {
   const Operation put = Put{.key = "a", .value = "1"};
   history.unknown(put, true);
   history.made(put);
-  EXPECT_BROKEN(history, "unexplained");
+  EXPECT_BROKEN(history.check(), "unexplained");
 }
 
 TEST(Linearizability, RejectsAnUnknownCallAppliedBeforeItWasInvoked) {
@@ -327,13 +314,13 @@ TEST(Linearizability, RejectsAnUnknownCallAppliedBeforeItWasInvoked) {
   const Operation put = Put{.key = "a", .value = "1"};
   history.made(put);
   history.unknown(put, false);
-  EXPECT_BROKEN(history, "unexplained");
+  EXPECT_BROKEN(history.check(), "unexplained");
 }
 
 TEST(Linearizability, RejectsAFailedCallThatWasApplied) {
   History history;
   history.unknown(Put{.key = "a", .value = "1"}, true).outcome = CallOutcome::Failed;
-  EXPECT_BROKEN(history, "not-applied", "unexplained");
+  EXPECT_BROKEN(history.check(), "not-applied", "unexplained");
 }
 
 TEST(Linearizability, RejectsALeaseEndThatDeletesTooMuch) {
@@ -341,7 +328,7 @@ TEST(Linearizability, RejectsALeaseEndThatDeletesTooMuch) {
   history.ok(Put{.key = "a", .value = "1", .lease = 7});
   history.ok(Put{.key = "b", .value = "2"});
   history.explanations.lease_ends = {history.made(Delete{.begin = "a", .end = kEnd})};
-  EXPECT_BROKEN(history, "lease-end");
+  EXPECT_BROKEN(history.check(), "lease-end");
 }
 
 TEST(Linearizability, RejectsALeaseEndThatLeavesAKey) {
@@ -349,7 +336,7 @@ TEST(Linearizability, RejectsALeaseEndThatLeavesAKey) {
   history.ok(Put{.key = "a", .value = "1", .lease = 7});
   history.ok(Put{.key = "b", .value = "2", .lease = 7});
   history.explanations.lease_ends = {history.made(Delete{.begin = "a"})};
-  EXPECT_BROKEN(history, "lease-end");
+  EXPECT_BROKEN(history.check(), "lease-end");
 }
 
 TEST(Linearizability, AcceptsALeaseEndInSeveralRevisions) {
@@ -360,9 +347,9 @@ TEST(Linearizability, AcceptsALeaseEndInSeveralRevisions) {
   const int64_t last = history.made(Delete{.begin = "b"});
   history.explanations.lease_ends = {first, last};
   history.explanations.unfinished_ends = {{first, 1}};
-  EXPECT_ACCEPTED(history);
+  EXPECT_ACCEPTED(history.check());
   history.explanations.unfinished_ends = {{first, 2}};  // it should have deleted as many
-  EXPECT_BROKEN(history, "lease-end");
+  EXPECT_BROKEN(history.check(), "lease-end");
 }
 
 TEST(Linearizability, RejectsAKeyThatIsGivenToAnEndingLease) {
@@ -373,7 +360,7 @@ TEST(Linearizability, RejectsAKeyThatIsGivenToAnEndingLease) {
   const int64_t last = history.made(Delete{.begin = "b", .end = "d"});
   history.explanations.lease_ends = {first, last};
   history.explanations.unfinished_ends = {{first, 1}};
-  EXPECT_BROKEN(history, "lease-end");
+  EXPECT_BROKEN(history.check(), "lease-end");
 }
 
 TEST(Linearizability, AcceptsALeaseEndThatKeepsKeysDetachedBefore) {
@@ -382,7 +369,7 @@ TEST(Linearizability, AcceptsALeaseEndThatKeepsKeysDetachedBefore) {
   history.ok(Put{.key = "b", .value = "2", .lease = 7});
   history.put("b", "3");
   history.explanations.lease_ends = {history.made(Delete{.begin = "a"})};
-  EXPECT_ACCEPTED(history);
+  EXPECT_ACCEPTED(history.check());
 }
 
 TEST(Linearizability, RejectsAStaleRead) {
@@ -391,7 +378,7 @@ TEST(Linearizability, RejectsAStaleRead) {
   history.put("a", "2");
   Call& read = history.get("a");
   read.reply = evaluate(history.truth, read.operation, 2).reply;
-  EXPECT_BROKEN(history, "real-time");
+  EXPECT_BROKEN(history.check(), "real-time");
 }
 
 TEST(Linearizability, RejectsAReadOlderThanAnEarlierRead) {
@@ -401,7 +388,7 @@ TEST(Linearizability, RejectsAReadOlderThanAnEarlierRead) {
   history.get("a");
   Call& read = history.get("a");
   read.reply = evaluate(history.truth, read.operation, 2).reply;
-  EXPECT_BROKEN(history, "real-time");
+  EXPECT_BROKEN(history.check(), "real-time");
 }
 
 TEST(Linearizability, RejectsAStaleReadInvokedWhenItsClientsWriteReturns) {
@@ -411,9 +398,9 @@ TEST(Linearizability, RejectsAStaleReadInvokedWhenItsClientsWriteReturns) {
   Call& read = history.get("a");
   read.reply = evaluate(history.truth, read.operation, 2).reply;
   read.invoked = put.returned;
-  EXPECT_ACCEPTED(history);  // the calls of two clients may have overlapped
+  EXPECT_ACCEPTED(history.check());  // the calls of two clients may have overlapped
   read.client = put.client;
-  EXPECT_BROKEN(history, "real-time");
+  EXPECT_BROKEN(history.check(), "real-time");
 }
 
 TEST(Linearizability, RejectsAWriteThatWasReadBeforeItWasInvoked) {
@@ -423,21 +410,21 @@ TEST(Linearizability, RejectsAWriteThatWasReadBeforeItWasInvoked) {
   put.invoked = put.returned;
   history.calls[0].reply = evaluate(history.truth, read.operation, 2).reply;
   history.calls[0].returned = at_ms(5);
-  EXPECT_BROKEN(history, "real-time", "time");
+  EXPECT_BROKEN(history.check(), "real-time", "time");
 }
 
 TEST(Linearizability, RejectsAnEffectBeforeItsInvocation) {
   History history;
   Call& put = history.put("a", "1");
   put.invoked = put.returned;
-  EXPECT_BROKEN(history, "time");
+  EXPECT_BROKEN(history.check(), "time");
 }
 
 TEST(Linearizability, RejectsAnAcknowledgementBeforeTheEffect) {
   History history;
   Call& put = history.put("a", "1");
   put.returned = put.invoked;
-  EXPECT_BROKEN(history, "time");
+  EXPECT_BROKEN(history.check(), "time");
 }
 
 TEST(Linearizability, RejectsAReadOfALaterRevision) {
@@ -445,7 +432,7 @@ TEST(Linearizability, RejectsAReadOfALaterRevision) {
   history.get("a");
   history.put("a", "1");
   history.calls[0].reply = evaluate(history.truth, history.calls[0].operation, 2).reply;
-  EXPECT_BROKEN(history, "time", "real-time");
+  EXPECT_BROKEN(history.check(), "time", "real-time");
 }
 
 TEST(Linearizability, FindsOneStaleReadInTenThousandCalls) {
@@ -461,10 +448,10 @@ TEST(Linearizability, FindsOneStaleReadInTenThousandCalls) {
       history.get(key);
     }
   }
-  EXPECT_ACCEPTED(history);
+  EXPECT_ACCEPTED(history.check());
   Call& read = history.get("k1");
   read.reply = evaluate(history.truth, read.operation, history.truth.revision() - 1).reply;
-  EXPECT_BROKEN(history, "real-time");
+  EXPECT_BROKEN(history.check(), "real-time");
 }
 
 TEST(Linearizability, DescribesACallInOneLine) {
@@ -476,5 +463,4 @@ TEST(Linearizability, DescribesACallInOneLine) {
             R"(client 0 member 0 [4.000000ms, 5.000000ms] failed serializable: range "a" rev=9 => future revision)");
 }
 
-}  // namespace
-}  // namespace witan::verify
+}  // namespace witan::verify::linearizability_test

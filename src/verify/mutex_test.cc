@@ -4,19 +4,11 @@
 
 #include "verify/testing/helpers.h"
 
-namespace witan::verify {
-namespace {
+namespace witan::verify::mutex_test {
 
 Hold hold(const char* holder, int64_t token, int64_t from, int64_t until) {
   return {.holder = holder, .token = token, .from = at_ms(from), .until = at_ms(until)};
 }
-
-#define EXPECT_BROKEN(found, ...) \
-  { \
-    const auto violations = found; \
-    EXPECT_EQ(broken(violations), (Rules{__VA_ARGS__})) << told(violations); \
-    for (const Violation& violation : violations) EXPECT_FALSE(violation.window.empty()); \
-  }
 
 TEST(MutexChecker, AcceptsConsecutiveHolds) {
   std::vector<Hold> holds{hold("c", 9, 30, 40), hold("a", 2, 0, 10), hold("b", 5, 10, 20)};
@@ -55,5 +47,4 @@ TEST(MutexChecker, RejectsAWriteOfAnOldHolder) {
   EXPECT_BROKEN(check_mutex({}, {{.token = 5, .revision = 8}, {.token = 2, .revision = 9}}), "fenced");
 }
 
-}  // namespace
-}  // namespace witan::verify
+}  // namespace witan::verify::mutex_test

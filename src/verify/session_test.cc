@@ -4,8 +4,7 @@
 
 #include "verify/testing/session_story.h"
 
-namespace witan::verify {
-namespace {
+namespace witan::verify::session_test {
 
 using Kind = ZnodeRequest::Kind;
 
@@ -62,7 +61,7 @@ TEST(SessionLog, AcceptsACorrectSession) {
   story.write({mine});
   story.commit({SessionStory::erase("/n/nothing")});
   story.end();
-  EXPECT_KEPT(story.check_log());
+  EXPECT_ACCEPTED(story.check_log());
 }
 
 TEST(SessionLog, RejectsAChangeThatDiffersFromTheWrite) {
@@ -137,7 +136,7 @@ TEST(SessionLog, AcceptsAnEndInSeveralRevisionsThatIsFinished) {
   };
   step("/n/1", SessionEntry::What::End).unfinished = 1;
   step("/n/2", SessionEntry::What::Cleanup);
-  EXPECT_KEPT(story.check_log());
+  EXPECT_ACCEPTED(story.check_log());
   story.log[story.log.size() - 2].unfinished = 2;  // it should have deleted as many
   EXPECT_BROKEN(story.check_log(), "session-end");
 }
@@ -164,7 +163,7 @@ TEST(SessionChecker, AcceptsRequestsAndTheirReplies) {
   story.connect();
   story.write({SessionStory::set("/n/a", "2")});
   story.ping();
-  EXPECT_KEPT(story.check());
+  EXPECT_ACCEPTED(story.check());
 }
 
 TEST(SessionChecker, AcceptsUnansweredWritesWhetherAppliedOrNot) {
@@ -174,14 +173,14 @@ TEST(SessionChecker, AcceptsUnansweredWritesWhetherAppliedOrNot) {
   story.ask(lost);
   story.connect();
   story.write({SessionStory::erase("/n/a")});  // sent again, because the first was not applied
-  EXPECT_KEPT(story.check());
+  EXPECT_ACCEPTED(story.check());
   SessionStory other;
   other.write({SessionStory::create("/n/a", "1")});
   other.ask(lost);
   other.commit({SessionStory::erase("/n/a")});
   other.connect();
   other.write({SessionStory::erase("/n/a")});  // sent again, although the first was applied
-  EXPECT_KEPT(other.check());
+  EXPECT_ACCEPTED(other.check());
   SessionStory twice;
   twice.write({SessionStory::create("/n/a", "1")});
   twice.ask(lost);
@@ -192,7 +191,7 @@ TEST(SessionChecker, AcceptsUnansweredWritesWhetherAppliedOrNot) {
   twice.commit({SessionStory::erase("/n/a")});
   twice.connect();
   twice.read(Kind::Data, "/n/a");
-  EXPECT_KEPT(twice.check());
+  EXPECT_ACCEPTED(twice.check());
 }
 
 TEST(SessionChecker, RejectsADecreasingZxid) {
@@ -267,7 +266,7 @@ TEST(SessionChecker, RejectsASuccessfulReplyToAWriteThatMustFail) {
   ZnodeRequest& request = story.ask({.kind = Kind::Multi, .ops = ops});
   SessionEntry& entry = story.commit(ops);
   story.answer({.items = {{.path = "/n/a"}, {.path = "/n/b"}}});
-  EXPECT_KEPT(story.check());
+  EXPECT_ACCEPTED(story.check());
   request.ops[0].path = entry.ops[0].path = "/m/a";
   EXPECT_BROKEN(story.check(), "write-answer");
 }
@@ -317,14 +316,14 @@ TEST(SessionChecker, RejectsAnEndBeforeTheTimeout) {
   other.ping();
   other.now_ms = 1500;
   other.end();
-  EXPECT_KEPT(other.check());
+  EXPECT_ACCEPTED(other.check());
 }
 
 TEST(SessionChecker, AcceptsAnEarlyEndAfterClose) {
   SessionStory story;
   story.session.close_sent = story.at();
   story.end();
-  EXPECT_KEPT(story.check());
+  EXPECT_ACCEPTED(story.check());
 }
 
 TEST(SessionChecker, RejectsAnAbandonedSessionThatDoesNotEnd) {
@@ -351,5 +350,4 @@ TEST(SessionChecker, RejectsPingsAfterTheEndAndExpiryBeforeIt) {
   EXPECT_BROKEN(early.check(), "session-false-end");
 }
 
-}  // namespace
-}  // namespace witan::verify
+}  // namespace witan::verify::session_test

@@ -6,8 +6,7 @@
 
 #include "verify/testing/helpers.h"
 
-namespace witan::verify {
-namespace {
+namespace witan::verify::watch_test {
 
 using Kind = WatchMessage::Kind;
 const std::string kEnd(1, '\0');
@@ -59,18 +58,6 @@ struct Watched {
   std::vector<Violation> check() const { return check_watch(truth, attachment); }
 };
 
-#define EXPECT_ACCEPTED(watched) \
-  { \
-    const auto violations = (watched).check(); \
-    EXPECT_TRUE(violations.empty()) << told(violations); \
-  }
-#define EXPECT_BROKEN(watched, ...) \
-  { \
-    const auto violations = (watched).check(); \
-    EXPECT_EQ(broken(violations), (Rules{__VA_ARGS__})) << told(violations); \
-    for (const Violation& violation : violations) EXPECT_FALSE(violation.window.empty()); \
-  }
-
 TEST(WatchChecker, AcceptsACorrectWatch) {
   Watched watched;
   watched.attachment.prev_kv = true;
@@ -79,7 +66,7 @@ TEST(WatchChecker, AcceptsACorrectWatch) {
   watched.say(Kind::Progress, 5);
   watched.tell(6, 6);
   watched.say(Kind::Progress, 6);
-  EXPECT_ACCEPTED(watched);
+  EXPECT_ACCEPTED(watched.check());
   EXPECT_EQ(watched.attachment.messages[2].events.size(), 3U);
 }
 
@@ -91,10 +78,10 @@ TEST(WatchChecker, AcceptsAWatchThatEndsAfterAnyMessage) {
   watched.tell(6, 6);
   watched.split(1, 3);
   while (!watched.attachment.messages.empty()) {
-    EXPECT_ACCEPTED(watched);
+    EXPECT_ACCEPTED(watched.check());
     watched.attachment.messages.pop_back();
   }
-  EXPECT_ACCEPTED(watched);
+  EXPECT_ACCEPTED(watched.check());
 }
 
 TEST(WatchChecker, AcceptsAStartAtThePresentOrInTheFuture) {
@@ -102,12 +89,12 @@ TEST(WatchChecker, AcceptsAStartAtThePresentOrInTheFuture) {
   watched.attachment.start_revision = 0;
   watched.attachment.messages[0].header_revision = 3;
   watched.tell(4, 6);
-  EXPECT_ACCEPTED(watched);
+  EXPECT_ACCEPTED(watched.check());
 
   Watched future;
   future.attachment.start_revision = 9;
   future.make(Put{.key = "a", .value = "6"});
-  EXPECT_ACCEPTED(future);
+  EXPECT_ACCEPTED(future.check());
 }
 
 TEST(WatchChecker, AcceptsFilters) {
@@ -115,11 +102,11 @@ TEST(WatchChecker, AcceptsFilters) {
   no_put.attachment.no_put = true;
   no_put.tell(1, 6);
   EXPECT_EQ(no_put.attachment.messages[1].events.size(), 1U);
-  EXPECT_ACCEPTED(no_put);
+  EXPECT_ACCEPTED(no_put.check());
   Watched no_delete;
   no_delete.attachment.no_delete = true;
   no_delete.tell(1, 6);
-  EXPECT_ACCEPTED(no_delete);
+  EXPECT_ACCEPTED(no_delete.check());
 }
 
 TEST(WatchChecker, AcceptsFragments) {
@@ -128,7 +115,7 @@ TEST(WatchChecker, AcceptsFragments) {
   watched.tell(1, 6);
   watched.split(1, 3);
   watched.split(2, 1);
-  EXPECT_ACCEPTED(watched);
+  EXPECT_ACCEPTED(watched.check());
 }
 
 TEST(WatchChecker, AcceptsAnEmptyFirstKey) {
@@ -137,7 +124,7 @@ TEST(WatchChecker, AcceptsAnEmptyFirstKey) {
   watched.attachment.end = kEnd;
   EXPECT_EQ(watched.tell(1, 6).events.size(), 6U);
   watched.attachment.begin = "";
-  EXPECT_ACCEPTED(watched);
+  EXPECT_ACCEPTED(watched.check());
 }
 
 TEST(WatchChecker, AcceptsPreviousValuesLostToCompaction) {
@@ -146,7 +133,7 @@ TEST(WatchChecker, AcceptsPreviousValuesLostToCompaction) {
   watched.truth.compact(4, at_ms(50));
   watched.tell(1, 6);
   watched.event(1, 2).previous.reset();
-  EXPECT_ACCEPTED(watched);
+  EXPECT_ACCEPTED(watched.check());
 }
 
 TEST(WatchChecker, AcceptsACancellationByCompaction) {
@@ -154,56 +141,56 @@ TEST(WatchChecker, AcceptsACancellationByCompaction) {
   watched.truth.compact(4, at_ms(50));
   watched.tell(1, 2);
   watched.say(Kind::Canceled, 0).compact_revision = 4;
-  EXPECT_ACCEPTED(watched);
+  EXPECT_ACCEPTED(watched.check());
 }
 
 TEST(WatchChecker, AcceptsACancellationByTheClient) {
   Watched watched;
   watched.tell(1, 3);
   watched.say(Kind::Canceled, 6);
-  EXPECT_ACCEPTED(watched);
+  EXPECT_ACCEPTED(watched.check());
 }
 
 TEST(WatchChecker, RejectsEventsBeforeCreated) {
   Watched watched;
   watched.attachment.messages.clear();
   watched.tell(1, 6);
-  EXPECT_BROKEN(watched, "created");
+  EXPECT_BROKEN(watched.check(), "created");
 }
 
 TEST(WatchChecker, RejectsASecondCreated) {
   Watched watched;
   watched.tell(1, 6);
   watched.say(Kind::Created, 6);
-  EXPECT_BROKEN(watched, "created");
+  EXPECT_BROKEN(watched.check(), "created");
 }
 
 TEST(WatchChecker, RejectsEventsOutOfOrder) {
   Watched watched;
   watched.tell(1, 6);
   std::swap(watched.event(1, 0), watched.event(1, 1));
-  EXPECT_BROKEN(watched, "ordered");
+  EXPECT_BROKEN(watched.check(), "ordered");
 }
 
 TEST(WatchChecker, RejectsEventsOfOneRevisionOutOfOrder) {
   Watched watched;
   watched.tell(1, 6);
   std::swap(watched.event(1, 2), watched.event(1, 3));
-  EXPECT_BROKEN(watched, "ordered");
+  EXPECT_BROKEN(watched.check(), "ordered");
 }
 
 TEST(WatchChecker, RejectsAnEventBeforeTheStart) {
   Watched watched;
   watched.tell(1, 6);
   watched.attachment.start_revision = 3;
-  EXPECT_BROKEN(watched, "ordered");
+  EXPECT_BROKEN(watched.check(), "ordered");
 }
 
 TEST(WatchChecker, RejectsAnEventThatComesTwice) {
   Watched watched;
   watched.tell(1, 6);
   watched.attachment.messages.push_back(watched.attachment.messages[1]);
-  EXPECT_BROKEN(watched, "unique");
+  EXPECT_BROKEN(watched.check(), "unique");
 }
 
 TEST(WatchChecker, RejectsAMissingEvent) {
@@ -211,7 +198,7 @@ TEST(WatchChecker, RejectsAMissingEvent) {
   watched.attachment.lived_to_the_end = false;
   watched.tell(1, 2);
   watched.tell(4, 6);
-  EXPECT_BROKEN(watched, "complete");
+  EXPECT_BROKEN(watched.check(), "complete");
 }
 
 TEST(WatchChecker, RejectsAMissingFirstEvent) {
@@ -219,20 +206,20 @@ TEST(WatchChecker, RejectsAMissingFirstEvent) {
   watched.attachment.start_revision = 0;
   watched.attachment.messages[0].header_revision = 2;
   watched.tell(4, 6);
-  EXPECT_BROKEN(watched, "complete");
+  EXPECT_BROKEN(watched.check(), "complete");
 }
 
 TEST(WatchChecker, RejectsMissingLastEventsIfTheWatcherLivedToTheEnd) {
   Watched watched;
   watched.tell(1, 4);
-  EXPECT_BROKEN(watched, "complete");
+  EXPECT_BROKEN(watched.check(), "complete");
   watched.attachment.lived_to_the_end = false;
-  EXPECT_ACCEPTED(watched);
+  EXPECT_ACCEPTED(watched.check());
 }
 
 TEST(WatchChecker, RejectsAWatchWithoutEvents) {
   Watched watched;
-  EXPECT_BROKEN(watched, "complete");
+  EXPECT_BROKEN(watched.check(), "complete");
 }
 
 TEST(WatchChecker, RejectsARevisionInTwoMessages) {
@@ -240,21 +227,21 @@ TEST(WatchChecker, RejectsARevisionInTwoMessages) {
   watched.tell(1, 6);
   watched.split(1, 3);
   watched.attachment.messages[1].more_fragments = false;
-  EXPECT_BROKEN(watched, "atomic");
+  EXPECT_BROKEN(watched.check(), "atomic");
 }
 
 TEST(WatchChecker, RejectsHalfARevisionAtTheEnd) {
   Watched watched;
   watched.attachment.lived_to_the_end = false;
   watched.tell(1, 4).events.pop_back();
-  EXPECT_BROKEN(watched, "atomic");
+  EXPECT_BROKEN(watched.check(), "atomic");
 }
 
 TEST(WatchChecker, RejectsFragmentsThatWereNotRequested) {
   Watched watched;
   watched.tell(1, 6);
   watched.split(1, 3);
-  EXPECT_BROKEN(watched, "atomic");
+  EXPECT_BROKEN(watched.check(), "atomic");
 }
 
 TEST(WatchChecker, RejectsAMessageBetweenFragments) {
@@ -264,21 +251,21 @@ TEST(WatchChecker, RejectsAMessageBetweenFragments) {
   watched.split(1, 3);
   watched.say(Kind::Progress, 6);
   std::swap(watched.attachment.messages[2], watched.attachment.messages[3]);
-  EXPECT_BROKEN(watched, "atomic", "progress");
+  EXPECT_BROKEN(watched.check(), "atomic", "progress");
 }
 
 TEST(WatchChecker, RejectsAMissingLastFragment) {
   Watched watched;
   watched.attachment.fragment = true;
   watched.tell(1, 6).more_fragments = true;
-  EXPECT_BROKEN(watched, "atomic");
+  EXPECT_BROKEN(watched.check(), "atomic");
 }
 
 TEST(WatchChecker, RejectsAnEmptyMessage) {
   Watched watched;
   watched.tell(1, 6);
   watched.say(Kind::Events, 6);
-  EXPECT_BROKEN(watched, "content");
+  EXPECT_BROKEN(watched.check(), "content");
 }
 
 TEST(WatchChecker, RejectsWrongContent) {
@@ -289,11 +276,11 @@ TEST(WatchChecker, RejectsWrongContent) {
     Watched watched;
     watched.tell(1, 6);
     change(watched.event(1, 0).now);
-    EXPECT_BROKEN(watched, "content");
+    EXPECT_BROKEN(watched.check(), "content");
     Watched deleted;
     deleted.tell(1, 6);
     change(deleted.event(1, 3).now);  // a delete event has only its mod_revision
-    EXPECT_BROKEN(deleted, "content");
+    EXPECT_BROKEN(deleted.check(), "content");
   }
 }
 
@@ -301,14 +288,14 @@ TEST(WatchChecker, RejectsAPutThatWasADelete) {
   Watched watched;
   watched.tell(1, 6);
   watched.event(1, 3).deleted = false;
-  EXPECT_BROKEN(watched, "content");
+  EXPECT_BROKEN(watched.check(), "content");
 }
 
 TEST(WatchChecker, RejectsAnInventedEvent) {
   Watched watched;
   watched.tell(1, 6);
   watched.event(1, 4).key = "d";
-  EXPECT_BROKEN(watched, "content", "complete");
+  EXPECT_BROKEN(watched.check(), "content", "complete");
 }
 
 TEST(WatchChecker, RejectsAnEventOutOfRange) {
@@ -316,7 +303,7 @@ TEST(WatchChecker, RejectsAnEventOutOfRange) {
   watched.attachment.end = kEnd;
   watched.tell(1, 6);
   watched.attachment.end = "m";
-  EXPECT_BROKEN(watched, "content");
+  EXPECT_BROKEN(watched.check(), "content");
 }
 
 TEST(WatchChecker, RejectsAWrongPreviousValue) {
@@ -324,7 +311,7 @@ TEST(WatchChecker, RejectsAWrongPreviousValue) {
   watched.attachment.prev_kv = true;
   watched.tell(1, 6);
   watched.event(1, 2).previous->value = "x";
-  EXPECT_BROKEN(watched, "previous");
+  EXPECT_BROKEN(watched.check(), "previous");
 }
 
 TEST(WatchChecker, RejectsAMissingPreviousValue) {
@@ -334,7 +321,7 @@ TEST(WatchChecker, RejectsAMissingPreviousValue) {
   watched.truth.compact(4, at_ms(101));  // after the message came
   watched.tell(1, 6);
   watched.event(1, 2).previous.reset();
-  EXPECT_BROKEN(watched, "previous");
+  EXPECT_BROKEN(watched.check(), "previous");
 }
 
 TEST(WatchChecker, RejectsAWrongPreviousValueInPlaceOfACompactedOne) {
@@ -343,7 +330,7 @@ TEST(WatchChecker, RejectsAWrongPreviousValueInPlaceOfACompactedOne) {
   watched.truth.compact(4, at_ms(50));
   watched.tell(1, 6);
   watched.event(1, 2).previous->value = "x";
-  EXPECT_BROKEN(watched, "previous");
+  EXPECT_BROKEN(watched.check(), "previous");
 }
 
 TEST(WatchChecker, RejectsAPreviousValueOfANewKey) {
@@ -351,7 +338,7 @@ TEST(WatchChecker, RejectsAPreviousValueOfANewKey) {
   watched.attachment.prev_kv = true;
   watched.tell(1, 6);
   watched.event(1, 0).previous = Version{.value = "x"};
-  EXPECT_BROKEN(watched, "previous");
+  EXPECT_BROKEN(watched.check(), "previous");
 }
 
 TEST(WatchChecker, RejectsAPreviousValueThatWasNotRequested) {
@@ -359,17 +346,17 @@ TEST(WatchChecker, RejectsAPreviousValueThatWasNotRequested) {
   watched.attachment.prev_kv = true;
   watched.tell(1, 6);
   watched.attachment.prev_kv = false;
-  EXPECT_BROKEN(watched, "previous");
+  EXPECT_BROKEN(watched.check(), "previous");
 }
 
 TEST(WatchChecker, RejectsFilteredEvents) {
   Watched watched;
   watched.tell(1, 6);
   watched.attachment.no_delete = true;
-  EXPECT_BROKEN(watched, "filter");
+  EXPECT_BROKEN(watched.check(), "filter");
   watched.attachment.no_delete = false;
   watched.attachment.no_put = true;
-  EXPECT_BROKEN(watched, "filter");
+  EXPECT_BROKEN(watched.check(), "filter");
 }
 
 TEST(WatchChecker, RejectsAHeaderThatDecreases) {
@@ -377,13 +364,13 @@ TEST(WatchChecker, RejectsAHeaderThatDecreases) {
   watched.tell(1, 4).header_revision = 6;
   watched.say(Kind::Progress, 5);
   watched.tell(6, 6);
-  EXPECT_BROKEN(watched, "header");
+  EXPECT_BROKEN(watched.check(), "header");
 }
 
 TEST(WatchChecker, RejectsAHeaderBelowItsEvents) {
   Watched watched;
   watched.tell(1, 6).header_revision = 5;
-  EXPECT_BROKEN(watched, "header");
+  EXPECT_BROKEN(watched.check(), "header");
 }
 
 TEST(WatchChecker, RejectsAHeaderAheadOfTheCluster) {
@@ -391,7 +378,7 @@ TEST(WatchChecker, RejectsAHeaderAheadOfTheCluster) {
   watched.attachment.messages[0].header_revision = 6;
   watched.attachment.messages[0].at = at_ms(5);
   watched.tell(1, 6);
-  EXPECT_BROKEN(watched, "header");
+  EXPECT_BROKEN(watched.check(), "header");
 }
 
 TEST(WatchChecker, RejectsProgressBeforeItsEvents) {
@@ -399,7 +386,7 @@ TEST(WatchChecker, RejectsProgressBeforeItsEvents) {
   watched.tell(1, 4);
   watched.say(Kind::Progress, 6);
   watched.tell(6, 6);
-  EXPECT_BROKEN(watched, "progress");
+  EXPECT_BROKEN(watched.check(), "progress");
 }
 
 TEST(WatchChecker, RejectsProgressWithoutItsEvents) {
@@ -407,14 +394,14 @@ TEST(WatchChecker, RejectsProgressWithoutItsEvents) {
   watched.attachment.lived_to_the_end = false;
   watched.tell(1, 4);
   watched.say(Kind::Progress, 6);
-  EXPECT_BROKEN(watched, "progress");
+  EXPECT_BROKEN(watched.check(), "progress");
 }
 
 TEST(WatchChecker, RejectsProgressBeforeTheStart) {
   Watched watched;
   watched.attachment.start_revision = 7;
   watched.say(Kind::Progress, 6);
-  EXPECT_BROKEN(watched, "progress");
+  EXPECT_BROKEN(watched.check(), "progress");
 }
 
 TEST(WatchChecker, RejectsACancellationForALaterCompaction) {
@@ -422,7 +409,7 @@ TEST(WatchChecker, RejectsACancellationForALaterCompaction) {
   watched.truth.compact(4, at_ms(50));
   watched.truth.compact(5, at_ms(101));
   watched.say(Kind::Canceled, 0).compact_revision = 5;
-  EXPECT_BROKEN(watched, "canceled");
+  EXPECT_BROKEN(watched.check(), "canceled");
 }
 
 TEST(WatchChecker, RejectsACancellationOfAWatcherThatNeedsNoCompactedRevision) {
@@ -430,15 +417,15 @@ TEST(WatchChecker, RejectsACancellationOfAWatcherThatNeedsNoCompactedRevision) {
   watched.truth.compact(4, at_ms(50));
   watched.attachment.start_revision = 4;
   watched.say(Kind::Canceled, 0).compact_revision = 4;
-  EXPECT_BROKEN(watched, "canceled");
+  EXPECT_BROKEN(watched.check(), "canceled");
   watched.attachment.start_revision = 3;
-  EXPECT_ACCEPTED(watched);
+  EXPECT_ACCEPTED(watched.check());
 
   Watched further;
   further.truth.compact(4, at_ms(50));
   further.tell(1, 3);
   further.say(Kind::Canceled, 0).compact_revision = 4;
-  EXPECT_BROKEN(further, "canceled");
+  EXPECT_BROKEN(further.check(), "canceled");
 }
 
 TEST(WatchChecker, RejectsACancellationForCompactionBelowTheProgress) {
@@ -446,17 +433,17 @@ TEST(WatchChecker, RejectsACancellationForCompactionBelowTheProgress) {
   watched.truth.compact(6, at_ms(50));
   watched.tell(1, 4);
   watched.say(Kind::Canceled, 0).compact_revision = 6;
-  EXPECT_ACCEPTED(watched);
+  EXPECT_ACCEPTED(watched.check());
   watched.say(Kind::Progress, 5);
   std::swap(watched.attachment.messages[2], watched.attachment.messages[3]);
-  EXPECT_BROKEN(watched, "canceled");
+  EXPECT_BROKEN(watched.check(), "canceled");
 }
 
 TEST(WatchChecker, RejectsAMessageAfterTheCancellation) {
   Watched watched;
   watched.say(Kind::Canceled, 6);
   watched.tell(1, 6);
-  EXPECT_BROKEN(watched, "canceled");
+  EXPECT_BROKEN(watched.check(), "canceled");
 }
 
 // ---- Resumption ---------------------------------------------------------------------------------
@@ -476,7 +463,7 @@ TEST(WatchResumption, AcceptsAResumptionAfterTheLastEvent) {
   Resumed resumed(5);
   resumed.first.tell(1, 4);
   resumed.second.tell(5, 6);
-  EXPECT_ACCEPTED(resumed);
+  EXPECT_ACCEPTED(resumed.check());
 }
 
 TEST(WatchResumption, AcceptsAResumptionAfterProgress) {
@@ -484,7 +471,7 @@ TEST(WatchResumption, AcceptsAResumptionAfterProgress) {
   resumed.first.tell(1, 4);
   resumed.first.say(Kind::Progress, 5);
   resumed.second.tell(6, 6);
-  EXPECT_ACCEPTED(resumed);
+  EXPECT_ACCEPTED(resumed.check());
 }
 
 TEST(WatchResumption, AcceptsARepeatedRevisionWhoseLastFragmentNeverCame) {
@@ -494,7 +481,7 @@ TEST(WatchResumption, AcceptsARepeatedRevisionWhoseLastFragmentNeverCame) {
   resumed.first.split(1, 3);
   resumed.first.attachment.messages.pop_back();
   resumed.second.tell(4, 6);
-  EXPECT_ACCEPTED(resumed);
+  EXPECT_ACCEPTED(resumed.check());
 }
 
 TEST(WatchResumption, AcceptsASkipOfCompactedRevisions) {
@@ -502,7 +489,7 @@ TEST(WatchResumption, AcceptsASkipOfCompactedRevisions) {
   resumed.first.tell(1, 2);
   resumed.first.say(Kind::Canceled, 0).compact_revision = 4;
   resumed.second.tell(4, 6);
-  EXPECT_ACCEPTED(resumed);
+  EXPECT_ACCEPTED(resumed.check());
 }
 
 TEST(WatchResumption, AcceptsAnAttachmentWithoutEvents) {
@@ -519,23 +506,23 @@ TEST(WatchResumption, RejectsAGap) {
   Resumed resumed(5);
   resumed.first.tell(1, 3);
   resumed.second.tell(5, 6);
-  EXPECT_BROKEN(resumed, "resumable");
+  EXPECT_BROKEN(resumed.check(), "resumable");
 }
 
 TEST(WatchResumption, RejectsAGapBeforeAStartAtThePresent) {
   Resumed resumed(0);
   resumed.first.tell(1, 4);
   resumed.second.attachment.messages[0].header_revision = 6;
-  EXPECT_BROKEN(resumed, "resumable");
+  EXPECT_BROKEN(resumed.check(), "resumable");
   resumed.second.attachment.messages[0].header_revision = 5;
-  EXPECT_ACCEPTED(resumed);
+  EXPECT_ACCEPTED(resumed.check());
 }
 
 TEST(WatchResumption, RejectsARepeatedEvent) {
   Resumed resumed(5);
   resumed.first.tell(1, 4);
   resumed.second.tell(4, 6);
-  EXPECT_BROKEN(resumed, "resumable");
+  EXPECT_BROKEN(resumed.check(), "resumable");
 }
 
 TEST(WatchChecker, DescribesAMessageInOneLine) {
@@ -546,5 +533,4 @@ TEST(WatchChecker, DescribesAMessageInOneLine) {
             R"(100.000000ms at 4: put "a" "3" (create 2, mod 4, version 2); delete "b" at 4;)");
 }
 
-}  // namespace
-}  // namespace witan::verify
+}  // namespace witan::verify::watch_test

@@ -8,8 +8,7 @@
 #include "base/rng.h"
 #include "verify/testing/helpers.h"
 
-namespace witan::verify {
-namespace {
+namespace witan::verify::wing_gong_test {
 
 RegisterCall call(decltype(RegisterCall::action) action, int64_t invoked, int64_t returned,
                   CallOutcome outcome = CallOutcome::Ok) {
@@ -27,38 +26,39 @@ Verdict verdict(const std::vector<RegisterCall>& calls, const RegisterOptions& o
   return result.verdict;
 }
 
-#define EXPECT_ACCEPTED(...) EXPECT_EQ(verdict({__VA_ARGS__}), Verdict::Linearizable)
-#define EXPECT_REJECTED(...) EXPECT_EQ(verdict({__VA_ARGS__}), Verdict::NotLinearizable)
+#define EXPECT_LINEARIZABLE(...) EXPECT_EQ(verdict({__VA_ARGS__}), Verdict::Linearizable)
+#define EXPECT_NOT_LINEARIZABLE(...) EXPECT_EQ(verdict({__VA_ARGS__}), Verdict::NotLinearizable)
 
 TEST(RegisterChecker, AcceptsAnEmptyHistory) { EXPECT_EQ(verdict({}), Verdict::Linearizable); }
 
 TEST(RegisterChecker, AcceptsSequentialCalls) {
-  EXPECT_ACCEPTED(call(read(std::nullopt), 1, 2), call(write("a"), 3, 4), call(read("a"), 5, 6),
-                  call(swap("a", "b", true), 7, 8), call(swap("a", "c", false), 9, 10), call(RegisterDelete{}, 11, 12),
-                  call(swap(std::nullopt, "d", true), 13, 14), call(read("d"), 15, 16));
+  EXPECT_LINEARIZABLE(call(read(std::nullopt), 1, 2), call(write("a"), 3, 4), call(read("a"), 5, 6),
+                      call(swap("a", "b", true), 7, 8), call(swap("a", "c", false), 9, 10),
+                      call(RegisterDelete{}, 11, 12), call(swap(std::nullopt, "d", true), 13, 14),
+                      call(read("d"), 15, 16));
 }
 
 TEST(RegisterChecker, AcceptsOverlappingCallsIfSomeOrderFits) {
-  EXPECT_ACCEPTED(call(write("a"), 1, 10), call(write("b"), 1, 10), call(read("b"), 2, 3), call(read("a"), 4, 5));
-  EXPECT_ACCEPTED(call(write("a"), 1, 10), call(read(std::nullopt), 2, 3), call(read("a"), 4, 5));
+  EXPECT_LINEARIZABLE(call(write("a"), 1, 10), call(write("b"), 1, 10), call(read("b"), 2, 3), call(read("a"), 4, 5));
+  EXPECT_LINEARIZABLE(call(write("a"), 1, 10), call(read(std::nullopt), 2, 3), call(read("a"), 4, 5));
 }
 
 TEST(RegisterChecker, TreatsCallsThatTouchInTimeAsOverlapping) {
-  EXPECT_ACCEPTED(call(write("a"), 1, 2), call(read(std::nullopt), 2, 3));
+  EXPECT_LINEARIZABLE(call(write("a"), 1, 2), call(read(std::nullopt), 2, 3));
 }
 
 TEST(RegisterChecker, AcceptsAnUnknownWriteAppliedAtOnceLaterOrNever) {
   const RegisterCall lost = call(write("a"), 1, 2, CallOutcome::Unknown);
-  EXPECT_ACCEPTED(lost, call(read("a"), 3, 4));
-  EXPECT_ACCEPTED(lost, call(read(std::nullopt), 3, 4), call(read("a"), 5, 6));
-  EXPECT_ACCEPTED(lost, call(read(std::nullopt), 3, 4));
-  EXPECT_ACCEPTED(call(swap(std::nullopt, "a", false), 1, 2, CallOutcome::Unknown), call(read("a"), 3, 4));
-  EXPECT_ACCEPTED(call(write("b"), 1, 2), call(RegisterDelete{}, 3, 4, CallOutcome::Unknown),
-                  call(read(std::nullopt), 5, 6));
+  EXPECT_LINEARIZABLE(lost, call(read("a"), 3, 4));
+  EXPECT_LINEARIZABLE(lost, call(read(std::nullopt), 3, 4), call(read("a"), 5, 6));
+  EXPECT_LINEARIZABLE(lost, call(read(std::nullopt), 3, 4));
+  EXPECT_LINEARIZABLE(call(swap(std::nullopt, "a", false), 1, 2, CallOutcome::Unknown), call(read("a"), 3, 4));
+  EXPECT_LINEARIZABLE(call(write("b"), 1, 2), call(RegisterDelete{}, 3, 4, CallOutcome::Unknown),
+                      call(read(std::nullopt), 5, 6));
 }
 
 TEST(RegisterChecker, IgnoresTheValuesOfUnknownAndFailedReads) {
-  EXPECT_ACCEPTED(call(read("x"), 1, 2, CallOutcome::Unknown), call(read("y"), 1, 2, CallOutcome::Failed));
+  EXPECT_LINEARIZABLE(call(read("x"), 1, 2, CallOutcome::Unknown), call(read("y"), 1, 2, CallOutcome::Failed));
 }
 
 TEST(RegisterChecker, AcceptsAnInitialValue) {
@@ -66,42 +66,44 @@ TEST(RegisterChecker, AcceptsAnInitialValue) {
 }
 
 TEST(RegisterChecker, RejectsAStaleRead) {
-  EXPECT_REJECTED(call(write("a"), 1, 2), call(write("b"), 3, 4), call(read("a"), 5, 6));
+  EXPECT_NOT_LINEARIZABLE(call(write("a"), 1, 2), call(write("b"), 3, 4), call(read("a"), 5, 6));
 }
 
 TEST(RegisterChecker, RejectsAReadOfAValueThatWasNeverWritten) {
-  EXPECT_REJECTED(call(write("a"), 1, 5), call(read("b"), 2, 4));
+  EXPECT_NOT_LINEARIZABLE(call(write("a"), 1, 5), call(read("b"), 2, 4));
 }
 
-TEST(RegisterChecker, RejectsALostWrite) { EXPECT_REJECTED(call(write("a"), 1, 2), call(read(std::nullopt), 3, 4)); }
+TEST(RegisterChecker, RejectsALostWrite) {
+  EXPECT_NOT_LINEARIZABLE(call(write("a"), 1, 2), call(read(std::nullopt), 3, 4));
+}
 
 TEST(RegisterChecker, RejectsReadsThatGoBack) {
-  EXPECT_REJECTED(call(write("a"), 1, 10), call(read("a"), 2, 3), call(read(std::nullopt), 4, 5));
+  EXPECT_NOT_LINEARIZABLE(call(write("a"), 1, 10), call(read("a"), 2, 3), call(read(std::nullopt), 4, 5));
 }
 
 TEST(RegisterChecker, RejectsAFailedWriteThatIsRead) {
-  EXPECT_REJECTED(call(write("a"), 1, 2, CallOutcome::Failed), call(read("a"), 3, 4));
+  EXPECT_NOT_LINEARIZABLE(call(write("a"), 1, 2, CallOutcome::Failed), call(read("a"), 3, 4));
 }
 
 TEST(RegisterChecker, RejectsAnUnknownWriteThatIsReadBeforeItWasInvoked) {
-  EXPECT_REJECTED(call(read("a"), 1, 2), call(write("a"), 3, 4, CallOutcome::Unknown));
+  EXPECT_NOT_LINEARIZABLE(call(read("a"), 1, 2), call(write("a"), 3, 4, CallOutcome::Unknown));
 }
 
 TEST(RegisterChecker, RejectsAnUnknownWriteThatIsAppliedTwice) {
-  EXPECT_REJECTED(call(write("a"), 1, 2, CallOutcome::Unknown), call(read("a"), 3, 4), call(RegisterDelete{}, 5, 6),
-                  call(read("a"), 7, 8));
+  EXPECT_NOT_LINEARIZABLE(call(write("a"), 1, 2, CallOutcome::Unknown), call(read("a"), 3, 4),
+                          call(RegisterDelete{}, 5, 6), call(read("a"), 7, 8));
 }
 
 TEST(RegisterChecker, RejectsTwoSwapsOfOneValue) {
-  EXPECT_REJECTED(call(write("a"), 1, 2), call(swap("a", "b", true), 3, 9), call(swap("a", "c", true), 3, 9));
+  EXPECT_NOT_LINEARIZABLE(call(write("a"), 1, 2), call(swap("a", "b", true), 3, 9), call(swap("a", "c", true), 3, 9));
 }
 
 TEST(RegisterChecker, RejectsASwapThatShouldHaveSucceeded) {
-  EXPECT_REJECTED(call(write("a"), 1, 2), call(swap("a", "b", false), 3, 4));
+  EXPECT_NOT_LINEARIZABLE(call(write("a"), 1, 2), call(swap("a", "b", false), 3, 4));
 }
 
 TEST(RegisterChecker, RejectsAReadOfADeletedValue) {
-  EXPECT_REJECTED(call(write("a"), 1, 2), call(RegisterDelete{}, 3, 4), call(read("a"), 5, 6));
+  EXPECT_NOT_LINEARIZABLE(call(write("a"), 1, 2), call(RegisterDelete{}, 3, 4), call(read("a"), 5, 6));
 }
 
 TEST(RegisterChecker, ShowsTheFirstCallThatNoOrderExplains) {
@@ -256,5 +258,4 @@ TEST(RegisterChecker, DescribesACallInOneLine) {
   EXPECT_EQ(describe(call(read(std::nullopt), 1, 2)), "[1.000000ms, 2.000000ms] ok: read nothing");
 }
 
-}  // namespace
-}  // namespace witan::verify
+}  // namespace witan::verify::wing_gong_test

@@ -4,8 +4,7 @@
 
 #include "verify/testing/session_story.h"
 
-namespace witan::verify {
-namespace {
+namespace witan::verify::znode_watch_test {
 
 using Kind = ZnodeRequest::Kind;
 using Type = ZnodeEvent::Type;
@@ -23,13 +22,13 @@ TEST(ZnodeWatchChecker, AcceptsAnEventBeforeTheReplyWithItsZxid) {
   Watched story;
   story.event(Type::DataChanged, "/n/a", 4);
   story.ping();
-  EXPECT_KEPT(story.check_watches());
+  EXPECT_ACCEPTED(story.check_watches());
 }
 
 TEST(ZnodeWatchChecker, AcceptsNoEventBeforeAReplyWithItsZxid) {
   Watched story;
   story.ping().zxid = 3;
-  EXPECT_KEPT(story.check_watches());
+  EXPECT_ACCEPTED(story.check_watches());
 }
 
 TEST(ZnodeWatchChecker, RejectsAnEventAfterTheReplyWithItsZxid) {
@@ -71,7 +70,7 @@ TEST(ZnodeWatchChecker, AcceptsTheEventsOfEachKindOfOneShotWatch) {
   story.commit({SessionStory::erase("/n/a")}, 8);  // 4
   story.event(Type::Deleted, "/n/a", 4);
   story.ping();
-  EXPECT_KEPT(story.check_watches());
+  EXPECT_ACCEPTED(story.check_watches());
 }
 
 // ---- Persistent watches -------------------------------------------------------------------------
@@ -91,13 +90,13 @@ TEST(ZnodeWatchChecker, AcceptsAllEventsOfPersistentWatches) {
   story.event(Type::ChildrenChanged, "/n", 3);
   story.event(Type::ChildrenChanged, "/n", 5);
   story.ping();
-  EXPECT_KEPT(story.check_watches());
+  EXPECT_ACCEPTED(story.check_watches());
   Persistent deep(true);
   deep.event(Type::Created, "/n/a", 3);
   deep.event(Type::DataChanged, "/n/a", 4);
   deep.event(Type::Deleted, "/n/a", 5);
   deep.ping();
-  EXPECT_KEPT(deep.check_watches());
+  EXPECT_ACCEPTED(deep.check_watches());
 }
 
 TEST(ZnodeWatchChecker, RejectsAMissingEventOfAPersistentWatch) {
@@ -133,7 +132,7 @@ TEST(ZnodeWatchChecker, AcceptsAnEventFromSetWatches) {
   story.answer({});
   story.commit({SessionStory::set("/n/a", "3")}, 8);
   story.ping();  // the watch has fired
-  EXPECT_KEPT(story.check_watches());
+  EXPECT_ACCEPTED(story.check_watches());
 }
 
 // SetWatches sends one Deleted event for the data watch and one for the child watch, as ZooKeeper does. A third event
@@ -151,7 +150,7 @@ TEST(ZnodeWatchChecker, RequiresADeletedEventForEachWatchInSetWatches) {
     for (int i = 0; i < times; ++i) story.event(Type::Deleted, "/n/a", -1);
     story.answer({});
     if (times == 2) {
-      EXPECT_KEPT(story.check_watches());
+      EXPECT_ACCEPTED(story.check_watches());
     } else {
       EXPECT_BROKEN(story.check_watches(), times == 1 ? "watch-again" : "watch-invented");
     }
@@ -171,7 +170,7 @@ TEST(ZnodeWatchChecker, RejectsAMissedEventOfAPersistentWatchAfterSetWatches) {
   Again received(true);
   received.event(Type::DataChanged, "/n/a", 4);
   received.answer({});
-  EXPECT_KEPT(received.check_watches());
+  EXPECT_ACCEPTED(received.check_watches());
 }
 
 TEST(ZnodeWatchChecker, RejectsAnEventFromSetWatchesWithoutAWatch) {
@@ -182,5 +181,4 @@ TEST(ZnodeWatchChecker, RejectsAnEventFromSetWatchesWithoutAWatch) {
   EXPECT_BROKEN(story.check_watches(), "watch-invented");
 }
 
-}  // namespace
-}  // namespace witan::verify
+}  // namespace witan::verify::znode_watch_test

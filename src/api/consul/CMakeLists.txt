@@ -7,7 +7,8 @@ witan_module(
           options.h prober.h probes.h queries.h reaper.h registration.h reply.h router.h routes.h rows.h server.h
           view.h testing/test_member.h
   TESTS committer_test.cc dns_server_test.cc filter_test.cc probes_test.cc queries_test.cc reaper_test.cc
-        ../../node/testing/fake_client.cc testing/test_member.cc
+        testing/test_member.cc
   DEPS base env store wire registry api/common
   TEST_DEPS env/testing
+  TEST_LIBS witan_fake_client
   LIBS absl::strings absl::time witan::re2)

@@ -8,8 +8,9 @@ witan_module(
           lower.h member_urls.h options.h queue_call.h reads_many.h request.h server.h service.h snapshot_padding.h
           testing/test_api.h watch_hub.h watch_stream.h
   TESTS codec_test.cc errors_test.cc http_test.cc kv_test.cc large_reads_test.cc queue_test.cc server_test.cc
-        services_test.cc testing/test_api.cc watch_model_test.cc watch_test.cc ../../node/testing/fake_client.cc
-  ALONE kv_test.cc codec_test.cc
+        services_test.cc testing/test_api.cc watch_model_test.cc watch_test.cc
+  ALONE codec_test.cc # The other tests use generated classes with the same names as our requests.
   DEPS base env store wire proto api/common
   TEST_DEPS env/testing
+  TEST_LIBS witan_fake_client
   PUBLIC_LIBS absl::flat_hash_map)

@@ -9,8 +9,7 @@
 #include "api/etcd/testing/test_api.h"
 #include "proto/etcd/rpc.pb.h"
 
-namespace witan::api::etcd {
-namespace {
+namespace witan::api::etcd::kv_test {
 
 using namespace etcdserverpb;
 using testing::TestApi;
@@ -440,5 +439,4 @@ TEST_F(Kv, LongAnswersAreEncodedInTurns) {  // core P4c
             turns + 12);
 }
 
-}  // namespace
-}  // namespace witan::api::etcd
+}  // namespace witan::api::etcd::kv_test

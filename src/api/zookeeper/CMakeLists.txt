@@ -15,8 +15,9 @@ witan_module(
         digest_md5_test.cc front_end_test.cc handshake_test.cc identities_test.cc ip_pattern_test.cc operators_test.cc
         path_test.cc reconfig_test.cc reply_codec_test.cc reply_stream_test.cc request_codec_test.cc
         testing/client_codec.cc request_rules_test.cc results_test.cc root_znode_test.cc sasl_test.cc server_test.cc
-        testing/test_client.cc watch_restore_test.cc watches_test.cc ../../node/testing/fake_client.cc
+        testing/test_client.cc watch_restore_test.cc watches_test.cc
   DEPS base env store wire api/common
   TEST_DEPS env/testing
+  TEST_LIBS witan_fake_client
   LIBS absl::strings witan::json
   PUBLIC_LIBS absl::btree absl::flat_hash_map absl::flat_hash_set)

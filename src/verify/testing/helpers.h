@@ -1,6 +1,8 @@
 // Helpers for the tests of the checkers.
 #pragma once
 
+#include <gtest/gtest.h>
+
 #include <set>
 #include <string>
 #include <utility>
@@ -38,4 +40,16 @@ inline std::string told(const std::vector<Violation>& violations) {
 
 using Rules = std::set<std::string>;
 
+// Succeeds if exactly `rules` are broken, and each violation shows a part of the history.
+inline ::testing::AssertionResult breaks(const std::vector<Violation>& violations, const Rules& rules) {
+  if (broken(violations) != rules) return ::testing::AssertionFailure() << "violations:\n" << told(violations);
+  for (const Violation& violation : violations) {
+    if (violation.window.empty()) return ::testing::AssertionFailure() << violation.rule << " shows no history";
+  }
+  return ::testing::AssertionSuccess();
+}
+
 }  // namespace witan::verify
+
+#define EXPECT_BROKEN(violations, ...) EXPECT_TRUE(breaks(violations, Rules{__VA_ARGS__}))
+#define EXPECT_ACCEPTED(violations) EXPECT_TRUE(breaks(violations, {}))

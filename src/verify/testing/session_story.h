@@ -178,16 +178,4 @@ class SessionStory {
   int64_t told_ = 0;
 };
 
-#define EXPECT_KEPT(found) \
-  { \
-    const auto violations = found; \
-    EXPECT_TRUE(violations.empty()) << told(violations); \
-  }
-#define EXPECT_BROKEN(found, ...) \
-  { \
-    const auto violations = found; \
-    EXPECT_EQ(broken(violations), (Rules{__VA_ARGS__})) << told(violations); \
-    for (const Violation& violation : violations) EXPECT_FALSE(violation.window.empty()); \
-  }
-
 }  // namespace witan::verify
