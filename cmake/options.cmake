@@ -75,12 +75,15 @@ if(WITAN_FUZZ)
 endif()
 
 # The speed of these modules matters little, so they are compiled like tests.
-set(WITAN_COLD_MODULES library cli server)
+set(WITAN_COLD_MODULES cli server)
 if(WITAN_SANITIZE)
-  list(APPEND WITAN_COLD_MODULES os)
+  list(APPEND WITAN_COLD_MODULES os library)
 endif()
 if(NOT WITAN_FUZZ)
-  list(APPEND WITAN_COLD_MODULES client migrate/zookeeper)
+  list(APPEND WITAN_COLD_MODULES migrate/zookeeper)
+endif()
+if(WITAN_SANITIZE AND NOT WITAN_FUZZ)
+  list(APPEND WITAN_COLD_MODULES client)
 endif()
 # No fuzzer runs these modules, and the counters of coverage would slow down their tests.
 set(WITAN_UNFUZZED_MODULES client node os library verify sim cli server)
