@@ -34,8 +34,8 @@ def compile_program(prefix, source, program, compiler="g++", standard="c++20"):
 
 def build_project(prefix, source, build):
     """Builds a CMake project that calls find_package(witan)."""
-    run("cmake", "-S", source, "-B", build, f"-DCMAKE_PREFIX_PATH={prefix}")
-    run("cmake", "--build", build)
+    run("cmake", "-S", source, "-B", build, "-G", "Ninja", f"-DCMAKE_PREFIX_PATH={prefix}")
+    run("cmake", "--build", build, "--parallel", 1)  # Other tests run at the same time.
 
 
 def build_go(name, directory):

@@ -345,8 +345,10 @@ def test_bash_completes(line, expected):
 
 @pytest.mark.parametrize("shell,load", [
     ("bash", 'source "$1"'),
-    ("zsh", 'autoload -U compinit; compinit -u -D; source "$1"; (( $+functions[_witan] ))'),
-    ("fish", "source $argv[-1]; and complete -C 'witan import ' | string match -q 'zookeeper*'"),
+    pytest.param("zsh", 'autoload -U compinit; compinit -u -D; source "$1"; (( $+functions[_witan] ))',
+                 marks=pytest.mark.long),
+    pytest.param("fish", "source $argv[-1]; and complete -C 'witan import ' | string match -q 'zookeeper*'",
+                 marks=pytest.mark.long),
 ])
 def test_completion_scripts_load(shell, load, tmp_path):
     if shutil.which(shell) is None:
