@@ -28,6 +28,11 @@ def pytest_collection_modifyitems(items):
                 item.add_marker(pytest.mark.xfail(reason=reason, strict=False))
 
 
+def pytest_runtest_setup():
+    """Keeps the servers of earlier tests out of this test's report."""
+    harness.started_servers[:] = [server for server in harness.started_servers if not server.disposed]
+
+
 @pytest.hookimpl(hookwrapper=True)
 def pytest_runtest_makereport(item, call):
     """Adds the last log lines of all servers of a failed test to its report."""
@@ -50,7 +55,7 @@ def reference(request, tmp_path_factory):
     cluster, directory = _module_cluster("etcd", request, tmp_path_factory)
     with cluster:
         yield cluster
-    _forget(cluster, directory)
+    _delete_files(directory)
 
 
 @pytest.fixture(scope="module")
@@ -59,7 +64,7 @@ def subject(request, tmp_path_factory):
     cluster, directory = _module_cluster(harness.subject_kind(), request, tmp_path_factory)
     with cluster:
         yield cluster
-    _forget(cluster, directory)
+    _delete_files(directory)
 
 
 @pytest.fixture
@@ -86,7 +91,7 @@ def make_consul(tmp_path):
     yield make
     for cluster in clusters:
         cluster.dispose()
-        _forget(cluster, cluster.directory)
+        _delete_files(cluster.directory)
 
 
 def _maker(servers, tmp_path, prefix):
@@ -103,13 +108,10 @@ def _maker(servers, tmp_path, prefix):
     yield make
     for cluster in clusters:
         cluster.dispose()
-        _forget(cluster, cluster.directory)
+        _delete_files(cluster.directory)
 
 
-def _forget(cluster, directory):
+def _delete_files(directory):
     """Deletes the files of a cluster. Preallocated logs are large, and the report already has the last log lines."""
-    for server in cluster.servers:
-        if server in harness.started_servers:
-            harness.started_servers.remove(server)
     if "WITAN_KEEP_DATA" not in os.environ:
         shutil.rmtree(directory, ignore_errors=True)

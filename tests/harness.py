@@ -141,6 +141,7 @@ class Server:
         self.initial_state = "new"
         self.process = None
         self.output = None
+        self.disposed = False
 
     def argv(self):
         raise NotImplementedError
@@ -217,6 +218,7 @@ class Server:
             return "(no log)"
 
     def dispose(self):
+        self.disposed = True
         self.kill()
         self.client_port.release()
         self.peer_port.release()

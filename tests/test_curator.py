@@ -56,9 +56,6 @@ def make(tmp_path):
     yield start
     for cluster in clusters:
         cluster.dispose()
-        for server in cluster.servers:
-            if server in harness.started_servers:
-                harness.started_servers.remove(server)
 
 
 class Run:

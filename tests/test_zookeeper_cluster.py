@@ -311,6 +311,7 @@ def test_lock_has_one_holder(three):
     eventually(lambda: fence.entered > before + 20, 30, "the lock no longer changes hands")
     workers.stop()
     assert not fence.violations
+    clients[0].retry(clients[0].sync, three.path)
     assert int(clients[0].retry(clients[0].get, three.path)[0]) == fence.entered
 
 
@@ -345,6 +346,7 @@ def test_barrier(three):
     one, two = three.clients(2)
     barrier = one.Barrier(three.path)
     barrier.create()
+    two.sync(three.path)  # Its member may not have applied the create yet, and a missing barrier is open.
     passed = threading.Event()
 
     def wait():
@@ -404,6 +406,7 @@ def test_queue_loses_no_item(three, recipe):
     three.kill_leader()
     for item in items[30:]:
         producer.retry(incoming.put, item)
+    consumer.retry(consumer.sync, path)
     taken = []
     while len(set(taken)) < len(items):
         if recipe == "Queue":
@@ -464,6 +467,7 @@ def test_watches_of_data_and_children(three):
     """kazoo sets its watches again on another member (setWatches), so clients always see the last state."""
     watcher, writer = three.clients(2)
     writer.create(three.path, b"start")
+    watcher.sync(three.path)
     data, children = [], []
     watcher.DataWatch(three.path, lambda value, stat: data.append(value) and None)
     watcher.ChildrenWatch(three.path, lambda names: children.append(sorted(names)) and None)

@@ -47,8 +47,10 @@ final class CountChecks {
 
     private static void barrier(Fixture fixture) throws Exception {
         DistributedBarrier sets = new DistributedBarrier(fixture.client(), fixture.path);
-        DistributedBarrier waits = new DistributedBarrier(fixture.client(), fixture.path);
+        CuratorFramework waiter = fixture.client();
+        DistributedBarrier waits = new DistributedBarrier(waiter, fixture.path);
         sets.setBarrier();
+        waiter.sync().forPath(fixture.path);
         Fixture.require(!waits.waitOnBarrier(Fixture.REFUSED_MS, TimeUnit.MILLISECONDS), "open while it was set");
         Future<Boolean> open = fixture.start(() -> waits.waitOnBarrier(Fixture.PATIENCE_S, TimeUnit.SECONDS));
         sets.removeBarrier();
