@@ -34,7 +34,7 @@
 #include <vector>
 
 // libfmt contains this function, but its header does not say so. Without the declaration, each file that calls
-// fmt::format_to compiles the formatters of all types again.
-#if FMT_VERSION == 90100
+// fmt::format_to compiles the formatters of all types again. clang does not find the symbol when it links.
+#if FMT_VERSION == 90100 && !defined(__clang__)
 extern template void fmt::detail::vformat_to(buffer<char>&, string_view, format_args, locale_ref);
 #endif
