@@ -213,14 +213,17 @@ final class FrameworkChecks {
     }
 
     private static void states(Fixture fixture) throws Exception {
-        CuratorFramework client = fixture.unstarted(builder -> builder);
+        Gate gate = new Gate(fixture.connect);
+        CuratorFramework client = fixture.unstarted(gate::install);
         Queue<ConnectionState> states = states(client);
         client.start();
         Fixture.eventually("it is connected", () -> states.contains(ConnectionState.CONNECTED));
         long session = Fixture.session(client);
         String path = fixture.path + "/mine";
         client.create().creatingParentsIfNeeded().withMode(CreateMode.EPHEMERAL).forPath(path);
-        twin(fixture, client).close();
+        try (AutoCloseable shut = gate.shut()) {
+            twin(fixture, client).close();
+        }
         Fixture.eventually("the loss is told", () -> states.contains(ConnectionState.LOST));
         Fixture.eventually("it is connected again", () -> states.contains(ConnectionState.RECONNECTED));
         Fixture.equal(new ArrayList<>(states), Arrays.asList(ConnectionState.CONNECTED, ConnectionState.SUSPENDED,
@@ -230,13 +233,18 @@ final class FrameworkChecks {
     }
 
     private static void reattach(Fixture fixture) throws Exception {
-        CuratorFramework client = fixture.client();
+        Gate gate = new Gate(fixture.connect);
+        CuratorFramework client = fixture.client(gate::install);
         String path = fixture.path + "/mine";
         client.create().creatingParentsIfNeeded().withMode(CreateMode.EPHEMERAL).forPath(path);
         long session = Fixture.session(client);
+        fixture.closing(gate.shut());
         ZooKeeper twin = twin(fixture, client);
         Fixture.equal(twin.getSessionId(), session, "the session");
         Fixture.equal(twin.exists(path, false).getEphemeralOwner(), session, "the owner");
-        Fixture.equal(twin.getEphemerals(fixture.path), Collections.singletonList(path), "the session's nodes");
+        // The twin keeps the session for longer than the first client would need to reconnect.
+        for (long end = System.nanoTime() + TimeUnit.MILLISECONDS.toNanos(2500); System.nanoTime() < end;) {
+            Fixture.equal(twin.getEphemerals(fixture.path), Collections.singletonList(path), "the session's nodes");
+        }
     }
 }
