@@ -9,7 +9,6 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-#include <array>
 #include <chrono>
 #include <cstdint>
 #include <cstdlib>
@@ -40,23 +39,21 @@
 namespace witan::library {
 namespace {
 
-// Finds free ports for two listeners. Another program is unlikely to take a port before the server binds the port,
-// because the kernel rarely reuses a port soon.
-std::array<uint16_t, 2> free_ports() {
-  const os::Descriptor sockets[] = {os::Descriptor(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)),
-                                    os::Descriptor(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0))};
-  std::array<uint16_t, 2> ports{};
-  for (size_t i = 0; i < ports.size(); ++i) {
-    sockaddr_in address{};
-    address.sin_family = AF_INET;
-    address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
-    socklen_t size = sizeof(address);
-    auto* generic = reinterpret_cast<sockaddr*>(&address);
-    CHECK(::bind(sockets[i].get(), generic, size) == 0 && ::getsockname(sockets[i].get(), generic, &size) == 0);
-    ports[i] = ntohs(address.sin_port);
-  }
-  return ports;
+// Binds `socket` to a free port, and returns the address. While the socket is open, the kernel does not choose the
+// port for another socket. A listener can still bind it, because both sockets have SO_REUSEADDR.
+env::Address reserve_port(const os::Descriptor& socket) {
+  sockaddr_in address{};
+  address.sin_family = AF_INET;
+  address.sin_addr.s_addr = htonl(INADDR_LOOPBACK);
+  socklen_t size = sizeof(address);
+  auto* generic = reinterpret_cast<sockaddr*>(&address);
+  const int on = 1;
+  CHECK(::setsockopt(socket.get(), SOL_SOCKET, SO_REUSEADDR, &on, sizeof(on)) == 0);
+  CHECK(::bind(socket.get(), generic, size) == 0 && ::getsockname(socket.get(), generic, &size) == 0);
+  return {.host = "127.0.0.1", .port = ntohs(address.sin_port)};
 }
+
+os::Descriptor tcp_socket() { return os::Descriptor(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)); }
 
 // A client connection and the matching connection to the server.
 class Relay {
@@ -118,11 +115,7 @@ class Relay {
 class Proxy {
  public:
   Proxy(os::Loop& loop, os::Network& network, env::Address server)
-      : loop_(loop), network_(network), server_(std::move(server)) {
-    listen();
-    address_ = listener_->local();
-    listener_.reset();
-  }
+      : loop_(loop), network_(network), server_(std::move(server)) {}
 
   const env::Address& address() const { return address_; }
   // Connections are refused while the server is down, except during a partition.
@@ -174,7 +167,8 @@ class Proxy {
   os::Loop& loop_;
   os::Network& network_;
   const env::Address server_;
-  env::Address address_{.host = "127.0.0.1", .port = 0};
+  const os::Descriptor port_ = tcp_socket();
+  const env::Address address_ = reserve_port(port_);
   std::unique_ptr<env::Listener> listener_;  // null while connections are refused
   std::map<uint64_t, std::unique_ptr<Relay>> relays_;
   uint64_t last_id_ = 0;
@@ -192,9 +186,6 @@ class ServerProcess {
     std::string pattern = std::filesystem::temp_directory_path() / "witan-server-XXXXXX";
     CHECK(::mkdtemp(pattern.data()) != nullptr, "no temporary directory can be created in {}", pattern);
     directory_ = pattern;
-    const auto [client_port, peer_port] = free_ports();
-    server_ = {.host = "127.0.0.1", .port = client_port};
-    peer_ = {.host = "127.0.0.1", .port = peer_port};
     call([this] { proxy_ = std::make_unique<Proxy>(loop_.loop(), network_, server_); });
     endpoint_ = proxy_->address().text();
   }
@@ -310,8 +301,10 @@ class ServerProcess {
   }
 
   std::string directory_;
-  env::Address server_;
-  env::Address peer_;
+  const os::Descriptor server_port_ = tcp_socket();
+  const os::Descriptor peer_port_ = tcp_socket();
+  const env::Address server_ = reserve_port(server_port_);
+  const env::Address peer_ = reserve_port(peer_port_);
   std::string endpoint_;  // of the proxy
   std::mutex mutex_;      // for process_
   pid_t process_ = 0;
