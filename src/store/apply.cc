@@ -1,4 +1,4 @@
-// Store::apply(): executes the command of one log entry.
+// Store::apply(): executes the command of one log entry. A change of any result needs a new level (feature_level.h).
 #include <algorithm>
 #include <cstdint>
 #include <utility>
@@ -150,7 +150,9 @@ class Applier {
   }
 
   void delete_owned(LeaseId id, LeaseKind kind) {
-    for (const Blob& key : state_.leases.keys(id, static_cast<size_t>(state_.settings.lease_keys_at_once))) {
+    const bool in_slices = state_.level() >= kFeatureOfEnding;
+    const size_t at_once = in_slices ? static_cast<size_t>(state_.settings.lease_keys_at_once) : SIZE_MAX;
+    for (const Blob& key : state_.leases.keys(id, at_once)) {
       // The keys of a session are znodes, possibly hidden ones. An etcd lease can own a key below /zookeeper, which is
       // not a hidden znode.
       if (kind == LeaseKind::ZooKeeper) {
@@ -162,9 +164,9 @@ class Applier {
     state_.leases.owns_keys(id) ? state_.leases.begin_ending(id) : state_.leases.erase(id);
   }
 
-  // Allowed under a NOSPACE alarm, because a ZooKeeper client needs a session to delete znodes.
+  // From level 3 on allowed under a NOSPACE alarm, because a ZooKeeper client needs a session to delete znodes.
   Failure run(const SessionOpen& open, Reply& reply) {
-    const Failure failure = refuse_corrupt();
+    const Failure failure = state_.level() >= kFeatureOfEnding ? refuse_corrupt() : refuse_growth();
     if (failure) return failure;
     const LeaseId id = state_.leases.allocate_session(open.member_number, open.salt);
     const int64_t ttl_ms = std::clamp<int64_t>(open.ttl_ms, 1, LeaseTable::kMaxTtlMs);
@@ -232,6 +234,10 @@ class Applier {
 Applied Store::apply(uint64_t index, const Command& command, bool want_reply) {
   advance(index);
   state_->largest_stamp = std::max(state_->largest_stamp, command.header.stamp);
+  if (const auto marked = marked_level(command)) {
+    assume_first_level(*marked);
+    state_->marked_level = std::max(state_->marked_level, *marked);
+  }
   return Applier(*state_, command.header, want_reply).apply(command.body);
 }
 

@@ -191,8 +191,8 @@ bool names_lease_kind(const Variant& what) {
 
 // The feature level that a member needs to apply the command (core C5).
 uint32_t feature_level_of(const Body& body) {
-  if (names_lease_kind(body)) return kFeatureOfConsul;
   const auto* const grant = std::get_if<LeaseGrant>(&body);
+  if (names_lease_kind(body) || (grant != nullptr && grant->kind == LeaseKind::Consul)) return kFeatureOfConsul;
   const auto* const revoke = std::get_if<LeaseRevoke>(&body);
   const auto* const settings = std::get_if<SettingsChange>(&body);
   if (std::holds_alternative<LeaseCleanup>(body) || (settings != nullptr && settings->lease_keys_at_once != 0)) {

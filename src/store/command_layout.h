@@ -6,13 +6,11 @@
 #include <cstdint>
 #include <string_view>
 
+#include "store/feature_level.h"
+
 namespace witan::store {
 
 inline constexpr uint32_t kCommandFormat = 1;
-inline constexpr uint32_t kFeatureOfZnodes = 2;  // sessions and znodes of the ZooKeeper view
-inline constexpr uint32_t kFeatureOfEnding = 3;  // leases whose keys are deleted by several entries
-inline constexpr uint32_t kFeatureOfConsul = 4;  // puts that name the kind of their lease
-inline constexpr uint32_t kFeatureLevel = 4;     // the highest level that this program supports (core C5)
 
 // Each fixed field is a protobuf tag of one byte and a number of fixed size.
 inline constexpr size_t kFormatOffset = 1;

@@ -61,6 +61,7 @@ struct SnapshotDecoder::Progress {
   bool parse_prologue(std::string_view bytes);
   bool read(RecordType type, std::string_view body);
   bool read_position(std::string_view body);
+  bool set_levels(uint64_t first, uint64_t marked);
   bool read_alarm(std::string_view body);
   bool read_lease(std::string_view body);
   bool read_directory(std::string_view body);
@@ -159,6 +160,7 @@ size_t SnapshotDecoder::Progress::parse(std::string_view bytes) {
 bool SnapshotDecoder::Progress::parse_prologue(std::string_view bytes) {
   if (!bytes.starts_with(kSnapshotMagic)) return refuse(Code::Corrupt, "the data is not a snapshot");
   const uint32_t format = get_fixed32(bytes.data() + kSnapshotMagic.size());
+  state->first_level = format < snapshot_format_at(kFeatureOfConsul) ? kFeatureOfZnodes : kFeatureOfConsul;
   if (format >= 1 && format <= kSnapshotFormat) return true;
   return refuse(
       Code::Refused,
@@ -191,6 +193,8 @@ bool SnapshotDecoder::Progress::read(RecordType type, std::string_view body) {
 bool SnapshotDecoder::Progress::read_position(std::string_view body) {
   FieldReader r(body);
   uint64_t allocated = 0;
+  uint64_t marked_level = 0;
+  uint64_t first_level = 0;
   // Zeros are not encoded, so the defaults must be replaced by 0. lease_keys_at_once keeps its default, because it is
   // never 0 and old formats do not contain it.
   state->compacted = Revision(0);
@@ -207,6 +211,8 @@ bool SnapshotDecoder::Progress::read_position(std::string_view body) {
       case 8: state->settings.min_lease_ttl_ms = r.sint(); break;
       case 9: state->settings.enforce_znode_quotas = r.uint() != 0; break;
       case 10: state->settings.lease_keys_at_once = r.sint(); break;
+      case 11: marked_level = r.uint(); break;
+      case 12: first_level = r.uint(); break;
       default: break;
     }
   }
@@ -220,6 +226,18 @@ bool SnapshotDecoder::Progress::read_position(std::string_view body) {
   state->leases.restore_allocated(allocated);
   state->trimmed = state->compacted;
   state->history.start_at(std::max(state->compacted, Revision(2)));
+  return marked_level == 0 || set_levels(first_level, marked_level);
+}
+
+bool SnapshotDecoder::Progress::set_levels(uint64_t first, uint64_t marked) {
+  if (marked > kFeatureLevel) {
+    return refuse(Code::Refused, fmt::format("the state has feature level {}, and this program supports levels up to "
+                                             "{}: install a newer version",
+                                             marked, kFeatureLevel));
+  }
+  if (first < kFeatureOfZnodes || first > marked) return false;
+  state->first_level = static_cast<uint32_t>(first);
+  state->marked_level = static_cast<uint32_t>(marked);
   return true;
 }
 

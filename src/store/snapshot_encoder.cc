@@ -39,7 +39,7 @@ struct SnapshotEncoder::Progress {
         directories(std::in_place, s.directories.rows()), znodes(std::in_place, s.znode_rows.rows()),
         hidden(std::in_place, s.hidden.rows()), next_batch(std::max(s.compacted, Revision(2))) {
     head.append(kSnapshotMagic);
-    put_fixed32(head, kSnapshotFormat);
+    put_fixed32(head, snapshot_format_at(s.level()));
     write_position();
     for (const AlarmChange& alarm : s.alarms.rows()) {
       record(head, RecordType::Alarm, [&](FieldWriter& w) {
@@ -60,7 +60,9 @@ struct SnapshotEncoder::Progress {
       w.sint(7, state.settings.history_bytes);
       w.sint(8, state.settings.min_lease_ttl_ms);
       w.uint(9, state.settings.enforce_znode_quotas ? 1 : 0);
-      w.sint(10, state.settings.lease_keys_at_once);
+      if (state.level() >= kFeatureOfEnding) w.sint(10, state.settings.lease_keys_at_once);
+      w.uint(11, state.marked_level);
+      if (state.marked_level != 0) w.uint(12, state.first_level);
     });
   }
 

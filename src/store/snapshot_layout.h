@@ -6,11 +6,18 @@
 #include <iterator>
 #include <string_view>
 
+#include "store/feature_level.h"
+
 namespace witan::store {
 
 inline constexpr std::string_view kSnapshotMagic = "WITANSTO";
-// Format 1 has no Znode and Hidden records, format 2 has no ending leases. The decoder reads both.
-inline constexpr uint32_t kSnapshotFormat = 3;
+// Format 1 has no Znode and Hidden records, format 2 no ending leases, format 3 no level in its digest. The decoder
+// reads all of them.
+inline constexpr uint32_t kSnapshotFormat = 4;
+// A state is written in the format that the oldest program of its feature level reads.
+constexpr uint32_t snapshot_format_at(uint32_t level) {
+  return level >= kFeatureOfLevels ? 4 : level >= kFeatureOfEnding ? 3 : 2;
+}
 inline constexpr size_t kSnapshotPrologue = 12;  // magic and format
 
 // A record consists of its type, its length as a varint, and fields in protobuf's wire format. Records are in the order

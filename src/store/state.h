@@ -7,6 +7,7 @@
 #include "store/alarm_table.h"
 #include "store/digest.h"
 #include "store/directory.h"
+#include "store/feature_level.h"
 #include "store/hidden_table.h"
 #include "store/history.h"
 #include "store/index.h"
@@ -26,6 +27,8 @@ struct State {
 
   // Replicated: equal on all members at the same applied index.
   Settings settings;
+  uint32_t first_level = kFeatureOfConsul;  // of the entries before the first mark
+  uint32_t marked_level = 0;                // the highest mark; 0: none yet
   uint64_t applied_index = 0;
   Revision revision{1};
   Revision compacted{-1};  // logical; not in the digest (core S7)
@@ -51,6 +54,7 @@ struct State {
   Trimming trimming;
   Pins pins;
 
+  uint32_t level() const { return marked_level != 0 ? marked_level : first_level; }
   Znodes znodes() const { return Znodes(index, directories, hidden, znode_rows); }
 
   // Reason::None if `at` can be read. 0 and negative numbers mean the present.

@@ -17,6 +17,13 @@ WallTime Store::largest_stamp() const { return state_->largest_stamp; }
 const Settings& Store::settings() const { return state_->settings; }
 std::vector<AlarmChange> Store::alarms() const { return state_->alarms.rows(); }
 
+uint32_t Store::level() const { return state_->level(); }
+bool Store::level_is_marked() const { return state_->marked_level != 0; }
+uint32_t Store::first_level() const { return state_->first_level; }
+void Store::assume_first_level(uint32_t level) {
+  if (!level_is_marked()) state_->first_level = level;
+}
+
 Usage Store::usage() const {
   const State& s = *state_;
   Usage usage;
@@ -47,6 +54,7 @@ Digest Store::digest() const {
   if (s.settings.lease_keys_at_once != Settings().lease_keys_at_once) {
     settings.number(uint64_t{2}).number(s.settings.lease_keys_at_once);
   }
+  if (s.level() >= kFeatureOfLevels) settings.number(uint64_t{3}).number(uint64_t{s.level()});
   sum.add(settings.value());
   return sum.value();
 }

@@ -118,6 +118,16 @@ class Store {
   Usage usage() const;
   Digest digest() const;
 
+  // ---- Feature level (core C5, store/feature_level.h) -------------------------------------------
+  // The level by whose rules the next entry is applied.
+  uint32_t level() const;
+  bool level_is_marked() const;
+  // The level of the entries before the first mark. A new store has level 4, and a store from a snapshot without a mark
+  // has the level of the release that wrote the snapshot.
+  uint32_t first_level() const;
+  // Has no effect after the first mark.
+  void assume_first_level(uint32_t level);
+
   // ---- Reading ----------------------------------------------------------------------------------
   VersionRef get(std::string_view key) const;
   // Reads a range in one step; only for ranges that are known to be small. Counting never visits keys (core S5).

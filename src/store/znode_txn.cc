@@ -155,6 +155,7 @@ Reason ZnodeTxnRun::plan_one(const SetZnode& set, std::string& /*path*/) {
   PlannedZnode znode = load(set.path);
   if (!znode.exists) return Reason::ZnodeNotFound;
   if (!allowed(znode, perm::kWrite)) return Reason::PermissionDenied;
+  if (set.path == kConfigZnode && state_.level() < kFeatureOfEnding) return Reason::BadArguments;
   const auto bytes = static_cast<int64_t>(set.value.size());
   if (!fits(set.path, znode.implied ? 1 : 0, bytes - znode.bytes)) return Reason::QuotaExceeded;
   if (!matches(set.expected, znode.version)) return Reason::VersionMismatch;
