@@ -47,16 +47,36 @@ std::string read_error(const Reply& reply) {
   return read.message().empty() ? "an error without a text" : read.message();
 }
 
+// The text after the first `begin`, up to `end`; empty if there is no `begin`.
+std::string_view between(std::string_view text, std::string_view begin, char end) {
+  const size_t at = text.find(begin);
+  if (at == std::string_view::npos) return {};
+  text.remove_prefix(at + begin.size());
+  return text.substr(0, text.find(end));
+}
+
+template <class Number>
+std::optional<Number> metric(const Reply& reply, std::string_view name) {
+  if (!reply.answers[kMetrics].closed) return std::nullopt;
+  const std::string_view text = between(reply.answers[kMetrics].body, fmt::format("\n{} ", name), '\n');
+  Number number = 0;
+  if (std::from_chars(text.data(), text.data() + text.size(), number).ec != std::errc()) return std::nullopt;
+  return number;
+}
+
 // Difference between the member's clock and this machine's. Witan has its clock in /metrics, etcd does not.
 std::optional<int64_t> clock_difference_ms(const Reply& reply) {
-  constexpr std::string_view kName = "\nwitan_clock_seconds ";
-  if (!reply.answers[kMetrics].closed) return std::nullopt;
-  const std::string& page = reply.answers[kMetrics].body;
-  const size_t at = page.find(kName);
-  if (at == std::string::npos) return std::nullopt;
-  double clock_s = 0;
-  std::from_chars(page.data() + at + kName.size(), page.data() + page.size(), clock_s);
-  return static_cast<int64_t>(clock_s * 1000) - (reply.sent.ms + reply.received[kMetrics].ms) / 2;
+  const auto clock_s = metric<double>(reply, "witan_clock_seconds");
+  if (!clock_s) return std::nullopt;
+  return static_cast<int64_t>(*clock_s * 1000) - (reply.sent.ms + reply.received[kMetrics].ms) / 2;
+}
+
+void read_program(const Reply& reply, MemberStatus& status) {
+  const std::string_view labels = between(reply.answers[kMetrics].body, "\nwitan_build_info{", '}');
+  status.witan_version = between(labels, "version=\"", '"');
+  status.commit = between(labels, "commit=\"", '"');
+  status.feature_level = metric<uint32_t>(reply, "witan_feature_level").value_or(0);
+  status.max_feature_level = metric<uint32_t>(reply, "witan_max_feature_level").value_or(0);
 }
 
 template <class Message>
@@ -97,6 +117,7 @@ Answer decode_reply(const env::Address& address, const Reply& reply) {
   status.in_use = response.dbsizeinuse();
   status.quota = response.dbsizequota();
   status.clock_ms = clock_difference_ms(reply);
+  read_program(reply, status);
   status.refusal = read_error(reply);
   status.errors.assign(response.errors().begin(), response.errors().end());
   return out;

@@ -61,11 +61,24 @@ std::string member_json(const ClusterStatus& cluster, const MemberStatus& member
   const std::optional<int64_t> clock = cluster.clock_ms(member);
   out += fmt::format(
       R"(,"version":{},"leader":{},"term":{},"committed_index":{},"applied_index":{},"lag":{},"revision":{},)"
-      R"("size_bytes":{},"in_use_bytes":{},"quota_bytes":{},"clock_difference_ms":{}}})",
+      R"("size_bytes":{},"in_use_bytes":{},"quota_bytes":{},"clock_difference_ms":{})",
       json_string(member.version), json_string(hex(member.leader.value)), member.term, member.committed, member.applied,
       cluster.lag(member), member.revision, member.size, member.in_use, member.quota,
       clock ? fmt::format("{}", *clock) : "null");
-  return out;
+  if (member.feature_level == 0) return out + '}';
+  return out + fmt::format(R"(,"witan_version":{},"commit":{},"feature_level":{},"max_feature_level":{}}})",
+                           json_string(member.witan_version), json_string(member.commit), member.feature_level,
+                           member.max_feature_level);
+}
+
+// The columns WITAN, COMMIT and LEVEL.
+void add_program(const MemberStatus& member, std::vector<std::string>& row) {
+  if (member.feature_level == 0) {
+    row.insert(row.end(), 3, "-");
+  } else {
+    row.insert(row.end(), {member.witan_version, member.commit,
+                           fmt::format("{}/{}", member.feature_level, member.max_feature_level)});
+  }
 }
 
 void add_member_problems(const ClusterStatus& cluster, std::vector<std::string>& out) {
@@ -165,8 +178,8 @@ std::string text_of(const ClusterStatus& cluster) {
                                          : fmt::format("leader {} in term {}, revision {}", name_of(*leader),
                                                        leader->term, leader->revision));
   }
-  std::vector<std::vector<std::string>> rows = {
-      {"MEMBER", "ADDRESS", "ROLE", "BEHIND", "SIZE", "IN USE", "QUOTA", "CLOCK", "VERSION"}};
+  std::vector<std::vector<std::string>> rows = {{"MEMBER", "ADDRESS", "ROLE", "BEHIND", "SIZE", "IN USE", "QUOTA",
+                                                 "CLOCK", "VERSION", "WITAN", "COMMIT", "LEVEL"}};
   for (const MemberStatus& member : cluster.members) {
     std::vector<std::string> row = {name_of(member), member.address, std::string(role_of(member))};
     if (member.answers()) {
@@ -174,6 +187,7 @@ std::string text_of(const ClusterStatus& cluster) {
       row.insert(row.end(), {fmt::format("{}", cluster.lag(member)), size_text(member.size), size_text(member.in_use),
                              member.quota == 0 ? "none" : size_text(member.quota), clock ? clock_text(*clock) : "?",
                              member.version});
+      add_program(member, row);
     }
     rows.push_back(std::move(row));
   }

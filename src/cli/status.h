@@ -20,7 +20,7 @@ struct MemberStatus {
   bool learner = false;
   std::string error;           // the reason if there was no usable answer
   bool other_cluster = false;  // the member belongs to another cluster
-  std::string version;
+  std::string version;         // of etcd's API
   MemberId leader = kNoMember;
   uint64_t term = 0;
   uint64_t committed = 0;  // log index
@@ -32,6 +32,11 @@ struct MemberStatus {
   std::optional<int64_t> clock_ms;  // difference between its clock and this machine's; positive: ahead
   std::vector<std::string> errors;  // errors reported by the member, unchanged
   std::string refusal;              // error of a read that a majority must confirm; empty after success
+  // From /metrics; empty or 0 for etcd, and for releases that do not report them.
+  std::string witan_version = {};
+  std::string commit = {};
+  uint32_t feature_level = 0;
+  uint32_t max_feature_level = 0;
 
   bool answers() const { return error.empty(); }
   bool serves() const { return answers() && refusal.empty(); }

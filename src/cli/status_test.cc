@@ -28,14 +28,18 @@ MemberStatus member(uint64_t id, uint64_t leader, uint64_t applied) {
 ClusterStatus three() { return {.id = 0xc1, .members = {member(1, 2, 90), member(2, 2, 100), member(3, 2, 100)}}; }
 
 TEST(StatusTest, AClusterWithoutProblemsIsHealthy) {
-  const ClusterStatus cluster = three();
+  ClusterStatus cluster = three();
+  cluster.members[0].witan_version = "0.2.0";
+  cluster.members[0].commit = "1234abc";
+  cluster.members[0].feature_level = 4;
+  cluster.members[0].max_feature_level = 5;
   EXPECT_THAT(problems_of(cluster), IsEmpty());
   EXPECT_EQ(text_of(cluster),
             "cluster c1, 3 members, leader n2 in term 4, revision 9\n\n"
-            "MEMBER  ADDRESS  ROLE      BEHIND  SIZE     IN USE  QUOTA  CLOCK  VERSION\n"
-            "n1      h:1      follower  10      3.0 MiB  1000 B  none   +0 ms  3.7.1\n"
-            "n2      h:2      leader    0       3.0 MiB  1000 B  none   +0 ms  3.7.1\n"
-            "n3      h:3      follower  0       3.0 MiB  1000 B  none   +0 ms  3.7.1\n\n"
+            "MEMBER  ADDRESS  ROLE      BEHIND  SIZE     IN USE  QUOTA  CLOCK  VERSION  WITAN  COMMIT   LEVEL\n"
+            "n1      h:1      follower  10      3.0 MiB  1000 B  none   +0 ms  3.7.1    0.2.0  1234abc  4/5\n"
+            "n2      h:2      leader    0       3.0 MiB  1000 B  none   +0 ms  3.7.1    -      -        -\n"
+            "n3      h:3      follower  0       3.0 MiB  1000 B  none   +0 ms  3.7.1    -      -        -\n\n"
             "healthy\n");
 }
 

@@ -11,6 +11,7 @@ witan_module(
           membership_server.cc node.cc pending_proposals.cc proposal_appender.cc proposal_sender.cc raft_driver.cc
           read_executor.cc read_queue.cc record_publisher.cc snapshot_transfer.cc snapshots.cc state_machine.cc
           state_machine_snapshots.cc state_rebuild.cc subscribers.cc survivor.cc upkeep.cc
+          first_level.cc level_raiser.cc member_levels.cc replay_check.cc
   HEADERS bootstrap.h calls.h change_listener.h change_requests.h client.h client_snapshots.h testing/fake_client.h
           cluster_clock.h consensus.h data_directory.h digest_checker.h digests.h identity.h leader_stats.h
           leadership_transfer.h lease_deadlines.h lease_ends.h lessor.h local_client.h log_end_query.h log_writer.h
@@ -19,12 +20,14 @@ witan_module(
           testing/test_raft.h read_executor.h read_queue.h record_publisher.h remote.h snapshot_port.h
           snapshot_transfer.h snapshot_trigger.h snapshots.h state_counters.h state_machine.h state_rebuild.h
           subscribers.h testing/test_client.h survivor.h testing/cluster.h upkeep.h
+          first_level.h level_raiser.h member_levels.h replay_check.h
   TESTS calls_test.cc change_requests_test.cc change_test.cc cluster_clock_test.cc
         data_directory_test.cc digests_test.cc leader_stats_test.cc leadership_transfer_test.cc lease_deadlines_test.cc
         lease_end_test.cc lease_ends_test.cc log_end_query_test.cc long_work_test.cc membership_server_test.cc
         membership_test.cc node_test.cc pending_proposals_test.cc proposal_appender_test.cc proposal_sender_test.cc
         raft_driver_test.cc testing/test_raft.cc record_publisher_test.cc session_test.cc state_counters_test.cc
         state_rebuild_test.cc subscribers_test.cc survivor_test.cc testing/cluster.cc upkeep_test.cc
+        feature_level_test.cc first_level_test.cc
   DEPS base env raft store wal peer
   TEST_DEPS env/testing
   TEST_LIBS witan_fake_client)

@@ -23,6 +23,7 @@ Consensus::Consensus(ConsensusOptions options, raft::Initial initial, env::Loop&
 }
 
 void Consensus::start() {
+  peers_->set_levels(options_.levels);
   driver_.start();
   on_configuration(driver_.raft().configuration());
   driver_.feed(raft::Wake{});
@@ -198,6 +199,13 @@ void Consensus::on_call(MemberId from, peer::Call call, peer::Responder respond)
 // a majority.
 void Consensus::on_message(raft::Envelope envelope) {
   clock_.heard(envelope.from, envelope.clock, loop_.now(), loop_.wall());
+  const raft::Levels levels = MemberLevels::of_sender(envelope);
+  levels_.heard(envelope.from, levels.limit, loop_.now());
+  // Posted before the entries that this message commits, so that they are applied as the sender applies them.
+  if (levels.first > first_level_heard_) {
+    first_level_heard_ = levels.first;
+    state_.post(&StateMachine::on_first_level, levels.first);
+  }
   driver_.feed(raft::Receive{std::move(envelope)});
 }
 

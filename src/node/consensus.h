@@ -11,6 +11,7 @@
 //   RecordPublisher     this member's own record in the membership
 //   LeadershipTransfer  hands leadership over
 //   ClusterClock        the stamps of entries
+//   MemberLevels        the feature levels of the other members
 #pragma once
 
 #include <cstddef>
@@ -31,6 +32,7 @@
 #include "node/leadership_transfer.h"
 #include "node/log_writer.h"
 #include "node/member_calls.h"
+#include "node/member_levels.h"
 #include "node/membership.h"
 #include "node/membership_server.h"
 #include "node/observer.h"
@@ -51,6 +53,7 @@ struct ConsensusOptions {
   MembershipOptions membership;
   std::vector<peer::PeerRecord> known_peers;  // members that a joining member connects to while it has no configuration
   WallTime newest_stamp;                      // in this member's state at the start (core C4)
+  raft::Levels levels;                        // of this member at the start (core C5)
   Observer* observer = nullptr;
 };
 
@@ -91,6 +94,13 @@ class Consensus final : public peer::Handler, public MemberCalls, private RaftHa
   void leader_stats(Function<void(std::optional<StateStats::Leader>)> done);
   // Returns the members' clocks, and the time that decides about expiry.
   void clocks(Function<void(ClockReport)> done) { done(clock_.report(loop_.now(), loop_.wall())); }
+
+  // Returns the highest feature level that all members accept. For the leader only.
+  void common_level(Function<void(CommonLevel)> done) {
+    done(levels_.common(driver_.raft().configuration(), loop_.now()));
+  }
+  // Sets the first level that this member reports to the others.
+  void set_first_level(uint32_t level) { peers_->set_levels({.limit = options_.levels.limit, .first = level}); }
 
   // Reports that the state machine has applied all entries up to `index`. `stamp` is the largest stamp among them.
   void applied(raft::Index index, WallTime stamp);
@@ -143,6 +153,8 @@ class Consensus final : public peer::Handler, public MemberCalls, private RaftHa
 
   RaftDriver driver_;
   ClusterClock clock_;
+  MemberLevels levels_{options_.raft.id, options_.levels.limit, options_.raft.election};
+  uint32_t first_level_heard_ = 0;  // the highest that a member has reported
   LeaderStats leader_stats_;
   ProposalAppender appender_{driver_, clock_, leader_stats_};
   ProposalSender proposals_;

@@ -51,6 +51,8 @@ constexpr Metric kExpired{"etcd_debugging_server_lease_expired_total", Counter, 
 constexpr Metric kLeases{"witan_leases", Gauge, "Leases and sessions that exist."};
 constexpr Metric kSessions{"witan_sessions", Gauge, "Sessions of ZooKeeper clients that exist."};
 constexpr Metric kTerm{"witan_raft_term", Gauge, "The current raft term."};
+constexpr Metric kLevel{"witan_feature_level", Gauge, "The feature level of the cluster."};
+constexpr Metric kMaxLevel{"witan_max_feature_level", Gauge, "The highest feature level that this member accepts."};
 constexpr Metric kVoters{"witan_members", Gauge, "Members of the cluster by their role."};
 constexpr Metric kAlarms{"witan_alarms", Gauge, "Active alarms of all members."};
 constexpr Metric kClock{"witan_clock_seconds", Gauge,
@@ -100,6 +102,8 @@ void StateMachine::measure(env::MetricPage& page) const {
   add(kLeases, usage.leases);
   add(kSessions, usage.sessions);
   add(kTerm, status.term);
+  add(kLevel, store_->level());
+  add(kMaxLevel, options_.max_feature_level);
   add(kAlarms, status.alarms.size());
   page.add(kClock, static_cast<double>(loop_.wall().ms) / 1000);
   size_t learners = 0;

@@ -10,6 +10,7 @@
 #include "node/calls.h"
 #include "node/consensus.h"
 #include "node/data_directory.h"
+#include "node/first_level.h"
 #include "node/identity.h"
 #include "node/local_client.h"
 #include "node/log_writer.h"
@@ -75,6 +76,7 @@ struct Node::Core {
   std::unique_ptr<LogWriter> log;
   std::unique_ptr<RemoteWorker> file_worker;
   std::unique_ptr<Snapshots> snapshots;
+  std::optional<ReplayCheck> replay_check;
   std::unique_ptr<StateMachine> state;
   std::optional<Remote<StateMachine>> to_state;
   std::unique_ptr<SnapshotTransfer> transfer;
@@ -88,6 +90,7 @@ struct Node::Core {
   Core(Options o, Environment w) : options(std::move(o)), environment(w), logger(w.log, "node") {}
   Result<> recover();
   void on_removed();
+  void expect_replay(const AppliedState& applied, const raft::Initial& initial);
   Result<raft::Initial> open_log(const raft::SnapshotMeta& snapshot);
   void make_snapshots(std::shared_ptr<wal::SnapshotFiles> files, uint64_t newest_bytes);
   void assemble(raft::Initial initial, std::unique_ptr<store::Store> store, raft::SnapshotMeta applied);
@@ -108,7 +111,8 @@ Result<std::unique_ptr<Node>> Node::open(Options options, Environment environmen
 }
 
 Result<> Node::Core::recover() {
-  auto files = TRY(wal::SnapshotFiles::open(environment.disk, snapshot_directory(options), logger.named("snapshot")));
+  const std::shared_ptr<wal::SnapshotFiles> files =
+      TRY(wal::SnapshotFiles::open(environment.disk, snapshot_directory(options), logger.named("snapshot")));
   raft::SnapshotMeta meta;
   uint64_t bytes = 0;
   auto store = std::make_unique<store::Store>();
@@ -117,11 +121,26 @@ Result<> Node::Core::recover() {
     bytes = newest->bytes;
     store = std::move(newest->store);
   }
-  make_snapshots(std::move(files), bytes);
+  make_snapshots(files, bytes);
   auto initial = TRY(open_log(meta));
+  const auto applied = read_applied_state(environment.disk, options.data_dir, identity.cluster_id);
+  TRY(settle_first_level(
+      store, {.snapshots = *files, .entries = initial.entries, .applied = applied, .written_at = options.written_at}));
+  replay_check.emplace(environment.disk, *file_worker, options.data_dir, identity.cluster_id, logger);
+  if (applied) expect_replay(*applied, initial);
   if (planted(Bug::AppliedIndexApartFromEffects)) believe_commit(initial, meta);
   assemble(std::move(initial), std::move(store), std::move(meta));
   return {};
+}
+
+// The log may lack the entry: a snapshot has replaced it, or it was committed by the disks of other members.
+void Node::Core::expect_replay(const AppliedState& applied, const raft::Initial& initial) {
+  if (applied.index <= initial.snapshot.index) return;
+  const auto entry = std::ranges::find(initial.entries, applied.index, &raft::Entry::index);
+  if (entry != initial.entries.end() && entry->term == applied.term) return replay_check->expect(applied);
+  logger.warn(
+      "entry {} was applied before this start, but is not in the log: its write is lost unless another member has it",
+      applied.index);
 }
 
 // Marks the directory, so that the next start fails with the reason.
@@ -180,6 +199,7 @@ StateMachineOptions Node::Core::state_options() const {
   out.session_allowance = options.session_allowance;
   out.idle_scan = options.idle_scan;
   out.read_slice = options.read_slice;
+  out.max_feature_level = options.max_feature_level;
   out.observer = environment.observer;
   out.settings.history_bytes = options.history_bytes;
   out.settings.memory_quota_bytes = options.memory_quota > 0 ? options.memory_quota : -1;
@@ -192,8 +212,10 @@ StateMachineOptions Node::Core::state_options() const {
 }
 
 void Node::Core::assemble(raft::Initial initial, std::unique_ptr<store::Store> store, raft::SnapshotMeta applied) {
-  state = std::make_unique<StateMachine>(state_options(), std::move(store), std::move(applied), environment.state_loop,
-                                         *snapshots, logger);
+  StateMachineOptions for_state = state_options();
+  for_state.log_has_mark = store->level_is_marked() || first_mark(initial.entries).has_value();
+  state = std::make_unique<StateMachine>(std::move(for_state), std::move(store), std::move(applied),
+                                         environment.state_loop, *snapshots, logger);
   to_state.emplace(environment.loop, environment.state_loop, *state);
   ConsensusOptions consensus_options;
   consensus_options.raft.id = identity.member;
@@ -208,19 +230,21 @@ void Node::Core::assemble(raft::Initial initial, std::unique_ptr<store::Store> s
   consensus_options.membership.reachable = !options.peer_listen.host.empty();
   consensus_options.observer = environment.observer;
   consensus_options.newest_stamp = state->store().largest_stamp();
+  consensus_options.levels = {.limit = options.max_feature_level, .first = state->store().first_level()};
   Rng rng(environment.seed);
   consensus = std::make_unique<Consensus>(std::move(consensus_options), std::move(initial), environment.loop, *log,
                                           *transfer, *to_state, rng.fork("raft"), logger);
   to_consensus.emplace(environment.state_loop, environment.loop, *consensus);
   peer::Options peer_options;
   peer_options.self.cluster_id = identity.cluster_id;
+  peer_options.self.feature_level = store::kFeatureLevel;
   peer_options.self.member = identity.member;
   peer_options.self.directory_uuid = identity.directory_uuid;
   if (auto address = env::parse_address(options.peer_url)) peer_options.self.reached_at = std::move(*address);
   peers = std::make_unique<peer::Peers>(std::move(peer_options), environment.loop, environment.network,
                                         rng.fork("peer"), *consensus, logger.named("peer"));
   consensus->connect(*peers);
-  state->connect(*to_consensus);
+  state->connect(*to_consensus, *replay_check);
   transfer->connect(*consensus, *peers);
   if (environment.metrics == nullptr) return;
   environment.metrics->add(environment.loop, [this](env::MetricPage& page) {
@@ -297,8 +321,7 @@ void Node::stop(Task done) {
     core->transfer->stop();
     Task drain = [core, done = std::move(done)]() mutable { core->log->drain(std::move(done)); };
     core->environment.state_loop.post([core, drain = on_loop(core->environment.loop, std::move(drain))]() mutable {
-      core->state->stop();
-      drain();
+      core->state->stop(std::move(drain));
     });
   });
 }

@@ -18,6 +18,7 @@
 #include "env/metrics.h"
 #include "env/network.h"
 #include "node/client.h"
+#include "store/feature_level.h"
 
 namespace witan::node {
 
@@ -57,6 +58,8 @@ struct Options {
   bool enforce_znode_quotas = false;                // writes above a hard ZooKeeper quota are refused
   Duration session_allowance = milliseconds(1000);  // see StateMachineOptions
   Duration idle_scan = seconds(60);
+  uint32_t max_feature_level = store::kFeatureLevel;  // the cluster's level does not rise above it (core C5)
+  uint32_t written_at = 0;  // the level of a log whose directory does not show it (node/first_level.h); 0: not known
 
   // The sizes of the pieces in which long work runs: reads, replication (raft::Options) and ends of leases (core L4a).
   // There are no flags for them, because only tests need other values.

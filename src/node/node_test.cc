@@ -460,6 +460,8 @@ void falsify_snapshot(Member& member,
   const auto newest = (*files)->newest();
   ASSERT_TRUE(newest.has_value() && newest->has_value());
   const raft::SnapshotMeta meta = (*newest)->meta;
+  // Otherwise the member finds the difference by itself, before the members compare their digests (core C5c).
+  ASSERT_TRUE(member.disk().remove(member.options().data_dir + "/applied"));
   store::Store other;
   uint64_t index = meta.index.value - commands.size();
   for (const store::Body& body : commands) {

@@ -42,8 +42,10 @@ StateMachine::StateMachine(StateMachineOptions options, std::unique_ptr<store::S
 
 StateMachine::~StateMachine() { loop_.cancel(tick_timer_); }
 
-void StateMachine::connect(const Remote<Consensus>& consensus) {
+void StateMachine::connect(const Remote<Consensus>& consensus, ReplayCheck& replay_check) {
   consensus_ = &consensus;
+  replay_check_ = &replay_check;
+  level_raiser_.connect(consensus, [this]() -> const store::Store& { return *store_; });
   reads_.connect(consensus);
   leases_.connect(consensus, [this](store::LeaseId id) {
     const auto lease = store_->lease(id);
@@ -63,7 +65,7 @@ void StateMachine::committed(std::vector<raft::Entry> entries) {
 }
 
 void StateMachine::apply_some() {
-  if (replacing()) return;
+  if (replacing() || halted_) return;
   const Instant begun = loop_.now();
   const raft::Index before = applied_;
   size_t bytes = 0;
@@ -72,6 +74,7 @@ void StateMachine::apply_some() {
     inbox_.pop_front();
     bytes += entry.data.size();
     apply(entry);
+    if (halted_) return;
   }
   subscribers_.flush();
   if (applied_ > before) counters_.add_apply(loop_.now() - begun);
@@ -98,13 +101,23 @@ void StateMachine::apply(const raft::Entry& entry) {
       if (!applied_configuration_.joint) announce_members();
     }
   }
-  digest_checker_.applied(entry.index, store_->digest());
+  const store::Digest digest = store_->digest();
+  check_replay(digest);
+  if (halted_) return;
+  digest_checker_.applied(entry.index, digest);
   if (options_.observer != nullptr) options_.observer->applied(entry, *store_, changes);
   std::vector<uint64_t> replaced;
   pending_.committed(entry.index, entry.term, replaced);
   resolve_replaced(replaced);
   if (entry.term != before) send_held();
   reads_.applied(entry.index);
+}
+
+void StateMachine::check_replay(const store::Digest& digest) {
+  if (auto checked = replay_check_->applied(applied_, digest); !checked) {
+    halted_ = true;
+    fatal(std::move(checked.error()));
+  }
 }
 
 void StateMachine::resolve_replaced(const std::vector<uint64_t>& requests) {
@@ -116,6 +129,7 @@ void StateMachine::resolve_replaced(const std::vector<uint64_t>& requests) {
 store::ChangeBatchPtr StateMachine::apply_command(const raft::Entry& entry) {
   const auto command = store::decode(entry.data.view());
   if (!command) {
+    halted_ = true;
     const std::string what = command.error().message;
     fatal(Error{command.error().code, fmt::format("entry {} of the log cannot be applied: {}", entry.index, what)});
     return nullptr;
@@ -123,7 +137,9 @@ store::ChangeBatchPtr StateMachine::apply_command(const raft::Entry& entry) {
   const store::Origin& origin = command->header.origin;
   const bool mine = origin.member == options_.self && origin.incarnation == options_.incarnation &&
                     pending_.find(origin.request) != nullptr;
+  const uint32_t level = store_->level();
   store::Applied applied = store_->apply(entry.index.value, *command, mine);
+  if (store::marked_level(*command)) on_mark(level);
   if (applied.changes) {
     counters_.add_changes(*applied.changes);
     subscribers_.deliver_changes(applied.changes);
@@ -133,6 +149,23 @@ store::ChangeBatchPtr StateMachine::apply_command(const raft::Entry& entry) {
   if (std::holds_alternative<store::Compact>(command->body)) free_compacted();
   if (mine) resolve_applied(origin.request, command->body, Done{std::move(applied.reply), entry.term.value});
   return std::move(applied.changes);
+}
+
+void StateMachine::on_mark(uint32_t level_before) {
+  consensus_->post(&Consensus::set_first_level, store_->first_level());
+  if (store_->level() > level_before) {
+    logger_.info("the feature level is {} from entry {} on", store_->level(), applied_);
+    if (level_raiser_.leading()) upkeep_.propose_settings(*store_);
+  }
+  level_raiser_.marked();
+  report_ready();
+}
+
+// Level 2 is the assumption of a member without evidence, so a report of level 4 prevails.
+void StateMachine::on_first_level(uint32_t level) {
+  if (options_.log_has_mark || level != store::kFeatureOfConsul) return;
+  store_->assume_first_level(level);
+  consensus_->post(&Consensus::set_first_level, store_->first_level());
 }
 
 void StateMachine::update_leases(const store::Command& command, const store::Reply& reply, raft::Term term) {
@@ -280,13 +313,19 @@ void StateMachine::submit(ClientId client, std::vector<Submission> submissions) 
 
 void StateMachine::propose(ClientId client, ProposalRequest request) {
   // A refusal also prevents the later commands of the session.
-  const auto refuse = [&](Refusal refusal, const char* why) {
+  const auto refuse = [&](Refusal refusal, const std::string& why) {
     ++counters_.failed_proposals;
     break_session(request.session, request.generation);
     subscribers_.deliver(client, ProposalReply{std::move(request.done), NotApplied{refusal, why}});
   };
   if (stopped_) return refuse(Refusal::Stopping, "the member is stopping");
   if (request.too_large) return refuse(Refusal::TooLarge, "the command is larger than the request limit");
+  if (const uint32_t needed = store::needed_level(request.command.view()); needed > store_->level()) {
+    return refuse(Refusal::Other,
+                  fmt::format("the request needs feature level {}, and the cluster has level {}: upgrade "
+                              "all members and start them without --max-feature-level",
+                              needed, store_->level()));
+  }
   if (pending_.size() >= options_.max_pending)
     return refuse(Refusal::TooManyRequests, "too many proposals are waiting");
   const bool ordered = request.session != store::LeaseId(0) || request.at_once;
@@ -396,7 +435,10 @@ void StateMachine::tick() {
   constexpr Duration kCompareInterval = seconds(1);
   const Duration interval = std::min(kTickInterval, std::max<Duration>(options_.idle_scan, milliseconds(1)));
   tick_timer_ = loop_.call_at(loop_.now() + interval, [this] { tick(); });
-  if (stopped_) return;
+  if (stopped_ || halted_) return;
+  replay_check_->record(*store_, applied_term_);
+  report_ready();
+  level_raiser_.run();
   expire(loop_.now());
   subscribers_.report_gaps();
   // The connection to the leader may have been restored without another event.
@@ -459,6 +501,7 @@ void StateMachine::on_raft_status(const raft::Status& raft_status) {
     leases_.stop_leading();
     digest_checker_.stop_leading();
     upkeep_.stop_leading();
+    level_raiser_.stop_leading();
   }
   if (raft_status.ready_to_serve && (!before.ready_to_serve || before.term != raft_status.term)) {
     lease_ends_.allow_next_cleanup();
@@ -480,6 +523,8 @@ void StateMachine::begin_leading() {
     if (!ready) return begin_leading();
     leases_.lead(term, *store_);
     upkeep_.lead(*store_);
+    level_raiser_.lead(term);
+    report_ready();
   });
 }
 
@@ -509,9 +554,16 @@ void StateMachine::check_ready() {
   if (!ready_ || raft_status_.leader == kNoMember) return;
   reads_.confirm([this](Answer<raft::Index> answer) {
     if (!ready_) return;
-    if (answer) return std::exchange(ready_, Task())();
-    check_ready();
+    if (!answer) return check_ready();
+    caught_up_ = true;
+    report_ready();
   });
+}
+
+// A leader completes a rise of the level first, so that its first clients can use all features.
+void StateMachine::report_ready() {
+  const bool rising = raft_status_.role == raft::Role::Leader && (!level_raiser_.leading() || level_raiser_.busy());
+  if (ready_ && caught_up_ && !rising) std::exchange(ready_, Task())();
 }
 
 void StateMachine::on_call(MemberId from, peer::Call call, peer::Responder respond) {
@@ -570,7 +622,7 @@ StateStats StateMachine::state_stats() const {
 
 // ---- Stopping -----------------------------------------------------------------------------------
 
-void StateMachine::stop() {
+void StateMachine::stop(Task done) {
   stopped_ = true;
   subscribers_.deliver_stop();
   while (const auto request = pending_.oldest()) {
@@ -584,6 +636,7 @@ void StateMachine::stop() {
   digest_checker_.stop();
   snapshots_.abandon();
   subscribers_.flush();
+  halted_ ? done() : replay_check_->record_last(*store_, applied_term_, std::move(done));
 }
 
 }  // namespace witan::node

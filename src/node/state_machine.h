@@ -21,6 +21,7 @@
 #include "node/digest_checker.h"
 #include "node/lease_ends.h"
 #include "node/lessor.h"
+#include "node/level_raiser.h"
 #include "node/local_client.h"
 #include "node/long_work.h"
 #include "node/observer.h"
@@ -29,12 +30,14 @@
 #include "node/read_executor.h"
 #include "node/read_queue.h"
 #include "node/remote.h"
+#include "node/replay_check.h"
 #include "node/snapshot_trigger.h"
 #include "node/snapshots.h"
 #include "node/state_counters.h"
 #include "node/state_rebuild.h"
 #include "node/subscribers.h"
 #include "node/upkeep.h"
+#include "store/feature_level.h"
 #include "store/store.h"
 
 namespace witan::node {
@@ -56,6 +59,8 @@ struct StateMachineOptions {
   Duration session_allowance = milliseconds(1000);
   Duration idle_scan = seconds(60);  // interval of the search for idle containers and TTL znodes
   size_t read_slice = 4096;          // keys that a read examines in one slice, which takes less than a millisecond
+  uint32_t max_feature_level = store::kFeatureLevel;
+  bool log_has_mark = false;  // at the start; the reports of other members then do not change the first level
   Observer* observer = nullptr;
 };
 
@@ -66,14 +71,15 @@ class StateMachine final : public ProposalOutcomes {
   StateMachine(StateMachineOptions options, std::unique_ptr<store::Store> store, raft::SnapshotMeta applied,
                env::Loop& loop, Snapshots& snapshots, Logger logger);
   ~StateMachine() override;
-  void connect(const Remote<Consensus>& consensus);
+  void connect(const Remote<Consensus>& consensus, ReplayCheck& replay_check);
   // Starts the periodic work. Call it on the state's loop, after connect() and before any entry is applied.
   void start() { tick(); }
   // Runs `ready` once, when this member can serve: a leader is known and the state has caught up with it.
   void on_ready(Task ready);
   void on_fatal(Function<void(Error)> fatal) { fatal_ = std::move(fatal); }
-  // Notifies the clients, and fails waiting requests as Stopping. New requests are refused.
-  void stop();
+  // Notifies the clients, and fails waiting requests as Stopping. New requests are refused. Calls `done` after the
+  // state's digest is recorded for the next start.
+  void stop(Task done);
 
   // ---- Called by clients, on the state's loop
   // Clients are added in the order of their ids, each before its first submit().
@@ -120,6 +126,8 @@ class StateMachine final : public ProposalOutcomes {
   void on_raft_status(const raft::Status& raft_status);
   // `configuration` was appended to the log. It is committed when its entry is applied.
   void on_configuration(const raft::Configuration& configuration);
+  // Another member applies the entries before the first mark at `level` (core C5b).
+  void on_first_level(uint32_t level);
   // A call of another member that the state machine answers.
   void on_call(MemberId from, peer::Call call, peer::Responder respond);
   // The member cannot continue, for example after a disk error. The process must end with this message.
@@ -132,6 +140,8 @@ class StateMachine final : public ProposalOutcomes {
   store::ChangeBatchPtr apply_command(const raft::Entry& entry);
   void update_leases(const store::Command& command, const store::Reply& reply, raft::Term term);
   void free_compacted();
+  void on_mark(uint32_t level_before);
+  void check_replay(const store::Digest& digest);
 
   // Proposals and their outcomes.
   void propose(ClientId client, ProposalRequest request);
@@ -159,6 +169,7 @@ class StateMachine final : public ProposalOutcomes {
   // The leader, the members, and what clients learn of them.
   void begin_leading();
   void check_ready();
+  void report_ready();
   View view() const;
   void announce_view();
   void announce_members();
@@ -179,6 +190,7 @@ class StateMachine final : public ProposalOutcomes {
   Snapshots& snapshots_;
   Logger logger_;
   const Remote<Consensus>* consensus_ = nullptr;
+  ReplayCheck* replay_check_ = nullptr;
   std::unique_ptr<store::Store> store_;
 
   raft::Index applied_;
@@ -196,6 +208,7 @@ class StateMachine final : public ProposalOutcomes {
   StateRebuild rebuild_;
   bool rebuilt_ = false;  // the state was rebuilt once: if it differs again, the data on disk is wrong
   bool stopped_ = false;
+  bool halted_ = false;  // an entry was not applied as it must be, so the state is neither continued nor stored
 
   std::vector<Proposal> proposals_;  // of this turn
   uint64_t order_epoch_ = 1;         // see Proposal::order_epoch
@@ -213,6 +226,7 @@ class StateMachine final : public ProposalOutcomes {
   LeaseEnds lease_ends_;
   DigestChecker digest_checker_;
   Upkeep upkeep_;
+  LevelRaiser level_raiser_{options_.max_feature_level, logger_};
   SnapshotTrigger snapshot_trigger_;
   bool compacting_ = false;  // the data that compactions have hidden is being freed
 
@@ -220,6 +234,7 @@ class StateMachine final : public ProposalOutcomes {
   Instant next_comparison_;  // of the members' digests
   StateCounters counters_;
   Task ready_;
+  bool caught_up_ = false;  // with a leader, at least once
   Function<void(Error)> fatal_;
 };
 

@@ -11,7 +11,7 @@ namespace witan::node {
 // ---- Writing snapshots --------------------------------------------------------------------------
 
 void StateMachine::maybe_snapshot() {
-  if (stopped_ || replacing() || snapshots_.writing()) return;
+  if (stopped_ || replacing() || snapshots_.writing() || replay_check_->pending()) return;
   if (!snapshot_trigger_.due(snapshots_.newest_bytes(), store_->settings().memory_quota_bytes)) return;
   const raft::SnapshotMeta meta{.index = applied_, .term = applied_term_, .configuration = applied_configuration_};
   snapshot_trigger_.reset();
@@ -73,11 +73,12 @@ void StateMachine::rebuild() {
                 applied_);
   snapshots_.abandon();
   raft::SnapshotMeta target{.index = applied_, .term = applied_term_, .configuration = applied_configuration_};
-  rebuild_.start(applied_, [this, target = std::move(target)](Result<std::unique_ptr<store::Store>> store) mutable {
-    if (!store) return fatal(std::move(store.error()));
-    logger_.info("rebuilt the state up to entry {}", target.index);
-    replace_state(std::move(*store), std::move(target));
-  });
+  rebuild_.start(applied_, store_->first_level(),
+                 [this, target = std::move(target)](Result<std::unique_ptr<store::Store>> store) mutable {
+                   if (!store) return fatal(std::move(store.error()));
+                   logger_.info("rebuilt the state up to entry {}", target.index);
+                   replace_state(std::move(*store), std::move(target));
+                 });
 }
 
 void StateMachine::replace_state(std::unique_ptr<store::Store> store, raft::SnapshotMeta meta) {
@@ -87,6 +88,8 @@ void StateMachine::replace_state(std::unique_ptr<store::Store> store, raft::Snap
   compacting_ = false;
   client_snapshots_.close_all();
   const std::unique_ptr<store::Store> old = std::exchange(store_, std::move(store));
+  store_->assume_first_level(std::max(store_->first_level(), old->first_level()));
+  consensus_->post(&Consensus::set_first_level, store_->first_level());
   applied_ = meta.index;
   applied_term_ = meta.term;
   applied_configuration_ = std::move(meta.configuration);
@@ -100,6 +103,7 @@ void StateMachine::replace_state(std::unique_ptr<store::Store> store, raft::Snap
   announce_sessions_since(*old);
   absl::erase_if(broken_sessions_, [this](const auto& entry) { return !store_->lease(entry.first); });
   lease_ends_.answer_ended(*store_);
+  check_replay(store_->digest());
   digest_checker_.replaced(applied_, store_->digest());
   if (options_.observer != nullptr) options_.observer->replaced(applied_, *store_);
   reads_.applied(applied_);

@@ -7,10 +7,11 @@
 
 namespace witan::node {
 
-void StateRebuild::start(raft::Index target, Done done) {
+void StateRebuild::start(raft::Index target, uint32_t first_level, Done done) {
   CHECK(!job_, "a rebuild is running");
   job_ = std::make_shared<Job>();
   job_->target = target;
+  job_->first_level = first_level;
   job_->done = std::move(done);
   sources_.when_durable(target, [this, job = job_] {
     if (job == job_) load(job);
@@ -22,6 +23,7 @@ void StateRebuild::load(const std::shared_ptr<Job>& job) {
     if (job != job_) return;
     if (!loaded) return job->done(std::unexpected(std::move(loaded.error())));
     job->store = *loaded ? std::move((*loaded)->store) : std::make_unique<store::Store>();
+    job->store->assume_first_level(job->first_level);
     job->reached = raft::Index(job->store->applied_index());
     replay(job);
   });

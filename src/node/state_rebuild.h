@@ -29,8 +29,8 @@ class StateRebuild {
 
   explicit StateRebuild(Sources sources) : sources_(std::move(sources)) {}
 
-  // Builds the state at `target`. Requires that no rebuild is running.
-  void start(raft::Index target, Done done);
+  // Builds the state at `target`, with Store::first_level() as given. Requires that no rebuild is running.
+  void start(raft::Index target, uint32_t first_level, Done done);
   // Drops the rebuild, if one is running. Its `done` does not run.
   void cancel() { job_.reset(); }
   // True from start() until `done` receives a store, and for good after an error.
@@ -39,6 +39,7 @@ class StateRebuild {
  private:
   struct Job {
     raft::Index target;
+    uint32_t first_level = 0;
     Done done;
     std::unique_ptr<store::Store> store;
     raft::Index reached;  // of `store`

@@ -29,7 +29,7 @@ struct StateRebuildTest : ::testing::Test {
     }
   }
   void start(uint64_t target) {
-    rebuild.start(raft::Index(target),
+    rebuild.start(raft::Index(target), store::Store().first_level(),
                   [this](Result<std::unique_ptr<store::Store>> store) { built = std::move(store); });
   }
 

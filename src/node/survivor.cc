@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "base/rng.h"
+#include "node/first_level.h"
 #include "node/membership.h"
 #include "node/snapshots.h"
 #include "wal/recovery.h"
@@ -88,8 +89,15 @@ Result<> read_state(const Options& options, const DiskContext& context, Survivor
   survivor.last_index = meta.index;
   survivor.configuration = std::move(meta.configuration);
   keep_entries_after({.index = meta.index, .term = meta.term, .configuration = {}}, log.entries);
+  const auto applied = read_applied_state(disk, options.data_dir, survivor.identity.cluster_id);
+  TRY(settle_first_level(
+      survivor.store,
+      {.snapshots = *files, .entries = log.entries, .applied = applied, .written_at = options.written_at}));
   for (const raft::Entry& entry : log.entries) {
     TRY(apply(entry, survivor));
+    if (applied && applied->index == entry.index && applied->term == entry.term) {
+      TRY(compare_replay(*applied, survivor.store->digest(), options.data_dir));
+    }
   }
   return {};
 }
@@ -110,8 +118,9 @@ raft::Configuration single_member(const raft::Configuration& before, const raft:
 
 }  // namespace
 
-Result<Survivor> read_survivor(const std::string& data_dir, const DiskContext& context) {
-  const Options options = in_directory(data_dir);
+Result<Survivor> read_survivor(const std::string& data_dir, const DiskContext& context, uint32_t written_at) {
+  Options options = in_directory(data_dir);
+  options.written_at = written_at;
   // Read before the directory is locked, because locking creates a file in it.
   auto identity = TRY(read_identity(context.disk, data_dir));
   if (!identity) {

@@ -26,8 +26,9 @@ struct Survivor {
 };
 
 // Reads the directory of a stopped member without changing it. The result holds the directory's lock. Blocks until the
-// state is read. Errors: NotFound (not a member's directory), Exists (a process uses it), Corrupt, Io.
-Result<Survivor> read_survivor(const std::string& data_dir, const DiskContext& context);
+// state is read. Errors: NotFound (not a member's directory), Exists (a process uses it), Corrupt, Io,
+// Refused (see settle_first_level(), also for `written_at`).
+Result<Survivor> read_survivor(const std::string& data_dir, const DiskContext& context, uint32_t written_at = 0);
 
 // Makes the member the only voter of a new cluster with a new id, on the state that was read. The other members are
 // recorded as removed, and both clusters refuse connections of each other. After an error the directory is unchanged.

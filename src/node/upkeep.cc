@@ -4,6 +4,8 @@
 #include <chrono>
 #include <utility>
 
+#include "store/feature_level.h"
+
 namespace witan::node {
 namespace {
 
@@ -39,7 +41,13 @@ Upkeep::Upkeep(UpkeepOptions options, env::Loop& loop, Actions actions, Logger l
 void Upkeep::lead(const store::Store& store) {
   compaction_proposed_ = alarm_proposed_ = false;
   was_full_ = !store.alarms().empty();  // it is unknown who raised them
-  if (changes_settings(options_.settings, store.settings())) propose(options_.settings);
+  propose_settings(store);
+}
+
+void Upkeep::propose_settings(const store::Store& store) {
+  store::SettingsChange wanted = options_.settings;
+  if (store.level() < store::kFeatureOfEnding) wanted.lease_keys_at_once = 0;
+  if (changes_settings(wanted, store.settings())) propose(wanted);
 }
 
 void Upkeep::stop_leading() {

@@ -38,6 +38,8 @@ class Upkeep {
   // This member has become leader, and `store` contains all entries of earlier leaders.
   void lead(const store::Store& store);
   void stop_leading();
+  // Proposes the settings that differ from the state, as far as the feature level allows them.
+  void propose_settings(const store::Store& store);
 
   // Compacts history and deletes idle znodes, as far as they are due. Called several times a second.
   void run(const store::Store& store);

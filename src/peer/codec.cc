@@ -20,10 +20,14 @@ constexpr uint64_t kLatestClock = uint64_t{1} << 48;  // in the year 10889
 constexpr uint32_t kCallPayload = 3;
 constexpr uint32_t kReplyPayload = 2;
 
-// A raft message and the sender's wall clock, which is a field of every message.
+// The fields that every raft message has.
+struct SenderFields {
+  uint64_t clock_ms = 0;
+  raft::Levels levels;
+};
 template <class M>
 struct Clocked {
-  uint64_t& clock_ms;
+  SenderFields& sender;
   M& message;
 };
 struct GreetingFields {
@@ -41,7 +45,9 @@ struct OfferFields {
 struct PeerFormat : MessageFormat {
   template <class M>
   static void fields(auto& v, const Clocked<M>& m) {
-    v.field(15, m.clock_ms);
+    v.field(13, m.sender.levels.limit);
+    v.field(14, m.sender.levels.first);
+    v.field(15, m.sender.clock_ms);
     fields(v, m.message);
   }
   static void fields(auto& v, Is<raft::VoteRequest> auto& m) {
@@ -178,19 +184,19 @@ class ChainSink {
 };
 
 template <class M>
-Result<raft::Message> read_message(std::string_view bytes, uint64_t& clock_ms) {
+Result<raft::Message> read_message(std::string_view bytes, SenderFields& sender) {
   M message;
-  Clocked<M> clocked{clock_ms, message};
+  Clocked<M> clocked{sender, message};
   if (!PeerCodec::decode(bytes, clocked)) return fail(Code::Corrupt, "a raft message with invalid fields");
   return raft::Message(std::move(message));
 }
 
 template <size_t... I>
-Result<raft::Message> read_message_of(size_t kind, std::string_view bytes, uint64_t& clock_ms,
+Result<raft::Message> read_message_of(size_t kind, std::string_view bytes, SenderFields& sender,
                                       std::index_sequence<I...>) {
-  using Read = Result<raft::Message> (*)(std::string_view, uint64_t&);
+  using Read = Result<raft::Message> (*)(std::string_view, SenderFields&);
   static constexpr Read kReaders[] = {&read_message<std::variant_alternative_t<I, raft::Message>>...};
-  return kReaders[kind](bytes, clock_ms);
+  return kReaders[kind](bytes, sender);
 }
 
 // The order of raft::Message's alternatives is part of the protocol: the number of a message is its position, counted
@@ -230,12 +236,12 @@ Chain with_payload(const Frame& frame, uint32_t field, const Blob& payload) {
 
 }  // namespace
 
-Chain encode(const raft::Message& message, WallTime clock) {
-  auto clock_ms = static_cast<uint64_t>(std::max<int64_t>(clock.ms, 0));
+Chain encode(const raft::Message& message, WallTime clock, raft::Levels levels) {
+  SenderFields sender{.clock_ms = static_cast<uint64_t>(std::max<int64_t>(clock.ms, 0)), .levels = levels};
   Chain out;
   std::visit(
       [&]<class M>(const M& m) {
-        const Clocked<const M> clocked{clock_ms, m};
+        const Clocked<const M> clocked{sender, m};
         const MessageSizer sizes = PeerCodec::measure(clocked);
         ChainSink sink(out, sizes.lengths());
         sink.kind(message.index());
@@ -245,14 +251,15 @@ Chain encode(const raft::Message& message, WallTime clock) {
   return out;
 }
 
-Result<raft::Message> decode_message(std::string_view bytes, WallTime* clock) {
+Result<raft::Message> decode_message(std::string_view bytes, WallTime* clock, raft::Levels* levels) {
   constexpr size_t kKinds = std::variant_size_v<raft::Message>;
   const size_t kind = bytes.empty() ? 0 : static_cast<uint8_t>(bytes[0]);
   if (kind < 1 || kind > kKinds) return fail(Code::Corrupt, fmt::format("a raft message of unknown kind {}", kind));
-  uint64_t clock_ms = 0;
-  auto message = read_message_of(kind - 1, bytes.substr(1), clock_ms, std::make_index_sequence<kKinds>());
+  SenderFields sender;
+  auto message = read_message_of(kind - 1, bytes.substr(1), sender, std::make_index_sequence<kKinds>());
   // Limits the value, so that calculations with it cannot overflow.
-  if (clock != nullptr) clock->ms = static_cast<int64_t>(std::min(clock_ms, kLatestClock));
+  if (clock != nullptr) clock->ms = static_cast<int64_t>(std::min(sender.clock_ms, kLatestClock));
+  if (levels != nullptr) *levels = sender.levels;
   return message;
 }
 

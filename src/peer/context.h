@@ -87,6 +87,7 @@ struct Context {
   std::map<MemberId, SeenAddresses> seen_addresses = {};
   std::map<MemberId, Traffic> traffic = {};
   Function<void(const Hello&)> on_hello = {};
+  raft::Levels levels = {};            // of this member
   LogThrottle tls_warnings = {};       // about callers that use TLS although this member does not
   LogThrottles refusal_warnings = {};  // about connections that this member refused
   LogThrottles closing_lines = {};     // about connections that have closed

@@ -153,10 +153,14 @@ void Inbound::on_frame(const Frame& frame) {
 
 void Inbound::on_message(std::string_view payload) {
   WallTime clock;
-  Result<raft::Message> message = decode_message(payload, &clock);
+  raft::Levels levels;
+  Result<raft::Message> message = decode_message(payload, &clock, &levels);
   if (!message) return close(message.error().message);
-  context_.handler.on_message(
-      {.from = from(), .to = context_.options.self.member, .message = std::move(*message), .clock = clock});
+  context_.handler.on_message({.from = from(),
+                               .to = context_.options.self.member,
+                               .message = std::move(*message),
+                               .clock = clock,
+                               .levels = levels});
 }
 
 void Inbound::on_call(std::string_view payload) {
@@ -182,7 +186,7 @@ void Inbound::refuse_call(uint64_t call, std::string why) {
 }
 
 void Inbound::send_reply(const raft::Message& message) {
-  Chain payload = encode(message, context_.loop.wall());
+  Chain payload = encode(message, context_.loop.wall(), context_.levels);
   // The message is dropped if the send queue is full, as on an outgoing connection. Raft tolerates lost messages.
   if (link_.unsent() + payload.size() > context_.options.max_queue_bytes) return;
   link_.send(make_frame(FrameType::Message, std::move(payload)));

@@ -135,6 +135,8 @@ class Peers {
   // Bulk, all others Control. Replies to a member without an outgoing connection use the connection that the member has
   // opened.
   void send(raft::Envelope envelope);
+  // Sets the feature levels that all further raft messages report.
+  void set_levels(raft::Levels levels);
 
   // Sends a call. `done` runs exactly once, with the answer or an error. Calls are never retried here. Calls of one
   // priority arrive in order or not at all, even if the connection broke between them.

@@ -268,6 +268,8 @@ void Peers::send(raft::Envelope envelope) {
   core_->send_on_inbound(envelope);
 }
 
+void Peers::set_levels(raft::Levels levels) { core_->context.levels = levels; }
+
 void Peers::call(MemberId to, Call call, Duration timeout, Function<void(CallResult)> done) {
   if (Outbound* outbound = core_->find(to, call.priority)) {
     return outbound->call(std::move(call), timeout, std::move(done));

@@ -70,12 +70,19 @@ struct TimeoutNow {
 using Message = std::variant<VoteRequest, VoteReply, AppendRequest, AppendReply, Heartbeat, HeartbeatReply,
                              SnapshotReply, TimeoutNow>;
 
+// The feature levels of a member (core C5). Both are 0 if its program reports none.
+struct Levels {
+  uint32_t limit = 0;  // the highest level that the member accepts
+  uint32_t first = 0;  // the level at which the member applies the entries before the first mark
+};
+
 struct Envelope {
   MemberId from;
   MemberId to;
   Message message;
   // The sender's wall clock, for the driver; raft does not use it. 0: unknown.
   WallTime clock = {};
+  Levels levels = {};  // of the sender; also for the driver
 };
 
 // Returns one line for logs and golden files: "append term=3 after=2/4 commit=4 [3/5]".

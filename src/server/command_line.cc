@@ -12,6 +12,7 @@
 #include "server/client_commands.h"
 #include "server/completion.h"
 #include "server/definitions_file.h"
+#include "server/version.h"
 #include "server/zoo_file.h"
 
 namespace witan::server {
@@ -301,7 +302,8 @@ CLI::App* declare_recover(CLI::App& app, RecoverArguments& arguments) {
   add_bump(*recover, arguments.options.revision_bump);
   recover->add_option("--config", arguments.member.config_path, "a TOML file with settings of witan serve")
       ->type_name("FILE");
-  declare_settings(*recover, arguments.member, [](const Setting& setting) { return setting.name == "data-dir"; });
+  declare_settings(*recover, arguments.member,
+                   [](const Setting& setting) { return setting.name == "data-dir" || setting.name == "written-by"; });
   return recover;
 }
 
@@ -310,7 +312,18 @@ Invocation recover(RecoverArguments arguments, const CLI::App& command, ConfigSo
   const Result<Config> config = read_config(arguments.member, command, sources);
   if (!config) return usage_error(one_line(config.error().message));
   arguments.options.data_dir = config->data_dir;
+  arguments.options.written_at = config->written_at;
   return {.recover = std::move(arguments.options)};
+}
+
+CLI::App* declare_version(CLI::App& app) {
+  CLI::App* version = app.add_subcommand("version", "Print the version, the commit and the highest feature level.");
+  version->add_flag("--json")->description("print JSON");
+  return version;
+}
+
+Invocation print_version(const CLI::App& command) {
+  return {.text = command.count("--json") > 0 ? version_json() : version_text(), .exit_code = 0};
 }
 
 struct StatusArguments {
@@ -452,8 +465,7 @@ Invocation read_command_line(std::vector<std::string> arguments, ConfigSources& 
   }
   CLI::App app("Witan: a coordination service for etcd and ZooKeeper clients.", "witan");
   app.footer(fmt::format("{}\n{}", kExamples, kExitCodesHelp));
-  const std::string version = fmt::format("witan {}\n", kVersion);
-  app.set_version_flag("--version", version, "Print the version and exit");
+  app.set_version_flag("--version", version_text(), "Print the version and exit");
   app.allow_extras();
   app.require_subcommand(0, 1);  // so that `witan get status` reads a key
   Arguments member;
@@ -475,8 +487,7 @@ Invocation read_command_line(std::vector<std::string> arguments, ConfigSources& 
       {declare_status(app, status), [&](const CLI::App&) { return show_status(status); }},
       {declare_key(app, key), [&](const CLI::App&) { return Invocation{.make_key = key}; }},
       {declare_completion(app), [&](const CLI::App& it) { return print_completion(app, it); }},
-      {app.add_subcommand("version", "Print the version."),
-       [&](const CLI::App&) { return Invocation{.text = version, .exit_code = 0}; }},
+      {declare_version(app), print_version},
   };
   for (const CLI::App* command : client.declare(app)) {
     commands.push_back({command, [&](const CLI::App& it) { return use_cluster(client, it); }});

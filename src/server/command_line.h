@@ -13,8 +13,6 @@
 
 namespace witan::server {
 
-inline constexpr std::string_view kVersion = "0.1.0";
-
 // Access to the environment and to files, which tests replace.
 struct ConfigSources {
   Function<std::optional<std::string>(const std::string& name)> environment;
@@ -43,7 +41,8 @@ struct Restore {
 
 // `witan recover`.
 struct Recover {
-  std::string data_dir;  // data directory of a stopped member
+  std::string data_dir;     // data directory of a stopped member
+  uint32_t written_at = 0;  // as in Config
   int64_t revision_bump = 0;
   bool dry_run = false;  // only print the member's state
   bool json = false;     // print the state as JSON; only with dry_run

@@ -262,6 +262,12 @@ Parsed<void> set_log_level(Config& config, std::string_view text) {
   return {};
 }
 
+Parsed<void> set_written_by(Config& config, std::string_view text) {
+  if (text != "a93e439" && text != "2e35ca0") return std::unexpected(std::string("expected a93e439 or 2e35ca0"));
+  config.written_at = text == "a93e439" ? store::kFeatureOfZnodes : store::kFeatureOfConsul;
+  return {};
+}
+
 Parsed<void> set_log_format(Config& config, std::string_view text) {
   const std::optional<os::LogFormat> format = os::parse_log_format(text);
   if (!format) return std::unexpected(std::string("expected text or json"));
@@ -398,6 +404,15 @@ constexpr Setting kSettings[] = {
     {"progress-interval", "DURATION",
      "interval between progress notifications of an idle etcd watch (default 10m; Kubernetes sets 5s)",
      set_progress_interval},
+    {"max-feature-level", "LEVEL",
+     "keeps the cluster's feature level from rising above this one, so that members can go back to an older program: 2 "
+     "for a93e439, 4 for 2e35ca0 (default: the highest level of this program)",
+     [](Config& c, std::string_view t) {
+       return store_parsed(parse_number(t, store::kFeatureOfZnodes, store::kFeatureLevel), c.max_feature_level);
+     }},
+    {"written-by", "RELEASE",
+     "a93e439 or 2e35ca0: the release that last ran on the data directory; used only if the directory does not show it",
+     set_written_by},
     {"log-level", "LEVEL", "debug, info, warn or error (default info)", set_log_level},
     {"log-format", "text|json", "format of log lines, which go to standard error (default text)", set_log_format},
 };

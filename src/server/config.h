@@ -18,6 +18,7 @@
 #include "os/log.h"
 #include "server/sasl_users.h"
 #include "server/values.h"
+#include "store/feature_level.h"
 
 namespace witan::server {
 
@@ -103,6 +104,8 @@ struct Config {
   std::optional<unsigned> api_threads;       // none: depends on the machine; 0: use the node's thread
   Duration auto_compaction = seconds(3600);  // 0: history has no age limit
   uint64_t history_bytes = uint64_t{1} << 30;
+  uint32_t max_feature_level = store::kFeatureLevel;
+  uint32_t written_at = 0;               // the feature level of the release that --written-by names
   std::optional<uint64_t> memory_quota;  // none: half of the memory available to this process; 0: no quota
   uint64_t max_request_bytes = 1536 * 1024;
   Duration progress_interval = seconds(600);  // for idle watches of etcd clients

@@ -35,6 +35,8 @@ node::Options node_options(const Config& config) {
   }
   out.join_existing = config.join_existing;
   out.token = config.initial_cluster_token;
+  out.max_feature_level = config.max_feature_level;
+  out.written_at = config.written_at;
   out.heartbeat = config.heartbeat;
   out.election = config.election;
   out.snapshot_entries = config.snapshot_entries;

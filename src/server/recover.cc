@@ -79,7 +79,7 @@ constexpr std::string_view kRisk =
 
 Result<> recover(const Recover& options, const node::DiskContext& context, Function<void(std::string_view)>& write,
                  Function<Result<>()> confirm) {
-  auto survivor = TRY(node::read_survivor(options.data_dir, context));
+  auto survivor = TRY(node::read_survivor(options.data_dir, context, options.written_at));
   write(options.json ? json_of(options.data_dir, survivor) : describe(options.data_dir, survivor));
   if (options.dry_run) {
     if (!options.json) write(kCompare);

@@ -34,6 +34,7 @@
 #include "server/api_loop.h"
 #include "server/command_line.h"
 #include "server/node_options.h"
+#include "server/version.h"
 #include "server/zookeeper_info.h"
 
 namespace witan::server {
@@ -163,7 +164,8 @@ int MemberProcess::fail_with(const Error& error) {
 // Signals are handled only after the node is open. Before that, a signal simply ends the process, which a restart can
 // handle.
 int MemberProcess::run() {
-  log_.info("witan {}: member {} in {}", kVersion, config_.name, config_.data_dir);
+  log_.info("witan {} ({}): member {} in {}", kVersion, kCommit, config_.name, config_.data_dir);
+  metrics_.add(loop_, measure_version);
   for (const std::string& warning : config_.warnings) log_.warn("{}", warning);
   if (!config_.memory_quota && options_.memory_quota > 0) {
     log_.info(

@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "server/command_line.h"
+#include "server/version.h"
 
 namespace witan::server {
 namespace {

@@ -40,6 +40,7 @@ class Member {
   void stall_log(bool stalled) { process_->pace.stall_until(stalled ? Instant::never() : Instant{0}); }
   MemoryDisk& disk() { return disk_; }
   const Options& options() const { return options_; }
+  void set_max_feature_level(uint32_t level) { options_.max_feature_level = level; }  // for the next start
   MemberId id() const { return node_->member_id(); }
   const std::optional<Error>& fatal() const { return fatal_; }
 
@@ -55,7 +56,7 @@ class Member {
 
   TestLoop& base_;
   TestNetwork& network_;
-  const Options options_;
+  Options options_;
   uint64_t seed_;
   const Duration state_lag_;
   MemoryDisk disk_;
@@ -81,6 +82,7 @@ class Cluster {
   // Proposes a put at `member` and returns its outcome. nullopt: there was none within `patience`.
   std::optional<Outcome> put(Member& member, std::string_view key, std::string_view value,
                              Duration patience = seconds(30));
+  std::optional<Outcome> propose(Member& member, const store::Body& body, Duration patience = seconds(30));
   // Deletes all keys.
   std::optional<Outcome> erase(Member& member);
   // The value in the state of `member`; empty if the key does not exist.
@@ -92,8 +94,6 @@ class Cluster {
   }
 
  private:
-  std::optional<Outcome> propose(Member& member, const store::Body& body, Duration patience);
-
   TestLoop loop_;
   TestNetwork network_{loop_, 1};
   std::vector<std::unique_ptr<Member>> members_;
