@@ -7,6 +7,7 @@ another directory with .proto files.
 import importlib
 import os
 import pathlib
+import subprocess
 import sys
 import tempfile
 
@@ -26,6 +27,13 @@ def _load():
         raise RuntimeError(f"protoc cannot compile the .proto files of {folder}")
     sys.path.insert(0, out.name)
     return out, {name: importlib.import_module(f"{name}_pb2") for name in FILES}
+
+
+def compile_file(path):
+    """Returns the module of a further .proto file, which may have optional fields: grpc_tools rejects them."""
+    subprocess.run(["protoc", f"-I{path.parent}", f"--python_out={_directory.name}", path.name], check=True)
+    importlib.invalidate_caches()
+    return importlib.import_module(f"{path.stem}_pb2")
 
 
 _directory, _modules = _load()

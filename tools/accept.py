@@ -1,0 +1,51 @@
+"""./dev accept: the long checks that CI does not run."""
+
+import argparse
+import json
+import subprocess
+import sys
+
+import project
+import suites
+from project import ROOT, Failed, say
+
+RELEASES = json.loads((ROOT / "tests" / "released" / "levels.json").read_text())
+
+# The marks of the tests of each part.
+PARTS = {"upgrade": "accept and released", "install": "accept and not released", "soak": "soak"}
+
+
+def add_arguments(parser: argparse.ArgumentParser) -> None:
+    parser.add_argument("part", nargs="?", choices=list(PARTS), help="run only this part")
+    parser.add_argument("name", nargs="?", help="run only tests whose name contains this text, such as a release")
+
+
+def build_release(commit: str) -> None:
+    """Builds the program of a released commit in build/released/, from the history of this repository."""
+    source = ROOT / "build" / "released" / commit
+    say(f"building the release {commit}")
+    try:
+        if not (source / "build" / "release" / "build.ninja").exists():
+            source.mkdir(parents=True, exist_ok=True)
+            archive = subprocess.check_output(["git", "-c", "safe.directory=*", "archive", commit], cwd=ROOT)
+            subprocess.run(["tar", "-x"], input=archive, cwd=source, check=True)
+            subprocess.check_output(["cmake", "--preset", "release", "-DWITAN_TESTS=OFF"], cwd=source)
+        subprocess.run(["ninja", "-C", "build/release", "-j", project.JOBS, "witan"], cwd=source, check=True)
+    except subprocess.CalledProcessError as error:
+        raise Failed(f"the release {commit} was not built; the clone must have its whole history: {error}") from error
+
+
+def command(options: argparse.Namespace) -> None:
+    project.build("release", "witan_installable")
+    tally = suites.Tally()
+    for part in [options.part] if options.part else PARTS:
+        if part == "upgrade":
+            for commit in [options.name] if options.name in RELEASES else RELEASES:
+                build_release(commit)
+        suites.run_pytest("tests", tally, name=options.name, marked=PARTS[part])
+    if tally.total() == 0:
+        raise Failed(f"no test of this part has a name that contains {options.name}")
+    for name in tally.failures:
+        print(f"FAILED {name}")
+    print(tally.summary(), flush=True)
+    sys.exit(1 if tally.failures else 0)
