@@ -208,8 +208,12 @@ void Consensus::on_unreachable(MemberId to) {
 
 std::unique_ptr<peer::SnapshotSink> Consensus::on_snapshot(MemberId from, raft::Term term, raft::SnapshotMeta meta,
                                                            uint64_t size) {
-  // Checked before the snapshot is stored, because a restart would load it (core M10).
+  // Checked before the snapshot is stored, because a restart would load it (core M8, M10).
   if (meta.term > term || !driver_.raft().is_plausible(term)) return nullptr;
+  if (driver_.raft().contradicts(meta)) {
+    snapshot_received(from, term, std::move(meta));  // stops this member if the sender is its leader
+    return nullptr;
+  }
   return snapshots_.receive(from, term, std::move(meta), size);
 }
 

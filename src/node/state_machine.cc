@@ -20,8 +20,9 @@ const Error kStopping{Code::Unavailable, "the member is stopping"};
 StateMachine::StateMachine(StateMachineOptions options, std::unique_ptr<store::Store> store, raft::SnapshotMeta applied,
                            env::Loop& loop, Snapshots& snapshots, Logger logger)
     : options_(std::move(options)), loop_(loop), snapshots_(snapshots), logger_(logger), store_(std::move(store)),
-      applied_(applied.index), applied_term_(applied.term), applied_configuration_(applied.configuration),
-      members_(applied.configuration), configuration_(std::move(applied.configuration)), rebuild_(rebuild_sources()),
+      applied_(applied.index), applied_term_(applied.term), applied_terms_(raft::TermSpans::of(applied)),
+      applied_configuration_(applied.configuration), members_(applied.configuration),
+      configuration_(std::move(applied.configuration)), rebuild_(rebuild_sources()),
       subscribers_(loop, options_.max_backlog_bytes), long_work_(loop, subscribers_),
       client_snapshots_(long_work_, subscribers_), reads_(loop, options_.request_timeout, milliseconds(20)),
       leases_(loop, options_.election, options_.session_allowance, reads_, logger.named("lease")),
@@ -85,6 +86,7 @@ void StateMachine::apply(const raft::Entry& entry) {
   CHECK(entry.index == applied_ + 1, "entry {} after {}", entry.index, applied_);
   applied_ = entry.index;
   const raft::Term before = std::exchange(applied_term_, entry.term);
+  applied_terms_.add(entry);
   snapshot_trigger_.applied(entry.data.size());
   store::ChangeBatchPtr changes;
   if (entry.kind == raft::EntryKind::Command) {

@@ -183,6 +183,7 @@ class StateMachine final : public ProposalOutcomes {
 
   raft::Index applied_;
   raft::Term applied_term_;
+  raft::TermSpans applied_terms_;
   raft::Configuration applied_configuration_;  // of the state at applied_
   raft::Configuration members_;  // applied_configuration_; while that is joint, the configuration before it, if known
   store::Revision members_since_{0};   // see View

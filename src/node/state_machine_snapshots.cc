@@ -13,7 +13,8 @@ namespace witan::node {
 void StateMachine::maybe_snapshot() {
   if (stopped_ || replacing() || snapshots_.writing()) return;
   if (!snapshot_trigger_.due(snapshots_.newest_bytes(), store_->settings().memory_quota_bytes)) return;
-  const raft::SnapshotMeta meta{.index = applied_, .term = applied_term_, .configuration = applied_configuration_};
+  const raft::SnapshotMeta meta{
+      .index = applied_, .term = applied_term_, .configuration = applied_configuration_, .terms = applied_terms_};
   snapshot_trigger_.reset();
   if (planted(Bug::NonIdempotentReplay)) {
     // The bug: the snapshot gets the present index, but the content of the time when the log is durable.
@@ -72,7 +73,8 @@ void StateMachine::rebuild() {
   logger_.error("the state of this member at entry {} is not the majority's: rebuilding it from snapshot and log",
                 applied_);
   snapshots_.abandon();
-  raft::SnapshotMeta target{.index = applied_, .term = applied_term_, .configuration = applied_configuration_};
+  raft::SnapshotMeta target{
+      .index = applied_, .term = applied_term_, .configuration = applied_configuration_, .terms = applied_terms_};
   rebuild_.start(applied_, [this, target = std::move(target)](Result<std::unique_ptr<store::Store>> store) mutable {
     if (!store) return fatal(std::move(store.error()));
     logger_.info("rebuilt the state up to entry {}", target.index);
@@ -89,6 +91,7 @@ void StateMachine::replace_state(std::unique_ptr<store::Store> store, raft::Snap
   const std::unique_ptr<store::Store> old = std::exchange(store_, std::move(store));
   applied_ = meta.index;
   applied_term_ = meta.term;
+  applied_terms_ = raft::TermSpans::of(meta);
   applied_configuration_ = std::move(meta.configuration);
   announce_members();
   snapshot_trigger_.reset();

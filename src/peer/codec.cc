@@ -35,6 +35,7 @@ struct GreetingFields {
 struct OfferFields {
   SnapshotOffer offer;
   std::string configuration;
+  std::string terms;
 };
 
 // The fields of all payloads (docs/formats/peer.md).
@@ -125,6 +126,7 @@ struct PeerFormat : MessageFormat {
     v.field(3, m.offer.meta.term);
     v.field(4, m.configuration);
     v.field(5, m.offer.size);
+    v.field(6, m.terms);
   }
   // SnapshotAck and SnapshotDone.
   static void fields(auto& v, Is<uint64_t> auto& written) { v.field(1, written); }
@@ -304,12 +306,14 @@ Result<NoReplyFrame> decode_no_reply(std::string_view bytes) {
 }
 
 std::string encode(const SnapshotOffer& offer) {
-  return encoded(OfferFields{.offer = offer, .configuration = raft::encode(offer.meta.configuration)});
+  return encoded(OfferFields{
+      .offer = offer, .configuration = raft::encode(offer.meta.configuration), .terms = offer.meta.terms.encode()});
 }
 
 Result<SnapshotOffer> decode_snapshot_offer(std::string_view bytes) {
   auto in = TRY(decoded<OfferFields>(bytes, "the offer of a snapshot"));
   in.offer.meta.configuration = TRY(raft::decode_configuration(in.configuration));
+  in.offer.meta.terms = TRY(raft::TermSpans::decode(in.terms));
   return std::move(in.offer);
 }
 

@@ -245,6 +245,7 @@ TEST(CodecTest, CallsRepliesAndSnapshotFramesDecodeToTheSameValues) {
   SnapshotOffer offer{.term = raft::Term(4), .size = 1000};
   offer.meta = {.index = raft::Index(100), .term = raft::Term(3)};
   offer.meta.configuration.members = {{.id = MemberId(1), .incoming = raft::Suffrage::Voter, .info = Blob("n1")}};
+  offer.meta.terms = raft::TermSpans::of(offer.meta);
   const Result<SnapshotOffer> back = decode_snapshot_offer(encode(offer));
   ASSERT_TRUE(back.has_value());
   EXPECT_EQ(back->meta, offer.meta);

@@ -47,7 +47,7 @@ Raft::Core::Core(Options options, Initial initial, Instant now, Rng rng, Logger 
     : options_(options), rng_(rng), logger_(std::move(logger)), now_(now), term_(initial.hard_state.term),
       vote_(initial.hard_state.vote), log_(recover_log(initial, reset_)),
       configurations_(initial.snapshot.index, initial.snapshot.configuration), saved_(initial.hard_state),
-      writes_(initial.hard_state) {
+      writes_(initial.hard_state), committed_terms_(TermSpans::of(initial.snapshot)) {
   recover_configurations();
   if (log_.last_term() > term_) {
     term_ = log_.last_term();
@@ -200,6 +200,7 @@ void Raft::Core::save() {
 
 void Raft::Core::fill_output() {
   if (log_.has_committed()) out_.committed = log_.take_committed();
+  for (const Entry& entry : out_.committed) committed_terms_.add(entry);
   configurations_.commit_to(log_.commit());
   if (std::exchange(report_configuration_, false)) out_.configuration = configuration();
   if (const Status now = status(); now != reported_status_) {
@@ -220,6 +221,7 @@ Output Raft::step(Instant now, Event event) { return core_->step(now, std::move(
 Instant Raft::next_deadline() const { return core_->next_deadline(); }
 Status Raft::status() const { return core_->status(); }
 bool Raft::is_plausible(Term term) const { return core_->is_plausible(term); }
+bool Raft::contradicts(const SnapshotMeta& snapshot) const { return core_->contradiction(snapshot).has_value(); }
 
 HardState Raft::hard_state() const { return {core_->term_, core_->vote_, core_->log_.commit()}; }
 const Configuration& Raft::configuration() const { return core_->configuration(); }

@@ -127,6 +127,7 @@ struct Raft::Core {
   void on_message(MemberId from, const Heartbeat& heartbeat);
   // Contradictions between the logs, which only a damaged disk can cause (core M8).
   std::optional<Index> contradiction(const AppendRequest& request) const;
+  std::optional<Index> contradiction(const SnapshotMeta& snapshot) const;
   bool contradicts(Index index, Term term) const;
   void report_contradiction(Index index, MemberId leader);
   void report_broken(std::string why);
@@ -177,6 +178,7 @@ struct Raft::Core {
 
   // Volatile state.
   AnyRole role_;
+  TermSpans committed_terms_;              // up to log_.delivered()
   Quorum quorum_;                          // of the configuration in force
   std::optional<DownLeader> down_leader_;  // see PeerDown
   std::optional<Instant> term_jumped_at_;  // when the term last grew by more than ordinary elections explain

@@ -122,7 +122,8 @@ struct SnapshotSent {
   bool delivered = false;
 };
 // A snapshot from `from`, the leader of `term`, is complete and durable on this member, but not yet in the state
-// machine. Output::install follows unless the log is already as far.
+// machine. Output::install follows unless the log is already as far. A snapshot for which Raft::contradicts() is true
+// is never installed, so the driver reports such a snapshot without storing it.
 struct SnapshotReceived {
   MemberId from;
   Term term;
@@ -236,6 +237,8 @@ class Raft {
   HardState hard_state() const;
   // False if no correct member can be in this term. Messages of such a term are ignored (core M10).
   bool is_plausible(Term term) const;
+  // True if the snapshot is of another history than the entries that are committed here (core M8).
+  bool contradicts(const SnapshotMeta& snapshot) const;
   const Configuration& configuration() const;            // the one in force, which is the newest in the log
   bool configuration_committed() const;                  // false while a change is under way
   const Configuration& committed_configuration() const;  // the newest that cannot be undone

@@ -1,7 +1,5 @@
 // Snapshots for followers that need compacted entries: thesis chapter 5. The bytes are transferred elsewhere (core M3).
 // This file decides who needs a snapshot, and what a received one means for the log.
-#include <algorithm>
-
 #include "raft/core.h"
 
 namespace witan::raft {
@@ -37,6 +35,11 @@ void Raft::Core::on_message(MemberId from, const SnapshotReply& reply) {
   }
 }
 
+std::optional<Index> Raft::Core::contradiction(const SnapshotMeta& snapshot) const {
+  if (contradicts(snapshot.index, snapshot.term)) return snapshot.index;
+  return committed_terms_.conflict_with(TermSpans::of(snapshot));
+}
+
 void Raft::Core::on(SnapshotReceived& event) {
   if (broken_) return;
   SnapshotMeta& meta = event.meta;
@@ -45,10 +48,7 @@ void Raft::Core::on(SnapshotReceived& event) {
   }
   if (event.term > term_) become_follower(event.term, event.from);
   if (!follow(event.from)) return;
-  // The term of an entry after the commit index cannot be lower than that of a committed one.
-  if (contradicts(meta.index, meta.term) || (meta.index > log_.commit() && meta.term < *log_.term_at(log_.commit()))) {
-    return report_contradiction(std::min(meta.index, log_.commit()), event.from);
-  }
+  if (const auto index = contradiction(meta)) return report_contradiction(*index, event.from);
   if (meta.index <= log_.commit()) {
     // The snapshot is late. Everything committed here agrees with the leader's log, so an acknowledgement is enough.
     return acknowledge(event.from, log_.commit());
@@ -66,6 +66,7 @@ void Raft::Core::on(SnapshotReceived& event) {
   if (configuration() != before) configuration_changed();
   logger_.info("continuing after a snapshot from {} at index {} of term {}", event.from, meta.index, meta.term);
   send_after_save(event.from, SnapshotReply{.term = term_, .accepted = true, .index = meta.index});
+  committed_terms_ = TermSpans::of(meta);
   out_.install = std::move(meta);
 }
 

@@ -78,11 +78,50 @@ struct HardState {
   friend bool operator==(const HardState&, const HardState&) = default;
 };
 
+struct SnapshotMeta;
+
+// A summary of committed entries that outlasts compaction, so that two histories can be told apart (core M8).
+class TermSpans {
+ public:
+  static constexpr size_t kMaxSpans = 1000;  // older spans are dropped
+
+  // The entries [first, last] have this term.
+  struct Span {
+    Term term;
+    Index first;
+    Index last;
+    // The first command in (first, last] and its CRC32C; 0: none. Two histories may begin the same term at the same
+    // index, but their commands have different stamps.
+    Index command;
+    uint64_t checksum = 0;
+
+    friend bool operator==(const Span&, const Span&) = default;
+  };
+
+  // Returns the spans of the snapshot, or one span for its last entry if the snapshot has none.
+  static TermSpans of(const SnapshotMeta& snapshot);
+  // Requires: the entry is committed, and follows all entries of the spans.
+  void add(const Entry& entry);
+  bool empty() const { return spans_.empty(); }
+  std::optional<Term> term_at(Index index) const;
+  // Returns the index of an entry of these spans that cannot be in one log with the entries of `other`.
+  std::optional<Index> conflict_with(const TermSpans& other) const;
+
+  std::string encode() const;
+  static Result<TermSpans> decode(std::string_view bytes);  // Errors: Corrupt
+
+  friend bool operator==(const TermSpans&, const TermSpans&) = default;
+
+ private:
+  std::vector<Span> spans_;  // in the order of the log
+};
+
 // Describes a snapshot, which replaces the log up to and including `index`.
 struct SnapshotMeta {
   Index index;
   Term term;
   Configuration configuration;  // in force at `index`
+  TermSpans terms = {};         // up to `index`; empty in snapshots of older versions and of new clusters
 
   friend bool operator==(const SnapshotMeta&, const SnapshotMeta&) = default;
 };

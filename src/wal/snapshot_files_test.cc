@@ -219,5 +219,14 @@ TEST_F(SnapshotTransferTest, TransferThatDiffersFromItsAnnouncementIsRefused) {
   EXPECT_TRUE(other_disk_.paths().empty());
 }
 
+TEST_F(SnapshotTransferTest, FileWithTermsIsAcceptedFromASenderThatAnnouncesNone) {
+  raft::SnapshotMeta with_terms = meta(10);
+  with_terms.terms = raft::TermSpans::of(with_terms);
+  write(with_terms, bytes_, 10'000);
+  chunks_ = std::move(*files_->chunks(Index(10)));
+  EXPECT_EQ(chunks_->meta(), with_terms);
+  EXPECT_TRUE(transfer(meta(10), chunks_->size()));
+}
+
 }  // namespace
 }  // namespace witan::wal

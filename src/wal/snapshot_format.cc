@@ -18,6 +18,7 @@ std::string encode_snapshot_header(const raft::SnapshotMeta& meta) {
   fields.uint(1, meta.index.value);
   fields.uint(2, meta.term.value);
   fields.bytes(3, raft::encode(meta.configuration));
+  fields.bytes(4, meta.terms.encode());
   std::string out(kSnapshotMagic);
   put_fixed32(out, kSnapshotVersion);
   put_fixed32(out, static_cast<uint32_t>(encoded.size()));
@@ -49,12 +50,14 @@ Result<raft::SnapshotMeta> decode_snapshot_header(std::string_view header) {
   }
   raft::SnapshotMeta meta;
   std::string_view configuration;
+  std::string_view terms;
   FieldReader reader(checked.substr(kSnapshotPreambleSize));
   while (reader.next()) {
     switch (reader.field()) {
       case 1: meta.index = raft::Index(reader.uint()); break;
       case 2: meta.term = raft::Term(reader.uint()); break;
       case 3: configuration = reader.bytes(); break;
+      case 4: terms = reader.bytes(); break;
       default: break;
     }
   }
@@ -62,6 +65,7 @@ Result<raft::SnapshotMeta> decode_snapshot_header(std::string_view header) {
   auto decoded = raft::decode_configuration(configuration);
   if (!decoded) return fail(Code::Corrupt, fmt::format("its membership cannot be read: {}", decoded.error().message));
   meta.configuration = std::move(*decoded);
+  meta.terms = TRY(raft::TermSpans::decode(terms));
   return meta;
 }
 

@@ -158,8 +158,9 @@ Result<> SnapshotReceiver::check() {
   if (footer->crc != crc_) return wrong("its checksum is wrong");
   std::string header_bytes(std::min<uint64_t>(size_, kSnapshotPreambleSize + kMaxMetaSize + 4), '\0');
   TRY(file_->file().read_at(0, header_bytes));
-  const auto meta = decode_snapshot_header(header_bytes);
+  auto meta = decode_snapshot_header(header_bytes);
   if (!meta) return wrong(meta.error().message);
+  if (meta_.terms.empty()) meta->terms = {};  // an older version sends a file of this version without announcing terms
   if (*meta != meta_) return wrong("it is not the snapshot that was announced");
   return {};
 }

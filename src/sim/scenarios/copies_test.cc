@@ -82,5 +82,43 @@ TEST(OldCopies, AMemberStopsIfTheLeaderContradictsItsCommittedEntries) {
   world.client(forgetful).get("a").expect_value("after");
 }
 
+// The same, but the leader has only a snapshot to send. With `same_term`, the lost writes belong to a term that the
+// other history begins, too.
+void expect_snapshot_of_another_history_to_be_refused(bool same_term) {
+  Scenario world(3, often_snapshotted);
+  world.skip_checkers();
+  const MachineId forgetful = world.leader();
+  const MachineId holder = world.follower(0);
+  const MachineId behind = world.follower(1);
+  Client client = world.client(holder);
+  client.put("a", "before").expect_ok();
+  world.run_for(seconds(1));
+  const std::unique_ptr<Disk> copy = world.member(forgetful).copy_disk();
+  world.member(behind).kill();
+  if (same_term) world.transfer_leadership(holder);
+  client.fill(5);
+  world.run_for(milliseconds(200));
+  world.member(holder).kill();
+  world.member(forgetful).put_back(*copy);
+  world.member(forgetful).start();
+  world.member(behind).start();
+  ASSERT_TRUE(world.run_until([&] { return world.member(behind).serving() && world.member(forgetful).serving(); }));
+  world.client(behind).fill(40);
+  world.run_for(seconds(2));
+  // A snapshot that was stored would be loaded by the second start.
+  for (int start = 0; start < 2; ++start) {
+    world.member(holder).start();
+    ASSERT_NO_FATAL_FAILURE(expect_end(world, holder, "two histories"));
+  }
+}
+
+TEST(OldCopies, AMemberStopsIfASnapshotContradictsItsCommittedEntries) {
+  expect_snapshot_of_another_history_to_be_refused(false);
+}
+
+TEST(OldCopies, AMemberStopsIfASnapshotHasOtherCommandsInTheSameTerm) {
+  expect_snapshot_of_another_history_to_be_refused(true);
+}
+
 }  // namespace
 }  // namespace witan::sim
