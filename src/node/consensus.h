@@ -80,6 +80,9 @@ class Consensus final : public peer::Handler, public MemberCalls, private RaftHa
   void propose_in(raft::Term term, Blob command, Function<void(raft::ProposeResult)> done) {
     appender_.append_in(term, std::move(command), std::move(done));
   }
+  void propose_checkpoint(raft::Term term, store::LeaseCheckpoint checkpoint) {
+    appender_.append_checkpoint(term, std::move(checkpoint));
+  }
   // Returns the index that a linearizable read must wait for if it arrived before this call. On an error, call it
   // again.
   void read_index(Function<void(Result<raft::Index>)> done);

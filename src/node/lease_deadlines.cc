@@ -5,8 +5,10 @@
 namespace witan::node {
 
 namespace {
-// Shorter remaining times get no checkpoint, because it would cost more than it protects.
+// Shorter remaining times get no checkpoint at half time, because it would cost more than it protects.
 constexpr int64_t kShortestCheckpointMs = 5'000;
+// The checkpoint of a lease without remaining time, because 0 means the full TTL.
+constexpr int64_t kUsedUpMs = 1;
 
 int64_t to_ms(Duration d) { return std::chrono::duration_cast<std::chrono::milliseconds>(d).count(); }
 
@@ -20,12 +22,14 @@ Instant after(Instant now, int64_t ms) {
 Instant next_full_second(Instant time) { return time + (seconds(1) - Duration(time.ns) % seconds(1)); }
 }  // namespace
 
-Instant LeaseDeadlines::checkpoint_time(const Lease& lease) {
+Instant LeaseDeadlines::checkpoint_time(const Lease& lease) const {
   const int64_t basis = lease.checkpoint_ms > 0 ? lease.checkpoint_ms : lease.ttl_ms;
-  if (lease.resetting || lease.expires == Instant::never()) return Instant::never();
-  if (lease.kind == store::LeaseKind::Consul) return next_full_second(lease.expires - milliseconds(basis));
-  if (basis / 2 < kShortestCheckpointMs) return Instant::never();
-  return lease.expires - milliseconds(basis / 2);
+  if (lease.resetting || lease.expires == Instant::never() || basis == kUsedUpMs) return Instant::never();
+  const Instant from = lease.counted_from;
+  if (lease.kind == store::LeaseKind::Consul) return next_full_second(from);
+  const Instant half = basis / 2 < kShortestCheckpointMs ? Instant::never() : expiry(from, lease, basis / 2);
+  if (!lease.inherited) return half;
+  return std::min(half, from + std::max<Duration>(from - leading_since_, seconds(1)));
 }
 
 Instant LeaseDeadlines::expiry(Instant now, const Lease& lease, int64_t ms) const {
@@ -48,6 +52,8 @@ void LeaseDeadlines::unschedule(store::LeaseId id, const Lease& lease) {
 void LeaseDeadlines::lead(Instant now, Duration grace, const std::vector<GrantedLease>& leases) {
   stop_leading();
   leading_ = true;
+  leading_since_ = now;
+  grace_ = grace;
   for (const GrantedLease& known : leases) {
     const int64_t remaining = known.checkpoint_ms > 0 ? known.checkpoint_ms : known.ttl_ms;
     Lease& lease = leases_[known.id];
@@ -56,7 +62,9 @@ void LeaseDeadlines::lead(Instant now, Duration grace, const std::vector<Granted
                   .checkpoint_ms = known.checkpoint_ms,
                   .generation = known.generation,
                   .expires = {},
+                  .counted_from = now,
                   .checkpoint_at = {},
+                  .inherited = true,
                   .closing = false};
     schedule(known.id, lease, expiry(now + grace, lease, remaining));
   }
@@ -78,6 +86,7 @@ void LeaseDeadlines::granted(Instant now, const GrantedLease& known) {
                 .checkpoint_ms = 0,
                 .generation = known.generation,
                 .expires = {},
+                .counted_from = now,
                 .checkpoint_at = {},
                 .closing = false};
   schedule(known.id, lease, expiry(now, lease, known.ttl_ms));
@@ -107,6 +116,10 @@ LeaseDeadlines::Renewal LeaseDeadlines::renew(Instant now, store::LeaseId id, st
   Lease& lease = it->second;
   if (lease.closing) return Renewal::Closing;
   lease.resetting = lease.checkpoint_ms > 0;
+  if (!lease.resetting) {
+    lease.inherited = false;
+    lease.counted_from = now;
+  }
   unschedule(id, lease);
   schedule(id, lease, lease.resetting ? lease.expires : expiry(now, lease, lease.ttl_ms));
   return lease.resetting ? Renewal::NeedsReset : Renewal::Renewed;
@@ -145,13 +158,14 @@ std::vector<store::LeaseCheckpoint::Item> LeaseDeadlines::take_checkpoints(Insta
   while (out.size() < limit && !checkpoints_.empty() && checkpoints_.begin()->first <= now) {
     const store::LeaseId id = checkpoints_.begin()->second;
     Lease& lease = leases_.at(id);
-    const int64_t remaining = std::max<int64_t>(to_ms(lease.expires - now), 1);
+    // The grace and the allowance are left out, because the next leader adds them again.
+    const Duration left = lease.expires - expiry(lease.inherited ? now + grace_ : now, lease, 0);
+    const int64_t remaining = std::max<int64_t>(std::chrono::ceil<milliseconds>(left).count(), kUsedUpMs);
     out.push_back({id, remaining});
     lease.checkpoint_ms = remaining;  // core L3a
-    // The checkpoint is not applied yet, so the next one is scheduled here, after half of the remaining time.
+    lease.counted_from = now;
     checkpoints_.erase(checkpoints_.begin());
-    lease.checkpoint_at = now + milliseconds(std::max(remaining / 2, kShortestCheckpointMs));
-    if (lease.kind == store::LeaseKind::Consul) lease.checkpoint_at = next_full_second(now);
+    lease.checkpoint_at = checkpoint_time(lease);
     checkpoints_.emplace(lease.checkpoint_at, id);
   }
   return out;

@@ -30,7 +30,7 @@ class LeaseDeadlines {
   explicit LeaseDeadlines(Duration allowance = {}) : allowance_(allowance) {}
 
   // This member became leader; `leases` are all leases of the state. Remaining times start from the checkpoints.
-  // `grace` is added, because the old leader may have promised time to clients until it lost the leadership (core L3).
+  // `grace` is added, so that clients have time to find this leader (core L3).
   void lead(Instant now, Duration grace, const std::vector<GrantedLease>& leases);
   void stop_leading();  // forgets all deadlines
   bool leading() const { return leading_; }
@@ -65,7 +65,8 @@ class LeaseDeadlines {
 
   // Returns remaining times that need a checkpoint. A lease needs one when it has used half of the time that a new
   // leader would give it. Therefore a lease that is renewed in time needs none, and the number of checkpoints of any
-  // other lease is logarithmic in its TTL. Sessions of Consul get one each second (core L3b).
+  // other lease is logarithmic in its TTL. Sessions of Consul get one each second (core L3b). A lease that was
+  // not renewed under this leader also gets one 1, 2, 4, ... seconds after lead() (core L3c).
   std::vector<store::LeaseCheckpoint::Item> take_checkpoints(Instant now, size_t limit);
 
   Instant next_deadline() const;
@@ -77,7 +78,9 @@ class LeaseDeadlines {
     int64_t checkpoint_ms = 0;
     uint64_t generation = 0;
     Instant expires;
+    Instant counted_from;  // when checkpoint_ms, or without a checkpoint ttl_ms, was the remaining time
     Instant checkpoint_at;
+    bool inherited = false;  // neither granted nor renewed under this leader, so `expires` includes grace_
     bool closing = false;
     bool resetting = false;  // a reset is on its way into the log, and no checkpoint may follow it
   };
@@ -86,10 +89,12 @@ class LeaseDeadlines {
   Instant expiry(Instant now, const Lease& lease, int64_t ms) const;
   void schedule(store::LeaseId id, Lease& lease, Instant expires);
   void unschedule(store::LeaseId id, const Lease& lease);
-  static Instant checkpoint_time(const Lease& lease);
+  Instant checkpoint_time(const Lease& lease) const;
 
   const Duration allowance_;
   bool leading_ = false;
+  Instant leading_since_;
+  Duration grace_{0};
   std::map<store::LeaseId, Lease> leases_;
   Deadlines expiries_;     // of all leases that are not closing
   Deadlines checkpoints_;  // of the same leases

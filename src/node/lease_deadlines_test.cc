@@ -85,7 +85,8 @@ TEST(LeaseDeadlines, RenewalDoesNotOvertakeACheckpointThatIsNotAppliedYet) {  //
 }
 
 TEST(LeaseDeadlines, RenewedLeasesNeedNoCheckpointsAndOthersFew) {
-  LeaseDeadlines deadlines = leading({{kA, kEtcd, 600'000, 0}, {kB, kEtcd, 600'000, 0}});
+  LeaseDeadlines deadlines = leading({{kB, kEtcd, 600'000, 0}});
+  deadlines.granted(at(0), {kA, kEtcd, 600'000, 0});
   int checkpoints = 0;
   for (int64_t ms = 0; ms < 600'000; ms += 1000) {
     if (ms % 200'000 == 0) deadlines.renew(at(ms), kB, kEtcd);
@@ -150,6 +151,44 @@ TEST(LeaseDeadlines, ExpiredLeasesAreReturnedInBatches) {  // core L7
   EXPECT_EQ(deadlines.take_expired(at(2000), 20).size(), 20u);
   EXPECT_EQ(deadlines.take_expired(at(2000), 20).size(), 20u);
   EXPECT_EQ(deadlines.take_expired(at(2000), 20).size(), 10u);
+}
+
+// Returns when a lease without renewals expires if each leader stays for `tenure_ms`, at most ten minutes.
+int64_t expiry_under_changing_leaders(LeaseDeadlines::GrantedLease lease, int64_t tenure_ms) {
+  LeaseDeadlines deadlines(milliseconds(500));
+  int64_t ms = 0;
+  for (; ms < 600'000; ms += 100) {
+    if (ms % tenure_ms == 0) deadlines.lead(at(ms), seconds(1), {lease});
+    if (!expired(deadlines, ms).empty()) break;
+    for (const auto& item : deadlines.take_checkpoints(at(ms), 100)) {
+      lease.checkpoint_ms = item.remaining_ms;
+      deadlines.checkpointed(item.id, item.remaining_ms);
+    }
+  }
+  return ms;
+}
+
+TEST(LeaseDeadlines, HalfOfEachLeadersTimeCounts) {  // core L3c
+  for (const auto kind : {kEtcd, kSession, store::LeaseKind::Consul}) {
+    for (const int64_t ttl_ms : {2000, 8000, 120'000}) {
+      for (const int64_t tenure_ms : {2000, 3000, 5000, 31'000}) {
+        const int64_t ms = expiry_under_changing_leaders({kA, kind, ttl_ms, 0}, tenure_ms);
+        EXPECT_GE(ms, ttl_ms + (kind == kSession ? 1500 : 1000)) << tenure_ms;
+        EXPECT_LE(ms, 2 * ttl_ms + 3000) << tenure_ms;
+      }
+    }
+  }
+}
+
+TEST(LeaseDeadlines, FirstRenewalUnderANewLeaderEndsTheCheckpoints) {  // core L3c
+  LeaseDeadlines deadlines = leading({{kA, kEtcd, 9000, 0}});
+  ASSERT_EQ(deadlines.take_checkpoints(at(1000), 100).size(), 1u);
+  ASSERT_EQ(deadlines.renew(at(1500), kA, kEtcd), LeaseDeadlines::Renewal::NeedsReset);
+  deadlines.checkpointed(kA, 0);
+  for (int64_t ms = 1500; ms < 60'000; ms += 3000) {
+    EXPECT_EQ(deadlines.renew(at(ms), kA, kEtcd), LeaseDeadlines::Renewal::Renewed);
+    EXPECT_TRUE(deadlines.take_checkpoints(at(ms + 3000), 100).empty());
+  }
 }
 
 }  // namespace

@@ -108,6 +108,7 @@ void Lessor::renew_or_hold(Renewal renewal) {
     case LeaseDeadlines::Renewal::NotFound: return renewal.done(0);
     case LeaseDeadlines::Renewal::NeedsReset:
       if (!undecided_.contains(id)) resets_.push_back(id);
+      if (resets_.size() == kCheckpointsAtOnce) reset_checkpoints();  // a command has a limited number of items
       [[fallthrough]];
     case LeaseDeadlines::Renewal::Closing: undecided_.emplace(id, std::move(renewal));
   }
@@ -287,9 +288,7 @@ void Lessor::on_timer() {
   }
   auto items = deadlines_.take_checkpoints(now, kCheckpointsAtOnce);
   if (!items.empty()) {
-    consensus_->post(&Consensus::propose_in, term_,
-                     store::encode(store::Command{.header = {}, .body = store::LeaseCheckpoint{std::move(items)}}),
-                     [](raft::ProposeResult) {});  // the next checkpoint replaces a lost one
+    consensus_->post(&Consensus::propose_checkpoint, term_, store::LeaseCheckpoint{std::move(items)});
   }
   rearm();
 }

@@ -1,5 +1,6 @@
 #include "node/proposal_appender.h"
 
+#include <set>
 #include <utility>
 
 #include <fmt/format.h>
@@ -37,6 +38,27 @@ void ProposalAppender::append_in(raft::Term term, Blob command, RaftDriver::Prop
   propose.commands.push_back(std::move(command));
   propose.only_in = term;
   driver_.feed(std::move(propose), std::move(done));
+}
+
+// The race (test CheckpointOmitsLeasesThatAnUnappliedEntryRestarts):
+//  1. An attach of a session is appended, or the end of a lease and a grant of the same id.
+//  2. The state machine has not applied the entry yet, and proposes the old remaining time.
+//  3. The client is promised the full TTL, but the next leader would start from the checkpoint.
+void ProposalAppender::append_checkpoint(raft::Term term, store::LeaseCheckpoint checkpoint) {
+  constexpr size_t kLargestGrant = 1024;  // attaches and grants have about 80 bytes; larger commands are not decoded
+  const raft::Raft& raft = driver_.raft();
+  std::set<store::LeaseId> restarted;
+  for (raft::Index index = raft.applied_index() + 1; index <= raft.last_index(); ++index) {
+    const raft::Entry& entry = raft.unapplied_entry(index);
+    if (entry.kind != raft::EntryKind::Command || entry.data.size() > kLargestGrant) continue;
+    const auto command = store::decode(entry.data.view());
+    if (!command) continue;
+    if (const auto* attach = std::get_if<store::SessionAttach>(&command->body)) restarted.insert(attach->id);
+    if (const auto* grant = std::get_if<store::LeaseGrant>(&command->body)) restarted.insert(grant->id);
+  }
+  std::erase_if(checkpoint.items, [&](const auto& item) { return restarted.contains(item.id); });
+  if (checkpoint.items.empty()) return;
+  append_in(term, store::encode(store::Command{.header = {}, .body = std::move(checkpoint)}), {});
 }
 
 void ProposalAppender::answer_forward(const peer::Call& call, peer::Responder respond) {

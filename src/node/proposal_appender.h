@@ -11,6 +11,7 @@
 #include "node/proposal.h"
 #include "node/raft_driver.h"
 #include "peer/peer.h"
+#include "store/command.h"
 
 namespace witan::node {
 
@@ -24,6 +25,9 @@ class ProposalAppender {
   void append(std::vector<Proposal> batch, Function<void(std::vector<Proposal>, raft::ProposeResult)> done);
   // Appends a command if this member is the leader of `term` (core P3).
   void append_in(raft::Term term, Blob command, RaftDriver::Proposed done);
+  // The same for remaining times that the state machine has computed from the applied entries. Leaves out the leases
+  // that an entry after these may restart (core L3a). A refusal is ignored, because the next checkpoint follows.
+  void append_checkpoint(raft::Term term, store::LeaseCheckpoint checkpoint);
 
   // Answers to the calls Forward and LogEnd of other members.
   void answer_forward(const peer::Call& call, peer::Responder respond);

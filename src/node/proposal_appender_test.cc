@@ -68,5 +68,20 @@ TEST(ProposalAppender, LogEndIsKnownToTheLeaderOfTheTermOnly) {  // core P2a
   EXPECT_FALSE(decode_index(bench.log_end(term + 1).view()).has_value());
 }
 
+TEST(ProposalAppender, CheckpointOmitsLeasesThatAnUnappliedEntryRestarts) {  // core L3a
+  using store::LeaseId;
+  AppenderBench bench;
+  const raft::Term term = bench.member.driver.status().term;
+  bench.member.slow_disk = true;
+  bench.appender.append_in(term, store::encode({.header = {}, .body = store::SessionAttach{.id = LeaseId(1)}}), {});
+  bench.appender.append_in(term, store::encode({.header = {}, .body = store::LeaseGrant{.id = LeaseId(2)}}), {});
+  bench.appender.append_checkpoint(term, {.items = {{LeaseId(1), 5}, {LeaseId(2), 5}, {LeaseId(3), 5}}});
+  bench.member.finish_writes();
+  const store::Command logged = store::decode(bench.member.committed.back().data.view()).value();
+  const auto& items = std::get<store::LeaseCheckpoint>(logged.body).items;
+  ASSERT_EQ(items.size(), 1U);
+  EXPECT_EQ(items[0].id, LeaseId(3));
+}
+
 }  // namespace
 }  // namespace witan::node

@@ -230,6 +230,8 @@ const Configuration& Raft::committed_configuration() const { return core_->confi
 Index Raft::first_index() const { return core_->log_.base() + 1; }
 Index Raft::last_index() const { return core_->log_.last(); }
 Index Raft::commit_index() const { return core_->log_.commit(); }
+Index Raft::applied_index() const { return core_->log_.applied(); }
+const Entry& Raft::unapplied_entry(Index index) const { return core_->log_.at(index); }
 Index Raft::durable_index() const { return core_->log_.stable(); }
 std::optional<Term> Raft::term_at(Index index) const { return core_->log_.term_at(index); }
 std::string Raft::describe() const { return core_->describe(); }

@@ -245,6 +245,8 @@ class Raft {
   Index first_index() const;                             // of the first entry that is not compacted
   Index last_index() const;
   Index commit_index() const;
+  Index applied_index() const;                      // as far as the driver has reported
+  const Entry& unapplied_entry(Index index) const;  // Requires: applied_index() < index <= last_index()
   // The last index that is known to be on this member's own disk.
   Index durable_index() const;
   std::optional<Term> term_at(Index index) const;  // nullopt: compacted, or beyond the end

@@ -85,9 +85,8 @@ TEST(Leases, AFailedLeadershipTransferOnlyDelaysAnExpiry) {
   handed_over.expect_unknown();
 }
 
-// The same with a new leader every three seconds. Disabled because it fails: the remaining time is written to the log
-// only after half of the TTL, so each of these leaders starts the lease with its full TTL.
-TEST(Leases, DISABLED_ALeaseExpiresDespiteFrequentLeaderChanges) {
+// Core L3c: no leader stays for half of the TTL.
+TEST(Leases, ALeaseExpiresDespiteFrequentLeaderChanges) {
   Scenario world;
   Client client = world.client(world.leader());
   client.lease(1, 20).abandon();
