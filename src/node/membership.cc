@@ -275,6 +275,7 @@ Blob encode(const MemberRecord& record) {
   for (const std::string& url : record.client_urls) w.bytes_always(5, url);
   w.bytes(6, record.zookeeper);
   w.uint(7, record.election_port);
+  w.bytes(8, record.moved_to);
   return Blob(out);
 }
 
@@ -290,6 +291,7 @@ Result<MemberRecord> decode_member(std::string_view bytes) {
       case 5: record.client_urls.emplace_back(r.bytes()); break;
       case 6: record.zookeeper = r.bytes(); break;
       case 7: record.election_port = static_cast<uint16_t>(r.uint()); break;
+      case 8: record.moved_to = r.bytes(); break;
       default: break;
     }
   }
@@ -301,6 +303,13 @@ MemberRecord record_of(const raft::Member& member) {
   auto record = decode_member(member.info.view());
   CHECK(record.has_value(), "member {:x}: {}", member.id.value, record.error().message);
   return std::move(*record);
+}
+
+std::string unlisted_url(const MemberRecord& present, const MemberRecord& published) {
+  for (const std::string& url : published.peer_urls) {
+    if (std::ranges::find(present.peer_urls, url) == present.peer_urls.end()) return url;
+  }
+  return {};
 }
 
 uint64_t make_member_id(std::vector<std::string> peer_urls, std::string_view token, int64_t added_at_s) {
@@ -374,6 +383,7 @@ std::vector<peer::PeerRecord> peer_records(const raft::Configuration& configurat
   for (const raft::Member& member : configuration.members) {
     MemberRecord record = record_of(member);
     peer::PeerRecord peer{.id = member.id, .addresses = {}, .directory_uuid = std::move(record.directory_uuid)};
+    if (!record.moved_to.empty()) record.peer_urls.push_back(record.moved_to);
     for (const std::string& url : record.peer_urls) {
       if (auto address = env::parse_address(url)) peer.addresses.push_back(std::move(*address));
     }

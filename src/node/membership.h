@@ -25,6 +25,7 @@ struct MemberRecord {
   // ZooKeeper's election port for the first of peer_urls; 0: none was configured. It is only shown to clients; nothing
   // listens on it.
   uint16_t election_port = 0;
+  std::string moved_to = {};  // the peer URL that the member last published, unless peer_urls had it then (core M1e)
 
   friend bool operator==(const MemberRecord&, const MemberRecord&) = default;
 };
@@ -32,6 +33,8 @@ struct MemberRecord {
 Blob encode(const MemberRecord& record);
 Result<MemberRecord> decode_member(std::string_view bytes);
 MemberRecord record_of(const raft::Member& member);  // CHECKs that member.info can be decoded
+// Returns the value for `present.moved_to` after the member has published `published`.
+std::string unlisted_url(const MemberRecord& present, const MemberRecord& published);
 
 // Computes a member id as etcd does: the first eight bytes of the SHA-1 of the sorted peer URLs, the cluster token and,
 // for members added to a running cluster, the time in seconds. The id is computed once and stored (core M1).

@@ -8,6 +8,22 @@
 #include "base/planted.h"
 
 namespace witan::node {
+namespace {
+
+bool has_directory(const raft::Member* member, const std::string& uuid) {
+  return member != nullptr && record_of(*member).directory_uuid == uuid;
+}
+
+// Returns the member that a published record describes: the caller, unless the caller has relayed the record.
+MemberId publisher_of(const MemberRecord& record, MemberId caller, const raft::Configuration& configuration) {
+  if (record.directory_uuid.empty() || has_directory(configuration.find(caller), record.directory_uuid)) return caller;
+  for (const raft::Member& member : configuration.members) {
+    if (has_directory(&member, record.directory_uuid)) return member.id;
+  }
+  return caller;
+}
+
+}  // namespace
 
 // ---- Changes ------------------------------------------------------------------------------------
 
@@ -88,6 +104,7 @@ void MembershipServer::record(MemberId id, const MemberRecord& published, Functi
   record.client_urls = published.client_urls;
   record.zookeeper = published.zookeeper;
   record.directory_uuid = published.directory_uuid;
+  record.moved_to = unlisted_url(record, published);
   member->info = encode(record);
   if (target == driver_.raft().configuration()) return done({});
   if (shows) ++target.version;
@@ -103,10 +120,19 @@ void MembershipServer::answer_publish(MemberId from, const peer::Call& call, pee
   const auto published = decode_member(call.payload.view());
   if (!published) return respond(encode_refusal(published.error()));
   if (!driver_.status().ready_to_serve) {
+    // Relayed once, because the caller and the leader may both have moved (core M1e). A leader of an older version
+    // takes the record for this member's own, and refuses it if it knows this member's directory.
+    const raft::Configuration& certain = driver_.raft().committed_configuration();
+    if (has_directory(certain.find(from), published->directory_uuid) &&
+        !has_directory(certain.find(driver_.self()), "")) {
+      calls_.call_leader(CallKind::Publish, peer::Priority::Control, call.payload, driver_.options().election,
+                         [](Result<Blob>) {});
+    }
     return respond(encode_refusal(Error{Code::NotLeader, "the called member is not ready as leader yet"}));
   }
-  record(from, *published, [respond = std::move(respond)](Result<> result) mutable {
-    respond(result ? Blob("") : encode_refusal(result.error()));
+  const MemberId publisher = publisher_of(*published, from, driver_.raft().configuration());
+  record(publisher, *published, [this, respond = std::move(respond)](Result<> result) mutable {
+    respond(result ? encode_index(driver_.raft().last_index()) : encode_refusal(result.error()));
   });
 }
 

@@ -48,5 +48,24 @@ TEST(RecordPublisher, FollowerRepeatsItsRequestToTheLeader) {
   EXPECT_GT(member.calls.size(), 1U) << "an answer does not mean that the record is committed";
 }
 
+TEST(RecordPublisher, NewAddressWaitsForALeaderThatRecordsIt) {  // core M1e
+  TestRaft member(3);
+  member.follow(member.id(1), 1);
+  MembershipServer membership({}, member.driver, member);
+  RecordPublisher publisher(member.driver, member, membership);
+  MemberRecord moved = record_of(member.members.members[0]);
+  moved.peer_urls = {"http://10.0.0.9:2380"};
+  bool published = false;
+  publisher.publish(moved, [&] { published = true; });
+  EXPECT_FALSE(published);
+  member.reply(0, Blob(""));  // as a leader of an older version
+  member.loop.run_for(milliseconds(200));
+  EXPECT_TRUE(published);
+  EXPECT_EQ(member.calls.size(), 1U);
+  member.lead();
+  member.loop.run_for(milliseconds(200));
+  EXPECT_EQ(record_of(member.driver.raft().committed_configuration().members[0]).moved_to, moved.peer_urls[0]);
+}
+
 }  // namespace
 }  // namespace witan::node
