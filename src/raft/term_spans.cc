@@ -78,7 +78,7 @@ Result<TermSpans> TermSpans::decode(std::string_view bytes) {
   TermSpans out;
   Span before;
   ByteReader in(bytes);
-  while (!in.at_end()) {
+  while (!in.done()) {
     const Span span{.term = Term(in.varint()),
                     .first = Index(in.varint()),
                     .last = Index(in.varint()),
