@@ -82,7 +82,11 @@ void ChangeRequests::fail_all() {
 std::optional<Result<ChangeResult>> ChangeRequests::outcome_of(const PendingChange& change) const {
   const raft::Raft& raft = driver_.raft();
   const raft::Configuration& certain = raft.committed_configuration();
-  if (!change.begun) {
+  // The entry may be compacted before the leader's answer arrives, or be skipped by a snapshot. A snapshot of an older
+  // version does not tell the entry's term, but shows a removal.
+  const std::optional<raft::Term> term = change.begun ? raft.committed_term_at(change.begun->index) : std::nullopt;
+  const bool skipped = change.begun && !term && raft.commit_index() >= change.begun->index;
+  if (!change.begun || (skipped && change.removes != kNoMember)) {
     if (certain.find(change.removes) != nullptr || !std::ranges::binary_search(certain.removed, change.removes)) {
       return std::nullopt;
     }
@@ -93,7 +97,6 @@ std::optional<Result<ChangeResult>> ChangeRequests::outcome_of(const PendingChan
     if (!decided_alone(begun)) return std::nullopt;
     return ChangeResult(members_of(raft.configuration(), begun.subject, begun.term));
   }
-  const std::optional<raft::Term> term = raft.term_at(begun.index);
   if (!term) return fail(Code::Unknown, "a snapshot has replaced the entry that changed the members");
   if (*term != begun.term) return fail(Code::NotLeader, "an entry of another leader replaced the change");
   if (certain.joint || applied_ < begun.index) return std::nullopt;

@@ -93,5 +93,45 @@ TEST(ChangeRequests, AddedMemberIsUnknownIfTheAnswerOfTheLeaderIsLost) {
   EXPECT_EQ(bench.result->error().code, Code::Unknown);
 }
 
+TEST(ChangeRequests, OutcomeIsKnownIfTheEntryIsCompactedBeforeTheLeaderAnswers) {  // core M5
+  for (const uint64_t term_of_change : {2U, 1U}) {
+    RequestBench bench(3);
+    const MemberId leader = bench.member.id(1);
+    const raft::Term term(2);
+    const raft::Index last(2);
+    bench.member.follow(leader, term_of_change);
+    bench.change(UpdateMember{.id = leader, .peer_urls = {"http://10.0.0.9:2380"}});
+    const raft::Entry change{.term = term,
+                             .index = raft::Index(1),
+                             .kind = raft::EntryKind::Membership,
+                             .data = Blob(raft::encode(bench.member.members))};
+    const raft::Entry next{.term = term, .index = last, .data = Blob("")};
+    bench.member.receive(leader, raft::AppendRequest{.term = term, .commit = last, .entries = {change, next}});
+    bench.requests.applied(last);
+    bench.member.driver.feed(raft::Compact{last});
+    ASSERT_FALSE(bench.member.driver.raft().term_at(change.index).has_value());
+    bench.member.reply(0, encode_change_answer(ChangeBegun{change.index, raft::Term(term_of_change), leader}));
+    ASSERT_TRUE(bench.result.has_value());
+    ASSERT_EQ(bench.result->has_value(), term_of_change == term.value);
+    if (bench.result->has_value()) continue;
+    EXPECT_EQ(bench.result->error().code, Code::NotLeader) << "the entry is that of another leader";
+  }
+}
+
+TEST(ChangeRequests, RemovalIsFoundInASnapshotWithoutTerms) {
+  RequestBench bench(3);
+  const MemberId leader = bench.member.id(1);
+  const MemberId removed = bench.member.id(2);
+  bench.member.follow(leader, 1);
+  bench.change(RemoveMember{removed});
+  bench.member.reply(0, encode_change_answer(ChangeBegun{raft::Index(5), raft::Term(1), removed}));
+  raft::SnapshotMeta snapshot{.index = raft::Index(9), .term = raft::Term(1), .configuration = bench.member.members};
+  snapshot.configuration.members.pop_back();
+  snapshot.configuration.removed = {removed};
+  bench.member.driver.feed(raft::SnapshotReceived{leader, raft::Term(1), snapshot});
+  bench.requests.applied(snapshot.index);
+  EXPECT_EQ(bench.members(), 2U);
+}
+
 }  // namespace
 }  // namespace witan::node

@@ -234,6 +234,7 @@ Index Raft::applied_index() const { return core_->log_.applied(); }
 const Entry& Raft::unapplied_entry(Index index) const { return core_->log_.at(index); }
 Index Raft::durable_index() const { return core_->log_.stable(); }
 std::optional<Term> Raft::term_at(Index index) const { return core_->log_.term_at(index); }
+std::optional<Term> Raft::committed_term_at(Index index) const { return core_->committed_terms_.term_at(index); }
 std::string Raft::describe() const { return core_->describe(); }
 
 uint64_t Raft::round() const { return core_->leader() == nullptr ? 0 : core_->leader()->round; }

@@ -251,6 +251,8 @@ class Raft {
   Index durable_index() const;
   std::optional<Term> term_at(Index index) const;  // nullopt: compacted, or beyond the end
   std::vector<Progress> progress() const;          // empty unless leader
+  // The term of a committed entry, also of a compacted one. Nullopt: the TermSpans do not reach back so far.
+  std::optional<Term> committed_term_at(Index index) const;
   // Number of the last heartbeat round that was started; 0 unless leader.
   uint64_t round() const;
   // The state of the member, one line for each fact, for golden files.
