@@ -122,7 +122,8 @@ struct SnapshotSent {
   bool delivered = false;
 };
 // A snapshot from `from`, the leader of `term`, is complete and durable on this member, but not yet in the state
-// machine. Output::install follows unless the log is already as far.
+// machine. Output::install follows unless the log is already as far. A snapshot for which Raft::contradicts() is true
+// is never installed, so the driver reports such a snapshot without storing it.
 struct SnapshotReceived {
   MemberId from;
   Term term;
@@ -236,16 +237,22 @@ class Raft {
   HardState hard_state() const;
   // False if no correct member can be in this term. Messages of such a term are ignored (core M10).
   bool is_plausible(Term term) const;
+  // True if the snapshot is of another history than the entries that are committed here (core M8).
+  bool contradicts(const SnapshotMeta& snapshot) const;
   const Configuration& configuration() const;            // the one in force, which is the newest in the log
   bool configuration_committed() const;                  // false while a change is under way
   const Configuration& committed_configuration() const;  // the newest that cannot be undone
   Index first_index() const;                             // of the first entry that is not compacted
   Index last_index() const;
   Index commit_index() const;
+  Index applied_index() const;                      // as far as the driver has reported
+  const Entry& unapplied_entry(Index index) const;  // Requires: applied_index() < index <= last_index()
   // The last index that is known to be on this member's own disk.
   Index durable_index() const;
   std::optional<Term> term_at(Index index) const;  // nullopt: compacted, or beyond the end
   std::vector<Progress> progress() const;          // empty unless leader
+  // The term of a committed entry, also of a compacted one. Nullopt: the TermSpans do not reach back so far.
+  std::optional<Term> committed_term_at(Index index) const;
   // Number of the last heartbeat round that was started; 0 unless leader.
   uint64_t round() const;
   // The state of the member, one line for each fact, for golden files.
