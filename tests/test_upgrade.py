@@ -106,6 +106,6 @@ def test_snapshots_cross_the_versions_in_both_directions(tmp_path, release):
                     for write in [etcd.begin("Put", key=b"filler") for _ in range(100)]:
                         write.result()
             receiver.start().wait_ready()
-            assert "installed" in receiver.output.text()
+            assert "leader's snapshot" in receiver.output.text()
             end_large_lease(receiver)
             check_equal(cluster)
