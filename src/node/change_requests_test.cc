@@ -107,6 +107,7 @@ TEST(ChangeRequests, OutcomeIsKnownIfTheEntryIsCompactedBeforeTheLeaderAnswers) 
                              .data = Blob(raft::encode(bench.member.members))};
     const raft::Entry next{.term = term, .index = last, .data = Blob("")};
     bench.member.receive(leader, raft::AppendRequest{.term = term, .commit = last, .entries = {change, next}});
+    bench.member.loop.run();
     bench.requests.applied(last);
     bench.member.driver.feed(raft::Compact{last});
     ASSERT_FALSE(bench.member.driver.raft().term_at(change.index).has_value());

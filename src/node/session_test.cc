@@ -392,6 +392,28 @@ TEST(SessionTime, RenewalSucceedsAfterARefusedCheckpointReset) {
   EXPECT_TRUE(cluster.alive(member).contains(session.id)) << "the renewal has restored the full timeout";
 }
 
+TEST(SessionTime, OneReportResetsMoreCheckpointsThanACommandHolds) {
+  constexpr size_t kSessions = 66'000;
+  Sessions cluster(1);
+  cluster.start();
+  ASSERT_NE(cluster.leader(), nullptr);
+  Member& member = *cluster.leader();
+  std::vector<store::LeaseId> ids;
+  while (ids.size() < kSessions) {
+    const size_t wanted = ids.size() + 1000;
+    for (size_t i = ids.size(); i < wanted; ++i) {
+      member.client().propose(store::SessionOpen{.member_number = 1, .ttl_ms = 60'000}, [&](Outcome outcome) {
+        ids.push_back(std::get<store::LeaseGrantResult>(std::get<Done>(outcome).reply.result).id);
+      });
+    }
+    ASSERT_TRUE(cluster.run_until([&] { return ids.size() == wanted; }));
+  }
+  cluster.loop().run_for(seconds(40));
+  const auto ttls = cluster.renew(member, ids);
+  ASSERT_TRUE(ttls.has_value());
+  EXPECT_EQ(ttls->size(), kSessions);
+}
+
 // ---- Order (core L5d) ---------------------------------------------------------------------------
 
 TEST(SessionOrder, ReadShowsEarlierAndNoLaterWritesOfTheSession) {

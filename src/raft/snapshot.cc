@@ -37,6 +37,8 @@ void Raft::Core::on_message(MemberId from, const SnapshotReply& reply) {
 
 std::optional<Index> Raft::Core::contradiction(const SnapshotMeta& snapshot) const {
   if (contradicts(snapshot.index, snapshot.term)) return snapshot.index;
+  // The term of an entry after the commit index cannot be lower than that of a committed one.
+  if (snapshot.index > log_.commit() && snapshot.term < *log_.term_at(log_.commit())) return log_.commit();
   return committed_terms_.conflict_with(TermSpans::of(snapshot));
 }
 
