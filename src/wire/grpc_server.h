@@ -67,6 +67,8 @@ class GrpcHandler {
     (void)request;
     return PlainAnswer();
   }
+  // The Date header of a plain answer that is sent now; empty: no such header.
+  virtual std::string date() const { return {}; }
 };
 
 struct GrpcServerOptions {

@@ -214,11 +214,13 @@ void GrpcServerConnection::Session::submit_error(ServerStream& s) {
 void GrpcServerConnection::Session::submit_plain(ServerStream& s, const PlainAnswer& answer) {
   const std::string status = fmt::format("{}", answer.status);
   const std::string length = fmt::format("{}", answer.body.size());
-  std::array<nghttp2_nv, 4> headers = {copied_value(":status", status),
+  const std::string date = handler_.date();
+  std::array<nghttp2_nv, 5> headers = {copied_value(":status", status),
                                        copied_value("content-type", answer.content_type),
                                        copied_value("content-length", length)};
   size_t count = 3;
   if (!answer.allow.empty()) headers[count++] = copied_value("allow", answer.allow);
+  if (!date.empty()) headers[count++] = copied_value("date", date);
   nghttp2_data_provider provider{};
   provider.source.ptr = &s;
   provider.read_callback = Callbacks::read;

@@ -405,7 +405,7 @@ TEST(GrpcServer, Http1RequestsAreLimitedInSizeAndTime) {
   GrpcServerConnection endless({}, gateway, Instant{0});
   endless.on_bytes(Instant{0}, "GET / HTTP/1.1\r\nA: ");
   EXPECT_FALSE(endless.wants_close()) << "the head is not complete";
-  for (int i = 0; i < 10; ++i) endless.on_bytes(Instant{0}, std::string(1000, 'x'));
+  for (int i = 0; i < 17; ++i) endless.on_bytes(Instant{0}, std::string(1000, 'x'));
   EXPECT_THAT(endless.take_output().flatten(), StartsWith("HTTP/1.1 431 "));
   EXPECT_TRUE(endless.wants_close());
 

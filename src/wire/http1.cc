@@ -1,9 +1,12 @@
 #include "wire/http1.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
 #include <absl/strings/ascii.h>
+#include <absl/time/civil_time.h>
+#include <fmt/format.h>
 #include <boost/beast/http/parser.hpp>
 #include <boost/beast/http/status.hpp>
 #include <boost/beast/http/string_body.hpp>
@@ -16,29 +19,6 @@ namespace http = boost::beast::http;
 // least this length.
 constexpr size_t kShortestLastChunk = 5;
 
-struct Http1Decoder::Impl {
-  std::string bytes;
-  std::optional<http::request_parser<http::string_body>> parser;
-  uint64_t max_body = 0;
-  unsigned error = 0;
-  bool continued = false;  // take_expectation() has seen the header of this request
-
-  http::request_parser<http::string_body>& current() {
-    if (!parser) {
-      parser.emplace();
-      parser->header_limit(kMaxHeader);
-      parser->body_limit(max_body);
-      continued = false;
-      parser->eager(true);
-    }
-    return *parser;
-  }
-
-  bool too_little(size_t left) const {
-    return parser && parser->is_header_done() && parser->chunked() && left < kShortestLastChunk;
-  }
-};
-
 namespace {
 
 unsigned status_of(const boost::system::error_code& error) {
@@ -48,7 +28,69 @@ unsigned status_of(const boost::system::error_code& error) {
   return 400;
 }
 
+// Removes the scheme and the host of an absolute target (RFC 9112 3.2.2).
+std::string origin_form(std::string_view target) {
+  for (const std::string_view scheme : {"http://", "https://"}) {
+    if (!boost::beast::iequals(target.substr(0, scheme.size()), scheme)) continue;
+    target.remove_prefix(std::min(target.size(), target.find_first_of("/?", scheme.size())));
+    return std::string(target.starts_with('/') ? "" : "/").append(target);
+  }
+  return std::string(target);
+}
+
 }  // namespace
+
+struct Http1Decoder::Impl {
+  std::string bytes;
+  std::optional<http::request_parser<http::string_body>> parser;
+  Http1Request request;     // without the body; set when the header is complete
+  size_t header_bytes = 0;  // consumed by `parser`
+  uint64_t max_body = 0;
+  unsigned error = 0;
+  bool continued = false;  // take_expectation() has seen the header of this request
+
+  // Parses a part of a header, a chunk line or a part of a body. Returns the number of consumed bytes, and may set
+  // `error`. Beast limits neither chunk lines nor trailers nor a header that arrives in pieces, and throws for a field
+  // of 64 KiB. So Beast gets only the bytes that kMaxHeader allows.
+  size_t step(std::string_view rest) {
+    if (!parser) begin();
+    const bool in_header = !parser->is_header_done();
+    if (!in_header && parser->chunked() && rest.size() < kShortestLastChunk) return 0;
+    const size_t window = kMaxHeader - (in_header ? header_bytes : 0);
+    boost::system::error_code code;
+    const size_t used = parser->put(boost::asio::const_buffer(rest.data(), std::min(rest.size(), window)), code);
+    if (in_header) header_bytes += used;
+    if (code == http::error::need_more) {
+      if (rest.size() >= window) error = 431;
+    } else if (code) {
+      error = status_of(code);
+    } else if (in_header) {
+      take_header();
+    }
+    return used;
+  }
+
+  void begin() {
+    parser.emplace();
+    parser->header_limit(kMaxHeader);
+    parser->body_limit(max_body);
+    header_bytes = 0;
+    continued = false;
+  }
+
+  // Runs before the body is parsed, because Beast adds the fields of a trailer to the header.
+  void take_header() {
+    const auto& message = parser->get();
+    request = {std::string(message.method_string()), origin_form(message.target()), message.keep_alive()};
+    for (const auto& field : message) {
+      absl::AsciiStrToLower(&request.headers.emplace_back(field.name_string(), field.value()).first);
+      if (field.name() != http::field::transfer_encoding) continue;
+      // Beast ignores unknown codings. RFC 9112 6.1 and 6.3 give the statuses.
+      if (!boost::beast::iequals(field.value(), "chunked")) error = 501;
+      if (!parser->chunked() || message.version() < 11) error = 400;
+    }
+  }
+};
 
 Http1Decoder::Http1Decoder(uint64_t max_body) : impl_(std::make_unique<Impl>()) { impl_->max_body = max_body; }
 Http1Decoder::~Http1Decoder() = default;
@@ -67,32 +109,21 @@ Http1Decoder::Input Http1Decoder::next(Http1Request& request) {
   if (impl.error != 0) return Input::Bad;
   size_t taken = 0;
   bool whole = false;
-  while (taken < impl.bytes.size() && !impl.too_little(impl.bytes.size() - taken)) {
-    auto& parser = impl.current();
-    boost::system::error_code error;
-    const size_t used =
-        parser.put(boost::asio::const_buffer(impl.bytes.data() + taken, impl.bytes.size() - taken), error);
+  while (taken < impl.bytes.size()) {
+    const size_t used = impl.step(std::string_view(impl.bytes).substr(taken));
     taken += used;
-    if (error && error != http::error::need_more) {
-      impl.error = status_of(error);
+    if (impl.error != 0) {
       impl.bytes.clear();
       return Input::Bad;
     }
-    whole = parser.is_done();
+    whole = impl.parser->is_done();
     if (whole || used == 0) break;
   }
   impl.bytes.erase(0, taken);
   if (!whole) return Input::More;
   if (impl.bytes.empty()) impl.bytes.shrink_to_fit();
-  auto& message = impl.parser->get();
-  request.method = std::string(message.method_string());
-  request.target = std::string(message.target());
-  request.keep_alive = message.keep_alive();
-  request.body = std::move(message.body());
-  request.headers.clear();
-  for (const auto& field : message) {
-    absl::AsciiStrToLower(&request.headers.emplace_back(field.name_string(), field.value()).first);
-  }
+  request = std::move(impl.request);
+  request.body = std::move(impl.parser->get().body());
   impl.parser.reset();
   return Input::Request;
 }
@@ -109,10 +140,30 @@ std::string_view Http1Request::header(std::string_view name) const {
   return {};
 }
 
+std::string_view http1_error_text(unsigned status) {
+  static_assert(Http1Decoder::kMaxHeader == 16 << 10);
+  switch (status) {
+    case 413: return "the body of the request is too large";
+    case 431: return "the header, a chunk line or the trailer of the request is larger than 16 KiB";
+    case 501: return "unsupported transfer coding; send either Content-Length or Transfer-Encoding: chunked";
+    default: return "malformed HTTP request";
+  }
+}
+
+// The names are listed here, because those of strftime() depend on the locale.
+std::string http_date(WallTime time) {
+  constexpr std::string_view kDays = "MonTueWedThuFriSatSun";
+  constexpr std::string_view kMonths = "JanFebMarAprMayJunJulAugSepOctNovDec";
+  const absl::CivilSecond at = absl::CivilSecond(1970) + time.ms / 1000;
+  return fmt::format(
+      "{}, {:02} {} {} {:02}:{:02}:{:02} GMT", kDays.substr(3 * static_cast<size_t>(absl::GetWeekday(at)), 3), at.day(),
+      kMonths.substr(3 * static_cast<size_t>(at.month() - 1), 3), at.year(), at.hour(), at.minute(), at.second());
+}
+
 std::string encode_http1_head(const Http1Response& response, size_t body_bytes) {
   const std::string_view reason = http::obsolete_reason(http::int_to_status(response.status));
   std::string out;
-  out.reserve(128 + response.headers.size());
+  out.reserve(192 + response.headers.size());
   const auto line = [&](std::string_view start, std::string_view rest) {
     if (!rest.empty()) out.append(start).append(rest).append("\r\n");
   };
@@ -121,6 +172,7 @@ std::string encode_http1_head(const Http1Response& response, size_t body_bytes) 
   line("Content-Length: ", std::to_string(body_bytes));
   line("Connection: ", response.keep_alive ? "keep-alive" : "close");
   line("Allow: ", response.allow);
+  line("Date: ", response.date);
   out.append(response.headers).append("\r\n");
   return out;
 }

@@ -8,13 +8,15 @@
 #include <utility>
 #include <vector>
 
+#include "base/time.h"
+
 namespace witan::wire {
 
 struct Http1Request {
   std::string method;                                        // "GET"
-  std::string target;                                        // "/commands/ruok?x=1", as received
+  std::string target;                                        // "/commands/ruok?x=1", without scheme and host
   bool keep_alive = false;                                   // according to the version and the Connection header
-  std::vector<std::pair<std::string, std::string>> headers;  // the names are in lower case
+  std::vector<std::pair<std::string, std::string>> headers;  // the names are in lower case; without the trailer
   std::string body;
 
   // The value of the first header with this lower-case name; empty if there is none.
@@ -24,8 +26,9 @@ struct Http1Request {
 // Parses the requests of a connection one after the other.
 class Http1Decoder {
  public:
-  static constexpr uint32_t kMaxHeader = 8 << 10;  // size of the request line and all headers; more is Bad
-  static constexpr uint64_t kMaxBody = 64 << 10;   // the default of `max_body`
+  // Limits the request line with all headers, each chunk line, and the last chunk line with the trailer; more is Bad.
+  static constexpr uint32_t kMaxHeader = 16 << 10;
+  static constexpr uint64_t kMaxBody = 64 << 10;  // the default of `max_body`
 
   enum class Input : uint8_t {
     More,     // no complete request is left
@@ -54,6 +57,11 @@ class Http1Decoder {
   std::unique_ptr<Impl> impl_;
 };
 
+// Explains a status of Http1Decoder::error_status() to the client.
+std::string_view http1_error_text(unsigned status);
+// The value of a Date header: "Sun, 06 Nov 1994 08:49:37 GMT".
+std::string http_date(WallTime time);
+
 inline constexpr std::string_view kHttp1Continue = "HTTP/1.1 100 Continue\r\n\r\n";
 
 struct Http1Response {
@@ -63,6 +71,7 @@ struct Http1Response {
   bool keep_alive = false;
   bool head = false;         // response to a HEAD request: only the length of the body is sent
   std::string_view headers;  // further lines, each with "\r\n"
+  std::string_view date;     // from http_date(); empty: no such header
 };
 
 // Returns the complete response, with a Content-Length.

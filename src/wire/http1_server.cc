@@ -23,7 +23,7 @@ void Http1Server::serve(Instant now) {
     if (input == Http1Decoder::Input::Bad) {
       request_ = {};
       const int status = static_cast<int>(decoder_.error_status());
-      return respond(now, {.status = status, .body = "this request cannot be parsed\n"});
+      return respond(now, {.status = status, .body = std::string(http1_error_text(decoder_.error_status())) + '\n'});
     }
     const std::optional<PlainAnswer> answer = handler_.on_plain_request(
         {.stream = last_request_, .method = request_.method, .path = request_.target, .content_type = {}});
@@ -41,7 +41,8 @@ void Http1Server::respond(Instant now, const PlainAnswer& answer) {
                                         .content_type = answer.content_type,
                                         .allow = answer.allow,
                                         .keep_alive = keep,
-                                        .head = request_.method == "HEAD"},
+                                        .head = request_.method == "HEAD",
+                                        .date = handler_.date()},
                                        answer.body));
   busy_ = false;
   deadline_ = now + next_request_;

@@ -66,6 +66,57 @@ TEST(Http1Test, EndlessHeaderIsNotStored) {
   EXPECT_LE(most, 2 * Http1Decoder::kMaxHeader);
 }
 
+TEST(Http1Test, HeaderIsLimitedWhereverItIsCut) {
+  Http1Decoder decoder;
+  Http1Request request;
+  decoder.feed("GET / HTTP/1.1\r\nA");
+  for (size_t sent = 0; sent < Http1Decoder::kMaxHeader && decoder.next(request) == Input::More; sent += 6) {
+    decoder.feed(": b\r\nA");
+  }
+  EXPECT_EQ(decoder.error_status(), 431u);
+}
+
+TEST(Http1Test, ChunkLinesAndTrailersAreLimited) {
+  const std::string head = "PUT / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n";
+  for (const char* start : {"", "1;x=", "1\r\nx\r\n0;x=", "0\r\n", "1\r\nx\r\n0\r\nSum: "}) {
+    for (const char* end : {"", "\r\n\r\n"}) {
+      EXPECT_EQ(status_for(head + start + std::string(70'000, '0') + end), 431u) << start;
+    }
+  }
+  Http1Decoder decoder;
+  decoder.feed(head + "ffff\r\n" + std::string(0xffff, 'x') + "\r\n0\r\nSum: " + std::string(16'000, '0') + "\r\n\r\n");
+  Http1Request request;
+  ASSERT_EQ(decoder.next(request), Input::Request);
+  EXPECT_EQ(request.body.size(), 0xffffu);
+  EXPECT_EQ(request.header("sum"), "") << "a trailer is no header";
+}
+
+TEST(Http1Test, ChunkedIsTheOnlyTransferCoding) {
+  const auto status = [](const std::string& coding) {
+    return status_for("PUT / HTTP/1.1\r\nTransfer-Encoding: " + coding + "\r\n\r\n0\r\n\r\n");
+  };
+  EXPECT_EQ(status("Chunked"), 0u);
+  for (const char* coding : {"", "identity", "chunked, gzip", "gzip\r\nContent-Length: 5"}) {
+    EXPECT_EQ(status(coding), 400u) << coding;
+  }
+  EXPECT_EQ(status("gzip, chunked"), 501u);
+  EXPECT_EQ(status("gzip\r\nTransfer-Encoding: chunked"), 501u);
+  EXPECT_EQ(status_for("PUT / HTTP/1.0\r\nTransfer-Encoding: chunked\r\n\r\n0\r\n\r\n"), 400u);
+}
+
+TEST(Http1Test, AbsoluteTargetLosesSchemeAndHost) {
+  Http1Decoder decoder;
+  Http1Request request;
+  for (const auto& [sent, seen] :
+       {std::pair("http://h:1/a?b", "/a?b"), {"HTTPS://h?b=/", "/?b=/"}, {"http://h", "/"}}) {
+    decoder.feed(std::string("GET ") + sent + " HTTP/1.1\r\n\r\n");
+    ASSERT_EQ(decoder.next(request), Input::Request);
+    EXPECT_EQ(request.target, seen);
+  }
+}
+
+TEST(Http1Test, DateHasTheFixedFormat) { EXPECT_EQ(http_date({784'111'777'999}), "Sun, 06 Nov 1994 08:49:37 GMT"); }
+
 TEST(Http1Test, ResponsesHaveStatusAndLength) {
   EXPECT_EQ(encode_http1_response({.status = 200, .content_type = "a/b", .keep_alive = true}, "xyz"),
             "HTTP/1.1 200 OK\r\nContent-Type: a/b\r\nContent-Length: 3\r\nConnection: keep-alive\r\n\r\nxyz");

@@ -119,7 +119,8 @@ class HttpServer::Connection final : private env::ConnectionHandler {
                                           .content_type = response.content_type,
                                           .allow = response.allow,
                                           .keep_alive = keep,
-                                          .headers = response.headers},
+                                          .headers = response.headers,
+                                          .date = wire::http_date(server_.loop_.wall())},
                                          size));
     if (!head_) {
       bytes.append(response.body);

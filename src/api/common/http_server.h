@@ -51,7 +51,7 @@ class HttpHandler {
   // The response to bytes that are no request, before the connection is closed. `status` is 400, 413, 431 or 501;
   // or 503 if HttpOptions::max_input is reached.
   virtual HttpResponse on_malformed(unsigned status) {
-    return {.status = status, .content_type = "text/plain", .body = "malformed HTTP request\n"};
+    return {.status = status, .content_type = "text/plain", .body = std::string(wire::http1_error_text(status)) + '\n'};
   }
 };
 

@@ -8,6 +8,7 @@
 #include "api/etcd/http.h"
 #include "api/etcd/reads_many.h"
 #include "base/utf8.h"
+#include "wire/http1.h"
 
 namespace witan::api::etcd {
 namespace {
@@ -152,6 +153,8 @@ std::optional<wire::PlainAnswer> Connection::on_plain_request(const wire::PlainR
   serve_http(service_, CallKey{id_, request.stream}, request);
   return std::nullopt;
 }
+
+std::string Connection::date() const { return wire::http_date(service_.loop().wall()); }
 
 void Connection::on_message(wire::StreamId stream, std::string_view message) {
   service_.counts().bytes_received += message.size();

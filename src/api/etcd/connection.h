@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -78,6 +79,7 @@ class Connection final : private env::ConnectionHandler, private wire::GrpcHandl
   void on_writable(wire::StreamId stream) override;
   void on_ended(uint32_t tag, wire::GrpcStatus status) override { service_.counts().ended(tag, status); }
   std::optional<wire::PlainAnswer> on_plain_request(const wire::PlainRequest& request) override;
+  std::string date() const override;
 
   std::optional<Status> refusal(const wire::GrpcCall& call, const Method* method, bool require_leader) const;
   void begin_or_wait(wire::StreamId stream, std::string_view message);

@@ -24,7 +24,7 @@ AdminServer::AdminServer(env::Loop& loop, Operators& operators, const AdminOptio
       http_(loop, *this, {.idle = options.idle, .max_connections = options.max_connections}) {}
 
 HttpResponse AdminServer::on_malformed(unsigned status) {
-  return {.status = status, .body = admin_error("", "malformed HTTP request")};
+  return {.status = status, .body = admin_error("", wire::http1_error_text(status))};
 }
 
 void AdminServer::on_request(HttpKey key, const wire::Http1Request& request) {
