@@ -234,7 +234,9 @@ class FilterRun {
     if (value.is_list()) {
       for (const wire::Json item : value.items()) out.emplace_back(std::to_string(out.size()), item);
     } else if (value.is_object()) {
-      for (const auto& [name, field] : value.fields()) out.emplace_back(name, field);
+      for (const auto& [name, field] : value.fields()) {
+        if (spend(name.size() / 32)) out.emplace_back(name, field);
+      }
     }
     return spend(out.size()) ? out : Children();
   }

@@ -36,9 +36,13 @@ class Campaign final : public QueueCall {
   using QueueCall::QueueCall;
 
   void on_message(std::string_view message) override {
-    if (started_ || !service().parse(call(), message, request_)) return;
+    v3electionpb::CampaignRequest request;
+    if (started_ || !service().parse(call(), message, request)) return;
+    // Unknown fields are not kept while the call waits, because protobuf needs many times their size.
+    request_.set_name(request.name());
+    request_.set_value(request.value());
     started_ = true;
-    enter(request_.name(), request_.lease(), request_.value());
+    enter(request_.name(), request.lease(), request_.value());
   }
 
  private:

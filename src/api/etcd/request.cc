@@ -1,15 +1,11 @@
 #include "api/etcd/request.h"
 
+#include "api/common/command_limits.h"
 #include "base/coding.h"
 #include "proto/etcd/rpc.pb.h"
 
 namespace witan::api::etcd {
 namespace {
-
-// Limits of a store command (core C1). A transaction above them must not be proposed, because no member could decode
-// it.
-constexpr int kMaxDepth = 64;
-constexpr size_t kMaxOperations = 65'536;
 
 // These check the wire type, because protobuf treats a known field number with another wire type as an unknown field.
 bool number(const FieldReader& fields) { return fields.type() == WireType::Varint; }
@@ -61,12 +57,19 @@ class TxnDecoder {
  public:
   enum class Result : uint8_t { Done, Malformed, TooLarge, InPieces };
 
+  // A message in pieces is read to its end, too, so that the limits hold before protobuf allocates its objects.
+  Result decode_all(std::string_view message, TxnRequest& out) {
+    const Result result = txn(message, out, 1);
+    return result == Result::Done && in_pieces_ ? Result::InPieces : result;
+  }
+
+ private:
   Result txn(std::string_view message, TxnRequest& out, int depth) {
-    if (depth > kMaxDepth) return Result::TooLarge;
+    if (depth > kMaxCommandDepth) return Result::TooLarge;
     FieldReader fields(message);
     while (fields.next()) {
       if (!bytes(fields) || fields.field() < 1 || fields.field() > 3) continue;
-      if (++operations_ > kMaxOperations) return Result::TooLarge;
+      if (++operations_ > kMaxCommandElements) return Result::TooLarge;
       Result result = Result::Done;
       switch (fields.field()) {
         case 1:
@@ -80,13 +83,12 @@ class TxnDecoder {
     return fields.ok() ? Result::Done : Result::Malformed;
   }
 
- private:
   Result operation(std::string_view message, OperationRequest& out, int depth) {
     FieldReader fields(message);
     while (fields.next()) {
       if (!bytes(fields) || fields.field() < 1 || fields.field() > 4) continue;
       // Protobuf merges a repeated member of a oneof, and replaces it by a later one of another type.
-      if (out.what.index() != 0) return Result::InPieces;
+      if (out.what.index() != 0) in_pieces_ = true;
       const Result result = member(fields.field(), fields.bytes(), out, depth);
       if (result != Result::Done) return result;
     }
@@ -105,6 +107,7 @@ class TxnDecoder {
   }
 
   size_t operations_ = 0;
+  bool in_pieces_ = false;
 };
 
 }  // namespace
@@ -154,13 +157,13 @@ bool decode(std::string_view message, DeleteRequest& out) {
 
 TxnDecoding decode(std::string_view message, TxnRequest& out, std::string& scratch) {
   using Result = TxnDecoder::Result;
-  Result result = TxnDecoder().txn(message, out, 1);
+  Result result = TxnDecoder().decode_all(message, out);
   if (result == Result::InPieces) {
     etcdserverpb::TxnRequest whole;
     if (!whole.ParseFromArray(message.data(), static_cast<int>(message.size()))) return TxnDecoding::Malformed;
     scratch = whole.SerializeAsString();
     out = {};
-    result = TxnDecoder().txn(scratch, out, 1);
+    result = TxnDecoder().decode_all(scratch, out);
   }
   switch (result) {
     case Result::Done: return TxnDecoding::Done;

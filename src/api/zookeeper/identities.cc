@@ -19,6 +19,8 @@ namespace {
 constexpr std::string_view kDigest = "digest";
 constexpr std::string_view kIp = "ip";
 constexpr std::string_view kSasl = "sasl";
+// Every command of a connection contains its identities.
+constexpr size_t kMaxDigestUser = 1024;
 
 // "digest:user:hash" -> "digest", "user:hash".
 std::pair<std::string_view, std::string_view> split(std::string_view principal) {
@@ -42,6 +44,7 @@ bool Identities::add_authenticated(std::string_view scheme, JuteText proof, std:
   if (scheme == kIp) return true;  // added by the constructor
   if (scheme != kDigest || views_.size() >= limit) return false;
   std::string id = digest_id(proof.value_or(std::string_view()));
+  if (id.find(':') > kMaxDigestUser) return false;
   if (!super_digest.empty() && id == super_digest) add(std::string(store::kSuperPrincipal));
   add("digest:" + std::move(id));
   return true;
@@ -73,7 +76,7 @@ bool Identities::may_name(const Acl& entry) const {
   return entry.scheme == kSasl && sasl_ids_ && is_sasl_id(entry.id);
 }
 
-std::optional<std::string> Identities::lower_acl(const AclList& acl) const {
+std::optional<std::string> Identities::lower_acl(const AclList& acl, size_t& room) const {
   if (acl.empty()) return std::nullopt;
   std::deque<std::string> texts;  // the ids after java_text()
   std::vector<store::AclEntry> entries;
@@ -85,7 +88,10 @@ std::optional<std::string> Identities::lower_acl(const AclList& acl) const {
         const auto [scheme, id] = split(principal);
         // The principal of a superuser is not an identity that an ACL can contain.
         const bool named = scheme == kDigest || (scheme == kSasl && sasl_ids_);
-        if (named) entries.push_back({.permissions = permissions, .scheme = scheme, .id = id});
+        if (!named) continue;
+        if (principal.size() > room) return std::nullopt;
+        room -= principal.size();
+        entries.push_back({.permissions = permissions, .scheme = scheme, .id = id});
       }
       if (entries.size() == before) return std::nullopt;
       continue;

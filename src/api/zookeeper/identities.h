@@ -31,8 +31,8 @@ class Identities {
   // The identities as whoAmI returns them: only the user name of a digest.
   std::vector<ClientInfo> list() const;
   // Converts an ACL to the store's format. Entries of the scheme "auth" are replaced by the connection's identities.
-  // Nullopt: INVALIDACL.
-  std::optional<std::string> lower_acl(const AclList& acl) const;
+  // Their bytes are subtracted from `room`. Nullopt: INVALIDACL, also if `room` is too small.
+  std::optional<std::string> lower_acl(const AclList& acl, size_t& room) const;
   // Whether the client may read a znode with this ACL (store/acl.h).
   bool may_read(std::string_view acl) const;
   const std::string& address() const { return address_; }

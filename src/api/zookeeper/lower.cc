@@ -23,7 +23,7 @@ std::string_view Lowering::path(std::string_view client_path) {
 store::ZnodeOperation Lowering::lower(const CreateRequest& request) {
   const std::optional<CreateKind> kind = create_kind(request.op, request.flags, request.ttl_ms);
   if (!kind || !parent_path(request.path)) return refuse(store::Reason::BadArguments);
-  std::optional<std::string> acl = identities_.lower_acl(request.acl);
+  std::optional<std::string> acl = identities_.lower_acl(request.acl, auth_room_);
   if (!acl) return refuse(store::Reason::InvalidAcl);
   return {.what = store::CreateZnode{.path = path(request.path),
                                      .value = request.data.value_or(std::string_view()),
@@ -51,7 +51,7 @@ store::ZnodeOperation Lowering::lower(const SetDataRequest& request) {
 
 store::ZnodeOperation Lowering::lower(const SetAclRequest& request) {
   if (!is_legal_path(request.path)) return refuse(store::Reason::BadArguments);  // checked before the ACL
-  std::optional<std::string> acl = identities_.lower_acl(request.acl);
+  std::optional<std::string> acl = identities_.lower_acl(request.acl, auth_room_);
   if (!acl) return refuse(store::Reason::InvalidAcl);
   return {.what = store::SetZnodeAcl{
               .path = path(request.path), .acl = texts_.emplace_back(std::move(*acl)), .expected = request.version}};

@@ -2,6 +2,7 @@
 // connection are made here; all others are made when the operation is applied (core C3).
 #pragma once
 
+#include <cstddef>
 #include <deque>
 #include <string>
 #include <string_view>
@@ -40,6 +41,8 @@ class Lowering {
 
   const Root& root_;
   const Identities& identities_;
+  // Bytes of identities that may replace "auth" in the ACLs of the request. Each such entry repeats all identities.
+  size_t auth_room_ = size_t{4} << 20;
   std::deque<std::string> texts_;  // a deque, because results point into the strings
 };
 

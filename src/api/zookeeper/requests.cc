@@ -7,6 +7,7 @@
 #include <variant>
 #include <vector>
 
+#include "api/common/command_limits.h"
 #include "api/zookeeper/lower.h"
 #include "api/zookeeper/path.h"
 #include "api/zookeeper/reconfig.h"
@@ -114,6 +115,13 @@ node::Caller Requests::caller() const {
       .session = session_.id, .generation = session_.generation, .principals = {principals.begin(), principals.end()}};
 }
 
+// Fails a multi or multiRead that does not fit into one command, and then returns false.
+bool Requests::admit_parts(Number number, size_t parts) {
+  if (parts + authentication_.identities().principals().size() <= kMaxCommandElements) return true;
+  replies_.fail(number, ErrorCode::BadArguments);
+  return false;
+}
+
 // ---- writes -------------------------------------------------------------------------------------
 
 // An operation that cannot succeed is not appended to the log. Its error is sent in order.
@@ -130,6 +138,7 @@ void Requests::write(Number number, const Request& request) {
 }
 
 void Requests::handle(Number number, const MultiRequest& request) {
+  if (!admit_parts(number, request.ops.size())) return;
   std::vector<OpCode>& parts = replies_.waiting(number)->form.parts;
   for (const WriteOp& op : request.ops) parts.push_back(result_op(op));
   if (parts.empty()) return replies_.reply_stateless(number, encode_body(MultiReply{}));
@@ -174,6 +183,7 @@ void Requests::read(Number number, const Request& request) {
 }
 
 void Requests::handle(Number number, const MultiReadRequest& request) {
+  if (!admit_parts(number, request.ops.size())) return;
   std::vector<OpCode>& parts = replies_.waiting(number)->form.parts;
   for (const ReadOp& op : request.ops) {
     parts.push_back(std::holds_alternative<GetDataRequest>(op) ? OpCode::GetData : OpCode::GetChildren);

@@ -62,6 +62,7 @@ class Requests {
   void read_all(Number number, const store::ZnodeReads& reads);
   void on_placed(Number number);
   void on_read(Number number, node::Answer<node::Done> answer);
+  bool admit_parts(Number number, size_t parts);
   void answer_in_slices(Number number, store::ZnodeReadsResult result);
   bool answer_slice(Number number, LongResult& result);
 
