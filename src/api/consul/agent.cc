@@ -164,14 +164,12 @@ Result<Reply> agent_service(const Request& request, const View& view) {
                .head = agent_service_json(*service, view.options().datacenter, hash)};
 }
 
-std::string local_health_json(const registry::Instance& instance, std::string_view dc) {
+Result<std::string> local_health_json(const registry::Instance& instance, std::string_view dc, size_t max_bytes) {
+  const std::string checks = TRY(checks_json(only_writable(instance.checks), *instance.service, max_bytes));
   wire::JsonWriter out;
   out.open('{').field("AggregatedStatus", status_name(instance.status()));
-  out.key("Service").raw(agent_service_json(*instance.service, dc)).key("Checks").open('[');
-  for (const registry::CheckPtr& check : only_writable(instance.checks)) {
-    out.raw(check_json(*check, check->service_id.empty() ? nullptr : instance.service.get()));
-  }
-  return out.close(']').close('}').take();
+  out.key("Service").raw(agent_service_json(*instance.service, dc));
+  return out.key("Checks").raw(checks).close('}').take();
 }
 
 // For load balancers: the status code is the worst status of the instances with an id or a name.
@@ -189,8 +187,10 @@ Result<Reply> local_health(const Request& request, Draft& draft) {
                                       : fmt::format("ServiceName {} Not Found", request.argument));
   }
   const unsigned status = std::array{200u, 429u, 503u}[static_cast<size_t>(worst)];
-  const auto json = [dc = view.options().datacenter](const auto& one) { return local_health_json(one, dc); };
-  Reply reply = by_id ? json_reply(json(found.front())) : *list_reply(std::move(found), "", json);
+  const auto json = [dc = view.options().datacenter, most = view.options().answer_memory.step_limit()](
+                        const auto& one) { return local_health_json(one, dc, most); };
+  Reply reply = *list_reply(std::move(found), "", json);
+  if (by_id) reply.head = reply.tail = "";  // one instance, without a list around it
   if (request.target.get("format") == "text") reply = text_reply(status, std::string(status_name(worst)));
   reply.status = status;
   reply.headers = fmt::format("X-Consul-Reason: {}\r\n", status_name(worst));

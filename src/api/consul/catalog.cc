@@ -188,7 +188,8 @@ Result<Reply> health_service(const Request& request, const View& view) {
     std::erase_if(instances, [](const auto& one) { return one.status() != registry::Status::Passing; });
   }
   return list_reply(std::move(instances), target.get("filter"),
-                    [dc = view.options().datacenter](const auto& one) { return instance_json(one, dc); });
+                    [dc = view.options().datacenter, most = view.options().answer_memory.step_limit()](
+                        const auto& one) { return instance_json(one, dc, most); });
 }
 
 Result<Reply> checks_reply(const Request& request, const View& view, const std::vector<registry::CheckPtr>& checks) {

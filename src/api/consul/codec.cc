@@ -1,4 +1,5 @@
 #include "api/consul/codec.h"
+#include "base/json.h"
 
 #include <algorithm>
 #include <utility>
@@ -104,14 +105,26 @@ std::string flat_instance_json(const registry::Node& node, const registry::Servi
   return end_with_indexes(out.key("ServiceProxy").raw(kNoProxy).key("ServiceConnect").raw("{}"), service.source);
 }
 
-std::string instance_json(const registry::Instance& instance, std::string_view dc) {
+Result<std::string> checks_json(std::span<const registry::CheckPtr> checks, const registry::Service& service,
+                                size_t max_bytes) {
+  std::string out = "[";
+  for (const registry::CheckPtr& check : checks) {
+    if (out.size() > 1) out += ',';
+    out += check_json(*check, check->service_id.empty() ? nullptr : &service);
+    if (out.size() <= max_bytes) continue;
+    return fail(Code::Exhausted,
+                fmt::format("the checks of the instance {} exceed {} bytes; register fewer checks or tags",
+                            json_string(service.id), max_bytes));
+  }
+  out += ']';
+  return out;
+}
+
+Result<std::string> instance_json(const registry::Instance& instance, std::string_view dc, size_t max_bytes) {
+  const std::string checks = TRY(checks_json(instance.checks, *instance.service, max_bytes));
   JsonWriter out;
   out.open('{').key("Node").raw(node_json(*instance.node, dc)).key("Service").raw(service_json(*instance.service));
-  out.key("Checks").open('[');
-  for (const registry::CheckPtr& check : instance.checks) {
-    out.raw(check_json(*check, check->service_id.empty() ? nullptr : instance.service.get()));
-  }
-  return out.close(']').close('}').take();
+  return out.key("Checks").raw(checks).close('}').take();
 }
 
 // ---- Requests

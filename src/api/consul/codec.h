@@ -1,6 +1,7 @@
 // Converts between the records of the registry and the JSON of Consul's API.
 #pragma once
 
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -18,7 +19,10 @@ std::string agent_service_json(const registry::Service& service, std::string_vie
 std::string check_json(const registry::Check& check, const registry::Service* service);
 // The forms of /v1/catalog/service and /v1/health/service.
 std::string flat_instance_json(const registry::Node& node, const registry::Service& service, std::string_view dc);
-std::string instance_json(const registry::Instance& instance, std::string_view dc);
+// The error of both is Exhausted: the checks, each of which repeats the tags of the service, exceed `max_bytes`.
+Result<std::string> checks_json(std::span<const registry::CheckPtr> checks, const registry::Service& service,
+                                size_t max_bytes);
+Result<std::string> instance_json(const registry::Instance& instance, std::string_view dc, size_t max_bytes);
 
 // ---- Requests
 // The readers accept all fields that Consul accepts. They leave `node` empty, except where the format has

@@ -8,6 +8,7 @@
 #include <string>
 #include <string_view>
 
+#include "api/common/answer_memory.h"
 #include "base/time.h"
 #include "registry/records.h"
 
@@ -38,10 +39,10 @@ struct Options {
   std::string datacenter = "dc1";
   DnsOptions dns;
   Duration min_session_ttl = seconds(10);
-  bool pretty = false;                          // all JSON is indented, as with `consul agent -dev`
-  size_t max_connections = 100'000;             // further HTTP connections are closed at once
-  size_t max_answer_bytes = size_t{512} << 20;  // of all answers in memory; above it, large answers get status 429
-  size_t max_topics = 100'000;                  // whose last change the view remembers
+  bool pretty = false;               // all JSON is indented, as with `consul agent -dev`
+  size_t max_connections = 100'000;  // further HTTP connections are closed at once
+  AnswerMemory answer_memory;        // above its limit, large answers get status 429
+  size_t max_topics = 100'000;       // whose last change the view remembers
 
   // The member writes these fields to registry::kSettings at its start. A field that is not set keeps its value.
   std::optional<std::string> kv_root;

@@ -13,6 +13,7 @@ constexpr Duration kDefaultWait = seconds(300);
 constexpr Duration kLongestWait = seconds(600);
 constexpr size_t kRowsInTurn = 4096;
 constexpr size_t kMaxCachedQueries = 4096;
+constexpr size_t kMaxCachedBytes = size_t{128} << 20;
 
 // True for parameters that do not change the body of the answer.
 bool is_query_option(std::string_view name) {
@@ -67,7 +68,7 @@ struct Queries::Query {
     owner.by_topic_.erase(scope.topics, id);
   }
   void forget_answer() {
-    if (answer) owner.cached_bytes_ -= std::exchange(answer, nullptr)->memory;
+    if (answer) owner.cached_bytes_ -= std::exchange(answer, nullptr)->memory.size();
   }
 
   Queries& owner;
@@ -273,8 +274,8 @@ void Queries::answer_postponed() {
 }
 
 void Queries::cache(const std::shared_ptr<Query>& query, EncodedPtr encoded) {
-  const size_t max_bytes = live_.view().options().max_answer_bytes / 4;
-  cached_bytes_ += encoded->memory;
+  const size_t max_bytes = std::min(live_.view().options().answer_memory.limit() / 4, kMaxCachedBytes);
+  cached_bytes_ += encoded->memory.size();
   query->answer = std::move(encoded);
   if (!std::exchange(query->in_cache, true)) cache_.push_back(query);
   for (; cache_.size() > kMaxCachedQueries || cached_bytes_ > max_bytes; cache_.pop_front()) {

@@ -34,12 +34,12 @@ Reply error_reply(const Error& error) {
   }
 }
 
-Result<Reply> collection_reply(size_t count, std::string_view filter, Function<std::string(size_t)> json,
+Result<Reply> collection_reply(size_t count, std::string_view filter, Function<Result<std::string>(size_t)> json,
                                Function<std::string(size_t)> name) {
   const Filter parsed = TRY(Filter::parse(filter));
   Reply reply{.head = name ? "{" : "[", .rows = count, .slow_rows = !parsed.empty(), .tail = name ? "}" : "]"};
   reply.row = [parsed, json = std::move(json), name = std::move(name)](size_t i) mutable -> Result<std::string> {
-    std::string value = json(i);
+    std::string value = TRY(json(i));
     if (!TRY(parsed.matches(value))) return "";
     return name ? wire::JsonWriter().key(name(i)).raw(value).take() : std::move(value);
   };
@@ -57,9 +57,7 @@ void send(HttpServer& http, HttpKey key, const EncodedPtr& reply, std::string he
 class Encoder::Job {
  public:
   Job(Encoder& encoder, Reply reply, Format format)
-      : encoder_(encoder), reply_(std::move(reply)), format_(format), text_(std::move(reply_.head)) {
-    out_->all_memory = encoder.memory_;
-  }
+      : encoder_(encoder), reply_(std::move(reply)), format_(format), text_(std::move(reply_.head)) {}
 
   // Encodes one slice. Returns null if more is left.
   EncodedPtr step() {
@@ -68,9 +66,10 @@ class Encoder::Job {
     if (*last || text_.size() >= kPieceBytes) add_piece(*last);
     // The data behind the rows, a filter and zlib take memory until the end.
     const size_t work = reply_.rows * 128 + kPieceBytes + (reply_.slow_rows ? 1 << 20 : 0) + wire::Gzip::kMemory;
-    const size_t memory = bytes_ + (*last ? 0 : work);
-    *encoder_.memory_ += memory - std::exchange(out_->memory, memory);
-    if (memory > kPieceBytes && *encoder_.memory_ > encoder_.max_memory_) {
+    if (!out_->memory.resize(bytes_ + (*last ? 0 : work))) {
+      if (reply_.after_write) {
+        return replace_by({Code::Unknown, "the transaction was applied, but its answer needs too much memory"});
+      }
       return replace_by({Code::Exhausted, "rate limit exceeded: large answers use too much memory; ask for less"});
     }
     if (!*last) return nullptr;
@@ -121,7 +120,7 @@ class Encoder::Job {
   size_t depth_ = 0;
   size_t bytes_ = 0;
   std::optional<wire::Gzip> gzip_;
-  const std::shared_ptr<Encoded> out_ = std::make_shared<Encoded>();
+  const std::shared_ptr<Encoded> out_ = std::make_shared<Encoded>(encoder_.memory_);
 };
 
 void Encoder::encode(Result<Reply> reply, Format format, Function<void(EncodedPtr)> done, Function<bool()> wanted) {

@@ -9,6 +9,7 @@
 #include <utility>
 #include <vector>
 
+#include "api/common/answer_memory.h"
 #include "api/common/http_server.h"
 #include "api/consul/filter.h"
 #include "env/turns.h"
@@ -47,6 +48,7 @@ struct Reply {
   Function<Result<std::string>(size_t)> row;
   bool slow_rows = false;  // a row may take a millisecond
   std::string tail;
+  bool after_write = false;  // the request was applied, so an error must not invite the client to repeat it
 };
 
 inline Reply json_reply(std::string json) { return {.head = std::move(json)}; }
@@ -59,27 +61,25 @@ inline Reply text_reply(unsigned status, std::string text) {
 Reply error_reply(const Error& error);
 
 // A JSON list of the `count` values of `json` that match `filter`. With `name`, an object with these values.
-Result<Reply> collection_reply(size_t count, std::string_view filter, Function<std::string(size_t)> json,
+Result<Reply> collection_reply(size_t count, std::string_view filter, Function<Result<std::string>(size_t)> json,
                                Function<std::string(size_t)> name = nullptr);
 
 template <class Item, class ToJson>
 Result<Reply> list_reply(std::vector<Item> items, std::string_view filter, ToJson json) {
   const size_t count = items.size();
-  return collection_reply(count, filter, [items = std::move(items), json](size_t i) { return json(items[i]); });
+  return collection_reply(count, filter,
+                          [items = std::move(items), json](size_t i) -> Result<std::string> { return json(items[i]); });
 }
 
 // A finished reply, which any number of connections share.
 struct Encoded {
-  Encoded() = default;
-  Encoded(const Encoded&) = delete;
-  ~Encoded() { *all_memory -= memory; }
+  explicit Encoded(const AnswerMemory& all) : memory(all) {}
 
   unsigned status = 200;
   std::string_view content_type;
   std::string headers;
   std::vector<Blob> pieces;
-  size_t memory = 0;                   // bytes
-  std::shared_ptr<size_t> all_memory;  // of all replies of the encoder
+  AnswerShare memory;
 };
 using EncodedPtr = std::shared_ptr<const Encoded>;
 
@@ -89,7 +89,7 @@ void send(HttpServer& http, HttpKey key, const EncodedPtr& reply, std::string he
 // Encodes replies in slices (core P4c), and bounds their memory (core P5).
 class Encoder {
  public:
-  Encoder(env::Loop& loop, size_t max_memory) : turns_(loop), max_memory_(max_memory) {}
+  Encoder(env::Loop& loop, AnswerMemory memory) : turns_(loop), memory_(std::move(memory)) {}
 
   // `done` runs within this call if the reply is short. A long reply becomes status 429 if the replies in memory exceed
   // the limit. If `wanted` returns false between two slices, the work is dropped and `done` does not run.
@@ -99,8 +99,7 @@ class Encoder {
   class Job;
 
   env::Turns turns_;
-  const size_t max_memory_;
-  const std::shared_ptr<size_t> memory_ = std::make_shared<size_t>(0);
+  const AnswerMemory memory_;
 };
 
 }  // namespace witan::api::consul

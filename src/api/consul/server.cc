@@ -1,5 +1,6 @@
 #include "api/consul/server.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 #include <vector>
@@ -58,8 +59,11 @@ class Server::Impl final : public HttpHandler {
         // Go's client keeps an idle connection for 90 s. A body above kMaxBody is read, so that the client gets the
         // error.
         http_(loop, *this,
-              {.idle = seconds(120), .max_connections = options_.max_connections, .max_body = 4 * kMaxBody}),
-        live_(loop, client, options_), encoder_(loop, options_.max_answer_bytes),
+              {.idle = seconds(120),
+               .max_connections = options_.max_connections,
+               .max_body = 4 * kMaxBody,
+               .max_input = std::min(HttpOptions().max_input, options_.answer_memory.limit() / 4)}),
+        live_(loop, client, options_), encoder_(loop, options_.answer_memory),
         committer_(loop, client, live_, rng_.fork("ids")), queries_(loop, live_, encoder_, http_, rng_.fork("jitter")),
         reaper_(loop, live_, committer_, log_), dns_(loop, live_, rng_.fork("dns")), configure_timer_(loop) {
     if (prober_) runner_.emplace(loop, live_, committer_, *prober_, rng_.fork("probes"));

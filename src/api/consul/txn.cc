@@ -153,6 +153,11 @@ class TxnPlan {
     if ((listed_ += std::ranges::distance(keys)) > kMaxTxnResults) {
       return refuse("the transaction reads more than {} keys; use ?recurse", kMaxTxnResults);
     }
+    for (const auto& [key, version] : keys) listed_bytes_ += key.size();
+    for (const std::string& key : draft_.written(prefix)) listed_bytes_ += key.size();
+    if (const size_t most = draft_.view().options().answer_memory.step_limit(); listed_bytes_ > most) {
+      return refuse("the names of the keys that the transaction reads exceed {} bytes; use ?recurse", most);
+    }
     for (const std::string& key : draft_.list(prefix)) add_entry(key, true);
     return {};
   }
@@ -234,7 +239,8 @@ class TxnPlan {
   Draft& draft_;
   const std::string root_;
   std::vector<ResultRow> results_;
-  size_t listed_ = 0;  // keys of all get-tree operations
+  size_t listed_ = 0;        // keys of all get-tree operations
+  size_t listed_bytes_ = 0;  // of their names
 };
 
 Result<std::vector<TxnOperation>> parse_txn(std::string_view json) {
@@ -275,6 +281,7 @@ Result<Reply> run_txn(const Request& request, Draft& draft) {
   reply.head = R"({"Results":[)";
   reply.tail = R"(],"Errors":null})";
   reply.rows = results.size();
+  reply.after_write = draft.has_writes();
   reply.row = [results = std::move(results), at = draft.revision()](size_t i) mutable { return results[i](*at); };
   return reply;
 }

@@ -9,6 +9,7 @@
 #include <string_view>
 #include <utility>
 
+#include "api/common/answer_memory.h"
 #include "api/etcd/errors.h"
 #include "base/chain.h"
 #include "wire/grpc.h"
@@ -51,6 +52,8 @@ class Transport {
   virtual size_t pending(CallKey call) const = 0;
   // For a unary call whose answer may be large: expires when nobody waits for the answer. nullopt for other calls.
   virtual std::optional<std::weak_ptr<const void>> wanted(CallKey /*call*/) const { return std::nullopt; }
+  // Takes the bytes of `share` until the connection has sent its output. The answer must follow in the same turn.
+  virtual void hold(CallKey /*call*/, AnswerShare& /*share*/) {}
   // Pauses or resumes on_message() of this call.
   virtual void pause_reading(CallKey call, bool paused) = 0;
   // The stream handler of an open call, null otherwise. Its type is the one that the method's `open` function creates.

@@ -31,6 +31,11 @@ wire::GrpcServerOptions session_options(const Options& options) {
           .handshake_timeout = kSpeakWithin};
 }
 
+Status above_max_answer(const Chain& message) {
+  return {wire::GrpcStatus::ResourceExhausted,
+          fmt::format("grpc: trying to send message larger than max ({} vs. {})", message.size(), kMaxAnswer)};
+}
+
 }  // namespace
 
 Connection::Connection(Service& service, ConnectionOwner& owner, uint32_t id, std::unique_ptr<env::Connection> socket)
@@ -82,6 +87,7 @@ void Connection::flush() {
   while (socket_->unsent() < kSocketHigh && session_.wants_write()) socket_->write(session_.take_output());
   in_turn_ = false;
   ended_.clear();
+  answers_.keep_unsent(backlog());
   const bool over = session_.wants_close() || (input_ended_ && session_.open_streams() == 0);
   if (over && !session_.wants_write()) begin_close();
   const bool pause = !session_.wants_read();
@@ -256,6 +262,7 @@ void Connection::answer(wire::StreamId stream, const wire::PlainAnswer& answer) 
 }
 
 void Connection::send(wire::StreamId stream, Chain&& message) {
+  if (message.size() > kMaxAnswer) return finish(stream, above_max_answer(message));
   service_.counts().bytes_sent += message.size();
   session_.send_message(stream, std::move(message));
   touched();
@@ -275,11 +282,7 @@ void Connection::finish(wire::StreamId stream, const Status& status) {
 }
 
 void Connection::reply(wire::StreamId stream, Chain&& message) {
-  if (message.size() > kMaxAnswer) {
-    return finish(
-        stream, {wire::GrpcStatus::ResourceExhausted,
-                 fmt::format("grpc: trying to send message larger than max ({} vs. {})", message.size(), kMaxAnswer)});
-  }
+  if (message.size() > kMaxAnswer) return finish(stream, above_max_answer(message));
   large_reads_.on_answer(stream, message.size());
   service_.counts().bytes_sent += message.size();
   session_.reply(stream, std::move(message));

@@ -44,6 +44,7 @@ class Connection final : private env::ConnectionHandler, private wire::GrpcHandl
   void answer(wire::StreamId stream, const wire::PlainAnswer& answer);
   size_t pending(wire::StreamId stream) const { return session_.pending_bytes(stream); }
   std::optional<std::weak_ptr<const void>> wanted(wire::StreamId stream) const { return large_reads_.wanted(stream); }
+  void hold(AnswerShare& share) { answers_.take(share); }
   void pause_reading(wire::StreamId stream, bool paused);
   StreamHandler* handler(wire::StreamId stream);
 
@@ -99,6 +100,7 @@ class Connection final : private env::ConnectionHandler, private wire::GrpcHandl
   wire::GrpcServerConnection session_;
   absl::flat_hash_map<int32_t, Call> calls_;
   LargeReads large_reads_;
+  AnswerShare answers_{service_.options().answer_memory};
   // Handlers of ended calls. They are destroyed at the end of the turn, because one of their methods may still be
   // running.
   std::vector<std::unique_ptr<StreamHandler>> ended_;

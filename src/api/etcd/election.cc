@@ -179,6 +179,7 @@ class Observe final : public StreamHandler, private ChangeSink {
   bool congested() const { return service_.transport().pending(call_) > service_.options().watch_buffer_bytes; }
 
   void send_leader(const store::KeyVersion& item, store::Revision revision) {
+    if (!service_.reserve(call_, item.key.size() + item.version->value.size())) return;
     sent_ = item.version->mod_revision;
     v3electionpb::LeaderResponse response;
     fill(*response.mutable_header(), service_.header(revision, service_.client().view().term));
@@ -241,6 +242,7 @@ void election_leader(Service& service, CallKey call, std::string_view message) {
     if (done == nullptr) return;
     const auto& result = std::get<store::RangeResult>(done->reply.result);
     if (result.items.empty()) return service.fail(call, Error::NoElectedLeader);
+    if (!service.reserve(call, result.items[0].key.size() + result.items[0].version->value.size())) return;
     v3electionpb::LeaderResponse response;
     fill(*response.mutable_header(), service.header(result.revision, done->term));
     put_kv(result.items[0], *response.mutable_kv());

@@ -131,6 +131,17 @@ void put_keys(Chain& out, char tag, std::span<const store::KeyVersion> items, bo
   for (const store::KeyVersion& item : items) put_key_value_field(out, tag, item.key, *item.version, with_values);
 }
 
+size_t memory_of_keys(std::span<const store::KeyVersion> items, bool with_values) {
+  constexpr size_t kNumbers = 32;       // with tags and lengths
+  constexpr size_t kSharedValue = 256;  // two nodes in the growing vector of a Chain
+  size_t bytes = 0;
+  for (const store::KeyVersion& item : items) {
+    const size_t value = with_values ? item.version->value.size() : 0;
+    bytes += kNumbers + item.key.size() + (value < Chain::kShareFrom ? value : kSharedValue);
+  }
+  return bytes;
+}
+
 void put_range_body(Chain& out, const store::RangeResult& result, bool keys_only, EncodedKeys* keys) {
   put_keys_or(keys, out, kRangeKeys, result.items, !keys_only);
   put_number(out, 0x18, result.more ? 1 : 0);

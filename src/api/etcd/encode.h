@@ -44,6 +44,9 @@ inline constexpr char kRangeKeys = 0x12;
 inline constexpr char kDeletedKeys = 0x1a;
 void put_keys(Chain& out, char tag, std::span<const store::KeyVersion> items, bool with_values);
 
+// Estimates the memory that put_keys() allocates. Large values are shared, and so do not count.
+size_t memory_of_keys(std::span<const store::KeyVersion> items, bool with_values);
+
 // Appends a RangeResponse without its header, which the caller must append first. If `keys` is given, it replaces the
 // keys of the result, also in the functions below.
 void put_range_body(Chain& out, const store::RangeResult& result, bool keys_only, EncodedKeys* keys = nullptr);

@@ -70,6 +70,10 @@ constexpr ErrorRow kTable[] = {
     {Error::Unmarshal, Internal, "grpc: error unmarshalling request: proto: cannot parse invalid wire-format data"},
     {Error::UnmarshalStream, Internal,
      "grpc: failed to unmarshal the received message: proto: cannot parse invalid wire-format data"},
+    // Errors that etcd does not have.
+    {Error::NoAnswerMemory, ResourceExhausted,
+     "witan: large answers use too much memory; ask for fewer keys, or try again later"},
+    {Error::AppliedWithoutAnswer, Unknown, "witan: the transaction was applied, but its answer needs too much memory"},
 };
 
 const ErrorRow& row_of(Error error) {

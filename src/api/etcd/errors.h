@@ -76,6 +76,8 @@ enum class Error : uint8_t {
   AuthNotImplemented,
   Unmarshal,
   UnmarshalStream,
+  NoAnswerMemory,
+  AppliedWithoutAnswer,
 };
 
 struct ErrorRow {

@@ -72,6 +72,8 @@ constexpr Expected kExpected[] = {
     {Error::Unmarshal, 13, "grpc: error unmarshalling request: proto: cannot parse invalid wire-format data"},
     {Error::UnmarshalStream, 13,
      "grpc: failed to unmarshal the received message: proto: cannot parse invalid wire-format data"},
+    {Error::NoAnswerMemory, 8, "witan: large answers use too much memory; ask for fewer keys, or try again later"},
+    {Error::AppliedWithoutAnswer, 2, "witan: the transaction was applied, but its answer needs too much memory"},
 };
 
 TEST(Errors, EveryRowHasEtcdsCodeAndText) {

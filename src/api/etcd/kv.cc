@@ -104,12 +104,15 @@ void kv_txn(Service& service, CallKey call, std::string_view message) {
     case TxnDecoding::TooLarge: return service.fail(call, Error::TooManyOperations);
   }
   if (const auto error = check(request, service.options().max_txn_operations)) return service.fail(call, *error);
-  const auto reply = [&service, call](node::Done& done, TxnShape&& shape) {
+  store::Txn txn = lower(request);
+  const TxnLimits limits{.range_keys = limit_ranges(txn, service.options().answer_memory),
+                         .refusal = is_read_only(request) ? Error::NoAnswerMemory : Error::AppliedWithoutAnswer};
+  const auto reply = [&service, call, limits](node::Done& done, TxnShape&& shape) {
     reply_txn(service, call, service.header(done.reply.revision, done.term),
-              std::move(std::get<store::TxnResult>(done.reply.result)), std::move(shape));
+              std::move(std::get<store::TxnResult>(done.reply.result)), std::move(shape), limits);
   };
   if (is_read_only(request)) {
-    service.client().read(lower(request), consistency_of(is_serializable(request)),
+    service.client().read(std::move(txn), consistency_of(is_serializable(request)),
                           {.wanted = service.transport().wanted(call), .placed = {}},
                           [&service, call, reply, shape = shape_of(request)](node::Answer<node::Done> answer) mutable {
                             if (service.settle(call, answer) != nullptr) reply(*answer, std::move(shape));
@@ -117,7 +120,7 @@ void kv_txn(Service& service, CallKey call, std::string_view message) {
     return;
   }
   if (too_large(service, call, message)) return;
-  service.client().propose(lower(request),
+  service.client().propose(std::move(txn),
                            [&service, call, reply, shape = shape_of(request)](node::Outcome outcome) mutable {
                              if (service.settle(call, outcome) == nullptr) return;
                              reply(std::get<node::Done>(outcome), std::move(shape));
@@ -189,6 +192,7 @@ class RangeStream final : public StreamHandler {
     const node::Done* done = service_.settle(call_, answer);
     if (done == nullptr) return;
     const auto& result = std::get<store::RangeResult>(done->reply.result);
+    if (!service_.reserve(call_, memory_of_keys(result.items, !request_.keys_only))) return;
     if (revision_.value == 0) {
       revision_ = result.revision;
       count_ = result.count;

@@ -118,6 +118,10 @@ void lease_time_to_live(Service& service, CallKey call, std::string_view message
   service.client().lease_time(store::LeaseId(request.id()), request.keys(),
                               [&service, call, id = request.id()](const node::Answer<node::LeaseTime>& answer) {
                                 if (!answer) return service.fail(call, status_of(answer.error()));
+                                size_t bytes = 0;
+                                for (const Blob& key : answer->keys) bytes += key.size();
+                                // The keys are copied to the response, to its encoding and to the output.
+                                if (!service.reserve(call, 3 * bytes)) return;
                                 etcdserverpb::LeaseTimeToLiveResponse response;
                                 fill(*response.mutable_header(), service.header());
                                 response.set_id(id);

@@ -1,7 +1,9 @@
 #include "api/etcd/long_answer.h"
 
+#include <algorithm>
 #include <memory>
 #include <optional>
+#include <span>
 #include <utility>
 #include <vector>
 
@@ -19,14 +21,23 @@ struct KeyList {
   bool with_values;
 };
 
-size_t keys_in(const store::TxnResult& result) {
-  size_t keys = 0;
-  for (const store::OperationResult& one : result.results) {
-    if (const auto* range = std::get_if<store::RangeResult>(&one.what)) keys += range->items.size();
-    if (const auto* deleted = std::get_if<store::DeleteResult>(&one.what)) keys += deleted->previous.size();
-    if (const auto* nested = std::get_if<store::TxnResult>(&one.what)) keys += keys_in(*nested);
+bool is_short(std::span<const KeyList> lists) {
+  size_t bytes = 0;
+  return std::ranges::all_of(lists, [&](const KeyList& list) {
+    return list.items->size() <= kKeysAtOnce &&
+           (bytes += memory_of_keys(*list.items, list.with_values)) <= AnswerMemory::kSmall;
+  });
+}
+
+// Lists the ranges that can return several keys.
+void list_ranges(store::Txn& txn, std::vector<store::Range*>& ranges) {
+  for (auto* branch : {&txn.success, &txn.failure}) {
+    for (store::Operation& operation : *branch) {
+      auto* const range = std::get_if<store::Range>(&operation.what);
+      if (range != nullptr && !range->range.single && !range->count_only && range->limit != 1) ranges.push_back(range);
+      if (auto* nested = std::get_if<store::Txn>(&operation.what)) list_ranges(*nested, ranges);
+    }
   }
-  return keys;
 }
 
 // Lists the keys in the order in which put_txn_body() encodes them.
@@ -50,9 +61,10 @@ class LongAnswer {
   // Encodes the reply around the encoded keys. Owns the result that `lists` point into.
   using Respond = Function<Chain(EncodedKeys&)>;
 
-  LongAnswer(Service& service, CallKey call, std::vector<KeyList> lists, Respond respond)
+  // Without `refusal`, the reply may exceed the memory for answers.
+  LongAnswer(Service& service, CallKey call, std::vector<KeyList> lists, Respond respond, std::optional<Error> refusal)
       : service_(service), call_(call), wanted_(service.transport().wanted(call)), lists_(std::move(lists)),
-        respond_(std::move(respond)) {}
+        respond_(std::move(respond)), refusal_(refusal), share_(service.options().answer_memory) {}
 
   // Encodes one piece. Returns true when the call is answered.
   bool encode_next() {
@@ -60,7 +72,13 @@ class LongAnswer {
       service_.fail(call_, {wire::GrpcStatus::Cancelled, "nobody waits for the answer any more"});
       return true;
     }
-    if (!encode_piece()) return false;
+    const bool complete = encode_piece();
+    if (!share_.resize(memory_) && refusal_) {
+      service_.fail(call_, *refusal_);
+      return true;
+    }
+    if (!complete) return false;
+    service_.transport().hold(call_, share_);
     service_.transport().reply(call_, respond_(encoded_));
     return true;
   }
@@ -78,6 +96,7 @@ class LongAnswer {
         store::KeyVersion& item = (*list.items)[next_];
         const size_t before = encoded_.back().size();
         put_keys(encoded_.back(), list.tag, {&item, 1}, list.with_values);
+        memory_ += memory_of_keys({&item, 1}, list.with_values);
         item = {};
         ++keys;
         bytes += encoded_.back().size() - before;
@@ -91,57 +110,83 @@ class LongAnswer {
   const std::optional<std::weak_ptr<const void>> wanted_;
   const std::vector<KeyList> lists_;
   Respond respond_;
+  const std::optional<Error> refusal_;
+  AnswerShare share_;
   EncodedKeys encoded_;
-  size_t list_ = 0;  // index of the list that is being encoded
-  size_t next_ = 0;  // index of its next key
+  size_t memory_ = 0;  // of encoded_
+  size_t list_ = 0;    // index of the list that is being encoded
+  size_t next_ = 0;    // index of its next key
 };
 
 // `list(result, lists)` lists the keys of the result. `respond(result, encoded)` encodes the reply.
 template <class Result, class List, class Respond>
-void answer_in_turns(Service& service, CallKey call, Result result, List list, Respond respond) {
+void answer_in_turns(Service& service, CallKey call, Result result, List list, Respond respond,
+                     std::optional<Error> refusal) {
   auto kept = std::make_unique<Result>(std::move(result));
   std::vector<KeyList> lists;
   list(*kept, lists);
   auto answer = std::make_unique<LongAnswer>(
-      service, call, std::move(lists), [kept = std::move(kept), respond = std::move(respond)](EncodedKeys& encoded) {
-        return respond(*kept, &encoded);
-      });
+      service, call, std::move(lists),
+      [kept = std::move(kept), respond = std::move(respond)](EncodedKeys& encoded) { return respond(*kept, &encoded); },
+      refusal);
   service.turns().add([answer = std::move(answer)] { return answer->encode_next(); });
 }
 
 }  // namespace
 
+size_t limit_ranges(store::Txn& txn, const AnswerMemory& memory) {
+  std::vector<store::Range*> ranges;
+  list_ranges(txn, ranges);
+  if (ranges.size() < 2) return SIZE_MAX;
+  // The factor 2 allows for the spare capacity of a vector.
+  const size_t most = std::max<size_t>(1, memory.limit() / (2 * sizeof(store::KeyVersion)) / ranges.size());
+  for (store::Range* range : ranges) {
+    if (range->limit <= 0 || std::cmp_greater(range->limit, most)) range->limit = static_cast<int64_t>(most + 1);
+  }
+  return most;
+}
+
 void reply_range(Service& service, CallKey call, const Header& header, store::RangeResult result, bool keys_only) {
   const auto respond = [header, keys_only](const store::RangeResult& range, EncodedKeys* encoded) {
     return range_response(header, range, keys_only, encoded);
   };
-  if (result.items.size() <= kKeysAtOnce) return service.transport().reply(call, respond(result, nullptr));
+  const KeyList keys{&result.items, kRangeKeys, !keys_only};
+  if (is_short({&keys, 1})) return service.transport().reply(call, respond(result, nullptr));
   const auto list = [keys_only](store::RangeResult& range, std::vector<KeyList>& lists) {
     lists.push_back({&range.items, kRangeKeys, !keys_only});
   };
-  answer_in_turns(service, call, std::move(result), list, respond);
+  answer_in_turns(service, call, std::move(result), list, respond, Error::NoAnswerMemory);
 }
 
 void reply_delete(Service& service, CallKey call, const Header& header, store::DeleteResult result) {
   const auto respond = [header](const store::DeleteResult& deleted, EncodedKeys* encoded) {
     return delete_response(header, deleted, encoded);
   };
-  if (result.previous.size() <= kKeysAtOnce) return service.transport().reply(call, respond(result, nullptr));
+  const KeyList keys{&result.previous, kDeletedKeys, true};
+  if (is_short({&keys, 1})) return service.transport().reply(call, respond(result, nullptr));
   const auto list = [](store::DeleteResult& deleted, std::vector<KeyList>& lists) {
     lists.push_back({&deleted.previous, kDeletedKeys, true});
   };
-  answer_in_turns(service, call, std::move(result), list, respond);
+  answer_in_turns(service, call, std::move(result), list, respond, std::nullopt);
 }
 
-void reply_txn(Service& service, CallKey call, const Header& header, store::TxnResult result, TxnShape shape) {
-  if (keys_in(result) <= kKeysAtOnce) return service.transport().reply(call, txn_response(header, result, shape));
+void reply_txn(Service& service, CallKey call, const Header& header, store::TxnResult result, TxnShape shape,
+               TxnLimits limits) {
+  std::vector<KeyList> lists;
+  list_keys(result, shape, lists);
+  const auto is_cut = [&](const KeyList& list) {
+    return list.tag == kRangeKeys && list.items->size() > limits.range_keys;
+  };
+  if (std::ranges::any_of(lists, is_cut)) return service.fail(call, limits.refusal);
+  if (is_short(lists)) return service.transport().reply(call, txn_response(header, result, shape));
   const auto kept = std::make_shared<const TxnShape>(std::move(shape));
   answer_in_turns(
       service, call, std::move(result),
       [kept](store::TxnResult& txn, std::vector<KeyList>& found) { list_keys(txn, *kept, found); },
       [header, kept](const store::TxnResult& txn, EncodedKeys* encoded) {
         return txn_response(header, txn, *kept, encoded);
-      });
+      },
+      limits.refusal);
 }
 
 }  // namespace witan::api::etcd

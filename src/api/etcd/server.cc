@@ -60,6 +60,9 @@ std::optional<std::weak_ptr<const void>> Server::wanted(CallKey call) const {
   const Connection* c = find(call);
   return c == nullptr ? std::nullopt : c->wanted(call.stream);
 }
+void Server::hold(CallKey call, AnswerShare& share) {
+  if (Connection* c = find(call)) c->hold(share);
+}
 void Server::pause_reading(CallKey call, bool paused) {
   if (Connection* c = find(call)) c->pause_reading(call.stream, paused);
 }

@@ -47,6 +47,7 @@ class Server final : public FrontEnd, public Transport, public node::ChangeListe
   void answer(CallKey call, const wire::PlainAnswer& answer) override;
   size_t pending(CallKey call) const override;
   std::optional<std::weak_ptr<const void>> wanted(CallKey call) const override;
+  void hold(CallKey call, AnswerShare& share) override;
   void pause_reading(CallKey call, bool paused) override;
   StreamHandler* handler(CallKey call) override;
 

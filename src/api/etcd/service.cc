@@ -31,6 +31,14 @@ void Service::send(CallKey call, const google::protobuf::MessageLite& message) {
   transport_.send(call, std::move(bytes));
 }
 
+bool Service::reserve(CallKey call, size_t bytes) {
+  if (bytes <= AnswerMemory::kSmall) return true;
+  AnswerShare share(options_.answer_memory);
+  const bool fits = share.resize(bytes);
+  fits ? transport_.hold(call, share) : fail(call, Error::NoAnswerMemory);
+  return fits;
+}
+
 bool Service::parse(CallKey call, std::string_view message, google::protobuf::MessageLite& out) {
   if (parse_into(message, out)) return true;
   fail(call, Error::Unmarshal);

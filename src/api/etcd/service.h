@@ -55,6 +55,10 @@ class Service {
   void reply(CallKey call, const google::protobuf::MessageLite& message);
   void send(CallKey call, const google::protobuf::MessageLite& message);
 
+  // Reserves the memory of a message that is sent in this turn. Without enough memory, fails the call and returns
+  // false.
+  bool reserve(CallKey call, size_t bytes);
+
   // Parses `message` into `out`. If `message` is malformed, fails the call and returns false.
   bool parse(CallKey call, std::string_view message, google::protobuf::MessageLite& out);
   // The same for streams, because gRPC-Go has another error text for them.

@@ -85,6 +85,7 @@ void Connection::flush() {
   if (input_ended_ && is_idle()) close("the client has closed its side");
   if (replies_.closed()) close(replies_.close_reason());
   if (Chain out = replies_.take_output(); !out.empty()) socket_->write(std::move(out));
+  replies_.release_sent();
   if (stage_ != Stage::Closing) return update_reading();
   if (!std::exchange(flushed_, true)) socket_->close_after_flush();
 }

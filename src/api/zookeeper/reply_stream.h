@@ -63,6 +63,10 @@ class ReplyStream {
   // Bytes of replies and events that the client has not received yet.
   size_t unsent() const { return socket_.unsent() + out_.size() + queue_.held(); }
 
+  // Takes the bytes of `share` until the output is sent. The reply must follow in the same turn.
+  void hold(AnswerShare& share) { answers_.take(share); }
+  void release_sent() { answers_.keep_unsent(unsent()); }
+
   // ---- the end
   // No request begins any more. Earlier requests are still answered.
   void end() { ended_ = true; }
@@ -83,6 +87,7 @@ class ReplyStream {
   ConnectionStatistics& statistics_;
   AnswerQueue queue_;
   Chain out_;
+  AnswerShare answers_{context_.options.answer_memory};
   bool ended_ = false;
   bool closed_ = false;
   std::string_view close_reason_;

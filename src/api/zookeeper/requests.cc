@@ -231,27 +231,38 @@ void Requests::on_read(Number number, node::Answer<node::Done> answer) {
     context_.log.warn("closing the connection of {}: the reply to a multiRead would be too large", replies_.remote());
     return replies_.cut(number);
   }
+  std::unique_ptr<AnswerShare> share;
+  if (const size_t memory = memory_of_reply(*result); is_long || memory > AnswerMemory::kSmall) {
+    share = std::make_unique<AnswerShare>(context_.options.answer_memory);
+    if (!share->resize(memory)) {
+      context_.log.warn("closing the connection of {}: a reply of {} bytes does not fit into the memory for answers",
+                        replies_.remote(), memory);
+      return replies_.cut(number);
+    }
+  }
   for (const size_t config : slot->configs) context_.config.znode().show(result->items.at(config));
-  if (is_long) return answer_in_slices(number, std::move(*result));
+  if (is_long) return answer_in_slices(number, std::move(*result), std::move(share));
+  if (share) replies_.hold(*share);
   const OpCode op = slot->form.op;
   if (slot->watch && sets_watch(op, result->items.at(0).reason) && !watch(slot->path, kind_of_read(op))) return;
   replies_.reply(number, encode_read_result(replies_.header_of(*slot), slot->form, *result, context_.root));
 }
 
-void Requests::answer_in_slices(Number number, store::ZnodeReadsResult result) {
+void Requests::answer_in_slices(Number number, store::ZnodeReadsResult result, std::unique_ptr<AnswerShare> share) {
   if (!replies_.waiting(number)->placed) on_placed(number);
   auto answer = std::make_unique<LongResult>(replies_.waiting(number)->form, std::move(result), context_.root);
-  context_.turns.add([this, alive = guard_.watch(), number, answer = std::move(answer)] {
-    return alive.expired() || answer_slice(number, *answer);
+  context_.turns.add([this, alive = guard_.watch(), number, answer = std::move(answer), share = std::move(share)] {
+    return alive.expired() || answer_slice(number, *answer, *share);
   });
 }
 
 // Returns true when the request is answered.
-bool Requests::answer_slice(Number number, LongResult& result) {
+bool Requests::answer_slice(Number number, LongResult& result, AnswerShare& share) {
   const Slot* slot = replies_.waiting(number);
   if (slot == nullptr) return true;
   if (!result.encode_slice()) return false;
   budget_.answered(result.result_bytes());
+  replies_.hold(share);
   const ReplyHeader header = replies_.header_of(*slot);
   EncodedReply encoded{.zxid = header.zxid};
   encode_reply(encoded.packet, header, result.take_body());

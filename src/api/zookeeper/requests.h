@@ -63,8 +63,8 @@ class Requests {
   void on_placed(Number number);
   void on_read(Number number, node::Answer<node::Done> answer);
   bool admit_parts(Number number, size_t parts);
-  void answer_in_slices(Number number, store::ZnodeReadsResult result);
-  bool answer_slice(Number number, LongResult& result);
+  void answer_in_slices(Number number, store::ZnodeReadsResult result, std::unique_ptr<AnswerShare> share);
+  bool answer_slice(Number number, LongResult& result, AnswerShare& share);
 
   // ---- other requests
   void handle(Number number, const MultiRequest& request);

@@ -190,6 +190,15 @@ EncodedReply encode_read_result(const ReplyHeader& header, const ReplyForm& form
   }
 }
 
+size_t memory_of_reply(const store::ZnodeReadsResult& result) {
+  size_t bytes = result.bytes;
+  for (const ReadItem& item : result.items) {
+    bytes += sizeof(item) + item.acl.size();
+    if (item.value.size() >= Chain::kShareFrom) bytes -= item.value.size();
+  }
+  return bytes;
+}
+
 bool sets_watch(OpCode op, store::Reason reason) {
   return reason == store::Reason::None || (op == OpCode::Exists && reason == store::Reason::ZnodeNotFound);
 }

@@ -43,6 +43,9 @@ EncodedReply encode_write_result(const ReplyHeader& header, const ReplyForm& for
 EncodedReply encode_read_result(const ReplyHeader& header, const ReplyForm& form, const store::ZnodeReadsResult& result,
                                 const Root& root);
 
+// Estimates the memory of the reply to reads. Large values are shared, and so do not count.
+size_t memory_of_reply(const store::ZnodeReadsResult& result);
+
 // Whether a read with this result sets its watch. exists() also watches a znode that does not exist.
 bool sets_watch(OpCode op, store::Reason reason);
 
