@@ -171,7 +171,6 @@ def test_probe_of_the_cluster_decides_what_the_library_picks(server, program):
 
 
 def test_services_shows_health_and_checker(server, program):
-    ctl(server, "put", f"/witan/checkers/{server.name}", server.name)  # saves the wait for the member's own write
     with running(*program, "sick", 1, "probe"):
         eventually(lambda: f"critical (tcp by {server.name}), passing (set by a client)" in services(server).stdout)
         instance = json.loads(services(server, "SICK", "--json").stdout)

@@ -50,6 +50,26 @@ TEST(Reaping, SilentTtlCheckEndsItsSessionsAndThenItsInstance) {
   EXPECT_EQ(member.call("GET health/service/w").body(), "[]");
 }
 
+TEST(Reaping, NonsenseInTheKeysOfMembersHidesNothingElse) {
+  TestMember member;
+  member.call("PUT kv/k", "v");
+  const std::string id = member.session("{}");
+  const auto state = [&] {
+    return std::string(member.call("GET kv/k").body()).append(member.call("GET session/list").body());
+  };
+  const std::string before = state();
+  for (const std::string& value : wire::Texts{"\xff", "{", "[1]", std::string(10'000, '['),
+                                              std::string(70'000, ' ') + "{}", R"({"name":1,"flags":"x"})"}) {
+    for (const char* key : {"sessions/x", "sessions/", "kv/consul/k", "kv/consul/none", "kv", "heartbeats/a/up",
+                            "heartbeats/", "lock-delays/consul/k", "lock-delays", "checkers/x", "ca-root"}) {
+      member.put(std::string("/witan/") + key, value);
+    }
+    EXPECT_EQ(state(), before);
+    EXPECT_THAT(member.call("GET connect/ca/roots").body(), HasSubstr("/witan/ca-root has no certificate"));
+  }
+  EXPECT_EQ(member.call("PUT kv/k?acquire=" + id).body(), "true");
+}
+
 TEST(Reaping, FollowerActsIfTheLeaderDoesNot) {
   TestMember member;
   member.client.set_view({.leader = MemberId(8)});

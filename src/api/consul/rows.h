@@ -6,16 +6,14 @@
 #include <string>
 #include <string_view>
 
+#include "api/common/member_keys.h"
 #include "base/time.h"
 #include "registry/records.h"
 
 namespace witan::api::consul {
 
-inline constexpr std::string_view kAttributes = "/witan/kv";
-inline constexpr std::string_view kLockDelays = "/witan/lock-delays";
-inline constexpr std::string_view kSessions = "/witan/sessions/";
-inline constexpr std::string_view kHeartbeats = "/witan/heartbeats/";
-inline constexpr std::string_view kCaRoot = "/witan/ca-root";
+static_assert(!client_may_write(registry::kCheckers));
+
 inline constexpr Duration kMaxLockDelay = seconds(60);
 inline constexpr size_t kMaxSessionChecks = 64;
 
@@ -63,7 +61,7 @@ struct Attributes {
 
 std::string encode(const Session& session);
 std::string encode(const Attributes& attributes);
-// Any client can overwrite these keys. An unreadable session is null, and unreadable attributes have their defaults.
+// Stored values can be invalid. An unreadable session is null, and unreadable attributes have their defaults.
 SessionPtr decode_session(registry::Source source, std::string_view value);
 Attributes decode_attributes(std::string_view value);
 

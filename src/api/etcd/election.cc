@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "api/common/member_keys.h"
 #include "api/etcd/handlers.h"
 #include "api/etcd/queue_call.h"
 #include "proto/etcd/election.pb.h"
@@ -223,6 +224,7 @@ void election_proclaim(Service& service, CallKey call, std::string_view message)
   v3electionpb::ProclaimRequest request;
   if (!service.parse(call, message, request)) return;
   if (!request.has_leader()) return service.fail(call, Error::MissingLeaderKey);
+  if (!client_may_write(request.leader().key())) return service.fail(call, Error::MemberKey);
   const int64_t lease = request.leader().lease();
   with_session(service, lease,
                [&service, call, request = std::move(request)](const std::expected<int64_t, Status>& session) {
@@ -259,6 +261,7 @@ void election_resign(Service& service, CallKey call, std::string_view message) {
   if (!service.parse(call, message, request)) return;
   if (!request.has_leader()) return service.fail(call, Error::MissingLeaderKey);
   if (request.leader().key().empty()) return service.fail(call, without_code(status_of(Error::EmptyKey)));
+  if (!client_may_delete(request.leader().key())) return service.fail(call, Error::MemberKey);
   resign(service, call, request.leader());
 }
 

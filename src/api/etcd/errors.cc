@@ -74,6 +74,8 @@ constexpr ErrorRow kTable[] = {
     {Error::NoAnswerMemory, ResourceExhausted,
      "witan: large answers use too much memory; ask for fewer keys, or try again later"},
     {Error::AppliedWithoutAnswer, Unknown, "witan: the transaction was applied, but its answer needs too much memory"},
+    {Error::MemberKey, PermissionDenied,
+     "witan: the request changes a key below /witan/ that only members write; use Consul's API"},
 };
 
 const ErrorRow& row_of(Error error) {

@@ -78,6 +78,7 @@ enum class Error : uint8_t {
   UnmarshalStream,
   NoAnswerMemory,
   AppliedWithoutAnswer,
+  MemberKey,
 };
 
 struct ErrorRow {

@@ -74,6 +74,7 @@ constexpr Expected kExpected[] = {
      "grpc: failed to unmarshal the received message: proto: cannot parse invalid wire-format data"},
     {Error::NoAnswerMemory, 8, "witan: large answers use too much memory; ask for fewer keys, or try again later"},
     {Error::AppliedWithoutAnswer, 2, "witan: the transaction was applied, but its answer needs too much memory"},
+    {Error::MemberKey, 7, "witan: the request changes a key below /witan/ that only members write; use Consul's API"},
 };
 
 TEST(Errors, EveryRowHasEtcdsCodeAndText) {

@@ -5,6 +5,7 @@
 #include <string>
 #include <utility>
 
+#include "api/etcd/delete_guard.h"
 #include "api/etcd/encode.h"
 #include "api/etcd/handlers.h"
 #include "api/etcd/long_answer.h"
@@ -87,9 +88,7 @@ void kv_put(Service& service, CallKey call, std::string_view message) {
 void kv_delete_range(Service& service, CallKey call, std::string_view message) {
   DeleteRequest request;
   if (!accept(service, call, message, request) || too_large(service, call, message)) return;
-  service.client().propose(lower(request), [&service, call](node::Outcome outcome) {
-    if (service.settle(call, outcome) == nullptr) return;
-    auto& done = std::get<node::Done>(outcome);
+  propose_guarded(service, call, {lower(request)}, [&service, call](node::Done& done) {
     reply_delete(service, call, service.header(done.reply.revision, done.term),
                  std::move(std::get<store::DeleteResult>(done.reply.result)));
   });
@@ -120,11 +119,8 @@ void kv_txn(Service& service, CallKey call, std::string_view message) {
     return;
   }
   if (too_large(service, call, message)) return;
-  service.client().propose(std::move(txn),
-                           [&service, call, reply, shape = shape_of(request)](node::Outcome outcome) mutable {
-                             if (service.settle(call, outcome) == nullptr) return;
-                             reply(std::get<node::Done>(outcome), std::move(shape));
-                           });
+  propose_guarded(service, call, {std::move(txn)},
+                  [reply, shape = shape_of(request)](node::Done& done) mutable { reply(done, std::move(shape)); });
 }
 
 void kv_compact(Service& service, CallKey call, std::string_view message) {

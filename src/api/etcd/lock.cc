@@ -1,6 +1,7 @@
 // v3lockpb.Lock. In etcd: server/etcdserver/api/v3lock/lock.go on top of client/v3/concurrency/mutex.go.
 #include <string>
 
+#include "api/common/member_keys.h"
 #include "api/etcd/handlers.h"
 #include "api/etcd/lower.h"
 #include "api/etcd/queue_call.h"
@@ -52,6 +53,7 @@ void lock_unlock(Service& service, CallKey call, std::string_view message) {
   v3lockpb::UnlockRequest request;
   if (!service.parse(call, message, request)) return;
   if (request.key().empty()) return service.fail(call, without_code(status_of(Error::EmptyKey)));
+  if (!client_may_delete(request.key())) return service.fail(call, Error::MemberKey);
   const store::DeleteRange body{.range = {.begin = request.key(), .single = true}};
   service.client().propose(body, [&service, call](const node::Outcome& outcome) {
     const node::Done* done = settle_without_code(service, call, outcome);

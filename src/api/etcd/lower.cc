@@ -1,4 +1,5 @@
 #include "api/etcd/lower.h"
+#include "api/common/member_keys.h"
 
 #include <algorithm>
 #include <limits>
@@ -225,11 +226,13 @@ std::optional<Error> check(const PutRequest& request) {
   if (request.key.empty()) return Error::EmptyKey;
   if (request.ignore_value && !request.value.empty()) return Error::ValueProvided;
   if (request.ignore_lease && request.lease != 0) return Error::LeaseProvided;
+  if (!client_may_write(request.key)) return Error::MemberKey;
   return std::nullopt;
 }
 
 std::optional<Error> check(const DeleteRequest& request) {
   if (request.key.empty()) return Error::EmptyKey;
+  if (request.range_end.empty() && !client_may_delete(request.key)) return Error::MemberKey;
   return std::nullopt;
 }
 

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "api/common/member_keys.h"
 #include "base/planted.h"
 
 namespace witan::api::etcd {
@@ -70,6 +71,7 @@ void QueueCall::leave(const Status& status) {
 
 void QueueCall::enter(std::string_view name, int64_t lease, std::string value) {
   prefix_ = Prefix(queue_prefix(name));
+  if (!client_may_write(prefix_.text())) return service_.fail(call_, Error::MemberKey);
   with_session(service_, lease,
                [&service = service_, call = call_, value = std::move(value)](std::expected<int64_t, Status> session) {
                  auto* self = static_cast<QueueCall*>(service.transport().handler(call));

@@ -4,6 +4,7 @@
 #include <utility>
 #include <variant>
 
+#include "api/common/member_keys.h"
 #include "api/zookeeper/codes.h"
 #include "api/zookeeper/path.h"
 #include "store/acl.h"
@@ -25,7 +26,9 @@ store::ZnodeOperation Lowering::lower(const CreateRequest& request) {
   if (!kind || !parent_path(request.path)) return refuse(store::Reason::BadArguments);
   std::optional<std::string> acl = identities_.lower_acl(request.acl, auth_room_);
   if (!acl) return refuse(store::Reason::InvalidAcl);
-  return {.what = store::CreateZnode{.path = path(request.path),
+  const std::string_view key = path(request.path);
+  if (!client_may_write(key)) return refuse(store::Reason::PermissionDenied);
+  return {.what = store::CreateZnode{.path = key,
                                      .value = request.data.value_or(std::string_view()),
                                      .null_value = !request.data.has_value(),
                                      .acl = texts_.emplace_back(std::move(*acl)),
@@ -39,11 +42,15 @@ store::ZnodeOperation Lowering::lower(const CreateRequest& request) {
 
 store::ZnodeOperation Lowering::lower(const DeleteRequest& request) {
   if (request.path == "/") return refuse(store::Reason::BadArguments);
-  return {.what = store::DeleteZnode{.path = path(request.path), .expected = request.version}};
+  const std::string_view key = path(request.path);
+  if (!client_may_delete(key)) return refuse(store::Reason::PermissionDenied);
+  return {.what = store::DeleteZnode{.path = key, .expected = request.version}};
 }
 
 store::ZnodeOperation Lowering::lower(const SetDataRequest& request) {
-  return {.what = store::SetZnode{.path = path(request.path),
+  const std::string_view key = path(request.path);
+  if (!client_may_write(key)) return refuse(store::Reason::PermissionDenied);
+  return {.what = store::SetZnode{.path = key,
                                   .value = request.data.value_or(std::string_view()),
                                   .null_value = !request.data.has_value(),
                                   .expected = request.version}};
@@ -53,8 +60,10 @@ store::ZnodeOperation Lowering::lower(const SetAclRequest& request) {
   if (!is_legal_path(request.path)) return refuse(store::Reason::BadArguments);  // checked before the ACL
   std::optional<std::string> acl = identities_.lower_acl(request.acl, auth_room_);
   if (!acl) return refuse(store::Reason::InvalidAcl);
+  const std::string_view key = path(request.path);
+  if (!client_may_write(key)) return refuse(store::Reason::PermissionDenied);
   return {.what = store::SetZnodeAcl{
-              .path = path(request.path), .acl = texts_.emplace_back(std::move(*acl)), .expected = request.version}};
+              .path = key, .acl = texts_.emplace_back(std::move(*acl)), .expected = request.version}};
 }
 
 store::ZnodeOperation Lowering::lower(const CheckRequest& request) {

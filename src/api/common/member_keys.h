@@ -1,0 +1,26 @@
+// The keys that only members write (docs/formats/registry.md). The APIs of etcd and ZooKeeper apply these rules before
+// they propose a command. Consul's KV API needs no rule, because its root cannot overlap "/witan/".
+#pragma once
+
+#include <string_view>
+
+namespace witan::api {
+
+// The whole key of a KV entry follows these two prefixes, and need not begin with '/'.
+inline constexpr std::string_view kAttributes = "/witan/kv";
+inline constexpr std::string_view kLockDelays = "/witan/lock-delays";
+inline constexpr std::string_view kSessions = "/witan/sessions/";
+inline constexpr std::string_view kHeartbeats = "/witan/heartbeats/";
+inline constexpr std::string_view kCaRoot = "/witan/ca-root";
+
+// False for the state of Consul's locks. The other keys of members are written again or make a check critical.
+constexpr bool client_may_delete(std::string_view key) {
+  return !key.starts_with(kAttributes) && !key.starts_with(kLockDelays) && !key.starts_with(kSessions);
+}
+
+constexpr bool client_may_write(std::string_view key) {
+  return client_may_delete(key) && !key.starts_with(kHeartbeats) && !key.starts_with("/witan/checkers/") &&
+         key != kCaRoot;
+}
+
+}  // namespace witan::api
