@@ -9,11 +9,12 @@
 #include "api/consul/testing/test_member.h"
 #include "base/check.h"
 #include "wire/json.h"
+#include "wire/testing/expand.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace witan;
   api::consul::testing::TestMember member({.max_topics = 8});
-  std::vector<std::string> lines = absl::StrSplit(std::string(data, data + size), '\n');
+  std::vector<std::string> lines = absl::StrSplit(wire::testing::expand(std::string(data, data + size), 3 << 20), '\n');
   if (lines.size() > 32) lines.resize(32);
   for (const std::string& line : lines) {
     std::vector<std::string> words = absl::StrSplit(line, absl::MaxSplits(' ', 2));

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include <fmt/format.h>
 #define HAVE_STDBOOL_H 1  // otherwise ldns defines `bool` as a macro
@@ -12,6 +13,7 @@
 
 #include "api/consul/dns_resolver.h"
 #include "base/check.h"
+#include "wire/testing/expand.h"
 
 namespace witan::api::consul {
 namespace {
@@ -57,8 +59,11 @@ void check_response(std::string_view message, DnsTransport transport) {
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using witan::api::consul::DnsTransport;
+  const std::string message = witan::wire::testing::expand({reinterpret_cast<const char*>(data), size}, 64 << 10);
+  // A buffer of the exact size, so that a read beyond it is detected.
+  const std::vector<char> exact(message.begin(), message.end());
   for (const DnsTransport transport : {DnsTransport::Udp, DnsTransport::Tcp}) {
-    witan::api::consul::check_response({reinterpret_cast<const char*>(data), size}, transport);
+    witan::api::consul::check_response({exact.data(), exact.size()}, transport);
   }
   return 0;
 }

@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
+#include <string>
 #include <string_view>
 #include <vector>
 
@@ -11,6 +12,7 @@
 #include "api/etcd/testing/test_api.h"
 #include "base/check.h"
 #include "base/fuzz_input.h"
+#include "wire/testing/expand.h"
 
 namespace witan::api::etcd {
 namespace {
@@ -41,6 +43,7 @@ class Program {
     return options;
   }
 
+  std::string message() { return wire::testing::expand(input_.bytes(input_.byte()), 160 << 10); }
   CallKey some_call() { return calls_[input_.byte() % calls_.size()]; }
 
   void step() {
@@ -48,10 +51,10 @@ class Program {
     if (what < 100 || calls_.empty()) {
       const auto all = methods();
       calls_.push_back(api_.transport.open(all[input_.byte() % all.size()].path));
-      return api_.transport.message(calls_.back(), input_.bytes(input_.byte()));
+      return api_.transport.message(calls_.back(), message());
     }
     switch (what % 9) {
-      case 0: return api_.transport.message(some_call(), input_.bytes(input_.byte()));
+      case 0: return api_.transport.message(some_call(), message());
       case 1: return api_.transport.half_close(some_call());
       case 2: return api_.transport.cancel(some_call());
       case 3: api_.transport.take(some_call()); return;

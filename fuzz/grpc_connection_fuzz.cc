@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "wire/grpc_server.h"
+#include "wire/testing/expand.h"
 
 namespace witan::wire {
 namespace {
@@ -119,6 +120,7 @@ void run(uint8_t mode, std::string_view bytes) {
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (size == 0) return 0;
-  witan::wire::run(data[0], std::string_view(reinterpret_cast<const char*>(data) + 1, size - 1));
+  witan::wire::run(data[0], witan::wire::testing::expand(
+                                std::string_view(reinterpret_cast<const char*>(data) + 1, size - 1), 160 << 10));
   return 0;
 }

@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "wire/http1_client.h"
+#include "wire/testing/expand.h"
 
 namespace witan::wire {
 namespace {
@@ -41,6 +42,8 @@ void run(uint8_t choice, std::string_view input) {
 }  // namespace witan::wire
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
-  if (size > 0) witan::wire::run(data[0], {reinterpret_cast<const char*>(data) + 1, size - 1});
+  if (size > 0)
+    witan::wire::run(data[0],
+                     witan::wire::testing::expand({reinterpret_cast<const char*>(data) + 1, size - 1}, 160 << 10));
   return 0;
 }

@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "wire/http1.h"
+#include "wire/testing/expand.h"
 
 namespace witan::wire {
 namespace {
@@ -58,6 +59,6 @@ void run(size_t step, std::string_view input) {
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (size < 2) return 0;
   const std::string_view rest(reinterpret_cast<const char*>(data) + 1, size - 1);
-  witan::wire::run(1 + data[0] % 64, rest);
+  witan::wire::run(1 + data[0] % 64, witan::wire::testing::expand(rest, 160 << 10));
   return 0;
 }

@@ -15,6 +15,7 @@
 #include "api/zookeeper/testing/test_client.h"
 #include "base/check.h"
 #include "base/fuzz_input.h"
+#include "wire/testing/expand.h"
 
 namespace witan::api::zookeeper {
 namespace {
@@ -131,8 +132,8 @@ class Program {
     const uint8_t what = input_.byte();
     if (peers_.empty()) return connect();
     // Most actions send bytes, either raw or as a packet with its length.
-    if (what < 100) return send(testing::with_length(input_.bytes(what)));
-    if (what < 140) return send(std::string(input_.bytes(what - 100)));
+    if (what < 100) return send(testing::with_length(wire::testing::expand(input_.bytes(what), 8 << 10)));
+    if (what < 140) return send(wire::testing::expand(input_.bytes(what - 100), 8 << 10));
     switch (what % 12) {
       case 0: return connect();
       case 1: return some_client().disconnect();

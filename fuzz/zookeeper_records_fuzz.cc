@@ -11,6 +11,7 @@
 #include "api/zookeeper/request_codec.h"
 #include "api/zookeeper/testing/client_codec.h"
 #include "base/check.h"
+#include "wire/testing/expand.h"
 #include "wire/zookeeper_frames.h"
 
 namespace witan::api::zookeeper {
@@ -77,6 +78,6 @@ void run(size_t step, std::string_view input) {
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   if (size < 2) return 0;
   const std::string_view rest(reinterpret_cast<const char*>(data) + 1, size - 1);
-  witan::api::zookeeper::run(1 + data[0] % 64, rest);
+  witan::api::zookeeper::run(1 + data[0] % 64, witan::wire::testing::expand(rest, 16 << 10));
   return 0;
 }

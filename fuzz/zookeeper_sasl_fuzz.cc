@@ -9,6 +9,7 @@
 #include "api/zookeeper/digest_md5.h"
 #include "api/zookeeper/testing/digest_client.h"
 #include "base/check.h"
+#include "wire/testing/expand.h"
 
 namespace witan::api::zookeeper {
 namespace {
@@ -67,6 +68,6 @@ void run(std::string_view input) {
 }  // namespace witan::api::zookeeper
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
-  witan::api::zookeeper::run({reinterpret_cast<const char*>(data), size});
+  witan::api::zookeeper::run(witan::wire::testing::expand({reinterpret_cast<const char*>(data), size}, 16 << 10));
   return 0;
 }
