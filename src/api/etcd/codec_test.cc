@@ -263,6 +263,9 @@ TEST(Codec, ATransactionThatTheStoreCannotDecodeIsRefused) {
   txn.add_success();
   TxnRequest more;
   EXPECT_EQ(decode(txn.SerializeAsString(), more, scratch), TxnDecoding::TooLarge);
+  // The first operation is in pieces. The limit must be found before protobuf rejects the last byte.
+  const std::string in_pieces = std::string("\x12\x04\x0a\x00\x0a\x00", 6) + txn.SerializeAsString() + '\xff';
+  EXPECT_EQ(decode(in_pieces, more, scratch), TxnDecoding::TooLarge);
 }
 
 // ---- responses ----------------------------------------------------------------------------------
