@@ -100,6 +100,12 @@ def test_identities_do_not_multiply_without_a_limit(server):
         assert session.error(zk.auth("digest", b"u" * 1025 + b":secret")) == zk.AUTH_FAILED
 
 
+def test_patterns_are_refused_before_they_expand(server):
+    for part in ("a{0,1000}", r"\pL", r"\PL"):
+        assert "too many repetitions" in server.get(f"/v1/catalog/nodes?filter=Node+matches+`{part * 800}`").text
+    assert server.get(r"/v1/catalog/nodes?filter=Node+matches+`\pL{1,2}`").json
+
+
 def test_consul_refuses_answers_above_the_memory_limit(server, etcd):
     for i in range(8):
         etcd.put(b"/consul/values/%d" % i, b"x" * 500_000)

@@ -34,6 +34,7 @@ using Term = FilterExpression::Kind;
 
 constexpr size_t kMaxTerms = 256;
 constexpr size_t kMaxPatterns = 16;
+constexpr size_t kMaxExpansions = 64;  // counted repetitions and Unicode classes of all patterns
 constexpr int64_t kMaxPatternMemory = 128 << 10;
 constexpr size_t kMaxFilterSteps = 50'000;  // for one result; about a millisecond
 
@@ -176,6 +177,13 @@ class FilterParser {
   }
 
   std::unique_ptr<const RE2> pattern(const std::string& text) {
+    // RE2 expands "a{0,1000}" and "\pL" to up to 130 KiB each before it applies its memory limit.
+    for (const std::string_view start : {"{", "\\p", "\\P"}) {
+      for (size_t at = text.find(start); at != text.npos; at = text.find(start, at + 1)) ++expansions_;
+    }
+    if (!require(expansions_ <= kMaxExpansions, "the expression has too many repetitions and Unicode classes")) {
+      return nullptr;
+    }
     RE2::Options options(RE2::Quiet);
     options.set_max_mem(kMaxPatternMemory);
     auto compiled = std::make_unique<const RE2>(text, options);
@@ -188,6 +196,7 @@ class FilterParser {
   const size_t size_;
   size_t terms_ = 0;
   size_t patterns_ = 0;
+  size_t expansions_ = 0;
   std::string error_;
 };
 
