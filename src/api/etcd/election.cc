@@ -4,6 +4,7 @@
 #include <string>
 #include <utility>
 
+#include "api/common/member_keys.h"
 #include "api/etcd/handlers.h"
 #include "api/etcd/queue_call.h"
 #include "proto/etcd/election.pb.h"
@@ -36,9 +37,13 @@ class Campaign final : public QueueCall {
   using QueueCall::QueueCall;
 
   void on_message(std::string_view message) override {
-    if (started_ || !service().parse(call(), message, request_)) return;
+    v3electionpb::CampaignRequest request;
+    if (started_ || !service().parse(call(), message, request)) return;
+    // Unknown fields are not kept while the call waits, because protobuf needs many times their size.
+    request_.set_name(request.name());
+    request_.set_value(request.value());
     started_ = true;
-    enter(request_.name(), request_.lease(), request_.value());
+    enter(request_.name(), request.lease(), request_.value());
   }
 
  private:
@@ -175,6 +180,7 @@ class Observe final : public StreamHandler, private ChangeSink {
   bool congested() const { return service_.transport().pending(call_) > service_.options().watch_buffer_bytes; }
 
   void send_leader(const store::KeyVersion& item, store::Revision revision) {
+    if (!service_.reserve(call_, item.key.size() + item.version->value.size())) return;
     sent_ = item.version->mod_revision;
     v3electionpb::LeaderResponse response;
     fill(*response.mutable_header(), service_.header(revision, service_.client().view().term));
@@ -218,6 +224,7 @@ void election_proclaim(Service& service, CallKey call, std::string_view message)
   v3electionpb::ProclaimRequest request;
   if (!service.parse(call, message, request)) return;
   if (!request.has_leader()) return service.fail(call, Error::MissingLeaderKey);
+  if (!client_may_write(request.leader().key())) return service.fail(call, Error::MemberKey);
   const int64_t lease = request.leader().lease();
   with_session(service, lease,
                [&service, call, request = std::move(request)](const std::expected<int64_t, Status>& session) {
@@ -237,6 +244,7 @@ void election_leader(Service& service, CallKey call, std::string_view message) {
     if (done == nullptr) return;
     const auto& result = std::get<store::RangeResult>(done->reply.result);
     if (result.items.empty()) return service.fail(call, Error::NoElectedLeader);
+    if (!service.reserve(call, result.items[0].key.size() + result.items[0].version->value.size())) return;
     v3electionpb::LeaderResponse response;
     fill(*response.mutable_header(), service.header(result.revision, done->term));
     put_kv(result.items[0], *response.mutable_kv());
@@ -253,6 +261,7 @@ void election_resign(Service& service, CallKey call, std::string_view message) {
   if (!service.parse(call, message, request)) return;
   if (!request.has_leader()) return service.fail(call, Error::MissingLeaderKey);
   if (request.leader().key().empty()) return service.fail(call, without_code(status_of(Error::EmptyKey)));
+  if (!client_may_delete(request.leader().key())) return service.fail(call, Error::MemberKey);
   resign(service, call, request.leader());
 }
 

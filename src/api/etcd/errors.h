@@ -76,6 +76,9 @@ enum class Error : uint8_t {
   AuthNotImplemented,
   Unmarshal,
   UnmarshalStream,
+  NoAnswerMemory,
+  AppliedWithoutAnswer,
+  MemberKey,
 };
 
 struct ErrorRow {

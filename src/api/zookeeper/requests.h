@@ -62,8 +62,9 @@ class Requests {
   void read_all(Number number, const store::ZnodeReads& reads);
   void on_placed(Number number);
   void on_read(Number number, node::Answer<node::Done> answer);
-  void answer_in_slices(Number number, store::ZnodeReadsResult result);
-  bool answer_slice(Number number, LongResult& result);
+  bool admit_parts(Number number, size_t parts);
+  void answer_in_slices(Number number, store::ZnodeReadsResult result, std::unique_ptr<AnswerShare> share);
+  bool answer_slice(Number number, LongResult& result, AnswerShare& share);
 
   // ---- other requests
   void handle(Number number, const MultiRequest& request);
