@@ -25,6 +25,7 @@
 #include "os/launcher.h"
 #include "os/loop.h"
 #include "os/machine.h"
+#include "os/memory.h"
 #include "os/network.h"
 #include "os/signals.h"
 #include "os/tls_network.h"
@@ -139,6 +140,8 @@ class MemberProcess {
   const node::Options options_;
   const node::Environment environment_;
   std::unique_ptr<node::Node> node_;
+  const api::AnswerMemory answer_memory_ =
+      os::usable_memory() == 0 ? api::AnswerMemory() : api::AnswerMemory(os::usable_memory() / 4);
   os::ConnectionCounts zookeeper_addresses_;  // connections per client address, over all API loops
   std::vector<std::shared_ptr<api::zookeeper::LoopHandle>> zookeeper_handles_;  // of each API loop
   std::vector<std::unique_ptr<ApiLoop>> api_loops_;
@@ -281,6 +284,7 @@ MemberProcess::Targets MemberProcess::add_etcd() {
   Rng rng = Rng(seed_).fork("etcd");
   api::etcd::Options options = etcd_options(config_);
   options.metrics = &metrics_;
+  options.answer_memory = answer_memory_;
   Targets targets;
   for (const auto& api_loop : api_loops_) {
     options.seed = rng.next();
@@ -305,6 +309,7 @@ MemberProcess::Targets MemberProcess::add_zookeeper() {
       .metrics = &metrics_,
       .addresses = &zookeeper_addresses_,
       .admin = {.command_url = config_.zookeeper.admin_url, .idle = config_.zookeeper.admin_idle}};
+  options.options.answer_memory = answer_memory_;
   Rng rng = Rng(seed_).fork("zookeeper");
   Targets targets;
   for (size_t i = 0; i < api_loops_.size(); ++i) {
@@ -322,6 +327,7 @@ MemberProcess::Targets MemberProcess::add_zookeeper() {
 MemberProcess::Targets MemberProcess::add_consul() {
   api::consul::Options options = config_.consul.options;
   options.name = config_.name;
+  options.answer_memory = answer_memory_;
   if (config_.peer_advertise->host != "localhost") options.address = config_.peer_advertise->host;
   options.seed = Rng(seed_).fork("consul").next();
   ApiLoop& api_loop = *api_loops_.back();

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <set>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -113,11 +115,9 @@ void append_acl_entry(std::string& acl, const AclEntry& entry) {
 std::string encode_acl(std::span<const AclEntry> entries) {
   if (std::all_of(entries.begin(), entries.end(), [](const AclEntry& entry) { return entry == kOpen; })) return {};
   std::string out;
-  for (size_t i = 0; i < entries.size(); ++i) {
-    if (std::find(entries.begin(), entries.begin() + static_cast<std::ptrdiff_t>(i), entries[i]) ==
-        entries.begin() + static_cast<std::ptrdiff_t>(i)) {
-      append_acl_entry(out, entries[i]);
-    }
+  std::set<std::tuple<uint32_t, std::string_view, std::string_view>> seen;
+  for (const AclEntry& entry : entries) {
+    if (seen.emplace(entry.permissions, entry.scheme, entry.id).second) append_acl_entry(out, entry);
   }
   return out;
 }
