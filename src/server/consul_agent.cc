@@ -73,7 +73,7 @@ Result<int> run_agent(std::span<const std::string> words, ConfigSources& common)
   if (!agent.pid_file.empty()) TRY(write_pid_file(agent.pid_file));
   const TemporaryPath pid_file{std::filesystem::is_regular_file(agent.pid_file) ? agent.pid_file : ""};
   std::signal(SIGHUP, SIG_IGN);  // Supervisors send this signal for a reload, which must not end the server.
-  return serve(config, *os::make_log_sink({.format = config.log_format, .level = config.log_level}));
+  return serve(config);
 }
 
 }  // namespace

@@ -106,8 +106,7 @@ int run(std::vector<std::string> words) {
   if (invocation.make_key) return make_key(*invocation.make_key);
   if (invocation.consul) return run_consul(*invocation.consul, sources);
   if (!invocation.serve) return invocation.exit_code;
-  const auto log = os::make_log_sink({.format = invocation.serve->log_format, .level = invocation.serve->log_level});
-  return serve(*invocation.serve, *log);
+  return serve(*invocation.serve);
 }
 
 }  // namespace

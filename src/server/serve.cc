@@ -27,6 +27,7 @@
 #include "os/machine.h"
 #include "os/network.h"
 #include "os/signals.h"
+#include "os/supervisor.h"
 #include "os/tls_network.h"
 #include "os/udp_socket.h"
 #include "os/worker.h"
@@ -79,12 +80,12 @@ std::unique_ptr<os::TlsNetwork> secured(env::Network& network, std::vector<os::C
 // thread that calls run().
 class MemberProcess {
  public:
-  // `keys` is empty if the cluster has no key.
-  MemberProcess(const Config& config, std::vector<os::ClusterKey> keys, LogSink& log)
-      : config_(config), log_(&log, "server"), seed_(os::random_seed()), network_(network_options(log, 2)),
-        client_network_(network_options(log, 1)), tls_(secured(network_, std::move(keys), Logger(&log, "peers"))),
-        loop_("node"), log_worker_(loop_, "log"), file_worker_(loop_, "files"), state_thread_("state"),
-        options_(node_options(config)),
+  // `keys` is empty if the cluster has no key, and `supervisor` if no supervisor expects notifications.
+  MemberProcess(const Config& config, std::vector<os::ClusterKey> keys, std::string supervisor, LogSink& log)
+      : config_(config), supervisor_(std::move(supervisor)), log_(&log, "server"), seed_(os::random_seed()),
+        network_(network_options(log, 2)), client_network_(network_options(log, 1)),
+        tls_(secured(network_, std::move(keys), Logger(&log, "peers"))), loop_("node"), log_worker_(loop_, "log"),
+        file_worker_(loop_, "files"), state_thread_("state"), options_(node_options(config)),
         environment_{.disk = disk_,
                      .network = tls_ == nullptr ? static_cast<env::Network&>(network_) : *tls_,
                      .loop = loop_,
@@ -115,6 +116,7 @@ class MemberProcess {
   Targets add_consul();
   Result<> serve_dns();
   Targets add_dns();
+  void notify(std::string_view state);
   void on_ready();
   void on_signal(int number);
   void on_removed(const Error& error);
@@ -124,6 +126,7 @@ class MemberProcess {
   int fail_with(const Error& error);
 
   const Config& config_;
+  const std::string supervisor_;
   Logger log_;
   const uint64_t seed_;
   // The order is the order of destruction: members use those declared before them.
@@ -368,8 +371,16 @@ Result<> MemberProcess::start() {
     if (ready_ || stopping_) return;
     log_.warn("no leader is known yet; clients are served as far as possible without one");
     for (const auto& api : api_loops_) api->open();
+    // A script that starts the members one after the other would otherwise wait for the first member for ever.
+    notify("READY=1\nSTATUS=waiting for a leader");
   });
   return {};
+}
+
+void MemberProcess::notify(std::string_view state) {
+  if (supervisor_.empty()) return;
+  const Result<> sent = os::notify_supervisor(supervisor_, state);
+  if (!sent) log_.warn("the supervisor at NOTIFY_SOCKET={} was not notified: {}", supervisor_, sent.error().message);
 }
 
 void MemberProcess::on_ready() {
@@ -378,6 +389,7 @@ void MemberProcess::on_ready() {
   for (const auto& api : api_loops_) api->open();
   log_.info("ready to serve client requests: {}, peers on {}, member {} of cluster {:x}", fmt::join(served_, ", "),
             config_.peer_listen ? config_.peer_listen->text() : "no port", node_->member_id(), node_->cluster_id());
+  notify(fmt::format("READY=1\nSTATUS={}", fmt::join(served_, ", ")));
 }
 
 void MemberProcess::on_signal(int number) {
@@ -397,6 +409,7 @@ void MemberProcess::on_removed(const Error& error) {
 void MemberProcess::begin_to_stop() {
   stopping_ = true;
   os::kill_process_after(kForceAfterS);
+  notify("STOPPING=1\nSTATUS=stopping");
   listeners_.clear();
   loop_.call_at(loop_.now() + kLongestStop, [this] {
     log_.warn("stopping takes too long; the remaining connections are closed");
@@ -418,19 +431,29 @@ void MemberProcess::end(int exit_code) {
   loop_.stop();
 }
 
+// Removes the variable, so that the scripts of checks do not inherit it. Requires: the process has one thread.
+std::string take_supervisor_address() {
+  const char* const value = std::getenv("NOTIFY_SOCKET");
+  std::string address = value == nullptr ? "" : value;
+  ::unsetenv("NOTIFY_SOCKET");
+  return address;
+}
+
 }  // namespace
 
-int serve(const Config& config, LogSink& log) {
+int serve(const Config& config) {
+  std::string supervisor = take_supervisor_address();
+  const auto log = os::make_log_sink({.format = config.log_format, .level = config.log_level});
   std::vector<os::ClusterKey> keys;
   if (!config.cluster_key_file.empty() && config.peer_listen) {
     auto read = os::read_cluster_keys(config.cluster_key_file);
     if (!read) {
-      Logger(&log, "server").error("{}", read.error().message);
+      Logger(log.get(), "server").error("{}", read.error().message);
       return 1;
     }
     keys = std::move(*read);
   }
-  return MemberProcess(config, std::move(keys), log).run();
+  return MemberProcess(config, std::move(keys), std::move(supervisor), *log).run();
 }
 
 }  // namespace witan::server
