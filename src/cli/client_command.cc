@@ -9,7 +9,9 @@
 
 #include <fmt/format.h>
 
+#include "base/printable.h"
 #include "cli/actions.h"
+#include "cli/terminal.h"
 
 namespace witan::cli {
 namespace {
@@ -44,7 +46,7 @@ std::string advice_for(const Connection& connection, const Error& error) {
 
 int fail_with(const ClientCommand& command, std::string_view task, const Error& error) {
   const std::string text =
-      fmt::format("witan: cannot {}: {}{}\n", task, error.message, advice_for(command.connection, error));
+      fmt::format("witan: cannot {}: {}{}\n", task, printable(error.message), advice_for(command.connection, error));
   std::fputs(text.c_str(), stderr);
   return kError;
 }
@@ -60,7 +62,7 @@ Result<> find_server(const Client& client) {
 }
 
 int print_now(std::string_view text) {
-  std::fwrite(text.data(), 1, text.size(), stdout);
+  print_output(text);
   if (std::fflush(stdout) == 0 && std::ferror(stdout) == 0) return kDone;
   if (errno == EPIPE) return kError;  // The reader has all that it wants.
   std::fprintf(stderr, "witan: cannot write to standard output: %s\n", std::strerror(errno));

@@ -29,8 +29,10 @@ Result<int> consul_lock(const ConsulClient& client, const GoFlags& flags);
 
 // Writes a line to standard output, and returns exit code 0.
 int print_line(std::string_view line);
+// The same for a text whose line feeds and tabs a terminal also receives.
+int print_text(std::string_view text);
 // Aligns the columns, with `gap` spaces between them. Returns exit code 0.
-int print_columns(const std::vector<std::vector<std::string>>& rows, size_t gap);
+int print_columns(std::vector<std::vector<std::string>> rows, size_t gap);
 // Returns the contents of a file, or of standard input for "-". Errors: Io; Exhausted, above 1 GiB.
 Result<std::string> read_input(const std::string& path);
 

@@ -12,6 +12,7 @@
 
 #include "api/consul/options.h"
 #include "cli/consul_actions.h"
+#include "cli/terminal.h"
 #include "os/descriptor.h"
 #include "wire/json.h"
 
@@ -23,7 +24,7 @@ Result<int> consul_version(const ConsulClient&, const GoFlags& flags) {
   constexpr std::string_view kDate = "1970-01-01T00:00:01Z";
   const std::string format = flags.text("format", "pretty");
   if (format == "pretty") {
-    return print_line(
+    return print_text(
         fmt::format("Consul v{}\nRevision witan\nBuild Date {}\nProtocol 2 spoken by default, understands 2 to 3",
                     api::consul::kConsulVersion, kDate));
   }
@@ -32,7 +33,7 @@ Result<int> consul_version(const ConsulClient&, const GoFlags& flags) {
   out.open('{').field("Version", api::consul::kConsulVersion).field("Revision", "witan").field("Prerelease", "");
   out.field("BuildDate", kDate).key("RPC").raw(R"({"Default":2,"Min":2,"Max":3})").close('}');
   size_t depth = 0;
-  return print_line(wire::indent_json(out.take(), depth));
+  return print_text(wire::indent_json(out.take(), depth));
 }
 
 struct ConsulCommand {
@@ -73,7 +74,7 @@ Result<int> run_consul_action(const ConsulCommand& command, std::span<const std:
   const std::string known = fmt::format("{} {}", command.flags, offline ? "" : kConsulClientFlags);
   const GoFlags flags = TRY(GoFlags::parse(words, known));
   if (flags.help) {
-    return print_line(fmt::format("Usage: consul {} [flags] {}\n\n{}\n\n{}", command.name, command.arguments,
+    return print_text(fmt::format("Usage: consul {} [flags] {}\n\n{}\n\n{}", command.name, command.arguments,
                                   command.help, GoFlags::describe(known)));
   }
   const size_t most = words_in(command.arguments).size();
@@ -108,22 +109,25 @@ int run_consul_command(std::span<const std::string> words) {
     if (words.size() < name.size() || !std::equal(name.begin(), name.end(), words.begin())) continue;
     Result<int> code = run_consul_action(command, words.subspan(name.size()));
     if (std::ferror(stdout) != 0) code = fail(Code::Io, "Error! The output could not be written");
-    if (!code) std::fprintf(stderr, "%s\n", code.error().message.c_str());
+    if (!code) print_error(code.error().message);
     return code.value_or(1);
   }
   return print_consul_usage(words);
 }
 
-int print_line(std::string_view line) {
-  std::fwrite(line.data(), 1, line.size(), stdout);
+int print_line(std::string_view line) { return print_text(shown(line)); }
+
+int print_text(std::string_view text) {
+  print_output(text);
   std::fputc('\n', stdout);
   std::fflush(stdout);
   return 0;
 }
 
-int print_columns(const std::vector<std::vector<std::string>>& rows, size_t gap) {
+int print_columns(std::vector<std::vector<std::string>> rows, size_t gap) {
   std::vector<size_t> widths;
-  for (const auto& row : rows) {
+  for (auto& row : rows) {
+    for (std::string& cell : row) cell = shown(cell);
     widths.resize(std::max(widths.size(), row.size()));
     for (size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], row[i].size());
   }

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "cli/consul_actions.h"
+#include "cli/terminal.h"
 #include "wire/json.h"
 
 namespace witan::cli {
@@ -30,16 +31,16 @@ Result<std::string> decoded_base64(const std::string& text) {
 void print_pair(const KvPair& pair, const GoFlags& flags) {
   const std::string value = flags.is_on("base64") ? absl::Base64Escape(pair.value) : pair.value;
   if (!flags.is_on("detailed")) {
-    print_line(flags.is_on("recurse") ? pair.key + ':' + value : value);
+    print_text(flags.is_on("recurse") ? shown(pair.key) + ':' + value : value);
     return;
   }
-  const auto row = [](std::string_view name, const auto& field) { print_line(fmt::format("{:17}{}", name, field)); };
+  const auto row = [](std::string_view name, const auto& field) { print_text(fmt::format("{:17}{}", name, field)); };
   row("CreateIndex", pair.create_index);
   row("Flags", pair.flags);
-  row("Key", pair.key);
+  row("Key", shown(pair.key));
   row("LockIndex", pair.lock_index);
   row("ModifyIndex", pair.modify_index);
-  row("Session", pair.session.empty() ? "-" : pair.session);
+  row("Session", pair.session.empty() ? "-" : shown(pair.session));
   row("Value", value);
 }
 
@@ -116,7 +117,7 @@ Result<int> consul_kv_export(const ConsulClient& client, const GoFlags& flags) {
   if (found.pairs.empty()) return print_line("[]");
   print_line("[");
   for (const KvPair& pair : found.pairs) {
-    print_line(fmt::format("\t{{\n\t\t\"key\": {},\n\t\t\"flags\": {},\n\t\t\"value\": \"{}\"\n\t}}{}",
+    print_text(fmt::format("\t{{\n\t\t\"key\": {},\n\t\t\"flags\": {},\n\t\t\"value\": \"{}\"\n\t}}{}",
                            wire::JsonWriter().value(pair.key).take(), pair.flags, absl::Base64Escape(pair.value),
                            &pair == &found.pairs.back() ? "" : ","));
   }

@@ -13,6 +13,7 @@
 
 #include <fmt/format.h>
 
+#include "base/printable.h"
 #include "cli/actions.h"
 #include "cli/ending.h"
 #include "cli/key_text.h"
@@ -81,7 +82,7 @@ int run_program(const Holding& holding, const Hold& options, SignalQueue& signal
   const Result<std::unique_ptr<Program>> program = Program::start(options.program, variables, signals);
   if (!program) {
     const bool quoted = options.program[0].contains(' ');  // witan lock NAME -- 'ls -l'
-    std::fprintf(stderr, "witan: %s%s\n", program.error().message.c_str(),
+    std::fprintf(stderr, "witan: %s%s\n", printable(program.error().message).c_str(),
                  quoted ? "\nRemove the quotes around the whole command, or use sh -c 'COMMAND'." : "");
     return program.error().code == Code::NotFound ? kUnknownProgram : kNotExecutable;
   }
@@ -130,7 +131,7 @@ int act(const Client& client, const ClientCommand& command, const Hold& options)
   if (ended_by != 0) return kSignal + ended_by;
   if (!holding && holding.error().code == Code::Timeout) {
     std::fprintf(stderr, "witan: %s was not obtained in time: %s\n", title_of(options).c_str(),
-                 holding.error().message.c_str());
+                 printable(holding.error().message).c_str());
     return kNotObtained;
   }
   if (!holding) return fail_reading(command, task, holding.error());

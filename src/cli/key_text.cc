@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "base/json.h"
+#include "base/printable.h"
 #include "base/utf8.h"
 
 namespace witan::cli {
@@ -35,17 +36,15 @@ std::string one_line_of(std::string_view bytes) {
     const auto byte = static_cast<unsigned char>(c);
     if (c == '\\') {
       out += "\\\\";
-    } else if (c == '\n') {
-      out += "\\n";
     } else if (c == '\t') {
       out += "\\t";
-    } else if (byte < 0x20 || byte == 0x7f || (byte >= 0x80 && !text)) {
+    } else if (byte >= 0x80 && !text) {
       out += fmt::format("\\x{:02x}", byte);
     } else {
       out += c;
     }
   }
-  return out;
+  return printable(out);
 }
 
 }  // namespace witan::cli

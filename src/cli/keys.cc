@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "base/printable.h"
 #include "cli/actions.h"
 #include "cli/ending.h"
 #include "cli/key_text.h"
@@ -101,7 +102,7 @@ int act(const Client& client, const ClientCommand& command, const WatchKeys& opt
   const auto on_changes = [ending, command, options, task](const Result<Changes>& changes) {
     if (!changes && changes.error().code == Code::OutOfRange) {
       std::fprintf(stderr, "witan: %s\nRead the keys with `witan get`, and watch without --from.\n",
-                   changes.error().message.c_str());
+                   printable(changes.error().message).c_str());
       return ending->end(kError);
     }
     if (!changes) return ending->end(fail_reading(command, task, changes.error()));

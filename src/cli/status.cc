@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "base/json.h"
+#include "base/printable.h"
 
 namespace witan::cli {
 namespace {
@@ -162,7 +163,7 @@ std::string text_of(const ClusterStatus& cluster) {
     const size_t count = cluster.members.size();
     out += fmt::format("cluster {}, {} {}, {}\n\n", hex(cluster.id), count, count == 1 ? "member" : "members",
                        leader == nullptr ? "no leader"
-                                         : fmt::format("leader {} in term {}, revision {}", name_of(*leader),
+                                         : fmt::format("leader {} in term {}, revision {}", printable(name_of(*leader)),
                                                        leader->term, leader->revision));
   }
   std::vector<std::vector<std::string>> rows = {
@@ -175,6 +176,7 @@ std::string text_of(const ClusterStatus& cluster) {
                              member.quota == 0 ? "none" : size_text(member.quota), clock ? clock_text(*clock) : "?",
                              member.version});
     }
+    for (std::string& cell : row) cell = printable(cell);
     rows.push_back(std::move(row));
   }
   out += table(rows) + "\n";
@@ -183,7 +185,7 @@ std::string text_of(const ClusterStatus& cluster) {
     case Condition::NotServing: out += "NOT SERVING\n"; break;
     case Condition::Degraded: out += "DEGRADED: the cluster serves its clients, but\n"; break;
   }
-  for (const std::string& problem : problems_of(cluster)) out += fmt::format("  {}\n", problem);
+  for (const std::string& problem : problems_of(cluster)) out += fmt::format("  {}\n", printable(problem));
   return out;
 }
 

@@ -11,6 +11,7 @@
 #include <spdlog/sinks/base_sink.h>
 
 #include "base/json.h"
+#include "base/printable.h"
 
 namespace witan::os {
 namespace {
@@ -65,20 +66,8 @@ class LevelWord final : public spdlog::custom_flag_formatter {
   LogFormat format_;
 };
 
-std::string one_line(std::string_view message) {
-  std::string out;
-  out.reserve(message.size());
-  for (const char c : message) {
-    const auto byte = static_cast<unsigned char>(c);
-    if (c == '\n') {
-      out += "\\n";
-    } else if (byte < 0x20 || byte == 0x7f) {
-      out += fmt::format("\\x{:02x}", byte);
-    } else {
-      out += c;
-    }
-  }
-  return out;
+std::string json_payload(std::string_view module, std::string_view message) {
+  return fmt::format(R"("module":{},"message":{})", json_string(module), printable_lines(json_string(message)));
 }
 
 class SpdlogSink final : public LogSink {
@@ -100,9 +89,8 @@ class SpdlogSink final : public LogSink {
   bool enabled(LogLevel level) const override { return level >= level_; }
 
   void write(LogLevel level, std::string_view module, std::string_view message) override {
-    const std::string payload = format_ == LogFormat::Json ? fmt::format(R"("module":{},"message":{})",
-                                                                         json_string(module), json_string(message))
-                                                           : fmt::format("{}: {}", module, one_line(message));
+    const std::string payload =
+        format_ == LogFormat::Json ? json_payload(module, message) : fmt::format("{}: {}", module, printable(message));
     logger_->log(level_of(level), spdlog::string_view_t(payload.data(), payload.size()));
   }
 

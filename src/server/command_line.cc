@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 #include <CLI/CLI.hpp>
 
+#include "base/printable.h"
 #include "server/client_commands.h"
 #include "server/completion.h"
 #include "server/definitions_file.h"
@@ -67,7 +68,9 @@ overrides the file. Sizes may be written 64MiB, durations 1h30m, addresses with 
 -state and -token are read only while the data directory is empty.
 )";
 
-Invocation usage_error(std::string_view what) { return {.text = fmt::format("witan: {}\n", what), .exit_code = 2}; }
+Invocation usage_error(std::string_view what) {
+  return {.text = fmt::format("witan: {}\n", printable(what)), .exit_code = 2};
+}
 
 // The settings of a command, unparsed.
 struct Arguments {

@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 
 #include "cli/consul_command.h"
+#include "cli/terminal.h"
 #include "os/disk.h"
 #include "os/interfaces.h"
 #include "os/machine.h"
@@ -81,7 +82,7 @@ Result<int> run_agent(std::span<const std::string> words, ConfigSources& common)
 int run_consul(std::span<const std::string> words, ConfigSources& sources) {
   if (words.empty() || words[0] != "agent") return cli::run_consul_command(words);
   const Result<int> code = run_agent(words.subspan(1), sources);
-  if (!code) std::fprintf(stderr, "==> %s\n", code.error().message.c_str());
+  if (!code) cli::print_error("==> " + code.error().message);
   return code.value_or(1);
 }
 

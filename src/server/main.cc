@@ -14,6 +14,7 @@
 
 #include "cli/client_command.h"
 #include "cli/status.h"
+#include "cli/terminal.h"
 #include "os/cluster_key.h"
 #include "os/disk.h"
 #include "os/log.h"
@@ -44,11 +45,9 @@ Result<std::string> read_file(const std::string& path) {
   return contents.str();
 }
 
-void print(std::string_view text) { std::fwrite(text.data(), 1, text.size(), stdout); }
-
 // Asks the user of `witan recover` for confirmation. Scripts use --yes instead.
 Result<> confirm() {
-  print("Type yes to go on: ");
+  cli::print_output("Type yes to go on: ");
   std::fflush(stdout);
   char answer[16] = {};
   if (std::fgets(answer, sizeof answer, stdin) != nullptr && std::string_view(answer) == "yes\n") return {};
@@ -60,20 +59,20 @@ int run_offline(const Invocation& invocation) {
   os::Disk disk;
   const auto log = os::make_log_sink({.level = LogLevel::Warn});
   const node::DiskContext context{.disk = disk, .log = log.get(), .seed = os::random_seed()};
-  Function<void(std::string_view)> write = print;
+  Function<void(std::string_view)> write = cli::print_output;
   Result<> done;
   if (invocation.import_zookeeper) {
     done = import_zookeeper(*invocation.import_zookeeper, context, write);
   } else if (invocation.recover) {
     done = recover(*invocation.recover, context, write, confirm);
   } else if (const auto restored = restore(*invocation.restore, context)) {
-    print(*restored);
+    cli::print_output(*restored);
   } else {
     done = std::unexpected(restored.error());
   }
   if (!done) {
     std::fflush(stdout);
-    std::fprintf(stderr, "witan: %s\n", done.error().message.c_str());
+    cli::print_error("witan: " + done.error().message);
     return 1;
   }
   return std::fflush(stdout) == 0 && std::ferror(stdout) == 0 ? 0 : 1;
@@ -81,7 +80,7 @@ int run_offline(const Invocation& invocation) {
 
 int show_status(const ShowStatus& options) {
   const cli::ClusterStatus cluster = cli::query_cluster(options.endpoints);
-  std::fputs((options.json ? cli::json_of(cluster) : cli::text_of(cluster)).c_str(), stdout);
+  cli::print_output(options.json ? cli::json_of(cluster) : cli::text_of(cluster));
   return static_cast<int>(cli::condition_of(cluster));
 }
 
@@ -92,7 +91,7 @@ int make_key(const MakeKey& options) {
   }
   const Result<> done = os::write_cluster_key(options.path);
   if (done) return 0;
-  std::fprintf(stderr, "witan: %s\n", done.error().message.c_str());
+  cli::print_error("witan: " + done.error().message);
   return 1;
 }
 

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "base/json.h"
+#include "base/printable.h"
 #include "node/membership.h"
 #include "node/survivor.h"
 #include "server/restore.h"
@@ -28,16 +29,16 @@ std::string date(WallTime time) {
 }
 
 std::string name_of(const node::MemberInfo& member) {
-  return member.name.empty() ? fmt::format("{}", member.id) : member.name;
+  return member.name.empty() ? fmt::format("{}", member.id) : printable(member.name);
 }
 
 std::string url_of(const node::MemberInfo& member) {
-  return member.peer_urls.empty() ? "" : " " + member.peer_urls.front();
+  return member.peer_urls.empty() ? "" : " " + printable(member.peer_urls.front());
 }
 
 std::string describe(const std::string& data_dir, const node::Survivor& survivor) {
   const store::Store& store = *survivor.store;
-  std::string text = fmt::format("{}: member {} ({}) of cluster {:x}\n", data_dir, survivor.identity.name,
+  std::string text = fmt::format("{}: member {} ({}) of cluster {:x}\n", data_dir, printable(survivor.identity.name),
                                  survivor.identity.member, survivor.identity.cluster_id);
   text += fmt::format("  last entry    term {}, index {}\n", survivor.last_term, survivor.last_index);
   text += fmt::format("  committed     index {} at least\n", survivor.hard_state.commit);
@@ -89,7 +90,7 @@ Result<> recover(const Recover& options, const node::DiskContext& context, Funct
   if (!options.yes) {
     TRY(confirm());
   }
-  const std::string name = survivor.identity.name;
+  const std::string name = printable(survivor.identity.name);
   const auto identity =
       TRY(node::create_cluster_from_survivor(options.data_dir, context, std::move(survivor), options.revision_bump));
   write(

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "base/json.h"
+#include "base/printable.h"
 
 namespace witan::migrate::zookeeper {
 namespace {
@@ -134,7 +135,7 @@ std::string describe(const Imported& imported) {
     fmt::format_to(out, "left out: {} ephemeral nodes whose sessions had ended\n", report.dead_ephemerals);
   }
   fmt::format_to(out, "digest check: {}\n", describe_digests(report));
-  for (const std::string& note : report.notes) fmt::format_to(out, "note: {}\n", note);
+  for (const std::string& note : report.notes) fmt::format_to(out, "note: {}\n", printable(note));
   return text;
 }
 

@@ -1,0 +1,18 @@
+// Output that contains stored names and values. A terminal receives escapes instead of control characters.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+namespace witan::cli {
+
+// Returns printable(name) if standard output is a terminal, and `name` otherwise.
+std::string shown(std::string_view name);
+
+// Writes to the buffer of standard output: printable_lines(text) for a terminal, and `text` otherwise.
+void print_output(std::string_view text);
+
+// Writes printable(line) and a line feed to standard error.
+void print_error(std::string_view line);
+
+}  // namespace witan::cli
