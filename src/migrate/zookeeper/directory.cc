@@ -75,6 +75,8 @@ void DigestComparison::begin(const SnapshotTrailer& trailer, const Tree& tree) {
                                         digest.written.version));
     return;
   }
+  // A server that has applied no transaction writes zeros instead of a digest.
+  if (digest.zxid == 0 && digest.written.digest == 0) return;
   // A new leader writes a snapshot under a zxid that no transaction has. That snapshot is not fuzzy, and its digest is
   // that of the last transaction before, so there is nothing to compare later.
   if (digest.zxid < report_.snapshot_zxid) return;

@@ -77,7 +77,7 @@ std::string report_json(const Report& report) {
       report.transactions, [](const auto& type) { return fmt::format("{}:{}", json_string(type.first), type.second); });
   counts.front() = '{';
   counts.back() = '}';
-  return fmt::format(R"("snapshot":{{"path":{},"zxid":"{}","znodes":{},"sessions":{}}},)"
+  return fmt::format(R"("snapshot":{{"path":{},"zxid":"{}","znodes":{},"nodes":{},"sessions":{}}},)"
                      "\n"
                      R"("logs":{},)"
                      "\n"
@@ -89,8 +89,9 @@ std::string report_json(const Report& report) {
                      "\n"
                      R"("notes":{})",
                      json_string(report.snapshot), hex(report.snapshot_zxid), report.snapshot_znodes,
-                     report.snapshot_sessions, logs, counts, report.snapshot_digest_compared, report.digests_compared,
-                     hex(report.verified_zxid), report.dead_ephemerals, array(report.notes, json_string));
+                     report.snapshot_znodes, report.snapshot_sessions, logs, counts, report.snapshot_digest_compared,
+                     report.digests_compared, hex(report.verified_zxid), report.dead_ephemerals,
+                     array(report.notes, json_string));
 }
 
 std::string acl_json(const AclList& list) {
