@@ -33,8 +33,8 @@ int print_line(std::string_view line);
 int print_text(std::string_view text);
 // Aligns the columns, with `gap` spaces between them. Returns exit code 0.
 int print_columns(std::vector<std::vector<std::string>> rows, size_t gap);
-// Returns the contents of a file, or of standard input for "-". Errors: Io; Exhausted, above 1 GiB.
-Result<std::string> read_input(const std::string& path);
+// Returns the contents of a file, or of standard input for "-". Errors: Io; Exhausted, above `max_mib` MiB.
+Result<std::string> read_input(const std::string& path, size_t max_mib);
 
 // Puts `context` and a colon in front of the message of an error.
 template <class T>

@@ -8,6 +8,7 @@
 #include <fmt/ranges.h>
 
 #include "cli/consul_actions.h"
+#include "os/input_file.h"
 #include "wire/json.h"
 
 namespace witan::cli {
@@ -84,7 +85,8 @@ Result<std::vector<ServiceToSend>> services_in_files(const GoFlags& flags, std::
   std::vector<ServiceToSend> out;
   for (const std::string& path : flags.arguments) {
     if (path.ends_with(".hcl")) return fail(Code::Invalid, path + ": HCL is not supported; write the file as JSON");
-    const wire::JsonDocument document(TRY(read_input(path)));
+    const std::string bytes = TRY(read_input(path, os::kMaxTextFileMiB));
+    const wire::JsonDocument document(TRY(in_context(path, os::normalize_text(bytes))));
     std::vector<wire::Json> services = document.root()["services"].items();
     if (const wire::Json one = document.root()["service"]) services.push_back(one);
     for (const wire::Json one : services) {

@@ -1,19 +1,16 @@
 #include "cli/consul_command.h"
 
-#include <fcntl.h>
 #include <unistd.h>
 
 #include <algorithm>
-#include <cerrno>
 #include <cstdio>
-#include <cstring>
 
 #include <fmt/format.h>
 
 #include "api/consul/options.h"
 #include "cli/consul_actions.h"
 #include "cli/terminal.h"
-#include "os/descriptor.h"
+#include "os/input_file.h"
 #include "wire/json.h"
 
 namespace witan::cli {
@@ -139,17 +136,9 @@ int print_columns(std::vector<std::vector<std::string>> rows, size_t gap) {
   return 0;
 }
 
-Result<std::string> read_input(const std::string& path) {
-  const os::Descriptor file(path == "-" ? ::dup(STDIN_FILENO) : ::open(path.c_str(), O_RDONLY | O_CLOEXEC));
-  std::string out;
-  char buffer[1 << 16];
-  while (out.size() <= size_t{1} << 30) {
-    const ssize_t count = file.valid() ? ::read(file.get(), buffer, sizeof buffer) : -1;
-    if (count < 0) return fail(Code::Io, fmt::format("Error! Failed to read file: {}: {}", path, std::strerror(errno)));
-    if (count == 0) return out;
-    out.append(buffer, count);
-  }
-  return fail(Code::Exhausted, fmt::format("Error! Failed to read file: {} is larger than 1 GiB", path));
+Result<std::string> read_input(const std::string& path, size_t max_mib) {
+  return in_context("Error! Failed to read file: " + path,
+                    path == "-" ? os::read_to_end(STDIN_FILENO, max_mib) : os::read_whole_file(path, max_mib));
 }
 
 }  // namespace witan::cli

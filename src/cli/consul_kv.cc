@@ -1,15 +1,20 @@
 // `consul kv`.
+#include <utility>
+
 #include <absl/strings/escaping.h>
 #include <fmt/format.h>
 
 #include "cli/consul_actions.h"
 #include "cli/terminal.h"
+#include "os/input_file.h"
 #include "wire/json.h"
 
 namespace witan::cli {
 namespace {
 
 constexpr char kQueryFailed[] = "Error querying Consul agent";
+constexpr size_t kMaxKvValueMiB = 64;  // more than any server accepts
+constexpr size_t kMaxKvImportMiB = 1024;
 
 Result<std::string> key_argument(const GoFlags& flags, bool may_be_empty) {
   std::string key = flags.arguments.empty() ? "" : flags.arguments[0];
@@ -18,14 +23,14 @@ Result<std::string> key_argument(const GoFlags& flags, bool may_be_empty) {
   return key;
 }
 
-Result<std::string> data_argument(const std::string& word) {
-  if (word.starts_with('@')) return read_input(word.substr(1));
-  return word == "-" ? read_input(word) : word;
+Result<std::string> data_argument(const std::string& word, size_t max_mib) {
+  if (word.starts_with('@')) return read_input(word.substr(1), max_mib);
+  return word == "-" ? read_input(word, max_mib) : word;
 }
 
-Result<std::string> decoded_base64(const std::string& text) {
+Result<std::string> decoded_base64(const std::string& text, std::string_view key) {
   if (std::string bytes; absl::Base64Unescape(text, &bytes)) return bytes;
-  return fail(Code::Invalid, "Error! Cannot base 64 decode data");
+  return fail(Code::Invalid, fmt::format("Error! Cannot base 64 decode data for key {}", key));
 }
 
 void print_pair(const KvPair& pair, const GoFlags& flags) {
@@ -72,8 +77,8 @@ Result<int> consul_kv_get(const ConsulClient& client, const GoFlags& flags) {
 
 Result<int> consul_kv_put(const ConsulClient& client, const GoFlags& flags) {
   const std::string key = TRY(key_argument(flags, false));
-  std::string value = TRY(data_argument(flags.arguments.size() > 1 ? flags.arguments[1] : ""));
-  if (flags.is_on("base64")) value = TRY(decoded_base64(value));
+  std::string value = TRY(data_argument(flags.arguments.size() > 1 ? flags.arguments[1] : "", kMaxKvValueMiB));
+  if (flags.is_on("base64")) value = TRY(decoded_base64(value, key));
   ConsulUrl url("kv/" + key);
   url.with("flags", flags.number("flags"));
   std::string success = "Data written to";
@@ -127,15 +132,19 @@ Result<int> consul_kv_export(const ConsulClient& client, const GoFlags& flags) {
 // Reads the whole input first, so that a malformed input changes nothing.
 Result<int> consul_kv_import(const ConsulClient& client, const GoFlags& flags) {
   if (flags.arguments.empty()) return fail(Code::Invalid, "Error! Missing DATA argument");
-  const wire::JsonDocument document(TRY(data_argument(flags.arguments[0])));
+  const std::string& source = flags.arguments[0];
+  const std::string malformed = "Cannot unmarshal data" + (source.starts_with('@') ? ": " + source.substr(1) : "");
+  std::string text = TRY(data_argument(source, kMaxKvImportMiB));
+  text = TRY(in_context(malformed, os::normalize_text(text)));
+  const wire::JsonDocument document(std::exchange(text, {}));
   std::string prefix = flags.text("prefix");
   if (!prefix.empty() && !prefix.ends_with('/')) prefix += '/';
   std::vector<KvPair> pairs;
   for (const wire::Json in : document.root().items()) {
     pairs.push_back({.key = prefix + in["key"].text(), .flags = in["flags"].number<uint64_t>()});
-    pairs.back().value = TRY(decoded_base64(in["value"].text()));
+    pairs.back().value = TRY(decoded_base64(in["value"].text(), pairs.back().key));
   }
-  TRY(in_context("Cannot unmarshal data", document.check()));
+  TRY(in_context(malformed, document.check()));
   for (const KvPair& pair : pairs) {
     const ConsulUrl url = ConsulUrl("kv/" + pair.key).with("flags", pair.flags);
     TRY(in_context("Error! Failed writing data for key " + pair.key, client.change("PUT", url, pair.value)));

@@ -12,11 +12,12 @@
 #include "cli/actions.h"
 #include "cli/ending.h"
 #include "cli/key_text.h"
+#include "os/input_file.h"
 
 namespace witan::cli {
 namespace {
 
-constexpr size_t kLongestValue = size_t{64} << 20;  // bytes; more than any server accepts
+constexpr size_t kLongestValueMiB = 64;  // more than any server accepts
 
 // A single value is printed unchanged, so that `witan get KEY > FILE` restores a file.
 std::string raw_value(const std::string& value) {
@@ -39,14 +40,7 @@ std::string line_of(const Change& change, bool json) {
 
 Result<std::string> read_value() {
   if (::isatty(STDIN_FILENO) == 1) std::fputs("Type the value, and end it with Ctrl-D:\n", stderr);
-  std::string value;
-  char buffer[1 << 16];
-  while (const size_t size = std::fread(buffer, 1, sizeof buffer, stdin)) {
-    value.append(buffer, size);
-    if (value.size() > kLongestValue) return fail(Code::Invalid, "the value is longer than 64 MiB");
-  }
-  if (std::ferror(stdin) != 0) return fail(Code::Io, "standard input cannot be read");
-  return value;
+  return os::read_to_end(STDIN_FILENO, kLongestValueMiB);
 }
 
 int fail_missing(const std::string& key) {

@@ -3,6 +3,10 @@
 
 #include <string>
 
+#include "base/result.h"
+
+struct ssl_ctx_st;
+
 namespace witan::os {
 
 // All files are in PEM format.
@@ -11,5 +15,8 @@ struct CertificateFiles {
   std::string certificate;  // of the client, followed by its chain; empty: none
   std::string key;          // the private key of `certificate`, without a pass phrase
 };
+
+// Loads the files into an SSL_CTX. Error: Invalid, with the file and the cause.
+Result<> load_certificate_files(ssl_ctx_st* context, const CertificateFiles& files);
 
 }  // namespace witan::os

@@ -16,6 +16,7 @@
 #include "base/check.h"
 #include "base/digest.h"
 #include "os/descriptor.h"
+#include "os/input_file.h"
 
 namespace witan::os {
 namespace {
@@ -40,7 +41,7 @@ std::array<unsigned char, 32> derive(std::string_view purpose, std::string_view 
 }
 
 std::string_view trimmed(std::string_view line) {
-  constexpr std::string_view kSpace = " \t\r";
+  constexpr std::string_view kSpace = " \t";
   const size_t first = line.find_first_not_of(kSpace);
   if (first == std::string_view::npos) return {};
   return line.substr(first, line.find_last_not_of(kSpace) - first + 1);
@@ -66,7 +67,13 @@ Result<> check_mode(const std::string& path, mode_t mode) {
 
 }  // namespace
 
-Result<std::vector<ClusterKey>> parse_cluster_keys(std::string_view text) {
+Result<std::vector<ClusterKey>> parse_cluster_keys(std::string_view bytes, std::vector<std::string>* warnings) {
+  const auto warn = [&](std::string warning) {
+    if (warnings != nullptr) warnings->push_back(std::move(warning));
+  };
+  if (bytes.size() > kMaxFileBytes) warn(fmt::format("only the first {} bytes are used", kMaxFileBytes));
+  const std::string normalized = TRY(normalize_text(bytes.substr(0, kMaxFileBytes)));
+  std::string_view text = normalized;
   std::vector<ClusterKey> keys;
   for (size_t number = 1; !text.empty(); ++number) {
     const size_t end = std::min(text.find('\n'), text.size());
@@ -81,6 +88,11 @@ Result<std::vector<ClusterKey>> parse_cluster_keys(std::string_view text) {
                               "as `witan key` prints them",
                               number, 2 * kKeyBytes));
     }
+    // The line is not split, because a part of one long key may be easy to guess.
+    if (line.size() >= 4 * kKeyBytes) {
+      warn(fmt::format("line {} is used as one key of {} digits; if two keys were joined there, insert a line break",
+                       number, line.size()));
+    }
     const auto id = derive("witan cluster key, its name\n", line);
     keys.push_back({.id = hex(std::span(id).first(8)), .secret = derive("witan cluster key, for TLS\n", line)});
   }
@@ -92,21 +104,15 @@ Result<std::vector<ClusterKey>> parse_cluster_keys(std::string_view text) {
   return keys;
 }
 
-Result<std::vector<ClusterKey>> read_cluster_keys(const std::string& path) {
+Result<std::vector<ClusterKey>> read_cluster_keys(const std::string& path, const Logger& log) {
   const Descriptor file(::open(path.c_str(), O_RDONLY | O_CLOEXEC));
   struct stat facts{};
   if (!file.valid() || ::fstat(file.get(), &facts) != 0) return io_error("read", path);
   TRY(check_mode(path, facts.st_mode));
-  std::string text(kMaxFileBytes, '\0');
-  size_t size = 0;
-  while (size < text.size()) {
-    const ssize_t n = ::read(file.get(), text.data() + size, text.size() - size);
-    if (n < 0 && errno == EINTR) continue;
-    if (n < 0) return io_error("read", path);
-    if (n == 0) break;
-    size += static_cast<size_t>(n);
-  }
-  auto keys = parse_cluster_keys(std::string_view(text).substr(0, size));
+  const Result<std::string> bytes = read_to_end(file.get());
+  std::vector<std::string> warnings;
+  auto keys = bytes ? parse_cluster_keys(*bytes, &warnings) : std::unexpected(bytes.error());
+  for (const std::string& warning : warnings) log.warn("the cluster key {}: {}", path, warning);
   if (!keys) return fail(keys.error().code, fmt::format("the cluster key {}: {}", path, keys.error().message));
   return keys;
 }
@@ -115,6 +121,13 @@ std::string make_cluster_key() {
   std::array<unsigned char, kKeyBytes> bytes{};
   CHECK(RAND_bytes(bytes.data(), bytes.size()) == 1, "the system gives no random bytes");
   return hex(bytes) + "\n";
+}
+
+bool is_unterminated_key_file(const std::string& path) {
+  struct stat facts{};
+  if (::stat(path.c_str(), &facts) != 0 || !S_ISREG(facts.st_mode)) return false;
+  const Result<std::string> bytes = read_whole_file(path);
+  return bytes && !bytes->ends_with('\n') && parse_cluster_keys(*bytes);
 }
 
 Result<> write_cluster_key(const std::string& path) {

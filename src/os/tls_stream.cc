@@ -1,12 +1,8 @@
 #include "os/tls_stream.h"
 
-#include <unistd.h>
-
 #include <algorithm>
 #include <array>
-#include <cerrno>
 #include <cstring>
-#include <system_error>
 #include <utility>
 
 #include <fmt/format.h>
@@ -66,12 +62,6 @@ std::string openssl_error_text() {
 bool was_refused() {
   const unsigned long error = ERR_peek_last_error();
   return ERR_GET_LIB(error) == ERR_LIB_SSL && ERR_GET_REASON(error) >= SSL_AD_REASON_OFFSET;
-}
-
-Error unusable_file(std::string_view content, const std::string& path) {
-  const std::string why =
-      ::access(path.c_str(), R_OK) == 0 ? openssl_error_text() : std::generic_category().message(errno);
-  return {Code::Invalid, fmt::format("cannot use '{}' as the file with {}: {}", path, content, why)};
 }
 
 // The certificate of the server must contain `name`, which is a host name or an IP address.
@@ -156,22 +146,7 @@ Result<std::unique_ptr<const TlsContext>> TlsContext::with_certificates(const Ce
   SSL_CTX* ssl = context->get();
   CHECK(ssl != nullptr && SSL_CTX_set_min_proto_version(ssl, TLS1_2_VERSION) == 1);
   SSL_CTX_set_options(ssl, SSL_OP_NO_RENEGOTIATION);
-  // Without this function, OpenSSL would ask for a pass phrase on the terminal.
-  SSL_CTX_set_default_passwd_cb(ssl, [](char*, int, int, void*) { return 0; });
-
-  ERR_clear_error();
-  const bool has_authorities = files.authorities.empty()
-                                   ? SSL_CTX_set_default_verify_paths(ssl) == 1
-                                   : SSL_CTX_load_verify_file(ssl, files.authorities.c_str()) == 1;
-  if (!has_authorities) return unusable_file("the certificates of authorities", files.authorities);
-  if (files.certificate.empty()) return context;
-  if (SSL_CTX_use_certificate_chain_file(ssl, files.certificate.c_str()) != 1) {
-    return unusable_file("the client's certificate", files.certificate);
-  }
-  // Fails also if the key does not belong to the certificate.
-  if (SSL_CTX_use_PrivateKey_file(ssl, files.key.c_str(), SSL_FILETYPE_PEM) != 1) {
-    return unusable_file("the private key of the client's certificate", files.key);
-  }
+  TRY(load_certificate_files(ssl, files));
   return context;
 }
 

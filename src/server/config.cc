@@ -60,6 +60,7 @@ Parsed<void> set_etcd_advertise(Config& config, std::string_view text) {
 }
 
 Parsed<void> set_initial_cluster(Config& config, std::string_view text) {
+  if (std::ranges::count(text, ',') >= 254) return std::unexpected(std::string("the maximum is 254 members"));
   std::vector<NamedAddress> members;
   for (const std::string_view part : split(text)) {
     const size_t equals = part.find('=');
@@ -524,6 +525,8 @@ std::string environment_name(std::string_view setting) {
 }
 
 Result<> apply_setting(Config& config, const Setting& setting, std::string_view text, std::string_view where) {
+  // The system would use a path or a host name only up to this character.
+  if (text.contains('\0')) return fail(Code::Invalid, fmt::format("{}: a value cannot contain NUL", where));
   const Parsed<void> applied = setting.apply(config, text);
   if (applied) return {};
   return fail(Code::Invalid, fmt::format("{}: {}", where, applied.error()));

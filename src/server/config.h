@@ -126,7 +126,7 @@ std::string environment_name(std::string_view setting);
 // one complete sentence.
 Result<> apply_setting(Config& config, const Setting& setting, std::string_view text, std::string_view where);
 
-// Applies all keys of the TOML text `contents`. Errors name file and line.
+// Applies all keys of the TOML text `contents`, which has passed os::normalize_text(). Errors name file and line.
 Result<> apply_file(Config& config, std::string_view path, std::string_view contents);
 
 // Checks combinations of settings, and sets defaults that depend on other settings.

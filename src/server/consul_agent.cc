@@ -72,7 +72,8 @@ Result<int> run_agent(std::span<const std::string> words, ConfigSources& common)
   TemporaryPath directory;
   if (config.data_dir.empty()) config.data_dir = directory.path = TRY(make_dev_directory(common));
   if (!agent.pid_file.empty()) TRY(write_pid_file(agent.pid_file));
-  const TemporaryPath pid_file{std::filesystem::is_regular_file(agent.pid_file) ? agent.pid_file : ""};
+  std::error_code ignored;
+  const TemporaryPath pid_file{std::filesystem::is_regular_file(agent.pid_file, ignored) ? agent.pid_file : ""};
   std::signal(SIGHUP, SIG_IGN);  // Supervisors send this signal for a reload, which must not end the server.
   return serve(config);
 }

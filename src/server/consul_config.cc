@@ -10,6 +10,7 @@
 #include "api/consul/registration.h"
 #include "base/json.h"
 #include "server/consul_settings.h"
+#include "server/definitions_file.h"
 
 namespace witan::server {
 namespace {
@@ -115,6 +116,9 @@ Result<AgentSettings> read_agent_settings(const cli::GoFlags& flags, AgentSource
   for (const std::string& path : agent_files(flags, sources)) {
     if (flags.text("config-format", path.ends_with(".hcl") ? "hcl" : "json") != "json") TRY(refuse_hcl(path));
     const std::string contents = TRY(sources.common.read_file(path));
+    AgentSettings alone;
+    TRY(merge_from(path, alone, contents));
+    TRY(check_file_definitions(path, alone.options));
     TRY(merge_from(path, agent, contents));
   }
   for (const auto& [name, value] : flags.given) TRY(merge_flag(agent, name, value));

@@ -2,9 +2,19 @@
 
 #include <fmt/format.h>
 
+#include "api/consul/server.h"
 #include "wire/json.h"
 
 namespace witan::server {
+
+Result<> check_file_definitions(std::string_view path, const api::consul::Options& options) {
+  api::consul::Options definitions;
+  definitions.services = options.services;
+  definitions.checks = options.checks;
+  const Result<> valid = api::consul::check_definitions(definitions);
+  if (valid) return {};
+  return fail(Code::Invalid, fmt::format("{}: {}", path, valid.error().message));
+}
 
 Result<> read_definitions_file(std::string_view path, std::string_view contents, api::consul::Options& options) {
   const wire::JsonDocument document(contents, wire::JsonDocument::UnknownFields::Refuse);
@@ -14,7 +24,7 @@ Result<> read_definitions_file(std::string_view path, std::string_view contents,
   if (root["check"]) options.checks.push_back(root["check"].encoded());
   for (const wire::Json one : root["checks"].items()) options.checks.push_back(one.encoded());
   const Result<> valid = document.check();
-  if (valid) return {};
+  if (valid) return check_file_definitions(path, options);
   return fail(Code::Invalid, fmt::format("{}: {}; expected a JSON object with service, services, check or checks", path,
                                          valid.error().message));
 }

@@ -8,8 +8,11 @@
 
 namespace witan::server {
 
+// Checks the services and checks of `options`, which come from the file `path`. Error: Invalid, naming `path`.
+Result<> check_file_definitions(std::string_view path, const api::consul::Options& options);
+
 // Appends the definitions under the keys "service", "services", "check" and "checks" of a JSON object to `options`.
-// Errors: Invalid, naming `path`, for bad syntax or another key.
+// Errors: Invalid, naming `path`, for bad syntax, another key or an invalid definition.
 Result<> read_definitions_file(std::string_view path, std::string_view contents, api::consul::Options& options);
 
 }  // namespace witan::server

@@ -1,12 +1,8 @@
 // main() of the witan program.
 
-#include <cerrno>
 #include <cstdio>
 #include <cstdlib>
-#include <cstring>
 #include <exception>
-#include <fstream>
-#include <sstream>
 #include <string>
 #include <vector>
 
@@ -17,6 +13,7 @@
 #include "cli/terminal.h"
 #include "os/cluster_key.h"
 #include "os/disk.h"
+#include "os/input_file.h"
 #include "os/log.h"
 #include "os/machine.h"
 #include "server/command_line.h"
@@ -36,13 +33,9 @@ std::optional<std::string> environment(const std::string& name) {
 }
 
 Result<std::string> read_file(const std::string& path) {
-  std::ifstream file(path, std::ios::binary);
-  std::ostringstream contents;
-  if (file) contents << file.rdbuf();
-  if (!file || file.bad()) {
-    return fail(Code::Io, fmt::format("the configuration file {} cannot be read: {}", path, std::strerror(errno)));
-  }
-  return contents.str();
+  Result<std::string> text = os::read_text_file(path);
+  if (!text) text.error().message.insert(0, fmt::format("the configuration file {} cannot be read: ", path));
+  return text;
 }
 
 // Asks the user of `witan recover` for confirmation. Scripts use --yes instead.
@@ -86,6 +79,7 @@ int show_status(const ShowStatus& options) {
 
 int make_key(const MakeKey& options) {
   if (options.path.empty()) {
+    if (os::is_unterminated_key_file("/proc/self/fd/1")) std::fputc('\n', stdout);  // `witan key >> FILE`
     std::fputs(os::make_cluster_key().c_str(), stdout);
     return std::fflush(stdout) == 0 ? 0 : 1;
   }

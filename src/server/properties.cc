@@ -9,6 +9,8 @@
 namespace witan::server {
 namespace {
 
+constexpr size_t kMaxProperties = 10'000;
+
 bool is_blank(char c) { return c == ' ' || c == '\t' || c == '\f'; }
 
 std::string_view without_blanks(std::string_view text) {
@@ -114,12 +116,16 @@ Result<std::vector<Property>> parse_properties(std::string_view path, std::strin
     const size_t first = ++number;
     const std::string_view start = without_blanks(take_line(contents));
     if (start.empty() || start.front() == '#' || start.front() == '!') continue;
+    if (out.size() == kMaxProperties) {
+      return fail(Code::Invalid,
+                  fmt::format("{}, line {}: at most {} settings are allowed", path, first, kMaxProperties));
+    }
     std::string line(start);
-    while (is_continued(line)) {
+    for (std::string_view part = start; is_continued(part); line += part) {
       line.pop_back();
       if (contents.empty()) break;
       ++number;
-      line += without_blanks(take_line(contents));
+      part = without_blanks(take_line(contents));
     }
     std::optional<Property> property = parse_line(line, first);
     if (!property) {

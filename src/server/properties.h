@@ -17,7 +17,7 @@ struct Property {
 };
 
 // Parses like java.util.Properties: '=', ':' or blanks after the name, comments, continued lines, escapes. Returns the
-// properties in their order. Errors: Invalid for a malformed escape, one sentence with path and line.
+// properties in their order. Errors: Invalid for a malformed escape or above 10,000 properties, with path and line.
 Result<std::vector<Property>> parse_properties(std::string_view path, std::string_view contents);
 
 }  // namespace witan::server

@@ -7,6 +7,8 @@
 
 #include <fmt/format.h>
 
+#include "server/values.h"
+
 namespace witan::server {
 namespace {
 
@@ -214,7 +216,7 @@ Result<Passwords> parse_sasl_users(std::string_view path, std::string_view conte
     std::string_view text = contents.substr(0, contents.find('\n'));
     contents.remove_prefix(std::min(text.size() + 1, contents.size()));
     if (text.ends_with('\r')) text.remove_suffix(1);
-    if (text.empty() || text.starts_with('#')) continue;
+    if (trimmed(text).empty() || trimmed(text).starts_with('#')) continue;
     const size_t colon = text.find(':');
     if (colon == 0 || colon == std::string_view::npos || colon + 1 == text.size()) {
       return wrong_at(path, line, "expected user:password");

@@ -446,9 +446,10 @@ int serve(const Config& config) {
   const auto log = os::make_log_sink({.format = config.log_format, .level = config.log_level});
   std::vector<os::ClusterKey> keys;
   if (!config.cluster_key_file.empty() && config.peer_listen) {
-    auto read = os::read_cluster_keys(config.cluster_key_file);
+    const Logger logger(log.get(), "server");
+    auto read = os::read_cluster_keys(config.cluster_key_file, logger);
     if (!read) {
-      Logger(log.get(), "server").error("{}", read.error().message);
+      logger.error("{}", read.error().message);
       return 1;
     }
     keys = std::move(*read);

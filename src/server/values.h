@@ -41,6 +41,7 @@ std::string_view nearest_name(std::string_view text, const Names& names) {
   std::string_view best;
   size_t fewest = text.size() / 3 + 2;
   for (const std::string_view name : names) {
+    if (text.size() >= name.size() + fewest) continue;  // bounds the work for a long text
     if (const size_t edits = edits_between(text, name); edits < fewest) {
       fewest = edits;
       best = name;

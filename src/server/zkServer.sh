@@ -25,9 +25,14 @@ fail() {
   exit 1
 }
 
+# Prints a file as the server reads it: without byte order marks, and with line feeds as line ends.
+text_of() {
+  tr '\r' '\n' 2>/dev/null < "$1" | LC_ALL=C sed -e $'s/^\xef\xbb\xbf//'
+}
+
 # The last value of a key of a configuration file, without blanks around it.
 value_of() {
-  sed -n -e "s/^[[:space:]]*$1[[:space:]]*[=:][[:space:]]*//p" "$2" 2>/dev/null | tail -n 1 | sed -e 's/[[:space:]]*$//'
+  text_of "$2" | sed -n -e "s/^[[:space:]]*$1[[:space:]]*[=:][[:space:]]*//p" | tail -n 1 | sed -e 's/[[:space:]]*$//'
 }
 
 find_config() {
@@ -116,7 +121,7 @@ find_client_port() {
   [ -n "$port" ] || {
     local servers="$config" id line
     [ -z "$(value_of dynamicConfigFile "$config")" ] || servers="$(value_of dynamicConfigFile "$config")"
-    id="$(tr -d '[:space:]' < "$data_dir/myid" 2>/dev/null)"
+    id="$(text_of "$data_dir/myid" | tr -d '[:space:]')"
     line="$(value_of "server\\.${id:-[0-9]*}" "$servers")"
     case "$line" in *\;*) ;; *) fail "Client port not found in $config." ;; esac
     port="${line##*;}"

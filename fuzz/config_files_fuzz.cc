@@ -1,0 +1,60 @@
+// Gives one text to every parser of files that people write. Checks that a byte order mark and other line ends do not
+// change the text, and that errors name the file.
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "base/check.h"
+#include "os/cluster_key.h"
+#include "os/input_file.h"
+#include "server/consul_settings.h"
+#include "server/definitions_file.h"
+#include "server/zoo_file.h"
+
+namespace witan::server {
+namespace {
+
+constexpr char kFile[] = "fuzzed-file";
+
+template <class T>
+bool accepted(const Result<T>& result) {
+  CHECK(result || result.error().message.starts_with(kFile), "{}", result.error().message);
+  return result.has_value();
+}
+
+void parse_with_all(const std::string& text) {
+  if (Config config; accepted(apply_file(config, kFile, text))) (void)check(config);
+  accepted(parse_sasl_users(kFile, text));
+  accepted(parse_jaas(kFile, text, "Server"));
+  AgentSettings agent;
+  accepted(read_definitions_file(kFile, text, agent.options));
+  (void)merge_agent_json(agent, text);
+  (void)os::parse_cluster_keys(text);
+  Function<Result<std::string>(const std::string&)> read = [&](const std::string& path) -> Result<std::string> {
+    return path.ends_with("/myid") ? "1" : text;
+  };
+  if (Config config; apply_zoo_file(config, kFile, {}, read)) (void)check(config);
+}
+
+void fuzz(std::string_view bytes) {
+  const Result<std::string> text = os::normalize_text(bytes);
+  if (!text) return;
+  std::string windows = "\xef\xbb\xbf";
+  for (const char c : *text) windows.append(c == '\n' ? "\r" : "").push_back(c);
+  CHECK(os::normalize_text(windows).value() == *text);
+  parse_with_all(*text);
+  // A short text with a leading '*' is repeated, so that small inputs reach the limits of depth and number.
+  if (!text->starts_with('*') || text->size() > 4) return;
+  std::string repeated;
+  for (int i = 0; i < 100'000; ++i) repeated.append(*text, 1);
+  parse_with_all(repeated + "a=1");
+}
+
+}  // namespace
+}  // namespace witan::server
+
+extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
+  witan::server::fuzz({reinterpret_cast<const char*>(data), size});
+  return 0;
+}
