@@ -83,6 +83,8 @@ struct ConsulConfig {
 struct Config {
   std::string name = "n1";
   std::string data_dir = "witan-data";
+  // The data directories that the configuration of ZooKeeper or Consul names.
+  std::vector<std::string> replaced_dirs;
   std::optional<env::Address> etcd_listen = env::Address{.host = "127.0.0.1", .port = 2379};  // none: off
   std::vector<env::Address> etcd_advertise;  // empty: check() sets it to etcd_listen
   // None: no peer port, so the member can only be a cluster of one.

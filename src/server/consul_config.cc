@@ -247,13 +247,11 @@ Result<> apply_agent_basics(Config& config, const AgentSettings& agent) {
                        "datacenter");
 }
 
-Result<std::string> agent_data_dir(const AgentSettings& agent, AgentSources& sources) {
+Result<> apply_agent_data_dir(Config& config, const AgentSettings& agent) {
   if (agent.data_dir.empty()) return fail(Code::Invalid, "data_dir cannot be empty: use -data-dir, or -dev");
-  const std::string ours = agent.data_dir + "/witan";
-  if (sources.list(ours) || !sources.list(agent.data_dir + "/raft")) return ours;
-  return fail(Code::Invalid, agent.data_dir +
-                                 " has data of Consul, which Witan cannot read: use another -data-dir, and move the "
-                                 "entries with `consul kv export` and `consul kv import`");
+  config.data_dir = agent.data_dir + "/witan";
+  config.replaced_dirs = {agent.data_dir};
+  return {};
 }
 
 Result<> refuse_scripts(const Result<api::consul::Registration>& registration) {
@@ -312,7 +310,7 @@ Result<AgentConfig> read_agent_config(const cli::GoFlags& flags, AgentSources& s
   TRY(apply_agent_basics(config, agent));
   TRY(apply_agent_members(config, agent, sources));
   config.data_dir.clear();
-  if (!flags.is_on("dev")) config.data_dir = TRY(agent_data_dir(agent, sources));
+  if (!flags.is_on("dev")) TRY(apply_agent_data_dir(config, agent));
   TRY(apply_environment(config, sources.common));
   TRY(read_named_files(config, sources.common));
   TRY(check(config));

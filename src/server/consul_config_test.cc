@@ -123,10 +123,5 @@ TEST_F(ConsulAgentConfig, EncryptedClusterNeedsClusterKey) {
   EXPECT_EQ(refusal(line), "accepted");
 }
 
-TEST_F(ConsulAgentConfig, RefusesDataDirectoryOfConsul) {
-  files_["d/raft/raft.db"] = "";
-  EXPECT_THAT(refusal("-server -bootstrap -bind 10.0.0.1 -data-dir d"), ::testing::HasSubstr("has data of Consul"));
-}
-
 }  // namespace
 }  // namespace witan::server

@@ -34,6 +34,7 @@
 #include "peer/frame.h"
 #include "server/api_loop.h"
 #include "server/command_line.h"
+#include "server/existing_data.h"
 #include "server/node_options.h"
 #include "server/zookeeper_info.h"
 
@@ -106,7 +107,6 @@ class MemberProcess {
   Result<> prepare();
   Result<> start();
   void make_api_loops();
-  Result<> check_import();
   Result<> serve_apis();
   Result<> serve_api(std::string_view name, const std::optional<env::Address>& address,
                      Targets (MemberProcess::*add)());
@@ -174,7 +174,7 @@ int MemberProcess::run() {
         "(--memory-quota)",
         options_.memory_quota >> 20);
   }
-  if (const auto checked = check_import(); !checked) return fail_with(checked.error());
+  if (const auto checked = check_existing_data(config_, disk_); !checked) return fail_with(checked.error());
   for (const auto& listen : {config_.peer_listen, config_.etcd_listen, config_.zookeeper.listen,
                              config_.zookeeper.admin_listen, config_.consul.listen, config_.consul.dns_listen}) {
     if (listen) os::wait_for_own_name(*listen, log_);
@@ -200,22 +200,6 @@ int MemberProcess::run() {
   if (fatal_) return fail_with(*fatal_);
   log_.info("stopped");
   return exit_code_;
-}
-
-// Refuses to start with an empty tree if dataDir has ZooKeeper's data, because the user expects this data.
-Result<> MemberProcess::check_import() {
-  if (!config_.zookeeper.file || disk_.list(config_.data_dir)) return {};
-  const std::string theirs = config_.data_dir.substr(0, config_.data_dir.rfind('/')) + "/version-2";
-  const auto names = disk_.list(theirs);
-  if (!names) return {};
-  for (const std::string& name : *names) {
-    if (!name.starts_with("snapshot.") && !name.starts_with("log.")) continue;
-    return fail(Code::Invalid,
-                fmt::format("{} has data of ZooKeeper, but {} does not exist yet, so an empty tree would be served. "
-                            "`witan import zookeeper` imports the data, with --data-dir {}; or use another dataDir",
-                            theirs, config_.data_dir, config_.data_dir));
-  }
-  return {};
 }
 
 Result<> MemberProcess::prepare() {

@@ -229,6 +229,7 @@ Result<> apply_zoo_file(Config& config, const std::string& path, std::span<const
 
   if (settings.data_dir.empty()) return fail(Code::Invalid, fmt::format("{}: dataDir is missing", path));
   config.data_dir = settings.data_dir + "/witan";
+  config.replaced_dirs.insert(config.replaced_dirs.begin(), settings.data_dir);
   config.etcd_listen.reset();
   config.consul.listen.reset();
   config.consul.dns_listen.reset();

@@ -258,6 +258,7 @@ Result<> apply_zoo_setting(ZooSettings& settings, const WrittenSetting& written)
     return refuse(fmt::format("this is not supported yet: {}", *danger));
   }
   if (read_sasl(settings.config.zookeeper, written)) return {};
+  if (written.name == "dataLogDir") settings.config.replaced_dirs = {std::string(written.value)};
 
   Parsed<void> done;
   const auto* const key = std::ranges::find(kKeys, written.name, &ZooKey::name);

@@ -1,0 +1,77 @@
+"""No command serves an empty store in a directory that has the data of another service."""
+
+import harness
+import pytest
+
+COMMANDS = ["serve", "zookeeper", "consul"]
+
+
+def first_start(command, data, setting=""):
+    """Returns the last line of a server's output: its error, or the line that it is ready."""
+    port, file = harness.Port(), data.parent / "zoo.cfg"
+    file.write_text(f"dataDir={data}\nclientPort={port.number}\nclientPortAddress=127.0.0.1\n{setting}")
+    others_off = [f"--{api}-listen=off" for api in ("peer", "zookeeper", "consul", "dns")]
+    agent = ["agent", "-server", "-bootstrap", "-bind=127.0.0.1", "-dns-port=-1"]
+    words = {
+        "serve": [f"--data-dir={data}", f"--etcd-listen={port.address}", *others_off],
+        "zookeeper": [file],
+        "consul": [*agent, f"-data-dir={data}", f"-http-port={port.number}"],
+    }[command]
+    with harness.RunningProcess([harness.require_witan(), command, *words]) as server:
+        while (line := server.line(harness.READY_TIMEOUT_S)) and "ready to serve" not in line:
+            pass
+        assert line or server.wait() == 1
+        return server.lines[-1]
+
+
+def touch(path):
+    path.parent.mkdir(parents=True, exist_ok=True)
+    path.touch()
+
+
+@pytest.mark.parametrize("command", COMMANDS)
+@pytest.mark.parametrize(
+    ("file", "advice"),
+    [
+        ("member/snap/db", "make-mirror"),
+        ("snap/db", "make-mirror"),
+        ("raft/raft.db", "consul kv export"),
+        ("raft/wal/wal-meta.db", "consul kv export"),
+        ("version-2/log.1", "witan import zookeeper"),
+        ("snapshot.1f.gz", "witan import zookeeper"),
+    ],
+)
+def test_data_of_another_service_is_refused_and_unchanged(command, file, advice, tmp_path):
+    data = tmp_path / "data"
+    touch(data / file)
+    (data / "witan").mkdir()
+    before = set(data.rglob("*"))
+    assert advice in first_start(command, data)
+    assert set(data.rglob("*")) == before
+
+
+@pytest.mark.parametrize("command", COMMANDS)
+def test_directory_of_a_member_opens_beside_other_data(command, tmp_path):
+    data = tmp_path / "data"
+    for harmless in ("myid", "lost+found/a", "version-2/currentEpoch", "log.txt"):
+        touch(data / harmless)
+    assert "ready to serve" in first_start(command, data)
+    for file in ("member/snap/db", "raft/raft.db", "version-2/log.1"):
+        touch(data / file)
+    assert "ready to serve" in first_start(command, data)
+    assert "has data of Witan" in first_start("zookeeper" if command == "serve" else "serve", data)
+
+
+def test_separate_log_directory_of_zookeeper_is_refused(tmp_path):
+    touch(tmp_path / "logs/version-2/log.1")
+    assert "logs has data of ZooKeeper" in first_start("zookeeper", tmp_path / "data", f"dataLogDir={tmp_path}/logs")
+
+
+def test_new_member_deletes_only_its_own_leftovers(tmp_path):
+    data = tmp_path / "data"
+    assert "ready to serve" in first_start("serve", data)
+    (data / "identity").unlink()
+    touch(data / "log/app.log")
+    assert "app.log is not a file of Witan" in first_start("serve", data)
+    (data / "log/app.log").unlink()
+    assert "ready to serve" in first_start("serve", data)
