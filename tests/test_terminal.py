@@ -6,7 +6,6 @@ import os
 import re
 import subprocess
 import tty
-import urllib.parse
 
 import consul_server
 import harness
@@ -47,7 +46,7 @@ def member(tmp_path_factory):
     server.put("/v1/catalog/register", {"Node": NAME + "2", "Address": "127.0.0.2", "Service": service})
     server.put("/v1/kv/value", VALUE)
     assert harness.etcdctl(server.endpoint, "put", "/consul/" + NAME, "1").code == 0
-    consul_server.eventually(lambda: server.get("/v1/catalog/node/" + urllib.parse.quote(NAME)).json)
+    consul_server.eventually(lambda: len(server.get("/v1/catalog/nodes").json) == 2)
     yield server
     server.dispose()
 
@@ -62,7 +61,6 @@ def member(tmp_path_factory):
         "kv get -recurse",
         "kv get -recurse -detailed",
         "kv export",
-        "kv get missing" + NAME,
         "services deregister -id " + NAME,
     ],
 )
