@@ -60,6 +60,7 @@ Parsed<void> set_etcd_advertise(Config& config, std::string_view text) {
 }
 
 Parsed<void> set_initial_cluster(Config& config, std::string_view text) {
+  if (std::ranges::count(text, ',') >= 254) return std::unexpected(std::string("the maximum is 254 members"));
   std::vector<NamedAddress> members;
   for (const std::string_view part : split(text)) {
     const size_t equals = part.find('=');
@@ -283,21 +284,23 @@ constexpr Setting kSettings[] = {
     {"data-dir", "PATH", "directory for all data of this member (default ./witan-data)", set_data_dir},
     {"etcd-listen", "ADDRESS|off", "address for etcd clients (default 127.0.0.1:2379)",
      [](Config& c, std::string_view t) { return set_listen(c.etcd_listen, t); }},
-    {"etcd-advertise", "ADDRESSES", "addresses announced to etcd clients; required when listening on all addresses",
+    {"etcd-advertise", "ADDRESSES",
+     "addresses announced to etcd clients; required when listening on all addresses (default: the listen address)",
      set_etcd_advertise},
     {"peer-listen", "ADDRESS|off", "address for the other members; off: a single member (default 127.0.0.1:2380)",
      [](Config& c, std::string_view t) { return set_listen(c.peer_listen, t); }},
-    {"peer-advertise", "ADDRESS", "address announced to the other members; required when listening on all addresses",
+    {"peer-advertise", "ADDRESS",
+     "address announced to the other members; required when listening on all addresses (default: the listen address)",
      [](Config& c, std::string_view t) { return store_parsed(parse_address(t), c.peer_advertise); }},
     {"cluster-key-file", "FILE",
      "key with which members authenticate each other, made by witan key; the same on all members (default: none)",
      set_cluster_key_file},
-    {"insecure-peers", "", "allow a peer address other than loopback without a cluster key",
+    {"insecure-peers", "", "allow a peer address other than loopback without a cluster key (default false)",
      [](Config& c, std::string_view t) { return set_bool(c.insecure_peers, t); }},
     {"zookeeper-listen", "ADDRESS|off", "address for ZooKeeper clients (default 127.0.0.1:2181)",
      [](Config& c, std::string_view t) { return set_listen(c.zookeeper.listen, t); }},
     {"zookeeper-advertise", "ADDRESS",
-     "address announced to ZooKeeper clients; required when listening on all addresses",
+     "address announced to ZooKeeper clients; required when listening on all addresses (default: the listen address)",
      [](Config& c, std::string_view t) { return store_parsed(parse_address(t), c.zookeeper.advertise); }},
     {"zookeeper-root", "PATH", "node that ZooKeeper clients see as / (default /)", set_zookeeper_root},
     {"zookeeper-tick-ms", "MS", "tickTime of ZooKeeper, the unit of session timeouts (default 2000)",
@@ -345,10 +348,12 @@ constexpr Setting kSettings[] = {
     {"consul-min-session-ttl", "DURATION", "minimum TTL of a session of Consul (default 10s)",
      [](Config& c, std::string_view t) { return store_parsed(parse_duration(t), c.consul.options.min_session_ttl); }},
     {"curator-prefixes", "PATHS|off",
-     "base paths of Curator's service discovery that the registry shows; stored for the whole cluster",
+     "base paths of Curator's service discovery that the registry shows; stored for the whole cluster (default: as "
+     "stored, at first off)",
      [](Config& c, std::string_view t) { return set_prefixes(c.consul.options.curator_prefixes, t); }},
     {"endpoint-prefixes", "PREFIXES|off",
-     "prefixes of etcd's naming/endpoints that the registry shows; stored for the whole cluster",
+     "prefixes of etcd's naming/endpoints that the registry shows; stored for the whole cluster (default: as stored, "
+     "at first off)",
      [](Config& c, std::string_view t) { return set_prefixes(c.consul.options.endpoint_prefixes, t); }},
     {"dns-listen", "ADDRESS|off", "address for DNS queries, over UDP and TCP (default 127.0.0.1:8600, if it is free)",
      [](Config& c, std::string_view t) {
@@ -380,7 +385,8 @@ constexpr Setting kSettings[] = {
     {"initial-cluster", "N1=ADDRESS,...", "members of a new cluster (default: only this member)", set_initial_cluster},
     {"initial-cluster-state", "new|existing", "create a cluster, or join one that has added this member (default new)",
      set_initial_cluster_state},
-    {"initial-cluster-token", "TEXT", "distinguishes clusters that were created with the same members", set_token},
+    {"initial-cluster-token", "TEXT",
+     "distinguishes clusters that were created with the same members (default witan-cluster)", set_token},
     {"heartbeat-ms", "MS", "interval between heartbeats of the leader (default 100)",
      [](Config& c, std::string_view t) { return set_milliseconds(c.heartbeat, t); }},
     {"election-ms", "MS", "time without a heartbeat after which an election starts (default 1000)",
@@ -539,6 +545,8 @@ std::string environment_name(std::string_view setting) {
 }
 
 Result<> apply_setting(Config& config, const Setting& setting, std::string_view text, std::string_view where) {
+  // The system would use a path or a host name only up to this character.
+  if (text.contains('\0')) return fail(Code::Invalid, fmt::format("{}: a value cannot contain NUL", where));
   const Parsed<void> applied = setting.apply(config, text);
   if (applied) return {};
   return fail(Code::Invalid, fmt::format("{}: {}", where, applied.error()));

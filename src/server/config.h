@@ -84,6 +84,8 @@ struct ConsulConfig {
 struct Config {
   std::string name = "n1";
   std::string data_dir = "witan-data";
+  // The data directories that the configuration of ZooKeeper or Consul names.
+  std::vector<std::string> replaced_dirs;
   std::optional<env::Address> etcd_listen = env::Address{.host = "127.0.0.1", .port = 2379};  // none: off
   std::vector<env::Address> etcd_advertise;  // empty: check() sets it to etcd_listen
   // None: no peer port, so the member can only be a cluster of one.
@@ -129,7 +131,7 @@ std::string environment_name(std::string_view setting);
 // one complete sentence.
 Result<> apply_setting(Config& config, const Setting& setting, std::string_view text, std::string_view where);
 
-// Applies all keys of the TOML text `contents`. Errors name file and line.
+// Applies all keys of the TOML text `contents`, which has passed os::normalize_text(). Errors name file and line.
 Result<> apply_file(Config& config, std::string_view path, std::string_view contents);
 
 // Checks combinations of settings, and sets defaults that depend on other settings.

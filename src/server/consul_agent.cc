@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 
 #include "cli/consul_command.h"
+#include "cli/terminal.h"
 #include "os/disk.h"
 #include "os/interfaces.h"
 #include "os/machine.h"
@@ -71,9 +72,10 @@ Result<int> run_agent(std::span<const std::string> words, ConfigSources& common)
   TemporaryPath directory;
   if (config.data_dir.empty()) config.data_dir = directory.path = TRY(make_dev_directory(common));
   if (!agent.pid_file.empty()) TRY(write_pid_file(agent.pid_file));
-  const TemporaryPath pid_file{std::filesystem::is_regular_file(agent.pid_file) ? agent.pid_file : ""};
+  std::error_code ignored;
+  const TemporaryPath pid_file{std::filesystem::is_regular_file(agent.pid_file, ignored) ? agent.pid_file : ""};
   std::signal(SIGHUP, SIG_IGN);  // Supervisors send this signal for a reload, which must not end the server.
-  return serve(config, *os::make_log_sink({.format = config.log_format, .level = config.log_level}));
+  return serve(config);
 }
 
 }  // namespace
@@ -81,7 +83,7 @@ Result<int> run_agent(std::span<const std::string> words, ConfigSources& common)
 int run_consul(std::span<const std::string> words, ConfigSources& sources) {
   if (words.empty() || words[0] != "agent") return cli::run_consul_command(words);
   const Result<int> code = run_agent(words.subspan(1), sources);
-  if (!code) std::fprintf(stderr, "==> %s\n", code.error().message.c_str());
+  if (!code) cli::print_error("==> " + code.error().message);
   return code.value_or(1);
 }
 

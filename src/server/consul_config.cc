@@ -10,6 +10,7 @@
 #include "api/consul/registration.h"
 #include "base/json.h"
 #include "server/consul_settings.h"
+#include "server/definitions_file.h"
 
 namespace witan::server {
 namespace {
@@ -115,6 +116,9 @@ Result<AgentSettings> read_agent_settings(const cli::GoFlags& flags, AgentSource
   for (const std::string& path : agent_files(flags, sources)) {
     if (flags.text("config-format", path.ends_with(".hcl") ? "hcl" : "json") != "json") TRY(refuse_hcl(path));
     const std::string contents = TRY(sources.common.read_file(path));
+    AgentSettings alone;
+    TRY(merge_from(path, alone, contents));
+    TRY(check_file_definitions(path, alone.options));
     TRY(merge_from(path, agent, contents));
   }
   for (const auto& [name, value] : flags.given) TRY(merge_flag(agent, name, value));
@@ -243,13 +247,11 @@ Result<> apply_agent_basics(Config& config, const AgentSettings& agent) {
                        "datacenter");
 }
 
-Result<std::string> agent_data_dir(const AgentSettings& agent, AgentSources& sources) {
+Result<> apply_agent_data_dir(Config& config, const AgentSettings& agent) {
   if (agent.data_dir.empty()) return fail(Code::Invalid, "data_dir cannot be empty: use -data-dir, or -dev");
-  const std::string ours = agent.data_dir + "/witan";
-  if (sources.list(ours) || !sources.list(agent.data_dir + "/raft")) return ours;
-  return fail(Code::Invalid, agent.data_dir +
-                                 " has data of Consul, which Witan cannot read: use another -data-dir, and move the "
-                                 "entries with `consul kv export` and `consul kv import`");
+  config.data_dir = agent.data_dir + "/witan";
+  config.replaced_dirs = {agent.data_dir};
+  return {};
 }
 
 Result<> refuse_scripts(const Result<api::consul::Registration>& registration) {
@@ -308,7 +310,7 @@ Result<AgentConfig> read_agent_config(const cli::GoFlags& flags, AgentSources& s
   TRY(apply_agent_basics(config, agent));
   TRY(apply_agent_members(config, agent, sources));
   config.data_dir.clear();
-  if (!flags.is_on("dev")) config.data_dir = TRY(agent_data_dir(agent, sources));
+  if (!flags.is_on("dev")) TRY(apply_agent_data_dir(config, agent));
   TRY(apply_environment(config, sources.common));
   TRY(read_named_files(config, sources.common));
   TRY(check(config));

@@ -1,12 +1,8 @@
 // main() of the witan program.
 
-#include <cerrno>
 #include <cstdio>
 #include <cstdlib>
-#include <cstring>
 #include <exception>
-#include <fstream>
-#include <sstream>
 #include <string>
 #include <vector>
 
@@ -14,8 +10,10 @@
 
 #include "cli/client_command.h"
 #include "cli/status.h"
+#include "cli/terminal.h"
 #include "os/cluster_key.h"
 #include "os/disk.h"
+#include "os/input_file.h"
 #include "os/log.h"
 #include "os/machine.h"
 #include "server/command_line.h"
@@ -35,20 +33,14 @@ std::optional<std::string> environment(const std::string& name) {
 }
 
 Result<std::string> read_file(const std::string& path) {
-  std::ifstream file(path, std::ios::binary);
-  std::ostringstream contents;
-  if (file) contents << file.rdbuf();
-  if (!file || file.bad()) {
-    return fail(Code::Io, fmt::format("the configuration file {} cannot be read: {}", path, std::strerror(errno)));
-  }
-  return contents.str();
+  Result<std::string> text = os::read_text_file(path);
+  if (!text) text.error().message.insert(0, fmt::format("the configuration file {} cannot be read: ", path));
+  return text;
 }
-
-void print(std::string_view text) { std::fwrite(text.data(), 1, text.size(), stdout); }
 
 // Asks the user of `witan recover` for confirmation. Scripts use --yes instead.
 Result<> confirm() {
-  print("Type yes to go on: ");
+  cli::print_output("Type yes to go on: ");
   std::fflush(stdout);
   char answer[16] = {};
   if (std::fgets(answer, sizeof answer, stdin) != nullptr && std::string_view(answer) == "yes\n") return {};
@@ -60,20 +52,20 @@ int run_offline(const Invocation& invocation) {
   os::Disk disk;
   const auto log = os::make_log_sink({.level = LogLevel::Warn});
   const node::DiskContext context{.disk = disk, .log = log.get(), .seed = os::random_seed()};
-  Function<void(std::string_view)> write = print;
+  Function<void(std::string_view)> write = cli::print_output;
   Result<> done;
   if (invocation.import_zookeeper) {
     done = import_zookeeper(*invocation.import_zookeeper, context, write);
   } else if (invocation.recover) {
     done = recover(*invocation.recover, context, write, confirm);
   } else if (const auto restored = restore(*invocation.restore, context)) {
-    print(*restored);
+    cli::print_output(*restored);
   } else {
     done = std::unexpected(restored.error());
   }
   if (!done) {
     std::fflush(stdout);
-    std::fprintf(stderr, "witan: %s\n", done.error().message.c_str());
+    cli::print_error("witan: " + done.error().message);
     return 1;
   }
   return std::fflush(stdout) == 0 && std::ferror(stdout) == 0 ? 0 : 1;
@@ -81,18 +73,19 @@ int run_offline(const Invocation& invocation) {
 
 int show_status(const ShowStatus& options) {
   const cli::ClusterStatus cluster = cli::query_cluster(options.endpoints);
-  std::fputs((options.json ? cli::json_of(cluster) : cli::text_of(cluster)).c_str(), stdout);
+  cli::print_output(options.json ? cli::json_of(cluster) : cli::text_of(cluster));
   return static_cast<int>(cli::condition_of(cluster));
 }
 
 int make_key(const MakeKey& options) {
   if (options.path.empty()) {
+    if (os::is_unterminated_key_file("/proc/self/fd/1")) std::fputc('\n', stdout);  // `witan key >> FILE`
     std::fputs(os::make_cluster_key().c_str(), stdout);
     return std::fflush(stdout) == 0 ? 0 : 1;
   }
   const Result<> done = os::write_cluster_key(options.path);
   if (done) return 0;
-  std::fprintf(stderr, "witan: %s\n", done.error().message.c_str());
+  cli::print_error("witan: " + done.error().message);
   return 1;
 }
 
@@ -106,8 +99,7 @@ int run(std::vector<std::string> words) {
   if (invocation.make_key) return make_key(*invocation.make_key);
   if (invocation.consul) return run_consul(*invocation.consul, sources);
   if (!invocation.serve) return invocation.exit_code;
-  const auto log = os::make_log_sink({.format = invocation.serve->log_format, .level = invocation.serve->log_level});
-  return serve(*invocation.serve, *log);
+  return serve(*invocation.serve);
 }
 
 }  // namespace

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "base/json.h"
+#include "base/printable.h"
 
 namespace witan::migrate::zookeeper {
 namespace {
@@ -76,7 +77,7 @@ std::string report_json(const Report& report) {
       report.transactions, [](const auto& type) { return fmt::format("{}:{}", json_string(type.first), type.second); });
   counts.front() = '{';
   counts.back() = '}';
-  return fmt::format(R"("snapshot":{{"path":{},"zxid":"{}","znodes":{},"sessions":{}}},)"
+  return fmt::format(R"("snapshot":{{"path":{},"zxid":"{}","znodes":{},"nodes":{},"sessions":{}}},)"
                      "\n"
                      R"("logs":{},)"
                      "\n"
@@ -88,8 +89,9 @@ std::string report_json(const Report& report) {
                      "\n"
                      R"("notes":{})",
                      json_string(report.snapshot), hex(report.snapshot_zxid), report.snapshot_znodes,
-                     report.snapshot_sessions, logs, counts, report.snapshot_digest_compared, report.digests_compared,
-                     hex(report.verified_zxid), report.dead_ephemerals, array(report.notes, json_string));
+                     report.snapshot_znodes, report.snapshot_sessions, logs, counts, report.snapshot_digest_compared,
+                     report.digests_compared, hex(report.verified_zxid), report.dead_ephemerals,
+                     array(report.notes, json_string));
 }
 
 std::string acl_json(const AclList& list) {
@@ -134,7 +136,7 @@ std::string describe(const Imported& imported) {
     fmt::format_to(out, "left out: {} ephemeral nodes whose sessions had ended\n", report.dead_ephemerals);
   }
   fmt::format_to(out, "digest check: {}\n", describe_digests(report));
-  for (const std::string& note : report.notes) fmt::format_to(out, "note: {}\n", note);
+  for (const std::string& note : report.notes) fmt::format_to(out, "note: {}\n", printable(note));
   return text;
 }
 
