@@ -18,3 +18,4 @@ witan_fuzzer(NAME zookeeper_connection SOURCES zookeeper_connection_fuzz.cc ../s
 witan_fuzzer(NAME zookeeper_sasl SOURCES zookeeper_sasl_fuzz.cc DEPS api/zookeeper)
 witan_fuzzer(NAME zookeeper_snapshot SOURCES zookeeper_snapshot_fuzz.cc ../src/migrate/zookeeper/testing/file_builders.cc DEPS migrate/zookeeper store LIBS witan::zlib witan::snappy)
 witan_fuzzer(NAME zookeeper_log SOURCES zookeeper_log_fuzz.cc ../src/migrate/zookeeper/testing/file_builders.cc DEPS migrate/zookeeper store LIBS witan::zlib witan::snappy)
+witan_fuzzer(NAME config_files SOURCES config_files_fuzz.cc DEPS server os)

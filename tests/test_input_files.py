@@ -175,3 +175,15 @@ def test_malformed_toml_is_refused(line):
 def test_long_files_of_zookeeper_are_refused_quickly():
     assert "line 10001: at most 10000 settings" in refusal("zookeeper", write("zoo.cfg", "a\n" * 20_000))
     assert "dataDir is missing" in refusal("zookeeper", write("zoo.cfg", "a=" + "\\\\\\\n" * 1_000_000))
+
+
+def test_spaces_and_comments_in_values_cause_warnings():
+    write("zoo.cfg", "dataDir=data # comment\nclientPort=1\n")
+    write("snapshot.1", "")  # ends the start after the warnings
+    text = refusal("zookeeper", "zoo.cfg", "--data-dir=.", "--zookeeper-sasl-users", write("users", "alice:secret \n"))
+    assert "line 1: the text from # on is part of dataDir" in text
+    assert "spaces around the name or the password of 'alice'" in text and "secret" not in text
+
+
+def test_brackets_in_an_argument_are_not_parsed():
+    assert "witan lock a -- [[b,c]] d" in refusal("lock", "a", "[[b,c]]", "d")

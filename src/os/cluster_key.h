@@ -24,7 +24,7 @@ Result<std::vector<ClusterKey>> parse_cluster_keys(std::string_view bytes,
 
 // Reads the key file `path`. Errors: Io; Refused if the file's mode lets others read the file, or anybody but the owner
 // write to it; Invalid as above.
-Result<std::vector<ClusterKey>> read_cluster_keys(const std::string& path, const Logger& log);
+Result<std::vector<ClusterKey>> read_cluster_keys(const std::string& path, const Logger& log = {});
 
 // Returns a new random key as a line of a key file.
 std::string make_cluster_key();

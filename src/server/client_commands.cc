@@ -111,8 +111,10 @@ Result<Duration> read_duration(std::string_view flag, const std::string& text, D
 std::string misplaced_program(const CLI::App& command) {
   const CLI::Option* program = command.get_option_no_throw("PROGRAM");
   if (program == nullptr || program->count() == 0) return {};
+  std::vector<std::string> words = command.remaining();
+  words.insert(words.begin(), program->results().front());
   return fmt::format("-- is missing in front of the program: witan {} {} -- {}", command.get_name(),
-                     command.get_option("NAME")->as<std::string>(), fmt::join(program->results(), " "));
+                     command.get_option("NAME")->as<std::string>(), fmt::join(words, " "));
 }
 
 // The only place where flags become the options of a connection.

@@ -53,7 +53,8 @@ class ClientCommands {
   std::string wait_;
   bool observe_ = false;
   bool problems_ = false;
-  std::vector<std::string> misplaced_program_;         // see misplaced_program()
+  // The first word for misplaced_program(). CLI11 would split [a,[b]] for a vector, with unlimited recursion.
+  std::string misplaced_program_;
   std::optional<std::vector<std::string>> program_{};  // none: there is no --
 };
 

@@ -458,6 +458,11 @@ Result<> read_named_files(Config& config, ConfigSources& sources) {
   if (config.zookeeper.sasl_file.empty()) return {};
   const std::string contents = TRY(sources.read_file(config.zookeeper.sasl_file));
   config.zookeeper.sasl_users = TRY(parse_sasl_users(config.zookeeper.sasl_file, contents));
+  for (const auto& [user, password] : *config.zookeeper.sasl_users) {
+    if (trimmed(user) == user && trimmed(password) == password) continue;
+    config.warnings.push_back(fmt::format("{}: the spaces around the name or the password of '{}' are part of them",
+                                          config.zookeeper.sasl_file, user));
+  }
   return {};
 }
 

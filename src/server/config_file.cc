@@ -61,7 +61,7 @@ bool is_safe_toml_string(std::string_view quoted, bool is_value) {
 }
 
 // Returns the offset of the first table, list, dotted key or other syntax that no setting needs. toml++ 3.3 must not
-// see such syntax, because it recurses for each part of a key, and fails assertions on malformed tables and lists.
+// see such syntax, because it recurses for each part of a key until the stack overflows.
 std::optional<size_t> find_unsafe_toml(std::string_view text) {
   char previous = '\n';     // without blanks
   bool has_equals = false;  // in this line

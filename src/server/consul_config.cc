@@ -116,6 +116,7 @@ Result<AgentSettings> read_agent_settings(const cli::GoFlags& flags, AgentSource
   for (const std::string& path : agent_files(flags, sources)) {
     if (flags.text("config-format", path.ends_with(".hcl") ? "hcl" : "json") != "json") TRY(refuse_hcl(path));
     const std::string contents = TRY(sources.common.read_file(path));
+    if (contents.empty()) return fail(Code::Invalid, path + " is empty: expected a JSON object, at least {}");
     AgentSettings alone;
     TRY(merge_from(path, alone, contents));
     TRY(check_file_definitions(path, alone.options));

@@ -57,6 +57,10 @@ Result<> read_settings_file(ZooSettings& settings, const std::string& path, File
       settings.config.warnings.push_back(
           fmt::format("{}: {} is also set in line {}; the last one is used", where, name, before->second));
     }
+    if (property.value.contains(" #") || property.value.contains("\t#")) {
+      settings.config.warnings.push_back(fmt::format(
+          "{}: the text from # on is part of {}, as in ZooKeeper; a comment needs its own line", where, name));
+    }
     if (!is_allowed_in(kind, name)) {
       return fail(Code::Invalid, fmt::format("{}: {} is not allowed in a dynamicConfigFile", where, name));
     }

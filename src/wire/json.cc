@@ -6,7 +6,7 @@
 #include <absl/time/time.h>
 #include <fmt/format.h>
 #include <boost/json/monotonic_resource.hpp>
-#include <boost/json/parse.hpp>
+#include <boost/json/parser.hpp>
 #include <boost/json/serialize.hpp>
 #include <boost/json/value.hpp>
 
@@ -45,8 +45,16 @@ struct JsonDocument::State {
 JsonDocument::JsonDocument(std::string_view text, UnknownFields unknown) : state_(std::make_unique<State>()) {
   state_->refuse_unknown = unknown == UnknownFields::Refuse;
   boost::json::error_code error;
-  state_->root = boost::json::parse(text, error, &state_->memory);
-  if (error) state_->report(text.empty() ? "EOF" : "invalid JSON: " + error.message());
+  unsigned char stack[BOOST_JSON_STACK_BUFFER_SIZE];
+  boost::json::parser parser({}, {}, stack);
+  parser.reset(&state_->memory);
+  const std::string_view read = text.substr(0, parser.write(text, error));
+  if (!error) {
+    state_->root = parser.release();
+    return;
+  }
+  const auto line = std::ranges::count(read, '\n') + 1;
+  state_->report(text.empty() ? "EOF" : fmt::format("invalid JSON: {} in line {}", error.message(), line));
 }
 
 JsonDocument::~JsonDocument() = default;
