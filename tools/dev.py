@@ -4,10 +4,10 @@ import argparse
 import os
 import subprocess
 import sys
-from concurrent.futures import ThreadPoolExecutor
 
 import cluster
 import fuzz
+import lint
 import project
 import sim
 import suites
@@ -23,7 +23,7 @@ examples:
   ./dev test                      all tests that must pass before a commit (15 minutes)
   ./dev test raft                 the unit tests of the module raft
   ./dev test Lease                every test whose name contains "Lease"
-  ./dev test --all                everything: sanitizers, fuzzers, deliberate bugs, long tests
+  ./dev test --all                everything: lint, sanitizers, fuzzers, deliberate bugs, long tests
   ./dev sim                       random simulated worlds for one minute
   ./dev sim 42                    repeat the world of seed 42
   ./dev bench etcd                compare the speed with Debian's etcd
@@ -54,7 +54,7 @@ def install(options):
 
 
 def fmt(options):
-    files = project.sources(".cc", ".h")
+    files = lint.sources(".cc", ".h")
     mode = ["--dry-run", "--Werror"] if options.check else ["-i"]
     if files and subprocess.run(["clang-format-19", *mode, *files], cwd=ROOT).returncode != 0:
         raise Failed("not formatted; run ./dev fmt" if options.check else "clang-format failed")
@@ -62,31 +62,8 @@ def fmt(options):
 
 def tidy_command(options):
     tidy.require_clean()
-    if options.full:
-        clang_tidy(options.paths)
-
-
-def clang_tidy(paths):
-    """Runs clang-tidy on every .cc file, or on those under `paths`."""
-    project.configure("tidy")
-    command = ["ninja", "-C", str(project.build_dir("tidy")), "-t", "targets", "all"]
-    listed = subprocess.run(command, capture_output=True, text=True, check=True)
-    project.build("tidy", *[line.split(":")[0] for line in listed.stdout.splitlines() if ".pb.h: " in line])
-    files = [name for name in project.sources(".cc") if not paths or name.startswith(tuple(paths))]
-
-    def check(name):
-        command = ["clang-tidy-19", "-p", str(project.build_dir("tidy")), "--quiet", name]
-        return name, subprocess.run(command, cwd=ROOT, capture_output=True, text=True)
-
-    failed = []
-    with ThreadPoolExecutor(int(project.JOBS)) as pool:
-        for number, (name, done) in enumerate(pool.map(check, files), 1):
-            print(f"[{number}/{len(files)}] {name}", flush=True)
-            if done.returncode != 0:
-                failed.append(name)
-                print(done.stdout, done.stderr, flush=True)
-    if failed:
-        raise Failed(f"clang-tidy found problems in {len(failed)} files: {' '.join(failed)}")
+    if options.full and not lint.clang_tidy(lint.sources(".cc", ".h", under=options.paths)):
+        raise Failed("clang-tidy found problems")
 
 
 def bench(options, extra):
@@ -135,8 +112,10 @@ def parser():
     made = command("fmt", fmt, "format every source file")
     made.add_argument("--check", action="store_true", help="change no file; fail if a file is not formatted")
     made = command("tidy", tidy_command, "check the rules of STYLE.md and the dependency table of ARCHITECTURE.md")
-    made.add_argument("--full", action="store_true", help="also run clang-tidy")
+    made.add_argument("--full", action="store_true", help="also run clang-tidy, even on the files that lint leaves out")
     made.add_argument("paths", nargs="*", help="with --full: check only files under these paths")
+    made = command("lint", lint.command, "check the format; run clang-tidy, ruff and mypy on files that are not exempt")
+    made.add_argument("paths", nargs="*", help="check only these files and folders")
     made = command("fuzz", fuzz.command, "run one fuzzer; new inputs are kept in build/asan/fuzz-found")
     made.add_argument("name", nargs="?", help="name of the fuzzer; without it, list all fuzzers")
     made.add_argument("seconds_too", nargs="?", type=int, metavar="seconds", help="same as --seconds")

@@ -20,6 +20,7 @@ from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 
 import fuzz
+import lint
 import project
 import sim
 import tidy
@@ -202,7 +203,7 @@ def run_short(options, tally):
     if names_module(name):
         run_preset("release", name, tally)
         return
-    run_pytest("tools", tally, name=name)
+    run_pytest("tools", tally, name=name, marked="not long")
     if run_preset("release", name, tally, "witan"):
         if not name:
             sim.test(tally, int(project.JOBS), sim.SHORT, sim.LIBRARY_SHORT, sim.CONSUL_SHORT)
@@ -213,7 +214,10 @@ def run_short(options, tally):
 def run_rest(options, tally):
     """Runs the tests that --all adds to the short tests."""
     name = options.name
+    if name in (None, "lint"):
+        run_lint(tally)
     if not names_module(name):
+        run_pytest("tools", tally, name=name, marked="long")
         if not name:
             build_extras(tally)
         if not name or name in "simulator":
@@ -227,6 +231,15 @@ def run_rest(options, tally):
     # Only the module os starts threads. Races between other modules are found by running whole servers.
     if name in (None, "os", "threads") and run_preset("tsan", "os", tally, "witan"):
         run_pytest("tests", tally, marked="threads and not long", preset="tsan")
+
+
+def run_lint(tally):
+    try:
+        for check, passed in lint.run().items():
+            tally.add(f"lint: {check}", passed)
+    except Failed as failure:
+        say(str(failure))
+        tally.add("lint", False)
 
 
 def build_extras(tally):

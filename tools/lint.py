@@ -1,0 +1,113 @@
+"""./dev lint: the format check, clang-tidy, ruff and mypy.
+
+The format check covers all C++ files. The other checks leave out the files of lint_exempt.txt, and mypy leaves out
+tests.
+"""
+
+import argparse
+import json
+import os
+import subprocess
+import sys
+from collections.abc import Sequence
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+
+import project
+from project import ROOT, Failed, say
+
+EXEMPT = "tools/lint_exempt.txt"
+REQUIREMENTS = ROOT / "tools" / "lint_requirements.txt"
+VENV = ROOT / "build" / "lint"
+# Copies from a release, which must never change.
+FROZEN = ("tests/released/include/", "tests/released/released_api.cc")
+
+
+def sources(*suffixes: str, under: Sequence[str] = ()) -> list[str]:
+    """The files with one of `suffixes` in the files or folders `under` (default: everywhere), without frozen files."""
+    places = [(ROOT / path).resolve() for path in under] or [ROOT]
+    for place in places:
+        if not place.exists() or not place.is_relative_to(ROOT):
+            raise Failed(f"{place} is no file or folder of the project; give a path from the project's root")
+    names = [name for name in project.sources(*suffixes) if not name.startswith(FROZEN)]
+    return [name for name in names if any((ROOT / name).is_relative_to(place) for place in places)]
+
+
+def passes(command: Sequence[str | Path]) -> bool:
+    """Runs a command, and prints its output if the command fails."""
+    done = subprocess.run(command, cwd=ROOT, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+    if done.returncode != 0:
+        print(done.stdout + done.stderr, flush=True)
+    return done.returncode == 0
+
+
+def python_tool(name: str) -> Path:
+    """The path of ruff or mypy. Installs both from PyPI at the first use, because Debian 12 has no ruff."""
+    installed = VENV / REQUIREMENTS.name
+    if not installed.exists() or installed.read_text() != REQUIREMENTS.read_text():
+        say(f"installing ruff and mypy in {VENV}")
+        created = passes([sys.executable, "-m", "venv", "--clear", VENV])
+        if not created or not passes([VENV / "bin" / "pip", "install", "--no-compile", "-r", REQUIREMENTS]):
+            raise Failed("ruff and mypy could not be installed from PyPI; the reason is above")
+        installed.write_text(REQUIREMENTS.read_text())
+    return VENV / "bin" / name
+
+
+def compile_commands() -> Path:
+    """Generates the compile commands for clang-tidy and the generated headers. Returns the folder of the commands."""
+    folder: Path = project.build_dir("tidy")
+    project.build("tidy", "build.ninja")
+    listed = subprocess.check_output(["ninja", "-C", folder, "-t", "targets", "all"], text=True)
+    targets = [line.split(":")[0] for line in listed.splitlines()]
+    headers = [name for name in targets if name.endswith(".h") and not os.path.isabs(name)]
+    if not passes(["ninja", "-C", folder, *headers]):
+        raise Failed("the generated headers could not be built; the reason is above")
+    return folder
+
+
+def clang_tidy(files: list[str]) -> bool:
+    """Reports findings in `files` only. A header is parsed alone only if no source among `files` includes it."""
+    text = "".join((ROOT / name).read_text() for name in files if name.endswith(".cc"))
+    units = [name for name in files if f'#include "{name.split("/", 1)[-1]}"' not in text]
+    command = ["env", "GLIBC_TUNABLES=glibc.malloc.hugetlb=1", "clang-tidy-19", f"-p={compile_commands()}", "--quiet"]
+    command += ["--header-filter=.*", "--line-filter=" + json.dumps([{"name": name} for name in files])]
+    # clang-tidy guesses the flags of a file that the build does not compile. The builds check the warnings.
+    folders = (ROOT / "src", ROOT / "include", ROOT / "build/tidy/generated", ROOT / "build/tidy/generated/proto/etcd")
+    command += ["--extra-arg=-Wno-error", *(f"--extra-arg=-I{folder}" for folder in folders)]
+
+    def check(name: str) -> bool:
+        say(f"clang-tidy {name}")
+        return passes([*command, name])
+
+    with ThreadPoolExecutor(int(project.JOBS)) as pool:
+        results = list(pool.map(check, units))
+    return all(results)
+
+
+def is_test(name: str) -> bool:
+    return name.startswith("tests/") or Path(name).name.startswith("test_")
+
+
+def run(paths: Sequence[str] = ()) -> dict[str, bool]:
+    """Checks the files under `paths`, and prints the findings. Returns for each check whether it passed."""
+    exempt = {line for line in (ROOT / EXEMPT).read_text().splitlines() if line and not line.startswith("#")}
+    missing = sorted(name for name in exempt if not (ROOT / name).exists())
+    for name in missing:
+        print(f"{EXEMPT}: there is no {name}; write the new path if the file has moved, or remove the line")
+    results = {"exemptions": not missing}
+    if cpp := sources(".cc", ".h", under=paths):
+        results["format"] = passes(["clang-format-19", "--dry-run", "--Werror", *cpp])
+    if python := [name for name in sources(".py", under=paths) if name not in exempt]:
+        results["ruff"] = passes([python_tool("ruff"), "check", *python])
+    if typed := [name for name in python if not is_test(name)]:
+        results["mypy"] = passes([python_tool("mypy"), *typed])
+    if checked := [name for name in cpp if name not in exempt]:
+        results["clang-tidy"] = clang_tidy(checked)
+    return results
+
+
+def command(options: argparse.Namespace) -> None:
+    results = run(options.paths)
+    if failed := [check for check, passed in results.items() if not passed]:
+        raise Failed(f"lint failed: {', '.join(failed)}" + ("; run ./dev fmt" if "format" in failed else ""))
+    say(f"lint passed: {', '.join(results)}")

@@ -1,0 +1,60 @@
+"""./dev lint rejects bad samples in new files, and accepts the same samples in exempt files."""
+
+import shutil
+
+import pytest
+
+import lint
+import project
+
+pytestmark = pytest.mark.long  # only --all installs the checkers
+
+ZERO_POINTER = "inline int* none() { return 0; }\n"
+UNTYPED = "def same(value):\n    return value\n"
+
+
+@pytest.fixture
+def failed_checks(tmp_path, monkeypatch):
+    """failed_checks(files, exempt) lints a project that consists of `files`, with the settings of this project."""
+    for name in (".clang-format", ".clang-tidy", "ruff.toml", "mypy.ini"):
+        shutil.copy(project.ROOT / name, tmp_path)
+    (tmp_path / "compile_flags.txt").write_text("-xc++\n")
+    monkeypatch.setattr(lint, "ROOT", tmp_path)
+    monkeypatch.setattr(lint, "compile_commands", lambda: tmp_path)
+
+    def run(files, exempt=(), paths=()):
+        for name, text in (files | {lint.EXEMPT: "\n".join(exempt)}).items():
+            (tmp_path / name).parent.mkdir(exist_ok=True)
+            (tmp_path / name).write_text(text)
+        monkeypatch.setattr(project, "sources", lambda *suffixes: [name for name in files if name.endswith(suffixes)])
+        return [check for check, passed in lint.run(paths).items() if not passed]
+
+    return run
+
+
+@pytest.mark.parametrize("name, text, check", [
+    ("src/a_test.cc", ZERO_POINTER, "clang-tidy"),
+    ("include/a.h", ZERO_POINTER, "clang-tidy"),
+    ("tests/test_a.py", "import os\n" + UNTYPED, "ruff"),
+    ("tools/a.py", UNTYPED, "mypy"),
+])
+def test_finding_fails_unless_its_file_is_exempt(failed_checks, name, text, check):
+    assert failed_checks({name: text}) == [check]
+    assert failed_checks({name: text}, exempt=[name]) == []
+
+
+def test_included_header_is_checked_unless_it_is_exempt(failed_checks):
+    files = {"src/a.cc": '#include "a.h"\n', "src/a.h": ZERO_POINTER}
+    assert failed_checks(files) == ["clang-tidy"]
+    assert failed_checks(files, exempt=["src/a.h"]) == []
+
+
+def test_exempt_file_must_be_formatted_and_exist(failed_checks):
+    assert failed_checks({"src/a.cc": "int  a;\n"}, exempt=["src/a.cc", "src/b.cc"]) == ["exemptions", "format"]
+
+
+def test_paths_select_files_and_must_exist(failed_checks):
+    files = {"src/a.cc": "int  a;\n", "tests/a.py": "import os\n"}
+    assert failed_checks(files, paths=["./tests"]) == ["ruff"]
+    with pytest.raises(project.Failed, match="is no file or folder"):
+        failed_checks(files, paths=["test"])
