@@ -1,6 +1,14 @@
 cmake_minimum_required(VERSION 3.25)
-project(witan VERSION 0.2.0 LANGUAGES C CXX)
+set(WITAN_PARENT_VERSION "${CMAKE_PROJECT_VERSION}") # for cmake/subproject.cmake
 
+project(witan VERSION 0.2.0 LANGUAGES CXX)
+
+if(NOT PROJECT_IS_TOP_LEVEL)
+  include(cmake/subproject.cmake)
+  return()
+endif()
+
+enable_language(C)
 list(APPEND CMAKE_MODULE_PATH "${CMAKE_SOURCE_DIR}/cmake")
 include(options)
 include(libraries)
@@ -15,3 +23,6 @@ foreach(module IN LISTS WITAN_ALL_MODULES)
 endforeach()
 add_subdirectory(fuzz)
 add_subdirectory(bench)
+if(NOT WITAN_SANITIZE)
+  add_subdirectory(packaging)
+endif()

@@ -7,30 +7,39 @@
 #   Boost::headers (Asio, Beast; header only)  spdlog::spdlog  CLI11::CLI11  tomlplusplus::tomlplusplus
 #   GTest::gmock (tests have it already)  benchmark::benchmark
 
+# Defines witan::NAME for a module of pkg-config.
+function(witan_pkg_config NAME MODULE)
+  pkg_check_modules(witan_${NAME} REQUIRED IMPORTED_TARGET GLOBAL ${MODULE})
+  add_library(witan::${NAME} ALIAS PkgConfig::witan_${NAME})
+endfunction()
+
+# The client library needs only these libraries. docs/install.md lists their packages.
 find_package(Threads REQUIRED)
 find_package(fmt REQUIRED)
 find_package(absl REQUIRED)
-find_package(Protobuf 3.21 REQUIRED)
 find_package(OpenSSL 3 REQUIRED)
 find_package(Boost 1.81 REQUIRED CONFIG COMPONENTS json)
 find_package(spdlog REQUIRED)
-find_package(CLI11 REQUIRED)
-find_package(tomlplusplus REQUIRED)
 find_package(PkgConfig REQUIRED)
+witan_pkg_config(nghttp2 libnghttp2)
+witan_pkg_config(isal libisal)
+witan_pkg_config(zlib zlib)
+witan_pkg_config(ldns ldns)
+# The flags of witan::json and witan::re2 would prevent the use of the precompiled headers, and are not needed.
+add_library(witan::json INTERFACE IMPORTED)
+target_link_libraries(witan::json INTERFACE $<LINK_ONLY:Boost::json>)
+
+if(PROJECT_IS_TOP_LEVEL)
+  find_package(Protobuf 3.21 REQUIRED)
+  find_package(CLI11 REQUIRED)
+  find_package(tomlplusplus REQUIRED)
+  witan_pkg_config(zstd libzstd)
+  witan_pkg_config(snappy snappy)
+  witan_pkg_config(jemalloc jemalloc)
+  witan_pkg_config(re2 re2)
+  set_target_properties(PkgConfig::witan_re2 PROPERTIES INTERFACE_COMPILE_OPTIONS "")
+endif()
 if(WITAN_TESTS)
   find_package(GTest REQUIRED)
   find_package(benchmark REQUIRED)
 endif()
-
-foreach(pair nghttp2=libnghttp2 isal=libisal zstd=libzstd zlib=zlib snappy=snappy jemalloc=jemalloc re2=re2 ldns=ldns)
-  string(REPLACE "=" ";" pair "${pair}")
-  list(GET pair 0 name)
-  list(GET pair 1 module)
-  pkg_check_modules(${name} REQUIRED IMPORTED_TARGET GLOBAL ${module})
-  add_library(witan::${name} ALIAS PkgConfig::${name})
-endforeach()
-
-# The flags of these two libraries would prevent the use of the precompiled headers, and are not needed.
-set_target_properties(PkgConfig::re2 PROPERTIES INTERFACE_COMPILE_OPTIONS "")
-add_library(witan::json INTERFACE IMPORTED)
-target_link_libraries(witan::json INTERFACE $<LINK_ONLY:Boost::json>)

@@ -1,8 +1,6 @@
 # Compilers, warnings and build types. The root CMakeLists.txt includes this file once, before it adds any target.
 
-set(CMAKE_CXX_STANDARD 23)
-set(CMAKE_CXX_STANDARD_REQUIRED ON)
-set(CMAKE_CXX_EXTENSIONS OFF)
+include(language)
 set(CMAKE_EXPORT_COMPILE_COMMANDS ON)
 
 if(NOT CMAKE_BUILD_TYPE)
@@ -22,12 +20,6 @@ set(CMAKE_CXX_FLAGS_RELEASE "-O2")
 set(CMAKE_CXX_FLAGS_DEBUG "-O0 -g")
 set(WITAN_TEST_FLAGS $<IF:$<CONFIG:Release>,-O1,-O0>) # for test code, which is compiled more often than it runs
 set(CMAKE_C_FLAGS_RELEASE "${CMAKE_CXX_FLAGS_RELEASE}")
-
-# The modules are also parts of the shared client library. It exports only what its public headers mark with WITAN_API.
-# With hidden symbols, -fPIC costs the programs nothing.
-add_compile_options(-fPIC)
-set(CMAKE_CXX_VISIBILITY_PRESET hidden)
-set(CMAKE_VISIBILITY_INLINES_HIDDEN ON)
 
 # Messages and debug information contain paths relative to the project's root. Clones in different folders therefore
 # produce equal objects and share the cache of ccache.

@@ -21,13 +21,15 @@ endfunction()
 
 # Targets that take long to build and are rarely needed: the check of headers and the benchmarks. `./dev test --all`
 # builds them.
-add_custom_target(extras)
+if(PROJECT_IS_TOP_LEVEL)
+  add_custom_target(extras)
+endif()
 
 # Parses the most used library headers once, to save time. Each file still includes all headers that it uses.
 function(witan_precompile NAME)
-  add_library(${NAME} OBJECT "${CMAKE_SOURCE_DIR}/cmake/precompiled.cc")
+  add_library(${NAME} OBJECT "${PROJECT_SOURCE_DIR}/cmake/precompiled.cc")
   target_compile_options(${NAME} PRIVATE ${WITAN_WARNINGS}) # -Wpedantic changes a macro: flags must be equal
-  target_precompile_headers(${NAME} PRIVATE "${CMAKE_SOURCE_DIR}/cmake/precompiled.h" ${ARGN})
+  target_precompile_headers(${NAME} PRIVATE "${PROJECT_SOURCE_DIR}/cmake/precompiled.h" ${ARGN})
   target_link_libraries(${NAME} PRIVATE fmt::fmt)
 endfunction()
 
@@ -41,7 +43,7 @@ endif()
 # Compile options for all code of this project.
 function(witan_own_code TARGET)
   target_compile_options(${TARGET} PRIVATE ${WITAN_WARNINGS})
-  target_include_directories(${TARGET} PRIVATE "${CMAKE_SOURCE_DIR}/src" "${CMAKE_SOURCE_DIR}/include")
+  target_include_directories(${TARGET} BEFORE PRIVATE "${PROJECT_SOURCE_DIR}/src" "${PROJECT_SOURCE_DIR}/include")
 endfunction()
 
 # Compiles several sources of TARGET as one, so that shared headers are parsed once and shared templates are
@@ -135,7 +137,7 @@ function(witan_unit_tests MODULE TARGET SOURCES DEPS LIBS SHARDS)
   target_link_libraries(${binary} PRIVATE ${TARGET} ${deps} ${LIBS} GTest::gmock GTest::gtest_main Threads::Threads)
 
   # ./dev test counts the test cases in these files, because ctest counts only binaries.
-  set(results "${CMAKE_BINARY_DIR}/test-results")
+  set(results "${PROJECT_BINARY_DIR}/test-results")
   if(NOT SHARDS)
     add_test(NAME ${MODULE} COMMAND ${binary} --gtest_brief=1)
     set_tests_properties(${MODULE} PROPERTIES TIMEOUT 600 ENVIRONMENT "GTEST_OUTPUT=xml:${results}/${name}.xml")
@@ -165,8 +167,8 @@ function(witan_proto)
     return()
   endif()
   witan_refuse_leftovers("witan_proto(${ARG_MODULE})" "${ARG_UNPARSED_ARGUMENTS}")
-  set(from "${CMAKE_SOURCE_DIR}/src")
-  set(to "${CMAKE_BINARY_DIR}/generated")
+  set(from "${PROJECT_SOURCE_DIR}/src")
+  set(to "${PROJECT_BINARY_DIR}/generated")
   set(inputs ${ARG_PROTOS})
   if(ARG_ROOT)
     string(APPEND from "/${ARG_MODULE}/${ARG_ROOT}")
@@ -200,7 +202,7 @@ function(witan_proto)
   witan_target_name(${ARG_MODULE} module)
   add_library(${module}_proto STATIC "${CMAKE_CURRENT_BINARY_DIR}/protos.cc" ${generated})
   target_compile_options(${module}_proto PRIVATE -w -g0 ${WITAN_TEST_FLAGS} ${WITAN_COVERAGE_FLAGS})
-  target_include_directories(${module}_proto SYSTEM PUBLIC "${CMAKE_BINARY_DIR}/generated" "${to}")
+  target_include_directories(${module}_proto SYSTEM PUBLIC "${PROJECT_BINARY_DIR}/generated" "${to}")
   target_link_libraries(${module}_proto PUBLIC protobuf::libprotobuf)
   if(ARG_TESTS_ONLY)
     string(REGEX REPLACE "^witan_(.*)" "\\1_test" test ${module})
@@ -226,14 +228,14 @@ endfunction()
 
 # witan_program(NAME <binary> SOURCES <main.cc>... DEPS <modules>... LIBS <targets>...): builds <build>/<binary>.
 function(witan_program)
-  witan_executable(program "${CMAKE_BINARY_DIR}" ${ARGN})
+  witan_executable(program "${PROJECT_BINARY_DIR}" ${ARGN})
 endfunction()
 
 # witan_bench(NAME <binary> SOURCES ... DEPS ... LIBS ...): a Google Benchmark program, at <build>/bench/<binary>.
 # It is not built with sanitizers, because they distort the measurements.
 function(witan_bench)
   if(WITAN_TESTS AND NOT WITAN_SANITIZE)
-    witan_executable(benchmark "${CMAKE_BINARY_DIR}/bench" ${ARGN} LIBS benchmark::benchmark_main)
+    witan_executable(benchmark "${PROJECT_BINARY_DIR}/bench" ${ARGN} LIBS benchmark::benchmark_main)
   endif()
 endfunction()
 
@@ -241,7 +243,7 @@ endfunction()
 # It is built only if WITAN_FUZZ is on. Its corpus is fuzz/corpus/<name>/, which is checked in.
 function(witan_fuzzer)
   if(WITAN_FUZZ)
-    witan_executable(fuzzer "${CMAKE_BINARY_DIR}/fuzz" ${ARGN})
+    witan_executable(fuzzer "${PROJECT_BINARY_DIR}/fuzz" ${ARGN})
   endif()
 endfunction()
 

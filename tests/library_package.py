@@ -12,16 +12,19 @@ import harness
 TESTS = pathlib.Path(__file__).resolve().parent
 
 
-def run(*argv, **options):
+def run(*argv, timeout=300, **options):
     """Runs a command that must succeed. Returns its output."""
-    done = subprocess.run([str(word) for word in argv], capture_output=True, text=True, timeout=300, **options)
+    done = subprocess.run([str(word) for word in argv], capture_output=True, text=True, timeout=timeout, **options)
     assert done.returncode == 0, done.stdout + done.stderr
     return done.stdout
 
 
+def build_directory():
+    return pathlib.Path(os.environ.get("WITAN_BUILD", harness.witan_binary().parent))
+
+
 def install(prefix):
-    build = pathlib.Path(os.environ.get("WITAN_BUILD", harness.witan_binary().parent))
-    run("cmake", "--install", build, "--prefix", prefix, "--component", "client")
+    run("cmake", "--install", build_directory(), "--prefix", prefix, "--component", "client")
 
 
 def compile_program(prefix, source, program, compiler="g++", standard="c++20"):

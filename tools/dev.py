@@ -7,6 +7,7 @@ import sys
 
 import cluster
 import fuzz
+import install
 import lint
 import project
 import sim
@@ -19,7 +20,8 @@ examples:
   ./dev run                       one durable server on 127.0.0.1:2379, data in ./witan-data
   ./dev run --log-level debug     the same, with any flag of `witan serve`
   ./dev cluster 3                 three members on this machine, until Ctrl-C
-  ./dev install ~/witan           the C++ client library, for programs outside this repository
+  ./dev install ~/witan           the server, the command line, completions and the C++ client library
+  ./dev package                   the same as Debian packages, in build/packages
   ./dev test                      all tests that must pass before a commit (15 minutes)
   ./dev test raft                 the unit tests of the module raft
   ./dev test Lease                every test whose name contains "Lease"
@@ -44,13 +46,6 @@ def build(options):
     if problems:
         print("\n".join(problems), flush=True)
         say(f"built; tidy found {len(problems)} problems, so ./dev test will fail")
-
-
-def install(options):
-    project.build("release", "witan", "witan_shared", tests=False)
-    command = ["cmake", "--install", str(project.build_dir("release")), "--component", "client"]
-    if subprocess.run([*command, "--prefix", os.path.abspath(options.directory)], cwd=ROOT).returncode != 0:
-        raise Failed(f"the library was not installed in {options.directory}")
 
 
 def fmt(options):
@@ -104,8 +99,10 @@ def parser():
     command("run", run, "build release and run one server; other arguments are passed to `witan serve`", passes_on=True)
     made = command("build", build, "build a preset (default release), then run tidy")
     made.add_argument("preset", nargs="?", default="release", choices=["release", "debug", "planted", "asan", "tsan"])
-    made = command("install", install, "build release and install the C++ client library in a directory")
+    made = command("install", install.install, "build release and install the program and the library in a directory")
     made.add_argument("directory", help="such as /usr/local, or ~/witan")
+    made = command("package", install.package, "build release and replace the Debian packages in build/packages")
+    made.add_argument("--version", help="version of the packages (default: from the project's version and the commit)")
     made = command("test", suites.command, "build and run unit tests, a short simulation and short black-box tests")
     made.add_argument("name", nargs="?", help="a module of src/, to run its unit tests; or a part of test names")
     made.add_argument("--all", action="store_true", help="also run sanitizers, fuzzers, deliberate bugs, long tests")

@@ -74,14 +74,12 @@ def clang_tidy(files: list[str]) -> bool:
     # clang-tidy guesses the flags of a file that the build does not compile. The builds check the warnings.
     folders = (ROOT / "src", ROOT / "include", ROOT / "build/tidy/generated", ROOT / "build/tidy/generated/proto/etcd")
     command += ["--extra-arg=-Wno-error", *(f"--extra-arg=-I{folder}" for folder in folders)]
-
-    def check(name: str) -> bool:
-        say(f"clang-tidy {name}")
-        return passes([*command, name])
-
+    failed = 0
     with ThreadPoolExecutor(int(project.JOBS)) as pool:
-        results = list(pool.map(check, units))
-    return all(results)
+        for name, passed in zip(units, pool.map(passes, ([*command, unit] for unit in units)), strict=True):
+            say(f"clang-tidy {name}: {'passed' if passed else 'FAILED'}")
+            failed += not passed
+    return not failed
 
 
 def is_test(name: str) -> bool:

@@ -23,7 +23,7 @@ missing() {
   local installed
   installed=$(dpkg-query -W -f='${db:Status-Status} ${Package}\n' "$@" 2> /dev/null |
     awk '$1 == "installed" { print $2 }' || true)
-  comm -23 <(printf '%s\n' "$@" | sort) <(printf '%s\n' "$installed" | sort)
+  comm -23 <(printf '%s\n' "$@" | sort -u) <(printf '%s\n' "$installed" | sort)
 }
 
 # Reverts forbid_service_actions, also after an earlier run that was killed.

@@ -2,9 +2,9 @@
 
 Suites run one after the other, because black-box tests measure time and the machine may have only two cores. The short
 tests are tidy, the tests of tools/ and, with the release preset, unit tests, some simulated worlds and the short
-black-box tests. `--all` adds the check of headers, more worlds, the long black-box tests, the deliberate bugs that the
-simulator must find, unit tests and fuzzers under asan, and whole servers and clusters under tsan. `--all` skips the
-short tests if they have already passed on the same files.
+black-box tests. `--all` adds lint, the check of headers, more worlds, the long black-box tests, the deliberate bugs
+that the simulator must find, unit tests and fuzzers under asan, and the library, whole servers and clusters under tsan.
+`--all` skips the short tests if they have already passed on the same files.
 """
 
 import hashlib
@@ -23,6 +23,7 @@ import fuzz
 import lint
 import project
 import sim
+import skips
 import tidy
 from project import ROOT, Failed, say
 
@@ -46,10 +47,14 @@ class Tally:
     def add_junit(self, path, prefix):
         """Adds the test cases of a JUnit file from GoogleTest or pytest."""
         for case in ElementTree.parse(path).iter("testcase"):
+            name = f"{case.get('classname')}.{case.get('name')}"
             if case.find("failure") is not None or case.find("error") is not None:
-                self.failures.append(f"{prefix} {case.get('classname')}.{case.get('name')}")
+                self.failures.append(f"{prefix} {name}")
             elif case.find("skipped") is not None or case.get("status") == "notrun" or case.get("result") == "skipped":
-                self.skipped += 1
+                if problem := skips.problem(name, case):
+                    self.failures.append(f"{prefix} {name}: {problem}")
+                else:
+                    self.skipped += 1
             else:
                 self.passed += 1
 
@@ -204,11 +209,11 @@ def run_short(options, tally):
         run_preset("release", name, tally)
         return
     run_pytest("tools", tally, name=name, marked="not long")
-    if run_preset("release", name, tally, "witan"):
+    if run_preset("release", name, tally, "witan_installable"):
         if not name:
             sim.test(tally, int(project.JOBS), sim.SHORT, sim.LIBRARY_SHORT, sim.CONSUL_SHORT)
         # Several files at a time, because these tests mostly wait for elections and leases.
-        run_pytest("tests", tally, name=name, marked="not long", at_once=1 if name else 4)
+        run_pytest("tests", tally, name=name, marked="not long and not accept", at_once=1 if name else 4)
 
 
 def run_rest(options, tally):
@@ -222,15 +227,18 @@ def run_rest(options, tally):
             build_extras(tally)
         if not name or name in "simulator":
             sim.test(tally, int(project.JOBS), sim.LONG, sim.LIBRARY_LONG, sim.CONSUL_LONG)
-        run_pytest("tests", tally, name=name, marked="long" if name else "long and not soak", at_once=1 if name else 2)
+        marked = "long and not accept" + ("" if name else " and not soak")
+        run_pytest("tests", tally, name=name, marked=marked, at_once=1 if name else 2)
     if not name or name in "planted":
         sim.test_bugs(tally)
     fuzzers = [f"fuzz_{fuzzer}" for fuzzer in chosen_fuzzers(name)]
     if run_preset("asan", name, tally, *fuzzers):
         run_fuzzers(chosen_fuzzers(name), tally)
-    # Only the module os starts threads. Races between other modules are found by running whole servers.
+    # Only os and library use threads. Races between other modules are found by running whole servers.
     if name in (None, "os", "threads") and run_preset("tsan", "os", tally, "witan"):
-        run_pytest("tests", tally, marked="threads and not long", preset="tsan")
+        run_pytest("tests", tally, marked="threads and not long and not accept", preset="tsan")
+    if name in (None, "library", "threads"):
+        run_preset("tsan", "library", tally)
 
 
 def run_lint(tally):
@@ -257,8 +265,8 @@ def chosen_fuzzers(name):
 
 
 def digest_of_sources():
-    """Hash of the names and contents of all files of the project."""
-    digest = hashlib.sha256()
+    """Hash of the names and contents of all files of the project, and of the rule for skipped tests."""
+    digest = hashlib.sha256(b"CI" if skips.in_ci() else b"")
     for name in project.sources(""):
         content = (ROOT / name).read_bytes()
         digest.update(f"{name}\0{len(content)}\0".encode() + content)

@@ -23,7 +23,8 @@ def outcome_of(tmp_path, status, cases):
     return tally
 
 
-def test_every_case_of_a_binary_is_counted(tmp_path):
+def test_every_case_of_a_binary_is_counted(tmp_path, monkeypatch):
+    monkeypatch.delenv("CI", raising=False)
     tally = outcome_of(tmp_path, "fail", CASES)
     assert tally.summary() == "1 passed, 1 failed, 2 skipped"
     assert tally.failures == ["release Log.Truncates"]

@@ -82,6 +82,7 @@ LIBRARIES = {
     "arpa/": "posix",
     "linux/": "posix",
     "unistd.h": "posix",
+    "dlfcn.h": "posix",
     "dirent.h": "posix",
     "sched.h": "posix",
     "spawn.h": "posix",

@@ -22,8 +22,9 @@ namespace testing {
 class WITAN_API Server {
  public:
   // Runs `witan serve` on free ports of 127.0.0.1, with a temporary directory, and waits until it serves clients. The
-  // program is the file that the environment variable WITAN_BIN names; without it, `witan` in PATH. Throws
-  // std::runtime_error, with the end of the server's log, if the server does not start.
+  // program is the file that the environment variable WITAN_BIN names; without it, `witan` in PATH, or else the
+  // `witan` that was installed with this library. Throws std::runtime_error, with the end of the server's log, if the
+  // server does not start.
   Server();
   // Kills the server and deletes its directory.
   ~Server();

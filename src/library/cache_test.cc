@@ -128,7 +128,11 @@ TEST_F(LibraryCacheTest, SlowCallbackReceivesTheDifference) {
 }
 
 TEST_F(LibraryCacheTest, ManyKeysAreReadySoonAndTakeLittleMemory) {
+#ifdef WITAN_TSAN
+  constexpr size_t kKeys = 10'000;  // because ThreadSanitizer makes the library about ten times slower
+#else
   constexpr size_t kKeys = 100'000;
+#endif
   constexpr size_t kKeysOfTransaction = 100;
   for (size_t i = 0; i < kKeys / kKeysOfTransaction; ++i) {
     Transaction transaction = client.transaction();

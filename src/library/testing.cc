@@ -1,6 +1,7 @@
 #include "witan/testing.h"
 
 #include <arpa/inet.h>
+#include <dlfcn.h>
 #include <fcntl.h>
 #include <netinet/in.h>
 #include <signal.h>
@@ -54,6 +55,18 @@ env::Address reserve_port(const os::Descriptor& socket) {
 }
 
 os::Descriptor tcp_socket() { return os::Descriptor(::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0)); }
+
+// Returns PREFIX/bin/witan if this library was loaded from PREFIX/lib, PREFIX/lib64 or PREFIX/lib/ARCHITECTURE, and
+// otherwise an empty text.
+std::string installed_program() {
+  Dl_info library{};
+  if (::dladdr(reinterpret_cast<const void*>(&installed_program), &library) == 0) return {};
+  std::error_code ignored;
+  std::filesystem::path folder = std::filesystem::canonical(library.dli_fname, ignored).parent_path();
+  if (folder.filename().string().contains("-linux-")) folder = folder.parent_path();
+  if (folder.filename() != "lib" && folder.filename() != "lib64") return {};
+  return folder.parent_path() / "bin" / "witan";
+}
 
 // A client connection and the matching connection to the server.
 class Relay {
@@ -272,6 +285,7 @@ class ServerProcess {
     std::vector<char*> arguments;
     for (std::string& word : words) arguments.push_back(word.data());
     arguments.push_back(nullptr);
+    const std::string fallback = program() == "witan" ? installed_program() : "";
     process_ = ::fork();
     CHECK(process_ >= 0, "the process cannot be forked");
     if (process_ != 0) return;
@@ -281,6 +295,7 @@ class ServerProcess {
     ::dup2(out, STDERR_FILENO);
     ::close_range(STDERR_FILENO + 1, ~0U, 0);  // the sockets of the program must close when the program closes them
     ::execvp(arguments[0], arguments.data());
+    if (!fallback.empty()) ::execv(fallback.c_str(), arguments.data());
     constexpr std::string_view kNotFound = "the program was not found: set WITAN_BIN to its path\n";
     [[maybe_unused]] const ssize_t written = ::write(STDERR_FILENO, kNotFound.data(), kNotFound.size());
     ::_exit(127);

@@ -1,0 +1,60 @@
+# The installed files (docs/install.md). `cmake --install` installs the components server and client. The components
+# deb_* are the contents of the Debian packages.
+include(GNUInstallDirs)
+include(CMakePackageConfigHelpers)
+
+set(here "${CMAKE_CURRENT_BINARY_DIR}")
+set(share "${CMAKE_INSTALL_DATADIR}")
+
+foreach(shell bash fish zsh)
+  add_custom_command(OUTPUT witan.${shell} COMMAND witan completion ${shell} > witan.${shell} DEPENDS witan)
+endforeach()
+add_custom_target(witan_installable ALL DEPENDS witan.bash witan.fish witan.zsh witan_shared)
+
+file(RELATIVE_PATH program "${CMAKE_INSTALL_FULL_LIBEXECDIR}/witan" "${CMAKE_INSTALL_FULL_BINDIR}/witan")
+file(MAKE_DIRECTORY "${here}/links")
+file(CREATE_LINK "${program}" "${here}/links/consul" SYMBOLIC)
+file(CREATE_LINK "${program}" "${here}/links/witan" SYMBOLIC) # zkServer.sh runs the program in its own folder
+
+write_basic_package_version_file(witanConfigVersion.cmake COMPATIBILITY SameMajorVersion)
+file(RELATIVE_PATH headers_from_pc "${CMAKE_INSTALL_FULL_LIBDIR}/pkgconfig" "${CMAKE_INSTALL_FULL_INCLUDEDIR}")
+configure_file(witan.pc.in witan.pc @ONLY)
+
+# Further arguments of these two functions are passed to install().
+function(witan_install_program COMPONENT ZSH_FOLDER)
+  set(part COMPONENT ${COMPONENT} ${ARGN})
+  install(TARGETS witan ${part})
+  install(FILES "${here}/witan.bash" DESTINATION "${share}/bash-completion/completions" RENAME witan ${part})
+  install(FILES "${here}/witan.fish" DESTINATION "${share}/fish/vendor_completions.d" ${part})
+  install(FILES "${here}/witan.zsh" DESTINATION "${share}/zsh/${ZSH_FOLDER}" RENAME _witan ${part})
+  # These programs are outside PATH, so that they do not hide an installed Consul or ZooKeeper.
+  install(PROGRAMS "${here}/links/consul" "${here}/links/witan" "${PROJECT_SOURCE_DIR}/src/server/zkServer.sh"
+          DESTINATION "${CMAKE_INSTALL_LIBEXECDIR}/witan" ${part})
+endfunction()
+
+function(witan_install_library RUNTIME_PART HEADERS_PART)
+  set(part COMPONENT ${HEADERS_PART} ${ARGN})
+  set(package "${CMAKE_INSTALL_LIBDIR}/cmake/witan")
+  install(TARGETS witan_shared EXPORT ${HEADERS_PART}
+          LIBRARY COMPONENT ${RUNTIME_PART} NAMELINK_COMPONENT ${HEADERS_PART} ${ARGN}
+          INCLUDES DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}")
+  install(DIRECTORY "${PROJECT_SOURCE_DIR}/include/witan" DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}" ${part})
+  install(EXPORT ${HEADERS_PART} NAMESPACE witan:: FILE witanConfig.cmake DESTINATION "${package}" ${part})
+  install(FILES "${here}/witanConfigVersion.cmake" DESTINATION "${package}" ${part})
+  install(FILES "${here}/witan.pc" DESTINATION "${CMAKE_INSTALL_LIBDIR}/pkgconfig" ${part})
+endfunction()
+
+witan_install_program(server site-functions)
+witan_install_library(client client)
+
+witan_install_program(deb_server vendor-completions EXCLUDE_FROM_ALL)
+witan_install_library(deb_library deb_headers EXCLUDE_FROM_ALL)
+set(part COMPONENT deb_server EXCLUDE_FROM_ALL)
+install(FILES witan.toml DESTINATION /etc/witan ${part})
+install(FILES witan.service DESTINATION lib/systemd/system ${part})
+install(DIRECTORY "${PROJECT_SOURCE_DIR}/docs/" DESTINATION "${CMAKE_INSTALL_DOCDIR}" ${part})
+
+set(CPACK_GENERATOR DEB)
+set(CPACK_PROJECT_CONFIG_FILE "${CMAKE_CURRENT_SOURCE_DIR}/debian/cpack.cmake")
+get_target_property(CPACK_WITAN_SOVERSION witan_shared SOVERSION)
+include(CPack)

@@ -1,0 +1,90 @@
+"""Installs, upgrades and removes the Debian packages on a throwaway copy of this machine."""
+
+import re
+import shutil
+
+import pytest
+
+import library_package
+import private_machine
+import test_library
+
+pytestmark = pytest.mark.long
+
+CONFIG = "/etc/witan/witan.toml"
+UNIT = "/usr/lib/systemd/system/witan.service"
+
+# Replaces systemd on the copy: runs the unit's command as the unit's user, and waits for READY=1 as Type=notify does.
+SYSTEMCTL = f"""#!/bin/bash
+value() {{ sed -n "s/^$1=//p" {UNIT}; }}
+daemon() {{ start-stop-daemon --pidfile /run/witan.pid "$@"; }}
+case " $* " in
+  *restart*) "$0" stop && "$0" start ;;
+  *" start "*)
+    read -r program arguments <<< "$(value ExecStart)"
+    daemon --start --background --make-pidfile --notify-await --output /run/witan.log --chuid "$(value User)" \\
+      --chdir "$(value WorkingDirectory)" --startas "$program" -- $arguments || ! cat /run/witan.log ;;
+  *" stop "*) daemon --stop --oknodo --retry TERM/60 --remove-pidfile ;;
+  *" is-active "*) daemon --status ;;
+esac
+"""
+
+
+@pytest.fixture(scope="module")
+def packages(tmp_path_factory):
+    """A folder with the packages in the versions 1 and 2."""
+    folder = tmp_path_factory.mktemp("packages")
+    for version in (1, 2):
+        library_package.run("cpack", "-R", version, "-B", folder, cwd=library_package.build_directory(), umask=0o022)
+    yield folder
+    shutil.rmtree(folder)
+
+
+@pytest.fixture
+def shell(packages, tmp_path):
+    """Runs a script on a copy of this machine that has the package witan in version 1, and no earlier data."""
+    with private_machine.running(tmp_path, packages) as shell:
+        shell("dpkg --purge --force-depends witan libwitan-dev libwitan0.1.0; rm -rf /var/lib/witan /etc/witan")
+        shell("rm -f /usr/sbin/policy-rc.d /usr/bin/systemctl; mkdir -p /run/systemd/system")
+        shell("cat > /usr/bin/systemctl; chmod +x /usr/bin/systemctl", SYSTEMCTL)
+        shell("dpkg -i /mnt/witan_1_*.deb")
+        yield shell
+
+
+def test_data_outlives_upgrade_removal_and_purge(shell):
+    assert shell("ls -A /var/lib/witan") == "", "the installation does not start a cluster"
+    assert shell("stat -c '%U %G %a' /var/lib/witan") == "witan witan 700"
+    shell(f"echo '# edited' >> {CONFIG}; systemctl start witan; witan put /key kept")
+    pid = shell("cat /run/witan.pid")
+
+    assert "systemctl restart witan" in shell("dpkg -i /mnt/witan_2_*.deb")
+    assert shell(f"stat -c %U /proc/{pid}") == "witan", "the upgrade leaves the restart to the operator"
+    assert shell("systemctl restart witan; witan get /key") == "kept"
+
+    shell("dpkg --remove witan; test ! -e /usr/bin/witan")
+    assert shell("ss -Hltn") == "", "the removal stops the server"
+    assert shell(f"tail -1 {CONFIG}") == "# edited"
+
+    shell("dpkg --purge witan; test ! -e /etc/witan; dpkg -i /mnt/witan_2_*.deb")
+    assert shell("systemctl start witan; witan get /key") == "kept"
+
+
+def test_commented_settings_and_commands_work(shell):
+    (make_key,) = re.findall(r"^#   (witan .*)", shell(f"cat {CONFIG}"), re.MULTILINE)
+    shell(rf"{make_key}; sed -i 's/^#\([a-z]\)/\1/' {CONFIG}; systemctl start witan; witan put /key value")
+    assert shell("witan get /key") == "value"
+
+
+def test_unit_is_valid_and_hardened(shell):
+    if shutil.which("systemd-analyze") is None:
+        pytest.skip("there is no systemd-analyze")
+    assert "\nType=notify\n" in shell(f"cat {UNIT}")
+    assert shell(f"systemd-analyze verify --recursive-errors=no {UNIT} 2>&1") == ""
+    shell(f"systemd-analyze security --offline=true --threshold=20 {UNIT}")
+
+
+def test_program_builds_with_the_headers_and_runs_without_them(shell):
+    shell("dpkg -i /mnt/libwitan*_1_*.deb; cat > /tmp/test.cc", test_library.TEST_PROGRAM)
+    shell("g++ -std=c++20 /tmp/test.cc -o /tmp/test $(pkg-config --cflags --libs witan)")
+    shell("dpkg --remove libwitan-dev; dpkg -i /mnt/libwitan0*_2_*.deb")
+    assert shell("/tmp/test") == "42"

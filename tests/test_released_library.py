@@ -1,0 +1,37 @@
+"""A program of release 0.1.0 works with today's library. Its source and headers in tests/released/ never change."""
+
+import os
+import shutil
+
+import pytest
+
+import harness
+import library_package
+from library_package import run
+
+RELEASED = library_package.TESTS / "released"
+
+
+@pytest.mark.parametrize("headers, standard", [("released", "c++20"), ("new", "c++20"), ("new", "c++23")])
+def test_released_program_passes(make_consul, tmp_path, headers, standard):
+    prefix, program = tmp_path / "prefix", tmp_path / "program"
+    library_package.install(prefix)
+    if headers == "released":
+        shutil.rmtree(prefix / "include")
+        shutil.copytree(RELEASED / "include", prefix / "include")
+    library_package.compile_program(prefix, RELEASED / "released_api.cc", program, standard=standard)
+    assert "[libwitan.so.0.1.0]" in run("readelf", "--dynamic", program), "released programs load this name"
+    printed = run(program, make_consul().endpoints, env=os.environ | {"WITAN_BIN": harness.require_witan()})
+    assert printed.split()[1:] == ["checks", "passed"]
+
+
+@pytest.mark.parametrize("version, found", [("0.1", 1), ("0.1.0", 1), ("0.999", 0)])
+def test_find_package_accepts_released_versions(tmp_path, version, found):
+    library_package.install(tmp_path / "prefix")
+    (tmp_path / "CMakeLists.txt").write_text(f"""
+        cmake_minimum_required(VERSION 3.25)
+        project(user NONE)
+        find_package(witan {version} PATHS "{tmp_path}/prefix" NO_DEFAULT_PATH)
+        message(STATUS "found: ${{witan_FOUND}}")
+    """)
+    assert f"found: {found}" in run("cmake", "-S", tmp_path, "-B", tmp_path / "build", "-G", "Ninja")
