@@ -8,26 +8,11 @@ import pytest
 import library_package
 import private_machine
 import test_library
+from private_machine import UNIT
 
 pytestmark = pytest.mark.long
 
 CONFIG = "/etc/witan/witan.toml"
-UNIT = "/usr/lib/systemd/system/witan.service"
-
-# Replaces systemd on the copy: runs the unit's command as the unit's user, and waits for READY=1 as Type=notify does.
-SYSTEMCTL = f"""#!/bin/bash
-value() {{ sed -n "s/^$1=//p" {UNIT}; }}
-daemon() {{ start-stop-daemon --pidfile /run/witan.pid "$@"; }}
-case " $* " in
-  *restart*) "$0" stop && "$0" start ;;
-  *" start "*)
-    read -r program arguments <<< "$(value ExecStart)"
-    daemon --start --background --make-pidfile --notify-await --output /run/witan.log --chuid "$(value User)" \\
-      --chdir "$(value WorkingDirectory)" --startas "$program" -- $arguments || ! cat /run/witan.log ;;
-  *" stop "*) daemon --stop --oknodo --retry TERM/60 --remove-pidfile ;;
-  *" is-active "*) daemon --status ;;
-esac
-"""
 
 
 @pytest.fixture(scope="module")
@@ -44,9 +29,6 @@ def packages(tmp_path_factory):
 def shell(packages, tmp_path):
     """Runs a script on a copy of this machine that has the package witan in version 1, and no earlier data."""
     with private_machine.running(tmp_path, packages) as shell:
-        shell("dpkg --purge --force-depends witan libwitan-dev libwitan0.1.0; rm -rf /var/lib/witan /etc/witan")
-        shell("rm -f /usr/sbin/policy-rc.d /usr/bin/systemctl; mkdir -p /run/systemd/system")
-        shell("cat > /usr/bin/systemctl; chmod +x /usr/bin/systemctl", SYSTEMCTL)
         shell("dpkg -i /mnt/witan_1_*.deb")
         yield shell
 

@@ -33,7 +33,10 @@ def test_members_of_2e35ca0_move_to_the_package(tmp_path):
 
     with contextlib.ExitStack() as stack:
         members = stack.enter_context(releases.members(3, tmp_path)).servers
-        shells = {m: stack.enter_context(private_machine.running(m.directory, shared, network=False)) for m in members}
+        shells = {
+            member: stack.enter_context(private_machine.running(member.directory, shared, own_network=False))
+            for member in members
+        }
 
         def run(member, commands):
             script = f"cd /mnt\n{names.replace('127.0.0.1:2379', member.endpoint)}{commands}"

@@ -5,6 +5,7 @@ import os
 import subprocess
 import sys
 
+import accept
 import cluster
 import fuzz
 import install
@@ -26,6 +27,7 @@ examples:
   ./dev test raft                 the unit tests of the module raft
   ./dev test Lease                every test whose name contains "Lease"
   ./dev test --all                everything: lint, sanitizers, fuzzers, deliberate bugs, long tests
+  ./dev accept upgrade            build the releases, then upgrade and roll back their clusters under load
   ./dev sim                       random simulated worlds for one minute
   ./dev sim 42                    repeat the world of seed 42
   ./dev bench etcd                compare the speed with Debian's etcd
@@ -106,6 +108,7 @@ def parser():
     made = command("test", suites.command, "build and run unit tests, a short simulation and short black-box tests")
     made.add_argument("name", nargs="?", help="a module of src/, to run its unit tests; or a part of test names")
     made.add_argument("--all", action="store_true", help="also run sanitizers, fuzzers, deliberate bugs, long tests")
+    accept.add_arguments(command("accept", accept.command, "run the long checks that CI leaves out"))
     made = command("fmt", fmt, "format every source file")
     made.add_argument("--check", action="store_true", help="change no file; fail if a file is not formatted")
     made = command("tidy", tidy_command, "check the rules of STYLE.md and the dependency table of ARCHITECTURE.md")

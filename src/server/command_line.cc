@@ -30,7 +30,7 @@ constexpr std::string_view kExamples = R"(Examples:
       runs the first of three members, which authenticate each other with a key
   witan key /etc/witan/cluster.key
       creates this key; copy the file to the other members
-  witan serve --config /etc/witan.toml
+  witan serve --config /etc/witan/witan.toml
       reads the same settings from a file, for example data-dir = "/var/lib/witan"
   witan import zookeeper /var/lib/zookeeper --data-dir /var/lib/witan
       creates a cluster from the data of a stopped ZooKeeper, including its sessions; --dry-run only reads the data
@@ -471,7 +471,7 @@ Invocation read_command_line(std::vector<std::string> arguments, ConfigSources& 
   if (!arguments.empty() && arguments[0] == "consul") {
     return {.consul = std::vector(arguments.begin() + 1, arguments.end())};
   }
-  CLI::App app("Witan: a coordination service for etcd and ZooKeeper clients.", "witan");
+  CLI::App app("Witan: a coordination service for etcd, ZooKeeper and Consul clients.", "witan");
   app.footer(fmt::format("{}\n{}", kExamples, kExitCodesHelp));
   app.set_version_flag("--version", version_text(), "Print the version and exit");
   app.allow_extras();

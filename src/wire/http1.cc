@@ -55,7 +55,8 @@ struct Http1Decoder::Impl {
   size_t step(std::string_view rest) {
     if (!parser) begin();
     const bool in_header = !parser->is_header_done();
-    if (!in_header && parser->chunked() && rest.size() < kShortestLastChunk) return 0;
+    const bool may_be_last_chunk = !in_header && parser->chunked() && (rest.front() == '0' || rest.front() == '\r');
+    if (may_be_last_chunk && rest.size() < kShortestLastChunk) return 0;
     const size_t window = kMaxHeader - (in_header ? header_bytes : 0);
     boost::system::error_code code;
     const size_t used = parser->put(boost::asio::const_buffer(rest.data(), std::min(rest.size(), window)), code);

@@ -129,9 +129,10 @@ TEST_F(HttpServerTest, HandlerMayAnswerAtOnce) {
   at_once = true;
   HttpClient client(loop, server);
   std::string requests;
-  for (int i = 0; i < 900; ++i) requests += kGetA;
+  for (int i = 0; i < 1000; ++i) requests += kGetA;
   client.send(requests);
-  EXPECT_EQ(targets.size(), 900u);
+  EXPECT_THAT(client.take(), EndsWith("/a"));  // the other requests wait until these answers are read
+  EXPECT_EQ(targets.size(), 1000u);
   EXPECT_THAT(client.take(), EndsWith("/a"));
 }
 
