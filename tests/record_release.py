@@ -38,7 +38,7 @@ def record_data(release, directory):
         releases.pack(f"{release}-killed", member.directory, "data")
         member.run(release).wait_ready().stop()
         releases.pack(f"{release}-stopped", member.directory, "data")
-    (releases.FILES / f"{release}-expected.json").write_text(json.dumps(expected, sort_keys=True))
+    (releases.FILES / f"{release}-expected.json").write_text(json.dumps(expected, sort_keys=True) + "\n")
 
 
 def record_log(release, directory):

@@ -80,7 +80,8 @@ def fill_registry(server, part):
 
 def history(server, first, last):
     events = []
-    with harness.RunningCtl(server.endpoint, "-w", "json", "watch", "--prefix", "", "--prev-kv", f"--rev={first}") as run:
+    words = ("-w", "json", "watch", "--prefix", "", "--prev-kv", f"--rev={first}")
+    with harness.RunningCtl(server.endpoint, *words) as run:
         while not events or events[-1]["kv"]["mod_revision"] < last:
             events += json.loads(run.line(30))["Events"] or []
     return [event for event in events if event["kv"]["mod_revision"] <= last]

@@ -13,6 +13,7 @@
 #include "base/rng.h"
 #include "node/bootstrap.h"
 #include "node/membership.h"
+#include "node/replay_check.h"
 #include "node/snapshots.h"
 #include "store/snapshot.h"
 #include "wal/snapshot_files.h"
@@ -54,7 +55,8 @@ Result<> clear_leftovers(const Options& options, env::Disk& disk) {
       TRY(disk.remove(directory + "/" + name));
     }
   }
-  return {};
+  // A new cluster can have the id of an earlier one in this directory.
+  return remove_applied_state(disk, options.data_dir);
 }
 
 Result<> write_state(wal::SnapshotFiles& files, const raft::SnapshotMeta& meta, store::Store& store) {
@@ -131,8 +133,8 @@ Result<> check_vacant(const Options& options, env::Disk& disk) {
   if (!names && names.error().code == Code::NotFound) return {};
   if (!names) return std::unexpected(names.error());
   // Files of an interrupted start or import, and of a new file system.
-  constexpr std::array<std::string_view, 6> kHarmless = {"identity.tmp", "lock",      "log",
-                                                         "lost+found",   "restoring", "snapshots"};
+  constexpr std::array<std::string_view, 7> kHarmless = {"applied",    "identity.tmp", "lock",     "log",
+                                                         "lost+found", "restoring",    "snapshots"};
   for (const std::string& name : *names) {
     if (name == "identity") {
       return fail(Code::Exists, fmt::format("the data directory {} already belongs to a member; name an empty one",

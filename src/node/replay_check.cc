@@ -48,6 +48,11 @@ Result<> write_applied_state(env::Disk& disk, const std::string& data_dir, const
   return (*file)->write_at(0, pieces);
 }
 
+Result<> remove_applied_state(env::Disk& disk, const std::string& data_dir) {
+  const Result<> removed = disk.remove(applied_path(data_dir));
+  return removed || removed.error().code == Code::NotFound ? Result<>() : removed;
+}
+
 Result<> compare_replay(const AppliedState& before, const store::Digest& digest, const std::string& data_dir) {
   if (digest == before.digest) return {};
   return fail(Code::Corrupt,

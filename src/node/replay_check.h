@@ -28,6 +28,8 @@ struct AppliedState {
 std::optional<AppliedState> read_applied_state(env::Disk& disk, const std::string& data_dir, uint64_t cluster_id);
 // Does not sync, because the log alone makes a write durable. Blocks. Error: Io.
 Result<> write_applied_state(env::Disk& disk, const std::string& data_dir, const AppliedState& state);
+// Succeeds if there is no file. Blocks. Error: Io.
+Result<> remove_applied_state(env::Disk& disk, const std::string& data_dir);
 
 // Compares the digest of a replay up to before.index with the recorded digest. Error: Corrupt, with advice.
 Result<> compare_replay(const AppliedState& before, const store::Digest& digest, const std::string& data_dir);

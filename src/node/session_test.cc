@@ -409,9 +409,10 @@ TEST(SessionTime, OneReportResetsMoreCheckpointsThanACommandHolds) {
     ASSERT_TRUE(cluster.run_until([&] { return ids.size() == wanted; }));
   }
   cluster.loop().run_for(seconds(40));
-  const auto ttls = cluster.renew(member, ids);
-  ASSERT_TRUE(ttls.has_value());
-  EXPECT_EQ(ttls->size(), kSessions);
+  const auto ended = cluster.renew(member, ids);
+  ASSERT_TRUE(ended.has_value());
+  EXPECT_TRUE(ended->empty());
+  EXPECT_FALSE(member.fatal().has_value());
 }
 
 // ---- Order (core L5d) ---------------------------------------------------------------------------

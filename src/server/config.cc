@@ -417,7 +417,8 @@ constexpr Setting kSettings[] = {
        return store_parsed(parse_number(t, store::kFeatureOfZnodes, store::kFeatureLevel), c.max_feature_level);
      }},
     {"written-by", "RELEASE",
-     "a93e439 or 2e35ca0: the release that last ran on the data directory; used only if the directory does not show it",
+     "a93e439 or 2e35ca0: the release that last ran on the data directory; used only if the directory does not show it "
+     "(default: none)",
      set_written_by},
     {"log-level", "LEVEL", "debug, info, warn or error (default info)", set_log_level},
     {"log-format", "text|json", "format of log lines, which go to standard error (default text)", set_log_format},
