@@ -48,7 +48,8 @@ void run(size_t step, std::string_view input) {
   const Stream whole = split(input, input.size());
   const Stream cut = split(input, step);
   CHECK(whole.requests == cut.requests, "what comes out depends on how it was cut");
-  // An error in an unfinished header may be detected early or late.
+  // An error in an unfinished header may be detected early or late, even after the header has become too large.
+  if (whole.status == 400 && cut.status == 431) return;
   CHECK(whole.status == cut.status || whole.last == Input::More || cut.last == Input::More, "{} or {}", whole.status,
         cut.status);
 }

@@ -47,7 +47,8 @@ struct Http1Decoder::Impl {
   size_t header_bytes = 0;  // consumed by `parser`
   uint64_t max_body = 0;
   unsigned error = 0;
-  bool continued = false;  // take_expectation() has seen the header of this request
+  bool needs_more = false;  // the last step ended in an incomplete line
+  bool continued = false;   // take_expectation() has seen the header of this request
 
   // Parses a part of a header, a chunk line or a part of a body. Returns the number of consumed bytes, and may set
   // `error`. Beast limits neither chunk lines nor trailers nor a header that arrives in pieces, and throws for a field
@@ -55,13 +56,13 @@ struct Http1Decoder::Impl {
   size_t step(std::string_view rest) {
     if (!parser) begin();
     const bool in_header = !parser->is_header_done();
-    const bool may_be_last_chunk = !in_header && parser->chunked() && (rest.front() == '0' || rest.front() == '\r');
-    if (may_be_last_chunk && rest.size() < kShortestLastChunk) return 0;
+    if (needs_more && !in_header && parser->chunked() && rest.size() < kShortestLastChunk) return 0;
     const size_t window = kMaxHeader - (in_header ? header_bytes : 0);
     boost::system::error_code code;
     const size_t used = parser->put(boost::asio::const_buffer(rest.data(), std::min(rest.size(), window)), code);
     if (in_header) header_bytes += used;
-    if (code == http::error::need_more) {
+    needs_more = code == http::error::need_more;
+    if (needs_more) {
       if (rest.size() >= window) error = 431;
     } else if (code) {
       error = status_of(code);
