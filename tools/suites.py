@@ -183,7 +183,7 @@ def run_fuzzers(names, tally):
 def run_preset(preset, name, tally, *programs):
     """Builds `preset` and runs its unit tests. Returns False and counts a failure if the build fails."""
     try:
-        project.configure(preset)
+        project.build(preset, "build.ninja")  # updates the list of tests
         chosen = unit_tests(listed_unit_tests(preset), name)
         project.build(preset, *chosen.targets, *(programs if chosen.targets else []))
     except Failed as failure:
