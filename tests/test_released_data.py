@@ -122,6 +122,7 @@ def test_directory_without_evidence_is_unchanged_until_the_flag_decides(member, 
     recover = ("recover", "--dry-run", "--data-dir", member.data_dir)
     assert "--written-by" in witan(*recover).stderr
     assert witan(*recover, "--written-by", release).returncode == 0
+    assert member.run(None, "--written-by", release, "--max-feature-level=3").wait_exit() == 2
     assert contents() == before
     for flags in (["--written-by", release], []):
         member.run(None, *flags).wait_ready()
@@ -138,3 +139,4 @@ def test_held_level_is_shown_and_refuses_newer_features(member):
     member.run(None).wait_ready()
     member.put("/v1/session/create", {"TTL": "30s"})
     assert member.level() == version["feature_level"]
+    assert "never falls" in member.run(None, "--max-feature-level=2").wait_ready().output.text()

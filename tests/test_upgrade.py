@@ -95,6 +95,18 @@ def test_mixed_members_apply_alike_and_so_does_a_later_member(tmp_path, release)
         check_equal(cluster)
 
 
+def test_member_with_the_wrong_release_stops_before_it_serves(tmp_path, release):
+    with released_cluster(release, tmp_path) as cluster:
+        member = cluster[0]
+        connect_without_space(member)
+        assert member.run(None, "--written-by", "2e35ca0" if release == "a93e439" else "a93e439").wait_exit() == 1
+        assert f"runs the release {release}" in member.output.text()
+        assert member.ready_line not in member.output.text()
+        (member.data_dir / "applied").unlink(missing_ok=True)
+        member.run(None, "--written-by", release).wait_ready()
+        check_equal(cluster)
+
+
 def test_snapshots_cross_the_versions_in_both_directions(tmp_path, release):
     with released_cluster(release, tmp_path, "--snapshot-entries=500") as cluster:
         new, old = cluster[0].run(None).wait_ready(), cluster[1]

@@ -198,6 +198,11 @@ void Consensus::on_call(MemberId from, peer::Call call, peer::Responder respond)
 // The clock is read before the message, because a vote may make this member leader, which then must know the clocks of
 // a majority.
 void Consensus::on_message(raft::Envelope envelope) {
+  if (wrong_release_) return;
+  if (auto checked = MemberLevels::check_release(envelope, options_.written_at); !checked) {
+    wrong_release_ = true;
+    return state_.post(&StateMachine::fatal, std::move(checked.error()));
+  }
   clock_.heard(envelope.from, envelope.clock, loop_.now(), loop_.wall());
   const raft::Levels levels = MemberLevels::of_sender(envelope);
   levels_.heard(envelope.from, levels.limit, loop_.now());

@@ -54,6 +54,7 @@ struct ConsensusOptions {
   std::vector<peer::PeerRecord> known_peers;  // members that a joining member connects to while it has no configuration
   WallTime newest_stamp;                      // in this member's state at the start (core C4)
   raft::Levels levels;                        // of this member at the start (core C5)
+  uint32_t written_at = 0;                    // Options::written_at, unless a mark states the level of the log
   Observer* observer = nullptr;
 };
 
@@ -166,6 +167,7 @@ class Consensus final : public peer::Handler, public MemberCalls, private RaftHa
   RecordPublisher publisher_{driver_, *this, membership_};
   LeadershipTransfer transfer_{driver_};
 
+  bool wrong_release_ = false;       // see MemberLevels::check_release(); all messages are dropped
   bool stalled_ = false;             // the disk of the log does not respond, and this was logged
   bool peers_await_commit_ = false;  // the peers were given a configuration that is not committed yet
   Task when_removed_;

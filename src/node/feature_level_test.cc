@@ -103,6 +103,14 @@ TEST(LevelRise, TheClockTellsTheTwoReleasesApart) {
   EXPECT_EQ(MemberLevels::of_sender({.clock = WallTime{1}, .levels = {.limit = 5, .first = 2}}).first, 2u);
 }
 
+TEST(LevelRise, OnlyAMemberOfTheOtherReleaseContradictsTheOperator) {
+  EXPECT_TRUE(MemberLevels::check_release({}, 0));
+  EXPECT_TRUE(MemberLevels::check_release({}, 2));
+  EXPECT_FALSE(MemberLevels::check_release({}, 4));
+  EXPECT_FALSE(MemberLevels::check_release({.clock = WallTime{1}}, 2));
+  EXPECT_TRUE(MemberLevels::check_release({.levels = {.limit = 5, .first = 2}}, 4));
+}
+
 TEST(ReplayCheckTest, ASingleMemberStopsIfItsReplayDiffers) {
   Cluster cluster(1, [](Options& options) { options.max_feature_level = 4; });
   Member& member = cluster[0];

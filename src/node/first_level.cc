@@ -165,7 +165,8 @@ Result<uint32_t> compare_replays(const StoredLog& log, const Replay& older, cons
   return fail(Code::Refused,
               fmt::format("the releases a93e439 and 2e35ca0 apply entry {} of the log differently, and the data "
                           "directory does not show which of them ran last; nothing was changed. Name that release with "
-                          "--written-by a93e439 or --written-by 2e35ca0 (only 2e35ca0 has the command `witan status`)",
+                          "--written-by a93e439 or --written-by 2e35ca0 (the OLD program is 2e35ca0 if its --help "
+                          "lists the command status). A wrong name can lose writes",
                           index));
 }
 

@@ -1,5 +1,7 @@
 #include "node/member_levels.h"
 
+#include <fmt/format.h>
+
 #include "node/membership.h"
 #include "store/feature_level.h"
 
@@ -10,6 +12,15 @@ raft::Levels MemberLevels::of_sender(const raft::Envelope& envelope) {
   // Release 2e35ca0 sends its clock with every message, and a93e439 with none.
   const uint32_t level = envelope.clock == WallTime{} ? store::kFeatureOfZnodes : store::kFeatureOfConsul;
   return {.limit = level, .first = level};
+}
+
+Result<> MemberLevels::check_release(const raft::Envelope& envelope, uint32_t written_at) {
+  const uint32_t level = of_sender(envelope).first;
+  if (written_at == 0 || envelope.levels.limit != 0 || level == written_at) return {};
+  return fail(Code::Invalid,
+              fmt::format("member {} runs the release {}, but --written-by names the other release: correct "
+                          "--written-by and --max-feature-level, and delete the file `applied` in the data directory",
+                          envelope.from, level == store::kFeatureOfZnodes ? "a93e439" : "2e35ca0"));
 }
 
 CommonLevel MemberLevels::common(const raft::Configuration& configuration, Instant now) const {

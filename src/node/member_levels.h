@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <map>
 
+#include "base/result.h"
 #include "base/time.h"
 #include "raft/message.h"
 
@@ -24,6 +25,10 @@ class MemberLevels {
 
   // The levels of the sender of a message. Recognizes the two releases that report none.
   static raft::Levels of_sender(const raft::Envelope& envelope);
+
+  // Error: Invalid, if the sender runs a release whose level is not `written_at` (Options::written_at). This member may
+  // then have replayed its log by the wrong rules, and must not take part.
+  static Result<> check_release(const raft::Envelope& envelope, uint32_t written_at);
 
   void heard(MemberId from, uint32_t limit, Instant now) { reports_[from] = {.limit = limit, .at = now}; }
   // Requires that this member is the leader, because only the leader receives messages from all members. Learners

@@ -213,7 +213,8 @@ StateMachineOptions Node::Core::state_options() const {
 
 void Node::Core::assemble(raft::Initial initial, std::unique_ptr<store::Store> store, raft::SnapshotMeta applied) {
   StateMachineOptions for_state = state_options();
-  for_state.log_has_mark = store->level_is_marked() || first_mark(initial.entries).has_value();
+  const bool marked = store->level_is_marked() || first_mark(initial.entries).has_value();
+  for_state.first_level_is_certain = marked || options.written_at == store->first_level();
   state = std::make_unique<StateMachine>(std::move(for_state), std::move(store), std::move(applied),
                                          environment.state_loop, *snapshots, logger);
   to_state.emplace(environment.loop, environment.state_loop, *state);
@@ -231,6 +232,7 @@ void Node::Core::assemble(raft::Initial initial, std::unique_ptr<store::Store> s
   consensus_options.observer = environment.observer;
   consensus_options.newest_stamp = state->store().largest_stamp();
   consensus_options.levels = {.limit = options.max_feature_level, .first = state->store().first_level()};
+  consensus_options.written_at = marked ? 0 : options.written_at;
   Rng rng(environment.seed);
   consensus = std::make_unique<Consensus>(std::move(consensus_options), std::move(initial), environment.loop, *log,
                                           *transfer, *to_state, rng.fork("raft"), logger);

@@ -165,7 +165,7 @@ void StateMachine::on_mark(uint32_t level_before) {
 
 // Level 2 is the assumption of a member without evidence, so a report of level 4 prevails.
 void StateMachine::on_first_level(uint32_t level) {
-  if (options_.log_has_mark || level != store::kFeatureOfConsul) return;
+  if (options_.first_level_is_certain || level != store::kFeatureOfConsul) return;
   store_->assume_first_level(level);
   consensus_->post(&Consensus::set_first_level, store_->first_level());
 }
@@ -565,7 +565,12 @@ void StateMachine::check_ready() {
 // A leader completes a rise of the level first, so that its first clients can use all features.
 void StateMachine::report_ready() {
   const bool rising = raft_status_.role == raft::Role::Leader && (!level_raiser_.leading() || level_raiser_.busy());
-  if (ready_ && caught_up_ && !rising) std::exchange(ready_, Task())();
+  if (!ready_ || !caught_up_ || rising) return;
+  if (store_->level() > options_.max_feature_level) {
+    logger_.warn("the feature level is {} and never falls: --max-feature-level {} only prevents a further rise",
+                 store_->level(), options_.max_feature_level);
+  }
+  std::exchange(ready_, Task())();
 }
 
 void StateMachine::on_call(MemberId from, peer::Call call, peer::Responder respond) {

@@ -60,7 +60,7 @@ struct StateMachineOptions {
   Duration idle_scan = seconds(60);  // interval of the search for idle containers and TTL znodes
   size_t read_slice = 4096;          // keys that a read examines in one slice, which takes less than a millisecond
   uint32_t max_feature_level = store::kFeatureLevel;
-  bool log_has_mark = false;  // at the start; the reports of other members then do not change the first level
+  bool first_level_is_certain = false;  // by a mark or by the operator, so the reports of other members do not count
   Observer* observer = nullptr;
 };
 

@@ -411,8 +411,8 @@ constexpr Setting kSettings[] = {
      "interval between progress notifications of an idle etcd watch (default 10m; Kubernetes sets 5s)",
      set_progress_interval},
     {"max-feature-level", "LEVEL",
-     "keeps the cluster's feature level from rising above this one, so that members can go back to an older program: 2 "
-     "for a93e439, 4 for 2e35ca0 (default: the highest level of this program)",
+     "keeps the cluster's feature level from rising above this one, so that members can go back to the last program: 2 "
+     "when upgrading from a93e439, 4 from 2e35ca0 (default: the highest level of this program)",
      [](Config& c, std::string_view t) {
        return store_parsed(parse_number(t, store::kFeatureOfZnodes, store::kFeatureLevel), c.max_feature_level);
      }},
@@ -558,6 +558,13 @@ Result<> check(Config& config) {
     TRY(check_part(config));
   }
   TRY(check_ports(config));
+  // No released program could open the data of one release at the level of the other.
+  if (config.written_at != 0 && config.max_feature_level < store::kFeatureOfLevels &&
+      config.max_feature_level != config.written_at) {
+    return fail(
+        Code::Invalid,
+        "--written-by and --max-feature-level name different releases: the level is 2 for a93e439, and 4 for 2e35ca0");
+  }
   TRY(api::consul::check_definitions(config.consul.options));
   // Thesis 9.2. etcd requires the same factor: below it, normal network jitter causes elections.
   if (config.election < 5 * config.heartbeat) {
