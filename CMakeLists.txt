@@ -16,10 +16,12 @@ include(witan)
 enable_testing()
 
 # All modules, from the bottom of the dependency table to its top. A module is a folder of src/ with a CMakeLists.txt.
-set(WITAN_ALL_MODULES base env env/testing raft store wire proto registry client wal peer node migrate/zookeeper
-    api/common api/etcd api/zookeeper api/consul os library verify sim cli server)
+set(WITAN_ALL_MODULES base env env/testing raft store wire proto registry client messaging tasks configuration wal peer
+    node migrate/zookeeper api/common api/etcd api/zookeeper api/consul os library verify sim cli server)
 foreach(module IN LISTS WITAN_ALL_MODULES)
-  add_subdirectory(src/${module})
+  if(EXISTS ${CMAKE_SOURCE_DIR}/src/${module}/CMakeLists.txt)
+    add_subdirectory(src/${module})
+  endif()
 endforeach()
 add_subdirectory(fuzz)
 add_subdirectory(bench)

@@ -58,17 +58,21 @@ function(witan_unity TARGET)
 endfunction()
 
 # witan_module(NAME <module> SOURCES <a.cc>... HEADERS <a.h>... TESTS <a_test.cc>... ALONE <a.cc>... DEPS <modules>...
-#            LIBS <targets>... PUBLIC_LIBS <targets>... TEST_DEPS <modules>... TEST_LIBS <targets>... SHARDS <n>)
+#            LIBS <targets>... PUBLIC_LIBS <targets>... TEST_DEPS <modules>... TEST_LIBS <targets>... SHARDS <n>
+#            PARTS <folders>...)
 #
 # Adds one static library, one test binary, and a check that every header compiles alone. ctest runs the test binary as
 # <module>, or as <module>/1 .. <module>/n if SHARDS is given.
 #
 # ALONE lists sources and tests that cannot be compiled together with others. DEPS are modules. LIBS are external
 # targets whose headers are included only in .cc files; PUBLIC_LIBS are those that the module's headers include. A
-# module without .cc files has no SOURCES.
+# module without .cc files has no SOURCES. The CMakeLists.txt of each of the PARTS calls witan_part().
 function(witan_module)
-  cmake_parse_arguments(ARG "" "NAME;SHARDS" "SOURCES;HEADERS;TESTS;ALONE;DEPS;LIBS;PUBLIC_LIBS;TEST_DEPS;TEST_LIBS"
-                        ${ARGN})
+  cmake_parse_arguments(ARG "" "NAME;SHARDS"
+                        "SOURCES;HEADERS;TESTS;ALONE;DEPS;LIBS;PUBLIC_LIBS;TEST_DEPS;TEST_LIBS;PARTS" ${ARGN})
+  foreach(part IN LISTS ARG_PARTS)
+    include("${part}/CMakeLists.txt" OPTIONAL)
+  endforeach()
   set_source_files_properties(${ARG_ALONE} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
   witan_refuse_leftovers("witan_module(${ARG_NAME})" "${ARG_UNPARSED_ARGUMENTS}")
   witan_target_name(${ARG_NAME} target)
@@ -99,6 +103,27 @@ function(witan_module)
     witan_unit_tests("${ARG_NAME}" ${target} "${ARG_TESTS}" "${ARG_TEST_DEPS}" "${libs}" "${ARG_SHARDS}")
   endif()
 endfunction()
+
+# witan_part(SOURCES <a.cc>... HEADERS <a.h>... TESTS <a_test.cc>... DEPS <modules>...)
+#
+# Adds the files of a subfolder to the module that names the subfolder in PARTS. The sources of a part are one unit of
+# their own, and so are its tests, so that a change of the part compiles little.
+macro(witan_part)
+  cmake_parse_arguments(PART "" "" "SOURCES;HEADERS;TESTS;DEPS" ${ARGN})
+  witan_refuse_leftovers("witan_part(${ARG_NAME}/${part})" "${PART_UNPARSED_ARGUMENTS}")
+  list(APPEND ARG_DEPS ${PART_DEPS})
+  foreach(kind SOURCES HEADERS TESTS)
+    list(TRANSFORM PART_${kind} PREPEND "${part}/")
+    if(WITAN_UNITY AND PART_${kind} AND NOT kind STREQUAL "HEADERS")
+      set(unit "${CMAKE_CURRENT_BINARY_DIR}/${part}_${kind}.cc")
+      list(JOIN PART_${kind} "\"\n#include \"${ARG_NAME}/" names)
+      file(CONFIGURE OUTPUT "${unit}" CONTENT "#include \"${ARG_NAME}/${names}\"\n")
+      list(APPEND ARG_ALONE "${unit}")
+      set(PART_${kind} "${unit}")
+    endif()
+    list(APPEND ARG_${kind} ${PART_${kind}})
+  endforeach()
+endmacro()
 
 function(witan_refuse_leftovers WHAT LEFTOVERS)
   if(LEFTOVERS)

@@ -19,3 +19,9 @@ witan_fuzzer(NAME zookeeper_sasl SOURCES zookeeper_sasl_fuzz.cc DEPS api/zookeep
 witan_fuzzer(NAME zookeeper_snapshot SOURCES zookeeper_snapshot_fuzz.cc ../src/migrate/zookeeper/testing/file_builders.cc DEPS migrate/zookeeper store LIBS witan::zlib witan::snappy)
 witan_fuzzer(NAME zookeeper_log SOURCES zookeeper_log_fuzz.cc ../src/migrate/zookeeper/testing/file_builders.cc DEPS migrate/zookeeper store LIBS witan::zlib witan::snappy)
 witan_fuzzer(NAME config_files SOURCES config_files_fuzz.cc DEPS server os)
+foreach(module configuration messaging tasks)
+  if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${module}_fuzz.cc)
+    witan_fuzzer(NAME ${module} SOURCES ${module}_fuzz.cc DEPS ${module} env/testing)
+  endif()
+endforeach()
+# configuration_fuzz.cc messaging_fuzz.cc tasks_fuzz.cc

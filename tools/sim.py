@@ -28,6 +28,11 @@ LIBRARY_LONG = (41, 200, 50)
 # The same for worlds whose clients use Consul's HTTP API.
 CONSUL_SHORT = (1, 20, 0)
 CONSUL_LONG = (21, 80, 20)
+# The same for the worlds of each recipe.
+RECIPES = {"--messages": "messages", "--tasks": "tasks", "--config": "configuration"}
+RECIPE_SHORT = (1, 15, 0)
+RECIPE_LONG = (16, 85, 20)
+KINDS = ("--library", "--consul", *RECIPES)
 MOST = 10_000_000  # maximum number of seeds in one run
 TWICE = 20  # every 20th world runs twice, and the results are compared
 # Deliberate bugs that random worlds must find, and the highest seed at which they must have found them. It is several
@@ -91,6 +96,15 @@ FOUND_WITH_CONSUL_WITHIN = {
     "wake-up-lost-at-rebuild": 400,
     "lock-delay-ignored": 50,
     "session-lasts-one-ttl": 50,
+}
+
+# The same for the recipes, with the kind of their worlds.
+FOUND_WITH_RECIPE_WITHIN = {
+    "unknown-call-repeated": (200, ["--messages"]),
+    "broadcast-gap-hidden": (200, ["--messages"]),
+    "completion-not-fenced": (200, ["--tasks"]),
+    "crash-spends-no-attempt": (200, ["--tasks"]),
+    "activation-ignores-newcomer": (200, ["--config"]),
 }
 
 
@@ -169,7 +183,7 @@ class Runner:
             seed = self.next
             summary.worlds += 1
             summary.failed.append((seed, [f"died with status {self.done.returncode}"]))
-            kind = "".join(f"{word} " for word in self.command if word in ("--library", "--consul"))
+            kind = "".join(f"{word} " for word in self.command if word in KINDS)
             errors += f"seed {seed} ended the process; ./dev sim {kind}{seed} repeats it\n"
             self.next += 1
         return errors
@@ -207,7 +221,7 @@ def command(options):
         answer = os.fdopen(os.dup(1), "w")
         os.dup2(2, 1)
     project.build("release", "witan-sim")
-    kind = ["--library"] if options.library else ["--consul"] if options.consul else []
+    kind = [flag for flag in KINDS if getattr(options, flag.removeprefix("--"))]
     if options.seed is not None and options.seeds is None and options.minutes is None:
         say(f"commit {commit()}")
         arguments = ["--twice", "1", *kind] + (["--trace"] if options.trace else [])
@@ -236,6 +250,8 @@ def add_arguments(command):
     kind = command.add_mutually_exclusive_group()
     kind.add_argument("--library", action="store_true", help="worlds whose clients use the C++ client library")
     kind.add_argument("--consul", action="store_true", help="worlds whose clients use Consul's HTTP API")
+    for flag, recipe in RECIPES.items():
+        kind.add_argument(flag, action="store_true", help=f"worlds whose clients use the library's {recipe}")
     command.add_argument("--trace", action="store_true", help="with one seed: also print the log lines of the members")
     command.add_argument("--json", action="store_true", help="print the summary as JSON")
 
@@ -243,11 +259,13 @@ def add_arguments(command):
 # ---- For ./dev test -----------------------------------------------------------------------------
 
 
-def test(tally, jobs, worlds, library, consul):
-    """Runs the three kinds of worlds. The seeds of each kind are (first seed, fixed, random) as SHORT."""
+def test(tally, jobs, worlds, library, consul, recipes):
+    """Runs all kinds of worlds. The seeds of each kind are (first seed, fixed, random) as SHORT."""
     test_seeds(tally, jobs, worlds, "simulator", [])
     test_seeds(tally, jobs, library, "simulator with the client library", ["--library"])
     test_seeds(tally, jobs, consul, "simulator with Consul's clients", ["--consul"])
+    for flag, recipe in RECIPES.items():
+        test_seeds(tally, jobs, recipes, f"simulator with {recipe}", [flag])
 
 
 def test_seeds(tally, jobs, worlds, title, arguments):
@@ -331,6 +349,8 @@ def worlds_for(name):
     """Returns the highest seed at which the bug must be found, and the option that chooses the worlds."""
     if name in FOUND_WITH_LIBRARY_WITHIN:
         return FOUND_WITH_LIBRARY_WITHIN[name], ["--library"]
+    if name in FOUND_WITH_RECIPE_WITHIN:
+        return FOUND_WITH_RECIPE_WITHIN[name]
     if name in FOUND_WITH_CONSUL_WITHIN:
         return FOUND_WITH_CONSUL_WITHIN[name], ["--consul"]
     if name in FOUND_WITH_LEADER_CHURN_WITHIN:

@@ -211,7 +211,7 @@ def run_short(options, tally):
     run_pytest("tools", tally, name=name, marked="not long")
     if run_preset("release", name, tally, "witan_installable"):
         if not name:
-            sim.test(tally, int(project.JOBS), sim.SHORT, sim.LIBRARY_SHORT, sim.CONSUL_SHORT)
+            sim.test(tally, int(project.JOBS), sim.SHORT, sim.LIBRARY_SHORT, sim.CONSUL_SHORT, sim.RECIPE_SHORT)
         # Several files at a time, because these tests mostly wait for elections and leases.
         run_pytest("tests", tally, name=name, marked="not long and not accept", at_once=1 if name else 4)
 
@@ -226,7 +226,7 @@ def run_rest(options, tally):
         if not name:
             build_extras(tally)
         if not name or name in "simulator":
-            sim.test(tally, int(project.JOBS), sim.LONG, sim.LIBRARY_LONG, sim.CONSUL_LONG)
+            sim.test(tally, int(project.JOBS), sim.LONG, sim.LIBRARY_LONG, sim.CONSUL_LONG, sim.RECIPE_LONG)
         marked = "long and not accept" + ("" if name else " and not soak")
         run_pytest("tests", tally, name=name, marked=marked, at_once=1 if name else 2)
     if not name or name in "planted":

@@ -18,6 +18,7 @@ API_USES = (*BELOW_API, "proto", "api/common")
 NODE_CLIENT = ("client", "outcome", "change_listener", "member_change", "member_status")
 API_SEES = (*(f"node/{name}.h" for name in NODE_CLIENT), "store/command.h", "store/types.h")
 RAFT_TYPES = ("raft/types.h", "raft/message.h")
+RECIPES = ("messaging", "tasks", "configuration")
 
 # In the order of the layers, from bottom to top.
 MODULES = {
@@ -32,6 +33,7 @@ MODULES = {
     "proto": Module(),
     "registry": Module(("base", "env", "wire")),
     "client": Module(("base", "env", "wire", "registry")),
+    **dict.fromkeys(RECIPES, Module(("base", "env", "wire", "client"))),
     "wal": Module(("base", "env"), RAFT_TYPES, ("zstd",)),
     "peer": Module(("base", "env", "wire"), RAFT_TYPES, ("protobuf",)),
     "node": Module(("base", "env", "raft", "store", "wal", "peer")),
@@ -45,7 +47,7 @@ MODULES = {
         ("zlib", "snappy"),
     ),
     "os": Module(("base", "env"), libraries=("asio", "openssl", "spdlog", "prometheus", "posix")),
-    "library": Module(("witan", "base", "env", "registry", "client", "os"), libraries=("posix",)),
+    "library": Module(("witan", "base", "env", "registry", "client", *RECIPES, "os"), libraries=("posix",)),
     "sim": Module((ANYTHING,), libraries=("protobuf",)),
     "cli": Module((ANYTHING,), libraries=("protobuf", "posix")),
     "server": Module((ANYTHING,), libraries=("cli11", "toml++")),

@@ -18,8 +18,12 @@
 // block and may call the library, but later callbacks wait for them. They must not throw.
 //
 // Lifetime. Objects are handles that keep alive what they need, so they can be destroyed in any order. What a
-// destructor starts, such as the release of a lock, goes on in the background. The end of the process waits for it, for
-// a second at most, and for callbacks that still run.
+// destructor starts, such as the release of a lock, goes on in the background. The objects that a callback owns are
+// destroyed on the thread of the callbacks, so their destructors may call the library.
+//
+// Exit. A return from main(), exit() and quick_exit() end all sessions, also those of globals and of objects that are
+// never destroyed. The exit waits for the servers, for a second at most, and for the running callbacks of destroyed
+// clients. A client with TLS can end before the destructors of older globals run; its calls then fail with Unavailable.
 //
 // Fork. The threads of a client do not exist in a forked child. There every call fails with Code::Unavailable, and
 // destructors send nothing. A child needs a client of its own.
@@ -40,6 +44,7 @@ namespace witan {
 class Session;
 
 namespace library {
+struct Access;
 class Engine;
 struct TransactionState;
 struct WatchState;
@@ -78,6 +83,7 @@ template <class T>
 using Callback = std::function<void(Result<T>)>;
 
 // Changes of several keys at once, if all conditions hold. Made by Client::transaction() or Lock::transaction().
+// Servers accept 128 conditions, 128 changes and 1.5 MiB by default. A holding takes one of the conditions.
 //
 //   client.transaction().if_unchanged(*schema).put("/schema", "43").erase("/migrating").commit();
 class WITAN_API Transaction {
@@ -99,13 +105,15 @@ class WITAN_API Transaction {
   Transaction& erase_all(std::string prefix);
 
   // Makes all changes in one revision, which is the result. Errors: Refused if a condition does not hold, or if the
-  // lock that made the transaction is lost. The transaction keeps its contents and can be committed again.
+  // lock that made the transaction is lost, which is_lost() tells; Invalid above the limits. The transaction keeps its
+  // contents and can be committed again.
   Result<Revision> commit();
   void commit(Callback<Revision> done);
 
  private:
   friend class Client;
   friend class Holding;
+  friend struct library::Access;
   explicit Transaction(std::unique_ptr<library::TransactionState> state);
 
   std::unique_ptr<library::TransactionState> state_;
@@ -122,6 +130,7 @@ class WITAN_API Watch {
  private:
   friend class Client;
   friend class Election;
+  friend struct library::Access;
   explicit Watch(std::shared_ptr<library::WatchState> state);
 
   std::shared_ptr<library::WatchState> state_;
@@ -139,13 +148,13 @@ struct ClientOptions {
 
 class WITAN_API Client {
  public:
-  // `endpoints` are the addresses of one or more members, such as "a:2379,b:2379". The client connects when a call
+  // `endpoints` are the addresses of one or more members, such as "a:2379, b:2379". The client connects when a call
   // needs a connection, and goes to another member when one does not answer.
   //
   // Addresses that begin with "https://" are reached through TLS, those that begin with "http://" without it. The
   // others use TLS if one of the files in `options` is set. A server must prove with its certificate that it has the
   // host name or the IP address by which it is reached. If the addresses or the options are wrong, every call fails
-  // with Code::Invalid.
+  // with Code::Invalid; if the process has no free descriptors or threads for the client, with Code::Exhausted.
   explicit Client(const std::string& endpoints, ClientOptions options = {});
 
   // Reads see all changes that were acknowledged before, by any client. Errors: NotFound if the key does not exist.
@@ -176,6 +185,9 @@ class WITAN_API Client {
   // Calls `on_changes` with all changes of keys that start with `prefix`, from the revision `start` on; 0: from now on.
   // Delivers each change once, in order, over any number of reconnects. An error is the last call: OutOfRange if the
   // history from the next revision on was compacted, so that the keys must be listed again.
+  //
+  // The first call has no changes. It tells that a server has accepted the watch, and the revision after which the
+  // watch begins.
   Watch watch(std::string prefix, Callback<Changes> on_changes, Revision start = 0) const;
 
  private:
@@ -183,6 +195,7 @@ class WITAN_API Client {
   friend class Group;
   friend class Registry;
   friend class Session;
+  friend struct library::Access;
   std::shared_ptr<library::Engine> engine_;
 };
 

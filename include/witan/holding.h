@@ -35,10 +35,11 @@ class WITAN_API Holding {
   // Each holder has a higher token than all holders before.
   Revision fencing_token() const;
   // The time for which this is certainly held; zero if it was lost or released. Ends before the lease ends in the
-  // cluster. Counts the time during which the machine was suspended.
+  // cluster. Counts the time during which the machine was suspended. If someone deletes key(), the time becomes zero
+  // within one TTL; until then only fencing protects.
   std::chrono::nanoseconds remaining() const;
-  // Asked to stop when remaining() becomes zero. A std::stop_callback runs on a thread of the client that only requests
-  // stops, and must be short.
+  // Asked to stop when remaining() becomes zero, also by release() and the destructor. A std::stop_callback runs on a
+  // thread of the client that only requests stops, and must be short.
   std::stop_token stop_token() const;
   // A transaction that commits only while this is held. Fails without sending anything if it is known to be lost.
   Transaction transaction() const;
@@ -48,9 +49,13 @@ class WITAN_API Holding {
  protected:
   friend class Mutex;
   friend class Election;
+  friend struct library::Access;
   explicit Holding(std::shared_ptr<library::HoldingState> state);
 
   std::shared_ptr<library::HoldingState> state_;
 };
+
+// Whether a call was refused because its Holding is lost or released, and not because a condition does not hold.
+WITAN_API bool is_lost(const Error& error);
 
 }  // namespace witan

@@ -14,7 +14,8 @@ class SessionState;
 }
 
 // A lease that is kept alive in the background. If the lease is lost, because no server answered in time or because the
-// process was paused, everything held under it is lost, and the session takes a new lease by itself.
+// process was paused, everything held under it is lost, and the session takes a new lease by itself. A restore of the
+// cluster from a backup has the same effect.
 //
 // The time to live (TTL) decides how long others wait after this program died, and how long this program may be
 // disconnected before it loses what it holds.
@@ -33,6 +34,7 @@ class WITAN_API Session {
   friend class Mutex;
   friend class Registration;
   friend class Transaction;
+  friend struct library::Access;
   std::shared_ptr<library::SessionState> state_;
 };
 

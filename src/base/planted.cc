@@ -95,6 +95,16 @@ constexpr std::array kBugs = {
             "A new view of the registry assumes that nothing changed before it was built."},
     BugInfo{Bug::LockDelayIgnored, "lock-delay-ignored", "A session of Consul gets a lock during the lock-delay."},
     BugInfo{Bug::SessionLastsOneTtl, "session-lasts-one-ttl", "A session of Consul ends after one TTL instead of two."},
+    BugInfo{Bug::UnknownCallRepeated, "unknown-call-repeated",
+            "A call that is not idempotent is sent again although its outcome is unknown."},
+    BugInfo{Bug::BroadcastGapHidden, "broadcast-gap-hidden",
+            "A member that fell behind the retention of broadcasts is not notified of the gap."},
+    BugInfo{Bug::CompletionNotFenced, "completion-not-fenced",
+            "A worker completes a task without a check that the worker still has the task."},
+    BugInfo{Bug::CrashSpendsNoAttempt, "crash-spends-no-attempt",
+            "The attempt of a dead worker does not count towards the limit of its task."},
+    BugInfo{Bug::ActivationIgnoresNewcomer, "activation-ignores-newcomer",
+            "A push activates its version without a check that no program has joined or answered meanwhile."},
 };
 
 }  // namespace

@@ -57,6 +57,11 @@ enum class Bug : uint8_t {
   WakeUpLostAtRebuild,
   LockDelayIgnored,
   SessionLastsOneTtl,
+  UnknownCallRepeated,
+  BroadcastGapHidden,
+  CompletionNotFenced,
+  CrashSpendsNoAttempt,
+  ActivationIgnoresNewcomer,
 };
 
 struct BugInfo {

@@ -16,6 +16,7 @@ int act(const Client& client, const ClientCommand& command, const WatchKeys& opt
 int act(const Client& client, const ClientCommand& command, const Observe& options);
 int act(const Client& client, const ClientCommand& command, const Hold& options);
 int act(const Client& client, const ClientCommand& command, const ListServices& options);
+int act(const Client& client, const ClientCommand& command, const RunSubcommand& subcommand);
 
 // Prints "witan: cannot <task>: <error>", with the endpoints and the next step if no server answered. Returns kError.
 int fail_with(const ClientCommand& command, std::string_view task, const Error& error);

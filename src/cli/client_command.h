@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "base/time.h"
+#include "cli/subcommand.h"
 #include "witan/client.h"
 
 namespace witan::cli {
@@ -77,7 +78,7 @@ struct ListServices {
 struct ClientCommand {
   Connection connection{};
   bool json = false;  // print objects of JSON, one a line
-  std::variant<Get, Put, Delete, WatchKeys, Hold, Observe, ListServices> action{};
+  std::variant<Get, Put, Delete, WatchKeys, Hold, Observe, ListServices, RunSubcommand> action{};
 };
 
 // Runs the command and returns the exit code of the process. Called once, on the main thread, before other threads are

@@ -19,27 +19,6 @@ namespace {
 
 bool wants_terminal(int signal) { return signal == SIGTTIN || signal == SIGTTOU; }
 
-// The environment of this process, with `variables` in place of those of the same names.
-std::vector<std::string> environment_with(std::vector<std::string> variables) {
-  const size_t added = variables.size();
-  for (char** variable = environ; *variable != nullptr; ++variable) {
-    const std::string_view text = *variable;
-    const std::string_view name = text.substr(0, text.find('=') + 1);
-    const auto end = variables.begin() + static_cast<ptrdiff_t>(added);
-    if (std::none_of(variables.begin(), end, [&](const std::string& one) { return one.starts_with(name); })) {
-      variables.emplace_back(text);
-    }
-  }
-  return variables;
-}
-
-std::vector<char*> pointers_to(std::vector<std::string>& words) {
-  std::vector<char*> pointers;
-  for (std::string& word : words) pointers.push_back(word.data());
-  pointers.push_back(nullptr);
-  return pointers;
-}
-
 // The arguments of become_program().
 struct Launch {
   char** words;
@@ -70,6 +49,26 @@ int wait_for_launch(int report) {
 }
 
 }  // namespace
+
+std::vector<std::string> environment_with(std::vector<std::string> variables) {
+  const size_t added = variables.size();
+  for (char** variable = environ; *variable != nullptr; ++variable) {
+    const std::string_view text = *variable;
+    const std::string_view name = text.substr(0, text.find('=') + 1);
+    const auto end = variables.begin() + static_cast<ptrdiff_t>(added);
+    if (std::none_of(variables.begin(), end, [&](const std::string& one) { return one.starts_with(name); })) {
+      variables.emplace_back(text);
+    }
+  }
+  return variables;
+}
+
+std::vector<char*> pointers_to(std::vector<std::string>& words) {
+  std::vector<char*> pointers;
+  for (std::string& word : words) pointers.push_back(word.data());
+  pointers.push_back(nullptr);
+  return pointers;
+}
 
 Terminal::Terminal() : fd_(::open("/dev/tty", O_RDWR | O_CLOEXEC)) {
   if (exists()) ::tcgetattr(fd_.get(), &modes_);

@@ -18,6 +18,11 @@
 
 namespace witan::cli {
 
+// The environment of this process, with `variables` in place of those of the same names.
+std::vector<std::string> environment_with(std::vector<std::string> variables);
+// The arguments or the environment for exec(), which point into `words`.
+std::vector<char*> pointers_to(std::vector<std::string>& words);
+
 // The terminal that controls this process, if there is one.
 class Terminal {
  public:

@@ -6,6 +6,7 @@
 #include <variant>
 
 #include "base/planted.h"
+#include "client/session.h"
 #include "client/watch_stream.h"
 
 namespace witan::client {
@@ -106,7 +107,12 @@ void Api::keep_alive(const LeaseKeepAliveRequest& request, Duration timeout, Don
   start("/etcdserverpb.Lease/LeaseKeepAlive", request, Kind::Once, timeout, std::move(done));
 }
 void Api::revoke(const LeaseRevokeRequest& request, Duration timeout, Done<LeaseRevokeResponse> done) {
-  start("/etcdserverpb.Lease/LeaseRevoke", request, Kind::Repeatable, timeout, std::move(done));
+  ++revoking_;
+  Done<LeaseRevokeResponse> counted = [this, done = std::move(done)](Result<LeaseRevokeResponse> response) mutable {
+    --revoking_;
+    done(std::move(response));
+  };
+  start("/etcdserverpb.Lease/LeaseRevoke", request, Kind::Repeatable, timeout, std::move(counted));
 }
 
 template <class Request, class Response>
@@ -188,8 +194,30 @@ void Api::change_member() { channel_.reconnect(); }
 
 void Api::saw(const ResponseHeader& header) {
   // Another cluster can take over the same addresses. Revisions of different clusters are not comparable.
-  if (std::exchange(cluster_, header.cluster_id) != header.cluster_id) revision_ = 0;
+  if (const uint64_t before = std::exchange(cluster_, header.cluster_id); before != header.cluster_id) {
+    revision_ = 0;
+    if (before != 0 && header.cluster_id != 0) ++restores_;
+  }
   revision_ = std::max(revision_, header.revision);
+}
+
+void Api::check_for_restore(Duration timeout) {
+  const RangeRequest any_key{.key = "witan", .count_only = true};
+  range(any_key, timeout, [this, before = revision_, restores = restores_](const Result<RangeResponse>& response) {
+    if (!response || restores != restores_ || response->header.revision >= before) return;
+    ++restores_;
+    revision_ = response->header.revision;
+  });
+}
+
+void Api::close_sessions() {
+  // The listeners of a session may create and destroy other sessions.
+  for (uint64_t next = 1, last = last_session_; next <= last;) {
+    const auto found = sessions_.lower_bound(next);
+    if (found == sessions_.end()) return;
+    next = found->first + 1;
+    found->second->close();
+  }
 }
 
 }  // namespace witan::client

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -22,6 +23,7 @@
 
 namespace witan::client {
 
+class Session;
 class WatchStream;
 
 // The code of an error tells what happened to the request:
@@ -85,10 +87,22 @@ class Api {
   // The highest revision in any response so far. A state with a lower revision is stale.
   Revision revision() const { return revision_; }
   void saw(const ResponseHeader& header);
+  // Counts the times that the cluster was found to be restored from a backup, or replaced by another cluster.
+  uint64_t restores() const { return restores_; }
+  // Finds out by a linearizable read whether the cluster's revision has fallen below revision(). etcd keeps its cluster
+  // id in a restore.
+  void check_for_restore(Duration timeout);
+
+  // Closes all sessions of this Api, which releases all that they hold.
+  void close_sessions();
+  // Whether the revocation of a lease has no result yet.
+  bool revoking() const { return revoking_ > 0; }
   // Returns the pause before the next attempt of an operation that failed.
   Duration pause(Backoff& backoff) { return backoff.next(rng_); }
 
  private:
+  friend class Session;  // adds itself to sessions_
+
   enum class Kind : uint8_t { Repeatable, Write, Once };
   struct Call {
     std::string_view path;  // a constant
@@ -115,6 +129,10 @@ class Api {
   uint64_t cluster_ = 0;
   Revision revision_ = 0;  // of cluster_
   Instant served_;         // when a server last executed a request
+  uint64_t restores_ = 0;
+  size_t revoking_ = 0;
+  std::map<uint64_t, Session*> sessions_;  // in the order of their creation
+  uint64_t last_session_ = 0;
   std::unique_ptr<Login> login_;
   const std::unique_ptr<WatchStream> watch_stream_;
   Guard guard_;

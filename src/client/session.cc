@@ -13,19 +13,26 @@ namespace {
 constexpr Duration kShortestTimeout = milliseconds(500);
 constexpr Duration kLongestTimeout = seconds(5);
 
+// A longer TTL would overflow the calculations with instants.
+constexpr seconds kLongestTtl = std::chrono::hours(24 * 365 * 100);
+
+Duration span_of(int64_t ttl) { return std::clamp(seconds(ttl), seconds(0), kLongestTtl); }
+
 // The part of the TTL that the session relies on. The rest is a margin for clock drift.
-Duration usable(int64_t ttl) { return Duration(seconds(ttl)) / 10 * 9; }
+Duration usable(int64_t ttl) { return span_of(ttl) / 10 * 9; }
 
 }  // namespace
 
 Session::Session(Api& api, const SessionOptions& options)
-    : api_(api), ttl_(std::max<int64_t>(1, std::chrono::ceil<seconds>(options.ttl).count())),
-      timeout_(std::clamp(Duration(seconds(ttl_)) / 4, kShortestTimeout, kLongestTimeout)),
-      queue_(std::make_unique<Queue>(*this)) {
+    : api_(api), ttl_(std::chrono::ceil<seconds>(std::clamp<Duration>(options.ttl, seconds(1), kLongestTtl)).count()),
+      timeout_(std::clamp(Duration(seconds(ttl_)) / 4, kShortestTimeout, kLongestTimeout)), id_(++api.last_session_),
+      held_keys_(api, span_of(ttl_) / 10), queue_(std::make_unique<Queue>(*this)) {
+  api_.sessions_.emplace(id_, this);
   grant();
 }
 
 Session::~Session() {
+  api_.sessions_.erase(id_);
   listeners_.clear();
   cancel_timers();
   if (lease_ != 0) revoke(lease_);
@@ -72,6 +79,7 @@ void Session::on_granted(Instant sent, const Result<LeaseGrantResponse>& respons
   if (!useful) return set_timer(now + api_.pause(backoff_), &Session::grant);
   backoff_.reset();
   lease_ = response->id;
+  restores_ = api_.restores();
   extend(sent, response->ttl);
   notify(&LeaseListener::on_granted, lease_);
   end_waits();
@@ -83,19 +91,24 @@ void Session::check(LeaseId lease) {
 
 void Session::keep_alive() {
   timer_ = 0;
-  api_.keep_alive(
-      {.id = lease_}, timeout_,
-      guard_.wrap([this, lease = lease_, sent = api_.loop().now()](const Result<LeaseKeepAliveResponse>& response) {
-        if (lease == lease_) on_kept_alive(sent, response);
-      }));
+  api_.keep_alive({.id = lease_}, timeout_,
+                  guard_.wrap([this, lease = lease_, sent = api_.loop().now(),
+                               known = api_.revision()](const Result<LeaseKeepAliveResponse>& response) {
+                    if (lease == lease_) on_kept_alive(sent, known, response);
+                  }));
 }
 
-void Session::on_kept_alive(Instant sent, const Result<LeaseKeepAliveResponse>& response) {
+// `known` is Api::revision() at the time `sent`.
+void Session::on_kept_alive(Instant sent, Revision known, const Result<LeaseKeepAliveResponse>& response) {
   const Instant now = api_.loop().now();
   // The process was paused past the deadline. The renewal is ignored, because callers may have seen the loss.
   if (now >= deadline_) return lose(Revoke::Yes);
   if (!response) return set_timer(now + api_.pause(backoff_), &Session::keep_alive);
   if (response->ttl <= 0) return lose(Revoke::No);
+  if (restores_ != api_.restores()) return lose(Revoke::Yes);
+  // A member that lags also reports a lower revision.
+  if (response->header.revision < known) api_.check_for_restore(timeout_);
+  held_keys_.audit(timeout_);
   backoff_.reset();
   extend(sent, response->ttl);
   notify(&LeaseListener::on_renewed, lease_);
@@ -106,7 +119,7 @@ void Session::extend(Instant sent, int64_t ttl) {
   deadline_ = (planted(Bug::DeadlineFromAnswer) ? loop.now() : sent) + usable(ttl);
   loop.cancel(loss_timer_);
   loss_timer_ = loop.call_at(deadline_, [this] { lose(Revoke::Yes); });
-  set_timer(std::max(loop.now(), sent + Duration(seconds(ttl)) / 3), &Session::keep_alive);
+  set_timer(std::max(loop.now(), sent + span_of(ttl) / 3), &Session::keep_alive);
 }
 
 // Revokes a lease that may still exist, so that other sessions need not wait for its expiry.

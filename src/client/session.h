@@ -11,6 +11,7 @@
 #include "base/time.h"
 #include "client/api.h"
 #include "client/backoff.h"
+#include "client/held_keys.h"
 #include "client/messages.h"
 #include "env/loop.h"
 
@@ -24,7 +25,8 @@ struct SessionOptions {
 
 // The local deadline of the lease is the start of the last answered grant or keep-alive, plus 90% of the TTL in the
 // response. The session treats the lease as lost at the deadline, which passes before a server can expire the lease. A
-// lost lease stays lost, even if a late response reports a renewal.
+// lost lease stays lost, even if a late response reports a renewal. A lease is also lost if the cluster was restored
+// from a backup, because the restored keys of the lease are not those that the session knows.
 //
 // All calls and callbacks run on the loop of the Api.
 class Session {
@@ -67,12 +69,14 @@ class Session {
   Api& api() const { return api_; }
   // The places of this session in the queues of locks and elections.
   Queue& queue() const { return *queue_; }
+  // The keys whose deletion by others is noticed within half of the TTL.
+  HeldKeys& held_keys() { return held_keys_; }
 
  private:
   void grant();
   void on_granted(Instant sent, const Result<LeaseGrantResponse>& response);
   void keep_alive();
-  void on_kept_alive(Instant sent, const Result<LeaseKeepAliveResponse>& response);
+  void on_kept_alive(Instant sent, Revision known, const Result<LeaseKeepAliveResponse>& response);
   void extend(Instant sent, int64_t ttl);
   enum class Revoke : uint8_t { No, Yes };
   void lose(Revoke revoke_it);
@@ -86,7 +90,10 @@ class Session {
   Api& api_;
   const int64_t ttl_;       // seconds
   const Duration timeout_;  // of a grant or keep-alive
+  const uint64_t id_;       // in Api::sessions_
+  HeldKeys held_keys_;
   LeaseId lease_ = 0;
+  uint64_t restores_ = 0;        // Api::restores() when lease_ was granted
   Instant deadline_;             // of lease_
   env::TimerId timer_ = 0;       // for the next grant or keep-alive; 0: its answer is due
   env::TimerId loss_timer_ = 0;  // at deadline_

@@ -140,7 +140,7 @@ class CacheState {
   CacheState(const std::shared_ptr<Engine>& engine, std::string prefix, OnChanges on_changes)
       : prefix_(std::move(prefix)),
         follower_(engine, [keys = keys_with(prefix_), &engine = *engine, latest = latest_, cancelled = cancelled_,
-                           on_changes = std::make_shared<const OnChanges>(std::move(on_changes))](client::Api& api) {
+                           on_changes = engine->adopt(std::move(on_changes))](client::Api& api) {
           return std::make_unique<CacheFollower>(api, keys, engine, latest, cancelled, on_changes);
         }) {}
   ~CacheState() { *cancelled_ = true; }

@@ -70,9 +70,9 @@ Call<bool> erase_call(std::string key, Duration timeout) {
 class ChangeSubscription final : public Subscription {
  public:
   ChangeSubscription(client::Api& api, client::WatchOptions options, Engine& engine, Cancelled cancelled,
-                     Callback<Changes> on_changes)
+                     SharedCallback<Changes> on_changes)
       : api_(api), engine_(engine), options_(std::move(options)), cancelled_(std::move(cancelled)),
-        on_changes_(std::make_shared<const Callback<Changes>>(std::move(on_changes))) {
+        on_changes_(std::move(on_changes)) {
     watch();
   }
 
@@ -190,7 +190,7 @@ Watch Client::watch(std::string prefix, Callback<Changes> on_changes, Revision s
   return Watch(std::make_shared<library::WatchState>(
       engine_, cancelled,
       [options = client::WatchOptions{.key = keys.first, .range_end = keys.end, .start = start}, &engine = *engine_,
-       cancelled, on_changes = std::move(on_changes)](client::Api& api) mutable {
+       cancelled, on_changes = engine_->adopt(std::move(on_changes))](client::Api& api) mutable {
         return std::make_unique<library::ChangeSubscription>(api, std::move(options), engine, cancelled,
                                                              std::move(on_changes));
       }));

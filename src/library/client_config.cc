@@ -1,5 +1,6 @@
 #include "library/client_config.h"
 
+#include <algorithm>
 #include <string_view>
 #include <utility>
 
@@ -19,6 +20,8 @@ Result<Endpoints> parse_endpoints(std::string_view text, bool has_certificates) 
   for (;;) {
     const size_t comma = text.find(',');
     std::string_view endpoint = text.substr(0, comma);
+    endpoint.remove_prefix(std::min(endpoint.find_first_not_of(' '), endpoint.size()));
+    endpoint.remove_suffix(endpoint.size() - (endpoint.find_last_not_of(' ') + 1));
     if (has_certificates && endpoint.starts_with(kWithoutTls)) {
       return fail(Code::Invalid, "http:// does not use the certificates of the options: write https://");
     }

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "client/election.h"
+#include "library/holding_state.h"
 #include "library/session_state.h"
 #include "library/watch_state.h"
 
@@ -17,9 +18,8 @@ namespace {
 class LeaderSubscription final : public Subscription {
  public:
   LeaderSubscription(client::Api& api, const std::string& name, Engine& engine, Cancelled cancelled,
-                     Callback<Leader> on_change)
-      : engine_(engine), cancelled_(std::move(cancelled)),
-        on_change_(std::make_shared<const Callback<Leader>>(std::move(on_change))),
+                     SharedCallback<Leader> on_change)
+      : engine_(engine), cancelled_(std::move(cancelled)), on_change_(std::move(on_change)),
         observer_(
             api, name, [this](std::optional<client::Leader> leader) { report(std::move(leader)); },
             [this](Error error) { deliver(std::move(error)); }) {}
@@ -63,7 +63,7 @@ Election::Election(const Session& session, std::string name) : session_(session.
 Result<Leadership> Election::campaign(std::string value, const Wait& wait) const {
   client::Place place = TRY(session_->enter(name_, std::move(value), wait));
   const Revision token = client::Election::token(place);
-  return Leadership(std::make_shared<library::HoldingState>(session_, std::move(place), token));
+  return Leadership(library::HoldingState::make(session_, std::move(place), token));
 }
 
 Result<> Election::run(std::string value, std::stop_token stop, const std::function<void(Leadership&)>& lead) const {
@@ -83,7 +83,8 @@ Watch Election::observe(Callback<Leader> on_change) const {
   if (engine->refuse(on_change)) return {};
   return Watch(std::make_shared<library::WatchState>(
       engine, cancelled,
-      [name = name_, &engine = *engine, cancelled, on_change = std::move(on_change)](client::Api& api) mutable {
+      [name = name_, &engine = *engine, cancelled,
+       on_change = engine->adopt(std::move(on_change))](client::Api& api) mutable {
         return std::make_unique<library::LeaderSubscription>(api, name, engine, cancelled, std::move(on_change));
       }));
 }

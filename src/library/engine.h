@@ -6,11 +6,13 @@
 
 #include <sys/types.h>
 
+#include <atomic>
 #include <functional>
 #include <future>
 #include <memory>
 #include <optional>
 #include <string>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -58,8 +60,7 @@ class Completion {
 // threads do not exist and a mutex may be locked for ever.
 class Engine {
  public:
-  // The last reference can be dropped on any thread, including the engine's threads. The engine then flushes pending
-  // requests and shuts down in the background.
+  // Does not fail: see refusal(). library/engines.h describes the end of an engine.
   static std::shared_ptr<Engine> start(const std::string& endpoints, const ClientOptions& options);
 
   Engine(Result<ClientConfig> config, Duration timeout);
@@ -67,15 +68,25 @@ class Engine {
   Engine(const Engine&) = delete;
   Engine& operator=(const Engine&) = delete;
 
-  // Returns the error with which every call fails, if any: the process was forked, or the client's arguments are
-  // invalid.
+  // Returns the error with which every call fails, if any: the process was forked or exits, the client's arguments are
+  // invalid, or the threads could not be started.
   std::optional<Error> refusal() const;
   bool forked() const;
 
-  // Runs `task` on the loop, in the order of the calls. Drops the task if the arguments of the client are invalid.
+  // Runs `task` on the loop, in the order of the calls. Drops the task if the client could not be started.
   void post(Function<void(client::Api&)> task);
   // Runs `task` on the callback thread, after all earlier callbacks.
-  void call_back(Task task) { callbacks_.loop().post(std::move(task)); }
+  // Without that thread, the task runs inside this call.
+  void call_back(Task task) { callbacks_ != nullptr ? callbacks_->loop().post(std::move(task)) : task(); }
+
+  // Shares an object of the user, such as a callback, with the loop. The last reference can be dropped on any thread.
+  // The object is destroyed on the callback thread, because its destructor may block or call the library.
+  template <class T>
+  std::shared_ptr<T> adopt(T object) {
+    if (refusal()) return std::make_shared<T>(std::move(object));
+    return {new T(std::move(object)),
+            [thread = callbacks_](T* dropped) { thread->loop().post([owned = std::unique_ptr<T>(dropped)] {}); }};
+  }
 
   // Waits for the result of `call`.
   template <class T>
@@ -113,6 +124,15 @@ class Engine {
   Duration timeout() const { return timeout_; }
   LeaseStops& stops() { return stops_; }
 
+  // ---- For library/engines.cc
+  bool uses_tls() const { return tls_network_ != nullptr; }
+  std::vector<std::thread::id> threads_with_user_code() const;
+  // Waits until the servers have received all earlier requests, for a second at most.
+  void flush();
+  // Closes all sessions, flushes, closes the connection for good, and calls `done` on the loop. Returns false, and
+  // drops `done`, if the client could not be started.
+  bool begin_exit(Task done);
+
  private:
   template <class T>
   void start_call(Call<T> call, Done<T> done) {
@@ -120,18 +140,18 @@ class Engine {
       call(api, std::move(done));
     });
   }
-  // Waits until the servers have received all earlier requests, for a second at most.
-  void flush();
+  Result<> start_threads();
 
   const pid_t process_;
   const Duration timeout_;
-  std::optional<Error> wrong_arguments_;
-  os::LoopThread callbacks_;
+  std::optional<Error> start_error_;
+  std::atomic<bool> exiting_ = false;
+  std::shared_ptr<os::LoopThread> callbacks_;  // null if the thread could not be started
   LeaseStops stops_;
   os::Network network_;
   std::unique_ptr<os::TlsNetwork> tls_network_;  // null: connections without TLS
-  os::LoopThread loop_;
-  BootLoop boot_loop_;
+  std::optional<os::LoopThread> loop_;
+  std::optional<BootLoop> boot_loop_;
   std::optional<BootNetwork> boot_network_;
   std::unique_ptr<client::Channel> channel_;
   std::unique_ptr<client::Api> api_;  // created on the loop, before its first use

@@ -4,8 +4,10 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <cstdint>
 #include <ctime>
+#include <system_error>
 #include <utility>
 
 #include "base/check.h"
@@ -14,8 +16,9 @@
 
 namespace witan::library {
 
-LeaseStops::LeaseStops() : timer_(::timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC)) {
-  CHECK(timer_.valid(), "the process has no free file descriptor for a timer");
+void LeaseStops::start() {
+  timer_.emplace(::timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC));
+  if (!timer_->valid()) throw std::system_error(errno, std::generic_category(), "timer");
   thread_ = std::thread([this] {
     os::name_this_thread("witan-stops");
     run();
@@ -23,6 +26,7 @@ LeaseStops::LeaseStops() : timer_(::timerfd_create(CLOCK_BOOTTIME, TFD_CLOEXEC))
 }
 
 LeaseStops::~LeaseStops() {
+  if (!thread_.joinable()) return;
   {
     const std::lock_guard lock(mutex_);
     ending_ = true;
@@ -74,12 +78,12 @@ void LeaseStops::run() {
     for (std::stop_source& stop : take_due()) stop.request_stop();
     {
       const std::lock_guard lock(mutex_);
-      if (ending_) return;
+      if (ending_ && due_.empty()) return;
       arm();
     }
     uint64_t expirations = 0;
     // An interrupted read is harmless, because the loop repeats.
-    [[maybe_unused]] const ssize_t size = ::read(timer_.get(), &expirations, sizeof(expirations));
+    [[maybe_unused]] const ssize_t size = ::read(timer_->get(), &expirations, sizeof(expirations));
   }
 }
 
@@ -97,6 +101,7 @@ std::vector<std::stop_source> LeaseStops::take_due() {
 }
 
 void LeaseStops::arm() {
+  if (!timer_ || !timer_->valid()) return;
   Instant next = ending_ || !due_.empty() ? Instant{} : Instant::never();
   for (const auto& [id, lease] : leases_) next = std::min(next, lease.deadline);
   itimerspec when{};  // zero disarms the timer, and a past time lets it expire at once
@@ -105,7 +110,7 @@ void LeaseStops::arm() {
     when.it_value.tv_sec = ns / 1'000'000'000;
     when.it_value.tv_nsec = ns % 1'000'000'000;
   }
-  CHECK(::timerfd_settime(timer_.get(), TFD_TIMER_ABSTIME, &when, nullptr) == 0, "a timer cannot be set");
+  CHECK(::timerfd_settime(timer_->get(), TFD_TIMER_ABSTIME, &when, nullptr) == 0, "a timer cannot be set");
 }
 
 }  // namespace witan::library

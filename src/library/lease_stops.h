@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <map>
 #include <mutex>
+#include <optional>
 #include <stop_token>
 #include <thread>
 #include <vector>
@@ -18,7 +19,10 @@ namespace witan::library {
 // All functions may be called from any thread.
 class LeaseStops {
  public:
-  LeaseStops();
+  LeaseStops() = default;
+  // Starts the thread. Throws std::system_error if the process has no free descriptor or thread.
+  void start();
+  std::thread::id thread() const { return thread_.get_id(); }
   // Joins the thread, so the destructor must run on another thread.
   ~LeaseStops();
   LeaseStops(const LeaseStops&) = delete;
@@ -52,7 +56,7 @@ class LeaseStops {
   std::vector<std::stop_source> due_;  // stops of leases that are lost already
   StopId last_id_ = 0;
   bool ending_ = false;
-  os::Descriptor timer_;  // a timerfd on CLOCK_BOOTTIME that wakes the thread; armed with mutex_ held
+  std::optional<os::Descriptor> timer_;  // a timerfd on CLOCK_BOOTTIME that wakes the thread; armed with mutex_ held
   std::thread thread_;
 };
 

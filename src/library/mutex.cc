@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "client/mutex.h"
+#include "library/holding_state.h"
 #include "library/session_state.h"
 
 namespace witan {
@@ -13,7 +14,7 @@ Mutex::Mutex(const Session& session, std::string name) : session_(session.state_
 Result<Lock> Mutex::lock(const Wait& wait) const {
   client::Place place = TRY(session_->enter(name_, {}, wait));
   const Revision token = client::Mutex::token(place);
-  return Lock(std::make_shared<library::HoldingState>(session_, std::move(place), token));
+  return Lock(library::HoldingState::make(session_, std::move(place), token));
 }
 
 }  // namespace witan

@@ -73,25 +73,6 @@ Result<client::Place> SessionState::enter(const std::string& name, std::string v
   return place.get();
 }
 
-void SessionState::leave(client::Ticket ticket) {
-  run([ticket](client::Session& session) { session.queue().leave(ticket); });
-}
-
-HoldingState::HoldingState(std::shared_ptr<SessionState> the_session, client::Place the_place,
-                           client::Revision the_token)
-    : session(std::move(the_session)), place(std::move(the_place)), token(the_token),
-      stop_id(session->engine().stops().add(place.lease, stop)) {}
-
-Duration HoldingState::remaining() const {
-  return *released || session->engine().forked() ? Duration::zero() : session->engine().stops().remaining(place.lease);
-}
-
-void HoldingState::release() {
-  if (session->engine().forked() || released->exchange(true)) return;
-  session->engine().stops().remove(place.lease, stop_id);
-  session->leave(place.ticket);
-}
-
 }  // namespace library
 
 Session::Session(const Client& client, std::chrono::nanoseconds ttl)
@@ -101,16 +82,5 @@ std::chrono::nanoseconds Session::remaining() const {
   library::Engine& engine = state_->engine();
   return engine.forked() ? Duration::zero() : engine.stops().remaining(state_->lease());
 }
-
-Holding::Holding(std::shared_ptr<library::HoldingState> state) : state_(std::move(state)) {}
-Holding::~Holding() = default;
-Holding::Holding(Holding&&) noexcept = default;
-Holding& Holding::operator=(Holding&&) noexcept = default;
-
-const std::string& Holding::key() const { return state_->place.key; }
-Revision Holding::fencing_token() const { return state_->token; }
-std::chrono::nanoseconds Holding::remaining() const { return state_->remaining(); }
-std::stop_token Holding::stop_token() const { return state_->stop.get_token(); }
-void Holding::release() { state_->release(); }
 
 }  // namespace witan

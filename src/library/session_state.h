@@ -51,8 +51,6 @@ class SessionState {
 
   // Waits for the first place in the queue of `name`. Errors: Timeout if the wait ended; otherwise those of Queue.
   Result<client::Place> enter(const std::string& name, std::string value, const Wait& wait);
-  // Releases a place in the background.
-  void leave(client::Ticket ticket);
 
   // Runs `task` on the loop. Requires: the process was not forked.
   void run(Function<void(client::Session&)> task);
@@ -62,25 +60,6 @@ class SessionState {
  private:
   const CurrentLease lease_ = std::make_shared<std::atomic<client::LeaseId>>(0);
   OnLoop<ReportingSession> session_;
-};
-
-// The state of a Lock or a Leadership.
-struct HoldingState {
-  HoldingState(std::shared_ptr<SessionState> the_session, client::Place the_place, client::Revision the_token);
-  ~HoldingState() { release(); }
-  HoldingState(const HoldingState&) = delete;
-  HoldingState& operator=(const HoldingState&) = delete;
-
-  Duration remaining() const;
-  void release();
-
-  const std::shared_ptr<SessionState> session;
-  const client::Place place;
-  const client::Revision token;
-  std::stop_source stop;
-  const LeaseStops::StopId stop_id;
-  // The flag is shared with transactions, because a transaction can outlive the lock or leadership.
-  const std::shared_ptr<std::atomic<bool>> released = std::make_shared<std::atomic<bool>>(false);
 };
 
 }  // namespace witan::library

@@ -9,6 +9,7 @@
 #include "client/messages.h"
 #include "client/session.h"
 #include "library/engine.h"
+#include "library/holding_state.h"
 #include "library/session_state.h"
 #include "library/transaction_state.h"
 #include "witan/client.h"
@@ -18,10 +19,6 @@
 namespace witan {
 namespace library {
 namespace {
-
-Error holding_lost(const client::Place& place) {
-  return {Code::Refused, "nothing was changed, because " + place.key + " is lost"};
-}
 
 // Returns the reason why the conditions failed. The failure branch of a fenced transaction reads the holder's key.
 Error explain(const client::TxnResponse& response, const std::optional<client::Place>& holding) {
@@ -39,6 +36,7 @@ struct Commit {
   client::TxnRequest request;
   std::vector<LeasedPut> leased_puts;  // without a lease so far
   std::optional<client::Place> holding;
+  std::weak_ptr<HoldingState> holder;
   Instant deadline;
   Done<Revision> done;
 };
@@ -52,13 +50,16 @@ void send(Commit commit) {
     if (timeout == Duration::zero()) return commit.done(holding_lost(*holding));
   }
   commit.api.txn(commit.request, timeout,
-                 [holding, done = std::move(commit.done)](const Result<client::TxnResponse>& response) mutable {
+                 [holding, holder = commit.holder,
+                  done = std::move(commit.done)](const Result<client::TxnResponse>& response) mutable {
                    if (!response && response.error().code == Code::NotFound) {
                      return done(Error{Code::Unavailable, "nothing was changed, because a session lost its lease"});
                    }
                    if (!response) return done(response.error());
-                   if (!response->succeeded) return done(explain(*response, holding));
-                   done(response->header.revision);
+                   if (response->succeeded) return done(response->header.revision);
+                   Error error = explain(*response, holding);
+                   if (const auto lost = holder.lock(); lost != nullptr && is_lost(error)) lost->release();
+                   done(std::move(error));
                  });
 }
 
@@ -84,16 +85,17 @@ void fill_in_leases(Commit commit) {
 
 Call<Revision> commit_call(const TransactionState& state) {
   // A server may execute the release after this transaction, although the release was sent first.
-  if (state.released != nullptr && *state.released) {
+  if (const auto holder = state.holder.lock(); state.holding && (holder == nullptr || holder->released())) {
     return [place = *state.holding](client::Api&, Done<Revision> done) { done(holding_lost(place)); };
   }
-  return [request = state.request, leased_puts = state.leased_puts, holding = state.holding, &engine = *state.engine](
-             client::Api& api, Done<Revision> done) {
+  return [request = state.request, leased_puts = state.leased_puts, holding = state.holding, holder = state.holder,
+          &engine = *state.engine](client::Api& api, Done<Revision> done) {
     fill_in_leases({.engine = engine,
                     .api = api,
                     .request = request,
                     .leased_puts = leased_puts,
                     .holding = holding,
+                    .holder = holder,
                     .deadline = api.loop().now() + engine.timeout(),
                     .done = std::move(done)});
   };
@@ -160,8 +162,8 @@ void Transaction::commit(Callback<Revision> done) {
 
 Transaction Holding::transaction() const {
   const client::Place& place = state_->place;
-  auto state = std::make_unique<library::TransactionState>(library::TransactionState{
-      .engine = state_->session->shared_engine(), .holding = place, .released = state_->released});
+  auto state = std::make_unique<library::TransactionState>(
+      library::TransactionState{.engine = state_->session->shared_engine(), .holding = place, .holder = state_});
   state->request.compare.push_back(place.owns());
   state->request.failure.push_back({client::RangeRequest{.key = place.key, .keys_only = true}});
   return Transaction(std::move(state));

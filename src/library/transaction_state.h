@@ -24,6 +24,7 @@ inline Keys keys_with(const std::string& prefix) {
   return {prefix.empty() ? std::string(1, '\0') : prefix, client::prefix_end(prefix)};
 }
 
+struct HoldingState;
 class SessionState;
 
 // A put whose key belongs to the lease of a session. The lease is filled in at each commit.
@@ -36,8 +37,8 @@ struct TransactionState {
   std::shared_ptr<Engine> engine;
   client::TxnRequest request;
   std::vector<LeasedPut> leased_puts;
-  std::optional<client::Place> holding;               // the transaction fails if this place is lost
-  std::shared_ptr<const std::atomic<bool>> released;  // whether the program has released `holding`
+  std::optional<client::Place> holding;  // the transaction fails if this place is lost
+  std::weak_ptr<HoldingState> holder;    // of `holding`; weak, because a transaction does not prolong the hold
 };
 
 }  // namespace witan::library

@@ -21,7 +21,8 @@ class Subscription {
 // Set when the handle is destroyed, so that queued callbacks are skipped.
 using Cancelled = std::shared_ptr<std::atomic<bool>>;
 
-// The callback of the user. All deliveries call the same object, because it may have state.
+// The callback of the user. All deliveries call the same object, because it may have state. Made by
+// Engine::adopt().
 template <class T>
 using SharedCallback = std::shared_ptr<const Callback<T>>;
 

@@ -1,6 +1,7 @@
 // Descriptor: owns an open file descriptor and closes it in the destructor.
 #pragma once
 
+#include <fcntl.h>
 #include <unistd.h>
 
 #include <utility>
@@ -22,5 +23,8 @@ class Descriptor {
  private:
   int fd_;
 };
+
+// Keeps a descriptor from the programs that this process starts. Asio opens its sockets without this flag.
+inline void close_on_exec(int descriptor) { ::fcntl(descriptor, F_SETFD, FD_CLOEXEC); }
 
 }  // namespace witan::os

@@ -192,6 +192,7 @@ Result<std::unique_ptr<env::Listener>> make_listener(const env::Address& address
   error_code error;
   state->protocol = endpoint.protocol();
   state->acceptor.open(state->protocol, error);
+  if (!error) close_on_exec(state->acceptor.native_handle());
   if (!error) state->acceptor.set_option(tcp::acceptor::reuse_address(true), error);
   if (!error && endpoint.address().is_v6()) {
     error_code ignored;

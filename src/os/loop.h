@@ -56,6 +56,7 @@ class LoopThread {
   LoopThread& operator=(const LoopThread&) = delete;
 
   Loop& loop() { return loop_; }
+  std::thread::id id() const { return thread_.get_id(); }  // until stop()
   // Ends the thread; the loop object remains. Must not be called on the loop's own thread. A second call does nothing.
   void stop();
 

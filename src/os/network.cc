@@ -12,6 +12,7 @@
 #include "os/loop_impl.h"
 #include "os/names.h"
 #include "os/stream.h"
+#include "os/descriptor.h"
 
 namespace witan::os {
 namespace asio = boost::asio;
@@ -66,8 +67,10 @@ void connect_to(const AttemptRef& attempt, const Addresses& addresses) {
       return attempt->finish(
           fail(code, fmt::format("cannot connect to {}: {}", attempt->address.text(), error.message())));
     }
+    close_on_exec(attempt->socket.native_handle());  // Asio opens a new socket for each further endpoint
     attempt->finish(std::make_unique<Stream>(attempt->loop, std::move(attempt->socket), attempt->options));
   });
+  close_on_exec(attempt->socket.native_handle());
 }
 
 void resolve(const AttemptRef& attempt, Names& names) {

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 #include <CLI/CLI.hpp>
 
+#include "server/subcommands.h"
 #include "server/values.h"
 
 namespace witan::server {
@@ -189,11 +190,46 @@ std::vector<const CLI::App*> ClientCommands::declare(CLI::App& app) {
   CLI::App* services = add(app, "services", "Print the instances of services and their health.", kServicesHelp);
   CLI::Option* service = services->add_option("NAME", key_, "the service (default: all)");
   services->add_flag("--problems", problems_, "print the unreadable keys of the registry")->excludes(service);
-  return {get, put, erase, watch, lock, elect, services};
+  std::vector<const CLI::App*> commands = {get, put, erase, watch, lock, elect, services};
+  for (const cli::CommandFamily& family : families_) commands.push_back(add_family(app, family));
+  return commands;
+}
+
+CLI::App* ClientCommands::add_family(CLI::App& app, const cli::CommandFamily& family) {
+  CLI::App* parent = app.add_subcommand(std::string(family.name), std::string(family.summary));
+  parent->require_subcommand(1);
+  parent->footer(fmt::format("\nwitan {} COMMAND --help shows the arguments and examples.", family.name));
+  for (const cli::Subcommand& subcommand : family.subcommands) {
+    declare_parameters(*add(*parent, std::string(subcommand.name), std::string(subcommand.summary), subcommand.help),
+                       subcommand);
+  }
+  return parent;
+}
+
+const cli::Subcommand* ClientCommands::find_subcommand(std::string_view family, std::string_view name) const {
+  const auto parent = std::ranges::find(families_, family, &cli::CommandFamily::name);
+  if (parent == families_.end()) return nullptr;
+  const auto found = std::ranges::find(parent->subcommands, name, &cli::Subcommand::name);
+  return found == parent->subcommands.end() ? nullptr : &*found;
+}
+
+Result<cli::RunSubcommand> ClientCommands::read_subcommand(const CLI::App& family) const {
+  const CLI::App& command = *family.get_subcommands().front();
+  const cli::Subcommand& subcommand = *find_subcommand(family.get_name(), command.get_name());
+  cli::Arguments arguments = TRY(read_arguments(command, subcommand));
+  if (program_) arguments.program = *program_;
+  if (arguments.program.empty() && (program_ || subcommand.program == cli::Subcommand::Program::Required)) {
+    return fail(Code::Invalid,
+                fmt::format("a program must follow --; see witan {} {} --help", family.get_name(), command.get_name()));
+  }
+  return cli::RunSubcommand{.run = subcommand.run, .arguments = std::move(arguments)};
 }
 
 void ClientCommands::take_program(std::vector<std::string>& arguments) {
-  if (arguments.empty() || (arguments[0] != "lock" && arguments[0] != "elect")) return;
+  if (arguments.size() < 2) return;
+  const cli::Subcommand* subcommand = find_subcommand(arguments[0], arguments[1]);
+  const bool takes_program = subcommand != nullptr && subcommand->program != cli::Subcommand::Program::None;
+  if (!takes_program && arguments[0] != "lock" && arguments[0] != "elect") return;
   const auto marker = std::ranges::find(arguments, "--");
   if (marker == arguments.end()) return;
   program_.emplace(marker + 1, arguments.end());
@@ -218,6 +254,10 @@ Result<cli::ClientCommand> ClientCommands::read(const CLI::App& command) const {
   const std::string name = command.get_name();
   cli::ClientCommand out{.connection = connection_, .json = json_};
   out.connection.options.timeout = TRY(read_duration("--timeout", timeout_, milliseconds(1)));
+  if (!command.get_subcommands().empty()) {
+    out.action = TRY(read_subcommand(command));
+    return out;
+  }
   // An empty prefix matches all keys. `delete` refuses it, because an unset variable in a script must not delete them.
   const bool may_be_empty = (prefix_ && name != "delete") || name == "services";
   if (key_.empty() && !may_be_empty) return fail(Code::Invalid, "the first argument must not be empty");

@@ -28,7 +28,7 @@ class ClientCommands {
   // Adds the commands to `app`, which then refers to this object. Returns the commands.
   std::vector<const CLI::App*> declare(CLI::App& app);
 
-  // Removes the program of `witan lock` and `witan elect` from the arguments, because CLI11 would interpret its flags.
+  // Removes the program of a command such as `witan lock` from the arguments, because CLI11 would interpret its flags.
   // Called before the arguments are parsed.
   void take_program(std::vector<std::string>& arguments);
 
@@ -40,7 +40,11 @@ class ClientCommands {
   void add_connection(CLI::App& command);
   CLI::App* add_holder(CLI::App& app, std::string name, std::string description, std::string_view examples);
   Result<cli::Hold> read_hold(const CLI::App& command) const;
+  CLI::App* add_family(CLI::App& app, const cli::CommandFamily& family);
+  const cli::Subcommand* find_subcommand(std::string_view family, std::string_view name) const;
+  Result<cli::RunSubcommand> read_subcommand(const CLI::App& family) const;
 
+  const std::vector<cli::CommandFamily> families_ = cli::command_families();
   cli::Connection connection_{};
   std::string timeout_ = "5s";
   std::string key_;

@@ -120,8 +120,10 @@ CLI::App* declare_zookeeper(CLI::App& app, Arguments& arguments) {
   return zookeeper;
 }
 
-std::string unknown_argument(const std::string& word, const CLI::App& command) {
-  const std::string& name = command.get_name();
+std::string unknown_argument(const std::string& word, const CLI::App& first) {
+  const bool is_family = first.get_subcommands(nullptr).size() > 1 && !first.get_subcommands().empty();
+  const CLI::App& command = is_family ? *first.get_subcommands().front() : first;
+  const std::string name = is_family ? first.get_name() + ' ' + command.get_name() : first.get_name();
   if (const std::string program = misplaced_program(command); !program.empty()) return program;
   const size_t begin = word.find_first_not_of('-');
   if (begin == 0 || begin == std::string::npos) {
@@ -413,6 +415,14 @@ std::string explain(const CLI::ParseError& error, const CLI::App& command, const
   return fmt::format("{} needs one of: {}", path, fmt::join(names, ", "));
 }
 
+std::string help_of(const CLI::App& command) {
+  const bool has_one_part = command.get_subcommands(nullptr).size() == 1;
+  if (!has_one_part && !command.get_subcommands().empty()) {
+    return command.get_subcommands().front()->help("witan " + command.get_name());
+  }
+  return command.help("witan", has_one_part ? CLI::AppFormatMode::All : CLI::AppFormatMode::Normal);
+}
+
 Invocation read_with(CLI::App& app, const std::vector<Command>& commands, std::vector<std::string> arguments) {
   const auto parsed = [&] {
     return std::ranges::find_if(commands, [](const Command& command) { return command.app->parsed(); });
@@ -422,10 +432,7 @@ Invocation read_with(CLI::App& app, const std::vector<Command>& commands, std::v
     app.parse(std::move(arguments));
   } catch (const CLI::CallForHelp&) {
     if (parsed() == commands.end()) return {.text = app.help(), .exit_code = 0};
-    const CLI::App& command = *parsed()->app;
-    const bool has_parts = !command.get_subcommands(nullptr).empty();
-    return {.text = command.help("witan", has_parts ? CLI::AppFormatMode::All : CLI::AppFormatMode::Normal),
-            .exit_code = 0};
+    return {.text = help_of(*parsed()->app), .exit_code = 0};
   } catch (const CLI::CallForVersion& version) {
     return {.text = version.what(), .exit_code = 0};
   } catch (const CLI::ParseError& error) {

@@ -146,6 +146,7 @@ std::vector<verify::Violation> World::run_checkers() {
   add(check_sessions());
   for (const auto& [queue, holds] : history_.holds) add(verify::check_mutex(holds, history_.fenced_writes[queue]));
   add(check_library());
+  if (history_.recipe != nullptr) add(history_.recipe->check(truth));
   if (plan_.settings.consul) add(check_consul());
   add(check_observations(history_, truth));
   add(check_grants(history_, truth));
@@ -317,6 +318,9 @@ void World::count_everything() {
   for (const auto& [stream, seen] : history_.observations) count("observations", seen.size());
   if (!history_.counted_on.empty()) count_library();
   if (plan_.settings.consul) count_consul();
+  if (history_.recipe != nullptr) {
+    for (const auto& [what, number] : history_.recipe->counts) count(what, number);
+  }
   count("revisions", static_cast<uint64_t>(observer_.truth().revision()));
   count("entries", observer_.ledger().highest().index);
   count("elections", observer_.elections());

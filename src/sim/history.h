@@ -4,9 +4,11 @@
 #include <cstdint>
 #include <deque>
 #include <map>
+#include <memory>
 #include <string>
 #include <vector>
 
+#include "sim/recipe_history.h"
 #include "verify/consul.h"
 #include "verify/counter.h"
 #include "verify/feed.h"
@@ -49,6 +51,14 @@ struct History {
   std::deque<verify::Feed> feeds;                          // deques, because programs hold references to the elements
   std::deque<verify::CacheHistory> caches;
   std::deque<verify::GroupHistory> groups;
+  std::unique_ptr<RecipeHistory> recipe;  // of Clients::recipe
+
+  // Requires that all calls in a world name the same type.
+  template <class Recorded>
+  Recorded& recipe_as() {
+    if (recipe == nullptr) recipe = std::make_unique<Recorded>();
+    return static_cast<Recorded&>(*recipe);
+  }
 };
 
 }  // namespace witan::sim

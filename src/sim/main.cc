@@ -1,4 +1,5 @@
 // witan-sim: runs worlds. `./dev sim` calls it. tools/sim.py parses the output of --json.
+#include <algorithm>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
@@ -24,12 +25,13 @@ namespace witan::sim {
 namespace {
 
 constexpr const char* kUsage =
-    "usage: witan-sim FIRST [COUNT] [--library | --consul] [--twice N] [--trace] [--json] [--stop]\n"
+    "usage: witan-sim FIRST [COUNT] [KIND] [--twice N] [--trace] [--json] [--stop]\n"
     "                 [--leader-churn] [--bug NAME]\n"
     "       witan-sim --list-bugs\n"
     "  runs the worlds of the seeds FIRST, FIRST + 1, ...\n"
     "  --library  runs worlds whose clients use the C++ client library\n"
     "  --consul   runs worlds whose clients use Consul's HTTP API\n"
+    "  --messages, --tasks, --config  run worlds whose clients use that recipe of the library\n"
     "  --twice N  runs every Nth world twice and compares the events of both runs\n"
     "  --trace    prints the log lines of all members\n"
     "  --json     prints one line of JSON per world\n"
@@ -39,6 +41,19 @@ constexpr const char* kUsage =
 
 std::string_view current_kind;  // printed with the seed if the process dies
 uint64_t current_seed = 0;
+
+struct Kind {
+  std::string_view printed;  // a space and the flag
+  Plan (*draw)(uint64_t seed);
+  std::string_view flag() const { return printed.substr(1); }
+};
+constexpr Kind kKinds[] = {
+    {" --library", draw_library_plan},
+    {" --consul", draw_consul_plan},
+    {" --messages", [](uint64_t seed) { return draw_recipe_plan(seed, Recipe::Messages); }},
+    {" --tasks", [](uint64_t seed) { return draw_recipe_plan(seed, Recipe::Tasks); }},
+    {" --config", [](uint64_t seed) { return draw_recipe_plan(seed, Recipe::Configuration); }},
+};
 
 struct Options {
   uint64_t first = 0;
@@ -61,12 +76,9 @@ std::optional<Options> parse(int argc, char** argv) {
       options.trace = true;
     } else if (word == "--json") {
       options.json = true;
-    } else if (word == "--library") {
-      options.draw = draw_library_plan;
-      current_kind = " --library";
-    } else if (word == "--consul") {
-      options.draw = draw_consul_plan;
-      current_kind = " --consul";
+    } else if (const auto* kind = std::ranges::find(kKinds, word, &Kind::flag); kind != std::end(kKinds)) {
+      options.draw = kind->draw;
+      current_kind = kind->printed;
     } else if (word == "--stop") {
       options.stop = true;
     } else if (word == "--leader-churn") {

@@ -261,6 +261,14 @@ Plan draw_library_plan(uint64_t seed) {
   return plan;
 }
 
+Plan draw_recipe_plan(uint64_t seed, Recipe recipe) {
+  Plan plan = draw_library_plan(seed);
+  plan.clients.recipe = recipe;
+  plan.clients.with_recipe = 1 + plan.clients.library;
+  plan.clients.library = 0;
+  return plan;
+}
+
 Plan draw_consul_plan(uint64_t seed) {
   Plan plan = draw_library_plan(seed);
   Rng rng = Rng(seed).fork("consul");
@@ -279,8 +287,8 @@ std::string describe(const Plan& plan) {
   return fmt::format("{}, {}, {}; clients: {}; {}; {} deaf clients, {} clients with the library{}{}",
                      describe_members(plan), describe_machines(plan.machines), describe_network(plan.network),
                      describe_clients(plan.clients, plan.settings.zookeeper_tick), describe_faults(plan.faults),
-                     plan.clients.deaf, plan.clients.library, plan.cluster_key ? ", members with a key" : "",
-                     describe_consul(plan));
+                     plan.clients.deaf, plan.clients.library + plan.clients.with_recipe,
+                     plan.cluster_key ? ", members with a key" : "", describe_consul(plan));
 }
 
 }  // namespace witan::sim

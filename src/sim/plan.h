@@ -43,6 +43,8 @@ struct Machines {
   Duration disk_time = std::chrono::microseconds(300);  // average time of a disk operation
 };
 
+enum class Recipe : uint8_t { Messages, Tasks, Configuration };
+
 // The number of clients of each kind, and their load.
 struct Clients {
   size_t kv = 4;
@@ -60,6 +62,8 @@ struct Clients {
   size_t deaf = 0;     // send many requests and read no answer
   size_t library = 0;  // use the C++ client library
 
+  Recipe recipe = Recipe::Messages;
+  size_t with_recipe = 0;     // use only this recipe of the library
   size_t consul_writers = 0;  // change KV entries and services
   size_t consul_readers = 0;  // send blocking queries
   size_t consul_lockers = 0;  // have sessions and compete for locks
@@ -123,6 +127,8 @@ Plan draw_plan(uint64_t seed);
 Plan draw_library_plan(uint64_t seed);
 // Draws the cluster and faults of draw_library_plan(), but nearly all clients use Consul's HTTP API.
 Plan draw_consul_plan(uint64_t seed);
+// The same, but nearly all clients use one recipe of the library.
+Plan draw_recipe_plan(uint64_t seed, Recipe recipe);
 // Formats the plan as one line.
 std::string describe(const Plan& plan);
 

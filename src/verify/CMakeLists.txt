@@ -7,4 +7,5 @@ witan_module(
   TESTS consul_test.cc counter_test.cc feed_test.cc group_test.cc holding_test.cc kv_test.cc lease_test.cc
         ledger_test.cc linearizability_test.cc mutex_test.cc session_test.cc violation_test.cc watch_test.cc
         wing_gong_test.cc znode_watch_test.cc
-  DEPS base)
+  DEPS base
+  PARTS configuration messaging tasks)
