@@ -2,10 +2,10 @@ witan_module(
   NAME cli
   SOURCES client_command.cc consul_catalog.cc consul_client.cc consul_command.cc consul_contender.cc consul_kv.cc
           consul_lock.cc ending.cc go_flags.cc hold.cc key_text.cc keys.cc program.cc query_cluster.cc send_requests.cc
-          job.cc services.cc signal_queue.cc status.cc subcommand.cc terminal.cc watchdog.cc
+          descendants.cc job.cc key_listener.cc services.cc signal_queue.cc status.cc subcommand.cc terminal.cc watchdog.cc
   HEADERS actions.h client_command.h consul_actions.h consul_client.h consul_command.h consul_contender.h ending.h
           go_flags.h key_text.h program.h send_requests.h signal_queue.h status.h terminal.h watchdog.h
-          job.h subcommand.h
+          descendants.h job.h key_listener.h subcommand.h
   TESTS job_test.cc key_text_test.cc program_test.cc status_test.cc
   DEPS base env wire proto registry os library
   LIBS absl::strings

@@ -126,7 +126,7 @@ std::string script_of(const GoFlags& flags) {
   return fmt::format("{}", fmt::join(flags.arguments.begin() + 1, flags.arguments.end(), " "));
 }
 
-Result<std::unique_ptr<Program>> start_lock_program(const GoFlags& flags, const SignalQueue& signals) {
+Result<std::unique_ptr<Program>> start_lock_program(const GoFlags& flags, SignalQueue& signals) {
   if (!flags.is_on("pass-stdin") && std::freopen("/dev/null", "r", stdin) == nullptr) {
     return fail(Code::Io, "/dev/null cannot be opened");
   }
@@ -154,11 +154,8 @@ std::optional<int> supervise(Program& program, const RenewedSession& session, co
     } else if (signal != 0 && signal != SIGCHLD) {
       program.send(signal);
     }
-    const std::optional<int> code = program.ended();
-    if (!code) continue;
-    if (kill_at == Instant::never()) return code;
-    program.send(SIGKILL);  // The shell has ended, but its children may ignore SIGTERM.
-    return std::nullopt;
+    const bool stopped = kill_at != Instant::never();
+    if (const std::optional<int> code = program.ended(stopped)) return stopped ? std::nullopt : code;
   }
 }
 
@@ -218,6 +215,7 @@ Result<int> consul_lock(const ConsulClient& client, const GoFlags& flags) {
       session, LockMonitor(clock, current, contender, deadline, flags.number("monitor-retry", 3)), flags, signals);
   // Also after a failure, because a session that ends with a lock starts a lock-delay.
   const Result<> released = in_context("Lock release failed", contender.release(current));
+  if (signals.interrupted()) signals.end_by_interrupt();
   if (code && !released) return released.error();
   return code;
 }

@@ -19,6 +19,7 @@
 #include "cli/key_text.h"
 #include "cli/program.h"
 #include "cli/signal_queue.h"
+#include "library/engines.h"
 #include "os/descriptor.h"
 #include "witan/election.h"
 #include "witan/holding.h"
@@ -67,8 +68,8 @@ Result<Holding> obtain_or_stop(const Client& client, const Hold& options, Signal
 }
 
 int fail_lost(const Hold& options) {
-  std::fprintf(stderr, "witan: %s was lost, because its lease ended%s\n", title_of(options).c_str(),
-               options.program.empty() ? "" : "; the program was stopped");
+  std::fprintf(stderr, "witan: %s was lost, because its lease ended or its key was deleted%s\n",
+               title_of(options).c_str(), options.program.empty() ? "" : "; the program was stopped");
   return kLost;
 }
 
@@ -96,8 +97,8 @@ int run_program(const Holding& holding, const Hold& options, SignalQueue& signal
     (*program)->allow(left);
     const int signal = signals.wait(interval_of(options));
     if (signal != 0 && signal != SIGCHLD) (*program)->send(signal);
-    const std::optional<int> exit_code = (*program)->ended();
-    if (exit_code) return losing || holding.remaining() == Duration::zero() ? fail_lost(options) : *exit_code;
+    const bool lost = losing || holding.remaining() == Duration::zero();
+    if (const std::optional<int> exit_code = (*program)->ended(lost)) return lost ? fail_lost(options) : *exit_code;
   }
 }
 
@@ -114,6 +115,13 @@ int hold_until_signal(const Holding& holding, const Hold& options, const ClientC
   return fail_lost(options);
 }
 
+// After Ctrl-C, releases the lock and ends the calling script, too.
+int unless_interrupted(int exit_code, const SignalQueue& signals) {
+  if (!signals.interrupted()) return exit_code;
+  library::prepare_exit();
+  signals.end_by_interrupt();
+}
+
 }  // namespace
 
 int act(const Client& client, const ClientCommand& command, const Hold& options) {
@@ -128,7 +136,7 @@ int act(const Client& client, const ClientCommand& command, const Hold& options)
 
   int ended_by = 0;
   const Result<Holding> holding = obtain_or_stop(client, options, signals, ended_by);
-  if (ended_by != 0) return kSignal + ended_by;
+  if (ended_by != 0) return unless_interrupted(kSignal + ended_by, signals);
   if (!holding && holding.error().code == Code::Timeout) {
     std::fprintf(stderr, "witan: %s was not obtained in time: %s\n", title_of(options).c_str(),
                  printable(holding.error().message).c_str());
@@ -136,7 +144,7 @@ int act(const Client& client, const ClientCommand& command, const Hold& options)
   }
   if (!holding) return fail_reading(command, task, holding.error());
   return options.program.empty() ? hold_until_signal(*holding, options, command, signals)
-                                 : run_program(*holding, options, signals);
+                                 : unless_interrupted(run_program(*holding, options, signals), signals);
 }
 
 int act(const Client& client, const ClientCommand& command, const Observe& options) {

@@ -83,13 +83,14 @@ void Terminal::restore_modes() const {
 }
 
 Result<std::unique_ptr<Program>> Program::start(const std::vector<std::string>& words,
-                                                const std::vector<std::string>& variables, const SignalQueue& signals) {
-  std::unique_ptr<Watchdog> watchdog = TRY(Watchdog::start());
+                                                const std::vector<std::string>& variables, SignalQueue& signals) {
+  std::unique_ptr<Program> program(new Program(signals));
+  std::unique_ptr<Watchdog> watchdog = TRY(Watchdog::start(&program->descendants_));
   std::vector<std::string> arguments = words;
   std::vector<std::string> environment = environment_with(variables);
   std::vector<char*> argument_pointers = pointers_to(arguments);
   std::vector<char*> environment_pointers = pointers_to(environment);
-  Terminal terminal;
+  const Terminal& terminal = program->terminal_;
   // In a pipeline, another process of the same job may need the terminal. The program is then moved to the foreground
   // only after SIGTTIN or SIGTTOU has stopped the program: see on_stopped().
   const bool has_terminal = terminal.is_ours() && ::isatty(STDIN_FILENO) == 1 && ::isatty(STDOUT_FILENO) == 1;
@@ -108,6 +109,8 @@ Result<std::unique_ptr<Program>> Program::start(const std::vector<std::string>& 
   const pid_t process = ::fork();
   if (process < 0) return fail(Code::Io, fmt::format("no process can be started: {}", std::strerror(errno)));
   if (process == 0) become_program(launch);
+  ::setpgid(process, process);  // The child may not have run yet.
+  if (terminal.exists()) program->key_listener_.emplace(process);
   {
     const os::Descriptor closed = std::move(write_end);
   }
@@ -117,7 +120,10 @@ Result<std::unique_ptr<Program>> Program::start(const std::vector<std::string>& 
     return fail(error == ENOENT ? Code::NotFound : Code::Io,
                 fmt::format("the program {} cannot be started: {}", words[0], std::strerror(error)));
   }
-  return std::unique_ptr<Program>(new Program(process, std::move(watchdog), std::move(terminal), has_terminal));
+  program->process_ = process;
+  program->watchdog_ = std::move(watchdog);
+  program->has_terminal_ = has_terminal;
+  return program;
 }
 
 Program::~Program() {
@@ -135,9 +141,29 @@ void Program::allow(Duration limit) {
 void Program::send(int signal) {
   killed_ = killed_ || signal == SIGKILL;
   ::kill(-process_, signal);
+  if (signal == SIGKILL) descendants_.kill();
 }
 
-std::optional<int> Program::ended() {
+// Stops at a child that has an owner, because the id of that child must not be reused yet.
+void Program::reap_orphans() {
+  for (;;) {
+    siginfo_t info{};
+    if (::waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) != 0) return;
+    if (key_listener_ && info.si_pid == key_listener_->process()) {
+      finish_key_listener();
+      continue;
+    }
+    if (info.si_pid == 0 || info.si_pid == process_ || info.si_pid == watchdog_->process()) return;
+    ::waitpid(info.si_pid, nullptr, 0);
+  }
+}
+
+void Program::finish_key_listener() {
+  if (key_listener_ && key_listener_->finish()) signals_.note_interrupt();
+}
+
+std::optional<int> Program::ended(bool lost) {
+  reap_orphans();
   siginfo_t info{};
   while (::waitid(P_PID, static_cast<id_t>(process_), &info, WSTOPPED | WNOHANG) == 0 && info.si_pid != 0) {
     on_stopped(info.si_status);
@@ -148,7 +174,8 @@ std::optional<int> Program::ended() {
   if (::waitid(P_PID, static_cast<id_t>(process_), &info, WEXITED | WNOHANG | WNOWAIT) != 0 || info.si_pid == 0) {
     return std::nullopt;
   }
-  if (killed_) ::kill(-process_, SIGKILL);  // processes that the program has started
+  finish_key_listener();
+  if (killed_ || lost) send(SIGKILL);  // processes that the program has started
   watchdog_.reset();
   ::waitpid(process_, nullptr, 0);
   terminal_.take_back_from(process_);

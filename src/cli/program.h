@@ -12,6 +12,8 @@
 
 #include "base/result.h"
 #include "base/time.h"
+#include "cli/descendants.h"
+#include "cli/key_listener.h"
 #include "cli/signal_queue.h"
 #include "cli/watchdog.h"
 #include "os/descriptor.h"
@@ -41,14 +43,14 @@ class Terminal {
   termios modes_{};
 };
 
-// The program has a process group of its own, which is killed as a whole. Processes that leave the group are not
-// killed: daemons, and the jobs of an interactive shell.
+// The program has a process group of its own. It is killed with all processes that it has started; if this process is
+// killed, only with those in its group. A process has one Program at most.
 class Program {
  public:
   // `words` are the name of the program, which is searched in PATH, and its arguments. `variables` ("NAME=value") are
   // added to the environment. Errors: NotFound if there is no such program; Io if it cannot be started.
   static Result<std::unique_ptr<Program>> start(const std::vector<std::string>& words,
-                                                const std::vector<std::string>& variables, const SignalQueue& signals);
+                                                const std::vector<std::string>& variables, SignalQueue& signals);
   // Kills the program if it still runs.
   ~Program();
   Program(const Program&) = delete;
@@ -60,21 +62,25 @@ class Program {
   // Sends a signal to the process group.
   void send(int signal);
   // Returns the exit code if the program has ended: 128 plus the number of the signal if a signal ended it. Also stops
-  // this process if the user stopped the program (Ctrl-Z).
-  std::optional<int> ended();
+  // this process if the user stopped the program (Ctrl-Z). With `lost`, no process of an ended program is left.
+  std::optional<int> ended(bool lost);
 
  private:
-  Program(pid_t process, std::unique_ptr<Watchdog> watchdog, Terminal terminal, bool has_terminal)
-      : process_(process), watchdog_(std::move(watchdog)), terminal_(std::move(terminal)), has_terminal_(has_terminal) {
-  }
+  explicit Program(SignalQueue& signals) : signals_(signals) {}
+
+  void reap_orphans();
+  void finish_key_listener();
   void on_stopped(int signal);
   void resume();
 
-  const pid_t process_;                 // also the number of the process group
-  std::unique_ptr<Watchdog> watchdog_;  // null after the end of the program
+  SignalQueue& signals_;
+  const Descendants descendants_;
+  pid_t process_ = 0;                   // also the number of the process group
+  std::unique_ptr<Watchdog> watchdog_;  // null unless the program runs
   const Terminal terminal_;
-  bool has_terminal_;   // the program gets the terminal whenever this process has it
-  int stopped_by_ = 0;  // the signal; 0 while the program runs
+  std::optional<KeyListener> key_listener_;  // only with a terminal
+  bool has_terminal_ = false;                // the program gets the terminal whenever this process has it
+  int stopped_by_ = 0;                       // the signal; 0 while the program runs
   bool killed_ = false;
 };
 

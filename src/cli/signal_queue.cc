@@ -46,7 +46,18 @@ int SignalQueue::wait(Duration limit, int other) {
                     {.fd = other, .events = POLLIN, .revents = 0}};
   ::poll(ready, std::size(ready), static_cast<int>(limit_ms));
   signalfd_siginfo info{};
-  return ::read(signals_.get(), &info, sizeof info) == sizeof info ? static_cast<int>(info.ssi_signo) : 0;
+  if (::read(signals_.get(), &info, sizeof info) != sizeof info) return 0;
+  if (info.ssi_signo == SIGINT && info.ssi_code == SI_KERNEL) interrupted_ = true;
+  return static_cast<int>(info.ssi_signo);
+}
+
+void SignalQueue::end_by_interrupt() const {
+  sigset_t interrupt;
+  sigemptyset(&interrupt);
+  sigaddset(&interrupt, SIGINT);
+  ::kill(job_missed_interrupt_ ? 0 : ::getpid(), SIGINT);
+  ::pthread_sigmask(SIG_UNBLOCK, &interrupt, nullptr);
+  ::_exit(128 + SIGINT);  // The signal is ignored.
 }
 
 void SignalQueue::stop_job() {

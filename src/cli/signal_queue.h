@@ -23,9 +23,19 @@ class SignalQueue {
   // Stops this process and the others of its job, as Ctrl-Z does. Returns when the shell continues the job.
   static void stop_job();
 
+  // Whether wait() has returned a SIGINT that came from Ctrl-C, or note_interrupt() was called.
+  bool interrupted() const { return interrupted_; }
+  // Ctrl-C was pressed while another process group had the terminal.
+  void note_interrupt() { interrupted_ = job_missed_interrupt_ = true; }
+  // Ends this process by SIGINT, because a shell continues its script after any exit code. The other processes of the
+  // job get the signal if they have missed it.
+  [[noreturn]] void end_by_interrupt() const;
+
  private:
   sigset_t former_mask_{};
   os::Descriptor signals_;  // a signalfd
+  bool interrupted_ = false;
+  bool job_missed_interrupt_ = false;
 };
 
 // Whether a signal asks a process to end.

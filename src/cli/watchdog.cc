@@ -25,7 +25,7 @@ struct Order {
 };
 
 // The watchdog's process. Other threads may have held locks during the fork, so this calls only system functions.
-[[noreturn]] void obey_orders(int orders) {
+[[noreturn]] void obey_orders(int orders, const Descendants* others) {
   ::setpgid(0, 0);  // The keys of the terminal send signals to other groups.
   sigset_t all;
   sigfillset(&all);
@@ -39,13 +39,14 @@ struct Order {
     const bool late = ::poll(&ready, 1, order.limit_ms) == 0;
     if (!late && ::recv(0, &order, sizeof order, 0) == sizeof order) continue;
     if (order.group > 0) ::kill(-order.group, SIGKILL);
+    if (order.group > 0 && others != nullptr) others->kill();
     ::_exit(0);
   }
 }
 
 }  // namespace
 
-Result<std::unique_ptr<Watchdog>> Watchdog::start() {
+Result<std::unique_ptr<Watchdog>> Watchdog::start(const Descendants* others) {
   int sockets[2] = {-1, -1};
   if (::socketpair(AF_UNIX, SOCK_SEQPACKET | SOCK_CLOEXEC, 0, sockets) != 0) {
     return fail(Code::Io, fmt::format("no socket can be created: {}", std::strerror(errno)));
@@ -54,7 +55,7 @@ Result<std::unique_ptr<Watchdog>> Watchdog::start() {
   const os::Descriptor theirs(sockets[1]);
   const pid_t process = ::fork();
   if (process < 0) return fail(Code::Io, fmt::format("no process can be started: {}", std::strerror(errno)));
-  if (process == 0) obey_orders(theirs.get());
+  if (process == 0) obey_orders(theirs.get(), others);
   return std::unique_ptr<Watchdog>(new Watchdog(std::move(ours), process));
 }
 

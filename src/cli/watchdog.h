@@ -8,6 +8,7 @@
 
 #include "base/result.h"
 #include "base/time.h"
+#include "cli/descendants.h"
 #include "os/descriptor.h"
 
 namespace witan::cli {
@@ -16,7 +17,8 @@ namespace witan::cli {
 // changed its user. No signal is sent when the parent is only stopped. The watchdog covers these cases.
 class Watchdog {
  public:
-  static Result<std::unique_ptr<Watchdog>> start();
+  // Whenever the watchdog kills the process group, it also kills `others`, unless that is null.
+  static Result<std::unique_ptr<Watchdog>> start(const Descendants* others = nullptr);
   // Ends the process without killing anything.
   ~Watchdog();
   Watchdog(const Watchdog&) = delete;
@@ -25,6 +27,7 @@ class Watchdog {
   // Kills the process group `group` after `limit`, unless this is called again before, and as soon as this process
   // dies.
   void allow(pid_t group, Duration limit);
+  pid_t process() const { return process_; }
 
  private:
   Watchdog(os::Descriptor orders, pid_t process) : orders_(std::move(orders)), process_(process) {}

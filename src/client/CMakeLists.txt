@@ -6,7 +6,7 @@ witan_module(
           held_keys.h picker.h registration.h registry.h session.h table.h testing/fake_etcd.h watch.h watch_stream.h
   TESTS api_test.cc cache_test.cc channel_test.cc counter_test.cc election_test.cc group_test.cc listing_test.cc
         login_test.cc messages_test.cc queue_test.cc session_test.cc table_test.cc testing/fake_etcd.cc
-        picker_test.cc registry_test.cc watch_stream_test.cc watch_test.cc
+        held_keys_test.cc picker_test.cc registry_test.cc watch_stream_test.cc watch_test.cc
   DEPS base env wire registry
   TEST_DEPS env/testing proto
   PARTS synchronization)

@@ -117,6 +117,8 @@ void Engines::on_exit(Which which) {
 
 }  // namespace
 
+void prepare_exit() { after_all_globals(); }
+
 std::shared_ptr<Engine> share(std::unique_ptr<Engine> engine) {
   Engines& engines = Engines::of_this_process();
   const Engines::Position entry = engines.add(engine.get());

@@ -66,9 +66,9 @@ In JSON, bytes that are not UTF-8 are in base64, and the name of the field ends 
 
 constexpr std::string_view kHoldHelp = R"(
 If no server answers, the program gets SIGTERM after 70% of the TTL and SIGKILL after 90%: before another holder can
-exist. Processes that leave its process group are not stopped: daemons, and the jobs of an interactive shell. A machine
-can still be suspended at any moment. Therefore pass $ETCD_LOCK_REV with every write to another system, which rejects
-lower numbers than it has seen.
+exist. All processes that the program has started are killed, too. A machine can still be suspended at any moment, and
+an operator can delete the key. Therefore pass $ETCD_LOCK_REV with every write to another system, which rejects lower
+numbers than it has seen.
 )";
 
 constexpr std::string_view kLockHelp = R"(Examples:

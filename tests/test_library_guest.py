@@ -1,0 +1,47 @@
+"""The library is a good guest in a process, and a holder learns of every loss. tests/library/guest.cc has the cases."""
+
+import re
+
+import pytest
+
+import harness
+import library_package
+import secure_etcd
+from consul_server import eventually
+from library_package import run
+
+SOURCE = library_package.TESTS / "library" / "guest.cc"
+CASES = re.findall(r'\{"(\w+)", \1\}', SOURCE.read_text())
+
+
+@pytest.fixture(scope="module")
+def guest(tmp_path_factory):
+    directory = tmp_path_factory.mktemp("guest")
+    library_package.install(directory / "prefix")
+    library_package.compile_program(directory / "prefix", SOURCE, directory / "guest")
+    return directory / "guest"
+
+
+@pytest.fixture(scope="module")
+def endpoint(tmp_path_factory):
+    with harness.Cluster("witan", 1, tmp_path_factory.mktemp("server")) as cluster:
+        yield cluster[0].endpoint
+
+
+def expect_free(case, *flags):
+    eventually(lambda: not run(harness.require_witan(), "get", "--prefix", f"/guest/{case}/", *flags))
+
+
+@pytest.mark.parametrize("case", CASES)
+def test_program_ends_normally_and_leaves_no_lock(guest, endpoint, case):
+    run(guest, f" {endpoint} , {endpoint}", case, timeout=60)
+    expect_free(case, "--endpoints", endpoint)
+
+
+def test_program_with_tls_leaves_no_lock(guest, tmp_path):
+    with secure_etcd.running(tmp_path) as server:
+        files = {"--cacert": server.certificate, "--cert": server.certificate, "--key": server.key}
+        flags = [word for pair in files.items() for word in pair] + ["--user", server.user]
+        for case in ("global_holder", "exit_with_locals", "callback_holds_client", "exit_in_callback"):
+            run(guest, server.address, case, *files.values(), server.user, timeout=60)
+            expect_free(case, "--endpoints", server.address, *flags)
