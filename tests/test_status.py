@@ -1,7 +1,10 @@
 """Runs `witan status` against running clusters."""
 
 import json
+import os
+import signal
 import subprocess
+import threading
 import time
 
 import client
@@ -73,3 +76,14 @@ def test_status_without_servers():
 def test_status_of_etcd(reference):
     code, text, _ = status("--endpoints", reference[0].endpoint)
     assert code == 0 and "healthy" in text, text
+
+
+def test_slow_answer_is_no_difference_of_clocks(make_cluster):
+    cluster = make_cluster(3, election_ms=3000)
+    for member in cluster.servers[:2]:  # one of them is a follower
+        os.kill(member.pid, signal.SIGSTOP)
+        resume = threading.Timer(1.4, os.kill, (member.pid, signal.SIGCONT))
+        resume.start()
+        _, text, _ = status("--endpoints", member.endpoint)
+        resume.join()
+        assert "the clock of" not in text, text

@@ -68,7 +68,9 @@ std::optional<Number> metric(const Reply& reply, std::string_view name) {
 std::optional<int64_t> clock_difference_ms(const Reply& reply) {
   const auto clock_s = metric<double>(reply, "witan_clock_seconds");
   if (!clock_s) return std::nullopt;
-  return static_cast<int64_t>(*clock_s * 1000) - (reply.sent.ms + reply.received[kMetrics].ms) / 2;
+  // The member may have read its clock at any moment of the request, so only a time outside of that span differs.
+  const auto clock_ms = static_cast<int64_t>(*clock_s * 1000);
+  return clock_ms - std::max(reply.sent.ms, std::min(clock_ms, reply.received[kMetrics].ms));
 }
 
 void read_program(const Reply& reply, MemberStatus& status) {
