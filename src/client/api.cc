@@ -2,9 +2,11 @@
 
 #include <algorithm>
 #include <span>
+#include <type_traits>
 #include <utility>
 #include <variant>
 
+#include "base/message_codec.h"
 #include "base/planted.h"
 #include "client/session.h"
 #include "client/watch_stream.h"
@@ -16,6 +18,26 @@ namespace {
 constexpr Duration kShortestAttempt = milliseconds(500);
 // The channel pings a server that was silent for this time. Servers reject intervals below 5 s.
 constexpr Duration kPingAfter = seconds(6);
+
+// Maximum timeout of the read for which writes wait, so that the pauses between its attempts stay short.
+constexpr Duration kLongestRevisionRead = seconds(5);
+
+constexpr std::string_view kRevokePath = "/etcdserverpb.Lease/LeaseRevoke";
+constexpr std::string_view kTxnPath = "/etcdserverpb.KV/Txn";
+
+// The part of etcd's StatusResponse that the client needs.
+struct ServerStatus {
+  std::string version;
+};
+struct StatusFormat : MessageFormat {
+  static void fields(auto& v, Is<ServerStatus> auto& m) { v.field(2, m.version); }
+};
+
+// Witan reports a version of etcd above these versions.
+bool keeps_compacted_deletions(std::string_view version) {
+  constexpr std::string_view kOld[] = {"3.0.", "3.1.", "3.2.", "3.3.", "3.4.", "3.5."};
+  return !version.empty() && std::ranges::none_of(kOld, [&](std::string_view old) { return version.starts_with(old); });
+}
 
 // Errors whose gRPC status does not tell whether the request was executed. Texts of etcd 3.7.1
 // (api/v3rpc/rpctypes/error.go); the last one is that of its Raft library.
@@ -96,8 +118,7 @@ void Api::delete_range(const DeleteRangeRequest& request, Duration timeout, Done
   start("/etcdserverpb.KV/DeleteRange", request, Kind::Write, timeout, std::move(done));
 }
 void Api::txn(const TxnRequest& request, Duration timeout, Done<TxnResponse> done) {
-  start("/etcdserverpb.KV/Txn", request, only_reads(request) ? Kind::Repeatable : Kind::Write, timeout,
-        std::move(done));
+  start(kTxnPath, request, only_reads(request) ? Kind::Repeatable : Kind::Write, timeout, std::move(done));
 }
 void Api::grant(const LeaseGrantRequest& request, Duration timeout, Done<LeaseGrantResponse> done) {
   start("/etcdserverpb.Lease/LeaseGrant", request, Kind::Once, timeout, std::move(done));
@@ -112,28 +133,99 @@ void Api::revoke(const LeaseRevokeRequest& request, Duration timeout, Done<Lease
     --revoking_;
     done(std::move(response));
   };
-  start("/etcdserverpb.Lease/LeaseRevoke", request, Kind::Repeatable, timeout, std::move(counted));
+  start(kRevokePath, request, Kind::Repeatable, timeout, std::move(counted));
 }
 
 template <class Request, class Response>
 void Api::start(std::string_view path, const Request& request, Kind kind, Duration timeout, Done<Response> done) {
-  attempt({.path = path,
-           .request = encode(request),
-           .kind = kind,
+  submit({.path = path,
+          .request = encode(request),
+          .kind = kind,
+          .deadline = loop_.now() + timeout,
+          .sent = {},
+          .token = 0,
+          .backoff = {},
+          .done = [this, done = std::move(done)](Result<std::string> bytes) mutable {
+            if (!bytes) return done(std::unexpected(std::move(bytes).error()));
+            Response response;
+            // A valid response is never empty, because each response has a header.
+            if (bytes->empty() || !decode(*bytes, response)) {
+              return done(fail(Code::Unknown, "the server sent an invalid response"));
+            }
+            saw(response.header);
+            if constexpr (std::is_same_v<Response, PutResponse>) last_put_ = response.header.revision;
+            done(std::move(response));
+          }});
+}
+
+void Api::has_compacted_changes(Revision revision, Duration timeout, Done<bool> done) {
+  if (revision == last_put_) return loop_.post(guard_.wrap([done = std::move(done)]() mutable { done(true); }));
+  auto on_status = [done = std::move(done)](Result<std::string> bytes) mutable {
+    if (!bytes) return done(std::move(bytes).error());
+    ServerStatus status;
+    done(MessageCodec<StatusFormat>::decode(*bytes, status) && keeps_compacted_deletions(status.version));
+  };
+  attempt({.path = "/etcdserverpb.Maintenance/Status",
+           .kind = Kind::Repeatable,
            .deadline = loop_.now() + timeout,
-           .sent = {},
-           .token = 0,
-           .backoff = {},
-           .done = [this, done = std::move(done)](Result<std::string> bytes) mutable {
-             if (!bytes) return done(std::unexpected(std::move(bytes).error()));
-             Response response;
-             // A valid response is never empty, because each response has a header.
-             if (bytes->empty() || !decode(*bytes, response)) {
-               return done(fail(Code::Unknown, "the server sent an invalid response"));
-             }
-             saw(response.header);
-             done(std::move(response));
-           }});
+           .done = std::move(on_status)});
+}
+
+// ---- Writes after a watch "from now" ------------------------------------------------------------
+// The revision in the response to a write cannot start the watch, because the response may be lost. The write does not
+// wait for the watch's stream either, because the stream may be in a pause between two attempts.
+
+Api::StartId Api::start_before_writes(Task start) {
+  starts_.emplace(++last_start_, std::move(start));
+  return last_start_;
+}
+
+void Api::cancel_start(StartId id) {
+  if (starts_.erase(id) != 0 && starts_.empty()) release_held({});
+}
+
+void Api::submit(Call call) {
+  const bool writes = call.kind == Kind::Write || call.path == kRevokePath;
+  const bool waits = !starts_.empty() && call.kind != Kind::Once && (writes || !held_.empty());
+  if (!waits) return attempt(std::move(call));
+  const uint64_t id = ++last_held_;
+  const env::TimerId timer = loop_.call_at(call.deadline, guard_.wrap([this, id] {
+    held_.extract(id).mapped().call.done(fail(Code::Unavailable, "no answer in time"));
+  }));
+  held_.emplace(id, Held{std::move(call), timer});
+  read_revision();
+}
+
+// An empty transaction needs no permission for any key.
+void Api::read_revision() {
+  if (held_.empty() || std::exchange(reading_revision_, true)) return;
+  auto done = [this](Result<std::string> bytes) {
+    reading_revision_ = false;
+    if (!bytes) {
+      const bool passing = bytes.error().code == Code::Unavailable || bytes.error().code == Code::Unknown;
+      return passing ? read_revision() : release_held(std::move(bytes).error());
+    }
+    TxnResponse response;
+    if (!decode(*bytes, response) || response.header.revision == 0) {
+      return release_held(fail(Code::Unavailable, "the server sent an invalid response"));
+    }
+    saw(response.header);
+    for (auto& [id, start] : std::exchange(starts_, {})) start();
+    release_held({});
+  };
+  const Duration rest = held_.begin()->second.call.deadline - loop_.now();
+  attempt({.path = kTxnPath,
+           .request = encode(TxnRequest{}),
+           .kind = Kind::Repeatable,
+           .deadline = loop_.now() + std::clamp(rest, kShortestAttempt, kLongestRevisionRead),
+           .done = std::move(done)});
+}
+
+void Api::release_held(const Result<>& result) {
+  for (auto& [id, held] : std::exchange(held_, {})) {
+    loop_.cancel(held.timer);
+    result ? attempt(std::move(held.call)) : held.call.done(result.error());
+  }
 }
 
 // ---- Attempts -----------------------------------------------------------------------------------
@@ -195,7 +287,7 @@ void Api::change_member() { channel_.reconnect(); }
 void Api::saw(const ResponseHeader& header) {
   // Another cluster can take over the same addresses. Revisions of different clusters are not comparable.
   if (const uint64_t before = std::exchange(cluster_, header.cluster_id); before != header.cluster_id) {
-    revision_ = 0;
+    revision_ = last_put_ = 0;
     if (before != 0 && header.cluster_id != 0) ++restores_;
   }
   revision_ = std::max(revision_, header.revision);
@@ -207,6 +299,7 @@ void Api::check_for_restore(Duration timeout) {
     if (!response || restores != restores_ || response->header.revision >= before) return;
     ++restores_;
     revision_ = response->header.revision;
+    last_put_ = 0;
   });
 }
 

@@ -76,6 +76,18 @@ class Api {
   // NotFound: the lease has ended, perhaps by an earlier attempt of this call.
   void revoke(const LeaseRevokeRequest& request, Duration timeout, Done<LeaseRevokeResponse> done);
 
+  // For a watch "from now" that does not know its first revision yet. Calls `start` before any later write is sent,
+  // when revision() is recent and below the revision of that write. Such a write waits for one read, and later
+  // requests wait behind the write, except for grants and keep-alives. `start` must not use the Api's requests.
+  using StartId = uint64_t;  // never 0
+  StartId start_before_writes(Task start);
+  // Drops the task. Ignores 0, and the id of a task that has run.
+  void cancel_start(StartId id);
+
+  // Finds out whether the history has all changes of `revision`, at which the history was compacted. etcd before 3.6
+  // may have dropped the deletions of that revision (etcd #18089, #19179), and no request shows whether there were any.
+  void has_compacted_changes(Revision revision, Duration timeout, Done<bool> done);
+
   // Closes the current connection, so that the next call connects to another member. Other calls on the connection may
   // end as Unknown.
   void change_member();
@@ -115,8 +127,16 @@ class Api {
     Function<void(Result<std::string>)> done;
   };
 
+  struct Held {
+    Call call;
+    env::TimerId timer = 0;  // at the deadline of the call
+  };
+
   template <class Request, class Response>
   void start(std::string_view path, const Request& request, Kind kind, Duration timeout, Done<Response> done);
+  void submit(Call call);
+  void read_revision();
+  void release_held(const Result<>& result);
   void attempt(Call call);
   void send(Call call);
   void on_result(Call call, RpcResult result);
@@ -128,11 +148,17 @@ class Api {
   Rng rng_;
   uint64_t cluster_ = 0;
   Revision revision_ = 0;  // of cluster_
+  Revision last_put_ = 0;  // the revision of the latest put(), which has no deletions
   Instant served_;         // when a server last executed a request
   uint64_t restores_ = 0;
   size_t revoking_ = 0;
   std::map<uint64_t, Session*> sessions_;  // in the order of their creation
   uint64_t last_session_ = 0;
+  std::map<StartId, Task> starts_;
+  StartId last_start_ = 0;
+  std::map<uint64_t, Held> held_;  // in the order of the calls; empty if starts_ is empty
+  uint64_t last_held_ = 0;
+  bool reading_revision_ = false;
   std::unique_ptr<Login> login_;
   const std::unique_ptr<WatchStream> watch_stream_;
   Guard guard_;

@@ -1,6 +1,7 @@
 #include "client/watch.h"
 
 #include <algorithm>
+#include <iterator>
 #include <utility>
 
 #include "base/planted.h"
@@ -12,23 +13,31 @@ namespace {
 constexpr Duration kSettled = seconds(5);
 // Time that a server is given to send the history to a new watch.
 constexpr Duration kHistorySent = milliseconds(500);
+constexpr Duration kStatusTimeout = seconds(5);
 
 }  // namespace
 
 Watch::Watch(Api& api, WatchOptions options, Handlers handlers)
     : api_(api), options_(std::move(options)), handlers_(std::move(handlers)), next_(options_.start),
       own_stream_(options_.own_stream ? std::make_unique<WatchStream>(api) : nullptr),
-      stream_(own_stream_ != nullptr ? *own_stream_ : api.watch_stream()), id_(stream_.add(*this)) {}
+      stream_(own_stream_ != nullptr ? *own_stream_ : api.watch_stream()), id_(stream_.add(*this)) {
+  if (next_ == 0) start_ = api_.start_before_writes([this] { next_ = api_.revision() + 1; });
+}
 
-Watch::~Watch() { stream_.remove(id_); }
+Watch::~Watch() {
+  stream_.remove(id_);
+  api_.cancel_start(start_);
+}
 
 // The request starts at the last delivered revision, because a watch that starts at a future revision keeps the server
-// from answering request_progress() (etcd #20221). on_response() drops the repeated events.
+// from answering request_progress() (etcd #20221), and because an old etcd serves the revision of a compaction without
+// its deletions. on_response() drops the repeated events.
 WatchCreateRequest Watch::request() {
   pending_.clear();
   progress_ = 0;
   const bool late = planted(Bug::WatchResumesLate) && next_ > options_.start;
-  const Revision last = next_ > 1 ? next_ - 1 : next_;
+  const Revision last = next_ > 1 && next_ != compacted_ ? next_ - 1 : next_;
+  from_now_ = next_ == 0;
   return {.key = options_.key,
           .range_end = options_.range_end,
           .start_revision = late ? next_ + 1 : last,
@@ -41,14 +50,13 @@ void Watch::on_response(WatchResponse response) {
   if (response.canceled) return on_canceled(response);
   if (response.created) return on_created(response.header);
   const bool progress = response.events.empty() && pending_.empty() && !response.fragment;
-  for (Event& event : response.events) {
-    if (event.kv.mod_revision >= next_) pending_.push_back(std::move(event));
-  }
+  std::erase_if(response.events, [this](const Event& event) { return event.kv.mod_revision < next_; });
+  if (!response.events.empty()) pending_.push_back(std::move(response.events));
   if (response.fragment) return;
   // The revision in a response header can be higher than the revisions of later events, because a server sends history
   // in parts.
   if (progress) return deliver(response.header.revision);
-  if (!pending_.empty()) deliver(pending_.back().kv.mod_revision);
+  if (!pending_.empty()) deliver(pending_.back().back().kv.mod_revision);
 }
 
 // An old etcd server can send a progress notification before the events that the notification covers (etcd #15220). A
@@ -73,18 +81,37 @@ void Watch::on_progress(Revision revision) {
 
 void Watch::on_created(const ResponseHeader& header) {
   accepted_ = api_.loop().now();
-  // The header of a lagging member may have a lower revision than this client has already seen.
-  if (next_ == 0) next_ = std::max(header.revision, api_.revision()) + 1;
   api_.saw(header);
+  // The header of a lagging member may have a lower revision than this client has already seen.
+  if (next_ == 0) next_ = api_.revision() + 1;
+  api_.cancel_start(std::exchange(start_, 0));
+  // A write of this client may have overtaken the request (WatchTest.WriteThatOvertakesTheWatchIsDelivered).
+  if (from_now_ && header.revision >= next_) return create_again();
   if (auto on_start = std::exchange(handlers_.on_start, nullptr)) on_start(next_ - 1);
 }
 
 void Watch::on_canceled(const WatchResponse& response) {
-  if (response.compact_revision == 0) return end({.error = {Code::Refused, response.cancel_reason}});
-  end({.error = {Code::OutOfRange,
-                 "the history before revision " + std::to_string(response.compact_revision) + " was compacted"},
-       .compact_revision = response.compact_revision + 1});
+  const Revision compacted = response.compact_revision;
+  if (compacted == 0) return end({.error = {Code::Refused, response.cancel_reason}});
+  if (compacted != next_ || compacted == compacted_) return end_compacted(compacted);
+  api_.has_compacted_changes(compacted, kStatusTimeout, guard_.wrap([this, compacted](const Result<bool>& whole) {
+    if (whole && *whole) {
+      compacted_ = compacted;
+    } else if (whole || (whole.error().code != Code::Unavailable && whole.error().code != Code::Unknown)) {
+      return end_compacted(compacted);
+    }
+    create_again();
+  }));
 }
+
+void Watch::end_compacted(Revision compacted) {
+  std::string message = "the history before revision " + std::to_string(compacted) + " was compacted";
+  if (compacted == next_) message += ", and this server may have dropped the deletions of that revision";
+  end({.error = {Code::OutOfRange, std::move(message)}, .compact_revision = compacted + 1});
+}
+
+// Adds the new watch first, because the stream closes with its last watch.
+void Watch::create_again() { stream_.remove(std::exchange(id_, stream_.add(*this))); }
 
 void Watch::deliver(Revision revision) {
   if (revision < next_) return;
@@ -92,11 +119,23 @@ void Watch::deliver(Revision revision) {
   // The callback may destroy the watch, which owns the handlers.
   const auto alive = guard_.watch();
   auto on_batch = std::move(handlers_.on_batch);
-  on_batch({.events = std::exchange(pending_, {}), .revision = revision});
+  std::vector<Event> events;
+  for (std::vector<Event>& part : std::exchange(pending_, {})) {
+    if (events.empty()) {
+      events = std::move(part);
+    } else if (options_.in_parts) {
+      on_batch({.events = std::exchange(events, std::move(part)), .revision = revision, .more = true});
+      if (alive.expired()) return;
+    } else {
+      events.insert(events.end(), std::make_move_iterator(part.begin()), std::make_move_iterator(part.end()));
+    }
+  }
+  on_batch({.events = std::move(events), .revision = revision});
   if (!alive.expired()) handlers_.on_batch = std::move(on_batch);
 }
 
 void Watch::end(WatchEnd end) {
+  api_.cancel_start(std::exchange(start_, 0));
   auto on_end = std::move(handlers_.on_end);
   on_end(std::move(end));
 }

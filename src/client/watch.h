@@ -19,16 +19,19 @@ namespace witan::client {
 struct WatchOptions {
   std::string key;
   std::string range_end;  // as in RangeRequest
-  Revision start = 0;     // the first revision to deliver; 0: changes from now on
+  Revision start = 0;     // the first revision to deliver; 0: from now on, with all later writes of the Api
   bool prev_kv = false;   // events contain the state before the change
   // Needed for request_progress(), because servers send no progress while any watch of the same stream is behind.
   bool own_stream = false;
+  // A batch that the server sends in fragments is delivered in these parts, because joining them takes linear time.
+  bool in_parts = false;
 };
 
 // Changes of one or more whole revisions.
 struct WatchBatch {
   std::vector<Event> events;  // ascending by mod_revision; empty if only `revision` rose
   Revision revision = 0;      // all changes up to this revision were delivered
+  bool more = false;          // the next call follows at once, and continues this batch; only with `in_parts`
 };
 
 // The end of a watch that was not cancelled by its owner.
@@ -40,6 +43,8 @@ struct WatchEnd {
 // Delivers each event once. After a lost connection the watch resumes after the last delivered revision. A lagging
 // member delivers nothing until it has caught up. The watch retries for ever while servers are unreachable. All calls
 // and callbacks run on the loop of the Api. A callback may destroy the watch.
+//
+// A watch can start or resume at the revision of a compaction, unless Api::has_compacted_changes() denies it.
 //
 // The watches of an Api share one stream, so the server's limit on streams does not limit watches.
 class Watch final : private WatchStream::Watcher {
@@ -72,17 +77,22 @@ class Watch final : private WatchStream::Watcher {
   void on_refused(Error error) override { end({.error = std::move(error)}); }
   void on_created(const ResponseHeader& header);
   void on_canceled(const WatchResponse& response);
+  void end_compacted(Revision compacted);
+  void create_again();
   void deliver(Revision revision);
   void end(WatchEnd end);
 
   Api& api_;
   WatchOptions options_;
   Handlers handlers_;
-  Revision next_ = 0;           // lowest revision that was not delivered; 0: not known before the first response
-  std::vector<Event> pending_;  // fragments of a response that is not complete
-  Instant accepted_;            // when a server accepted the watch on the present stream
-  Revision progress_ = 0;       // an answer to request_progress() on this stream; 0: none
-  Instant progress_at_;         // when progress_ arrived
+  Revision next_ = 0;       // lowest revision that was not delivered; 0: not known yet
+  Api::StartId start_ = 0;  // sets next_ before the Api's next write
+  bool from_now_ = false;   // the request on the present stream has no revision
+  Revision compacted_ = 0;  // a revision at which the history was compacted, and whose changes all exist
+  std::vector<std::vector<Event>> pending_;        // fragments of a response that is not complete; none is empty
+  Instant accepted_;                               // when a server accepted the watch on the present stream
+  Revision progress_ = 0;                          // an answer to request_progress() on this stream; 0: none
+  Instant progress_at_;                            // when progress_ arrived
   const std::unique_ptr<WatchStream> own_stream_;  // null: the watch uses the stream of the Api
   WatchStream& stream_;
   WatchStream::WatchId id_ = 0;

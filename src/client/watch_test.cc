@@ -103,6 +103,80 @@ TEST_F(WatchTest, WatchFromNowOnDoesNotStartInThePastOfItsClient) {
   EXPECT_EQ(seen(), "a2 ");
 }
 
+TEST_F(WatchTest, WriteThatOvertakesTheWatchIsDelivered) {
+  etcd_.fail_next("Watch", Fault::Late);
+  watch();
+  const auto ignore = [](const auto&) {};
+  client_.api.put({.key = "a", .value = "1"}, seconds(5), ignore);
+  client_.api.txn({.success = {{PutRequest{.key = "a", .value = "2"}}}}, seconds(5), ignore);
+  client_.api.delete_range({.key = "a"}, seconds(5), ignore);
+  loop_.run_for(milliseconds(20));
+  EXPECT_EQ(etcd_.revision(), 4) << "the writes have waited for the watch";
+  EXPECT_EQ(seen(), "a1 a2 a- ");
+  EXPECT_EQ(started_, 1);
+  EXPECT_EQ(etcd_.watches(), 1u);
+}
+
+TEST_F(WatchTest, WriteWithALostResponseIsDeliveredToAWatchThatBeganWithoutAServer) {
+  for (int i = 0; i < 4; ++i) etcd_.fail_next("Watch", Fault::LoseRequest);
+  etcd_.set_lag(0, true);
+  etcd_.put("x", "1");
+  watch();
+  etcd_.fail_next("Put", Fault::LoseResponse);
+  client_.api.put({.key = "a", .value = "1"}, seconds(5), [](const auto& put) { EXPECT_FALSE(put.has_value()); });
+  loop_.run_for(seconds(5));
+  etcd_.set_lag(0, false);
+  EXPECT_EQ(seen(), "a1 ");
+}
+
+TEST_F(WatchTest, WriteThatWaitsForTheStartFailsInTimeAndIsNotSent) {
+  client_.network.freeze(true);
+  watch();
+  std::optional<Code> code;
+  client_.api.put({.key = "a"}, seconds(60), [](const auto& put) { EXPECT_TRUE(put.has_value()); });
+  client_.api.put({.key = "a1"}, seconds(1), [&](const auto& put) { code = put.error().code; });
+  loop_.run_for(seconds(1));
+  EXPECT_EQ(code, Code::Unavailable);
+  client_.network.freeze(false);
+  EXPECT_EQ(seen(), "a ");
+}
+
+TEST_F(WatchTest, StartedWatchAddsNoRequestToAWrite) {
+  watch();
+  etcd_.reset_counts();
+  client_.api.put({.key = "a", .value = "1"}, seconds(5), [](const auto&) {});
+  EXPECT_EQ(seen(), "a1 ");
+  EXPECT_EQ(etcd_.requests(), 1u);
+}
+
+TEST_F(WatchTest, StartsAndResumesAtTheRevisionOfACompaction) {
+  etcd_.set_version("3.7.1");
+  etcd_.put("a", "1");
+  etcd_.compact(2);
+  etcd_.fail_next("Status", Fault::LoseResponse);
+  watch(2);
+  EXPECT_EQ(seen(), "a1 ");
+  client_.network.cut_all();
+  etcd_.erase("a");
+  etcd_.compact(3);
+  EXPECT_EQ(seen(), "a- ");
+  EXPECT_FALSE(end_.has_value());
+}
+
+TEST_F(WatchTest, OldEtcdDoesNotHideADeletionAtTheRevisionOfACompaction) {
+  client_.api.put({.key = "a", .value = "1"}, seconds(5), [](const auto&) {});
+  seen();
+  etcd_.compact(2);
+  watch(2);
+  EXPECT_EQ(seen(), "a1 ") << "the revision of an own put has no deletions";
+  client_.network.cut_all();
+  etcd_.erase("a");
+  etcd_.compact(3);
+  EXPECT_EQ(seen(), "");
+  ASSERT_TRUE(end_.has_value());
+  EXPECT_EQ(end_->error.code, Code::OutOfRange);
+}
+
 TEST_F(WatchTest, FragmentsAreDeliveredTogether) {
   etcd_.set_fragments(true);
   etcd_.put("a", "1");

@@ -9,10 +9,13 @@
 
 #include "base/chain.h"
 #include "base/check.h"
+#include "base/coding.h"
 #include "wire/grpc_server.h"
 
 namespace witan::client {
 namespace {
+
+constexpr const char* kCompactedText = "etcdserver: mvcc: required revision has been compacted";
 
 bool in_range(const std::string& key, const std::string& begin, const std::string& end) {
   if (end.empty()) return key == begin;
@@ -172,6 +175,13 @@ class FakeEtcd::Connection final : public env::ConnectionHandler, private wire::
       end_watches(stream);
       return grpc_.finish(stream, wire::GrpcStatus::Unavailable, "etcdserver: no leader");
     }
+    if (fault == Fault::Late) {
+      etcd_.loop_.call_at(etcd_.loop_.now() + kLate, guard_.wrap([this, stream, request] {
+        watch(stream, request);
+        flush();
+      }));
+      return;
+    }
     const bool refused = create->key == kForbidden || etcd_.refusal(tokens_[stream.value]).has_value();
     WatchResponse created = response(refused ? -1 : create->watch_id);
     created.created = true;
@@ -217,6 +227,8 @@ class FakeEtcd::Connection final : public env::ConnectionHandler, private wire::
     for (const Event& event : std::ranges::subrange(begin, etcd_.history_.end())) {
       if (event.kv.mod_revision > applied) break;
       if (!in_range(event.kv.key, watcher.request.key, watcher.request.range_end)) continue;
+      const bool dropped = event.type == EventType::Delete && event.kv.mod_revision == etcd_.compacted_;
+      if (dropped && watcher.request.start_revision == etcd_.compacted_ && etcd_.version_ == kOldVersion) continue;
       events.push_back(event);
       if (!watcher.request.prev_kv) events.back().prev_kv.reset();
     }
@@ -245,6 +257,7 @@ class FakeEtcd::Connection final : public env::ConnectionHandler, private wire::
   std::multimap<std::string, WatcherId> watched_;  // by key: the watches of one key, also those that have ended
   bool watches_range_ = false;                     // a watch has had more than one key
   bool cut_ = false;
+  Guard guard_;
 };
 
 FakeEtcd::FakeEtcd(env::Loop& loop) : loop_(loop) {}
@@ -355,7 +368,7 @@ FakeEtcd::Reply FakeEtcd::execute(std::string_view method, std::string_view requ
   if (method == "Range") {
     const auto read = parse<RangeRequest>(request);
     if (read.revision != 0 && read.revision < compacted_) {
-      return {wire::GrpcStatus::OutOfRange, "etcdserver: mvcc: required revision has been compacted"};
+      return {wire::GrpcStatus::OutOfRange, kCompactedText};
     }
     reply.bytes = encode(range(read));
   } else if (method == "Put") {
@@ -370,6 +383,8 @@ FakeEtcd::Reply FakeEtcd::execute(std::string_view method, std::string_view requ
     reply.bytes = encode(response);
   } else if (method == "Txn") {
     return txn(parse<TxnRequest>(request));
+  } else if (method == "Status") {
+    FieldWriter(reply.bytes).bytes(2, version_);
   } else if (method == "LeaseGrant") {
     return grant(parse<LeaseGrantRequest>(request));
   } else if (method == "LeaseKeepAlive") {
@@ -415,9 +430,9 @@ std::map<std::string, KeyValue> FakeEtcd::keys_at(Revision revision) const {
 RangeResponse FakeEtcd::range(const RangeRequest& request) const {
   if (request.sort_order != SortOrder::None) return sorted_range(request);
   RangeResponse response{.header = header(), .kvs = {}};
-  const std::map<std::string, KeyValue> past =
-      request.revision == 0 ? std::map<std::string, KeyValue>() : keys_at(request.revision);
-  const std::map<std::string, KeyValue>& keys = request.revision == 0 ? keys_ : past;
+  const bool latest = request.revision == 0 || request.revision == revision_;
+  const std::map<std::string, KeyValue> past = latest ? std::map<std::string, KeyValue>() : keys_at(request.revision);
+  const std::map<std::string, KeyValue>& keys = latest ? keys_ : past;
   for (auto it = keys.lower_bound(request.key); it != keys.end() && in_range(it->first, request.key, request.range_end);
        ++it) {
     ++response.count;
@@ -515,12 +530,17 @@ FakeEtcd::Reply FakeEtcd::txn(const TxnRequest& request) {
     if (put_op != nullptr && put_op->lease != 0 && !leases_.contains(put_op->lease)) {
       return {wire::GrpcStatus::NotFound, "etcdserver: requested lease not found"};
     }
+    const auto* read = std::get_if<RangeRequest>(&op.request);
+    if (read != nullptr && read->revision != 0 && read->revision < compacted_) {
+      return {wire::GrpcStatus::OutOfRange, kCompactedText};
+    }
   }
   for (const RequestOp& op : ops) {
     ResponseOp& out = response.responses.emplace_back();
     if (const auto* read = std::get_if<RangeRequest>(&op.request)) out.response = range(*read);
     if (const auto* write = std::get_if<PutRequest>(&op.request)) out.response = put(*write);
     if (const auto* removal = std::get_if<DeleteRangeRequest>(&op.request)) out.response = erase(*removal);
+    if (const auto* found = std::get_if<RangeResponse>(&out.response)) keys_read_ += found->kvs.size();
   }
   commit();
   response.header = header();

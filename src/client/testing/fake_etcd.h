@@ -34,7 +34,7 @@ enum class Fault : uint8_t {
   None,
   LoseRequest,   // the connection breaks before the request is executed
   LoseResponse,  // the connection breaks after the request was executed
-  Late,          // the connection breaks, and the request is executed FakeEtcd::kLate later
+  Late,          // the connection breaks, and the request is executed FakeEtcd::kLate later; a watch is only late
   NoLeader,      // not executed; the server says so
   TimedOut,      // executed, but the server says "request timed out"
   Silence,       // not executed; no response
@@ -64,6 +64,9 @@ class FakeEtcd {
   void erase(const std::string& key);
   // Deletes the history: watches and reads from below `revision` fail.
   void compact(Revision revision) { compacted_ = revision; }
+  // With the default version, a watch from the compacted revision lacks its deletions (etcd #18089).
+  static constexpr std::string_view kOldVersion = "3.4.23";
+  void set_version(std::string_view version) { version_ = version; }
   void end_lease(LeaseId lease);
   // Returns to the state of an earlier revision, as a cluster that is restored from a backup, and breaks all
   // connections.
@@ -95,7 +98,12 @@ class FakeEtcd {
   size_t watch_streams() const;
   // Number of requests of this method since the last reset_counts(); all methods if it is empty.
   size_t requests(const std::string& method = {}) const;
-  void reset_counts() { counts_.clear(); }
+  // Number of keys that transactions have returned since then.
+  size_t keys_read() const { return keys_read_; }
+  void reset_counts() {
+    counts_.clear();
+    keys_read_ = 0;
+  }
 
  private:
   class Connection;
@@ -153,6 +161,8 @@ class FakeEtcd {
   std::map<size_t, Revision> lag_;  // by member: the revision at which its watches stopped
   std::map<std::string, std::vector<Fault>, std::less<>> faults_;
   std::map<std::string, size_t, std::less<>> counts_;
+  size_t keys_read_ = 0;
+  std::string version_{kOldVersion};
   bool fragments_ = false;
   bool history_held_ = false;
   std::optional<User> user_;  // empty: authentication is not enabled
