@@ -17,6 +17,10 @@ namespace {
 
 constexpr Duration kRegistrationTimeout = seconds(5);  // of one request
 
+// The value of a fence is a number in hexadecimal digits: the revision at which the registration began, and then its
+// token. The values of later registrations are therefore higher. Release 0.1 writes only a token.
+constexpr size_t kFenceDigits = 16;  // of each part
+
 registry::Check check_for(const registry::Service& service, std::string_view kind) {
   return {.node = service.node, .id = fmt::format("{}:{}", kind, service.id), .service_id = service.id};
 }
@@ -38,12 +42,13 @@ KeyValue key_read(const TxnResponse& response, size_t index) {
 
 }  // namespace
 
-// Each attempt reads the fence and the instance, and then writes if both keys are unchanged.
+// Each attempt reads the fence and the instance, and then writes if both keys are unchanged. The fence of the lease
+// that owns the instance tells whether the instance belongs to a successor.
 class Registration::Writer {
  public:
   Writer(Session& session, RegistrationEntry entry)
       : session_(session), api_(session.api()), service_(std::move(entry.service)),
-        token_(fmt::format("{:x}", entry.token)), reported_(check_for(service_, "status")),
+        token_(fmt::format("{:0{}x}", entry.token, kFenceDigits)), reported_(check_for(service_, "status")),
         probed_(check_for(service_, "service")), pause_(api_.loop()) {
     reported_.status = entry.status;
     probed_.probe = std::move(entry.probe);
@@ -60,6 +65,7 @@ class Registration::Writer {
     pause_.cancel();
     busy_ = keep_fence_ = false;
     written_ = 0;
+    outcome_ = {};
     proceed();
   }
   void close() {
@@ -85,20 +91,26 @@ class Registration::Writer {
     Function<void(Result<>)> done;
   };
 
-  std::string fence_key() const {
-    return fmt::format("{}writers/{:x}/{}", registry::kRoot, lease_,
+  std::string fence_key(LeaseId lease) const {
+    return fmt::format("{}writers/{:x}/{}", registry::kRoot, lease,
                        key_of(service_).substr(registry::kServices.size()));
   }
+  std::string fence_key() const { return fence_key(lease_); }
+  std::string fence_value() const { return fmt::format("{:0{}x}{}", begun_, kFenceDigits, token_); }
+  bool is_own(const KeyValue& fence) const { return fence.value.ends_with(token_); }
   RequestOp put(std::string key, std::string value) const {
     return {PutRequest{.key = std::move(key), .value = std::move(value), .lease = lease_}};
   }
   static RequestOp erase(std::string key) { return {DeleteRangeRequest{.key = std::move(key)}}; }
 
   void proceed();
+  void on_read(const TxnResponse& read);
+  bool is_successor(const KeyValue& instance, const KeyValue& its_fence) const;
   void write(const KeyValue& fence, const KeyValue& instance);
+  void finish(uint64_t version, Result<> outcome);
   std::vector<RequestOp> additions(bool registered) const;
   std::vector<RequestOp> deletions(const KeyValue& fence, const KeyValue& instance) const;
-  void send(const TxnRequest& request, Function<void(const TxnResponse&)> on_success);
+  void send(const TxnRequest& request, Function<void(const TxnResponse&)> on_success, Task on_not_done = nullptr);
   void on_error(const Error& error);
   void answer(uint64_t waiter, Duration delay, Result<> result);
   void answer_up_to(uint64_t version, const Result<>& result);
@@ -106,14 +118,17 @@ class Registration::Writer {
   Session& session_;
   Api& api_;
   const registry::Service service_;
-  const std::string token_;   // the value of the fence
+  const std::string token_;   // the end of the value of the fence
   registry::Check reported_;  // the program sets its status
   registry::Check probed_;    // a member sets its status
   std::optional<Error> invalid_;
   Session::ListenerId listener_ = 0;
   LeaseId lease_ = 0;
-  uint64_t wanted_ = 1;   // the version of the state that the program asks for
-  uint64_t written_ = 0;  // the version that was written under lease_
+  uint64_t wanted_ = 1;    // the version of the state that the program asks for
+  uint64_t written_ = 0;   // the version that was written under lease_, or given up because of a successor
+  Result<> outcome_;       // of written_
+  Revision begun_ = 0;     // the revision of the read before the first write that may have been executed
+  LeaseId last_used_ = 0;  // the lease of the last write that may have been executed; 0: begun_ can still rise
   bool closed_ = false;
   bool busy_ = false;        // a request or a pause is in progress
   bool keep_fence_ = false;  // a late request may exist that would succeed if the fence were deleted
@@ -134,27 +149,58 @@ void Registration::Writer::proceed() {
   busy_ = true;
   TxnRequest request;
   request.success = {{RangeRequest{.key = fence_key()}}, {RangeRequest{.key = key_of(service_)}}};
-  send(request, [this](const TxnResponse& read) { write(key_read(read, 0), key_read(read, 1)); });
+  send(request, [this](const TxnResponse& read) { on_read(read); });
+}
+
+void Registration::Writer::on_read(const TxnResponse& read) {
+  const KeyValue fence = key_read(read, 0);
+  const KeyValue instance = key_read(read, 1);
+  // The revision falls if the cluster is restored from a backup.
+  if (last_used_ == 0 || read.header.revision < begun_) begun_ = read.header.revision;
+  if (closed_ || last_used_ == 0 || instance.mod_revision == 0) return write(fence, instance);
+  auto decide = [this, fence, instance](const KeyValue& its_fence) {
+    if (closed_ || !is_successor(instance, its_fence)) return write(fence, instance);
+    finish(wanted_, fail(Code::Exists, fmt::format("a later registration has replaced the instance {}", service_.id)));
+  };
+  if (instance.lease == lease_) return decide(fence);
+  TxnRequest request;
+  request.success = {{RangeRequest{.key = fence_key(instance.lease)}}};
+  send(request, [decide = std::move(decide)](const TxnResponse& second) { decide(key_read(second, 0)); });
+}
+
+bool Registration::Writer::is_successor(const KeyValue& instance, const KeyValue& its_fence) const {
+  if (is_own(its_fence)) return false;
+  if (its_fence.value.size() == 2 * kFenceDigits) return its_fence.value > fence_value();
+  // A lease with many keys can lose its fence before its instance (core L4b).
+  if (its_fence.mod_revision == 0 && instance.lease == last_used_) return false;
+  return instance.mod_revision > begun_;
 }
 
 void Registration::Writer::write(const KeyValue& fence, const KeyValue& instance) {
-  if (fence.mod_revision != 0 && fence.value != token_) keep_fence_ = true;
+  if (fence.mod_revision != 0 && !is_own(fence)) keep_fence_ = true;
   TxnRequest request;
   request.compare = {Compare::mod_revision(fence_key(), CompareResult::Equal, fence.mod_revision),
                      Compare::mod_revision(key_of(service_), CompareResult::Equal, instance.mod_revision)};
-  request.success = closed_ ? deletions(fence, instance) : additions(fence.value == token_ && instance.lease == lease_);
-  send(request, [this, version = wanted_](const TxnResponse&) {
-    written_ = version;
-    busy_ = false;
-    backoff_.reset();
-    answer_up_to(version, {});
-    proceed();
-  });
+  request.success = closed_ ? deletions(fence, instance) : additions(is_own(fence) && instance.lease == lease_);
+  const LeaseId used_before = std::exchange(last_used_, lease_);
+  send(
+      request, [this, version = wanted_](const TxnResponse&) { finish(version, {}); },
+      [this, used_before] { last_used_ = used_before; });
+}
+
+// May destroy the writer.
+void Registration::Writer::finish(uint64_t version, Result<> outcome) {
+  written_ = version;
+  outcome_ = std::move(outcome);
+  busy_ = false;
+  backoff_.reset();
+  answer_up_to(version, outcome_);
+  proceed();
 }
 
 // A registered instance gets only the new status, so that the result of its probe stays.
 std::vector<RequestOp> Registration::Writer::additions(bool registered) const {
-  std::vector<RequestOp> ops = {put(fence_key(), token_), put(key_of(reported_), registry::encode(reported_))};
+  std::vector<RequestOp> ops = {put(fence_key(), fence_value()), put(key_of(reported_), registry::encode(reported_))};
   if (registered) return ops;
   const bool has_probe = probed_.probe.uses_network();
   ops.push_back(has_probe ? put(key_of(probed_), registry::encode(probed_)) : erase(key_of(probed_)));
@@ -164,15 +210,18 @@ std::vector<RequestOp> Registration::Writer::additions(bool registered) const {
 
 std::vector<RequestOp> Registration::Writer::deletions(const KeyValue& fence, const KeyValue& instance) const {
   const RequestOp fence_op = keep_fence_ ? put(fence_key(), fence.value) : erase(fence_key());
-  const bool replaced = fence.value != token_ || (instance.mod_revision != 0 && instance.lease != lease_);
+  const bool replaced = !is_own(fence) || (instance.mod_revision != 0 && instance.lease != lease_);
   if (replaced) return {fence_op};
   return {fence_op, erase(key_of(service_)), erase(key_of(reported_)), erase(key_of(probed_))};
 }
 
-void Registration::Writer::send(const TxnRequest& request, Function<void(const TxnResponse&)> on_success) {
-  auto done = [this, lease = lease_, next = std::move(on_success)](const Result<TxnResponse>& response) mutable {
+void Registration::Writer::send(const TxnRequest& request, Function<void(const TxnResponse&)> on_success,
+                                Task on_not_done) {
+  auto done = [this, lease = lease_, next = std::move(on_success),
+               not_done = std::move(on_not_done)](const Result<TxnResponse>& response) mutable {
     if (lease != lease_) return;
     if (response && response->succeeded) return next(*response);
+    if (not_done && (response || certainly_not_done(response.error()))) not_done();
     pause_.start(api_.pause(backoff_), [this] {
       busy_ = false;
       proceed();
@@ -198,7 +247,7 @@ void Registration::Writer::confirm(Duration timeout, Function<void(Result<>)> do
   waiter.version = wanted_;
   waiter.done = std::move(done);
   if (invalid_) return answer(id, Duration::zero(), *invalid_);
-  if (written_ == wanted_ && session_.holds(lease_)) return answer(id, Duration::zero(), {});
+  if (written_ == wanted_ && session_.holds(lease_)) return answer(id, Duration::zero(), outcome_);
   answer(id, timeout, fail(Code::Timeout, fmt::format("no server has confirmed the instance {} yet", service_.id)));
 }
 

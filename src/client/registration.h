@@ -21,6 +21,7 @@ struct RegistrationEntry {
 };
 
 // Each transaction compares and changes a fence key, so that a late copy of a request has no effect.
+// A registration replaces an instance that was written before its own first write, and never a later instance.
 // docs/formats/registry.md lists the keys. All calls and callbacks run on the loop of the Api.
 class Registration {
  public:
@@ -34,7 +35,8 @@ class Registration {
   // Cuts `output` to registry::kMaxOutput bytes.
   void set_status(registry::Status status, std::string output);
   // Calls `done` once, as soon as the latest status was written under the present lease. Errors: Invalid if readers
-  // would reject the entry; Timeout; or the refusal of a server.
+  // would reject the entry; Exists if a later instance kept the status from being written; Timeout; or the refusal of a
+  // server.
   void confirm(Duration timeout, Function<void(Result<>)> done);
 
  private:
