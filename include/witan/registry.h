@@ -70,7 +70,7 @@ struct Probe {
 class WITAN_API Registration {
  public:
   // Registers the instance and its checks in one transaction, in the background. Replaces an instance of the service
-  // with the same node and id.
+  // with the same node and id. If a later instance replaces this one, this object leaves the later instance alone.
   Registration(const Session& session, const std::string& service, const Instance& instance, const Probe& probe = {});
 
   // Replaces Instance::health in the background. `note` tells operators the reason. With a probe, the worse of both
@@ -78,14 +78,15 @@ class WITAN_API Registration {
   void set_health(Health health, std::string note = {}) const;
 
   // Waits until the cluster has the instance with its latest health. Errors: Invalid for wrong arguments of the
-  // constructor. After any other error, the attempts continue in the background.
+  // constructor; Exists if the health was not written because a later instance has replaced this one. After any other
+  // error, the attempts continue in the background.
   Result<> confirm() const;
 
  private:
   std::shared_ptr<library::RegistrationState> state_;
 };
 
-// A copy of the whole registry in the memory of this program. Use one Registry for all Service objects.
+// Holds the services that Service objects follow, with one watch. Use one Registry for all Service objects.
 class WITAN_API Registry {
  public:
   explicit Registry(const Client& client);
@@ -128,6 +129,7 @@ class WITAN_API Service {
   // Waits until the latest view differs from `known`, and returns the latest view. Begin with an empty ServiceView.
   // Errors: Timeout if the wait ended; others if the servers refuse to let this client read the registry.
   Result<ServiceView> next(const ServiceView& known, const Wait& wait) const;
+  // Copies all instances on the calling thread, as next() does.
   ServiceView view() const;
   // The view has all changes that were acknowledged before this span of time. A few seconds while servers answer.
   std::chrono::nanoseconds age() const;
@@ -136,6 +138,7 @@ class WITAN_API Service {
   // no such instance.
   Result<Pick> pick() const;
   // The same by consistent hashing: all programs with the same usable instances get the same instance for `key`.
+  // Takes time in proportion to the number of instances.
   Result<Pick> pick(std::string_view key) const;
   // Leaves the instance out for ServiceOptions::quarantine, unless all other instances are left out, too.
   void report_failure(const Instance& instance) const;

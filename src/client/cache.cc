@@ -7,6 +7,8 @@
 
 #include <fmt/format.h>
 
+#include "client/slices.h"
+
 namespace witan::client {
 namespace {
 
@@ -17,6 +19,9 @@ constexpr int64_t kFirstPageLimit = 500;
 constexpr int64_t kHighestPageLimit = 5000;
 constexpr size_t kBytesOfPage = size_t{1} << 20;
 
+// The watch pauses while more events than this wait for their slice: about 20 MB with small values.
+constexpr size_t kMostBacklog = 65'536;
+
 constexpr Duration kCheckInterval = seconds(3);
 constexpr Duration kFirstPoll = milliseconds(10);
 constexpr Duration kLongestPoll = seconds(1);
@@ -26,15 +31,22 @@ bool is_refusal(const Error& error) {
   return error.code != Code::Unavailable && error.code != Code::Unknown && error.code != Code::OutOfRange;
 }
 
+size_t bytes_of(const TableChange& change) { return change.item.key().size() + change.item.value().size(); }
+
 }  // namespace
 
-Cache::Cache(Api& api, std::string key, std::string range_end, Function<void(const CacheUpdate&)> on_update)
-    : api_(api), key_(std::move(key)), range_end_(std::move(range_end)), on_update_(std::move(on_update)),
+Cache::Cache(Api& api, std::string key, std::string range_end, Function<void(CacheUpdate&)> on_update,
+             std::optional<std::string> only_key)
+    : api_(api), key_(std::move(key)), range_end_(std::move(range_end)), only_key_(std::move(only_key)),
+      on_update_(std::move(on_update)),
+      next_slice_(api.loop(), [this] { difference_ ? compare_listing() : apply_backlog(); }),
       page_limit_(kFirstPageLimit), poll_pause_(kFirstPoll) {
   list();
 }
 
 Cache::~Cache() {
+  drop_unfinished();
+  discard(api_.loop(), std::move(table_));
   api_.loop().cancel(timer_);
   api_.loop().cancel(poll_timer_);
   for (const auto& [id, waiter] : waiters_) api_.loop().cancel(waiter.timer);
@@ -61,15 +73,27 @@ void Cache::list() {
   ++phase_;
   watch_.reset();
   api_.loop().cancel(std::exchange(timer_, 0));
-  listed_.clear();
+  drop_unfinished();
+  page_key_ = only_key_.value_or(key_);
   list_header_ = {};
   list_begun_ = api_.loop().now();
   read_page();
 }
 
+void Cache::drop_unfinished() {
+  env::Loop& loop = api_.loop();
+  difference_.reset();
+  discard(loop, listed_.finish());
+  discard(loop, std::exchange(next_, {}));
+  discard(loop, std::exchange(update_, {}).changes);
+  for (WatchBatch& batch : std::exchange(backlog_, {})) discard(loop, std::move(batch.events));
+  applied_ = backlog_events_ = 0;
+  paused_ = false;
+}
+
 void Cache::read_page() {
-  const RangeRequest request{.key = listed_.empty() ? key_ : std::string(listed_.back().key()) + '\0',
-                             .range_end = range_end_,
+  const RangeRequest request{.key = page_key_,
+                             .range_end = only_key_ ? std::string() : range_end_,
                              .limit = page_limit_,
                              .revision = list_header_.revision};
   api_.range(request, kPageTimeout, in_this_phase([this](const Result<RangeResponse>& page) {
@@ -78,16 +102,21 @@ void Cache::read_page() {
 }
 
 void Cache::on_page(const RangeResponse& page) {
-  if (listed_.empty()) list_header_ = page.header;
+  if (list_header_.revision == 0) list_header_ = page.header;
   size_t bytes = 0;
   for (const KeyValue& kv : page.kvs) {
     bytes += kv.key.size() + kv.value.size();
     const Item item(kv);
     const Item* known = table_.find(kv.key);
-    listed_.push_back(known != nullptr && *known == item ? *known : item);
+    listed_.add(known != nullptr && *known == item ? *known : item);
   }
-  if (!page.more) return finish_listing();
+  if (!page.more) {
+    next_ = listed_.finish();
+    difference_.emplace(table_, next_, list_header_.revision);
+    return compare_listing();
+  }
   if (page.kvs.empty()) return on_page_error({Code::Corrupt, "the server left out all keys of a range"});
+  page_key_ = page.kvs.back().key + '\0';
   page_limit_ =
       bytes > kBytesOfPage ? std::max<int64_t>(page_limit_ / 2, 1) : std::min(page_limit_ * 2, kHighestPageLimit);
   read_page();
@@ -100,16 +129,27 @@ void Cache::on_page_error(const Error& error) {
   set_timer(api_.pause(backoff_), compacted ? &Cache::list : &Cache::read_page);
 }
 
-void Cache::finish_listing() {
-  const std::vector<Item> items = std::exchange(listed_, {});
-  const CacheUpdate update{.changes = difference(table_.list(key_, range_end_), items, list_header_.revision),
-                           .revision = list_header_.revision};
-  table_ = Table::from_sorted(items);
-  revision_ = update.revision;
+void Cache::compare_listing() {
+  const size_t known = update_.changes.size();
+  const bool complete = difference_->next(update_.changes);
+  for (size_t i = known; i < update_.changes.size(); ++i) update_.bytes += bytes_of(update_.changes[i]);
+  if (!complete) return next_slice_.schedule();
+  difference_.reset();
+  update_.listed = true;
+  revision_ = list_header_.revision;
   confirmed_ = list_begun_;
   cluster_ = list_header_.cluster_id;
   watch();
-  report(update);
+  show_next();
+}
+
+// Requires: revision_ is the revision of next_.
+void Cache::show_next() {
+  const bool large = update_.listed || update_.changes.size() > kSliceKeys;
+  Table old = std::exchange(table_, next_);
+  if (large) discard(api_.loop(), std::move(old));
+  update_.revision = revision_;
+  report(std::exchange(update_, {}));
 }
 
 // ---- Changes ------------------------------------------------------------------------------------
@@ -118,7 +158,7 @@ void Cache::watch() {
   ++phase_;
   newest_ = 0;
   Watch::Handlers handlers;
-  handlers.on_batch = [this](const WatchBatch& batch) { on_batch(batch); };
+  handlers.on_batch = [this](WatchBatch batch) { on_batch(std::move(batch)); };
   handlers.on_progress = [this](Revision revision) { on_progress(revision); };
   handlers.on_end = [this](const WatchEnd& end) {
     ++phase_;
@@ -127,30 +167,52 @@ void Cache::watch() {
     if (is_refusal(end.error)) fail_waiters(end.error);
   };
   watch_ = std::make_unique<Watch>(
-      api_, WatchOptions{.key = key_, .range_end = range_end_, .start = revision_ + 1, .own_stream = true},
+      api_,
+      WatchOptions{.key = key_, .range_end = range_end_, .start = revision_ + 1, .own_stream = true, .in_parts = true},
       std::move(handlers));
   set_timer(kCheckInterval, &Cache::check);
 }
 
-void Cache::on_batch(const WatchBatch& batch) {
-  revision_ = std::max(revision_, batch.revision);
-  CacheUpdate update{.changes = {}, .revision = revision_};
-  for (const Event& event : batch.events) {
-    const bool deleted = event.type == EventType::Delete;
-    const TableChange& change = update.changes.emplace_back(TableChange{Item(event.kv), deleted});
-    if (deleted) {
-      table_.erase(event.kv.key);
-    } else {
-      table_.put(change.item);
-    }
+void Cache::on_batch(WatchBatch batch) {
+  const bool whole = !batch.more;
+  const bool idle = backlog_.empty();
+  backlog_events_ += batch.events.size();
+  backlog_.push_back(std::move(batch));
+  if (idle && whole) return apply_backlog();
+  next_slice_.schedule();
+  // A single large batch causes no pause, because the new watch would receive the last revision again.
+  if (whole && backlog_events_ > kMostBacklog && backlog_.front().revision != backlog_.back().revision) {
+    paused_ = true;
+    watch_.reset();
   }
-  report(update);
+}
+
+void Cache::apply_backlog() {
+  for (size_t budget = kSliceKeys; !backlog_.empty(); --budget) {
+    if (budget == 0) return next_slice_.schedule();
+    WatchBatch& batch = backlog_.front();
+    if (applied_ < batch.events.size()) apply(batch.events[applied_++]);
+    if (applied_ < batch.events.size()) continue;
+    const WatchBatch done = std::move(batch);
+    backlog_.pop_front();
+    backlog_events_ -= std::exchange(applied_, 0);
+    if (done.more) continue;
+    revision_ = std::max(revision_, done.revision);
+    show_next();
+  }
+  if (std::exchange(paused_, false)) watch();
+}
+
+void Cache::apply(const Event& event) {
+  const bool deleted = event.type == EventType::Delete;
+  const TableChange& change = update_.changes.emplace_back(TableChange{Item(event.kv), deleted});
+  update_.bytes += bytes_of(change);
+  if (only_key_ && event.kv.key != *only_key_) return;
+  deleted ? next_.erase(event.kv.key) : next_.put(change.item);
 }
 
 void Cache::on_progress(Revision revision) {
-  if (revision <= revision_) return;
-  revision_ = revision;
-  report({.changes = {}, .revision = revision_});
+  if (revision > revision_) on_batch({.events = {}, .revision = revision});
 }
 
 // Compares the cache with the cluster to detect a restore to an older state. A watch cannot detect a restore, because
@@ -228,12 +290,13 @@ void Cache::stop_waiting(WaitId id) {
   waiters_.erase(found);
 }
 
-void Cache::report(const CacheUpdate& update) {
+void Cache::report(CacheUpdate update) {
   if (newest_ != 0 && newest_ <= revision_) {
     newest_ = 0;
     confirmed_ = newest_at_;
   }
   on_update_(update);
+  discard(api_.loop(), std::move(update.changes));
   std::vector<WaitId> ready;
   for (const auto& [id, waiter] : waiters_) {
     if (waiter.revision <= revision_) ready.push_back(id);
@@ -244,6 +307,7 @@ void Cache::report(const CacheUpdate& update) {
 }
 
 void Cache::fail_waiters(const Error& error) {
+  if (on_refusal_) on_refusal_(error);
   std::vector<WaitId> all;
   for (const auto& [id, waiter] : waiters_) all.push_back(id);
   for (const WaitId id : all) finish_waiter(id, error);

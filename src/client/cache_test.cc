@@ -8,6 +8,7 @@
 #include <string>
 #include <utility>
 
+#include "client/slices.h"
 #include "client/testing/fake_etcd.h"
 #include "env/testing/test_loop.h"
 
@@ -91,6 +92,63 @@ TEST_F(CacheTest, RevisionIsAppliedAsAWhole) {
   request.success = {{PutRequest{.key = "/a/1", .value = "x"}}, {PutRequest{.key = "/a/2", .value = "y"}}};
   client_.api.txn(request, seconds(5), [](const Result<TxnResponse>&) {});
   EXPECT_EQ(seen(), "1x 2y | ");
+}
+
+TEST_F(CacheTest, LargeListingsAndRevisionsAreAppliedInSlicesAndShownAsAWhole) {
+  constexpr size_t kKeys = 100 * kSliceKeys;
+  const auto fill = [&] {
+    for (size_t i = 0; i < kKeys; ++i) etcd_.put("/a/" + std::to_string(i), "0");
+  };
+  const auto erase_all = [&](Api& api) {
+    api.delete_range({.key = "/a/", .range_end = "/a0"}, seconds(5), [](auto) {});
+  };
+  // Returns the number of tasks that ran in the same instant before the cache had `size` keys.
+  const auto slices_until = [&](size_t size) {
+    size_t tasks = 0;
+    Instant instant;
+    EXPECT_TRUE(loop_.run_until([&] {
+      tasks = std::exchange(instant, loop_.now()) == loop_.now() ? tasks + 1 : 0;
+      EXPECT_EQ(cache_->table().size() % kKeys, 0u);
+      return cache_->table().size() == size;
+    }));
+    return tasks;
+  };
+  fill();
+  cache_ = std::make_unique<Cache>(client_.api, "/a/", "/a0", [this](const CacheUpdate& update) { on_update(update); });
+  EXPECT_GE(slices_until(kKeys), 99u);
+
+  TestClient other(loop_, etcd_, 2);
+  client_.network.freeze(true);
+  client_.network.cut_all();
+  erase_all(other.api);
+  loop_.run_for(seconds(1));
+  etcd_.put("/b", "");
+  etcd_.erase("/b");
+  etcd_.compact(etcd_.revision());
+  client_.network.freeze(false);
+  EXPECT_GE(slices_until(0), 99u);
+
+  fill();
+  seen();
+  erase_all(client_.api);
+  EXPECT_GE(slices_until(0), 99u);
+  expect_current();
+}
+
+TEST_F(CacheTest, WatchPausesBehindALargeBacklogAndMissesNothing) {
+  open();
+  etcd_.set_fragments(true);
+  etcd_.hold_history(true);
+  loop_.run_for(seconds(1));
+  for (int i = 0; i < 70'000; ++i) etcd_.put("/a/" + std::to_string(i % 100), std::to_string(i));
+  etcd_.reset_counts();
+  etcd_.hold_history(false);
+  etcd_.put("/a/1", "last");
+  seen();
+  EXPECT_EQ(etcd_.requests("Watch"), 1u);
+  etcd_.erase("/a/2");
+  EXPECT_EQ(seen(), "2- | ");
+  expect_current();
 }
 
 TEST_F(CacheTest, AnswerAboutProgressAheadOfChangesIsIgnored) {

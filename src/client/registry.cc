@@ -1,21 +1,23 @@
 #include "client/registry.h"
 
 #include <algorithm>
+#include <deque>
+#include <set>
 #include <utility>
+
+#include "client/followed_service.h"
+#include "client/slices.h"
 
 namespace witan::client {
 namespace {
 
 // Limits the wait for a revision, because a restored cluster may never reach the revision.
 constexpr Duration kMergeTimeout = seconds(5);
+// Updates of another registry that may wait for Witan's own keys. Above the limit, the services are read again.
+constexpr size_t kMostUnmerged = 65'536;
 
 static_assert(registry::kChecks < registry::kNodes && registry::kNodes < registry::kServices &&
               registry::kServices < registry::kSettings);
-
-std::vector<TableChange> changes_between(const Table& before, const Table& after) {
-  const std::string_view no_end("\0", 1);
-  return difference(before.list({}, no_end), after.list({}, no_end), 0);
-}
 
 registry::Settings settings_in(const Table& table) {
   const Item* item = table.find(registry::kSettings);
@@ -25,115 +27,133 @@ registry::Settings settings_in(const Table& table) {
 
 }  // namespace
 
-// The keys below one prefix of another registry.
+// The changes below one prefix of another registry.
 struct Registry::Foreign {
   Foreign(Registry& owner, const std::string& prefix)
-      : cache(owner.api_, prefix, prefix_end(prefix), [this, &owner](const CacheUpdate&) {
-          outdated = true;
-          owner.merge(*this);
-        }) {}
+      : cache(
+            owner.api_, prefix, prefix_end(prefix),
+            [this, &owner](CacheUpdate& update) { owner.on_foreign_update(*this, update); }, prefix) {
+    cache.on_refusal([&owner](const Error& error) { owner.on_refusal(error); });
+  }
 
   Cache cache;
-  Table merged;                      // the state that the catalog has
-  std::optional<Instant> confirmed;  // of `merged`; null before the first merge
-  bool outdated = false;             // the cache was updated after the last merge began
-  Cache::WaitId wait = 0;            // in Registry::own_; 0: none
+  std::deque<RegistryNews> unmerged;  // their revisions are above that of Registry::own_
+  Instant confirmed;                  // of the merged changes
+  Cache::WaitId wait = 0;             // in Registry::own_; 0: none
+};
+
+struct Registry::Followed {
+  Followed(Api& api, std::string_view name)
+      : service(api, std::string(name), [this](const Result<Roster>& roster) {
+          for (auto& [id, on_change] : followers) on_change(roster);
+        }) {}
+
+  std::map<FollowerId, Function<void(const Result<Roster>&)>> followers;  // not empty
+  FollowedService service;
 };
 
 Registry::Registry(Api& api)
-    : api_(api), own_(api, std::string(registry::kChecks), std::string(registry::kSettings) + '\0',
-                      [this](const CacheUpdate& update) { on_update(update); }) {
-  report_refusal(own_);
+    : api_(api), own_(
+                     api, std::string(registry::kChecks), std::string(registry::kSettings) + '\0',
+                     [this](CacheUpdate& update) { on_update(update); }, std::string(registry::kSettings)) {
+  own_.on_refusal([this](const Error& error) { on_refusal(error); });
 }
 
 Registry::~Registry() = default;
 
-Registry::FollowerId Registry::follow(std::string_view service, Function<void(Result<Instances>)> on_change) {
+Registry::FollowerId Registry::follow(std::string_view service, Function<void(const Result<Roster>&)> on_change) {
+  const std::string name = registry::segment(service);
+  std::unique_ptr<Followed>& followed = services_[name];
+  if (followed == nullptr) {
+    followed = std::make_unique<Followed>(api_, service);
+    if (watching_) followed->service.start(settings_);
+  }
+  if (const std::optional<Roster>& roster = followed->service.roster()) on_change(*roster);
   if (refusal_) on_change(*refusal_);
-  followers_.emplace(++last_follower_, Follower{std::string(service), std::move(on_change)});
-  publish();
+  followed->followers.emplace(++last_follower_, std::move(on_change));
+  followers_.emplace(last_follower_, name);
   return last_follower_;
 }
 
-void Registry::on_update(const CacheUpdate& update) {
-  if (registry::Settings settings = settings_in(own_.table()); !built_ || settings != catalog_.settings()) {
-    rebuild(std::move(settings));
-  } else {
-    apply(update.changes);
-  }
-  publish();
+void Registry::unfollow(FollowerId id) {
+  const auto followed = services_.find(followers_.at(id));
+  followers_.erase(id);
+  followed->second->followers.erase(id);
+  if (followed->second->followers.empty()) services_.erase(followed);
 }
 
-// The followers keep their last instances until all prefixes of the new settings were read.
-void Registry::rebuild(registry::Settings settings) {
-  built_ = true;
+Instant Registry::confirmed(FollowerId id) const { return services_.at(followers_.at(id))->service.confirmed(); }
+
+void Registry::on_update(CacheUpdate& update) {
+  if (registry::Settings settings = settings_in(own_.table()); settings != settings_) {
+    settings_ = std::move(settings);
+    watch_foreign();
+    return restart();
+  }
+  if (update.listed) return restart();
+  pass_on(std::move(update.changes));
+}
+
+void Registry::watch_foreign() {
   for (const auto& foreign : foreign_) own_.stop_waiting(foreign->wait);
   foreign_.clear();
-  std::set<std::string> prefixes(settings.curator.begin(), settings.curator.end());
-  prefixes.insert(settings.endpoints.begin(), settings.endpoints.end());
+  std::set<std::string> prefixes(settings_.curator.begin(), settings_.curator.end());
+  prefixes.insert(settings_.endpoints.begin(), settings_.endpoints.end());
   std::string_view last;
   for (const std::string& prefix : prefixes) {
-    if (!last.empty() && prefix.starts_with(last)) continue;  // each key must come from one cache
+    if (!last.empty() && prefix.starts_with(last)) continue;  // each key must come from one watch
     last = prefix;
-    report_refusal(foreign_.emplace_back(std::make_unique<Foreign>(*this, prefix))->cache);
+    foreign_.push_back(std::make_unique<Foreign>(*this, prefix));
   }
-  catalog_ = registry::Catalog(std::move(settings));
-  apply(changes_between({}, own_.table()));
-  catalog_.observe([this](registry::Subject subject, std::string_view name) {
-    if (subject == registry::Subject::Health) changed_.insert(registry::segment(name));
-  });
-  for (auto& [id, follower] : followers_) follower.outdated = true;
+}
+
+void Registry::on_foreign_update(Foreign& foreign, CacheUpdate& update) {
+  if (update.listed || foreign.unmerged.size() == kMostUnmerged) {
+    discard(api_.loop(), std::exchange(foreign.unmerged, {}));
+    return restart();
+  }
+  foreign.unmerged.push_back({std::move(update.changes), update.revision, foreign.cache.confirmed()});
+  merge(foreign);
 }
 
 void Registry::merge(Foreign& foreign) {
-  if (foreign.wait != 0 || !foreign.outdated) return;
-  foreign.outdated = false;
-  const Cache& cache = foreign.cache;
-  auto done = [this, &foreign, table = cache.table(), as_of = cache.confirmed()](const Result<>& reached) {
-    foreign.wait = 0;
-    if (reached) {
-      apply(changes_between(foreign.merged, table));
-      foreign.merged = table;
-      foreign.confirmed = as_of;
-      publish();
-    } else {
-      foreign.outdated = true;
-    }
-    merge(foreign);
-  };
-  foreign.wait = own_.wait_for(cache.revision(), api_.loop().now() + kMergeTimeout, std::move(done));
-}
-
-void Registry::apply(const std::vector<TableChange>& changes) {
-  for (const auto& [item, deleted] : changes) {
-    if (deleted) {
-      catalog_.erase(item.key());
-    } else {
-      catalog_.put({std::string(item.key()), item.create_revision(), item.mod_revision()}, item.value());
-    }
+  for (; !foreign.unmerged.empty(); foreign.unmerged.pop_front()) {
+    RegistryNews& first = foreign.unmerged.front();
+    if (first.revision > own_.revision()) break;
+    foreign.confirmed = first.confirmed;
+    pass_on(std::move(first.changes));
   }
-}
-
-void Registry::report_refusal(Cache& cache) {
-  cache.wait_for(0, Instant::never(), [this](const Result<>& read) {
-    if (read) return;
-    refusal_ = read.error();
-    for (auto& [id, follower] : followers_) follower.on_change(read.error());
+  if (foreign.unmerged.empty() || foreign.wait != 0) return;
+  const Instant limit = api_.loop().now() + kMergeTimeout;
+  foreign.wait = own_.wait_for(foreign.unmerged.front().revision, limit, [this, &foreign](const Result<>&) {
+    foreign.wait = 0;
+    merge(foreign);
   });
 }
 
-// All followers are outdated while the catalog is incomplete, so the changes of that time need no record.
-void Registry::publish() {
-  const std::set<std::string> changed = std::exchange(changed_, {});
-  if (!built_ || std::ranges::any_of(foreign_, [](const auto& foreign) { return !foreign->confirmed; })) return;
-  refusal_.reset();
-  confirmed_ = own_.confirmed();
-  for (const auto& foreign : foreign_) confirmed_ = std::min(confirmed_, *foreign->confirmed);
-  for (auto& [id, follower] : followers_) {
-    if (std::exchange(follower.outdated, false) || changed.contains(registry::segment(follower.service))) {
-      follower.on_change(catalog_.instances(follower.service));
-    }
+// Called when changes were skipped. The followers keep their last rosters until the services were read again.
+void Registry::restart() {
+  watching_ = std::ranges::all_of(foreign_, [](const auto& foreign) { return foreign->cache.revision() != 0; });
+  if (watching_) refusal_.reset();
+  for (const auto& [name, followed] : services_) {
+    watching_ ? followed->service.start(settings_) : followed->service.stop();
   }
+}
+
+void Registry::pass_on(std::vector<TableChange> changes) {
+  Instant confirmed = own_.confirmed();
+  for (const auto& foreign : foreign_) confirmed = std::min(confirmed, foreign->confirmed);
+  const auto destroy = [&loop = api_.loop()](RegistryNews* dropped) {
+    discard(loop, std::move(std::unique_ptr<RegistryNews>(dropped)->changes));
+  };
+  const std::shared_ptr<const RegistryNews> news(new RegistryNews{std::move(changes), own_.revision(), confirmed},
+                                                 destroy);
+  for (const auto& [name, followed] : services_) followed->service.add(news);
+}
+
+void Registry::on_refusal(const Error& error) {
+  refusal_ = error;
+  for (const auto& [name, followed] : services_) followed->service.refuse(error);
 }
 
 }  // namespace witan::client

@@ -1,11 +1,10 @@
-// Registry: a copy of the service registry (docs/formats/registry.md), which watches keep up to date.
+// Registry: follows services of the service registry (docs/formats/registry.md).
 #pragma once
 
 #include <cstdint>
 #include <map>
 #include <memory>
 #include <optional>
-#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -15,18 +14,20 @@
 #include "base/time.h"
 #include "client/api.h"
 #include "client/cache.h"
+#include "client/roster.h"
 #include "client/table.h"
-#include "registry/catalog.h"
+#include "registry/records.h"
 
 namespace witan::client {
 
-// An instance never arrives before the checks that existed when the instance was written. For this reason one cache
-// holds instances, checks and nodes, and the entries of other registries wait until this cache has their revision.
+// Reads and holds only the followed services and their nodes. An instance never arrives before the checks that existed
+// when the instance was written, and never stays after its checks. For this reason one watch covers instances, checks
+// and nodes, and the entries of other registries wait until this watch has their revision. A watch has a single range,
+// so it also delivers the changes of other services, which are dropped.
 //
 // All calls and callbacks run on the loop of the Api. Callbacks must not use the registry.
 class Registry {
  public:
-  using Instances = std::vector<registry::Instance>;
   using FollowerId = uint64_t;
 
   // `api` must outlive the registry.
@@ -35,38 +36,34 @@ class Registry {
   Registry(const Registry&) = delete;
   Registry& operator=(const Registry&) = delete;
 
-  // Calls `on_change` as soon as all keys were read, which may be inside this call, and after each change that affects
-  // the service. An error means that the servers refuse the read; the registry keeps trying.
-  FollowerId follow(std::string_view service, Function<void(Result<Instances>)> on_change);
-  void unfollow(FollowerId id) { followers_.erase(id); }
-
-  // The followers have all changes that were acknowledged before this time. Instant() before the first view.
-  Instant confirmed() const { return confirmed_; }
+  // Calls `on_change` as soon as the service was read, which may be inside this call, and after changes of its roster.
+  // An error means that the servers refuse the read; the registry keeps trying.
+  FollowerId follow(std::string_view service, Function<void(const Result<Roster>&)> on_change);
+  // Both require a follower that exists.
+  void unfollow(FollowerId id);
+  // The follower has all changes that were acknowledged before this time. Instant() before its first roster.
+  Instant confirmed(FollowerId id) const;
 
  private:
   struct Foreign;
-  struct Follower {
-    std::string service;
-    Function<void(Result<Instances>)> on_change;
-    bool outdated = true;
-  };
+  struct Followed;
 
-  void on_update(const CacheUpdate& update);
-  void rebuild(registry::Settings settings);
+  void on_update(CacheUpdate& update);
+  void on_foreign_update(Foreign& foreign, CacheUpdate& update);
+  void watch_foreign();
   void merge(Foreign& foreign);
-  void apply(const std::vector<TableChange>& changes);
-  void report_refusal(Cache& cache);
-  void publish();
+  void restart();
+  void pass_on(std::vector<TableChange> changes);
+  void on_refusal(const Error& error);
 
   Api& api_;
-  registry::Catalog catalog_;
-  bool built_ = false;
-  std::set<std::string> changed_;  // segments of the services that changed since the last publish()
-  std::map<FollowerId, Follower> followers_;
+  registry::Settings settings_;
+  bool watching_ = false;                                      // the watches of all prefixes of settings_ have a start
+  std::map<std::string, std::unique_ptr<Followed>> services_;  // by segment
+  std::map<FollowerId, std::string> followers_;                // the segment of the service
   FollowerId last_follower_ = 0;
   std::optional<Error> refusal_;
-  Instant confirmed_;
-  Cache own_;
+  Cache own_;  // holds only the settings
   std::vector<std::unique_ptr<Foreign>> foreign_;
 };
 

@@ -2,11 +2,12 @@
 
 #include <algorithm>
 #include <cstring>
-#include <optional>
 #include <span>
 #include <utility>
 
+#include "base/check.h"
 #include "base/planted.h"
+#include "client/slices.h"
 
 namespace witan::client {
 
@@ -14,6 +15,10 @@ namespace witan::client {
 struct TableNode {
   std::vector<Item> items;                                 // in order; of an inner node: the first item of each child
   std::vector<std::shared_ptr<const TableNode>> children;  // empty in a leaf
+  std::vector<size_t> ends;  // of an inner node: the number of keys in each child and in the children before
+
+  size_t size() const { return children.empty() ? items.size() : ends.back(); }
+  size_t keys_before(size_t child) const { return child == 0 ? 0 : ends[child - 1]; }
 };
 
 namespace {
@@ -22,7 +27,7 @@ using TableNodes = std::vector<std::shared_ptr<const TableNode>>;
 
 // Maximum number of items in a node. Large nodes make changes slow, because a change copies one node of each level.
 // Small nodes take more memory.
-constexpr size_t kMostItems = 64;
+constexpr size_t kMostItems = 16;
 
 // Returns the index of the first item above the key.
 size_t first_above(const TableNode& node, std::string_view key) {
@@ -52,7 +57,11 @@ TableNodes make_parents(const TableNodes& children) {
   return divide(children, [](std::span<const std::shared_ptr<const TableNode>> part) {
     TableNode parent{.items = {}, .children = TableNodes(part.begin(), part.end())};
     parent.items.reserve(part.size());
-    for (const auto& child : part) parent.items.push_back(child->items.front());
+    parent.ends.reserve(part.size());
+    for (const auto& child : part) {
+      parent.items.push_back(child->items.front());
+      parent.ends.push_back(parent.keys_before(parent.ends.size()) + child->size());
+    }
     return parent;
   });
 }
@@ -70,6 +79,7 @@ TableNodes change_node(const TableNode& node, std::string_view key, const Item* 
     const std::span old(node.children);
     const size_t changed = above == 0 ? 0 : above - 1;
     TableNodes children;
+    children.reserve(old.size() + 1);
     append(children, old.first(changed));
     append(children, std::span<const std::shared_ptr<const TableNode>>(change_node(*old[changed], key, item)));
     append(children, old.subspan(changed + 1));
@@ -78,26 +88,44 @@ TableNodes change_node(const TableNode& node, std::string_view key, const Item* 
   const std::span old(node.items);
   const bool exists = above > 0 && old[above - 1].key() == key;
   std::vector<Item> items;
+  items.reserve(old.size() + 1);
   append(items, old.first(exists ? above - 1 : above));
   if (item != nullptr) items.push_back(*item);
   append(items, old.subspan(above));
   return make_leaves(items);
 }
 
-// Appends the items from `first` up to `end`, or all items from `first` on.
-void collect(const TableNode& node, std::string_view first, std::optional<std::string_view> end,
-             std::vector<Item>& out) {
+// Returns false as soon as `visit` does.
+bool visit_from(const TableNode& node, std::string_view first, Function<bool(const Item&)>& visit) {
   const bool leaf = node.children.empty();
-  size_t i = first_above(node, first);
+  size_t i = first.empty() ? 0 : first_above(node, first);
   // The preceding item is either `first` or the start of a child that can contain `first`.
   if (i > 0 && (!leaf || node.items[i - 1].key() == first)) --i;
-  for (; i < node.items.size() && (!end || node.items[i].key() < *end); ++i) {
-    if (leaf) {
-      out.push_back(node.items[i]);
-    } else {
-      collect(*node.children[i], first, end, out);
-    }
+  for (; i < node.items.size(); ++i) {
+    if (!(leaf ? visit(node.items[i]) : visit_from(*node.children[i], std::exchange(first, {}), visit))) return false;
   }
+  return true;
+}
+
+std::vector<Item> slice_from(const Table& table, std::string_view key) {
+  std::vector<Item> items;
+  table.for_each(key, [&items](const Item& item) {
+    items.push_back(item);
+    return items.size() < kSliceKeys;
+  });
+  return items;
+}
+
+// The children of a node are kept for later, so that the node's destructor frees no other node.
+void discard_nodes(env::Loop& loop, TableNodes nodes) {
+  loop.post([&loop, rest = std::move(nodes)]() mutable {
+    for (size_t i = 0; i < kSliceKeys && !rest.empty(); ++i) {
+      const auto node = std::move(rest.back());
+      rest.pop_back();
+      if (node.use_count() == 1) append(rest, std::span(node->children));
+    }
+    if (!rest.empty()) discard_nodes(loop, std::move(rest));
+  });
 }
 
 }  // namespace
@@ -120,9 +148,9 @@ Item::Numbers Item::numbers() const {
 }
 
 Table Table::from_sorted(const std::vector<Item>& items) {
-  Table table;
-  table.set_root(make_leaves(items));
-  return table;
+  TableBuilder builder;
+  for (const Item& item : items) builder.add(item);
+  return builder.finish();
 }
 
 const Item* Table::find(std::string_view key) const {
@@ -143,11 +171,44 @@ std::vector<Item> Table::list(std::string_view key, std::string_view range_end) 
   std::vector<Item> items;
   if (range_end.empty()) {
     if (const Item* item = find(key)) items.push_back(*item);
-  } else if (root_ != nullptr) {
-    const bool open = range_end == std::string_view("\0", 1);
-    collect(*root_, key, open ? std::nullopt : std::optional(range_end), items);
+    return items;
   }
+  const bool open = range_end == std::string_view("\0", 1);
+  for_each(key, [&](const Item& item) {
+    if (!open && item.key() >= range_end) return false;
+    items.push_back(item);
+    return true;
+  });
   return items;
+}
+
+void Table::for_each(std::string_view key, Function<bool(const Item&)> visit) const {
+  if (root_ != nullptr) visit_from(*root_, key, visit);
+}
+
+size_t Table::size() const { return root_ == nullptr ? 0 : root_->size(); }
+
+size_t Table::count_below(std::string_view key) const {
+  size_t count = 0;
+  for (const TableNode* node = root_.get(); node != nullptr;) {
+    const auto below =
+        static_cast<size_t>(std::ranges::lower_bound(node->items, key, {}, &Item::key) - node->items.begin());
+    if (below == 0 || node->children.empty()) return count + below;
+    count += node->keys_before(below - 1);
+    node = node->children[below - 1].get();
+  }
+  return count;
+}
+
+const Item& Table::at(size_t index) const {
+  CHECK(index < size());
+  const TableNode* node = root_.get();
+  while (!node->children.empty()) {
+    const auto child = static_cast<size_t>(std::ranges::upper_bound(node->ends, index) - node->ends.begin());
+    index -= node->keys_before(child);
+    node = node->children[child].get();
+  }
+  return node->items[index];
 }
 
 void Table::put(const Item& item) {
@@ -168,6 +229,32 @@ void Table::set_root(std::vector<Node> top) {
   root_ = std::move(root);
 }
 
+void discard(env::Loop& loop, Table table) {
+  if (table.size() > kSliceKeys) discard_nodes(loop, {std::move(table.root_)});
+}
+
+void TableBuilder::add(Item item) {
+  items_.push_back(std::move(item));
+  if (items_.size() == kMostItems) add_node(0, make_leaves(std::exchange(items_, {})).front());
+}
+
+void TableBuilder::add_node(size_t level, Table::Node node) {
+  if (level == levels_.size()) levels_.emplace_back();
+  levels_[level].push_back(std::move(node));
+  if (levels_[level].size() == kMostItems) add_node(level + 1, make_parents(std::exchange(levels_[level], {})).front());
+}
+
+Table TableBuilder::finish() {
+  TableNodes last = make_leaves(std::exchange(items_, {}));
+  for (TableNodes& level : std::exchange(levels_, {})) {
+    level.insert(level.end(), last.begin(), last.end());
+    last = make_parents(level);
+  }
+  Table table;
+  table.set_root(std::move(last));
+  return table;
+}
+
 std::vector<TableChange> difference(const std::vector<Item>& before, const std::vector<Item>& after,
                                     Revision revision) {
   std::vector<TableChange> changes;
@@ -186,6 +273,23 @@ std::vector<TableChange> difference(const std::vector<Item>& before, const std::
   }
   erase_below(nullptr);
   return changes;
+}
+
+TableDifference::TableDifference(Table before, Table after, Revision revision)
+    : before_(std::move(before)), after_(std::move(after)), revision_(revision) {}
+
+bool TableDifference::next(std::vector<TableChange>& changes) {
+  std::vector<Item> old = slice_from(before_, key_);
+  std::vector<Item> now = slice_from(after_, key_);
+  const bool last = old.size() < kSliceKeys && now.size() < kSliceKeys;
+  if (!last) {
+    // The slice ends with the lowest last key of a full list, because the table of that list may have further keys.
+    const bool old_ends = old.size() == kSliceKeys && (now.size() < kSliceKeys || old.back().key() < now.back().key());
+    key_ = std::string((old_ends ? old : now).back().key()) + '\0';
+    std::erase_if(old_ends ? now : old, [this](const Item& item) { return item.key() >= key_; });
+  }
+  for (TableChange& change : difference(old, now, revision_)) changes.push_back(std::move(change));
+  return last;
 }
 
 }  // namespace witan::client

@@ -5,11 +5,14 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <string>
 #include <string_view>
 #include <vector>
 
 #include "base/blob.h"
+#include "base/function.h"
 #include "client/messages.h"
+#include "env/loop.h"
 
 namespace witan::client {
 
@@ -51,12 +54,24 @@ class Table {
   const Item* find(std::string_view key) const;
   // Returns the keys from `key` to `range_end` (as in RangeRequest), in order.
   std::vector<Item> list(std::string_view key, std::string_view range_end) const;
+  // Calls `visit` with the items from `key` on, in order, until `visit` returns false.
+  void for_each(std::string_view key, Function<bool(const Item&)> visit) const;
+
+  // Positions in the order of the keys. The functions take logarithmic time.
+  size_t size() const;
+  size_t count_below(std::string_view key) const;
+  const Item& at(size_t index) const;  // requires index < size(); valid as the result of find()
 
   // Updates take logarithmic time, and do not affect copies of this table.
   void put(const Item& item);
   void erase(std::string_view key);
 
+  // Frees the memory that no other table shares, in slices. Begins in a later turn of the loop, so that copies of the
+  // table can be dropped meanwhile.
+  friend void discard(env::Loop& loop, Table table);
+
  private:
+  friend class TableBuilder;
   using Node = std::shared_ptr<const TableNode>;
 
   // Replaces the item of the key; null: removes it.
@@ -64,6 +79,20 @@ class Table {
   void set_root(std::vector<Node> top);
 
   Node root_;  // null: no keys
+};
+
+// Builds a table from items in the order of their keys. Each call takes logarithmic time.
+class TableBuilder {
+ public:
+  void add(Item item);
+  // Leaves the builder empty.
+  Table finish();
+
+ private:
+  void add_node(size_t level, Table::Node node);
+
+  std::vector<Item> items_;                       // of the last leaf
+  std::vector<std::vector<Table::Node>> levels_;  // from the leaves up: the nodes that have no parent yet
 };
 
 // One changed key.
@@ -77,5 +106,20 @@ struct TableChange {
 // Returns the difference between two sorted lists of items, in the order of the keys. Deletions are reported at
 // `revision`, because their real revisions are unknown.
 std::vector<TableChange> difference(const std::vector<Item>& before, const std::vector<Item>& after, Revision revision);
+
+// The same for two tables, in slices.
+class TableDifference {
+ public:
+  TableDifference(Table before, Table after, Revision revision);
+
+  // Appends the changes of the next slice of keys. Returns true after the last slice.
+  bool next(std::vector<TableChange>& changes);
+
+ private:
+  Table before_;
+  Table after_;
+  Revision revision_;
+  std::string key_;  // the first key of the next slice
+};
 
 }  // namespace witan::client

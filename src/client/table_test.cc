@@ -3,12 +3,14 @@
 #include <gtest/gtest.h>
 #include <malloc.h>
 
+#include <iterator>
 #include <map>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include "base/rng.h"
+#include "client/slices.h"
 
 namespace witan::client {
 namespace {
@@ -77,6 +79,9 @@ TEST(TableTest, BehavesLikeAMapAndLeavesCopiesUnchanged) {
       if (first < end) {
         EXPECT_EQ(contents(copy, first, end), TableModel(from, expected.lower_bound(end)));
       }
+      const auto below = static_cast<size_t>(std::distance(expected.begin(), from));
+      ASSERT_EQ(copy.count_below(first), below);
+      EXPECT_TRUE(from == expected.end() ? copy.size() == below : copy.at(below).key() == from->first);
       const Item* found = copy.find(first);
       ASSERT_EQ(found != nullptr, expected.contains(first));
       if (found != nullptr) {
@@ -100,6 +105,29 @@ TEST(TableTest, DifferenceLeadsFromOneStateToTheOther) {
   EXPECT_EQ(changes[3].item.key(), "e");
   EXPECT_TRUE(changes[3].deleted);
   EXPECT_TRUE(difference(after, after, 9).empty());
+}
+
+TEST(TableTest, DifferenceInSlicesEqualsTheWholeDifference) {
+  Rng rng(1);
+  const auto random_items = [&](uint64_t share) {
+    std::vector<Item> items;
+    for (int i = 10'000; i < 15'000; ++i) {
+      if (rng.chance(share, 10)) items.push_back(make_item(std::to_string(i), std::to_string(rng.below(2))));
+    }
+    return items;
+  };
+  for (const uint64_t old_share : {0, 1, 9, 10}) {
+    for (const uint64_t new_share : {0, 1, 9, 10}) {
+      const std::vector<Item> before = random_items(old_share);
+      const std::vector<Item> after = random_items(new_share);
+      TableDifference slices(Table::from_sorted(before), Table::from_sorted(after), 9);
+      std::vector<TableChange> changes;
+      for (size_t known = 0; !slices.next(changes); known = changes.size()) {
+        EXPECT_LE(changes.size() - known, 2 * kSliceKeys);
+      }
+      EXPECT_TRUE(changes == difference(before, after, 9));
+    }
+  }
 }
 
 // A cache of 100,000 keys must take at most 48 MB, of which the keys and values are 32 MB.

@@ -8,6 +8,7 @@
 #include <mutex>
 #include <stop_token>
 #include <utility>
+#include <vector>
 
 #include <fmt/format.h>
 
@@ -75,38 +76,35 @@ class CacheFollower {
                 Cancelled cancelled, std::shared_ptr<const OnChanges> on_changes)
       : engine_(engine), latest_(std::move(latest)), cancelled_(std::move(cancelled)),
         on_changes_(std::move(on_changes)), keys_(std::move(keys)),
-        cache_(api, keys_.first, keys_.end, [this](const client::CacheUpdate& update) { on_update(update); }) {}
+        cache_(api, keys_.first, keys_.end, [this](client::CacheUpdate& update) { on_update(update); }) {}
 
   client::Cache& cache() { return cache_; }
 
  private:
   static constexpr size_t kMostUndelivered = size_t{16} << 20;  // bytes of keys and values
 
-  void on_update(const client::CacheUpdate& update) {
+  void on_update(client::CacheUpdate& update) {
     latest_->set({cache_.table(), cache_.revision(), cache_.confirmed()});
     if (!*on_changes_ || behind_ || (began_ && update.changes.empty())) return;
     if (undelivered_ > kMostUndelivered) {
       behind_ = true;
     } else {
-      deliver(update);
+      deliver(update.bytes, [changes = std::move(update.changes)]() mutable { return std::move(changes); });
     }
   }
 
-  void deliver(client::CacheUpdate update) {
+  // `take` runs on the callback thread, because its time grows with the number of changes.
+  void deliver(size_t size, Function<std::vector<client::TableChange>()> take) {
     began_ = true;
     delivered_ = cache_.table();
-    size_t size = 0;
-    for (const client::TableChange& change : update.changes) {
-      size += change.item.key().size() + change.item.value().size();
-    }
     undelivered_ += size;
-    engine_.call_back([&engine = engine_, cancelled = cancelled_, on_changes = on_changes_, update = std::move(update),
+    engine_.call_back([&engine = engine_, cancelled = cancelled_, on_changes = on_changes_, take = std::move(take),
+                       revision = cache_.revision(),
                        done = guard_.wrap([this, size] { on_delivered(size); })]() mutable {
       if (*cancelled) return;
-      Changes changes{.changes = {}, .revision = update.revision};
-      for (const client::TableChange& change : update.changes) {
+      Changes changes{.changes = {}, .revision = revision};
+      for (const client::TableChange& change : take())
         changes.changes.push_back({entry_of(change.item), change.deleted});
-      }
       (*on_changes)(changes);
       engine.post([done = std::move(done)](client::Api&) mutable { done(); });
     });
@@ -116,9 +114,9 @@ class CacheFollower {
   void on_delivered(size_t size) {
     undelivered_ -= size;
     if (undelivered_ != 0 || !std::exchange(behind_, false)) return;
-    const auto items = [this](const client::Table& table) { return table.list(keys_.first, keys_.end); };
-    deliver({.changes = client::difference(items(delivered_), items(cache_.table()), cache_.revision()),
-             .revision = cache_.revision()});
+    deliver(0, [keys = keys_, before = std::move(delivered_), after = cache_.table(), revision = cache_.revision()] {
+      return client::difference(before.list(keys.first, keys.end), after.list(keys.first, keys.end), revision);
+    });
   }
 
   Engine& engine_;

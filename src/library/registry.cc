@@ -9,6 +9,7 @@
 #include "client/picker.h"
 #include "client/registration.h"
 #include "client/registry.h"
+#include "client/roster.h"
 #include "library/boot_clock.h"
 #include "library/engine.h"
 #include "library/session_state.h"
@@ -49,21 +50,30 @@ registry::Service record_of(const std::string& service, const Instance& instance
           .meta = instance.meta};
 }
 
-Instance instance_of(const registry::Instance& found) {
-  const registry::Service& service = *found.service;
-  return {.address = found.address(),
-          .port = service.port,
-          .zone = service.zone,
-          .tags = service.tags,
-          .meta = service.meta,
-          .node = service.node,
-          .id = service.id,
-          .health = static_cast<Health>(found.status())};
+Instance instance_of(client::RosterEntry entry) {
+  Instance instance{.address = std::move(entry.address),
+                    .port = entry.port,
+                    .zone = std::move(entry.zone),
+                    .tags = std::move(entry.tags),
+                    .node = std::move(entry.node),
+                    .id = std::move(entry.id),
+                    .health = static_cast<Health>(entry.status)};
+  for (auto& [name, value] : entry.meta) instance.meta.emplace(std::move(name), std::move(value));
+  return instance;
 }
 
-std::string identity_of(const Instance& instance) {
-  return fmt::format("{}/{}", registry::segment(instance.node), registry::segment(instance.id));
-}
+// A roster with the number of its view.
+struct NumberedRoster {
+  uint64_t number = 0;
+  client::Roster roster;
+
+  ServiceView view() const {
+    ServiceView view{.number = number, .instances = {}};
+    view.instances.reserve(roster.size());
+    for (client::RosterEntry& entry : roster.entries()) view.instances.push_back(instance_of(std::move(entry)));
+    return view;
+  }
+};
 
 }  // namespace
 
@@ -81,46 +91,39 @@ struct RegistryState : OnLoop<client::Registry> {
   using OnLoop::OnLoop;
 };
 
-// The latest view of a service, written by the loop and read by user threads.
+// The latest roster of a service, written by the loop and read by user threads. The mutex is held only for constant
+// time, because the loop waits for it.
 struct LatestInstances {
-  void set(const Result<client::Registry::Instances>& found, const std::string& zone);
+  void set(const Result<client::Roster>& found);
+  std::shared_ptr<const NumberedRoster> get() {
+    const std::lock_guard lock(mutex);
+    return current;
+  }
 
   client::Registry::FollowerId follower = 0;  // used on the loop only
   std::mutex mutex;                           // guards the fields below
   std::condition_variable_any changed;
-  ServiceView view;
+  std::shared_ptr<const NumberedRoster> current = std::make_shared<const NumberedRoster>();
   std::optional<Error> refusal;
-  std::vector<const Instance*> targets;  // of the picker: the instances of `view` that are not critical
-  client::Picker picker{Rng(os::random_seed())};
 };
 
-void LatestInstances::set(const Result<client::Registry::Instances>& found, const std::string& zone) {
+void LatestInstances::set(const Result<client::Roster>& found) {
   const std::lock_guard lock(mutex);
   changed.notify_all();
   refusal = found ? std::nullopt : std::optional(found.error());
-  if (!found) return;
-  std::vector<Instance> instances;
-  for (const registry::Instance& instance : *found) instances.push_back(instance_of(instance));
-  if (view.number != 0 && instances == view.instances) return;
-  view = {view.number + 1, std::move(instances)};
-  targets.clear();
-  std::vector<client::Picker::Target> names;
-  for (const Instance& instance : view.instances) {
-    if (instance.health == Health::Critical) continue;
-    targets.push_back(&instance);
-    names.push_back({identity_of(instance), !zone.empty() && instance.zone == zone});
-  }
-  picker.set_targets(names);
+  if (!found || (current->number != 0 && found->version() == current->roster.version())) return;
+  current = std::make_shared<const NumberedRoster>(NumberedRoster{current->number + 1, *found});
 }
 
 // All functions may be called from any thread.
 class ServiceState {
  public:
   ServiceState(std::shared_ptr<RegistryState> source, std::string name, ServiceOptions options)
-      : source_(std::move(source)), name_(std::move(name)), options_(std::move(options)) {
+      : source_(std::move(source)), name_(std::move(name)), options_(std::move(options)),
+        picker_(Rng(os::random_seed()), options_.zone) {
     if (engine().forked()) return;
-    source_->run([latest = latest_, service = name_, zone = options_.zone](client::Registry& all) {
-      latest->follower = all.follow(service, [latest, zone](const auto& found) { latest->set(found, zone); });
+    source_->run([latest = latest_, service = name_](client::Registry& all) {
+      latest->follower = all.follow(service, [latest](const auto& found) { latest->set(found); });
     });
   }
   ~ServiceState() {
@@ -132,56 +135,67 @@ class ServiceState {
   Result<ServiceView> next(const ServiceView& known, const Wait& wait) const {
     if (auto refused = engine().refusal()) return *std::move(refused);
     std::unique_lock lock(latest_->mutex);
-    const auto differs = [&] { return latest_->view.number != known.number; };
+    const auto differs = [&] { return latest_->current->number != known.number; };
     latest_->changed.wait_for(lock, wait.stop(), wait.limit(), [&] { return latest_->refusal || differs(); });
-    if (differs()) return latest_->view;
+    if (differs()) {
+      lock.unlock();
+      return latest_->get()->view();
+    }
     if (latest_->refusal) return *latest_->refusal;
     return Error{Code::Timeout, fmt::format("the wait ended before there was a new view of the service {}", name_)};
   }
 
   ServiceView view() const {
     if (engine().forked()) return {};
-    const std::lock_guard lock(latest_->mutex);
-    return latest_->view;
+    return latest_->get()->view();
   }
 
   Duration age() const {
     const auto ask = [this](client::Api&, Done<Duration> done) {
-      const Instant confirmed = source_->object().confirmed();
+      const Instant confirmed = source_->object().confirmed(latest_->follower);
       done(confirmed == Instant() ? Wait::kForever : boot_now() - confirmed);
     };
     return engine().wait<Duration>(ask).value_or(Wait::kForever);
   }
 
-  Result<Pick> pick(std::optional<std::string_view> key) const {
+  Result<Pick> pick(std::optional<std::string_view> key) {
     if (auto refused = engine().refusal()) return *std::move(refused);
-    const std::lock_guard lock(latest_->mutex);
-    if (latest_->view.number == 0) return Error{Code::Unavailable, "the registry is not read yet"};
-    if (latest_->targets.empty()) {
-      return Error{Code::NotFound, fmt::format("the service {} has no healthy instance ({} critical)", name_,
-                                               latest_->view.instances.size())};
+    const auto current = latest_->get();
+    if (current->number == 0) return Error{Code::Unavailable, "the registry is not read yet"};
+    if (current->roster.usable().size() == 0) {
+      return Error{Code::NotFound,
+                   fmt::format("the service {} has no healthy instance ({} critical)", name_, current->roster.size())};
     }
-    client::Picker::Choice choice = choose(latest_->picker, key);
-    return Pick(*latest_->targets[choice.index], std::move(choice.load));
+    std::unique_lock lock(picker_mutex_);
+    const client::Item& chosen = choose(current->roster, key);
+    std::shared_ptr<const void> load = options_.balance == Balance::RandomOfTwo ? picker_.add_load(chosen) : nullptr;
+    lock.unlock();
+    return Pick(instance_of(client::Roster::entry_of(chosen)), std::move(load));
   }
 
-  void report_failure(const Instance& instance) const {
+  void report_failure(const Instance& instance) {
     if (engine().forked()) return;
-    const std::lock_guard lock(latest_->mutex);
-    latest_->picker.quarantine(identity_of(instance), boot_now() + Wait(options_.quarantine).limit());
+    const auto current = latest_->get();
+    const std::lock_guard lock(picker_mutex_);
+    picker_.quarantine(current->roster, client::Roster::path_of(instance.node, instance.id),
+                       boot_now() + Wait(options_.quarantine).limit());
   }
 
  private:
   Engine& engine() const { return source_->engine(); }
-  client::Picker::Choice choose(client::Picker& picker, std::optional<std::string_view> key) const {
-    if (key) return picker.by_hash(boot_now(), *key);
-    return options_.balance == Balance::RoundRobin ? picker.round_robin(boot_now()) : picker.random_of_two(boot_now());
+  const client::Item& choose(const client::Roster& roster, std::optional<std::string_view> key) {
+    const Instant now = boot_now();
+    if (key) return picker_.by_hash(roster, now, *key);
+    return options_.balance == Balance::RoundRobin ? picker_.round_robin(roster, now)
+                                                   : picker_.random_of_two(roster, now);
   }
 
   const std::shared_ptr<RegistryState> source_;
   const std::string name_;
   const ServiceOptions options_;
   const std::shared_ptr<LatestInstances> latest_ = std::make_shared<LatestInstances>();
+  std::mutex picker_mutex_;  // the loop never takes this mutex
+  client::Picker picker_;
 };
 
 }  // namespace library
