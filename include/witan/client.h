@@ -186,6 +186,7 @@ class WITAN_API Client {
   // Delivers each change once, in order, over any number of reconnects. An error is the last call: OutOfRange if the
   // history from the next revision on was compacted, so that the keys must be listed again.
   //
+  // "From now on" includes every later write of this Client.
   // The first call has no changes. It tells that a server has accepted the watch, and the revision after which the
   // watch begins.
   Watch watch(std::string prefix, Callback<Changes> on_changes, Revision start = 0) const;

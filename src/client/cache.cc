@@ -139,6 +139,7 @@ void Cache::compare_listing() {
   revision_ = list_header_.revision;
   confirmed_ = list_begun_;
   cluster_ = list_header_.cluster_id;
+  restores_ = api_.restores();
   watch();
   show_next();
 }
@@ -174,6 +175,8 @@ void Cache::watch() {
 }
 
 void Cache::on_batch(WatchBatch batch) {
+  // The changes of a restored cluster do not continue this state.
+  if (restores_ != api_.restores()) return list();
   const bool whole = !batch.more;
   const bool idle = backlog_.empty();
   backlog_events_ += batch.events.size();

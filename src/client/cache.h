@@ -112,7 +112,8 @@ class Cache {
   Table table_;
   Revision revision_ = 0;
   Instant confirmed_;
-  uint64_t cluster_ = 0;  // the id of the cluster that the state comes from
+  uint64_t restores_ = 0;  // Api::restores() at the end of the listing
+  uint64_t cluster_ = 0;   // the id of the cluster that the state comes from
 
   // Each listing and each watch starts a new phase. Responses to requests of earlier phases are ignored.
   uint64_t phase_ = 0;

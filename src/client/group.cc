@@ -187,6 +187,7 @@ void Group::adopt(const RangeResponse& keys, const ResponseHeader& header, Insta
   }
   std::ranges::sort(view_.members, joined_before);
   cluster_ = header.cluster_id;
+  restores_ = api_.restores();
   newest_ = header.revision;
   newest_at_ = confirmed_ = sent;
   Watch::Handlers handlers;
@@ -206,6 +207,8 @@ void Group::adopt(const RangeResponse& keys, const ResponseHeader& header, Insta
 
 void Group::on_batch(const WatchBatch& batch) {
   if (batch.events.empty()) return;
+  // The changes of a restored cluster do not continue this view.
+  if (restores_ != api_.restores()) return read_again();
   for (const Event& event : batch.events) {
     apply(prefix_, event, view_.members);
     if (event.kv.key != own_.key) continue;
@@ -238,12 +241,14 @@ void Group::check_later() {
   });
 }
 
+void Group::read_again() {
+  own_ = {};
+  watch_.reset();
+  proceed();
+}
+
 void Group::on_checked(const ResponseHeader& header, Instant sent, Revision before) {
-  if (header.cluster_id != cluster_ || header.revision < before) {
-    own_ = {};
-    watch_.reset();
-    return proceed();
-  }
+  if (header.cluster_id != cluster_ || header.revision < before) return read_again();
   newest_ = header.revision;
   newest_at_ = sent;
   watch_->request_progress();

@@ -125,6 +125,7 @@ class Group {
   void on_batch(const WatchBatch& batch);
   void on_watch_end(const WatchEnd& end_of_watch);
   void check_later();
+  void read_again();
   void on_checked(const ResponseHeader& header, Instant sent, Revision before);
   void learn(Revision revision, const KeyValue& own);
   void notify();
@@ -138,11 +139,12 @@ class Group {
   std::unique_ptr<Session> session_;  // null for an observer
   Session::ListenerId listener_ = 0;
   Own own_;
-  bool busy_ = false;     // a request or a backoff is in progress, or the group has ended
-  uint64_t step_ = 0;     // number of the last request; the results of earlier requests are ignored
-  Instant last_write_;    // when a write last succeeded
-  uint64_t cluster_ = 0;  // the id of the cluster that the view comes from
-  Revision newest_ = 0;   // the cluster had this revision at newest_at_
+  bool busy_ = false;      // a request or a backoff is in progress, or the group has ended
+  uint64_t step_ = 0;      // number of the last request; the results of earlier requests are ignored
+  Instant last_write_;     // when a write last succeeded
+  uint64_t cluster_ = 0;   // the id of the cluster that the view comes from
+  uint64_t restores_ = 0;  // Api::restores() at the time of the read
+  Revision newest_ = 0;    // the cluster had this revision at newest_at_
   Instant newest_at_;
   Instant confirmed_;
   env::TimerId timer_ = 0;        // ends the backoff

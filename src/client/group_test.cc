@@ -185,7 +185,8 @@ TEST_F(GroupTest, GroupOfARestoredClusterIsReadAgain) {
   seen_.clear();
   for (Program* program : {&a_, &b_, &c_}) program->forget();
   loop_.run_for(seconds(30));
-  EXPECT_EQ(c_.members(), "a2 b1 ");
+  const std::string members = c_.members();  // Both have joined again with a new lease, in any order.
+  EXPECT_TRUE(members == "a2 b1 " || members == "b1 a2 ") << members;
   EXPECT_EQ(etcd_.find(a_.key())->value, "a\n2");
   EXPECT_EQ(a_.group->view(), b_.group->view());
 }
