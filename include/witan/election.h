@@ -26,6 +26,7 @@ class WITAN_API Leadership : public Holding {
 
  private:
   friend class Election;
+  friend struct library::Access;
   using Holding::Holding;
 };
 
@@ -45,6 +46,8 @@ class WITAN_API Election {
 
   // Waits for the leadership. `value` tells observers how to reach the leader. Errors: as Mutex::lock().
   Result<Leadership> campaign(std::string value, const Wait& wait) const;
+  // The callback form: as that of Mutex::lock().
+  void campaign(std::string value, const Wait& wait, Callback<Leadership> done) const;
 
   // Campaigns and calls `lead` on this thread, again and again, until `stop` is requested. `lead` should return soon
   // after its stop_token() was asked to stop, which happens when the leadership is lost or `stop` is requested. The

@@ -7,6 +7,7 @@
 #include <memory>
 #include <string>
 
+#include "witan/client.h"
 #include "witan/export.h"
 #include "witan/holding.h"
 #include "witan/result.h"
@@ -15,11 +16,12 @@
 
 namespace witan {
 
-// Held from Mutex::lock() until its destruction. Read the comment of Holding first: a lock without fencing is only an
-// optimisation.
+// Held from Mutex::lock() or SharedMutex::lock() until its destruction. Read the comment of Holding first: a lock
+// without fencing is only an optimisation.
 class WITAN_API Lock : public Holding {
  private:
   friend class Mutex;
+  friend struct library::Access;
   using Holding::Holding;
 };
 
@@ -35,6 +37,10 @@ class WITAN_API Mutex {
   //   Timeout  the wait ended; this program does not hold the lock
   //   Refused  a key below "<name>/" has no lease and would block the lock for ever; the message names the key
   Result<Lock> lock(const Wait& wait) const;
+  // Returns at once, and calls `done` exactly once with the result. The stop token of `wait` cancels the attempt;
+  // `done` then receives Timeout, unless the lock was granted before. The attempt keeps its session alive. The exit
+  // of the process ends the attempt with Unavailable, so `done` should own the objects that it uses.
+  void lock(const Wait& wait, Callback<Lock> done) const;
 
  private:
   std::shared_ptr<library::SessionState> session_;

@@ -1,12 +1,15 @@
 #include "client/queue.h"
 
 #include <algorithm>
+#include <span>
 #include <utility>
+#include <variant>
 #include <vector>
 
 #include <fmt/format.h>
 
 #include "client/backoff.h"
+#include "client/synchronization/queue_rule.h"
 #include "env/loop.h"
 
 namespace witan::client {
@@ -20,6 +23,22 @@ bool is_transient(const Error& error) {
   return error.code == Code::Unavailable || error.code == Code::Unknown || error.code == Code::NotFound;
 }
 
+Error misfit() { return {Code::Corrupt, "the server's response does not fit the transaction"}; }
+
+// The rule of locks and elections.
+QueueRule first_place(const std::string& name) {
+  const auto judge = [name](const KeyValue&, std::span<const KeyValue> ahead) -> Result<Verdict> {
+    if (ahead.empty()) return Granted{};
+    if (ahead.front().lease == 0) return leaseless_key(name, ahead.front());
+    return until_deleted(ahead.front().key);
+  };
+  return {.family = {.name = name},
+          .stem = name + "/",
+          .rivals = name + "/",
+          .obstacle = "another session holds " + name,
+          .judge = judge};
+}
+
 }  // namespace
 
 // One attempt to get a place, from enter() until its key is deleted. Each step sends one request or waits. A new step
@@ -27,12 +46,14 @@ bool is_transient(const Error& error) {
 //
 //   start -> put -> hold                             uncontended
 //                -> wait -> look -> hold             contended; look() may lead to wait() again
+//                -> write -> look                    the rule asks for a transaction
 //                -> resolve -> look, or put again    the outcome of put() was lost
 //   leave -> remove -> finish                        from any state
 class Queue::Attempt {
  public:
-  Attempt(Queue& queue, Ticket ticket, std::string name, std::string value, Function<void(Result<Place>)> done)
-      : queue_(queue), ticket_(ticket), name_(std::move(name)), value_(std::move(value)), done_(std::move(done)) {}
+  Attempt(Queue& queue, Line line, QueueRule rule, std::string value, Function<void(Result<Place>)> done)
+      : queue_(queue), ticket_(++queue.last_ticket_), line_(std::move(line)), rule_(std::move(rule)),
+        value_(std::move(value)), done_(std::move(done)) {}
   ~Attempt() {
     loop().cancel(limit_timer_);
     loop().cancel(timer_);
@@ -40,13 +61,15 @@ class Queue::Attempt {
   Attempt(const Attempt&) = delete;
   Attempt& operator=(const Attempt&) = delete;
 
-  const std::string& name() const { return name_; }
+  Ticket ticket() const { return ticket_; }
+  const Line& line() const { return line_; }
+  bool leaving() const { return leaving_; }
   const std::string& key() const { return key_; }
   LeaseId lease() const { return lease_; }
   Revision revision() const { return revision_; }
   std::vector<Function<void()>> take_left() { return std::move(left_); }
 
-  // `first`: no other attempt of the session uses the name.
+  // `first`: no other attempt is in the line.
   void set_limit(Instant limit, bool first) {
     const Instant now = loop().now();
     patient_ = limit > now;
@@ -58,7 +81,7 @@ class Queue::Attempt {
   // Turns an attempt that has not started into a cleanup, which deletes the key of an earlier attempt.
   void only_remove() { leaving_ = true; }
 
-  // Called when the attempt becomes the session's first attempt on its name, and again after the loss of the lease.
+  // Called when the attempt becomes the first attempt of its line, and again after the loss of the lease.
   void start() {
     begin_step();
     active_ = true;
@@ -66,7 +89,8 @@ class Queue::Attempt {
     unresolved_ = false;
     lease_ = session().lease();
     if (lease_ == 0) return;  // on_granted() starts the attempt
-    key_ = fmt::format("{}/{:x}", name_, lease_);
+    key_ = fmt::format("{}{:x}", line_.first, lease_);
+    if (line_.second != 0) key_ += fmt::format("-{}", line_.second);
     queue_.stop_sweep(key_);
     if (leaving_) {
       resolve();
@@ -116,9 +140,7 @@ class Queue::Attempt {
   env::Loop& loop() const { return api().loop(); }
   void finish() { queue_.finish(ticket_); }  // destroys this object
 
-  void time_out() {
-    fail({Code::Timeout, fmt::format("another session holds {}, or no server answered in time", name_)});
-  }
+  void time_out() { fail({Code::Timeout, rule_.obstacle + ", or no server answered in time"}); }
 
   void begin_step() {
     ++step_;
@@ -141,11 +163,10 @@ class Queue::Attempt {
     });
   }
 
-  // The keys of the queue with a create revision up to `last` (0: all), from the newest on.
+  // The rivals with a create revision up to `last` (0: all), from the newest on.
   RangeRequest newest(Revision last, int64_t limit) const {
-    const std::string prefix = name_ + "/";
-    return {.key = prefix,
-            .range_end = prefix_end(prefix),
+    return {.key = rule_.rivals,
+            .range_end = prefix_end(rule_.rivals),
             .limit = limit,
             .sort_order = SortOrder::Descend,
             .sort_target = SortTarget::Create,
@@ -153,12 +174,18 @@ class Queue::Attempt {
             .max_create_revision = last};
   }
 
-  // Creates the attempt's key if absent, and reads the preceding key of the queue.
+  // Creates the attempt's key if absent, and reads the preceding keys. A key that is foreign to the rule prevents the
+  // creation, so that a program with another limit never disturbs the programs that came first.
   void put() {
     TxnRequest request;
     request.compare = {Compare::create_revision(key_, CompareResult::Equal, 0)};
-    request.success = {{PutRequest{.key = key_, .value = value_, .lease = lease_}}, {newest(0, 2)}};
+    request.success = {{PutRequest{.key = key_, .value = value_, .lease = lease_}}, {newest(0, rule_.depth + 1)}};
     request.failure = {{RangeRequest{.key = key_}}};
+    for (RangeRequest& foreign : foreign_ranges(rule_.family)) {
+      request.compare.push_back(Compare::create_revision(foreign.key, CompareResult::Equal, 0));
+      request.compare.back().range_end = foreign.range_end;
+      request.failure.push_back({std::move(foreign)});
+    }
     unresolved_ = true;
     api().txn(request, kRequestTimeout, then([this](const Result<TxnResponse>& response) { on_put(response); }));
   }
@@ -179,10 +206,22 @@ class Queue::Attempt {
     unresolved_ = false;
     if (response->succeeded) created_ = revision_;
     const RangeResponse* range = response->range(response->succeeded ? 1 : 0);
-    if (range == nullptr) return fail({Code::Corrupt, "the server's response does not fit the transaction"});
-    if (!response->succeeded) return on_own_key(*range);
+    if (range == nullptr) return fail(misfit());
+    if (!response->succeeded) return range->kvs.empty() ? on_foreign_key(*response) : on_own_key(*range);
     if (leaving_) return remove();
-    on_predecessor(range->kvs.size() < 2 ? nullptr : &range->kvs[1]);
+    std::span<const KeyValue> ahead = range->kvs;
+    if (!ahead.empty() && ahead.front().key == key_) ahead = ahead.subspan(1);
+    looked_ = false;
+    judge({.key = key_, .create_revision = created_, .mod_revision = created_, .version = 1, .lease = lease_}, ahead);
+  }
+
+  void on_foreign_key(const TxnResponse& response) {
+    if (leaving_) return finish();
+    for (size_t i = 1; i < response.responses.size(); ++i) {
+      const RangeResponse* range = response.range(i);
+      if (range != nullptr && !range->kvs.empty()) return fail(foreign_key(rule_.family, range->kvs.front()));
+    }
+    fail(misfit());
   }
 
   // Reads the key, after the outcome of put() was lost.
@@ -205,11 +244,11 @@ class Queue::Attempt {
     look();
   }
 
-  // Reads the attempt's key and the preceding key. The attempt's key may be missing, because the lease can expire
+  // Reads the attempt's key and the preceding keys. The attempt's key may be missing, because the lease can expire
   // during the wait (etcd #11456).
   void look() {
     TxnRequest request;
-    request.success = {{RangeRequest{.key = key_, .keys_only = true}}, {newest(created_ - 1, 1)}};
+    request.success = {{RangeRequest{.key = key_, .keys_only = true}}, {newest(created_ - 1, rule_.depth)}};
     api().txn(request, kRequestTimeout, then([this](const Result<TxnResponse>& response) { on_look(response); }));
   }
 
@@ -220,47 +259,65 @@ class Queue::Attempt {
     }
     const RangeResponse* own = response->range(0);
     const RangeResponse* before = response->range(1);
-    if (own == nullptr || before == nullptr) {
-      return fail({Code::Corrupt, "the server's response does not fit the transaction"});
-    }
+    if (own == nullptr || before == nullptr) return fail(misfit());
     backoff_.reset();
     revision_ = response->header.revision;
     if (own->kvs.empty() || own->kvs.front().create_revision != created_) return repeat(&Attempt::start);
-    on_predecessor(before->kvs.empty() ? nullptr : &before->kvs.front());
+    looked_ = true;
+    judge(own->kvs.front(), before->kvs);
   }
 
-  void on_predecessor(const KeyValue* predecessor) {
-    if (predecessor == nullptr) return hold();
-    if (predecessor->lease == 0) {
-      return fail({Code::Refused, fmt::format("the key {} has no lease, so it blocks {} for ever: delete it",
-                                              predecessor->key, name_)});
-    }
+  void judge(const KeyValue& own, std::span<const KeyValue> ahead) {
+    Result<Verdict> verdict = rule_.judge(own, ahead);
+    if (!verdict) return fail(std::move(verdict).error());
+    if (const auto* granted = std::get_if<Granted>(&*verdict)) return hold(*granted);
+    if (const auto* request = std::get_if<TxnRequest>(&*verdict)) return write(*request);
     if (!patient_) return time_out();
-    wait(predecessor->key);
+    wait(std::get<Blocked>(*std::move(verdict)));
   }
 
-  void wait(const std::string& predecessor) {
+  void write(const TxnRequest& request) {
+    api().txn(request, kRequestTimeout, then([this](const Result<TxnResponse>& response) {
+                if (response) return look();
+                is_transient(response.error()) ? repeat(&Attempt::look) : fail(response.error());
+              }));
+  }
+
+  void wait(Blocked blocked) {
     begin_step();
     Watch::Handlers handlers;
-    handlers.on_batch = [this](const WatchBatch& batch) {
-      const auto is_delete = [](const Event& event) { return event.type == EventType::Delete; };
-      if (std::ranges::any_of(batch.events, is_delete)) planted(Bug::WaiterSkipsQueue) ? hold() : look();
+    handlers.on_batch = [this, wakes = std::move(blocked.wakes)](const WatchBatch& batch) mutable {
+      if (std::ranges::none_of(batch.events, [&](const Event& event) { return wakes(event); })) return;
+      planted(Bug::WaiterSkipsQueue) ? hold({}) : look();
     };
     handlers.on_end = [this](const WatchEnd& end) {
       if (end.error.code == Code::OutOfRange) return look();
       fail(end.error);
     };
-    watch_ = std::make_unique<Watch>(api(), WatchOptions{.key = predecessor, .range_end = {}, .start = revision_ + 1},
-                                     std::move(handlers));
+    watch_ = std::make_unique<Watch>(
+        api(), WatchOptions{.key = blocked.key, .range_end = blocked.range_end, .start = revision_ + 1},
+        std::move(handlers));
   }
 
-  void hold() {
+  void hold(Granted granted) {
     begin_step();
     if (!session().holds(lease_)) return;  // on_lost() follows
     holding_ = true;
     loop().cancel(std::exchange(limit_timer_, 0));
+    if (rule_.announces && looked_) announce();
+    const Revision token = granted.token != 0 ? granted.token : revision_;
     auto done = std::move(done_);
-    done(Place{.ticket = ticket_, .key = key_, .lease = lease_, .create_revision = created_, .granted = revision_});
+    done(Place{.ticket = ticket_, .key = key_, .lease = lease_, .create_revision = created_, .granted = token});
+  }
+
+  // Puts the key again, which wakes the next waiter.
+  void announce() {
+    TxnRequest request;
+    request.compare = {Compare::create_revision(key_, CompareResult::Equal, created_)};
+    request.success = {{PutRequest{.key = key_, .value = value_, .lease = lease_}}};
+    api().txn(request, kRequestTimeout, then([this](const Result<TxnResponse>& response) {
+                if (!response) repeat(&Attempt::announce);
+              }));
   }
 
   // Deletes the key that was created at `created_`. A late copy of this request cannot delete a later key.
@@ -279,13 +336,15 @@ class Queue::Attempt {
 
   Queue& queue_;
   const Ticket ticket_;
-  const std::string name_;
+  const Line line_;
+  QueueRule rule_;
   const std::string value_;
   Function<void(Result<Place>)> done_;  // null once called
   std::vector<Function<void()>> left_;  // called when the key is gone
-  bool active_ = false;                 // the first attempt of the session on the name
+  bool active_ = false;                 // the first attempt of its line
   bool patient_ = true;                 // false: fails instead of waiting for others
   bool unresolved_ = false;             // there may be a key that the attempt does not know
+  bool looked_ = false;                 // the last verdict followed look(), not put()
   bool holding_ = false;
   bool leaving_ = false;
   std::string key_;
@@ -314,20 +373,37 @@ Queue::Queue(Session& session) : session_(session) {
 Queue::~Queue() = default;
 
 Ticket Queue::enter(std::string name, std::string value, Instant limit, Function<void(Result<Place>)> done) {
-  const Ticket ticket = add(std::move(name), std::move(value), std::move(done));
-  Attempt& attempt = *attempts_.at(ticket);
-  attempt.set_limit(limit, lines_.at(attempt.name()).size() == 1);
+  Attempt& attempt = add({name + "/", 0}, first_place(name), std::move(value), std::move(done));
+  const bool first = lines_.at(attempt.line()).size() == 1;
+  if (first) start_later(attempt.ticket());
+  attempt.set_limit(limit, first);
+  return attempt.ticket();
+}
+
+Ticket Queue::enter(QueueRule rule, Instant limit, Function<void(Result<Place>)> done) {
+  // A single try must not fail because of a place that this session has just released.
+  const bool ordered = rule.follows_releases || limit <= session_.api().loop().now();
+  const std::string prefix = rule.family.prefix;
+  Line line = free_line(rule.stem);
+  Attempt& attempt = add(std::move(line), std::move(rule), {}, std::move(done));
+  const Ticket ticket = attempt.ticket();
+  ordered ? after_releases(prefix, guard_.wrap([this, ticket] { start_later(ticket); })) : start_later(ticket);
+  attempt.set_limit(limit, true);
   return ticket;
 }
 
-Ticket Queue::add(std::string name, std::string value, Function<void(Result<Place>)> done) {
-  const Ticket ticket = ++last_ticket_;
-  std::deque<Ticket>& line = lines_[name];
-  line.push_back(ticket);
-  attempts_.emplace(ticket,
-                    std::make_unique<Attempt>(*this, ticket, std::move(name), std::move(value), std::move(done)));
-  if (line.size() == 1) start_later(ticket);
-  return ticket;
+// Slots are used again, so that doubts_ does not grow with the age of the session.
+Queue::Line Queue::free_line(const std::string& stem) const {
+  Line line(stem, 1);
+  for (auto it = lines_.find(line); it != lines_.end() && it->first == line; ++it) ++line.second;
+  return line;
+}
+
+Queue::Attempt& Queue::add(Line line, QueueRule rule, std::string value, Function<void(Result<Place>)> done) {
+  auto attempt = std::make_unique<Attempt>(*this, std::move(line), std::move(rule), std::move(value), std::move(done));
+  const Ticket ticket = attempt->ticket();
+  lines_[attempt->line()].push_back(ticket);
+  return *attempts_.emplace(ticket, std::move(attempt)).first->second;
 }
 
 void Queue::start_later(Ticket ticket) {
@@ -345,10 +421,24 @@ void Queue::leave(Ticket ticket, Function<void()> left) {
   if (left) session_.api().loop().post(std::move(left));
 }
 
+void Queue::after_releases(const std::string& prefix, Function<void()> done) {
+  const auto pending = std::make_shared<std::pair<size_t, Function<void()>>>(1, std::move(done));
+  const auto count_down = [pending] {
+    if (--pending->first == 0) pending->second();
+  };
+  for (auto it = lines_.lower_bound({prefix, 0}); it != lines_.end() && it->first.first.starts_with(prefix); ++it) {
+    Attempt& attempt = *attempts_.at(it->second.front());
+    if (!attempt.leaving()) continue;
+    ++pending->first;
+    attempt.leave(count_down);
+  }
+  session_.api().loop().post(count_down);
+}
+
 void Queue::finish(Ticket ticket) {
   const std::unique_ptr<Attempt> attempt = std::move(attempts_.extract(ticket).mapped());
   for (Function<void()>& left : attempt->take_left()) session_.api().loop().post(std::move(left));
-  const auto line = lines_.find(attempt->name());
+  const auto line = lines_.find(attempt->line());
   const bool was_first = line->second.front() == ticket;
   std::erase(line->second, ticket);
   if (!line->second.empty()) {
@@ -387,7 +477,11 @@ void Queue::stop_sweep(const std::string& key) {
 }
 
 void Queue::sweep(const Attempt& last) {
-  const auto remove_key = [this, name = last.name()] { attempts_.at(add(name, {}, {}))->only_remove(); };
+  const auto remove_key = [this, line = last.line()] {
+    Attempt& cleanup = add(line, {}, {}, {});
+    cleanup.only_remove();
+    if (lines_.at(line).size() == 1) start_later(cleanup.ticket());
+  };
   Watch::Handlers handlers;
   handlers.on_batch = [remove_key](const WatchBatch& batch) {
     if (!batch.events.empty()) remove_key();

@@ -1,15 +1,18 @@
-// Queue: the places of one session in the queues of locks and elections. Implements Mutex and Election.
+// Queue: the places of one session in the queues of locks and elections. Implements Mutex and Election, and with a
+// QueueRule the recipes of client/synchronization/rules.h.
 //
 // The layout is that of etcd's Go package `concurrency`, so that programs in C++ and Go and `etcdctl lock` wait for
 // each other: a place is the key "<name>/<lease id in hexadecimal>" under the session's lease, and the key with the
 // lowest create revision below "<name>/" is the first place.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
 #include <deque>
 #include <map>
 #include <memory>
 #include <string>
+#include <utility>
 
 #include "base/function.h"
 #include "base/guard.h"
@@ -23,6 +26,8 @@
 
 namespace witan::client {
 
+struct QueueRule;
+
 using Ticket = uint64_t;  // identifies an attempt and its place; never 0, and never reused within a session
 
 // The first place of a queue: a lock that is held, or a leadership. Valid as long as the session holds `lease`.
@@ -31,7 +36,7 @@ struct Place {
   std::string key;
   LeaseId lease = 0;
   Revision create_revision = 0;  // of `key`
-  Revision granted = 0;          // revision of the answer that showed that the place is the first one
+  Revision granted = 0;  // revision of the answer that showed that the place is the first one, or Granted::token
 
   // The condition of a fenced transaction. The condition fails permanently once the key is deleted. No other session
   // can get the first place before the deletion.
@@ -60,31 +65,43 @@ class Queue {
   // `limit`. An uncontended attempt takes one request.
   Ticket enter(std::string name, std::string value, Instant limit, Function<void(Result<Place>)> done);
 
+  // As above, but `rule` decides when the attempt gets its place. Each attempt has a key of its own, so the attempts of
+  // one session wait for each other only as the rule says. Also Refused if a key below "<name>/" is foreign to the
+  // rule.
+  Ticket enter(QueueRule rule, Instant limit, Function<void(Result<Place>)> done);
+
   // Cancels an attempt or releases a place. The `done` of the attempt is dropped. The key is deleted in the background,
   // with retries. `left`, if set, runs after the deletion. `left` also runs if the place was already lost or the ticket
   // has ended.
   void leave(Ticket ticket, Function<void()> left = {});
+
+  // Calls `done` after the deletion of the keys below `prefix` that earlier calls of leave() have begun to delete.
+  void after_releases(const std::string& prefix, Function<void()> done);
 
   // Ends all attempts with an error. Called by the session when it closes.
   void close();
 
  private:
   class Attempt;
-  Ticket add(std::string name, std::string value, Function<void(Result<Place>)> done);
+  // Names a key of the session: QueueRule::stem, and a slot. The slot is 0 for locks and elections.
+  using Line = std::pair<std::string, size_t>;
+
+  Line free_line(const std::string& stem) const;
+  Attempt& add(Line line, QueueRule rule, std::string value, Function<void(Result<Place>)> done);
   void start_later(Ticket ticket);
   void finish(Ticket ticket);
   template <class Action>
   void for_each(Action action);
   // Records that the session's key may appear late, because the outcome of its creation is unknown.
   void doubt(const std::string& key);
-  // Deletes the key when it appears after the last attempt on its name.
+  // Deletes the key when it appears after the last attempt of its line.
   void sweep(const Attempt& last);
   void stop_sweep(const std::string& key);
 
   Session& session_;
   std::map<Ticket, std::unique_ptr<Attempt>> attempts_;
-  std::map<std::string, std::deque<Ticket>> lines_;       // by name; the first attempt uses the session's key
-  std::map<std::string, std::unique_ptr<Watch>> doubts_;  // by key; null while there is an attempt on the name
+  std::map<Line, std::deque<Ticket>> lines_;              // the first attempt uses the key
+  std::map<std::string, std::unique_ptr<Watch>> doubts_;  // by key; null while an attempt uses the key
   Ticket last_ticket_ = 0;
   Guard guard_;
 };

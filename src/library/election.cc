@@ -8,6 +8,7 @@
 #include "client/election.h"
 #include "library/holding_state.h"
 #include "library/session_state.h"
+#include "library/synchronization/waiting.h"
 #include "library/watch_state.h"
 
 namespace witan {
@@ -64,6 +65,12 @@ Result<Leadership> Election::campaign(std::string value, const Wait& wait) const
   client::Place place = TRY(session_->enter(name_, std::move(value), wait));
   const Revision token = client::Election::token(place);
   return Leadership(library::HoldingState::make(session_, std::move(place), token));
+}
+
+void Election::campaign(std::string value, const Wait& wait, Callback<Leadership> done) const {
+  library::Awaitable<client::Place> place = library::first_place_wait(name_, std::move(value));
+  library::await(session_, wait, library::to_holding<Leadership>(session_, std::move(place), client::Election::token),
+                 std::move(done));
 }
 
 Result<> Election::run(std::string value, std::stop_token stop, const std::function<void(Leadership&)>& lead) const {

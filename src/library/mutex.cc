@@ -6,6 +6,7 @@
 #include "client/mutex.h"
 #include "library/holding_state.h"
 #include "library/session_state.h"
+#include "library/synchronization/waiting.h"
 
 namespace witan {
 
@@ -15,6 +16,12 @@ Result<Lock> Mutex::lock(const Wait& wait) const {
   client::Place place = TRY(session_->enter(name_, {}, wait));
   const Revision token = client::Mutex::token(place);
   return Lock(library::HoldingState::make(session_, std::move(place), token));
+}
+
+void Mutex::lock(const Wait& wait, Callback<Lock> done) const {
+  library::await(session_, wait,
+                 library::to_holding<Lock>(session_, library::first_place_wait(name_, {}), client::Mutex::token),
+                 std::move(done));
 }
 
 }  // namespace witan
