@@ -16,11 +16,11 @@ using Ahead = std::span<const KeyValue>;
 
 // A rule whose attempts all have the family's prefix. `judge` receives only keys of the family.
 template <class Judge>
-QueueRule rule_of(const KeyFamily& family, std::string obstacle, Judge judge) {
+QueueRule rule_of(const KeyFamily& family, const std::string& obstacle, const Judge& judge) {
   return {.family = family,
           .stem = family.prefix,
           .rivals = family.prefix,
-          .obstacle = std::move(obstacle),
+          .obstacle = obstacle,
           .judge = [family, judge](const KeyValue& own, Ahead ahead) -> Result<Verdict> {
             TRY(check_family(family, own));
             for (const KeyValue& kv : ahead) TRY(check_family(family, kv));
@@ -70,13 +70,13 @@ KeyFamily shared_mutex_family(const std::string& name) {
 }  // namespace
 
 QueueRule exclusive_rule(const std::string& name) {
-  QueueRule rule = rule_of(shared_mutex_family(name), name + " is locked", judge_lock);
+  QueueRule rule = rule_of(shared_mutex_family(name), name + " is locked", &judge_lock);
   rule.stem += "exclusive/";
   return rule;
 }
 
 QueueRule shared_rule(const std::string& name) {
-  QueueRule rule = rule_of(shared_mutex_family(name), name + " is locked or awaited exclusively", judge_lock);
+  QueueRule rule = rule_of(shared_mutex_family(name), name + " is locked or awaited exclusively", &judge_lock);
   rule.stem += "shared/";
   rule.rivals += "exclusive/";
   return rule;

@@ -62,19 +62,21 @@ struct Program {
   Claim& enter(QueueRule rule, Instant limit = Instant::never()) {
     Claim& claim = claims.emplace_back();
     claim.session = &session;
-    claim.ticket = session.queue().enter(std::move(rule), limit, [&claim](Result<Place> got) { claim.result = got; });
+    claim.ticket =
+        session.queue().enter(std::move(rule), limit, [&claim](const Result<Place>& got) { claim.result = got; });
     return claim;
   }
   Passage& await_opening(Instant limit = Instant::never()) {
     Passage& passage = passages.emplace_back();
-    passage.wait = std::make_unique<BarrierWait>(session, kName, limit, [&](Result<> got) { passage.result = got; });
+    passage.wait =
+        std::make_unique<BarrierWait>(session, kName, limit, [&](const Result<>& got) { passage.result = got; });
     return passage;
   }
   // Releases the place after the round, as the library does.
   Passage& leave(const Claim& claim, size_t count, Instant limit = Instant::never()) {
     Passage& passage = passages.emplace_back();
     RoundPlace round{.place = claim.place(), .count = count, .lost = {Code::NotFound, "lost"}};
-    passage.wait = std::make_unique<BarrierWait>(session, kName, std::move(round), limit, [&](Result<> got) {
+    passage.wait = std::make_unique<BarrierWait>(session, kName, std::move(round), limit, [&](const Result<>& got) {
       passage.result = got;
       if (passage.code() != Code::Timeout) claim.release();
     });

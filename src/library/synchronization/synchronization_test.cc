@@ -52,7 +52,7 @@ class Later {
 class SynchronizationLibraryTest : public ::testing::Test {
  protected:
   static void SetUpTestSuite() {
-    ::setenv("WITAN_BIN", WITAN_BUILT_BIN, 0);
+    ::setenv("WITAN_BIN", WITAN_BUILT_BIN, 0);  // NOLINT(concurrency-mt-unsafe): no test runs yet
     server = new testing::Server;
     ASSERT_TRUE(Client(server->endpoint()).put("/ready", "1"));
   }
@@ -106,8 +106,8 @@ TEST_F(SynchronizationLibraryTest, ThreadsOfTwoSessionsNeverExceedThePermits) {
       --inside;
     }
   };
-  std::vector<std::jthread> threads;
-  for (int i = 0; i < 8; ++i) threads.emplace_back(work, i % 2 == 0 ? session : other);
+  std::vector<std::jthread> threads(8);
+  for (size_t i = 0; i < threads.size(); ++i) threads[i] = std::jthread(work, i % 2 == 0 ? session : other);
   threads.clear();
   EXPECT_TRUE(has_keys(0));
 }
@@ -213,6 +213,7 @@ TEST_F(SynchronizationLibraryTest, LargestRoundEntersAndLeaves) {
   std::vector<Later<Round>> entered(kCount);
   for (Later<Round>& each : entered) DoubleBarrier(session, name, kCount).enter(kPatience, each.callback());
   std::vector<Round> rounds;
+  rounds.reserve(kCount);
   for (Later<Round>& each : entered) rounds.push_back(each.get().value());
   EXPECT_EQ(rounds.front().fencing_token(), rounds.back().fencing_token());
   std::vector<Later<void>> left(kCount);

@@ -42,10 +42,10 @@ Awaitable<client::Place> ruled_place_wait(const std::string& name, Result<client
 inline client::Revision ruled_token(const client::Place& place) { return place.granted; }
 
 // Turns the place into a Holding, which `make` creates from its state.
-template <class Held>
+template <class Held, class Make = Held (*)(std::shared_ptr<HoldingState>)>
 Awaitable<Held> to_holding(std::shared_ptr<SessionState> session, Awaitable<client::Place> place,
                            client::Revision (*token)(const client::Place&) = ruled_token,
-                           Function<Held(std::shared_ptr<HoldingState>)> make = &Access::holding<Held>) {
+                           Make make = &Access::holding<Held>) {
   auto begin = [session = std::move(session), enter = std::move(place.begin), token, make = std::move(make)](
                    client::Session& held, Instant limit, Done<Held> done) mutable {
     return enter(held, limit,
