@@ -483,6 +483,15 @@ DeleteRangeResponse FakeEtcd::erase(const DeleteRangeRequest& request) {
 }
 
 bool FakeEtcd::holds(const Compare& compare) const {
+  if (!compare.range_end.empty()) {
+    const RangeResponse all = range({.key = compare.key, .range_end = compare.range_end});
+    Compare single = compare;
+    single.range_end.clear();
+    return all.kvs.empty() ? holds(single) : std::ranges::all_of(all.kvs, [&](const KeyValue& kv) {
+      single.key = kv.key;
+      return holds(single);
+    });
+  }
   const KeyValue* found = find(compare.key);
   const KeyValue kv = found != nullptr ? *found : KeyValue();
   const auto number = [&](int64_t actual) {
