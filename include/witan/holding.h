@@ -1,4 +1,4 @@
-// Holding: what a Lock and a Leadership have in common.
+// Holding: the base of all that a program can hold, such as a Lock or a Leadership.
 #pragma once
 
 #include <chrono>
@@ -16,8 +16,8 @@ namespace library {
 struct HoldingState;
 }
 
-// Something that only one program holds at a time, as long as this object exists and its lease lasts. The destructor
-// releases it without waiting.
+// Something that a program holds, such as a lock, a permit or a task, as long as this object exists and its lease
+// lasts. The destructor releases it without waiting.
 //
 // A program can be paused, or cut off, for longer than its lease lasts. When it continues, another program may be the
 // holder, and the first one does not know it yet. Locks alone therefore prevent double work only mostly. Two things
@@ -30,7 +30,7 @@ class WITAN_API Holding {
   Holding(Holding&&) noexcept;
   Holding& operator=(Holding&&) noexcept;
 
-  // The key that exists in the cluster as long as this is held: "<name>/<id of the lease>".
+  // The key that exists in the cluster as long as this is held. Of a Mutex or Election: "<name>/<id of the lease>".
   const std::string& key() const;
   // Each holder has a higher token than all holders before.
   Revision fencing_token() const;

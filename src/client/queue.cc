@@ -69,7 +69,7 @@ class Queue::Attempt {
   Revision revision() const { return revision_; }
   std::vector<Function<void()>> take_left() { return std::move(left_); }
 
-  // `first`: no other attempt is in the line.
+  // `first`: all other attempts in the line have been released.
   void set_limit(Instant limit, bool first) {
     const Instant now = loop().now();
     patient_ = limit > now;
@@ -374,9 +374,10 @@ Queue::~Queue() = default;
 
 Ticket Queue::enter(std::string name, std::string value, Instant limit, Function<void(Result<Place>)> done) {
   Attempt& attempt = add({name + "/", 0}, first_place(name), std::move(value), std::move(done));
-  const bool first = lines_.at(attempt.line()).size() == 1;
-  if (first) start_later(attempt.ticket());
-  attempt.set_limit(limit, first);
+  const std::deque<Ticket>& line = lines_.at(attempt.line());
+  if (line.size() == 1) start_later(attempt.ticket());
+  const auto is_released = [this](Ticket ticket) { return attempts_.at(ticket)->leaving(); };
+  attempt.set_limit(limit, std::all_of(line.begin(), line.end() - 1, is_released));
   return attempt.ticket();
 }
 

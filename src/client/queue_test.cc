@@ -123,6 +123,12 @@ TEST_F(QueueTest, LimitThatHasPassedMeansOneTry) {
 }
 
 // The time limit for its requests ends together with the try. AddressSanitizer reports a timer that is left.
+TEST_F(QueueTest, SingleTryWaitsForTheReleaseOfItsOwnSession) {
+  ASSERT_TRUE(a_.lock().has_value());
+  a_.mutex.unlock(a_.tickets[0]);
+  EXPECT_TRUE(a_.lock(loop_.now()).has_value());
+}
+
 TEST_F(QueueTest, FailedSingleTryLeavesNoTimer) {
   a_.lock();
   EXPECT_EQ(b_.lock(loop_.now()).error().code, Code::Timeout);
