@@ -19,6 +19,9 @@ from project import ROOT, Failed, say
 EXEMPT = "tools/lint_exempt.txt"
 REQUIREMENTS = ROOT / "tools" / "lint_requirements.txt"
 VENV = ROOT / "build" / "lint"
+UNITS = "build/lint-units"
+# Every EXPECT doubles the paths through a test. A deep analysis spends minutes on one file inside GoogleTest.
+SHALLOW_ANALYSIS = [f"--extra-arg={word}" for word in ("-Xclang", "-analyzer-config", "-Xclang", "mode=shallow")]
 # Copies from a release, which must never change.
 FROZEN = ("tests/released/include/", "tests/released/released_api.cc")
 
@@ -65,19 +68,53 @@ def compile_commands() -> Path:
     return folder
 
 
-def clang_tidy(files: list[str]) -> bool:
-    """Reports findings in `files` only. A header is parsed alone only if no source among `files` includes it."""
+def units_of(files: list[str]) -> list[list[str]]:
+    """Divides `files` into the units that clang-tidy parses. The standard headers cost more than most sources, so the
+    sources of a folder of src/ are one unit, and its tests are another. A header is a unit if no source includes it."""
     text = "".join((ROOT / name).read_text() for name in files if name.endswith(".cc"))
-    units = [name for name in files if f'#include "{name.split("/", 1)[-1]}"' not in text]
-    command = ["env", "GLIBC_TUNABLES=glibc.malloc.hugetlb=1", "clang-tidy-19", f"-p={compile_commands()}", "--quiet"]
+    units: dict[tuple[str, bool], list[str]] = {}
+    for name in files:
+        if name.startswith("src/") and name.endswith(".cc"):
+            units.setdefault((os.path.dirname(name), name.endswith("_test.cc")), []).append(name)
+        elif f'#include "{name.split("/", 1)[-1]}"' not in text:
+            units[name, False] = [name]
+    return sorted(units.values(), key=len, reverse=True)
+
+
+def write_units(units: list[list[str]], built: Path, folder: Path) -> list[Path]:
+    """Returns the file to parse for each unit. Writes the combined sources and all compile commands to `folder`."""
+    commands = {entry["file"]: entry for entry in json.loads((built / "compile_commands.json").read_text())}
+    folder.mkdir(parents=True, exist_ok=True)
+    paths = [ROOT / unit[0] for unit in units]
+    for index, unit in enumerate(units):
+        if len(unit) == 1:
+            continue
+        # The analyser follows the functions of an included source only below a file whose name begins like this.
+        first, path = str(paths[index]), folder / f"UnifiedSource{index}.cc"
+        path.write_text("".join(f'#include "{ROOT / name}"\n' for name in unit))
+        commands[str(path)] = {key: value.replace(first, str(path)) for key, value in commands[first].items()}
+        paths[index] = path
+    (folder / "compile_commands.json").write_text(json.dumps(list(commands.values())))
+    return paths
+
+
+def clang_tidy(files: list[str]) -> bool:
+    """Reports findings in `files` only."""
+    units = units_of(files)
+    paths = write_units(units, compile_commands(), ROOT / UNITS)
+    command = ["env", "GLIBC_TUNABLES=glibc.malloc.hugetlb=1", "clang-tidy-19", f"-p={ROOT / UNITS}", "--quiet"]
     command += ["--header-filter=.*", "--line-filter=" + json.dumps([{"name": name} for name in files])]
     # clang-tidy guesses the flags of a file that the build does not compile. The builds check the warnings.
     folders = (ROOT / "src", ROOT / "include", ROOT / "build/tidy/generated", ROOT / "build/tidy/generated/proto/etcd")
     command += ["--extra-arg=-Wno-error", *(f"--extra-arg=-I{folder}" for folder in folders)]
+
+    def check(unit: list[str], path: Path) -> bool:
+        return passes([*command, *(SHALLOW_ANALYSIS if unit[0].endswith("_test.cc") else ()), path])
+
     failed = 0
     with ThreadPoolExecutor(int(project.JOBS)) as pool:
-        for name, passed in zip(units, pool.map(passes, ([*command, unit] for unit in units)), strict=True):
-            say(f"clang-tidy {name}: {'passed' if passed else 'FAILED'}")
+        for unit, passed in zip(units, pool.map(check, units, paths), strict=True):
+            say(f"clang-tidy {' '.join(unit)}: {'passed' if passed else 'FAILED'}")
             failed += not passed
     return not failed
 

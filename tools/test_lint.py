@@ -1,5 +1,6 @@
 """./dev lint rejects bad samples in new files, and accepts the same samples in exempt files."""
 
+import json
 import shutil
 
 import pytest
@@ -18,7 +19,6 @@ def failed_checks(tmp_path, monkeypatch):
     """failed_checks(files, exempt) lints a project that consists of `files`, with the settings of this project."""
     for name in (".clang-format", ".clang-tidy", "ruff.toml", "mypy.ini"):
         shutil.copy(project.ROOT / name, tmp_path)
-    (tmp_path / "compile_flags.txt").write_text("-xc++\n")
     monkeypatch.setattr(lint, "ROOT", tmp_path)
     monkeypatch.setattr(lint, "compile_commands", lambda: tmp_path)
 
@@ -26,6 +26,9 @@ def failed_checks(tmp_path, monkeypatch):
         for name, text in (files | {lint.EXEMPT: "\n".join(exempt)}).items():
             (tmp_path / name).parent.mkdir(exist_ok=True)
             (tmp_path / name).write_text(text)
+        commands = [{"directory": "/", "file": str(tmp_path / name), "command": f"clang++ -xc++ {tmp_path / name}"}
+                    for name in files]
+        (tmp_path / "compile_commands.json").write_text(json.dumps(commands))
         monkeypatch.setattr(project, "sources", lambda *suffixes: [name for name in files if name.endswith(suffixes)])
         return [check for check, passed in lint.run(paths).items() if not passed]
 
@@ -47,6 +50,14 @@ def test_included_header_is_checked_unless_it_is_exempt(failed_checks):
     files = {"src/a.cc": '#include "a.h"\n', "src/a.h": ZERO_POINTER}
     assert failed_checks(files) == ["clang-tidy"]
     assert failed_checks(files, exempt=["src/a.h"]) == []
+
+
+@pytest.mark.parametrize("suffix", [".cc", "_test.cc"])
+def test_analyser_follows_every_source_of_a_folder(failed_checks, suffix):
+    division = "int divide() {\n  int zero = 0;\n  return 1 / zero;\n}\n"
+    files = {f"src/a{suffix}": "int a;\n", f"src/b{suffix}": division, f"src/c{suffix}": "int c;\n"}
+    assert failed_checks(files) == ["clang-tidy"]
+    assert failed_checks(files, exempt=[f"src/b{suffix}"]) == []
 
 
 def test_exempt_file_must_be_formatted_and_exist(failed_checks):
