@@ -5,6 +5,10 @@
   puts      the processor time of the client, with 100 puts outstanding, compared with Go's client (if there is Go)
   sessions  10,000 sessions take one lock over one connection, first come, first served
   cache     100,000 keys of 64 bytes with values of 256 bytes: the time until the cache is ready, and its memory
+  messaging      calls between two programs, compared with Debian's grpc++
+  tasks          the rate of empty tasks, compared with that of puts, also with 100,000 waiting tasks
+  configuration  the time until a push is active at 1,000 followers
+  registry       the cost of a change and of pick() at 100,000 instances, compared with 1,000
 """
 
 import argparse
@@ -16,12 +20,17 @@ import sys
 import tempfile
 import urllib.request
 
+import _configuration
+import _messaging
+import _registry
 import _servers
+import _tasks
 
 import harness
 import library_package
 
-PARTS = ("latency", "puts", "sessions", "cache")
+RECIPES = {"messaging": _messaging, "tasks": _tasks, "configuration": _configuration, "registry": _registry}
+PARTS = ("latency", "puts", "sessions", "cache", *RECIPES)
 
 
 def arguments():
@@ -105,6 +114,9 @@ def show(found):
     if "cache" in found:
         f = found["cache"]
         print(f"cache of {f['keys']:,.0f} keys: ready in {f['seconds']:.2f} s, {f['megabytes']:.0f} MB more memory")
+    for part, recipe in RECIPES.items():
+        if part in found:
+            recipe.show(found[part])
 
 
 def main():
@@ -114,6 +126,9 @@ def main():
     with tempfile.TemporaryDirectory(prefix="witan-bench-", dir="/var/tmp") as name:
         for part in options.parts.split(","):
             _servers.progress(part)
+            if part in RECIPES:
+                found[part] = RECIPES[part].run(options)
+                continue
             with tempfile.TemporaryDirectory(dir=name) as directory, \
                     harness.Cluster(options.server, 1, directory) as cluster:
                 if part == "latency":

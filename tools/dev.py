@@ -7,6 +7,7 @@ import sys
 
 import accept
 import cluster
+import demo
 import fuzz
 import install
 import lint
@@ -21,6 +22,7 @@ examples:
   ./dev run                       one durable server on 127.0.0.1:2379, data in ./witan-data
   ./dev run --log-level debug     the same, with any flag of `witan serve`
   ./dev cluster 3                 three members on this machine, until Ctrl-C
+  ./dev demo                      an application on three members, whose leaders are killed
   ./dev install ~/witan           the server, the command line, completions and the C++ client library
   ./dev package                   the same as Debian packages, in build/packages
   ./dev test                      all tests that must pass before a commit (15 minutes)
@@ -66,8 +68,8 @@ def tidy_command(options):
 def bench(options, extra):
     script = ROOT / "bench" / f"{options.name}.py"
     if script.exists():
-        load = f"{options.name}_load"  # a program that some scripts need
-        project.build("release", "witan", *([load] if (ROOT / "bench" / f"{load}.cc").exists() else []))
+        loads = sorted(path.stem for path in (ROOT / "bench").glob("*_load.cc"))  # the programs of library.py
+        project.build("release", "witan", *(loads if options.name == "library" else []))
         command = ["/usr/bin/python3", str(script), *extra]
     else:
         if options.name not in benchmarks():
@@ -101,6 +103,7 @@ def parser():
     command("run", run, "build release and run one server; other arguments are passed to `witan serve`", passes_on=True)
     made = command("build", build, "build a preset (default release), then run tidy")
     made.add_argument("preset", nargs="?", default="release", choices=["release", "debug", "planted", "asan", "tsan"])
+    command("demo", demo.command, "run an example application on three members, kill the leaders, check the result")
     made = command("install", install.install, "build release and install the program and the library in a directory")
     made.add_argument("directory", help="such as /usr/local, or ~/witan")
     made = command("package", install.package, "build release and replace the Debian packages in build/packages")
