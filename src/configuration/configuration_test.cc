@@ -207,6 +207,9 @@ TEST_F(ConfigurationTest, TwoPushesAtOnceActivateOneAfterTheOther) {
   EXPECT_EQ(outcome(first), "active");
   EXPECT_EQ(outcome(second), "active");
   EXPECT_EQ(first.end->version.number + second.end->version.number, 3);
+  for (const Pusher* each : {&first, &second}) {
+    EXPECT_GE(each->end->reports.begin()->second.uses.value().number, each->end->version.number);
+  }
   EXPECT_EQ(a.used.back(), first.end->version.number == 2 ? "one" : "two");
 }
 

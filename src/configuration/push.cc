@@ -20,7 +20,7 @@ constexpr size_t kChangesOfSlice = 500;  // about a millisecond
 constexpr Duration kProgressInterval = seconds(1);
 // The time for the other answers after a rejection, so that the result shows who accepts the version.
 constexpr Duration kLastAnswers = seconds(1);
-constexpr Duration kProbeTimeout = milliseconds(500);
+constexpr Duration kProbeDelay = milliseconds(500);
 
 Result<> validate(const PushRequest& request) {
   if (request.bytes.size() > kMaxVersionBytes) {
@@ -46,7 +46,7 @@ Error after_read(Error error) {
 Push::Push(client::Api& api, Keys keys, PushRequest request, Function<void(const Progress&)> on_progress,
            Function<void(PushEnd)> done)
     : api_(api), keys_(std::move(keys)), request_(std::move(request)), on_progress_(std::move(on_progress)),
-      done_(std::move(done)), phase_timer_(api.loop()), progress_timer_(api.loop()), list_timer_(api.loop()),
+      done_(std::move(done)), phase_timer_(api.loop()), progress_timer_(api.loop()), setup_timer_(api.loop()),
       pause_(api.loop()), next_slice_(api.loop(), [this] { apply_changes(); }) {
   pause_.start(Duration::zero(), [this] { start(); });
 }
@@ -66,16 +66,18 @@ void Push::start() {
                }));
 }
 
-// Session repeats a refused grant for ever, so a second grant fetches the reason, such as a full quota.
 void Push::take_lease() {
   session_.emplace(api_, client::SessionOptions{.ttl = request_.ttl});
+  // The session repeats a refused grant for ever, so a second grant fetches the reason, such as a full quota.
+  setup_timer_.start(kProbeDelay, [this] {
+    api_.grant({.ttl = 1}, request_.request_timeout, guard_.wrap([this](const auto& probe) {
+      if (!probe && !may_pass(probe.error()) && lease_ == 0) end(probe.error());
+    }));
+  });
   session_->with_lease(request_.request_timeout, [this](const Result<client::LeaseId>& lease) {
     if (ending_) return;
-    if (!lease) {
-      return api_.grant({.ttl = 1}, kProbeTimeout, guard_.wrap([this, error = lease.error()](const auto& probe) {
-        end(probe || may_pass(probe.error()) ? error : probe.error());
-      }));
-    }
+    if (!lease) return end(lease.error());
+    setup_timer_.cancel();
     lease_ = *lease;
     const auto on_lost = [this](client::LeaseId) { end({Code::Unavailable, "the push has lost its lease"}); };
     session_->listen({.on_lost = on_lost, .on_granted = {}, .on_renewed = {}});
@@ -91,7 +93,7 @@ void Push::list() {
     if (ending_) return;
     const bool first = watch_ == nullptr;
     if (!listing && first) return end(after_read(std::move(listing).error()));
-    if (!listing) return list_timer_.start(api_.pause(backoff_), [this] { list(); });
+    if (!listing) return setup_timer_.start(api_.pause(backoff_), [this] { list(); });
     if (first) {
       phase_timer_.start(request_.patience, [this] { on_timeout(); });
       progress_timer_.start(kProgressInterval, [this] { report_progress(); });
@@ -163,8 +165,7 @@ void Push::step() {
   }
   if (phase_ != Phase::Spreading && open_activations_ > 0 && history_->contains(offer_.id)) enter(Phase::Spreading);
   if (phase_ == Phase::Spreading) {
-    const bool replaced = history_->versions.empty() || history_->versions.front().id != offer_.id;
-    if (replaced || tally_.counts().finished == tally_.size()) finish({});
+    if (!history_->contains(offer_.id) || tally_.counts().finished == tally_.size()) finish({});
   } else if (phase_ == Phase::Waiting) {
     // An offer without a lease is a foreign key, and is replaced.
     if (offer_key_.lease == 0) make_offer(*history_);
@@ -359,7 +360,7 @@ void Push::finish(Result<> outcome) {
   ending_ = true;
   phase_timer_.cancel();
   progress_timer_.cancel();
-  list_timer_.cancel();
+  setup_timer_.cancel();
   watch_.reset();
   // A timer, because the session may be calling, and because cancel() must return before `done` runs.
   pause_.start(Duration::zero(), [this, outcome = std::move(outcome)] {

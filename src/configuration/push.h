@@ -130,7 +130,7 @@ class Push {
 
   env::Timer phase_timer_;
   env::Timer progress_timer_;
-  env::Timer list_timer_;
+  env::Timer setup_timer_;  // until the push has a lease and a view
   env::Timer pause_;
   client::Backoff backoff_;
   env::OncePerTurn next_slice_;

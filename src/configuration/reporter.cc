@@ -1,7 +1,7 @@
 #include "configuration/reporter.h"
 
+#include <optional>
 #include <utility>
-#include <vector>
 
 #include <fmt/format.h>
 
@@ -40,7 +40,7 @@ class Reporter::Writer {
     notify_and_proceed();
   }
   void audit() {
-    if (!busy_ && !closed_ && lease_ != 0) send({});
+    if (!busy_ && !closed_ && lease_ != 0) send(std::nullopt);
   }
   void close() {
     closed_ = true;
@@ -54,8 +54,9 @@ class Reporter::Writer {
     proceed();
   }
   void proceed();
-  void send(std::vector<client::RequestOp> writes);
-  void on_response(const client::TxnResponse& response);
+  // Writes `value`, deletes the key if `value` is empty, or only compares the key if there is no value.
+  void send(std::optional<std::string> value);
+  void on_response(const client::TxnResponse& response, const std::optional<std::string>& value);
   void on_error(const Error& error, bool wrote);
 
   client::Session& session_;
@@ -87,35 +88,42 @@ void Reporter::Writer::proceed() {
     mark.left = true;
     wanted_ = late_creation_ ? encode(mark) : "";
   }
-  if (lease_ == 0 || (stored_.value == wanted_ && !doubt_)) {
+  const bool equal = wanted_.empty() ? stored_.mod_revision == 0 : stored_.value == wanted_ && stored_.lease == lease_;
+  if (lease_ == 0 || (equal && !doubt_)) {
     if (closed_) session_.unlisten(listener_);
-  } else if (wanted_.empty()) {
-    send({{client::DeleteRangeRequest{.key = key()}}});
   } else {
-    send({{client::PutRequest{.key = key(), .value = wanted_, .lease = lease_}}});
+    send(wanted_);
   }
 }
 
-void Reporter::Writer::send(std::vector<client::RequestOp> writes) {
+void Reporter::Writer::send(std::optional<std::string> value) {
   busy_ = true;
-  const bool wrote = !writes.empty();
-  const client::RequestOp read{client::RangeRequest{.key = key()}};
   client::TxnRequest request{
       .compare = {client::Compare::mod_revision(key(), client::CompareResult::Equal, stored_.mod_revision)},
-      .success = std::move(writes),
-      .failure = {read}};
-  request.success.push_back(read);
-  api_.txn(request, kReportTimeout,
-           guard_.wrap([this, lease = lease_, wrote](const Result<client::TxnResponse>& response) {
-             if (lease == lease_) response ? on_response(*response) : on_error(response.error(), wrote);
-           }));
+      .failure = {{client::RangeRequest{.key = key()}}}};
+  if (value == "") {
+    request.success = {{client::DeleteRangeRequest{.key = key()}}};
+  } else if (value) {
+    request.success = {{client::PutRequest{.key = key(), .value = *value, .lease = lease_}}};
+  }
+  auto done = [this, lease = lease_, value = std::move(value)](const Result<client::TxnResponse>& response) {
+    if (lease == lease_) response ? on_response(*response, value) : on_error(response.error(), value.has_value());
+  };
+  api_.txn(request, kReportTimeout, guard_.wrap(std::move(done)));
 }
 
-void Reporter::Writer::on_response(const client::TxnResponse& response) {
-  const client::RangeResponse* read = response.range(response.responses.size() - 1);
-  stored_ = read == nullptr || read->kvs.empty() ? client::KeyValue() : read->kvs.front();
-  if (stored_.lease != lease_) stored_.value = "?";  // equals no report
-  if (stored_.mod_revision == 0) stored_.value.clear();
+void Reporter::Writer::on_response(const client::TxnResponse& response, const std::optional<std::string>& value) {
+  if (!response.succeeded) {
+    const client::RangeResponse* read = response.range(0);
+    stored_ = read == nullptr || read->kvs.empty() ? client::KeyValue() : read->kvs.front();
+  } else if (value == "") {
+    stored_ = {};
+  } else if (value) {
+    stored_.value = *value;
+    stored_.lease = lease_;
+    stored_.mod_revision = response.header.revision;
+    if (stored_.create_revision == 0) stored_.create_revision = stored_.mod_revision;
+  }
   busy_ = doubt_ = false;
   backoff_.reset();
   notify_and_proceed();

@@ -19,7 +19,8 @@ constexpr std::array kCounts = {&Counts::accepting, &Counts::objecting,         
 
 Counts Tally::counts_of(const std::string& id, const Report& report) const {
   const bool objects = report.problem && report.problem->id == version_;
-  const bool finished = objects || (report.uses == version_ && !report.busy);
+  const bool beyond = version_.number > 0 && report.uses && report.uses->number > version_.number;
+  const bool finished = objects || beyond || (report.uses == version_ && !report.busy);
   const bool canary = canaries_.contains(id);
   return {.accepting = !objects && report.accepts == version_,
           .objecting = objects,

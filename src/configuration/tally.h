@@ -18,7 +18,7 @@ class Tally {
   struct Counts {
     size_t accepting = 0;
     size_t objecting = 0;  // have rejected the version, or the version has failed
-    size_t finished = 0;   // have applied the version, or object to it
+    size_t finished = 0;   // have applied the version, object to it, or use a later version
     size_t canaries = 0;
     size_t finished_canaries = 0;
     size_t confirming_canaries = 0;  // are finished, too

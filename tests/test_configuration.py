@@ -1,0 +1,338 @@
+"""`witan config` and examples/pushed_limits.cc as real processes, against Witan and against Debian's etcd."""
+
+import contextlib
+import json
+import os
+import shutil
+import signal
+import stat
+import subprocess
+import time
+
+import pytest
+
+import harness
+import library_package
+
+TIMEOUT_S = 60
+KINDS = ["witan", pytest.param("etcd", marks=pytest.mark.long)]
+REJECT_BAD = "if grep -q bad; then echo 'has a bad word' >&2; exit 1; fi"
+
+
+def wait_until(condition):
+    end = time.monotonic() + TIMEOUT_S
+    while not condition():
+        assert time.monotonic() < end
+        time.sleep(0.02)
+
+
+def content(path):
+    with contextlib.suppress(FileNotFoundError):
+        return path.read_bytes()
+    return None
+
+
+class Config:
+    """The commands for one configuration."""
+
+    def __init__(self, endpoints, name, directory):
+        self.endpoints, self.name, self.directory = endpoints, name, directory
+        self.running = []
+
+    def argv(self, command, *words):
+        return [harness.require_witan(), "config", command, "--endpoints", self.endpoints, self.name, *map(str, words)]
+
+    def run(self, command, *words, stdin=b""):
+        return subprocess.run(self.argv(command, *words), input=stdin, capture_output=True, timeout=TIMEOUT_S)
+
+    def push(self, data, *words):
+        return self.run("push", "-", *words, stdin=data)
+
+    def start(self, argv):
+        self.running.append(harness.RunningProcess(argv, interactive=False))
+        return self.running[-1]
+
+    def begin_push(self, data, *words):
+        path = self.directory / f"push-{len(self.running)}"
+        path.write_bytes(data)
+        return self.start(self.argv("push", path, *words))
+
+    def status(self):
+        return json.loads(self.run("status", "--json").stdout)
+
+    def followers(self):
+        return {each["program"]: each for each in self.status()["followers"]}
+
+    def follow(self, name, *words):
+        """Starts a follower of the file `name`, and waits for its report."""
+        process = self.start(self.argv("follow", self.directory / name, "--id", name, *words))
+        wait_until(lambda: name in self.followers())
+        return process
+
+    def file(self, name):
+        return content(self.directory / name)
+
+    def canary(self, names):
+        """Waits until one of the files has the bytes `new`, and returns its name."""
+        wait_until(lambda: b"new" in map(self.file, names))
+        (name,) = (name for name in names if self.file(name) == b"new")
+        return name
+
+    def close(self):
+        for process in self.running:
+            process.close()
+
+
+@pytest.fixture(scope="module", params=KINDS)
+def cluster(request, tmp_path_factory):
+    directory = tmp_path_factory.mktemp("configuration")
+    with harness.Cluster(request.param, 1, directory) as started:
+        yield started
+    shutil.rmtree(directory)
+
+
+@pytest.fixture
+def make_config(tmp_path):
+    with contextlib.ExitStack() as stack:
+        yield lambda cluster, name: stack.enter_context(contextlib.closing(Config(cluster.endpoints, name, tmp_path)))
+
+
+@pytest.fixture
+def config(cluster, make_config, request):
+    return make_config(cluster, f"/config/{request.node.originalname}")
+
+
+def test_push_shows_who_accepted_and_fails_on_a_rejection(config):
+    config.follow("easy")
+    config.follow("strict", "--check", REJECT_BAD)
+    done = config.push(b"good")
+    assert (done.returncode, done.stdout.split()) == (0, b"FOLLOWER ANSWER easy accepted strict accepted".split()
+                                                      + b"version 1 is active".split())
+    assert config.file("easy") == config.file("strict") == b"good"
+    done = config.push(b"bad")
+    assert done.returncode == 1
+    assert b"rejected: check: exit code 1: has a bad word" in done.stdout
+    assert b"cannot push: strict rejects version 2" in done.stderr
+    assert config.file("easy") == config.file("strict") == b"good"
+    assert config.status()["active"]["version"] == 1
+    assert b"rejects 2: check: exit code 1: has a bad word" in config.run("status").stdout
+    pushed = json.loads(config.push(b"better", "--json").stdout)
+    assert pushed["activated"]
+    assert [each["version"] for each in pushed["followers"]] == [3, 3]
+
+
+def test_bytes_arrive_unchanged(config):
+    config.follow("file", "--check", f"cat > {config.directory}/checked")
+    for data in (b"\xef\xbb\xbfa=1\r\nb=2\r", b"", bytes(range(256)) * 4096):
+        (config.directory / "source").write_bytes(data)
+        assert config.run("push", config.directory / "source").returncode == 0
+        assert config.file("file") == config.file("checked") == config.run("get").stdout == data
+
+
+def test_wrong_input_fails_at_once(config):
+    done = config.push(b"x" * (2**20 + 1))
+    assert (done.returncode, b"larger than 1 MiB" in done.stderr) == (1, True)
+    assert b"No such file" in config.run("push", config.directory / "none").stderr
+    assert b"No such file" in config.run("follow", config.directory / "no" / "file").stderr
+    assert b"not a regular file" in config.run("follow", config.directory).stderr
+    assert config.push(b"x", "--canary", 0).returncode == config.push(b"x", "--canary-time", "1s").returncode == 2
+    assert [config.run(command).returncode for command in ("status", "history", "get", "rollback")] == [4] * 4
+
+
+def test_newcomer_uses_the_newest_version_that_it_accepts(config):
+    for data in (b"good", b"bad"):
+        assert config.push(data).returncode == 0
+    config.follow("strict", "--check", REJECT_BAD)
+    wait_until(lambda: config.followers()["strict"]["version"] == 1 and config.file("strict") == b"good")
+    assert config.followers()["strict"]["rejected"] == 2
+    assert config.run("status").returncode == 3
+
+
+def test_history_is_bounded_and_rollback_restores_the_bytes(config):
+    for number in range(1, 19):
+        assert config.push(b"%d" % number, "--note", f"note {number}").returncode == 0
+    config.follow("file")
+    assert config.run("rollback").returncode == 0
+    assert config.file("file") == b"17"
+    assert config.run("rollback", 3).returncode == 4
+    assert config.run("rollback", 5).returncode == 0
+    assert config.file("file") == b"5"
+    history = [json.loads(line) for line in config.run("history", "--json").stdout.splitlines()]
+    assert [each["version"] for each in history] == list(range(20, 4, -1))
+    assert (history[0]["restores"], history[2]["note"]) == (5, "note 18")
+    assert b"rollback to 17" in config.run("history").stdout
+    keys = harness.etcdctl(config.endpoints, "get", "--prefix", "--keys-only", config.name + "/versions/").out
+    assert len(keys.split()) == 16
+
+
+def test_reload_runs_once_for_each_change_and_its_failure_is_shown(config):
+    log = config.directory / "log"
+    words = ["--reload", f'echo $WITAN_CONFIG_VERSION >> {log}; ! grep -q bad "$WITAN_CONFIG_FILE"']
+    first = config.follow("file", *words)
+    assert [config.push(data).returncode for data in (b"a", b"a", b"b")] == [0, 0, 0]
+    assert first.interrupt() == 0
+    wait_until(lambda: not config.followers())
+    config.follow("file", *words)
+    done = config.push(b"bad")
+    assert (done.returncode, b"failed: reload: exit code 1" in done.stdout) == (3, True)
+    assert config.run("rollback").returncode == 0
+    assert log.read_text().split() == ["1", "3", "4", "5"]
+
+
+def test_file_is_replaced_atomically_keeps_its_mode_and_link_and_is_repaired(config):
+    target = config.directory / "target"
+    target.write_bytes(b"before")
+    target.chmod(0o640)
+    (config.directory / "link").symlink_to(target)
+    config.follow("link")
+    with target.open("rb") as reader:
+        assert config.push(b"after").returncode == 0
+        assert reader.read() == b"before"
+    assert (content(target), stat.S_IMODE(target.stat().st_mode)) == (b"after", 0o640)
+    target.write_bytes(b"edited")
+    wait_until(lambda: content(target) == b"after")
+    assert (config.directory / "link").is_symlink()
+    (config.directory / "link").unlink()
+    wait_until(lambda: config.file("link") == b"after")
+    assert sorted(os.listdir(config.directory)) == ["link", "target"]
+
+
+def test_hanging_check_rejects_only_its_version(config):
+    config.follow("file", "--check", "if grep -q hang; then sleep 600; fi", "--limit", "2s")
+    assert b"no end within 2s" in config.push(b"hang").stderr
+    assert config.push(b"fine").returncode == 0
+
+
+def test_canary_goes_first_and_returns_if_its_reload_fails(config):
+    log = config.directory / "log"
+    for name in "abc":
+        config.follow(name, "--reload", f'cat "$WITAN_CONFIG_FILE" >> {log}; ! grep -q bad "$WITAN_CONFIG_FILE"')
+    assert config.push(b"old ").returncode == 0
+    done = config.push(b"bad ", "--canary", 10)
+    assert (done.returncode, b"has failed with version 2: reload" in done.stderr) == (1, True)
+    wait_until(lambda: log.read_text().split() == ["old"] * 3 + ["bad", "old"])
+    done = config.push(b"new", "--canary", 34, "--canary-time", "100ms")
+    assert (done.returncode, done.stdout.count(b"accepted (canary)")) == (0, 2)
+    assert [config.file(name) for name in "abc"] == [b"new"] * 3
+
+
+@pytest.mark.parametrize("ending", [signal.SIGINT, signal.SIGKILL])
+def test_push_whose_process_ends_is_abandoned(config, ending):
+    config.name += ending.name
+    config.follow("file")
+    assert config.push(b"old").returncode == 0
+    push = config.begin_push(b"new", "--canary", 100, "--canary-time", "1h", "--ttl", "3s")
+    config.canary(["file"])
+    assert config.status()["canary"]
+    assert b"another push" in config.push(b"other", "--wait", "10ms").stderr
+    push.process.send_signal(ending)
+    assert push.wait() == (130 if ending == signal.SIGINT else -ending)
+    wait_until(lambda: config.file("file") == b"old")
+    assert config.push(b"next").returncode == 0
+
+
+def test_canary_that_is_stopped_restores_its_file_and_fails_the_push(config):
+    followers = {name: config.follow(name) for name in "ab"}
+    assert config.push(b"old").returncode == 0
+    push = config.begin_push(b"new", "--canary", 50, "--canary-time", "1h")
+    assert followers[config.canary("ab")].interrupt() == 0
+    assert config.file("a") == config.file("b") == b"old"
+    assert push.wait() == 1
+
+
+def test_silent_follower_blocks_pushes_only_while_its_lease_lasts(config):
+    paused = config.follow("file", "--ttl", "4s")
+    paused.process.send_signal(signal.SIGSTOP)
+    done = config.push(b"one", "--wait", "300ms")
+    assert (done.returncode, b"no answer" in done.stdout, b"from file" in done.stderr) == (1, True, True)
+    done = config.push(b"two")
+    assert (done.returncode, b"0 of 1 followers have accepted" in done.stderr) == (0, True)
+    paused.process.send_signal(signal.SIGCONT)
+    wait_until(lambda: config.file("file") == b"two" and "file" in config.followers())
+
+
+def test_pushes_at_once_all_succeed_in_turn(config):
+    config.follow("file")
+    pushes = [config.begin_push(b"%d" % number) for number in range(5)]
+    assert [push.wait(TIMEOUT_S) for push in pushes] == [0] * 5
+    assert {config.run("get", version).stdout for version in range(1, 6)} == {b"%d" % number for number in range(5)}
+    assert config.file("file") == config.run("get", 5).stdout
+
+
+def test_foreign_keys_are_shown_and_harm_nothing(config):
+    config.follow("file")
+    for key in ("state/offer", "state/reports/x", "state/other", "versions/x", "readme"):
+        assert harness.etcdctl(config.endpoints, "put", f"{config.name}/{key}", "junk").code == 0
+    assert (config.run("status").returncode, len(config.status()["unreadable"])) == (3, 3)
+    assert config.push(b"one").returncode == 0
+    harness.etcdctl(config.endpoints, "put", f"{config.name}/state/history", "junk")
+    assert b"delete the key to begin a new history" in config.push(b"two").stderr
+    assert config.file("file") == b"one"
+    harness.etcdctl(config.endpoints, "del", "--prefix", f"{config.name}/")
+    assert config.push(b"three").returncode == 0
+    wait_until(lambda: config.file("file") == b"three")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("kind", ["witan", "etcd"])
+def test_full_quota_fails_the_push_and_followers_still_start(make_cluster, make_config, kind):
+    config = make_config(make_cluster(1, kind=kind, quota_bytes=8 << 20), "/full")
+    pushes = (config.push(bytes([number]) * 2**20) for number in range(50))
+    failed = next(done for done in pushes if done.returncode != 0)
+    assert b"space exceeded" in failed.stderr
+    assert b"space exceeded" in config.push(b"x" * 2**20, "--timeout", "1s").stderr
+    config.start(config.argv("follow", config.directory / "file"))
+    active = config.run("get").stdout
+    assert len(active) == 2**20
+    wait_until(lambda: config.file("file") == active)
+
+
+@pytest.mark.long
+def test_follower_returns_to_the_version_of_a_backup(make_cluster, make_config, tmp_path):
+    cluster = make_cluster(1, kind="witan")
+    config, server = make_config(cluster, "/restored"), cluster[0]
+    assert config.push(b"saved").returncode == 0
+    assert harness.etcdctl(server.endpoint, "snapshot", "save", str(tmp_path / "backup")).code == 0
+    config.follow("file", "--ttl", "3s")
+    assert config.push(b"lost").returncode == 0
+    server.kill()
+    shutil.rmtree(server.data_dir)
+    library_package.run(harness.require_witan(), "restore", tmp_path / "backup", "--data-dir", server.data_dir, "--name",
+                        server.name, "--initial-cluster", server.initial_cluster, "--initial-cluster-token", "t1")
+    cluster.start()
+    wait_until(lambda: config.file("file") == b"saved" and "file" in config.followers())
+    assert config.push(b"another second version").returncode == 0
+    assert config.file("file") == b"another second version"
+
+
+@pytest.fixture(scope="module")
+def example(tmp_path_factory):
+    directory = tmp_path_factory.mktemp("pushed-limits")
+    library_package.install(directory / "prefix")
+    source = harness.REPOSITORY / "examples" / "pushed_limits.cc"
+    library_package.compile_program(directory / "prefix", source, directory / "pushed_limits")
+    return directory / "pushed_limits"
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("kind", ["witan", "etcd"])
+def test_example_rejects_a_mistake_and_starts_without_servers(example, make_cluster, make_config, tmp_path, kind):
+    cluster = make_cluster(1, kind=kind)
+    config = make_config(cluster, "/config/limits")
+    argv = [example, cluster.endpoints, tmp_path / "cache"]
+    first = config.start(argv)
+    assert first.line() == "version 0: 10 jobs per second"
+    wait_until(config.followers)
+    assert b"expected jobs-per-second and a number" in config.push(b"jobs-per-second many").stderr
+    assert config.push(b"jobs-per-second 20\n").returncode == 0
+    assert first.line() == "version 2: 20 jobs per second"
+    assert first.interrupt() == 0
+    assert not config.followers()
+    cluster[0].kill()
+    done = config.push(b"jobs-per-second 25", "--timeout", "300ms")
+    assert (done.returncode, b"Is a server" in done.stderr) == (1, True)
+    second = config.start(argv)
+    assert second.line() == "version 2: 20 jobs per second"
+    cluster.start()
+    assert config.push(b"jobs-per-second 30").returncode == 0
+    assert second.line(TIMEOUT_S) == "version 3: 30 jobs per second"
