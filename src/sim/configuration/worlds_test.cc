@@ -1,0 +1,22 @@
+// Worlds with pushes and followers, of fixed seeds.
+#include <gtest/gtest.h>
+
+#include <cstdint>
+
+#include "sim/plan.h"
+#include "sim/world.h"
+
+namespace witan::sim::configuration_test {
+
+// In these worlds a follower joins between the last answer to an offer and the activation.
+TEST(Configuration, AFollowerThatJoinsJustBeforeTheActivationIsAsked) {
+  uint64_t activated = 0;
+  for (const uint64_t seed : {1, 2}) {
+    Verdict verdict = World(draw_recipe_plan(seed, Recipe::Configuration)).run();
+    for (const verify::Violation& violation : verdict.violations) ADD_FAILURE() << verify::describe(violation);
+    activated += verdict.counts["pushes: activated"];
+  }
+  EXPECT_GT(activated, 0u);
+}
+
+}  // namespace witan::sim::configuration_test
