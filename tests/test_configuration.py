@@ -297,8 +297,8 @@ def test_follower_returns_to_the_version_of_a_backup(make_cluster, make_config, 
     assert config.push(b"lost").returncode == 0
     server.kill()
     shutil.rmtree(server.data_dir)
-    library_package.run(harness.require_witan(), "restore", tmp_path / "backup", "--data-dir", server.data_dir, "--name",
-                        server.name, "--initial-cluster", server.initial_cluster, "--initial-cluster-token", "t1")
+    library_package.run(harness.require_witan(), "restore", tmp_path / "backup", "--data-dir", server.data_dir,
+                        "--name", server.name, "--initial-cluster", server.initial_cluster)
     cluster.start()
     wait_until(lambda: config.file("file") == b"saved" and "file" in config.followers())
     assert config.push(b"another second version").returncode == 0

@@ -86,7 +86,8 @@ class Config : public ConfigBase {
   // Rejects a version by an error or an exception; the pusher sees the message. The parser also gets versions that are
   // never activated, so it should have no effects. It runs on a thread of its own, except for the cache file and the
   // fallback, which the constructor parses. Calls overlap only after a call has exceeded ConfigOptions::parse_timeout.
-  // The destructor does not wait for a running call, so the parser must own what it uses.
+  // The destructor does not wait for a running call, so the parser must own what it uses. Later callbacks of the
+  // client, and so the exit of the process, wait for that call for a second at most.
   using Parser = std::function<Result<T>(std::string_view bytes)>;
   // Called with the first version, and after each change of current(). A slow callback skips outdated versions.
   using OnChange = std::function<void(std::shared_ptr<const T> value, int64_t version)>;

@@ -39,7 +39,10 @@ struct Program {
     handlers.use = [this](const Version& version, bool) {
       if (used.empty() || used.back() != version.bytes.view()) used.emplace_back(version.bytes.view());
     };
-    handlers.on_readiness = [this](const std::string& text) { missing = text; };
+    handlers.on_readiness = [this](const std::string& text) {
+      missing = text;
+      ++steps;
+    };
     follower.emplace(session, kKeys, FollowerOptions{.name = name, .token = token}, std::move(handlers));
   }
 
@@ -48,6 +51,7 @@ struct Program {
   Texts parsed;
   Texts used;
   std::string missing;
+  size_t steps = 0;
   std::vector<Function<void(Result<Parsed>)>> hanging;
   std::optional<Follower> follower;
 };
@@ -318,13 +322,15 @@ TEST_F(ConfigurationTest, FollowerReturnsToTheVersionOfARestoredCluster) {
 }
 
 TEST_F(ConfigurationTest, PushCostsEachFollowerOneParseAndTwoWrites) {
-  constexpr size_t kFollowers = 20;
+  constexpr size_t kFollowers = 40;
   for (size_t i = 0; i < kFollowers; ++i) follow("A");
+  for (Program& program : programs_) program.steps = 0;
   const client::Revision before = etcd_.revision();
   EXPECT_EQ(push("one"), "active");
   EXPECT_EQ(static_cast<size_t>(etcd_.revision() - before), 2 * kFollowers + 2);
   for (const Program& program : programs_) EXPECT_EQ(program.parsed.size(), 1u);
-  EXPECT_GT(kKeys.reports(), kKeys.offer() + '\0');  // the end of the range that followers watch
+  // A follower that watched the reports would take a step for each of them.
+  for (const Program& program : programs_) EXPECT_LT(program.steps, kFollowers / 3);
 }
 
 }  // namespace witan::configuration::protocol_test

@@ -45,9 +45,9 @@ const ConfigValue& config_value_in(const configuration::Parsed& parsed) {
   return *static_cast<const ConfigValue*>(parsed.get());
 }
 
-Result<configuration::Parsed> run_config_parser(Engine& engine, const ConfigParser& parser, std::string_view bytes) {
+Result<ConfigValue> run_config_parser(const ConfigParser& parser, std::string_view bytes) {
   try {
-    return configuration::Parsed(engine.adopt(TRY(parser(bytes))));
+    return parser(bytes);
   } catch (const std::exception& thrown) {
     return fail(Code::Invalid, fmt::format("the parser has thrown: {}", thrown.what()));
   } catch (...) {
@@ -55,18 +55,8 @@ Result<configuration::Parsed> run_config_parser(Engine& engine, const ConfigPars
   }
 }
 
-// The thread is detached, because a parser may never return. A program without changes needs no thread.
-Result<> run_on_config_thread(Task work) {
-  const SignalsBlocked blocked;
-  try {
-    std::thread([work = std::move(work)]() mutable {
-      os::name_this_thread("witan-config");
-      work();
-    }).detach();
-    return {};
-  } catch (const std::system_error& error) {
-    return fail(Code::Exhausted, fmt::format("the program cannot start a thread: {}", error.what()));
-  }
+Result<configuration::Parsed> adopt_config_value(Engine& engine, Result<ConfigValue> value) {
+  return configuration::Parsed(engine.adopt(TRY(std::move(value))));
 }
 
 std::string default_program_name() {
@@ -83,6 +73,42 @@ std::string absolute_cache_path(const std::string& path) {
 }
 
 }  // namespace
+
+// The threads that parse and write for one follower. A follower without changes has no thread. The threads are
+// detached, because a parser may never return.
+class ConfigThreads {
+ public:
+  Result<> start(Task work) const {
+    const SignalsBlocked blocked;
+    const std::lock_guard lock(state_->mutex);
+    try {
+      std::thread([state = state_, work = std::move(work)]() mutable {
+        os::name_this_thread("witan-config");
+        std::exchange(work, nullptr)();
+        const std::lock_guard at_end(state->mutex);
+        --state->running;
+        state->ended.notify_all();
+      }).detach();
+    } catch (const std::system_error& error) {
+      return fail(Code::Exhausted, fmt::format("the program cannot start a thread: {}", error.what()));
+    }
+    ++state_->running;
+    return {};
+  }
+  void wait_for_end(Duration limit) const {
+    std::unique_lock lock(state_->mutex);
+    state_->ended.wait_for(lock, limit, [this] { return state_->running == 0; });
+  }
+
+ private:
+  struct State {
+    std::mutex mutex;
+    std::condition_variable ended;
+    size_t running = 0;
+  };
+
+  std::shared_ptr<State> state_ = std::make_shared<State>();  // shared by the copies of this object
+};
 
 struct ConfigInUse {
   configuration::Parsed parsed;  // null: no version
@@ -144,7 +170,7 @@ class ConfigState {
  public:
   ConfigState(std::shared_ptr<SessionState> session, std::string_view name, ConfigParser parser, ConfigOptions options,
               ConfigCallback on_change);
-  ~ConfigState() { *cancelled_ = true; }
+  ~ConfigState();
   ConfigState(const ConfigState&) = delete;
   ConfigState& operator=(const ConfigState&) = delete;
 
@@ -170,6 +196,7 @@ class ConfigState {
   const std::string cache_file_;
   const std::shared_ptr<LatestConfig> latest_ = std::make_shared<LatestConfig>();
   const Cancelled cancelled_ = std::make_shared<std::atomic<bool>>(false);
+  const ConfigThreads threads_;
   std::optional<OnLoop<configuration::Follower>> follower_;
 };
 
@@ -190,12 +217,19 @@ ConfigState::ConfigState(std::shared_ptr<SessionState> session, std::string_view
   });
 }
 
+// The exit of the process waits for the callbacks of destroyed clients. This callback extends that wait to a running
+// parser, which may use globals, and to the cache file.
+ConfigState::~ConfigState() {
+  *cancelled_ = true;
+  if (follower_ && !engine().forked()) engine().call_back([threads = threads_] { threads.wait_for_end(seconds(1)); });
+}
+
 Result<configuration::Version> ConfigState::read_cache_file() const {
   constexpr size_t kMaxFileMiB = 2;  // a version and its header
   TRY(check_replaceable(cache_file_));
   const std::string file = TRY(os::read_whole_file(cache_file_, kMaxFileMiB));
   const configuration::CachedVersion cached = TRY(configuration::decode_cache_file(*keys_, file));
-  configuration::Parsed parsed = TRY(run_config_parser(engine(), *parser_, cached.bytes));
+  configuration::Parsed parsed = TRY(adopt_config_value(engine(), run_config_parser(*parser_, cached.bytes)));
   return configuration::Version{cached.id, Blob(cached.bytes), std::move(parsed)};
 }
 
@@ -204,7 +238,7 @@ Result<configuration::FollowerOptions> ConfigState::follower_options(ConfigOptio
                                      .token = os::random_seed(),
                                      .parse_timeout = Wait(options.parse_timeout).limit()};
   if (options.fallback) {
-    Result<configuration::Parsed> parsed = run_config_parser(engine(), *parser_, *options.fallback);
+    Result<configuration::Parsed> parsed = adopt_config_value(engine(), run_config_parser(*parser_, *options.fallback));
     if (!parsed) return fail(Code::Invalid, "the parser rejects the fallback: " + parsed.error().message);
     out.initial = {{}, Blob(*options.fallback), *std::move(parsed)};
   }
@@ -217,22 +251,25 @@ Result<configuration::FollowerOptions> ConfigState::follower_options(ConfigOptio
   return out;
 }
 
-// The threads share the engine, because they may outlive all handles.
+// The threads may outlive the engine, and must not delay its end.
 configuration::Follower::Handlers ConfigState::handlers(ConfigCallback on_change) const {
-  const std::shared_ptr<Engine>& shared = session_->shared_engine();
+  const std::weak_ptr<Engine> weak = session_->shared_engine();
   configuration::Follower::Handlers out;
   out.use = [latest = latest_](const configuration::Version& version, bool canary) { latest->set(version, canary); };
   out.on_readiness = [latest = latest_](const std::string& missing) { latest->set_missing(missing); };
-  out.parse = [shared, parser = parser_, cancelled = cancelled_](const Blob& bytes, Done<configuration::Parsed> done) {
-    return run_on_config_thread([shared, parser, cancelled, bytes, done = std::move(done)]() mutable {
+  out.parse = [weak, threads = threads_, parser = parser_, cancelled = cancelled_](const Blob& bytes,
+                                                                                   Done<configuration::Parsed> done) {
+    return threads.start([weak, parser, cancelled, bytes, done = std::move(done)]() mutable {
       if (*cancelled) return;
-      shared->post([done = std::move(done), parsed = run_config_parser(*shared, *parser, bytes)](client::Api&) mutable {
-        done(std::move(parsed));
-      });
+      Result<ConfigValue> value = run_config_parser(*parser, bytes);
+      const std::shared_ptr<Engine> owner = weak.lock();
+      if (owner == nullptr) return;
+      owner->post([done = std::move(done), parsed = adopt_config_value(*owner, std::move(value))](
+                      client::Api&) mutable { done(std::move(parsed)); });
     });
   };
   if (on_change) {
-    out.announce = [&owner = *shared, callback = shared->adopt(std::move(on_change)), cancelled = cancelled_](
+    out.announce = [&owner = engine(), callback = engine().adopt(std::move(on_change)), cancelled = cancelled_](
                        const configuration::Version& version, Task done) {
       owner.call_back([&owner, callback, cancelled, version, done = std::move(done)]() mutable {
         if (*cancelled) return;
@@ -242,11 +279,12 @@ configuration::Follower::Handlers ConfigState::handlers(ConfigCallback on_change
     };
   }
   if (cache_file_.empty()) return out;
-  out.store = [shared, keys = *keys_, path = cache_file_](const configuration::Version& version, Done<void> done) {
-    const auto answer = [shared, done = std::make_shared<Done<void>>(std::move(done))](const Result<>& written) {
-      shared->post([done, written](client::Api&) { (*done)(written); });
+  out.store = [weak, threads = threads_, keys = *keys_, path = cache_file_](const configuration::Version& version,
+                                                                            Done<void> done) {
+    const auto answer = [weak, done = std::make_shared<Done<void>>(std::move(done))](const Result<>& written) {
+      if (const auto owner = weak.lock()) owner->post([done, written](client::Api&) { (*done)(written); });
     };
-    const Result<> started = run_on_config_thread([answer, keys, path, id = version.id, bytes = version.bytes] {
+    const Result<> started = threads.start([answer, keys, path, id = version.id, bytes = version.bytes] {
       answer(replace_file(path, configuration::encode_cache_file(keys, {id, bytes}), S_IRUSR | S_IWUSR));
     });
     if (!started) answer(started);

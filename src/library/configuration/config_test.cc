@@ -163,6 +163,24 @@ TEST_F(LibraryConfigTest, CallbackFormsDeliverTheResults) {
   EXPECT_EQ(oldest.author + " " + oldest.note, "me first");
 }
 
+TEST_F(LibraryConfigTest, DestroyedConfigWithAHangingParserBlocksNoPushAndNoCallback) {
+  ASSERT_TRUE(admin.push("1"));
+  const auto entered = std::make_shared<std::promise<void>>();
+  std::promise<void> release;
+  std::optional<Config<int>> config;
+  config.emplace(client, "/c", [entered, released = release.get_future().share()](std::string_view bytes) {
+    entered->set_value();
+    released.wait();
+    return parse_number(bytes);
+  });
+  entered->get_future().wait();
+  config.reset();
+  std::promise<PushResult> pushed;
+  admin.push("2", {}, [&](PushResult result) { pushed.set_value(std::move(result)); });
+  EXPECT_TRUE(pushed.get_future().get());
+  release.set_value();
+}
+
 TEST_F(LibraryConfigTest, ForkedChildKeepsItsVersion) {
   ASSERT_TRUE(admin.push("4"));
   std::optional<Config<int>> config(std::in_place, client, "/c", parse_number);
