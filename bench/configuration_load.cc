@@ -46,8 +46,10 @@ int measure(const std::string& endpoint, size_t follower_count, size_t client_co
   };
   const auto parse = [](std::string_view bytes) -> Result<std::string> { return std::string(bytes); };
   std::vector<Client> clients;
+  clients.reserve(client_count);
   for (size_t i = 0; i < client_count; ++i) clients.emplace_back(endpoint, ClientOptions{.timeout = kPatience});
   std::vector<Config<std::string>> followers;
+  followers.reserve(follower_count);
   for (size_t i = 0; i < follower_count; ++i) {
     followers.emplace_back(clients[i % client_count], "/bench/config", parse, ConfigOptions{.fallback = ""}, on_change);
   }

@@ -280,7 +280,8 @@ def test_full_quota_fails_the_push_and_followers_still_start(make_cluster, make_
     pushes = (config.push(bytes([number]) * 2**20) for number in range(50))
     failed = next(done for done in pushes if done.returncode != 0)
     assert b"space exceeded" in failed.stderr
-    assert b"space exceeded" in config.push(b"x" * 2**20, "--timeout", "1s").stderr
+    if kind == "etcd":  # its alarm stays, and also refuses the lease of the next push
+        assert b"space exceeded" in config.push(b"x").stderr
     config.start(config.argv("follow", config.directory / "file"))
     active = config.run("get").stdout
     assert len(active) == 2**20
@@ -298,7 +299,8 @@ def test_follower_returns_to_the_version_of_a_backup(make_cluster, make_config, 
     server.kill()
     shutil.rmtree(server.data_dir)
     library_package.run(harness.require_witan(), "restore", tmp_path / "backup", "--data-dir", server.data_dir,
-                        "--name", server.name, "--initial-cluster", server.initial_cluster)
+                        "--name", server.name, "--initial-cluster", server.initial_cluster,
+                        "--initial-cluster-token", server.options.token)
     cluster.start()
     wait_until(lambda: config.file("file") == b"saved" and "file" in config.followers())
     assert config.push(b"another second version").returncode == 0

@@ -11,7 +11,7 @@ namespace {
 
 constexpr Parameter kConfigName{.name = "NAME",
                                 .kind = Parameter::Kind::Name,
-                                .help = "The configuration, such as /config/limits",
+                                .help = "the configuration, such as /config/limits",
                                 .required = true};
 
 Parameter config_version_parameter(std::string_view help) {
@@ -26,35 +26,35 @@ Parameter config_duration_flag(std::string_view name, std::string_view help, int
 std::vector<Parameter> config_push_parameters(const Parameter& source) {
   return {kConfigName,
           source,
-          {.name = "--note", .help = "A note for the history", .value = "TEXT"},
+          {.name = "--note", .help = "a note for the history", .value = "TEXT"},
           {.name = "--canary",
            .kind = Parameter::Kind::Number,
-           .help = "Try the version on this share of the followers first",
+           .help = "try the version on this share of the followers first",
            .value = "PERCENT",
            .least = 1,
            .most = 100},
-          config_duration_flag("--canary-time", "How long the canaries must work (default 10s)", 0),
-          config_duration_flag("--wait", "How long to wait for followers and for another push (default 30s)", 1),
-          config_duration_flag("--ttl", "The push is abandoned this long after its process died (default 10s)", 1000)};
+          config_duration_flag("--canary-time", "how long the canaries must work (default 10s)", 0),
+          config_duration_flag("--wait", "how long to wait for followers and for another push (default 30s)", 1),
+          config_duration_flag("--ttl", "the push is abandoned this long after its process died (default 10s)", 1000)};
 }
 
 std::vector<Parameter> config_follow_parameters() {
   return {kConfigName,
-          {.name = "FILE", .kind = Parameter::Kind::Name, .help = "The file to keep current", .required = true},
+          {.name = "FILE", .kind = Parameter::Kind::Name, .help = "the file to keep current", .required = true},
           {.name = "--check",
            .kind = Parameter::Kind::Name,
-           .help = "A shell command that reads a candidate on standard input, and fails to reject it",
+           .help = "a shell command that reads a candidate on standard input, and fails to reject it",
            .value = "COMMAND"},
           {.name = "--reload",
            .kind = Parameter::Kind::Name,
-           .help = "A shell command that runs after FILE has changed",
+           .help = "a shell command that runs after FILE has changed",
            .value = "COMMAND"},
           {.name = "--id",
            .kind = Parameter::Kind::Name,
-           .help = "The name of this follower in pushes and in the status (default HOST:PID)",
+           .help = "the name of this follower in pushes and in the status (default HOST:PID)",
            .value = "ID"},
-          config_duration_flag("--limit", "How long each COMMAND may run (default 10s)", 1),
-          config_duration_flag("--ttl", "Pushes wait this long for this follower after it died (default 10s)", 1000)};
+          config_duration_flag("--limit", "how long each COMMAND may run (default 10s)", 1),
+          config_duration_flag("--ttl", "pushes wait this long for this follower after it died (default 10s)", 1000)};
 }
 
 constexpr std::string_view kConfigPushHelp =
@@ -74,7 +74,7 @@ constexpr std::string_view kConfigFollowHelp =
 
 CommandFamily config_commands() {
   const Parameter file{
-      .name = "FILE", .kind = Parameter::Kind::Name, .help = "The new version; - for standard input", .required = true};
+      .name = "FILE", .kind = Parameter::Kind::Name, .help = "the new version; - for standard input", .required = true};
   return {
       .name = "config",
       .summary = "Push configuration to running programs, which check it first",
@@ -103,14 +103,14 @@ CommandFamily config_commands() {
           {.name = "get",
            .summary = "Print the bytes of a version",
            .help = "  witan config get /config/limits 7 | diff - limits.toml\n",
-           .parameters = {kConfigName, config_version_parameter("A version of the history (default: the active one)")},
+           .parameters = {kConfigName, config_version_parameter("a version of the history (default: the active one)")},
            .run = config_get},
           {.name = "rollback",
            .summary = "Push the bytes of an earlier version again",
            .help = "The bytes become a new version, which the followers check as in `witan config push`. A second\n"
                    "rollback without VERSION therefore undoes the first one.\n",
            .parameters = config_push_parameters(
-               config_version_parameter("A version of the history (default: the one before the active one)")),
+               config_version_parameter("a version of the history (default: the one before the active one)")),
            .run = config_rollback},
       }};
 }

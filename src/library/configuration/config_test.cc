@@ -33,8 +33,9 @@ Result<int> parse_number(std::string_view bytes) {
 
 class LibraryConfigTest : public ::testing::Test {
  protected:
+  // NOLINTNEXTLINE(concurrency-mt-unsafe): no other thread uses the environment
   static void SetUpTestSuite() { ::setenv("WITAN_BIN", WITAN_BUILT_BIN, 0); }
-  ~LibraryConfigTest() override { ::unlink(file.c_str()); }
+  void TearDown() override { ::unlink(file.c_str()); }
 
   testing::Server server;
   Client client{server.endpoint()};

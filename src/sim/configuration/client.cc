@@ -19,11 +19,12 @@ namespace {
 class ConfigClient final : public Workload {
  public:
   ConfigClient(Context context, MachineId machine, int number, History& history, Rng rng)
-      : Workload(context, machine, fmt::format("config{}", number), history, std::move(rng)),
+      : Workload(context, machine, fmt::format("config{}", number), history, rng),
         record_(history.recipe_as<ConfigRecord>()) {}
 
   void set_members(const std::vector<const Member*>& members) override {
     std::vector<env::Address> endpoints;
+    endpoints.reserve(members.size());
     for (const Member* member : members) endpoints.push_back(member->client_address());
     if (api_) return channel_.set_endpoints(std::move(endpoints), Channel::Choice::InTurn);
     api_.emplace(channel_.loop(), channel_, std::move(endpoints), rng_.fork("api"));
@@ -158,7 +159,7 @@ class ConfigClient final : public Workload {
 
 std::unique_ptr<Workload> make_configuration_client(Context context, MachineId machine, int number, History& history,
                                                     Rng rng) {
-  return std::make_unique<ConfigClient>(context, machine, number, history, std::move(rng));
+  return std::make_unique<ConfigClient>(context, machine, number, history, rng);
 }
 
 }  // namespace witan::sim

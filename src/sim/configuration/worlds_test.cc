@@ -8,10 +8,10 @@
 
 namespace witan::sim::configuration_test {
 
-// In these worlds a follower joins between the last answer to an offer and the activation.
+// In most worlds a follower joins between the last answer to an offer and the activation.
 TEST(Configuration, AFollowerThatJoinsJustBeforeTheActivationIsAsked) {
   uint64_t activated = 0;
-  for (const uint64_t seed : {1, 2}) {
+  for (const uint64_t seed : {1, 3, 4}) {
     Verdict verdict = World(draw_recipe_plan(seed, Recipe::Configuration)).run();
     for (const verify::Violation& violation : verdict.violations) ADD_FAILURE() << verify::describe(violation);
     activated += verdict.counts["pushes: activated"];
