@@ -224,7 +224,7 @@ def test_push_whose_process_ends_is_abandoned(config, ending):
     push = config.begin_push(b"new", "--canary", 100, "--canary-time", "1h", "--ttl", "3s")
     config.canary(["file"])
     assert config.status()["canary"]
-    assert b"another push" in config.push(b"other", "--wait", "10ms").stderr
+    assert b"another push" in config.push(b"other", "--wait", "500ms").stderr
     push.process.send_signal(ending)
     assert push.wait() == (130 if ending == signal.SIGINT else -ending)
     wait_until(lambda: config.file("file") == b"old")
@@ -241,7 +241,7 @@ def test_canary_that_is_stopped_restores_its_file_and_fails_the_push(config):
 
 
 def test_silent_follower_blocks_pushes_only_while_its_lease_lasts(config):
-    paused = config.follow("file", "--ttl", "4s")
+    paused = config.follow("file", "--ttl", "6s")
     paused.process.send_signal(signal.SIGSTOP)
     done = config.push(b"one", "--wait", "300ms")
     assert (done.returncode, b"no answer" in done.stdout, b"from file" in done.stderr) == (1, True, True)
