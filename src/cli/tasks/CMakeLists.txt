@@ -1,0 +1,1 @@
+witan_part(SOURCES change.cc commands.cc show.cc work.cc HEADERS actions.h)

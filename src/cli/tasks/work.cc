@@ -1,0 +1,116 @@
+// `witan task work`.
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include <atomic>
+#include <future>
+#include <mutex>
+#include <stop_token>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "cli/actions.h"
+#include "cli/job.h"
+#include "cli/key_text.h"
+#include "cli/signal_queue.h"
+#include "cli/tasks/actions.h"
+#include "cli/terminal.h"
+#include "os/descriptor.h"
+#include "tasks/records.h"
+#include "witan/session.h"
+
+namespace witan::cli {
+namespace {
+
+// Runs the program for each task, on several threads at once.
+class TaskProgram {
+ public:
+  TaskProgram(const Session& session, const ClientCommand& command, const Arguments& arguments)
+      : session_(session), json_(command.json), words_(arguments.program) {}
+
+  Result<std::string> run(TaskAttempt& task) {
+    // The limit is that of the session, so that the program of a cancelled task gets its notice.
+    Result<JobResult> job = run_job({.words = words_,
+                                     .variables = {"WITAN_TASK_ID=" + task.id(),
+                                                   fmt::format("WITAN_TASK_ATTEMPT={}", task.attempt()),
+                                                   fmt::format("WITAN_TASK_TOKEN={}", task.fencing_token())},
+                                     .input = task.data(),
+                                     .max_output = tasks::kMaxData,
+                                     .stop = task.stop_token(),
+                                     .remaining = [this] { return session_.remaining(); }});
+    if (!job && job.error().code != Code::Exhausted) return give_up(task, job.error());
+    // A program that was asked to stop may exit with 0 although its work is incomplete.
+    const bool done = job && job->exit_code == 0 && !job->stopped;
+    const std::string error = done ? "" : !job ? job.error().message : job->stopped ? "stopped" : job->failure();
+    report(task, error);
+    if (!done) return fail(Code::Io, error);
+    return std::move(job->output);
+  }
+
+  std::stop_source stop;
+  std::atomic<int> exit_code = kDone;
+
+ private:
+  // A worker that cannot start its program would spend the attempts of all tasks.
+  Error give_up(TaskAttempt& task, const Error& error) {
+    stop.request_stop();
+    task.release();
+    const int code = error.code == Code::NotFound ? kUnknownProgram : kNotExecutable;
+    if (exit_code.exchange(code) == kDone) print_error("witan: " + error.message);
+    return error;
+  }
+
+  void report(const TaskAttempt& task, const std::string& error) {
+    const std::string line =
+        json_ ? fmt::format("{{{},\"attempt\":{}{}}}\n", json_field("id", task.id()), task.attempt(),
+                            error.empty() ? "" : "," + json_field("error", error))
+              : fmt::format("{}\t{}\t{}\n", one_line_of(task.id()), task.attempt(),
+                            error.empty() ? "ok" : one_line_of(error));
+    const std::lock_guard lock(output_);
+    if (print_now(line) == kDone) return;
+    exit_code = kError;
+    stop.request_stop();
+  }
+
+  const Session& session_;
+  const bool json_;
+  const std::vector<std::string>& words_;
+  std::mutex output_;
+};
+
+}  // namespace
+
+int work_on_tasks(const Client& client, const ClientCommand& command, const Arguments& arguments) {
+  SignalQueue signals;
+  const std::string name = arguments.text("QUEUE");
+  const std::string task = "work on " + one_line_of(name);
+  if (const Result<> found = find_server(client); !found) return fail_reading(command, task, found.error());
+  const Session session(client, arguments.duration("--ttl", seconds(10)));
+  const WorkOptions options{.capacity = static_cast<int>(arguments.number("--capacity", 1)),
+                            .tags = arguments.all("--tag"),
+                            .name = arguments.text("--name"),
+                            .grace = arguments.duration("--grace", {})};
+  TaskProgram program(session, command, arguments);
+  if (::isatty(STDERR_FILENO) == 1) print_error(fmt::format("Waiting for tasks of {}. Ctrl-C stops.", name));
+
+  // The worker runs on another thread, because this one receives the signals.
+  const os::Descriptor ended(::eventfd(0, EFD_CLOEXEC));
+  std::future<Result<>> worked = std::async(std::launch::async, [&] {
+    const auto handler = [&](TaskAttempt& attempt) { return program.run(attempt); };
+    Result<> result = TaskQueue(session, name).work(program.stop.get_token(), handler, options);
+    ::eventfd_write(ended.get(), 1);
+    return result;
+  });
+  while (worked.wait_for(seconds(0)) != std::future_status::ready) {
+    const int signal = signals.wait(Duration::max(), ended.get());
+    if (signal == SIGTSTP) SignalQueue::stop_job();
+    if (asks_to_end(signal)) program.stop.request_stop();
+  }
+  const Result<> result = worked.get();
+  return result ? program.exit_code.load() : fail_with(command, task, result.error());
+}
+
+}  // namespace witan::cli

@@ -1,0 +1,201 @@
+#include "tasks/batcher.h"
+
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <set>
+#include <string_view>
+#include <utility>
+#include <variant>
+
+namespace witan::tasks {
+namespace {
+
+constexpr size_t kMostOperations = 128;            // of each list of a transaction; the default of servers
+constexpr size_t kBatchBytes = size_t{256} << 10;  // far below the servers' limit; a larger write goes alone
+constexpr Duration kBatchTimeout = seconds(5);
+
+const std::string& key_of(const client::RequestOp& op) {
+  return std::visit([](const auto& request) -> const std::string& { return request.key; }, op.request);
+}
+
+size_t bytes_of(const Write& write) {
+  size_t bytes = 0;
+  for (const Condition& condition : write.conditions) bytes += 2 * condition.key.size();
+  for (const std::string& pin : write.pins) bytes += pin.size();
+  for (const client::RequestOp& op : write.changes) {
+    const auto* put = std::get_if<client::PutRequest>(&op.request);
+    bytes += key_of(op).size() + (put != nullptr ? put->value.size() : 0);
+  }
+  return bytes;
+}
+
+bool holds(const Condition& condition, const client::RangeResponse& read) {
+  const Revision created = read.kvs.empty() ? 0 : read.kvs.front().create_revision;
+  const Revision modified = read.kvs.empty() ? 0 : read.kvs.front().mod_revision;
+  switch (condition.kind) {
+    case Condition::Kind::ModifiedAt: return modified == condition.revision;
+    case Condition::Kind::NotModifiedAfter: return modified <= condition.revision;
+    case Condition::Kind::CreatedAt: return created == condition.revision;
+    case Condition::Kind::Exists: return created != 0;
+  }
+  return false;
+}
+
+// A transaction of whole writes. Its failure branch reads each compared key, which shows the writes that are refused.
+class Batch {
+ public:
+  // Returns false if the write must wait for the next transaction. `write` must outlive the batch.
+  bool add(const Write& write) {
+    bytes_ += bytes_of(write);
+    if (!request.success.empty() && !has_room(write)) return false;
+    for (const Condition& condition : write.conditions) {
+      const auto [known, first] = conditions_.emplace(condition.key, &condition);
+      if (!first && *known->second == condition) continue;
+      request.compare.push_back(condition.compare());
+      request.failure.push_back({client::RangeRequest{.key = condition.key, .keys_only = true}});
+    }
+    for (const client::RequestOp& op : write.changes) {
+      changed_.insert(key_of(op));
+      request.success.push_back(op);
+    }
+    for (const std::string& pin : write.pins) {
+      if (changed_.insert(pin).second) request.success.push_back({client::PutRequest{.key = pin}});
+    }
+    return true;
+  }
+
+  client::TxnRequest request;
+
+ private:
+  // A server evaluates all conditions before the changes, so a write cannot follow the change that it depends on.
+  bool has_room(const Write& write) const {
+    return bytes_ <= kBatchBytes && request.compare.size() + write.conditions.size() <= kMostOperations &&
+           request.success.size() + write.changes.size() + write.pins.size() <= kMostOperations &&
+           std::ranges::none_of(write.conditions, [&](const Condition& each) { return changed_.contains(each.key); });
+  }
+
+  std::map<std::string_view, const Condition*> conditions_;  // the first condition on each key
+  std::set<std::string_view> changed_;
+  size_t bytes_ = 0;
+};
+
+}  // namespace
+
+client::Compare Condition::compare() const {
+  using client::Compare;
+  using enum client::CompareResult;
+  switch (kind) {
+    case Kind::ModifiedAt: return Compare::mod_revision(key, Equal, revision);
+    case Kind::NotModifiedAfter: return Compare::mod_revision(key, Less, revision + 1);
+    case Kind::CreatedAt: return Compare::create_revision(key, Equal, revision);
+    case Kind::Exists: break;
+  }
+  return Compare::create_revision(key, Greater, 0);
+}
+
+Write& Write::require(std::string key, Condition::Kind kind, Revision revision) {
+  conditions.push_back({std::move(key), kind, revision});
+  return *this;
+}
+
+Write& Write::put(std::string key, std::string value, LeaseId lease) {
+  changes.push_back({client::PutRequest{.key = std::move(key), .value = std::move(value), .lease = lease}});
+  return *this;
+}
+
+Write& Write::erase(std::string key) {
+  changes.push_back({client::DeleteRangeRequest{.key = std::move(key)}});
+  return *this;
+}
+
+Batcher::Batcher(client::Api& api) : api_(api), pause_(api.loop()), send_(api.loop(), [this] { send(); }) {}
+
+void Batcher::add(Write write, Instant deadline, client::Api::Done<Written> done) {
+  entries_.push_back({.write = std::move(write), .deadline = deadline, .done = std::move(done)});
+  if (!busy_) send_.schedule();
+}
+
+void Batcher::send() {
+  if (busy_) return;
+  const Instant now = api_.loop().now();
+  while (!entries_.empty() && entries_.front().deadline <= now) {
+    const std::string& cause = last_error_.message;
+    fail_first({Code::Unavailable, cause.empty() ? "earlier requests took all of the time of this call" : cause});
+  }
+  if (entries_.empty()) return;
+  Batch batch;
+  size_t count = 0;
+  for (const Entry& entry : entries_) {
+    if (!batch.add(entry.write)) break;
+    ++count;
+    if (entry.alone) break;
+  }
+  busy_ = true;
+  const auto request = std::make_shared<const client::TxnRequest>(std::move(batch.request));
+  api_.txn(*request, std::min(entries_.front().deadline, now + kBatchTimeout) - now,
+           guard_.wrap([this, count, request](const auto& response) { on_response(count, *request, response); }));
+}
+
+void Batcher::on_response(size_t count, const client::TxnRequest& request,
+                          const Result<client::TxnResponse>& response) {
+  busy_ = false;
+  send_.schedule();
+  if (!response) return on_error(count, response.error());
+  backoff_.reset();
+  last_error_ = {};
+  if (!response->succeeded) return on_refusal(count, request, *response);
+  for (; count > 0; --count) {
+    Entry entry = std::move(entries_.front());
+    entries_.pop_front();
+    entry.done(Written{});
+  }
+}
+
+// Ends the writes whose own conditions do not hold. The other writes stay first in line.
+void Batcher::on_refusal(size_t count, const client::TxnRequest& request, const client::TxnResponse& response) {
+  std::map<std::string_view, const client::RangeResponse*> reads;
+  for (size_t i = 0; i < request.failure.size(); ++i) reads[key_of(request.failure[i])] = response.range(i);
+  std::vector<std::pair<Entry, size_t>> refused;
+  for (size_t i = 0; i + refused.size() < count;) {
+    const std::vector<Condition>& conditions = entries_[i].write.conditions;
+    const auto broken = std::ranges::find_if(conditions, [&](const Condition& condition) {
+      const client::RangeResponse* read = reads.at(condition.key);
+      return read != nullptr && !holds(condition, *read);
+    });
+    if (broken == conditions.end()) {
+      ++i;
+      continue;
+    }
+    const auto index = static_cast<size_t>(broken - conditions.begin());
+    refused.emplace_back(std::move(entries_[i]), index);
+    entries_.erase(entries_.begin() + static_cast<ptrdiff_t>(i));
+  }
+  if (refused.empty()) return on_error(count, {Code::Corrupt, "the server's response does not fit the transaction"});
+  for (auto& [entry, index] : refused) entry.done(Written{.refused_by = index, .repeated = entry.repeated});
+}
+
+void Batcher::on_error(size_t count, const Error& error) {
+  if (error.code != Code::Unavailable && error.code != Code::Unknown) {
+    if (count == 1) return fail_first(error);
+    for (size_t i = 0; i < count; ++i) entries_[i].alone = true;
+    return;
+  }
+  for (size_t i = 0; i < count; ++i) entries_[i].repeated |= error.code == Code::Unknown;
+  last_error_ = error;
+  busy_ = true;
+  const Instant now = api_.loop().now();
+  pause_.start(std::min(entries_.front().deadline, now + api_.pause(backoff_)) - now, [this] {
+    busy_ = false;
+    send();
+  });
+}
+
+void Batcher::fail_first(Error error) {
+  Entry entry = std::move(entries_.front());
+  entries_.pop_front();
+  if (entry.repeated) error.code = Code::Unknown;
+  entry.done(std::move(error));
+}
+
+}  // namespace witan::tasks

@@ -1,0 +1,250 @@
+#include "tasks/records.h"
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <utility>
+
+#include <absl/strings/escaping.h>
+#include <fmt/format.h>
+
+#include "base/utf8.h"
+#include "tasks/keys.h"
+#include "wire/json.h"
+
+namespace witan::tasks {
+namespace {
+
+constexpr uint32_t kFormat = 1;
+constexpr std::array<std::string_view, 5> kStateNames = {"waiting", "running", "done", "failed", "cancelled"};
+constexpr milliseconds kLongestSpan = std::chrono::years(100);
+constexpr uint64_t kLatestTime = 253'402'300'799'999;  // the end of the year 9999, so that no sum overflows
+constexpr milliseconds kLongestBackoff = std::chrono::hours(1);
+
+Result<> check_tags(const std::vector<std::string>& tags) {
+  if (tags.size() > kMaxTags) return fail(Code::Invalid, fmt::format("there are more than {} tags", kMaxTags));
+  for (const std::string& tag : tags) TRY(check_name("a tag", tag, kMaxName));
+  return {};
+}
+
+Result<> check_span(std::string_view what, milliseconds span, milliseconds least) {
+  if (span >= least && span <= kLongestSpan) return {};
+  return fail(Code::Invalid, fmt::format("the {} must be between {} and 100 years", what, wire::duration_text(least)));
+}
+
+Result<> check_size(size_t size, size_t most) {
+  if (size <= most) return {};
+  return fail(Code::Invalid, fmt::format("the data has {} bytes, and the limit is {}: store the data elsewhere, and "
+                                         "submit its address",
+                                         size, most));
+}
+
+Result<> check_policy(const Policy& policy) {
+  if (policy.max_attempts < 1 || policy.max_attempts > kMaxAttempts) {
+    return fail(Code::Invalid, fmt::format("the limit of attempts must be between 1 and {}", kMaxAttempts));
+  }
+  TRY(check_span("timeout", policy.timeout, milliseconds(1)));
+  TRY(check_span("backoff", policy.backoff, milliseconds(0)));
+  TRY(check_span("retention", policy.retention, seconds(1)));
+  return check_tags(policy.tags);
+}
+
+// Omits the defaults, because the leader holds every record.
+void write_policy(wire::JsonWriter& out, const Policy& policy) {
+  const Policy usual;
+  out.optional("priority", policy.priority).optional("tags", policy.tags);
+  if (policy.max_attempts != usual.max_attempts) out.field("max_attempts", policy.max_attempts);
+  if (policy.timeout != usual.timeout) out.field("timeout_ms", policy.timeout.count());
+  if (policy.backoff != usual.backoff) out.field("backoff_ms", policy.backoff.count());
+  if (policy.retention != usual.retention) out.field("retention_ms", policy.retention.count());
+}
+
+int64_t read_ms(const wire::Json& json, int64_t fallback = 0) {
+  return static_cast<int64_t>(std::min(json.number<uint64_t>(static_cast<uint64_t>(fallback)), kLatestTime));
+}
+
+Result<Policy> read_policy(const wire::Json& root) {
+  Policy policy;
+  if (const wire::Json priority = root["priority"]) {
+    const std::string text = priority.encoded();
+    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), policy.priority);
+    if (error != std::errc() || end != text.data() + text.size()) {
+      return fail(Code::Invalid, "the priority is not a whole number of 32 bits");
+    }
+  }
+  policy.tags = root["tags"].texts();
+  policy.max_attempts = root["max_attempts"].number(static_cast<uint32_t>(policy.max_attempts));
+  policy.timeout = milliseconds(read_ms(root["timeout_ms"], policy.timeout.count()));
+  policy.backoff = milliseconds(read_ms(root["backoff_ms"], policy.backoff.count()));
+  policy.retention = milliseconds(read_ms(root["retention_ms"], policy.retention.count()));
+  return policy;
+}
+
+Result<> check_format(const wire::JsonDocument& document) {
+  const auto format = document.root()["format"].number<uint32_t>();
+  TRY(document.check());
+  if (format == kFormat) return {};
+  return fail(Code::Invalid, fmt::format("the value has the format {}, and this program reads {}", format, kFormat));
+}
+
+}  // namespace
+
+std::string_view state_name(State state) { return kStateNames[static_cast<size_t>(state)]; }
+
+bool is_name(std::string_view text, size_t longest) {
+  const auto is_control = [](unsigned char c) { return c < ' ' || c == 0x7f; };
+  return !text.empty() && text.size() <= longest && std::ranges::none_of(text, is_control) && is_utf8(text);
+}
+
+bool fits(const WorkerRecord& worker, const std::vector<std::string>& tags) {
+  return std::ranges::all_of(tags, [&](const std::string& tag) { return std::ranges::count(worker.tags, tag) > 0; });
+}
+
+// ---- Limits -------------------------------------------------------------------------------------
+
+Result<> check_name(std::string_view what, std::string_view text, size_t longest) {
+  if (is_name(text, longest)) return {};
+  return fail(Code::Invalid, fmt::format("{} must have 1 to {} bytes of UTF-8 without control characters", what, longest));
+}
+
+Result<> check(const Record& record) {
+  TRY(check_policy(record.policy));
+  TRY(check_size(record.data_size, kMaxData));
+  if (record.after.size() > kMaxDependencies) {
+    return fail(Code::Invalid, fmt::format("a task can wait for {} tasks at most: wait for groups of tasks through "
+                                           "tasks in between",
+                                           kMaxDependencies));
+  }
+  for (const std::string& id : record.after) TRY(check_name("the id of a dependency", id, kMaxId));
+  if (record.state == State::Running ? !lease_of(record.worker) : !record.worker.empty()) {
+    return fail(Code::Invalid, "a task must name a worker exactly while the task runs");
+  }
+  return {};
+}
+
+Result<> check(const WorkerRecord& worker) {
+  if (worker.capacity < 0 || worker.capacity > kMaxCapacity) {
+    return fail(Code::Invalid, fmt::format("the capacity of a worker must be between 1 and {}", kMaxCapacity));
+  }
+  TRY(check_name("the name of a worker", worker.name, kMaxName));
+  return check_tags(worker.tags);
+}
+
+Result<> check(const ScheduleRecord& schedule) {
+  TRY(check_size(schedule.data.size(), kMaxScheduleData));
+  return check_policy(schedule.policy);
+}
+
+// ---- Bytes --------------------------------------------------------------------------------------
+
+std::string encode(const Record& record) {
+  wire::JsonWriter out;
+  out.open('{').field("format", kFormat).field("state", state_name(record.state));
+  write_policy(out, record.policy);
+  out.optional("after", record.after).optional("sequence", record.sequence);
+  out.optional("data_size", record.data_size).optional("result_size", record.result_size);
+  if (record.generation != 1) out.field("generation", record.generation);
+  out.optional("attempts", record.attempts);
+  out.optional("not_before_ms", record.not_before.ms).optional("ended_ms", record.ended.ms);
+  out.optional("worker", record.worker).optional("worker_name", record.worker_name).optional("error", record.error);
+  return out.close('}').take();
+}
+
+Result<Record> decode_record(std::string_view bytes) {
+  const wire::JsonDocument document(bytes);
+  TRY(check_format(document));
+  const wire::Json root = document.root();
+  const auto* const state = std::ranges::find(kStateNames, root["state"].text());
+  if (state == kStateNames.end()) return fail(Code::Invalid, "the state of the task is unknown");
+  Policy policy = TRY(read_policy(root));
+  Record record{.state = static_cast<State>(state - kStateNames.begin()),
+                .policy = std::move(policy),
+                .after = root["after"].texts(),
+                .sequence = root["sequence"].number<uint64_t>(),
+                .data_size = root["data_size"].number<size_t>(),
+                .result_size = root["result_size"].number<size_t>(),
+                .generation = root["generation"].number<uint32_t>(1),
+                .attempts = root["attempts"].number<uint32_t>(),
+                .not_before = {read_ms(root["not_before_ms"])},
+                .ended = {read_ms(root["ended_ms"])},
+                .worker = root["worker"].text(),
+                .worker_name = root["worker_name"].text(),
+                .error = root["error"].text()};
+  TRY(document.check());
+  TRY(check(record));
+  return record;
+}
+
+std::string encode(const WorkerRecord& worker) {
+  wire::JsonWriter out;
+  out.open('{').field("format", kFormat).field("name", worker.name).optional("tags", worker.tags);
+  return out.field("capacity", worker.capacity).close('}').take();
+}
+
+Result<WorkerRecord> decode_worker(std::string_view bytes) {
+  const wire::JsonDocument document(bytes);
+  TRY(check_format(document));
+  const wire::Json root = document.root();
+  WorkerRecord worker{
+      .name = root["name"].text(), .tags = root["tags"].texts(), .capacity = root["capacity"].number<uint32_t>()};
+  TRY(document.check());
+  TRY(check(worker));
+  return worker;
+}
+
+std::string encode(const ScheduleRecord& schedule) {
+  wire::JsonWriter out;
+  out.open('{').field("format", kFormat).field("when", schedule.timetable.text()).field("last_ms", schedule.last.ms);
+  write_policy(out, schedule.policy);
+  return out.optional("data_base64", absl::Base64Escape(schedule.data)).close('}').take();
+}
+
+Result<ScheduleRecord> decode_schedule(std::string_view bytes) {
+  const wire::JsonDocument document(bytes);
+  TRY(check_format(document));
+  const wire::Json root = document.root();
+  ScheduleRecord schedule{.timetable = TRY(Timetable::parse(root["when"].text())), .last = {read_ms(root["last_ms"])}};
+  schedule.policy = TRY(read_policy(root));
+  if (!absl::Base64Unescape(root["data_base64"].text(), &schedule.data)) {
+    return fail(Code::Invalid, "the data of the schedule is not base64");
+  }
+  TRY(document.check());
+  TRY(check(schedule));
+  return schedule;
+}
+
+// ---- Changes ------------------------------------------------------------------------------------
+
+Record ended(Record record, State state, WallTime now) {
+  record.state = state;
+  record.ended = now;
+  record.worker.clear();
+  return record;
+}
+
+Record failed(Record record, std::string_view error, WallTime now) {
+  record.error = error.substr(0, kMaxError);
+  return ended(std::move(record), State::Failed, now);
+}
+
+Record attempt_failed(Record record, std::string_view error, WallTime now) {
+  if (record.attempts >= record.policy.max_attempts) return failed(std::move(record), error, now);
+  // 22 doublings take even one millisecond above kLongestBackoff.
+  const milliseconds first = record.policy.backoff;
+  const uint32_t doublings = std::clamp(record.attempts, 1U, 23U) - 1;
+  const milliseconds doubled = std::min(first, kLongestBackoff) * (int64_t{1} << doublings);
+  record.not_before = now + std::max(first, std::min(doubled, kLongestBackoff));
+  record.state = State::Waiting;
+  record.worker.clear();
+  record.error = error.substr(0, kMaxError);
+  return record;
+}
+
+Record given_back(Record record) {
+  record.state = State::Waiting;
+  record.worker.clear();
+  record.attempts -= std::min(record.attempts, 1U);
+  return record;
+}
+
+}  // namespace witan::tasks

@@ -1,0 +1,112 @@
+// The values that a task queue stores (docs/formats/tasks.md), their limits, and the changes of a task's record.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/result.h"
+#include "base/time.h"
+#include "tasks/timetable.h"
+
+namespace witan::tasks {
+
+// The largest task fits into a request of 1.5 MiB with 128 operations: each dependency takes a compare and a put.
+inline constexpr size_t kMaxData = size_t{1} << 20;  // bytes of the data, and of the result
+inline constexpr size_t kMaxDependencies = 100;
+inline constexpr size_t kMaxId = 200;    // bytes
+inline constexpr size_t kMaxName = 100;  // bytes of a tag, and of the name of a worker or schedule
+inline constexpr size_t kMaxTags = 32;
+inline constexpr size_t kMaxError = 1200;                      // bytes; a longer text is cut
+inline constexpr size_t kMaxScheduleData = size_t{64} << 10;   // less than kMaxData, because the leader holds the data
+inline constexpr int64_t kMaxAttempts = 1'000'000;
+inline constexpr int64_t kMaxCapacity = 1024;
+
+enum class State : uint8_t { Waiting, Running, Done, Failed, Cancelled };
+
+std::string_view state_name(State state);
+inline bool has_ended(State state) { return state != State::Waiting && state != State::Running; }
+
+// The settings of a task.
+struct Policy {
+  int32_t priority = 0;
+  std::vector<std::string> tags{};
+  int64_t max_attempts = 3;
+  milliseconds timeout = std::chrono::hours(1);
+  milliseconds backoff = seconds(1);
+  milliseconds retention = std::chrono::hours(24);
+
+  friend bool operator==(const Policy&, const Policy&) = default;
+};
+
+struct Record {
+  State state = State::Waiting;
+  Policy policy{};
+  std::vector<std::string> after{};
+  uint64_t sequence = 0;  // orders the tasks that were created in one revision
+  size_t data_size = 0;   // 0: there is no key with data
+  size_t result_size = 0;
+  uint32_t generation = 1;
+  uint32_t attempts = 0;  // of this generation, with the one that runs
+  WallTime not_before{};
+  WallTime ended{};
+  std::string worker{};       // set exactly in State::Running
+  std::string worker_name{};  // of the last attempt
+  std::string error{};        // of the last attempt that failed
+
+  friend bool operator==(const Record&, const Record&) = default;
+};
+
+struct WorkerRecord {
+  std::string name{};
+  std::vector<std::string> tags{};
+  int64_t capacity = 1;  // 0: takes no tasks now
+
+  friend bool operator==(const WorkerRecord&, const WorkerRecord&) = default;
+};
+
+struct ScheduleRecord {
+  Timetable timetable;
+  WallTime last{};  // ticks up to this time make no further task
+  Policy policy{};
+  std::string data{};
+
+  friend bool operator==(const ScheduleRecord&, const ScheduleRecord&) = default;
+};
+
+// Whether the text has 1 to `longest` bytes of UTF-8 without control characters.
+bool is_name(std::string_view text, size_t longest);
+
+// Errors: Invalid, with the limit that is exceeded.
+Result<> check_name(std::string_view what, std::string_view text, size_t longest);
+Result<> check(const Record& record);
+Result<> check(const WorkerRecord& worker);
+Result<> check(const ScheduleRecord& schedule);
+
+std::string encode(const Record& record);
+std::string encode(const WorkerRecord& worker);
+std::string encode(const ScheduleRecord& schedule);
+
+// Errors: Invalid, with the reason. A result passes check().
+Result<Record> decode_record(std::string_view bytes);
+Result<WorkerRecord> decode_worker(std::string_view bytes);
+Result<ScheduleRecord> decode_schedule(std::string_view bytes);
+
+// Whether the worker has all of the tags.
+bool fits(const WorkerRecord& worker, const std::vector<std::string>& tags);
+
+inline WallTime operator+(WallTime time, milliseconds span) { return {time.ms + span.count()}; }
+
+// ---- Changes of a record. Each function returns the next record.
+
+Record ended(Record record, State state, WallTime now);
+Record failed(Record record, std::string_view error, WallTime now);
+// The task waits for its backoff, or fails if the attempt was the last one.
+Record attempt_failed(Record record, std::string_view error, WallTime now);
+// The task waits again, and the attempt does not count.
+Record given_back(Record record);
+
+}  // namespace witan::tasks

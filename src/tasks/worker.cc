@@ -1,0 +1,392 @@
+#include "tasks/worker.h"
+
+#include <fmt/format.h>
+
+#include "base/check.h"
+#include "base/planted.h"
+#include "client/listing.h"
+#include "wire/json.h"
+
+namespace witan::tasks {
+namespace {
+
+constexpr Duration kWorkerReadTimeout = seconds(5);
+constexpr size_t kKeysOfDataRead = 128;  // the limit of servers for the operations of a transaction
+// A handler that runs this long after the end of its claim lowers the capacity of the worker.
+constexpr Duration kOverdueAfter = seconds(1);
+
+bool may_pass(const Error& error) {
+  return error.code == Code::Unavailable || error.code == Code::Unknown || error.code == Code::Exhausted;
+}
+
+// The second condition protects a record that an operator has changed or deleted.
+Write replacement(const Keys& keys, const Claim& claim, const Record& record) {
+  const std::string key = keys.task(claim.id);
+  Write write;
+  write.require(claim.place.key, Condition::Kind::CreatedAt, claim.place.create_revision)
+      .require(key, Condition::Kind::ModifiedAt, claim.place.create_revision)
+      .put(key, encode(record))
+      .erase(claim.place.key);
+  return write;
+}
+
+}  // namespace
+
+Write completion(const Keys& keys, const Claim& claim, std::string result, WallTime now) {
+  Record record = ended(claim.record, State::Done, now);
+  record.result_size = result.size();
+  Write write = replacement(keys, claim, record);
+  if (!result.empty()) write.put(keys.result(claim.id), std::move(result));
+  if (planted(Bug::CompletionNotFenced)) write.conditions = {{keys.task(claim.id), Condition::Kind::Exists}};
+  return write;
+}
+
+Worker::Worker(client::Session& session, Keys keys, WorkerOptions options, Handlers handlers)
+    : session_(session), api_(session.api()), keys_(std::move(keys)), options_(std::move(options)),
+      name_(fmt::format("{:016x}", options_.random)), handlers_(std::move(handlers)),
+      listener_(session.listen({.on_lost = [this](LeaseId) { on_lease_lost(); }, .on_granted = {}, .on_renewed = {}})),
+      stop_timer_(api_.loop()), batcher_(api_), reconcile_(api_.loop(), [this] { reconcile(); }),
+      registrations_(api_, keys_.worker(""), client::prefix_end(keys_.worker("")),
+                     {.on_change = [this](const client::TableChange& change) { on_member(change); },
+                      .on_current = [this] { reconcile_.schedule(); },
+                      .on_error = [this](const Error& error) { abort(error); }}),
+      assignments_(api_, keys_.assignments(name_), client::prefix_end(keys_.assignments(name_)),
+                   {.on_change = [this](const client::TableChange& change) { on_assignment(change); },
+                    .on_current = [this] { reconcile_.schedule(); },
+                    .on_error = [this](const Error& error) { abort(error); }}) {
+  enter();
+}
+
+Worker::~Worker() {
+  session_.unlisten(listener_);
+  session_.queue().leave(ticket_);
+  for (const auto& [id, attempt] : attempts_) api_.loop().cancel(attempt.timer);
+}
+
+void Worker::later(Task task) {
+  api_.loop().call_at(api_.loop().now() + api_.pause(backoff_), guard_.wrap(std::move(task)));
+}
+
+// ---- The registration ---------------------------------------------------------------------------
+
+// The registration is the only place in a queue of its own, because client::Queue deletes a key that a late request
+// creates after the worker has left.
+void Worker::enter() {
+  if (ticket_ != 0 || exit_ != Exit::Open) return;
+  WorkerRecord record = options_.record;
+  record.capacity = wanted_capacity();
+  ticket_ = session_.queue().enter(keys_.worker(name_), encode(record), Instant::never(),
+                                   [this](Result<client::Place> place) { on_entered(std::move(place)); });
+}
+
+void Worker::on_entered(Result<client::Place> place) {
+  reconcile_.schedule();
+  if (place) {
+    place_ = *std::move(place);
+    was_registered_ = true;
+    return;
+  }
+  ticket_ = 0;
+  // A full quota is an error for a new worker. A worker that has run waits until there is room again.
+  if (was_registered_ && place.error().code == Code::Exhausted) return later([this] { enter(); });
+  abort(place.error());
+}
+
+void Worker::on_member(const client::TableChange& change) {
+  const std::string key(change.item.key());
+  if (const auto old = members_.extract(key)) ages_.erase({old.mapped().created, key});
+  if (change.deleted || keys_.parse(key).kind != ParsedKey::Kind::Worker) return;
+  if (const Result<WorkerRecord> record = decode_worker(change.item.value())) {
+    members_[key] = {change.item.create_revision(), change.item.mod_revision(), record->capacity};
+    ages_.emplace(change.item.create_revision(), key);
+  }
+}
+
+void Worker::on_lease_lost() {
+  while (!by_key_.empty()) advance(by_key_.begin()->second, Attempt::Phase::Ended);
+  reconcile_.schedule();
+  leader_.reset();
+  // client::Queue enters again by itself as long as it has granted no place.
+  if (std::exchange(place_, std::nullopt)) ticket_ = 0;
+  if (stopping_) exit_ = std::max(exit_, Exit::Swept);
+  enter();
+}
+
+void Worker::reconcile() {
+  if (exit_ == Exit::Ended) return;
+  if (registrations_.is_current()) check_place();
+  publish_capacity();
+  start_handlers();
+  read_data();
+  if (stopping_) wind_down();
+}
+
+// A registration that is the oldest one stays the oldest one, so its existence fences the writes of the leader.
+void Worker::check_place() {
+  if (!place_ || registrations_.revision() < place_->create_revision) return;
+  const std::pair own(place_->create_revision, place_->key);
+  if (!ages_.contains(own)) {  // An operator has deleted or damaged the key.
+    place_.reset();
+    leader_.reset();
+    session_.queue().leave(std::exchange(ticket_, 0));
+    return later([this] { enter(); });
+  }
+  if (leader_ != nullptr || *ages_.begin() != own) return;
+  leader_ = std::make_unique<Leader>(api_, keys_, Condition{own.second, Condition::Kind::CreatedAt, own.first},
+                                     handlers_.rule, [this](const Error& error) { abort(error); });
+}
+
+const Worker::Member* Worker::own_member() const {
+  const auto found = place_ ? members_.find(place_->key) : members_.end();
+  return found != members_.end() && found->second.created == place_->create_revision ? &found->second : nullptr;
+}
+
+void Worker::publish_capacity() {
+  const Member* own = own_member();
+  if (own == nullptr || own->capacity == wanted_capacity() || own->modified == published_over_) return;
+  published_over_ = own->modified;
+  WorkerRecord record = options_.record;
+  record.capacity = wanted_capacity();
+  Write write;
+  write.require(place_->key, Condition::Kind::ModifiedAt, own->modified).put(place_->key, encode(record), place_->lease);
+  batcher_.add(std::move(write), Instant::never(), [this](const Result<Written>& written) {
+    if (written) return;  // The change of the key follows, also after a refusal.
+    later([this] {
+      published_over_ = 0;
+      reconcile_.schedule();
+    });
+  });
+}
+
+// ---- The end ------------------------------------------------------------------------------------
+
+void Worker::stop() {
+  if (std::exchange(stopping_, true)) return;
+  reconcile_.schedule();
+  stop_timer_.start(result_ ? options_.grace : Duration::zero(), [this] {
+    for (auto& [id, attempt] : attempts_) {
+      attempt.interrupted = true;
+      if (attempt.running) handlers_.on_interrupt(id);
+    }
+  });
+}
+
+void Worker::abort(const Error& error) {
+  if (result_) result_ = error;
+  exit_ = std::max(exit_, Exit::Swept);
+  stop();
+  reconcile_.schedule();
+}
+
+// 1. The registration gets the capacity 0, which refutes the assignments that the leader has in flight.
+// 2. A read finds the assignments that the watch has not delivered yet.
+// 3. The registration is deleted when all claims have ended.
+// Test: TaskQueueTest.WorkerThatStopsSpendsNoAttempt
+void Worker::wind_down() {
+  const Member* own = own_member();
+  if (exit_ == Exit::Open && own != nullptr && own->capacity == 0) sweep();
+  if (running_ > 0) return;
+  if (!std::exchange(has_limit_, true)) {
+    stop_timer_.start(options_.timeout, [this] {
+      if (attempts_.empty()) return end({});
+      end(Error{Code::Unavailable, "the outcomes of the last tasks could not be stored, so these tasks may run again"});
+    });
+  }
+  if (!attempts_.empty() || exit_ >= Exit::Leaving || (exit_ != Exit::Swept && session_.lease() != 0)) return;
+  exit_ = Exit::Leaving;
+  place_.reset();
+  leader_.reset();
+  session_.queue().leave(ticket_, guard_.wrap([this] { end({}); }));
+}
+
+void Worker::sweep() {
+  exit_ = Exit::Sweeping;
+  const std::string prefix = keys_.assignments(name_);
+  client::read_all(api_, prefix, client::prefix_end(prefix), options_.timeout,
+                   guard_.wrap([this](const Result<client::Listing>& listing) {
+                     if (exit_ != Exit::Sweeping) return;
+                     if (!listing) return later([this] { exit_ == Exit::Sweeping ? sweep() : void(); });
+                     for (const client::KeyValue& kv : listing->kvs) on_assignment({client::Item(kv)});
+                     exit_ = Exit::Swept;
+                     reconcile_.schedule();
+                   }));
+}
+
+void Worker::end(Result<> result) {
+  if (std::exchange(exit_, Exit::Ended) == Exit::Ended) return;
+  leader_.reset();
+  handlers_.on_end(result_ ? std::move(result) : result_);
+}
+
+// ---- The start of attempts ----------------------------------------------------------------------
+
+void Worker::on_assignment(const client::TableChange& change) {
+  const std::string key(change.item.key());
+  const Revision token = change.item.create_revision();
+  if (const auto known = by_key_.find(key); known != by_key_.end()) {
+    // The sweep and the watch can deliver the same assignment, or one of them an earlier assignment.
+    const Revision own = attempts_.at(known->second).claim.place.create_revision;
+    if ((change.deleted ? change.item.mod_revision() : token) <= own) return;
+    advance(known->second, Attempt::Phase::Ended);
+  }
+  const ParsedKey parsed = keys_.parse(key);
+  const LeaseId lease = lease_of(parsed.worker).value_or(0);
+  if (change.deleted || change.item.version() != 1 || !session_.holds(lease)) return;
+  Result<Record> record = decode_record(change.item.value());
+  if (!record) return;
+  const RunId id = ++last_id_;
+  (record->data_size == 0 ? ready_ : unread_).push_back(id);
+  by_key_.emplace(key, id);
+  attempts_.emplace(id, Attempt{.claim = {.id = std::string(parsed.id),
+                                          .record = *std::move(record),
+                                          .place = {.key = key, .lease = lease, .create_revision = token}}});
+}
+
+void Worker::read_data() {
+  if (reading_) return;
+  client::TxnRequest request;
+  std::vector<RunId> ids;
+  for (size_t bytes = 0; !unread_.empty() && ids.size() < kKeysOfDataRead && bytes < kMaxData; unread_.pop_front()) {
+    const Attempt* attempt = find_claimed(unread_.front());
+    if (attempt == nullptr) continue;
+    bytes += attempt->claim.record.data_size;
+    ids.push_back(unread_.front());
+    request.success.push_back({client::RangeRequest{.key = keys_.data(attempt->claim.id)}});
+  }
+  if (ids.empty()) return;
+  reading_ = true;
+  api_.txn(request, kWorkerReadTimeout,
+           guard_.wrap([this, ids = std::move(ids)](const auto& response) { on_data(ids, response); }));
+}
+
+void Worker::on_data(const std::vector<RunId>& ids, const Result<client::TxnResponse>& response) {
+  reconcile_.schedule();
+  if (!response) {
+    unread_.insert(unread_.begin(), ids.begin(), ids.end());
+    if (!may_pass(response.error())) abort(response.error());
+    return later([this] {
+      reading_ = false;
+      reconcile_.schedule();
+    });
+  }
+  reading_ = false;
+  for (size_t i = 0; i < ids.size(); ++i) {
+    Attempt* attempt = find_claimed(ids[i]);
+    if (attempt == nullptr) continue;
+    const client::RangeResponse* read = response->range(i);
+    const client::KeyValue* data = read == nullptr || read->kvs.empty() ? nullptr : &read->kvs.front();
+    const Claim& claim = attempt->claim;
+    if (data == nullptr || data->value.size() != claim.record.data_size ||
+        data->mod_revision > claim.place.create_revision) {
+      const std::string error = fmt::format("the key {} was deleted or changed", keys_.data(claim.id));
+      end_with(ids[i], failed(claim.record, error, api_.loop().wall()));
+      continue;
+    }
+    attempt->data = data->value;
+    ready_.push_back(ids[i]);
+  }
+}
+
+void Worker::start_handlers() {
+  for (; !ready_.empty() && !stopping_ && running_ < options_.record.capacity; ready_.pop_front()) {
+    const RunId id = ready_.front();
+    Attempt* attempt = find_claimed(id);
+    if (attempt == nullptr || !session_.holds(attempt->claim.place.lease)) continue;
+    attempt->running = true;
+    ++running_;
+    set_timer(*attempt, attempt->claim.record.policy.timeout, [this, id] {
+      const Record& record = attempts_.at(id).claim.record;
+      const std::string error = "the attempt timed out after " + wire::duration_text(record.policy.timeout);
+      end_with(id, attempt_failed(record, error, api_.loop().wall()));
+    });
+    handlers_.on_run(id, attempt->claim, std::move(attempt->data));
+  }
+  // The remaining tasks were assigned before the leader knew of the lower capacity.
+  if (!stopping_ && overdue_ == 0) return;
+  for (const RunId id : std::exchange(ready_, {})) release(id);
+  if (!stopping_) return;
+  for (const RunId id : std::exchange(unread_, {})) release(id);
+}
+
+Worker::Attempt* Worker::find_claimed(RunId id) {
+  const auto found = attempts_.find(id);
+  return found != attempts_.end() && found->second.phase == Attempt::Phase::Claimed ? &found->second : nullptr;
+}
+
+void Worker::set_timer(Attempt& attempt, Duration delay, Task task) {
+  api_.loop().cancel(attempt.timer);
+  attempt.timer = api_.loop().call_at(api_.loop().now() + delay, std::move(task));
+}
+
+// ---- The end of attempts ------------------------------------------------------------------------
+
+void Worker::finish(RunId id, Outcome outcome) {
+  Attempt& attempt = attempts_.at(id);
+  CHECK(attempt.running, "a handler has returned twice");
+  attempt.running = false;
+  --running_;
+  if (attempt.overdue) --overdue_;
+  api_.loop().cancel(std::exchange(attempt.timer, 0));
+  reconcile_.schedule();
+  if (attempt.phase != Attempt::Phase::Claimed) return advance(id, attempt.phase);
+  const Record& record = attempt.claim.record;
+  const WallTime now = api_.loop().wall();
+  if (outcome.kind == Outcome::Kind::Done && outcome.text.size() > kMaxData) {
+    outcome = {Outcome::Kind::Hopeless,
+               fmt::format("the result has {} bytes, and the limit is {}", outcome.text.size(), kMaxData)};
+  }
+  switch (outcome.kind) {
+    case Outcome::Kind::Done: return commit(id, completion(keys_, attempt.claim, std::move(outcome.text), now));
+    case Outcome::Kind::Hopeless: return end_with(id, failed(record, outcome.text, now));
+    case Outcome::Kind::Failed: break;
+  }
+  end_with(id, attempt.interrupted ? given_back(record) : attempt_failed(record, outcome.text, now));
+}
+
+void Worker::release(RunId id) {
+  if (const Attempt* attempt = find_claimed(id)) end_with(id, given_back(attempt->claim.record));
+}
+
+void Worker::end_with(RunId id, const Record& record) { commit(id, replacement(keys_, attempts_.at(id).claim, record)); }
+
+// A refusal also ends the claim, because somebody else has changed the record or deleted the assignment.
+void Worker::commit(RunId id, Write write) {
+  advance(id, Attempt::Phase::Ending);
+  Write copy = write;
+  batcher_.add(std::move(copy), Instant::never(), [this, id, write = std::move(write)](auto written) mutable {
+    if (written) {
+      backoff_.reset();
+      return advance(id, Attempt::Phase::Ended);
+    }
+    later([this, id, write = std::move(write), error = written.error()]() mutable {
+      const auto found = attempts_.find(id);
+      if (found == attempts_.end() || found->second.phase == Attempt::Phase::Ended) return;
+      if (error.code == Code::Refused) return abort(error);
+      if (error.code != Code::Invalid) return commit(id, std::move(write));
+      // The servers have a lower limit for requests than kMaxData.
+      const std::string text = "the result cannot be stored: " + error.message;
+      end_with(id, failed(found->second.claim.record, text, api_.loop().wall()));
+    });
+  });
+}
+
+void Worker::advance(RunId id, Attempt::Phase phase) {
+  const auto found = attempts_.find(id);
+  if (found == attempts_.end()) return;
+  Attempt& attempt = found->second;
+  const Attempt::Phase before = std::exchange(attempt.phase, std::max(attempt.phase, phase));
+  if (before == Attempt::Phase::Claimed && attempt.running) {
+    handlers_.on_lost(id);
+    set_timer(attempt, kOverdueAfter, [this, &attempt] {
+      attempt.overdue = true;
+      ++overdue_;
+      reconcile_.schedule();
+    });
+  }
+  if (attempt.phase != Attempt::Phase::Ended) return;
+  if (before != Attempt::Phase::Ended) by_key_.erase(attempt.claim.place.key);
+  if (!attempt.running) attempts_.erase(found);
+  reconcile_.schedule();
+}
+
+}  // namespace witan::tasks
