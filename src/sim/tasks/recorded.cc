@@ -1,0 +1,99 @@
+#include "sim/tasks/recorded.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+#include "tasks/records.h"
+
+namespace witan::sim {
+namespace {
+
+// Turns the changes of the queue's keys into the terms of the checker.
+class TaskHistoryReader {
+ public:
+  TaskHistoryReader(const tasks::Keys& keys, const verify::Truth& truth, verify::TaskHistory& history)
+      : keys_(keys), truth_(truth), history_(history) {}
+
+  void read(int64_t revision, const verify::Change& change) {
+    const tasks::ParsedKey key = keys_.parse(change.key);
+    if (key.kind == tasks::ParsedKey::Kind::Task) read_task(revision, std::string(key.id), change);
+    if (key.kind == tasks::ParsedKey::Kind::Worker) {
+      const tasks::WorkerRecord worker =
+          change.after ? tasks::decode_worker(change.after->value).value() : tasks::WorkerRecord{.capacity = 0};
+      history_.workers[std::string(key.worker)].push_back(
+          {revision, worker.capacity, {worker.tags.begin(), worker.tags.end()}});
+    }
+    if (change.key.starts_with(RecordedTasks::kEffects) &&
+        !changes(revision, keys_.task(change.key.substr(RecordedTasks::kEffects.size())))) {
+      history_.stray_effects.push_back(revision);
+    }
+  }
+
+ private:
+  bool changes(int64_t revision, const std::string& key) const {
+    return std::ranges::count(truth_.changes(revision), key, &verify::Change::key) > 0;
+  }
+
+  void read_task(int64_t revision, const std::string& id, const verify::Change& change) {
+    verify::TaskVersion version{.revision = revision,
+                                .state = verify::TaskVersion::State::Deleted,
+                                .has_effect = changes(revision, std::string(RecordedTasks::kEffects) + id),
+                                .data = truth_.at(keys_.data(id), revision).value_or(verify::Version()).value,
+                                .when = truth_.when(revision)};
+    if (change.after) {
+      const tasks::Record record = tasks::decode_record(change.after->value).value();
+      if (!change.before) begin_life(id, record, version.data);
+      version.state = static_cast<verify::TaskVersion::State>(record.state);
+      version.generation = record.generation;
+      version.attempts = record.attempts;
+      version.worker = record.worker;
+    }
+    std::vector<verify::TaskVersion>& versions = history_.lives[indexes_.at(id)].versions;
+    if (!versions.empty()) {
+      const std::string& worker = versions.back().worker;
+      version.had_claim = truth_.at(keys_.assignment(worker, id), revision - 1).has_value();
+      version.was_held = version.had_claim && truth_.at(keys_.worker(worker), revision - 1);
+    }
+    versions.push_back(std::move(version));
+  }
+
+  void begin_life(const std::string& id, const tasks::Record& record, const std::string& data) {
+    indexes_[id] = history_.lives.size();
+    history_.lives.push_back({.id = id,
+                              .priority = record.policy.priority,
+                              .sequence = record.sequence,
+                              .max_attempts = record.policy.max_attempts,
+                              .tags = {record.policy.tags.begin(), record.policy.tags.end()},
+                              .after = record.after,
+                              .is_delayed = record.not_before.ms != 0,
+                              .needs_effect = data.starts_with(RecordedTasks::kWithEffect),
+                              .is_tick = id.starts_with(RecordedTasks::kSchedule)});
+  }
+
+  const tasks::Keys& keys_;
+  const verify::Truth& truth_;
+  verify::TaskHistory& history_;
+  std::map<std::string, size_t> indexes_;  // in TaskHistory::lives, of the last task with each id
+};
+
+}  // namespace
+
+std::vector<verify::Violation> RecordedTasks::check(const verify::Truth& truth) const {
+  verify::TaskHistory history = told;
+  TaskHistoryReader reader(keys, truth, history);
+  for (int64_t revision = 2; revision <= truth.revision(); ++revision) {
+    for (const verify::Change& change : truth.changes(revision)) reader.read(revision, change);
+  }
+  return verify::check_tasks(history);
+}
+
+std::string RecordedTasks::open_task(const verify::Truth& truth) const {
+  const std::string prefix = keys.task("");
+  for (const verify::KeyVersion& kv : truth.range(prefix, verify::end_of_prefix(prefix), truth.revision())) {
+    if (!tasks::has_ended(tasks::decode_record(kv.version.value)->state)) return kv.key + " " + kv.version.value;
+  }
+  return "";
+}
+
+}  // namespace witan::sim

@@ -1,0 +1,203 @@
+"""`witan task` and the example of the task queue, against Witan and against Debian's etcd."""
+
+import json
+import re
+import signal
+import subprocess
+
+import pytest
+
+import harness
+import library_package
+from test_cluster import eventually
+
+LIMIT_S = 60
+
+
+class Queue:
+    """Runs the commands of one queue."""
+
+    def __init__(self, endpoints, name):
+        self.endpoints = endpoints
+        self.name = name
+        self.workers = []
+
+    def witan(self, *words, code=0, data=b""):
+        done = subprocess.run([harness.require_witan(), *words, "--endpoints", self.endpoints], input=data,
+                              capture_output=True, timeout=LIMIT_S)
+        assert done.returncode == code, done.stdout + done.stderr
+        return done
+
+    def __call__(self, command, *words, **options):
+        return self.witan("task", command, self.name, *words, **options)
+
+    def tasks(self):
+        return {task["id"]: task for task in map(json.loads, self("list", "--json").stdout.splitlines())}
+
+    def keys(self):
+        return self.witan("get", "--prefix", self.name + "/", "--json").stdout.splitlines()
+
+    def work(self, script, *flags):
+        self.workers.append(harness.RunningProcess(
+            [harness.require_witan(), "task", "work", self.name, "--endpoints", self.endpoints, *flags, "--", "sh", "-c",
+             script], interactive=False))
+        return self.workers[-1]
+
+    def close(self):
+        for worker in self.workers:
+            worker.close()
+
+
+@pytest.fixture(params=["subject", "reference"])
+def queue(request):
+    queue = Queue(request.getfixturevalue(request.param).endpoints, "/" + request.node.originalname)
+    yield queue
+    queue.close()
+
+
+@pytest.fixture
+def own_queue(make_cluster):
+    """own_queue(**options) returns a queue and its server."""
+    queues = []
+
+    def make(**options):
+        cluster = make_cluster(1, kind="witan", **options)
+        queues.append(Queue(cluster.endpoints, "/q"))
+        return queues[-1], cluster[0]
+
+    yield make
+    for each in queues:
+        each.close()
+
+
+def test_tasks_run_by_priority_and_dependency_and_keep_their_results(queue):
+    assert queue("submit", "first", "--id", "a").stdout == b"a\n"
+    assert json.loads(queue("submit", "again", "--id", "a", "--json").stdout) == {"id": "a", "existed": True}
+    queue("submit", "-", "--id", "b", "--after", "a", "--priority", "9", data=b"\0\xff" * 500_000)
+    queue("submit", "", "--id", "low", "--priority", "-1")
+    urgent = queue("submit", "urgent", "--priority", "1").stdout.decode().strip()
+    assert b"no worker" in queue("wait", "--wait", "0s", code=124).stderr
+    worker = queue.work("cat")
+    assert json.loads(queue("wait", "--json").stdout) == {"done": 4, "failed": 0, "cancelled": 0}
+    assert worker.read(4) == [f"{name}\t1\tok" for name in (urgent, "a", "b", "low")]
+    assert queue("wait", "a").stdout == b"first"
+    assert queue("wait", "b").stdout == b"\0\xff" * 500_000
+    assert list(queue.tasks()) == ["a", "b", "low", urgent]
+    assert worker.interrupt() == 0
+    assert queue("list", "--workers").stdout == b""
+
+
+def test_failed_task_keeps_its_error_fails_its_dependant_and_is_retried(queue, tmp_path):
+    queue("submit", "x", "--id", "a", "--attempts", "2", "--backoff", "1ms")
+    queue("submit", "y", "--id", "b", "--after", "a")
+    queue.work(f"test -e {tmp_path}/fixed || {{ echo broken $WITAN_TASK_ATTEMPT >&2; exit 3; }}", "--name", "w")
+    queue("wait", code=1)
+    assert queue("list", "--state", "failed").stdout.decode().splitlines() == [
+        "a\tfailed\t2/2\tw\texit code 3: broken 2", "b\tfailed\t0/3\t\tthe dependency a failed"]
+    assert b"broken 2" in queue("wait", "a", code=1).stderr
+    (tmp_path / "fixed").touch()
+    assert queue("retry", "--failed").stdout == b"a\nb\n"
+    queue("wait")
+    assert queue.tasks()["b"]["generation"] == 2
+    assert b"only failed and cancelled" in queue("retry", "a", code=1).stderr
+
+
+def test_cancellation_timeout_and_stop_end_the_program(queue):
+    worker = queue.work("echo started $WITAN_TASK_ID >&2; exec sleep 600", "--tag", "slow")
+    queue("submit", "", "--id", "cancelled", "--tag", "slow")
+    assert worker.line(LIMIT_S) == "started cancelled"
+    queue("cancel", "cancelled")
+    queue("submit", "", "--id", "late", "--attempts", "1", "--attempt-timeout", "100ms")
+    assert b"timed out after 100ms" in queue("wait", "late", code=1).stderr
+    queue("submit", "", "--id", "stopped", "--attempts", "1")
+    while worker.line(LIMIT_S) != "started stopped":
+        pass
+    assert worker.interrupt() == 0
+    found = {name: (task["state"], task["attempts"]) for name, task in queue.tasks().items()}
+    assert found == {"cancelled": ("cancelled", 1), "late": ("failed", 1), "stopped": ("waiting", 0)}
+
+
+def test_task_of_a_killed_worker_returns(queue):
+    queue("submit", "", "--id", "a", "--backoff", "1ms")
+    first = queue.work("echo started >&2; exec sleep 600", "--ttl", "2s", "--name", "first")
+    assert first.line(LIMIT_S) == "started"
+    first.process.send_signal(signal.SIGKILL)
+    queue.work("echo $WITAN_TASK_ATTEMPT")
+    assert int(queue("wait", "a").stdout) >= 2
+    assert queue.tasks()["a"]["error"] == "the worker first died or lost its session"
+
+
+def test_schedule_ticks_and_retention_deletes_all_keys(queue):
+    queue("schedule", "often", "tock", "--every", "1s", "--retention", "1s")
+    queue("schedule", "rare", "--cron", "0 0 29 2 *")
+    assert queue("schedule").stdout == b"often\tevery 1s\ttock\nrare\tcron 0 0 29 2 *\t\n"
+    worker = queue.work("cat")
+    assert re.fullmatch(r"often@\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ\t1\tok", worker.line(LIMIT_S))
+    queue("schedule", "often", "--remove")
+    queue("schedule", "rare", "--remove")
+    eventually(lambda: len(queue.keys()) == 1, LIMIT_S, "keys other than the worker's remain")
+
+
+def test_bad_input_gets_a_clear_error_and_harms_no_other_task(queue):
+    for key in ("junk", "state/junk", "state/tasks/bad\x1b", "state/tasks/damaged", "state/workers/w"):
+        queue.witan("put", f"{queue.name}/{key}", "junk")
+    assert b"the dependency nobody was never submitted" in queue("submit", "x", "--after", "nobody", code=4).stderr
+    assert b"1 MiB" in queue("submit", "-", data=b"x" * (2 << 20), code=1).stderr
+    assert b"1 to 200 bytes" in queue("submit", "x", "--id", "x" * 201, code=1).stderr
+    assert b"no hour" in queue("schedule", "s", "--cron", "0 24 * * *", code=1).stderr
+    assert b"unreadable" in queue("cancel", "damaged", code=1).stderr
+    for words, code in (("cancel x", 4), ("retry x", 4), ("wait x", 4), ("schedule x --remove", 4), ("retry", 2),
+                        ("schedule x", 2), ("list --state lost", 2)):
+        queue(*words.split(), code=code)
+    queue("submit", "x", "--id", "a", "--attempts", "1")
+    missing = subprocess.run([harness.require_witan(), "task", "work", queue.name, "--endpoints", queue.endpoints, "--",
+                              "no-such-program"], capture_output=True, timeout=LIMIT_S)
+    assert missing.returncode == 127
+    queue.work("cat")
+    assert b"ignored" in queue("wait").stderr
+    errors = queue("list").stderr
+    assert errors.count(b"ignored the key") == 4 and b"\x1b" not in errors
+
+
+def test_worker_continues_after_a_restart_of_the_server(own_queue):
+    queue, server = own_queue()
+    queue.work("cat")
+    queue("submit", "kept", "--id", "a", "--delay", "500ms")
+    server.kill()
+    server.start().wait_ready()
+    assert queue("wait", "a").stdout == b"kept"
+
+
+def test_result_above_the_servers_limit_fails_its_task(own_queue):
+    queue, _ = own_queue(max_request_bytes=100_000)
+    queue.work("head -c $(cat) /dev/zero")
+    queue("submit", "200000", "--id", "large")
+    queue("submit", "5", "--id", "small")
+    assert b"the result cannot be stored" in queue("wait", "large", code=1).stderr
+    assert queue("wait", "small").stdout == bytes(5)
+
+
+def test_running_task_completes_when_a_full_quota_has_room_again(own_queue, tmp_path):
+    queue, _ = own_queue(quota_bytes=16 << 20)
+    worker = queue.work(f"echo started >&2; until test -e {tmp_path}/go; do sleep 0.05; done; head -c 1000000 /dev/zero")
+    queue("submit", "", "--id", "a", "--attempts", "1")
+    assert worker.line(LIMIT_S) == "started"
+    put = [harness.require_witan(), "put", "--endpoints", queue.endpoints]
+    assert any(subprocess.run([*put, f"/fill/{n}"], input=b"x" * 1_000_000, capture_output=True).returncode
+               for n in range(100))
+    assert b"--memory-quota" in queue("submit", "-", data=b"x" * 1_000_000, code=1).stderr
+    (tmp_path / "go").touch()
+    assert worker.line(LIMIT_S) == "a\t1\tok"
+    queue.witan("delete", "--prefix", "/fill/")
+    revision = json.loads(harness.etcdctl(queue.endpoints, "get", "x", "-w", "json").out)["header"]["revision"]
+    harness.etcdctl(queue.endpoints, "compact", str(revision), "--physical")
+    harness.etcdctl(queue.endpoints, "alarm", "disarm")
+    assert len(queue("wait", "a").stdout) == 1_000_000
+
+
+@pytest.mark.long
+def test_example_counts_words(subject, reference, tmp_path):
+    library_package.install(tmp_path / "prefix")
+    library_package.compile_program(tmp_path / "prefix", harness.REPOSITORY / "examples" / "tasks.cc", tmp_path / "tasks")
+    for server in (subject, reference):
+        assert library_package.run(tmp_path / "tasks", server.endpoints, "to be or not", "that is it") == "7 words\n"
