@@ -25,7 +25,7 @@ namespace witan {
 namespace {
 
 constexpr size_t kOutstanding = 100;  // submissions, as many as the puts that the tasks are compared with
-constexpr int kCapacity = 100;
+constexpr int kCapacity = 200;        // fills the transactions of assignments and completions that are in flight
 constexpr Duration kPatience = seconds(120);
 
 // Keeps submissions outstanding. All but the first ones start on the thread of the callbacks.
@@ -90,7 +90,8 @@ void measure(const std::string& endpoint, const std::string& name, size_t count,
   CHECK(all_ran.get_future().wait_for(kPatience) == std::future_status::ready);
   CHECK(queue.wait(queue.submit({})->id, kPatience).has_value());  // ends after the completions that are in flight
   const std::chrono::duration<double> span = library::boot_now() - begun;
-  const auto done = std::ranges::count(queue.list()->tasks, TaskState::Done, &TaskInfo::state);
+  const Result<TaskListing> listing = queue.list();
+  const auto done = std::ranges::count(listing->tasks, TaskState::Done, &TaskInfo::state);
   CHECK(std::cmp_equal(done, count + 2), "only {} tasks are done", done);
   fmt::print("{{\"seconds\": {:.6f}}}\n", span.count());
 }

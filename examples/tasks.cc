@@ -56,10 +56,14 @@ int main(int argc, char** argv) {
     report.id += "-" + report.after.front();
     if (const auto submitted = queue.submit(report); !submitted) return fail(submitted.error());
     ended = queue.wait(report.id, [stop](const witan::Result<witan::TaskInfo>& task) mutable {
-      std::cout << (!task ? task.error().message : task->result.empty() ? task->error : task->result + " words") << '\n';
+      std::cout << (!task                  ? task.error().message
+                    : task->result.empty() ? task->error
+                                           : task->result + " words")
+                << '\n';
       stop.request_stop();
     });
   }
-  const auto worked = queue.work(stop.get_token(), [&](witan::Task& task) { return run(queue, task); }, {.capacity = 4});
+  const auto worked =
+      queue.work(stop.get_token(), [&](witan::Task& task) { return run(queue, task); }, {.capacity = 4});
   return worked ? 0 : fail(worked.error());
 }

@@ -24,7 +24,8 @@ void parse(std::string_view value) {
   if (const auto record = decode_record(value)) CHECK(decode_record(encode(*record)) == record);
   if (const auto worker = decode_worker(value)) CHECK(decode_worker(encode(*worker)) == worker);
   if (const auto schedule = decode_schedule(value)) CHECK(decode_schedule(encode(*schedule)) == schedule);
-  if (const auto timetable = Timetable::parse(value)) CHECK(timetable->latest(kNow) <= kNow && kNow < timetable->next(kNow));
+  if (const auto timetable = Timetable::parse(value))
+    CHECK(timetable->latest(kNow) <= kNow && kNow < timetable->next(kNow));
 }
 
 // A store of keys with a planner that follows the store.
@@ -33,8 +34,8 @@ class Queue {
   void write(const std::string& key, std::string_view value, bool deleted) {
     const Revision created = deleted ? 0 : created_.try_emplace(key, revision_).first->second;
     if (deleted) created_.erase(key);
-    const client::KeyValue kv{key, created, revision_, 1, std::string(value)};
-    planner_.apply({client::Item(kv), deleted});
+    const client::EventType type = deleted ? client::EventType::Delete : client::EventType::Put;
+    planner_.apply({type, {key, created, revision_, 1, std::string(value)}, {}});
   }
 
   // Commits the steps of one round. Returns whether there were any.

@@ -39,8 +39,8 @@ class Queue:
 
     def work(self, script, *flags):
         self.workers.append(harness.RunningProcess(
-            [harness.require_witan(), "task", "work", self.name, "--endpoints", self.endpoints, *flags, "--", "sh", "-c",
-             script], interactive=False))
+            [harness.require_witan(), "task", "work", self.name, "--endpoints", self.endpoints, *flags, "--",
+             "sh", "-c", script], interactive=False))
         return self.workers[-1]
 
     def close(self):
@@ -179,7 +179,8 @@ def test_result_above_the_servers_limit_fails_its_task(own_queue):
 
 def test_running_task_completes_when_a_full_quota_has_room_again(own_queue, tmp_path):
     queue, _ = own_queue(quota_bytes=16 << 20)
-    worker = queue.work(f"echo started >&2; until test -e {tmp_path}/go; do sleep 0.05; done; head -c 1000000 /dev/zero")
+    worker = queue.work(f"echo started >&2; until test -e {tmp_path}/go; do sleep 0.05; done;"
+                        " head -c 1000000 /dev/zero")
     queue("submit", "", "--id", "a", "--attempts", "1")
     assert worker.line(LIMIT_S) == "started"
     put = [harness.require_witan(), "put", "--endpoints", queue.endpoints]
@@ -198,6 +199,7 @@ def test_running_task_completes_when_a_full_quota_has_room_again(own_queue, tmp_
 @pytest.mark.long
 def test_example_counts_words(subject, reference, tmp_path):
     library_package.install(tmp_path / "prefix")
-    library_package.compile_program(tmp_path / "prefix", harness.REPOSITORY / "examples" / "tasks.cc", tmp_path / "tasks")
+    library_package.compile_program(tmp_path / "prefix", harness.REPOSITORY / "examples" / "tasks.cc",
+                                    tmp_path / "tasks")
     for server in (subject, reference):
         assert library_package.run(tmp_path / "tasks", server.endpoints, "to be or not", "that is it") == "7 words\n"

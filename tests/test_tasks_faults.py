@@ -76,6 +76,19 @@ class Crew:
 
 
 @pytest.mark.long
+def test_exit_in_a_handler_ends_the_process_and_returns_the_task(runner, make_cluster):
+    crew = Crew(runner, make_cluster(1))
+    try:
+        assert crew.start("submit", "1", "2").wait(LIMIT_S) == 0
+        assert crew.start("exit", "quitter").wait(LIMIT_S) == 7
+        crew.add_worker()
+        (task,) = crew.objects("task", "wait", "/q", "1")
+        assert (task["state"], task["error"]) == ("done", "the worker quitter died or lost its session")
+    finally:
+        crew.close()
+
+
+@pytest.mark.long
 @pytest.mark.parametrize("kind", ["witan", pytest.param("etcd", marks=pytest.mark.soak)])
 def test_ten_thousand_tasks_end_exactly_once_under_faults(runner, make_cluster, kind):
     crew = Crew(runner, make_cluster(3, kind=kind))

@@ -35,8 +35,8 @@ struct TaskRun;
 
 // Ids, tags and names are UTF-8 without control characters. Durations are rounded up to milliseconds.
 struct TaskSpec {
-  std::string id{};    // 200 bytes at most; empty: a random one
-  std::string data{};  // any bytes, 1 MiB at most
+  std::string id{};                  // 200 bytes at most; empty: a random one
+  std::string data{};                // any bytes, 1 MiB at most
   int32_t priority = 0;              // higher priorities start first; among equal ones, older tasks do
   std::vector<std::string> tags{};   // the worker must have all of them; 32 at most
   std::vector<std::string> after{};  // ids of earlier tasks that must be done first; 100 at most
@@ -111,8 +111,8 @@ struct TaskCounts {
 
 // One attempt of a task, which is held until its handler returns. Read the comment of Holding first. The attempt is
 // lost when it times out, when the task is cancelled, and with the session's lease. stop_token() is also asked to stop
-// when the worker stops. release() gives the task back without spending the attempt. Fencing tokens rise from attempt to
-// attempt.
+// when the worker stops. release() gives the task back without spending the attempt. Fencing tokens rise from attempt
+// to attempt.
 class WITAN_API TaskAttempt : public Holding {
  public:
   const std::string& id() const;
@@ -151,7 +151,7 @@ struct WorkOptions {
   TaskRule rule{};
 };
 
-// The name of a queue. Its keys are below "<name>/". Tasks start, time out, fail their dependants and are deleted, and
+// The name of a queue. Its keys are below "<name>/". Tasks start, fail their dependants and are deleted, and
 // schedules tick, only while the queue has a worker.
 class WITAN_API TaskQueue {
  public:
@@ -159,9 +159,9 @@ class WITAN_API TaskQueue {
   // For programs that only submit or observe. Each call of work() creates a session with the default TTL.
   TaskQueue(const Client& client, const std::string& name);
 
-  // Changes nothing if the queue has a task with the id, so a call with an id can be repeated after any error. Calls on
-  // one object take effect in their order and share transactions. Errors: Invalid above a limit; NotFound for an
-  // unknown dependency.
+  // Changes nothing if the queue has a task with the id, so a call with an id can be repeated after any error.
+  // Submissions to one object take effect in their order and share transactions. Errors: Invalid above a limit;
+  // NotFound for an unknown dependency.
   Result<SubmittedTask> submit(TaskSpec task) const;
   void submit(TaskSpec task, Callback<SubmittedTask> done) const;
 
@@ -197,7 +197,7 @@ class WITAN_API TaskQueue {
   // Waits until no task is waiting or running. Errors: Timeout.
   Result<TaskCounts> wait_all(const Wait& wait) const;
   // Calls `on_change` with the present numbers, and then with later ones. Numbers that follow each other quickly may be
-  // left out. An error says that the servers refuse to let this client read the queue.
+  // left out. An error is the last call: the servers refuse to let this client read the queue.
   [[nodiscard]] Watch observe(Callback<TaskCounts> on_change) const;
 
   // Runs tasks until `stop` is requested, over any number of lost leases. Returns when all handlers have returned. A

@@ -5,5 +5,5 @@ witan_module(
   HEADERS batcher.h follower.h keys.h leader.h observers.h planner.h producer.h records.h timetable.h worker.h
   TESTS queue_test.cc records_test.cc timetable_test.cc ../client/testing/fake_etcd.cc
   DEPS base env wire client
-  LIBS absl::strings
+  LIBS absl::flat_hash_set absl::strings
   TEST_DEPS env/testing)

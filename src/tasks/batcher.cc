@@ -3,16 +3,19 @@
 #include <algorithm>
 #include <map>
 #include <memory>
-#include <set>
 #include <string_view>
+#include <tuple>
 #include <utility>
 #include <variant>
+
+#include <absl/container/flat_hash_set.h>
 
 namespace witan::tasks {
 namespace {
 
 constexpr size_t kMostOperations = 128;            // of each list of a transaction; the default of servers
 constexpr size_t kBatchBytes = size_t{256} << 10;  // far below the servers' limit; a larger write goes alone
+constexpr size_t kUsualOperations = 3;             // of each list of a write
 constexpr Duration kBatchTimeout = seconds(5);
 
 const std::string& key_of(const client::RequestOp& op) {
@@ -42,18 +45,25 @@ bool holds(const Condition& condition, const client::RangeResponse& read) {
   return false;
 }
 
-// A transaction of whole writes. Its failure branch reads each compared key, which shows the writes that are refused.
+// A transaction of whole writes.
 class Batch {
  public:
+  explicit Batch(size_t writes) {
+    const size_t operations = std::min(writes * kUsualOperations, kMostOperations);
+    request.compare.reserve(operations);
+    request.success.reserve(operations);
+    conditions_.reserve(operations);
+    changed_.reserve(operations);
+  }
+
   // Returns false if the write must wait for the next transaction. `write` must outlive the batch.
   bool add(const Write& write) {
     bytes_ += bytes_of(write);
     if (!request.success.empty() && !has_room(write)) return false;
     for (const Condition& condition : write.conditions) {
-      const auto [known, first] = conditions_.emplace(condition.key, &condition);
-      if (!first && *known->second == condition) continue;
-      request.compare.push_back(condition.compare());
-      request.failure.push_back({client::RangeRequest{.key = condition.key, .keys_only = true}});
+      if (conditions_.emplace(condition.key, condition.kind, condition.revision).second) {
+        request.compare.push_back(condition.compare());
+      }
     }
     for (const client::RequestOp& op : write.changes) {
       changed_.insert(key_of(op));
@@ -75,8 +85,8 @@ class Batch {
            std::ranges::none_of(write.conditions, [&](const Condition& each) { return changed_.contains(each.key); });
   }
 
-  std::map<std::string_view, const Condition*> conditions_;  // the first condition on each key
-  std::set<std::string_view> changed_;
+  absl::flat_hash_set<std::tuple<std::string_view, Condition::Kind, Revision>> conditions_;
+  absl::flat_hash_set<std::string_view> changed_;
   size_t bytes_ = 0;
 };
 
@@ -95,11 +105,13 @@ client::Compare Condition::compare() const {
 }
 
 Write& Write::require(std::string key, Condition::Kind kind, Revision revision) {
+  conditions.reserve(kUsualOperations);
   conditions.push_back({std::move(key), kind, revision});
   return *this;
 }
 
 Write& Write::put(std::string key, std::string value, LeaseId lease) {
+  changes.reserve(kUsualOperations);
   changes.push_back({client::PutRequest{.key = std::move(key), .value = std::move(value), .lease = lease}});
   return *this;
 }
@@ -112,6 +124,10 @@ Write& Write::erase(std::string key) {
 Batcher::Batcher(client::Api& api) : api_(api), pause_(api.loop()), send_(api.loop(), [this] { send(); }) {}
 
 void Batcher::add(Write write, Instant deadline, client::Api::Done<Written> done) {
+  add(std::make_shared<const Write>(std::move(write)), deadline, std::move(done));
+}
+
+void Batcher::add(std::shared_ptr<const Write> write, Instant deadline, client::Api::Done<Written> done) {
   entries_.push_back({.write = std::move(write), .deadline = deadline, .done = std::move(done)});
   if (!busy_) send_.schedule();
 }
@@ -124,27 +140,34 @@ void Batcher::send() {
     fail_first({Code::Unavailable, cause.empty() ? "earlier requests took all of the time of this call" : cause});
   }
   if (entries_.empty()) return;
-  Batch batch;
+  Batch batch(entries_.size());
   size_t count = 0;
   for (const Entry& entry : entries_) {
-    if (!batch.add(entry.write)) break;
+    if (!batch.add(*entry.write)) break;
     ++count;
     if (entry.alone) break;
   }
   busy_ = true;
-  const auto request = std::make_shared<const client::TxnRequest>(std::move(batch.request));
-  api_.txn(*request, std::min(entries_.front().deadline, now + kBatchTimeout) - now,
-           guard_.wrap([this, count, request](const auto& response) { on_response(count, *request, response); }));
+  // The reads show which writes are refused. They would be half of the work of a transaction that succeeds.
+  std::vector<std::string> reads;
+  for (size_t i = 0; (expects_refusal_ || count == 1) && i < batch.request.compare.size(); ++i) {
+    reads.push_back(batch.request.compare[i].key);
+    batch.request.failure.push_back({client::RangeRequest{.key = reads.back(), .keys_only = true}});
+  }
+  api_.txn(batch.request, std::min(entries_.front().deadline, now + kBatchTimeout) - now,
+           guard_.wrap(
+               [this, count, reads = std::move(reads)](const auto& response) { on_response(count, reads, response); }));
 }
 
-void Batcher::on_response(size_t count, const client::TxnRequest& request,
+void Batcher::on_response(size_t count, const std::vector<std::string>& keys,
                           const Result<client::TxnResponse>& response) {
   busy_ = false;
   send_.schedule();
   if (!response) return on_error(count, response.error());
   backoff_.reset();
   last_error_ = {};
-  if (!response->succeeded) return on_refusal(count, request, *response);
+  expects_refusal_ = !response->succeeded;
+  if (expects_refusal_) return on_refusal(count, keys, *response);
   for (; count > 0; --count) {
     Entry entry = std::move(entries_.front());
     entries_.pop_front();
@@ -153,12 +176,13 @@ void Batcher::on_response(size_t count, const client::TxnRequest& request,
 }
 
 // Ends the writes whose own conditions do not hold. The other writes stay first in line.
-void Batcher::on_refusal(size_t count, const client::TxnRequest& request, const client::TxnResponse& response) {
+void Batcher::on_refusal(size_t count, const std::vector<std::string>& keys, const client::TxnResponse& response) {
+  if (keys.empty()) return;
   std::map<std::string_view, const client::RangeResponse*> reads;
-  for (size_t i = 0; i < request.failure.size(); ++i) reads[key_of(request.failure[i])] = response.range(i);
+  for (size_t i = 0; i < keys.size(); ++i) reads[keys[i]] = response.range(i);
   std::vector<std::pair<Entry, size_t>> refused;
   for (size_t i = 0; i + refused.size() < count;) {
-    const std::vector<Condition>& conditions = entries_[i].write.conditions;
+    const std::vector<Condition>& conditions = entries_[i].write->conditions;
     const auto broken = std::ranges::find_if(conditions, [&](const Condition& condition) {
       const client::RangeResponse* read = reads.at(condition.key);
       return read != nullptr && !holds(condition, *read);

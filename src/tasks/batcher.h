@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <memory>
 #include <optional>
 #include <string>
 #include <vector>
@@ -57,10 +58,11 @@ class Batcher {
   // Sends the write until a server has decided it, or until `deadline`. Errors: as Api::txn(). The error of one write
   // does not affect other writes.
   void add(Write write, Instant deadline, client::Api::Done<Written> done);
+  void add(std::shared_ptr<const Write> write, Instant deadline, client::Api::Done<Written> done);
 
  private:
   struct Entry {
-    Write write;
+    std::shared_ptr<const Write> write;
     Instant deadline;
     client::Api::Done<Written> done;
     bool repeated = false;
@@ -68,15 +70,16 @@ class Batcher {
   };
 
   void send();
-  void on_response(size_t count, const client::TxnRequest& request, const Result<client::TxnResponse>& response);
-  void on_refusal(size_t count, const client::TxnRequest& request, const client::TxnResponse& response);
+  void on_response(size_t count, const std::vector<std::string>& keys, const Result<client::TxnResponse>& response);
+  void on_refusal(size_t count, const std::vector<std::string>& keys, const client::TxnResponse& response);
   void on_error(size_t count, const Error& error);
   void fail_first(Error error);
 
   client::Api& api_;
-  std::deque<Entry> entries_;  // the first ones are in flight
-  bool busy_ = false;          // a transaction is in flight, or pause_ runs
-  Error last_error_;           // for writes that reach their deadline
+  std::deque<Entry> entries_;     // the first ones are in flight
+  bool busy_ = false;             // a transaction is in flight, or pause_ runs
+  bool expects_refusal_ = false;  // the last transaction was refused
+  Error last_error_;              // for writes that reach their deadline
   client::Backoff backoff_;
   env::Timer pause_;
   env::OncePerTurn send_;

@@ -23,7 +23,7 @@ void EndObserver::read() {
 }
 
 void EndObserver::on_read(Result<Stored> task) {
-  if (!task && (task.error().code == Code::Unavailable || task.error().code == Code::Exhausted)) {
+  if (!task && is_passing(task.error())) {
     return timer_.start(api_.pause(backoff_), [this] { read(); });
   }
   if (!task || has_ended(task->record.state)) return done_(std::move(task));
@@ -42,22 +42,29 @@ void EndObserver::on_read(Result<Stored> task) {
 Tally::Tally(client::Api& api, Keys keys, Function<void(Result<Counts>)> on_change)
     : keys_(std::move(keys)), on_change_(std::move(on_change)),
       follower_(api, keys_.task(""), client::prefix_end(keys_.worker("")),
-                {.on_change = [this](const client::TableChange& change) { count(change); },
+                {.on_change = [this](const client::Event& change) { count(change); },
                  .on_current =
                      [this] {
                        if (std::exchange(reported_, counts_) != counts_) on_change_(counts_);
                      },
+                 .on_stale = [this] { start_again(); },
                  .on_error = [this](const Error& error) { on_change_(error); }}) {}
 
-void Tally::count(const client::TableChange& change) {
-  std::string key(change.item.key());
+void Tally::start_again() {
+  indexes_.clear();
+  counts_ = {};
+  follower_.restart();
+}
+
+void Tally::count(const client::Event& change) {
+  std::string key = change.kv.key;
   if (const auto old = indexes_.extract(key)) --counts_[old.mapped()];
-  if (change.deleted) return;
+  if (change.type == client::EventType::Delete) return;
   const ParsedKey::Kind kind = keys_.parse(key).kind;
   size_t index = kUnreadable;
-  if (kind == ParsedKey::Kind::Worker && decode_worker(change.item.value())) index = kWorkers;
+  if (kind == ParsedKey::Kind::Worker && decode_worker(change.kv.value)) index = kWorkers;
   if (kind == ParsedKey::Kind::Task) {
-    if (const Result<Record> record = decode_record(change.item.value())) index = static_cast<size_t>(record->state);
+    if (const Result<Record> record = decode_record(change.kv.value)) index = static_cast<size_t>(record->state);
   }
   ++counts_[index];
   indexes_.emplace(std::move(key), index);

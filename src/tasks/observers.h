@@ -41,7 +41,7 @@ class EndObserver {
   Guard guard_;
 };
 
-// Calls `on_change` with the first numbers and after each change. An error says that the servers refuse the first read.
+// Calls `on_change` with the first numbers and after each change. An error is the last call.
 class Tally {
  public:
   // The indexes after those of the states.
@@ -52,7 +52,8 @@ class Tally {
   Tally(client::Api& api, Keys keys, Function<void(Result<Counts>)> on_change);
 
  private:
-  void count(const client::TableChange& change);
+  void start_again();
+  void count(const client::Event& change);
 
   const Keys keys_;
   Function<void(Result<Counts>)> on_change_;

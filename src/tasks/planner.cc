@@ -14,10 +14,12 @@ using enum Condition::Kind;
 
 constexpr milliseconds kDeclinedFor = seconds(1);
 
+bool is_deletion(const client::Event& change) { return change.type == client::EventType::Delete; }
+
 template <class T>
-std::optional<T> readable(const client::TableChange& change, Result<T> (*decode)(std::string_view)) {
-  if (change.deleted) return {};
-  Result<T> value = decode(change.item.value());
+std::optional<T> readable(const client::Event& change, Result<T> (*decode)(std::string_view)) {
+  if (is_deletion(change)) return {};
+  Result<T> value = decode(change.kv.value);
   return value ? std::optional(*std::move(value)) : std::nullopt;
 }
 
@@ -27,8 +29,8 @@ bool is_open(const std::optional<Record>& record) { return record && !has_ended(
 
 // ---- Changes of keys ----------------------------------------------------------------------------
 
-void Planner::apply(const client::TableChange& change) {
-  const ParsedKey key = keys_.parse(change.item.key());
+void Planner::apply(const client::Event& change) {
+  const ParsedKey key = keys_.parse(change.kv.key);
   switch (key.kind) {
     case ParsedKey::Kind::Foreign: return;
     case ParsedKey::Kind::Task: return apply_task(key.id, change);
@@ -37,24 +39,22 @@ void Planner::apply(const client::TableChange& change) {
     case ParsedKey::Kind::Assignment: break;
   }
   const auto task = node_of(key.id);
-  if (change.deleted) {
+  if (is_deletion(change)) {
     task->second.assignments.erase(std::string(key.worker));
   } else {
-    task->second.assignments[std::string(key.worker)] = change.item.create_revision();
+    task->second.assignments[std::string(key.worker)] = change.kv.create_revision;
   }
-  if (!forget({.id = task->first, .step = task->second.step})) touch(task);
+  end_step(task);
 }
 
-void Planner::apply_task(std::string_view id, const client::TableChange& change) {
+void Planner::apply_task(std::string_view id, const client::Event& change) {
   const auto task = node_of(id);
   Node& node = task->second;
   const std::optional<Record> before = std::exchange(node.record, readable(change, decode_record));
-  const Revision created = std::exchange(node.created, change.deleted ? 0 : change.item.create_revision());
-  node.modified = change.deleted ? 0 : change.item.mod_revision();
-  node.step = 0;
+  const Revision created = std::exchange(node.created, is_deletion(change) ? 0 : change.kv.create_revision);
+  node.modified = is_deletion(change) ? 0 : change.kv.mod_revision;
   node.bound.clear();
-  charge(task, node.record ? node.record->worker : "");
-  touch(task);
+  end_step(task);
   if (is_open(before) && is_open(node.record) && created == node.created && before->after == node.record->after) return;
   for (const std::string& dependant : node.dependants) touch(node_of(dependant));
   for (size_t i = 0; is_open(before) && i < before->after.size(); ++i) {
@@ -67,13 +67,13 @@ void Planner::apply_task(std::string_view id, const client::TableChange& change)
   }
 }
 
-void Planner::apply_worker(const std::string& id, const client::TableChange& change) {
+void Planner::apply_worker(const std::string& id, const client::Event& change) {
   std::optional<WorkerRecord> record = readable(change, decode_worker);
   const bool gone = !record;
   change_worker(id, [&](WorkerNode& worker) {
     worker.record = std::move(record);
-    worker.modified = change.item.mod_revision();
-    for (const std::string& task : worker.tasks) touch(node_of(task));
+    worker.modified = change.kv.mod_revision;
+    for (const std::string_view task : worker.tasks) touch(node_of(task));
   });
   // touch() removes the lane with its last task.
   for (const Route route{.worker = id, .tags = {}}; gone && lanes_.contains(route);) {
@@ -81,18 +81,27 @@ void Planner::apply_worker(const std::string& id, const client::TableChange& cha
   }
 }
 
-void Planner::apply_schedule(const std::string& name, const client::TableChange& change) {
+void Planner::apply_schedule(const std::string& name, const client::Event& change) {
   if (const auto old = schedules_.extract(name)) ticks_.erase({old.mapped().next, name});
   std::optional<ScheduleRecord> record = readable(change, decode_schedule);
   if (!record) return;
   const WallTime next = record->timetable.next(record->last);
-  schedules_.emplace(name, ScheduleNode{*std::move(record), change.item.mod_revision(), 0, next});
+  schedules_.emplace(name, ScheduleNode{*std::move(record), change.kv.mod_revision, 0, next});
   ticks_.emplace(next, name);
 }
 
 Planner::Nodes::iterator Planner::node_of(std::string_view id) {
-  const auto found = nodes_.lower_bound(id);
-  return found != nodes_.end() && found->first == id ? found : nodes_.emplace_hint(found, id, Node());
+  if (recent_ != nodes_.end() && recent_->first == id) return recent_;
+  recent_ = nodes_.lower_bound(id);
+  if (recent_ == nodes_.end() || recent_->first != id) recent_ = nodes_.emplace_hint(recent_, id, Node());
+  return recent_;
+}
+
+void Planner::end_step(Nodes::iterator task) {
+  Node& node = task->second;
+  node.step = 0;
+  charge(task, node.record ? std::string_view(node.record->worker) : "");
+  touch(task);
 }
 
 void Planner::touch(Nodes::iterator task) {
@@ -108,7 +117,7 @@ void Planner::unlist(Node& node) {
   }
 }
 
-void Planner::charge(Nodes::iterator task, const std::string& worker) {
+void Planner::charge(Nodes::iterator task, std::string_view worker) {
   std::string& charged = task->second.charged;
   if (charged == worker) return;
   if (!charged.empty()) change_worker(charged, [&](WorkerNode& node) { node.tasks.erase(task->first); });
@@ -120,9 +129,9 @@ template <class Change>
 void Planner::change_worker(const std::string& id, Change change) {
   const auto found = workers_.try_emplace(id).first;
   WorkerNode& worker = found->second;
-  free_.erase({-worker.room(), id});
+  free_.erase({-worker.room(), found->first});
   change(worker);
-  if (worker.room() > 0) free_.emplace(-worker.room(), id);
+  if (worker.room() > 0) free_.emplace(-worker.room(), found->first);
   if (!worker.record && worker.tasks.empty()) workers_.erase(found);
 }
 
@@ -150,9 +159,9 @@ void Planner::examine(Nodes::iterator task, WallTime now) {
   if (node.step != 0) return;
   const Need need = need_of(node, now);
   if (need.kind == Need::Kind::Nothing) {
-    if (node.modified == 0 && node.dependants.empty() && !node.chore) nodes_.erase(task);
+    if (node.modified == 0 && node.dependants.empty() && !node.chore) recent_ = nodes_.erase(task);
   } else if (need.kind == Need::Kind::Time) {
-    node.alarm = alarms_.emplace(need.time, task->first).first;
+    node.alarm = alarms_.emplace_hint(alarms_.end(), need.time, task->first);
   } else if (need.kind == Need::Kind::Worker) {
     if (const auto worker = workers_.find(node.bound); worker == workers_.end() || !worker->second.record) {
       node.bound.clear();
@@ -161,7 +170,7 @@ void Planner::examine(Nodes::iterator task, WallTime now) {
     Route route{.worker = node.bound, .tags = node.bound.empty() ? policy.tags : std::vector<std::string>()};
     const auto lane = lanes_.try_emplace(std::move(route)).first;
     const Rank rank{-int64_t{policy.priority}, node.created, node.record->sequence, task->first};
-    node.place.emplace(lane, lane->second.insert(rank).first);
+    node.place.emplace(lane, lane->second.insert(lane->second.end(), rank));
   } else if (!std::exchange(node.chore, true)) {
     chores_.push_back(task);
   }
@@ -294,11 +303,18 @@ bool Planner::forget(const Subject& subject) {
     return true;
   }
   const auto task = nodes_.find(subject.id);
-  if (task == nodes_.end() || subject.step == 0 || task->second.step != subject.step) return false;
-  task->second.step = 0;
-  charge(task, task->second.record ? task->second.record->worker : "");
-  touch(task);
+  if (task == nodes_.end() || task->second.step != subject.step) return false;
+  end_step(task);
   return true;
+}
+
+bool Planner::dismantle(size_t limit) {
+  const auto drop = [&limit](auto& elements) {
+    for (; limit > 0 && !elements.empty(); --limit) elements.erase(elements.begin());
+    return elements.empty();
+  };
+  while (!lanes_.empty() && drop(lanes_.begin()->second)) lanes_.erase(lanes_.begin());
+  return lanes_.empty() && drop(alarms_) && drop(nodes_);
 }
 
 // ---- Other steps --------------------------------------------------------------------------------

@@ -14,7 +14,7 @@
 #include <vector>
 
 #include "base/time.h"
-#include "client/table.h"
+#include "client/messages.h"
 #include "tasks/batcher.h"
 #include "tasks/keys.h"
 #include "tasks/records.h"
@@ -57,8 +57,10 @@ struct Choice {
 class Planner {
  public:
   explicit Planner(Keys keys) : keys_(std::move(keys)) {}
+  Planner(const Planner&) = delete;
+  Planner& operator=(const Planner&) = delete;
 
-  void apply(const client::TableChange& change);
+  void apply(const client::Event& change);
   // Examines up to `limit` tasks that have changed or whose time has come. Returns whether none is left. This and the
   // next functions require that the applied changes add up to the state of one revision.
   bool settle(WallTime now, size_t limit);
@@ -82,6 +84,9 @@ class Planner {
   std::vector<Step> maintain(size_t limit, WallTime now, Revision revision);
   // Withdraws a step that was not committed. Returns false if the subject has changed since.
   bool forget(const Subject& subject);
+  // Frees up to `limit` elements, so that the destructor is short. Returns whether the planner is empty. No other
+  // function may be called afterwards.
+  bool dismantle(size_t limit);
 
  private:
   // The workers that can run a task: one worker, or else all with the tags.
@@ -94,7 +99,7 @@ class Planner {
     int64_t negated_priority = 0;
     Revision created = 0;
     uint64_t sequence = 0;
-    std::string id;
+    std::string_view id;  // a key of nodes_
     friend auto operator<=>(const Rank&, const Rank&) = default;
   };
   using Lanes = std::map<Route, std::set<Rank>>;  // no lane is empty
@@ -121,7 +126,7 @@ class Planner {
   struct WorkerNode {
     std::optional<WorkerRecord> record;
     Revision modified = 0;
-    std::set<std::string> tasks;  // charged
+    std::set<std::string_view> tasks;  // charged; keys of nodes_
     int64_t room() const { return record ? record->capacity - std::ssize(tasks) : 0; }
   };
   struct ScheduleNode {
@@ -139,13 +144,14 @@ class Planner {
     std::string_view name{};  // of the stray assignment's worker, or of the dependency
   };
 
-  void apply_task(std::string_view id, const client::TableChange& change);
-  void apply_worker(const std::string& id, const client::TableChange& change);
-  void apply_schedule(const std::string& name, const client::TableChange& change);
+  void apply_task(std::string_view id, const client::Event& change);
+  void apply_worker(const std::string& id, const client::Event& change);
+  void apply_schedule(const std::string& name, const client::Event& change);
   Nodes::iterator node_of(std::string_view id);
+  void end_step(Nodes::iterator task);
   void touch(Nodes::iterator task);
   void unlist(Node& node);
-  void charge(Nodes::iterator task, const std::string& worker);
+  void charge(Nodes::iterator task, std::string_view worker);
   template <class Change>
   void change_worker(const std::string& id, Change change);
 
@@ -160,12 +166,13 @@ class Planner {
 
   const Keys keys_;
   Nodes nodes_;
-  std::deque<Nodes::iterator> dirty_;   // to be examined
-  std::deque<Nodes::iterator> chores_;  // needed a step of maintain() when they were examined
-  Lanes lanes_;                         // the tasks that need only a worker
+  Nodes::iterator recent_ = nodes_.end();  // of the last search, because a record and its assignment change together
+  std::deque<Nodes::iterator> dirty_;      // to be examined
+  std::deque<Nodes::iterator> chores_;     // needed a step of maintain() when they were examined
+  Lanes lanes_;                            // the tasks that need only a worker
   Alarms alarms_;
-  std::map<std::string, WorkerNode> workers_;       // with a record or with charged tasks
-  std::set<std::pair<int64_t, std::string>> free_;  // the workers with room, by their negated room
+  std::map<std::string, WorkerNode, std::less<>> workers_;  // with a record or with charged tasks
+  std::set<std::pair<int64_t, std::string_view>> free_;     // the workers with room, by their negated room
   std::map<std::string, ScheduleNode> schedules_;
   Alarms ticks_;
   uint64_t last_step_ = 0;

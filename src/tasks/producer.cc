@@ -14,7 +14,8 @@ Result<Record> record_of(const std::string& id, const client::KeyValue* found) {
   }
   Result<Record> record = decode_record(found->value);
   if (record) return record;
-  return fail(Code::Corrupt, fmt::format("the key {} is unreadable ({}): delete it", found->key, record.error().message));
+  return fail(Code::Corrupt,
+              fmt::format("the key {} is unreadable ({}): delete it", found->key, record.error().message));
 }
 
 const client::KeyValue* first_of(const client::RangeResponse* range) {
@@ -107,8 +108,8 @@ void Producer::retry(const std::string& id, Done<void> done) {
   const auto decide = [this, id](const client::KeyValue* found) -> Result<Write> {
     Record record = TRY(record_of(id, found));
     if (record.state != State::Failed && record.state != State::Cancelled) {
-      return fail(Code::Refused, fmt::format("the task {} is {}, and only failed and cancelled tasks can be retried", id,
-                                             state_name(record.state)));
+      return fail(Code::Refused, fmt::format("the task {} is {}, and only failed and cancelled tasks can be retried",
+                                             id, state_name(record.state)));
     }
     // The dependencies of a task that has started were done, and their retention may have ended.
     if (!record.worker_name.empty()) record.after.clear();

@@ -119,8 +119,12 @@ TEST_F(TaskQueueTest, SecondSubmissionChangesNothing) {
 TEST_F(TaskQueueTest, BadSubmissionHarmsNoOtherOneOfItsTransaction) {
   submit({"old"});
   std::vector<Result<bool>> results;
-  for (Submission task : std::vector<Submission>{{"a"}, {"old"}, {.id = "b", .after = {"nobody"}}, {"a"},
-                                                 {.id = "c", .after = {"a"}}, {.id = "d", .after = {"a", "a"}}}) {
+  for (Submission task : std::vector<Submission>{{"a"},
+                                                 {"old"},
+                                                 {.id = "b", .after = {"nobody"}},
+                                                 {"a"},
+                                                 {.id = "c", .after = {"a"}},
+                                                 {.id = "d", .after = {"a", "a"}}}) {
     producer_.submit(std::move(task), [&](Result<bool> result) { results.push_back(std::move(result)); });
   }
   run();
@@ -134,8 +138,13 @@ TEST_F(TaskQueueTest, BadSubmissionHarmsNoOtherOneOfItsTransaction) {
 }
 
 TEST_F(TaskQueueTest, TasksStartByPriorityThenAgeOnWorkersWithTheirTags) {
-  for (Submission task : std::vector<Submission>{{"z"}, {"y"}, {"low", "", {-1}}, {"gpu", "", {9, {"gpu"}}},
-                                                 {"high", "", {1}}, {"disk", "", {0, {"disk"}}}, {"x"}}) {
+  for (Submission task : std::vector<Submission>{{"z"},
+                                                 {"y"},
+                                                 {"low", "", {-1}},
+                                                 {"gpu", "", {9, {"gpu"}}},
+                                                 {"high", "", {1}},
+                                                 {"disk", "", {0, {"disk"}}},
+                                                 {"x"}}) {
     producer_.submit(std::move(task), [](const Result<bool>&) {});
   }
   run();
@@ -161,7 +170,8 @@ TEST_F(TaskQueueTest, OwnRuleBindsATaskToAFullWorkerUntilTheWorkerLeaves) {
   int questions = 0;
   TestWorker& leader = add_worker(1, {}, [&](const Offer& offer, Function<void(std::vector<Choice>)> answer) {
     std::vector<Choice> choices;
-    for (const auto& [task, record] : offer.tasks) choices.push_back({task, ++questions == 1 ? "" : offer.workers.back().id});
+    for (const auto& [task, record] : offer.tasks)
+      choices.push_back({task, ++questions == 1 ? "" : offer.workers.back().id});
     answer(std::move(choices));
   });
   run();
@@ -382,9 +392,32 @@ TEST_F(TaskQueueTest, QueueContinuesAfterARestore) {
   ASSERT_TRUE(reaches("a", Done));
   for (int i = 0; i < 50; ++i) etcd_.put("other", "key");
   run(seconds(5));
+  Tally::Counts counts{};
+  const Tally tally(client_.api, kKeys, [&](const Result<Tally::Counts>& now) { counts = *now; });
+  run();
   etcd_.restore(backup, 2);
-  ASSERT_TRUE(reaches("a", Done));
-  EXPECT_EQ(worker.started, (Ids{"a", "a"}));
+  submit({"b"});
+  EXPECT_TRUE(loop_.run_until([&] { return counts == Tally::Counts{0, 0, 2, 0, 0, 1, 0}; }));
+  EXPECT_EQ(std::ranges::count(worker.started, "a"), 2);
+}
+
+TEST_F(TaskQueueTest, LeaderAndTallyReadAgainAfterACompaction) {
+  TestWorker& worker = add_worker(2);
+  Tally::Counts counts{};
+  const Tally tally(worker.process.api, kKeys, [&](const Result<Tally::Counts>& now) { counts = *now; });
+  submit({"a"});
+  run();
+  etcd_.hold_history(true);
+  cancel("a");
+  for (const char* id : {"b", "c", "d"}) submit({id});
+  etcd_.compact(etcd_.revision());
+  worker.process.api.change_member();
+  etcd_.hold_history(false);
+  ASSERT_TRUE(loop_.run_until([&] { return worker.lost == 1; }));
+  worker.finish("a");
+  run(seconds(3));
+  EXPECT_EQ(worker.started, (Ids{"a", "b", "c"}));
+  EXPECT_EQ(counts, (Tally::Counts{1, 2, 0, 0, 1, 1, 0}));
 }
 
 TEST_F(TaskQueueTest, ManyTasksShareFewTransactions) {

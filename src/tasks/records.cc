@@ -104,7 +104,8 @@ bool fits(const WorkerRecord& worker, const std::vector<std::string>& tags) {
 
 Result<> check_name(std::string_view what, std::string_view text, size_t longest) {
   if (is_name(text, longest)) return {};
-  return fail(Code::Invalid, fmt::format("{} must have 1 to {} bytes of UTF-8 without control characters", what, longest));
+  return fail(Code::Invalid,
+              fmt::format("{} must have 1 to {} bytes of UTF-8 without control characters", what, longest));
 }
 
 Result<> check(const Record& record) {

@@ -20,8 +20,8 @@ inline constexpr size_t kMaxDependencies = 100;
 inline constexpr size_t kMaxId = 200;    // bytes
 inline constexpr size_t kMaxName = 100;  // bytes of a tag, and of the name of a worker or schedule
 inline constexpr size_t kMaxTags = 32;
-inline constexpr size_t kMaxError = 1200;                      // bytes; a longer text is cut
-inline constexpr size_t kMaxScheduleData = size_t{64} << 10;   // less than kMaxData, because the leader holds the data
+inline constexpr size_t kMaxError = 1200;                     // bytes; a longer text is cut
+inline constexpr size_t kMaxScheduleData = size_t{64} << 10;  // less than kMaxData, because the leader holds the data
 inline constexpr int64_t kMaxAttempts = 1'000'000;
 inline constexpr int64_t kMaxCapacity = 1024;
 

@@ -10,8 +10,19 @@ const std::string kWorker = "0123456789abcdef/7a";
 
 TEST(TaskRecords, HaveTheDocumentedFormat) {
   EXPECT_EQ(encode(Record()), R"({"format":1,"state":"waiting"})");
-  const Record record{State::Running, {-5, {"gpu"}, 7, seconds(2), seconds(0), seconds(9)}, {"a"}, 3, 4, 5, 2, 6, {7},
-                      {8},            kWorker, "w", "oh"};
+  const Record record{State::Running,
+                      {-5, {"gpu"}, 7, seconds(2), seconds(0), seconds(9)},
+                      {"a"},
+                      3,
+                      4,
+                      5,
+                      2,
+                      6,
+                      {7},
+                      {8},
+                      kWorker,
+                      "w",
+                      "oh"};
   const std::string bytes =
       R"({"format":1,"state":"running","priority":-5,"tags":["gpu"],"max_attempts":7,"timeout_ms":2000,"backoff_ms":0,)"
       R"("retention_ms":9000,"after":["a"],"sequence":3,"data_size":4,"result_size":5,"generation":2,"attempts":6,)"

@@ -96,8 +96,9 @@ Result<> Timetable::parse_cron(std::string_view text) {
   const std::vector<std::string> words =
       absl::StrSplit(absl::AsciiStrToLower(std::string(text)), absl::ByAnyChar(" \t"), absl::SkipEmpty());
   if (words.size() != fields_.size()) {
-    return fail(Code::Invalid, "a cron expression has five fields, such as \"30 4 * * mon\": minute, hour, day of the "
-                               "month, month and day of the week");
+    return fail(Code::Invalid,
+                "a cron expression has five fields, such as \"30 4 * * mon\": minute, hour, day of the "
+                "month, month and day of the week");
   }
   for (size_t field = 0; field < words.size(); ++field) {
     const CronRange& range = kCronRanges[field];

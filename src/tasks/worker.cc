@@ -1,10 +1,13 @@
 #include "tasks/worker.h"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "base/check.h"
 #include "base/planted.h"
 #include "client/listing.h"
+#include "tasks/follower.h"
 #include "wire/json.h"
 
 namespace witan::tasks {
@@ -14,10 +17,6 @@ constexpr Duration kWorkerReadTimeout = seconds(5);
 constexpr size_t kKeysOfDataRead = 128;  // the limit of servers for the operations of a transaction
 // A handler that runs this long after the end of its claim lowers the capacity of the worker.
 constexpr Duration kOverdueAfter = seconds(1);
-
-bool may_pass(const Error& error) {
-  return error.code == Code::Unavailable || error.code == Code::Unknown || error.code == Code::Exhausted;
-}
 
 // The second condition protects a record that an operator has changed or deleted.
 Write replacement(const Keys& keys, const Claim& claim, const Record& record) {
@@ -46,14 +45,13 @@ Worker::Worker(client::Session& session, Keys keys, WorkerOptions options, Handl
       name_(fmt::format("{:016x}", options_.random)), handlers_(std::move(handlers)),
       listener_(session.listen({.on_lost = [this](LeaseId) { on_lease_lost(); }, .on_granted = {}, .on_renewed = {}})),
       stop_timer_(api_.loop()), batcher_(api_), reconcile_(api_.loop(), [this] { reconcile(); }),
-      registrations_(api_, keys_.worker(""), client::prefix_end(keys_.worker("")),
-                     {.on_change = [this](const client::TableChange& change) { on_member(change); },
-                      .on_current = [this] { reconcile_.schedule(); },
-                      .on_error = [this](const Error& error) { abort(error); }}),
-      assignments_(api_, keys_.assignments(name_), client::prefix_end(keys_.assignments(name_)),
-                   {.on_change = [this](const client::TableChange& change) { on_assignment(change); },
-                    .on_current = [this] { reconcile_.schedule(); },
-                    .on_error = [this](const Error& error) { abort(error); }}) {
+      registrations_(follow(keys_.worker(""), &Worker::on_member)),
+      assignments_(follow(keys_.assignments(name_), &Worker::on_assignment)) {
+  for (client::Cache* cache : {&registrations_, &assignments_}) {
+    cache->wait_for(0, Instant::never(), [this](const Result<>& read) {
+      if (!read) abort(read.error());
+    });
+  }
   enter();
 }
 
@@ -61,6 +59,13 @@ Worker::~Worker() {
   session_.unlisten(listener_);
   session_.queue().leave(ticket_);
   for (const auto& [id, attempt] : attempts_) api_.loop().cancel(attempt.timer);
+}
+
+client::Cache Worker::follow(const std::string& prefix, void (Worker::*on_change)(const client::TableChange&)) {
+  return {api_, prefix, client::prefix_end(prefix), [this, on_change](const client::CacheUpdate& update) {
+            for (const client::TableChange& change : update.changes) (this->*on_change)(change);
+            reconcile_.schedule();
+          }};
 }
 
 void Worker::later(Task task) {
@@ -114,7 +119,7 @@ void Worker::on_lease_lost() {
 
 void Worker::reconcile() {
   if (exit_ == Exit::Ended) return;
-  if (registrations_.is_current()) check_place();
+  check_place();
   publish_capacity();
   start_handlers();
   read_data();
@@ -148,7 +153,8 @@ void Worker::publish_capacity() {
   WorkerRecord record = options_.record;
   record.capacity = wanted_capacity();
   Write write;
-  write.require(place_->key, Condition::Kind::ModifiedAt, own->modified).put(place_->key, encode(record), place_->lease);
+  write.require(place_->key, Condition::Kind::ModifiedAt, own->modified)
+      .put(place_->key, encode(record), place_->lease);
   batcher_.add(std::move(write), Instant::never(), [this](const Result<Written>& written) {
     if (written) return;  // The change of the key follows, also after a refusal.
     later([this] {
@@ -263,7 +269,7 @@ void Worker::on_data(const std::vector<RunId>& ids, const Result<client::TxnResp
   reconcile_.schedule();
   if (!response) {
     unread_.insert(unread_.begin(), ids.begin(), ids.end());
-    if (!may_pass(response.error())) abort(response.error());
+    if (!is_passing(response.error())) abort(response.error());
     return later([this] {
       reading_ = false;
       reconcile_.schedule();
@@ -336,7 +342,8 @@ void Worker::finish(RunId id, Outcome outcome) {
                fmt::format("the result has {} bytes, and the limit is {}", outcome.text.size(), kMaxData)};
   }
   switch (outcome.kind) {
-    case Outcome::Kind::Done: return commit(id, completion(keys_, attempt.claim, std::move(outcome.text), now));
+    case Outcome::Kind::Done:
+      return commit(id, std::make_shared<const Write>(completion(keys_, attempt.claim, std::move(outcome.text), now)));
     case Outcome::Kind::Hopeless: return end_with(id, failed(record, outcome.text, now));
     case Outcome::Kind::Failed: break;
   }
@@ -347,22 +354,23 @@ void Worker::release(RunId id) {
   if (const Attempt* attempt = find_claimed(id)) end_with(id, given_back(attempt->claim.record));
 }
 
-void Worker::end_with(RunId id, const Record& record) { commit(id, replacement(keys_, attempts_.at(id).claim, record)); }
+void Worker::end_with(RunId id, const Record& record) {
+  commit(id, std::make_shared<const Write>(replacement(keys_, attempts_.at(id).claim, record)));
+}
 
 // A refusal also ends the claim, because somebody else has changed the record or deleted the assignment.
-void Worker::commit(RunId id, Write write) {
+void Worker::commit(RunId id, const std::shared_ptr<const Write>& write) {
   advance(id, Attempt::Phase::Ending);
-  Write copy = write;
-  batcher_.add(std::move(copy), Instant::never(), [this, id, write = std::move(write)](auto written) mutable {
+  batcher_.add(write, Instant::never(), [this, id, write](const Result<Written>& written) {
     if (written) {
       backoff_.reset();
       return advance(id, Attempt::Phase::Ended);
     }
-    later([this, id, write = std::move(write), error = written.error()]() mutable {
+    later([this, id, write, error = written.error()] {
       const auto found = attempts_.find(id);
       if (found == attempts_.end() || found->second.phase == Attempt::Phase::Ended) return;
       if (error.code == Code::Refused) return abort(error);
-      if (error.code != Code::Invalid) return commit(id, std::move(write));
+      if (error.code != Code::Invalid) return commit(id, write);
       // The servers have a lower limit for requests than kMaxData.
       const std::string text = "the result cannot be stored: " + error.message;
       end_with(id, failed(found->second.claim.record, text, api_.loop().wall()));

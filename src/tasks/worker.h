@@ -17,12 +17,12 @@
 #include "base/result.h"
 #include "base/time.h"
 #include "client/backoff.h"
+#include "client/cache.h"
 #include "client/queue.h"
 #include "client/session.h"
 #include "env/once_per_turn.h"
 #include "env/timer.h"
 #include "tasks/batcher.h"
-#include "tasks/follower.h"
 #include "tasks/keys.h"
 #include "tasks/leader.h"
 #include "tasks/records.h"
@@ -50,9 +50,9 @@ struct Outcome {
 };
 
 struct WorkerOptions {
-  uint64_t random = 0;     // differs between all workers
-  WorkerRecord record{};   // must pass check()
-  Duration grace{};        // between stop() and the interruption of the handlers
+  uint64_t random = 0;            // differs between all workers
+  WorkerRecord record{};          // must pass check()
+  Duration grace{};               // between stop() and the interruption of the handlers
   Duration timeout = seconds(5);  // for the last writes of a worker that stops
 };
 
@@ -124,8 +124,10 @@ class Worker {
   Attempt* find_claimed(RunId id);
   void set_timer(Attempt& attempt, Duration delay, Task task);
   void end_with(RunId id, const Record& record);
-  void commit(RunId id, Write write);
+  void commit(RunId id, const std::shared_ptr<const Write>& write);
   void advance(RunId id, Attempt::Phase phase);
+
+  client::Cache follow(const std::string& prefix, void (Worker::*on_change)(const client::TableChange&));
   void later(Task task);
 
   client::Session& session_;
@@ -139,12 +141,12 @@ class Worker {
   client::Ticket ticket_ = 0;
   std::optional<client::Place> place_;  // the registration
   bool was_registered_ = false;
-  Revision published_over_ = 0;  // the registration's revision that a write of the capacity replaces
-  std::map<std::string, Member> members_;            // by key
+  Revision published_over_ = 0;            // the registration's revision that a write of the capacity replaces
+  std::map<std::string, Member> members_;  // by key
   std::set<std::pair<Revision, std::string>> ages_;  // of members_
   std::unique_ptr<Leader> leader_;
 
-  std::map<RunId, Attempt> attempts_;  // until the claim has ended and the handler has returned
+  std::map<RunId, Attempt> attempts_;    // until the claim has ended and the handler has returned
   std::map<std::string, RunId> by_key_;  // the claims that have not ended
   RunId last_id_ = 0;
   std::deque<RunId> unread_;  // need their data
@@ -163,8 +165,8 @@ class Worker {
   client::Backoff backoff_;
   Batcher batcher_;
   env::OncePerTurn reconcile_;
-  Follower registrations_;
-  Follower assignments_;
+  client::Cache registrations_;
+  client::Cache assignments_;
   Guard guard_;
 };
 

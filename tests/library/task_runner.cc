@@ -2,9 +2,11 @@
 //
 //   task_runner ENDPOINTS submit FIRST END   submits the tasks with these numbers, until each one is acknowledged
 //   task_runner ENDPOINTS work NAME          completes each even task with a put of /effects/<id>, until it is killed
+//   task_runner ENDPOINTS exit NAME          calls exit() in its first handler
 #include <witan/tasks.h>
 
 #include <chrono>
+#include <cstdlib>
 #include <future>
 #include <iostream>
 #include <memory>
@@ -36,8 +38,10 @@ void submit(const witan::TaskQueue& queue, int first, int end) {
 }
 
 witan::Result<std::string> run(witan::Task& task) {
-  std::this_thread::sleep_for(20ms);
-  if (std::stoi(task.id()) % 2 == 1) return task.data();
+  const int number = std::stoi(task.id());
+  // Some tasks of each kind are slow, so that each fault meets running tasks.
+  if (number % 99 == 0) std::this_thread::sleep_for(1500ms);
+  if (number % 2 == 1) return task.data();
   const auto committed = task.completion(task.data()).put("/effects/" + task.id(), "").commit();
   if (!committed) return committed.error();
   return "";
@@ -51,7 +55,12 @@ int main(int, char** argv) {
     submit(witan::TaskQueue(client, "/q"), std::stoi(argv[3]), std::stoi(argv[4]));
     return 0;
   }
+  if (argv[2] == std::string("exit")) {
+    const auto leave = [](witan::Task&) -> std::string { std::exit(7); };  // NOLINT(concurrency-mt-unsafe): the subject
+    witan::TaskQueue(witan::Session(client, 1h), "/q").work({}, leave, {.capacity = 3, .name = argv[3]});
+    return 1;
+  }
   const witan::TaskQueue queue(witan::Session(client, 3s), "/q");
-  std::cerr << queue.work({}, run, {.capacity = 6, .name = argv[3]}).error().message << '\n';
+  std::cerr << queue.work({}, run, {.capacity = 40, .name = argv[3]}).error().message << '\n';
   return 1;
 }

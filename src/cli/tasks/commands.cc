@@ -133,13 +133,14 @@ Subcommand task_schedule_command() {
 }  // namespace
 
 CommandFamily task_commands() {
-  Subcommand wait{.name = "wait",
-                  .summary = "Wait until all tasks of a queue have ended, or print the result of one.",
-                  .help = kTaskWaitHelp,
-                  .parameters = {kTaskQueue,
-                                 {"ID", TaskKind::Name, "the task (default: all)"},
-                                 {"--wait", TaskKind::Duration, "longest time to wait (default: no limit)", "DURATION"}},
-                  .run = wait_for_tasks};
+  Subcommand wait{
+      .name = "wait",
+      .summary = "Wait until all tasks of a queue have ended, or print the result of one.",
+      .help = kTaskWaitHelp,
+      .parameters = {kTaskQueue,
+                     {"ID", TaskKind::Name, "the task (default: all)"},
+                     {"--wait", TaskKind::Duration, "longest time to wait (default: no limit)", "DURATION"}},
+      .run = wait_for_tasks};
   Subcommand list{.name = "list",
                   .summary = "Print the tasks or the workers of a queue.",
                   .help = kTaskListHelp,

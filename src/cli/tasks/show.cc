@@ -75,9 +75,9 @@ int wait_for_one_task(const TaskQueue& queue, const ClientCommand& command, cons
   if (!task && task.error().code == Code::Timeout) return fail_task_wait();
   if (!task) return fail_with_task(command, "wait for " + one_line_of(id), task.error());
   const bool needs_newline = ::isatty(STDOUT_FILENO) == 1 && !task->result.empty() && !task->result.ends_with('\n');
-  const int printed = print_now(command.json
-                                    ? fmt::format("{},{}}}\n", open_json_of(*task), json_field("result", task->result))
-                                    : task->result + (needs_newline ? "\n" : ""));
+  const int printed =
+      print_now(command.json ? fmt::format("{},{}}}\n", open_json_of(*task), json_field("result", task->result))
+                             : task->result + (needs_newline ? "\n" : ""));
   if (task->state == TaskState::Done) return printed;
   print_error(task->state == TaskState::Failed ? fmt::format("witan: the task {} has failed: {}", id, task->error)
                                                : fmt::format("witan: the task {} was cancelled", id));
@@ -115,7 +115,8 @@ std::optional<Result<TaskCounts>> follow_tasks(const TaskQueue& queue, Duration 
 }
 
 int wait_for_all_tasks(const TaskQueue& queue, const ClientCommand& command, Duration limit) {
-  const std::optional<Result<TaskCounts>> last = follow_tasks(queue, limit, Wait(command.connection.options.timeout).limit());
+  const std::optional<Result<TaskCounts>> last =
+      follow_tasks(queue, limit, Wait(command.connection.options.timeout).limit());
   if (!last) return fail_task_wait();
   if (!*last) return fail_reading(command, "follow the tasks", last->error());
   const TaskCounts& counts = **last;
@@ -135,7 +136,8 @@ int wait_for_all_tasks(const TaskQueue& queue, const ClientCommand& command, Dur
 int list_tasks(const Client& client, const ClientCommand& command, const Arguments& arguments) {
   using enum TaskState;
   const std::string state = arguments.text("--state");
-  if (!state.empty() && std::ranges::count(std::array{Waiting, Running, Done, Failed, Cancelled}, state, task_state_name) == 0) {
+  if (!state.empty() &&
+      std::ranges::count(std::array{Waiting, Running, Done, Failed, Cancelled}, state, task_state_name) == 0) {
     print_error("witan: --state must be waiting, running, done, failed or cancelled");
     return kUsage;
   }
@@ -157,7 +159,8 @@ int wait_for_tasks(const Client& client, const ClientCommand& command, const Arg
   const TaskQueue queue(client, arguments.text("QUEUE"));
   const Duration limit = Wait(arguments.duration("--wait", Duration::max())).limit();
   if (arguments.has("ID")) return wait_for_one_task(queue, command, arguments.text("ID"), limit);
-  if (const Result<> found = find_server(client); !found) return fail_reading(command, "follow the tasks", found.error());
+  if (const Result<> found = find_server(client); !found)
+    return fail_reading(command, "follow the tasks", found.error());
   return wait_for_all_tasks(queue, command, limit);
 }
 

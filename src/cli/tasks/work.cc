@@ -33,14 +33,14 @@ class TaskProgram {
 
   Result<std::string> run(TaskAttempt& task) {
     // The limit is that of the session, so that the program of a cancelled task gets its notice.
-    Result<JobResult> job = run_job({.words = words_,
-                                     .variables = {"WITAN_TASK_ID=" + task.id(),
-                                                   fmt::format("WITAN_TASK_ATTEMPT={}", task.attempt()),
-                                                   fmt::format("WITAN_TASK_TOKEN={}", task.fencing_token())},
-                                     .input = task.data(),
-                                     .max_output = tasks::kMaxData,
-                                     .stop = task.stop_token(),
-                                     .remaining = [this] { return session_.remaining(); }});
+    Result<JobResult> job =
+        run_job({.words = words_,
+                 .variables = {"WITAN_TASK_ID=" + task.id(), fmt::format("WITAN_TASK_ATTEMPT={}", task.attempt()),
+                               fmt::format("WITAN_TASK_TOKEN={}", task.fencing_token())},
+                 .input = task.data(),
+                 .max_output = tasks::kMaxData,
+                 .stop = task.stop_token(),
+                 .remaining = [this] { return session_.remaining(); }});
     if (!job && job.error().code != Code::Exhausted) return give_up(task, job.error());
     // A program that was asked to stop may exit with 0 although its work is incomplete.
     const bool done = job && job->exit_code == 0 && !job->stopped;
@@ -64,11 +64,10 @@ class TaskProgram {
   }
 
   void report(const TaskAttempt& task, const std::string& error) {
-    const std::string line =
-        json_ ? fmt::format("{{{},\"attempt\":{}{}}}\n", json_field("id", task.id()), task.attempt(),
-                            error.empty() ? "" : "," + json_field("error", error))
-              : fmt::format("{}\t{}\t{}\n", one_line_of(task.id()), task.attempt(),
-                            error.empty() ? "ok" : one_line_of(error));
+    const std::string line = json_ ? fmt::format("{{{},\"attempt\":{}{}}}\n", json_field("id", task.id()),
+                                                 task.attempt(), error.empty() ? "" : "," + json_field("error", error))
+                                   : fmt::format("{}\t{}\t{}\n", one_line_of(task.id()), task.attempt(),
+                                                 error.empty() ? "ok" : one_line_of(error));
     const std::lock_guard lock(output_);
     if (print_now(line) == kDone) return;
     exit_code = kError;

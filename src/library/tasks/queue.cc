@@ -44,9 +44,10 @@ Call<SubmittedTask> submit_task_call(SharedTaskQueue state, TaskSpec spec) {
 using TaskChange = void (tasks::Producer::*)(const std::string&, Done<void>);
 
 Call<void> change_task_call(SharedTaskQueue state, TaskChange change, std::string id) {
-  return producer_call<void>(std::move(state), [change, id = std::move(id)](tasks::Producer& producer, Done<void> done) {
-    (producer.*change)(id, std::move(done));
-  });
+  return producer_call<void>(std::move(state),
+                             [change, id = std::move(id)](tasks::Producer& producer, Done<void> done) {
+                               (producer.*change)(id, std::move(done));
+                             });
 }
 
 Call<void> schedule_task_call(SharedTaskQueue state, TaskSchedule schedule) {
@@ -69,9 +70,10 @@ Call<TaskInfo> get_task_call(const TaskQueueState& state, std::string id) {
 }
 
 Call<client::Listing> list_tasks_call(const TaskQueueState& state) {
-  return [prefix = state.keys.state(), timeout = state.engine->timeout()](client::Api& api, Done<client::Listing> done) {
-    client::read_all(api, prefix, client::prefix_end(prefix), timeout, std::move(done));
-  };
+  return
+      [prefix = state.keys.state(), timeout = state.engine->timeout()](client::Api& api, Done<client::Listing> done) {
+        client::read_all(api, prefix, client::prefix_end(prefix), timeout, std::move(done));
+      };
 }
 
 // ---- Waits. An observer passes its results to a function on the loop, which runs no user code.

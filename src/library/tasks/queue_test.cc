@@ -30,12 +30,15 @@ void wait_for_stop(const TaskAttempt& task) {
 
 class LibraryTaskTest : public ::testing::Test {
  protected:
-  static void SetUpTestSuite() { ::setenv("WITAN_BIN", WITAN_BUILT_BIN, 0); }  // NOLINT(concurrency-mt-unsafe): no threads
+  static void SetUpTestSuite() {
+    ::setenv("WITAN_BIN", WITAN_BUILT_BIN, 0);
+  }  // NOLINT(concurrency-mt-unsafe): no threads
 
   std::jthread work(TaskHandler handler, WorkOptions options = {}) {
-    return std::jthread([this, handler = std::move(handler), options = std::move(options)](const std::stop_token& stop) {
-      EXPECT_EQ(queue.work(stop, handler, options), Result<>());
-    });
+    return std::jthread(
+        [this, handler = std::move(handler), options = std::move(options)](const std::stop_token& stop) {
+          EXPECT_EQ(queue.work(stop, handler, options), Result<>());
+        });
   }
   TaskInfo end_of(const std::string& id) { return queue.wait(id, 60s).value(); }
 
@@ -52,7 +55,8 @@ TEST_F(LibraryTaskTest, HandlersThatThrowOrFailSpendAttempts) {
     if (task.id() == "throws" || task.attempt() == 1) throw std::runtime_error("boom");
     return task.data() + "!";
   });
-  for (const char* id : {"invalid", "large", "throws", "second"}) queue.submit({.id = id, .data = "hi", .backoff = 1ms});
+  for (const char* id : {"invalid", "large", "throws", "second"})
+    queue.submit({.id = id, .data = "hi", .backoff = 1ms});
   EXPECT_EQ(queue.wait_all(60s), (TaskCounts{.done = 1, .failed = 3, .workers = 1}));
   EXPECT_EQ(end_of("second").result, "hi!");
   EXPECT_EQ(end_of("invalid").attempts, 1);

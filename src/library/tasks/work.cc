@@ -110,6 +110,8 @@ struct TaskCrew {
   std::condition_variable for_handlers;
   std::condition_variable for_work;
   std::deque<Started> started;
+  size_t idle = 0;      // threads that wait for for_handlers
+  bool waking = false;  // one of them was notified and has not run yet
   std::optional<Question> question;
   std::optional<Result<>> result;  // ends all threads
 
@@ -197,14 +199,20 @@ class TaskWork {
     auto release = [crew = crew_, id](client::Session&) {
       if (crew->worker != nullptr) crew->worker->release(id);
     };
-    auto holding = std::make_shared<HoldingState>(session_, claim.place, claim.place.create_revision, std::move(release));
+    auto holding =
+        std::make_shared<HoldingState>(session_, claim.place, claim.place.create_revision, std::move(release));
     crew_->holdings.emplace(id, holding);
     const WallTime now = session_->on_loop().api().loop().wall();
     std::shared_ptr<TaskRun> run(new TaskRun{id, keys_, claim, std::move(data), now});
-    {
-      const std::lock_guard lock(crew_->mutex);
-      crew_->started.emplace_back(std::move(holding), std::move(run));
-    }
+    std::unique_lock lock(crew_->mutex);
+    crew_->started.emplace_back(std::move(holding), std::move(run));
+    wake_handler(std::move(lock));
+  }
+
+  // Wakes one thread at a time, which wakes the next one if necessary, so that short handlers share a thread.
+  void wake_handler(std::unique_lock<std::mutex> lock) {
+    if (crew_->started.empty() || crew_->idle == 0 || std::exchange(crew_->waking, true)) return;
+    lock.unlock();
     crew_->for_handlers.notify_one();
   }
 
@@ -223,10 +231,16 @@ class TaskWork {
 
   std::optional<TaskCrew::Started> next_start() {
     std::unique_lock lock(crew_->mutex);
-    crew_->for_handlers.wait(lock, [this] { return !crew_->started.empty() || crew_->result; });
+    while (crew_->started.empty() && !crew_->result) {
+      ++crew_->idle;
+      crew_->for_handlers.wait(lock);
+      --crew_->idle;
+      crew_->waking = false;
+    }
     if (crew_->started.empty()) return {};
     TaskCrew::Started next = std::move(crew_->started.front());
     crew_->started.pop_front();
+    wake_handler(std::move(lock));
     return next;
   }
 

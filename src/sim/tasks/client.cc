@@ -22,8 +22,8 @@ constexpr Duration kTaskCallTimeout = seconds(5);
 // One worker with its handlers, from its start to its end or crash.
 class SimulatedTaskWorker {
  public:
-  SimulatedTaskWorker(client::Session& session, RecordedTasks& recorded, tasks::WorkerOptions options,
-                      const bool& calm, Rng rng)
+  SimulatedTaskWorker(client::Session& session, RecordedTasks& recorded, tasks::WorkerOptions options, const bool& calm,
+                      Rng rng)
       : api_(session.api()), recorded_(recorded), calm_(calm), rng_(std::move(rng)),
         worker_(session, recorded.keys, std::move(options), handlers()) {}
 
@@ -47,9 +47,8 @@ class SimulatedTaskWorker {
         .on_end = [this](const Result<>&) { ended_ = true; }};
     if (!recorded_.told.has_rule) return made;
     made.rule = [this](tasks::Offer offer, Function<void(std::vector<tasks::Choice>)> answer) {
-      after(milliseconds(5), [this, offer = std::move(offer), answer = std::move(answer)]() mutable {
-        answer(choose(offer));
-      });
+      after(milliseconds(5),
+            [this, offer = std::move(offer), answer = std::move(answer)]() mutable { answer(choose(offer)); });
     };
     return made;
   }

@@ -55,10 +55,12 @@ class TaskChecker {
     std::vector<std::string> window;
     window.reserve(life.versions.size());
     for (const TaskVersion& each : life.versions) {
-      window.push_back(fmt::format("{} revision {}: {}, generation {}, attempt {} {}", describe(each.when), each.revision,
-                                   kNames[static_cast<size_t>(each.state)], each.generation, each.attempts, each.worker));
+      window.push_back(fmt::format("{} revision {}: {}, generation {}, attempt {} {}", describe(each.when),
+                                   each.revision, kNames[static_cast<size_t>(each.state)], each.generation,
+                                   each.attempts, each.worker));
     }
-    findings_.add(rule, fmt::format("{} {} in revision {}", printable(life.id), what, version.revision), std::move(window));
+    findings_.add(rule, fmt::format("{} {} in revision {}", printable(life.id), what, version.revision),
+                  std::move(window));
   }
 
   void check_change(const TaskLife& life, const TaskVersion& before, const TaskVersion& now) {
@@ -87,7 +89,9 @@ class TaskChecker {
     if (is_open(&before)) add("acknowledged", life, now, "is deleted before its end");
     for (const TaskLife& other : history_.lives) {
       // The retry of a task that has started drops its dependencies.
-      const auto is_start = [&](const TaskVersion& each) { return each.state == Running && each.revision < now.revision; };
+      const auto is_start = [&](const TaskVersion& each) {
+        return each.state == Running && each.revision < now.revision;
+      };
       const TaskVersion* version = at(other.versions, now.revision);
       if (std::ranges::count(other.after, life.id) > 0 && is_open(version) &&
           (version->generation == 1 || std::ranges::none_of(other.versions, is_start))) {
@@ -119,8 +123,8 @@ class TaskChecker {
     if (!history_.has_rule) check_order(life, before, now);
   }
 
-  // The leader has seen all tasks up to the revision `before`. The assignment of a better task can still be refused, but
-  // only if a worker has changed.
+  // The leader has seen all tasks up to the revision `before`. The assignment of a better task can still be refused,
+  // but only if a worker has changed.
   void check_order(const TaskLife& life, const TaskVersion& before, const TaskVersion& now) {
     const auto rank = [](const TaskLife& each) {
       return std::tuple(-int64_t{each.priority}, each.versions[0].revision, each.sequence);
@@ -131,7 +135,8 @@ class TaskChecker {
     }
     for (const TaskLife& other : history_.lives) {
       const int64_t created = other.versions[0].revision;
-      const bool ready = other.after.empty() && !other.is_delayed && at(other.versions, now.revision) == other.versions.data();
+      const bool ready =
+          other.after.empty() && !other.is_delayed && at(other.versions, now.revision) == other.versions.data();
       if (ready && created > workers_changed && created <= before.revision && other.tags == life.tags &&
           rank(other) < rank(life)) {
         add("order", life, now, fmt::format("overtakes {}", other.id));
@@ -143,7 +148,8 @@ class TaskChecker {
     const auto first = lives_.lower_bound(submission.id);
     if (first == lives_.end() || first->first != submission.id ||
         first->second->versions[0].when > submission.acknowledged) {
-      return findings_.add("acknowledged", fmt::format("{} was acknowledged, but not stored", printable(submission.id)));
+      return findings_.add("acknowledged",
+                           fmt::format("{} was acknowledged, but not stored", printable(submission.id)));
     }
     const TaskLife& life = *first->second;
     const auto start = std::ranges::find(life.versions, Running, &TaskVersion::state);
