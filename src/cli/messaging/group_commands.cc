@@ -189,8 +189,8 @@ int call_group(const Client& client, const ClientCommand& command, const Argumen
   const std::string method = arguments.text("METHOD");
   const std::string task = "call " + one_line_of(method);
   const bool all = arguments.has("--all");
-  if (int{all} + int{arguments.has("--to")} + int{arguments.has("--key")} > 1 || (all && arguments.has("--idempotent"))) {
-    print_error("witan: use only one of --to, --key and --all; --idempotent has no effect with --all");
+  if (int{all} + int{arguments.has("--to")} + int{arguments.has("--by-key")} > 1 || (all && arguments.has("--idempotent"))) {
+    print_error("witan: use only one of --to, --by-key and --all; --idempotent has no effect with --all");
     return kUsage;
   }
   Result<std::string> body = message_body(arguments, kMaxCallBody);
@@ -202,7 +202,7 @@ int call_group(const Client& client, const ClientCommand& command, const Argumen
     Result<Gathered> gathered = node.gather(method, *std::move(body), timeout);
     return gathered ? print_gathered(*std::move(gathered), command.json) : fail_group_call(task, gathered.error());
   }
-  To to = arguments.has("--key") ? To::key(arguments.text("--key")) : To::any();
+  To to = arguments.has("--by-key") ? To::key(arguments.text("--by-key")) : To::any();
   if (arguments.has("--to")) to = arguments.text("--to");
   const Result<Reply> reply =
       node.call(arguments.has("--idempotent") ? to.idempotent() : to, method, *std::move(body), timeout);
@@ -261,12 +261,12 @@ Subcommand call_subcommand() {
   return {"call",
           "Calls one member or all members, and prints the replies.",
           "  witan group call /groups/search query cats --all\n\n"
-          "Without --to, --key and --all, any member gets the call. --timeout is the deadline of the call.\n",
+          "Without --to, --by-key and --all, any member gets the call. --timeout is the deadline of the call.\n",
           {kGroupName,
            {"METHOD", GroupKind::Name, "the method", {}, true},
            kGroupBody,
            {"--to", GroupKind::Name, "call the member with this id", "ID"},
-           {"--key", GroupKind::Text, "call the member for this key", "KEY"},
+           {"--by-key", GroupKind::Text, "call the member for this key", "KEY"},
            {"--all", GroupKind::Switch, "call all members; the exit code is 1 if a reply is missing"},
            {"--idempotent", GroupKind::Switch, "send the call again if its connection breaks"}},
           Subcommand::Program::None,
