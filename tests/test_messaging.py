@@ -2,7 +2,7 @@
 
 import concurrent.futures
 import json
-import os
+import pathlib
 import random
 import signal
 import socket
@@ -91,6 +91,13 @@ def until(condition):
         time.sleep(0.02)
 
 
+def has_ended(pid_file):
+    try:
+        return ") Z " in pathlib.Path(f"/proc/{pid_file.read_text().strip()}/stat").read_text()
+    except (FileNotFoundError, ProcessLookupError):
+        return True
+
+
 @pytest.fixture(params=["subject", "reference"])
 def group(request):
     """A group on witan, and one on Debian's etcd."""
@@ -160,7 +167,7 @@ def test_command_that_fails_hangs_or_floods_fails_only_its_call(group, tmp_path)
     partial = group.run("call", "hang", "x", "--all", "--timeout", "1s")
     assert (partial.returncode, partial.stdout) == (1, b"b: b x\n")
     assert b"member a gave no reply in time" in partial.stderr
-    until(lambda: not os.path.exists(f"/proc/{(tmp_path / 'pid').read_text().strip()}"))
+    until(lambda: has_ended(tmp_path / "pid"))
     assert group.ok("call", "other", "", "--to", "a") == ""
 
 
@@ -197,6 +204,18 @@ def test_second_member_with_an_id_waits_while_the_first_finishes_its_call(group,
     assert (call.line(TIMEOUT_S), call.wait(), first.wait()) == ("first", 0, 0)
     assert second.interrupt() == 0
     until(lambda: not harness.etcdctl(group.endpoints, "get", "--prefix", group.name).out)
+
+
+def test_second_signal_ends_the_running_command(subject, make_group, tmp_path):
+    group = make_group(subject)
+    member = group.join("a", program=("sh", "-c", f"echo $$ >{tmp_path}/new; mv {tmp_path}/new {tmp_path}/pid; exec sleep 100"))
+    call = group.start(group.argv("call", "m", "", "--timeout", "60s"))
+    until((tmp_path / "pid").exists)
+    member.process.send_signal(signal.SIGTERM)
+    wait_for(member, "left a")
+    assert member.interrupt() == 128 + signal.SIGINT
+    wait_for(call, "may have run the call")
+    until(lambda: has_ended(tmp_path / "pid"))
 
 
 def test_killed_member_is_passed_over_and_a_stranger_on_its_port_refuses(group):
@@ -358,6 +377,6 @@ def test_full_quota_stops_joins_and_broadcasts_but_no_calls(make_cluster, make_g
     group = make_group(make_cluster(1, quota_bytes=16 << 20))
     group.join("a")
     until(lambda: harness.etcdctl(group.endpoints, "put", f"/fill/{random.random()}", stdin="x" * 1_000_000).code)
-    assert "space exceeded" in group.error("broadcast", "topic", "x")
-    assert "space exceeded" in group.error("join", "--id", "b", "--", "cat")
+    assert "unreachable or full" in group.error("broadcast", "topic", "x", "--timeout", "1s")
+    assert b"unreachable or full" in group.run("join", "--id", "b", "--wait", "2s", "--", "cat").stderr
     assert group.ok("call", "m", "x") == "a x"

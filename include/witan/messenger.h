@@ -199,6 +199,7 @@ class WITAN_API Messenger {
   void start(const Wait& wait, Callback<Peer> done) const;
   // Takes this program out of the view, then closes the port and finishes the calls that it has accepted. If no server
   // answers, the port closes after two seconds. Errors: Timeout; the leaving then continues in the background.
+  // A handler must use the form with a callback, because its own call is among those to finish.
   Result<> leave(const Wait& wait) const;
   void leave(const Wait& wait, Callback<void> done) const;
 

@@ -36,7 +36,7 @@ void Broadcaster::proceed() {
   if (!batch_) batch_ = make_batch();
   const Duration left = queue_.front().deadline - session_.api().loop().now();
   session_.with_lease(std::max(left, Duration::zero()), guard_.wrap([this](const Result<LeaseId>& lease) {
-    lease ? write(*lease) : give_up(lease.error());
+    lease ? write(*lease) : give_up({lease.error().code, lease.error().message + "; the servers may be unreachable or full"});
   }));
 }
 

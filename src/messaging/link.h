@@ -2,10 +2,11 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <memory>
 #include <string>
 #include <string_view>
+
+#include <absl/container/btree_map.h>
 
 #include "base/blob.h"
 #include "base/function.h"
@@ -69,8 +70,8 @@ class Link final : private env::ConnectionHandler {
   wire::GrpcClientConnection grpc_;
   wire::GrpcClientConnection::Headers headers_;  // kept, so that a call allocates none
   std::unique_ptr<env::Connection> connection_;
-  std::map<CallId, Call> calls_;
-  std::map<wire::StreamId, CallId> streams_;  // the calls that were sent
+  absl::btree_map<CallId, Call> calls_;
+  absl::btree_map<wire::StreamId, CallId> streams_;  // the calls that were sent
   bool ready_ = false;                        // the member has answered the first ping
   bool retired_ = false;
   bool ended_ = false;

@@ -60,7 +60,8 @@ void Membership::leave(Task done) {
 }
 
 std::string Membership::obstacle() const {
-  if (follower_.revision() == 0 || session_.lease() == 0) return "no server has answered";
+  if (follower_.revision() == 0) return "no server has answered";
+  if (session_.lease() == 0) return "the session gets no lease, because the servers are unreachable or full";
   const client::KeyValue* key = follower_.roster().obstacle(self_.id, session_.lease());
   if (key == nullptr) return "the servers have not confirmed the join";
   if (key->lease == session_.lease()) return "the session is a member of the group already; use another session";

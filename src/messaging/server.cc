@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include <absl/container/btree_map.h>
 #include <fmt/format.h>
 
 #include "base/chain.h"
@@ -141,7 +142,7 @@ class Server::Connection final : private env::ConnectionHandler, private wire::G
   const uint64_t id_;
   const std::unique_ptr<env::Connection> socket_;
   wire::GrpcServerConnection grpc_;
-  std::map<wire::StreamId, Stream> streams_;  // the calls that have not ended
+  absl::btree_map<wire::StreamId, Stream> streams_;  // the calls that have not ended
   size_t buffered_ = 0;                       // its share of Server::buffered_
   bool closing_ = false;
   Instant armed_ = Instant::never();

@@ -9,6 +9,8 @@
 #include <string>
 #include <string_view>
 
+#include <absl/container/btree_map.h>
+
 #include "base/function.h"
 #include "base/result.h"
 #include "base/time.h"
@@ -85,7 +87,7 @@ class Server {
   std::map<uint64_t, std::unique_ptr<Connection>> connections_;
   uint64_t last_connection_ = 0;
   size_t buffered_ = 0;             // by all connections
-  std::map<uint64_t, Call> calls_;  // until answer(), also after a cancellation
+  absl::btree_map<uint64_t, Call> calls_;  // until answer(), also after a cancellation
   uint64_t last_call_ = 0;
   std::map<size_t, size_t> queued_;  // by queue: the bytes of its calls
   Task drained_;                     // set from drain() until it runs

@@ -143,7 +143,7 @@ int join_group(const Client& client, const ClientCommand& command, const Argumen
 
   const auto start = std::make_shared<GroupStep<Peer>>();
   node.start(arguments.duration("--wait", Wait::kForever), GroupStep<Peer>::callback(start));
-  const std::string waiting = fmt::format("witan: waiting until the id {} is free in {}", options.id, name);
+  const std::string waiting = fmt::format("witan: waiting for a lease, and until the id {} is free in {}", options.id, name);
   if (const int signal = wait_for_group(signals, start->finished, waiting)) return kSignal + signal;
   if (!start->result) {
     fail_group_call("join " + name, start->result.error());
