@@ -71,7 +71,7 @@ function(witan_module)
   cmake_parse_arguments(ARG "" "NAME;SHARDS"
                         "SOURCES;HEADERS;TESTS;ALONE;DEPS;LIBS;PUBLIC_LIBS;TEST_DEPS;TEST_LIBS;PARTS" ${ARGN})
   foreach(part IN LISTS ARG_PARTS)
-    include("${part}/CMakeLists.txt" OPTIONAL)
+    include("${part}/CMakeLists.txt")
   endforeach()
   set_source_files_properties(${ARG_ALONE} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
   witan_refuse_leftovers("witan_module(${ARG_NAME})" "${ARG_UNPARSED_ARGUMENTS}")

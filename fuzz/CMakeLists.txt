@@ -19,9 +19,7 @@ witan_fuzzer(NAME zookeeper_sasl SOURCES zookeeper_sasl_fuzz.cc DEPS api/zookeep
 witan_fuzzer(NAME zookeeper_snapshot SOURCES zookeeper_snapshot_fuzz.cc ../src/migrate/zookeeper/testing/file_builders.cc DEPS migrate/zookeeper store LIBS witan::zlib witan::snappy)
 witan_fuzzer(NAME zookeeper_log SOURCES zookeeper_log_fuzz.cc ../src/migrate/zookeeper/testing/file_builders.cc DEPS migrate/zookeeper store LIBS witan::zlib witan::snappy)
 witan_fuzzer(NAME config_files SOURCES config_files_fuzz.cc DEPS server os)
-foreach(module configuration messaging tasks)
-  if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/${module}_fuzz.cc)
-    witan_fuzzer(NAME ${module} SOURCES ${module}_fuzz.cc DEPS ${module} env/testing)
-  endif()
-endforeach()
+witan_fuzzer(NAME configuration SOURCES configuration_fuzz.cc DEPS configuration env/testing)
+witan_fuzzer(NAME messaging SOURCES messaging_fuzz.cc DEPS messaging env/testing)
+witan_fuzzer(NAME tasks SOURCES tasks_fuzz.cc DEPS tasks env/testing)
 # configuration_fuzz.cc messaging_fuzz.cc tasks_fuzz.cc

@@ -23,13 +23,7 @@ Duration Arguments::duration(std::string_view name, Duration fallback) const {
   return Duration(number(name, fallback.count()));
 }
 
-std::vector<CommandFamily> command_families() {
-  std::vector<CommandFamily> families;
-  for (const auto make : {group_commands, task_commands, config_commands}) {
-    if (make != nullptr) families.push_back(make());
-  }
-  return families;
-}
+std::vector<CommandFamily> command_families() { return {group_commands(), task_commands(), config_commands()}; }
 
 int act(const Client& client, const ClientCommand& command, const RunSubcommand& subcommand) {
   return subcommand.run(client, command, subcommand.arguments);

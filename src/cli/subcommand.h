@@ -68,9 +68,9 @@ struct CommandFamily {
   std::vector<Subcommand> subcommands;
 };
 
-[[gnu::weak]] CommandFamily group_commands();
-[[gnu::weak]] CommandFamily task_commands();
-[[gnu::weak]] CommandFamily config_commands();
+CommandFamily group_commands();
+CommandFamily task_commands();
+CommandFamily config_commands();
 std::vector<CommandFamily> command_families();
 
 // The action of a ClientCommand.

@@ -83,12 +83,11 @@ std::unique_ptr<Workload> make_candidate(Context context, MachineId machine, int
 std::unique_ptr<Workload> make_library_client(Context context, MachineId machine, int number, History& history,
                                               Rng rng);
 // Use one recipe of the library each, with keys below kLibraryPrefix. They record in History::recipe.
-[[gnu::weak]] std::unique_ptr<Workload> make_messaging_client(Context context, MachineId machine, int number,
-                                                              History& history, Rng rng);
-[[gnu::weak]] std::unique_ptr<Workload> make_task_client(Context context, MachineId machine, int number,
-                                                         History& history, Rng rng);
-[[gnu::weak]] std::unique_ptr<Workload> make_configuration_client(Context context, MachineId machine, int number,
-                                                                  History& history, Rng rng);
+std::unique_ptr<Workload> make_messaging_client(Context context, MachineId machine, int number, History& history,
+                                                Rng rng);
+std::unique_ptr<Workload> make_task_client(Context context, MachineId machine, int number, History& history, Rng rng);
+std::unique_ptr<Workload> make_configuration_client(Context context, MachineId machine, int number, History& history,
+                                                    Rng rng);
 // Uses both protocols.
 std::unique_ptr<Workload> make_deaf_client(Context context, MachineId machine, int number, History& history, Rng rng);
 // Use the ZooKeeper protocol.
