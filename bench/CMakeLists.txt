@@ -9,3 +9,15 @@ witan_bench(NAME configuration_load SOURCES configuration_load.cc DEPS library c
 witan_bench(NAME messaging_load SOURCES messaging_load.cc DEPS library client os)
 witan_bench(NAME registry_load SOURCES registry_load.cc DEPS library client os)
 witan_bench(NAME tasks_load SOURCES tasks_load.cc DEPS library client os)
+
+# The comparison of _messaging.py. No other target depends on it, so only `./dev bench` and `./dev lint` need grpc++.
+set(messages "${PROJECT_SOURCE_DIR}/src/messaging")
+add_custom_command(
+  OUTPUT messaging.pb.cc messaging.pb.h messaging.grpc.pb.cc messaging.grpc.pb.h
+  COMMAND protobuf::protoc "--proto_path=${messages}" --cpp_out=. --grpc_out=.
+          --plugin=protoc-gen-grpc=/usr/bin/grpc_cpp_plugin "${messages}/messaging.proto"
+  DEPENDS "${messages}/messaging.proto")
+add_executable(grpc_echo EXCLUDE_FROM_ALL grpc_echo.cc messaging.pb.cc messaging.grpc.pb.cc)
+target_compile_definitions(grpc_echo PRIVATE NDEBUG)
+target_include_directories(grpc_echo SYSTEM PRIVATE "${CMAKE_CURRENT_BINARY_DIR}")
+target_link_libraries(grpc_echo PRIVATE grpc++ grpc gpr protobuf::libprotobuf absl::synchronization)

@@ -22,4 +22,3 @@ witan_fuzzer(NAME config_files SOURCES config_files_fuzz.cc DEPS server os)
 witan_fuzzer(NAME configuration SOURCES configuration_fuzz.cc DEPS configuration env/testing)
 witan_fuzzer(NAME messaging SOURCES messaging_fuzz.cc DEPS messaging env/testing)
 witan_fuzzer(NAME tasks SOURCES tasks_fuzz.cc DEPS tasks env/testing)
-# configuration_fuzz.cc messaging_fuzz.cc tasks_fuzz.cc

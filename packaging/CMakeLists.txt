@@ -39,6 +39,7 @@ function(witan_install_library RUNTIME_PART HEADERS_PART)
           LIBRARY COMPONENT ${RUNTIME_PART} NAMELINK_COMPONENT ${HEADERS_PART} ${ARGN}
           INCLUDES DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}")
   install(DIRECTORY "${PROJECT_SOURCE_DIR}/include/witan" DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}" ${part})
+  install(FILES "${PROJECT_SOURCE_DIR}/src/messaging/messaging.proto" DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}/witan" ${part})
   install(EXPORT ${HEADERS_PART} NAMESPACE witan:: FILE witanConfig.cmake DESTINATION "${package}" ${part})
   install(FILES "${here}/witanConfigVersion.cmake" DESTINATION "${package}" ${part})
   install(FILES "${here}/witan.pc" DESTINATION "${CMAKE_INSTALL_LIBDIR}/pkgconfig" ${part})

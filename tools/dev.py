@@ -69,7 +69,7 @@ def bench(options, extra):
     script = ROOT / "bench" / f"{options.name}.py"
     if script.exists():
         loads = sorted(path.stem for path in (ROOT / "bench").glob("*_load.cc"))  # the programs of library.py
-        project.build("release", "witan", *(loads if options.name == "library" else []))
+        project.build("release", "witan", *([*loads, "grpc_echo"] if options.name == "library" else []))
         command = ["/usr/bin/python3", str(script), *extra]
     else:
         if options.name not in benchmarks():

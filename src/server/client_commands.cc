@@ -15,12 +15,13 @@ constexpr std::string_view kExitCodesHelp = R"(Exit codes:
   0    done
   1    an error, which is printed
   2    wrong usage
-  3    status: the cluster serves its clients, but has a problem; services --problems: a key is unreadable
-  4    get, delete: the key does not exist; services: the service has no instance
-  124  lock, elect: the wait ended before the lock or the leadership was obtained
+  3    status: the cluster serves its clients, but has a problem; services --problems: a key is unreadable;
+       config: a follower does not use the active version, or a key is unreadable
+  4    get, delete, task, config: the key, task or version does not exist; services: the service has no instance
+  124  lock, elect, group join, task wait: the time of --wait has passed
   125  lock, elect: the lock or the leadership was lost, and the program was stopped
-  126  lock, elect: the program cannot be executed
-  127  lock, elect: the program does not exist
+  126  lock, elect, task work: the program cannot be executed
+  127  lock, elect, task work: the program does not exist
 Otherwise, lock and elect return the exit code of the program, and 128 + N if signal N ended the program.
 )";
 
