@@ -7,6 +7,8 @@
 #include <charconv>
 #include <cstring>
 
+#include <absl/container/btree_map.h>
+
 #include "base/check.h"
 #include "wire/grpc_deframer.h"
 #include "wire/nghttp2_text.h"
@@ -25,7 +27,10 @@ struct ClientStream {
   GrpcAnswer answer;
   GrpcDeframer input;
   std::string output;
-  bool done = false;  // half-closed after the output is sent
+  size_t sent = 0;       // bytes at the front of `output`
+  size_t received = 0;   // bytes of headers and data
+  bool is_grpc = false;  // by the content type of the response
+  bool done = false;     // half-closed after the output is sent
   bool output_suspended = false;
   bool abandoned = false;
   bool changed = false;  // listed in Session::changed
@@ -68,25 +73,19 @@ class GrpcClientConnection::Session {
   Session& operator=(const Session&) = delete;
 
   StreamId start(std::string_view path, const Headers& extra) {
-    std::vector<std::pair<std::string_view, std::string_view>> all = {
-        {":method", "POST"},         {":scheme", "http"}, {":path", path},
-        {":authority", "localhost"}, {"te", "trailers"},  {"content-type", "application/grpc"}};
-    for (const auto& [name, value] : extra) {
-      auto it = std::find_if(all.begin(), all.end(), [&](const auto& own) { return own.first == name; });
-      if (it == all.end()) {
-        all.emplace_back(name, value);
-      } else {
-        it->second = value;
-      }
+    fields_ = {header_field(":method", "POST"), header_field(":scheme", "http"),
+               header_field(":path", path),     header_field(":authority", "localhost"),
+               header_field("te", "trailers"),  header_field("content-type", "application/grpc")};
+    for (const auto& header : extra) {
+      const auto same = [&](const nghttp2_nv& own) { return text_of(own.name, own.namelen) == header.first; };
+      const auto own = std::ranges::find_if(fields_, same);
+      (own == fields_.end() ? fields_.emplace_back() : *own) = header_field(header.first, header.second);
     }
-    std::vector<nghttp2_nv> nva;
-    nva.reserve(all.size());
-    for (const auto& [name, value] : all) nva.push_back(header_field(name, value));
     auto stream = std::make_unique<ClientStream>();
     nghttp2_data_provider provider{};
     provider.source.ptr = stream.get();
     provider.read_callback = read;
-    const int32_t id = nghttp2_submit_request(http2, nullptr, nva.data(), nva.size(), &provider, nullptr);
+    const int32_t id = nghttp2_submit_request(http2, nullptr, fields_.data(), fields_.size(), &provider, nullptr);
     CHECK(id > 0, "the call was refused: {}", nghttp2_strerror(id));
     streams[id] = std::move(stream);
     return StreamId(id);
@@ -102,7 +101,7 @@ class GrpcClientConnection::Session {
   }
 
   nghttp2_session* http2 = nullptr;
-  std::map<int32_t, std::unique_ptr<ClientStream>> streams;
+  absl::btree_map<int32_t, std::unique_ptr<ClientStream>> streams;
   std::vector<StreamId> changed;
   size_t messages = 0;
   size_t pings = 0;
@@ -119,21 +118,33 @@ class GrpcClientConnection::Session {
     return it == streams.end() ? nullptr : it->second.get();
   }
 
+  // Counts received bytes. Returns whether the call may keep them.
+  bool admit(int32_t id, ClientStream& s, size_t bytes) {
+    s.received += bytes;
+    if (s.received <= options_.max_answer) return true;
+    if (!std::exchange(s.answer.too_large, true))
+      nghttp2_submit_rst_stream(http2, NGHTTP2_FLAG_NONE, id, NGHTTP2_CANCEL);
+    return false;
+  }
+
   static int on_header(nghttp2_session*, const nghttp2_frame* frame, const uint8_t* name, size_t name_size,
                        const uint8_t* value, size_t value_size, uint8_t, void* user) {
-    ClientStream* s = static_cast<Session*>(user)->find(frame->hd.stream_id);
-    if (s == nullptr) return 0;
+    auto& self = *static_cast<Session*>(user);
+    ClientStream* s = self.find(frame->hd.stream_id);
+    if (s == nullptr || !self.admit(frame->hd.stream_id, *s, name_size + value_size)) return 0;
+    const std::string_view key = text_of(name, name_size);
+    if (key == "content-type") s->is_grpc = text_of(value, value_size).starts_with("application/grpc");
+    if (!self.options_.keep_headers && key != "grpc-status" && key != "grpc-message") return 0;
     auto& to = frame->headers.cat == NGHTTP2_HCAT_RESPONSE ? s->answer.headers : s->answer.trailers;
-    to[std::string(text_of(name, name_size))] = text_of(value, value_size);
+    to[std::string(key)] = text_of(value, value_size);
     return 0;
   }
 
   static int on_data(nghttp2_session*, uint8_t, int32_t id, const uint8_t* data, size_t size, void* user) {
     auto& self = *static_cast<Session*>(user);
     ClientStream* s = self.find(id);
-    if (s == nullptr) return 0;
-    if (const std::string* type = find_header(s->answer, "content-type");
-        type == nullptr || !type->starts_with("application/grpc")) {
+    if (s == nullptr || !self.admit(id, *s, size)) return 0;
+    if (!s->is_grpc) {
       s->answer.body.append(text_of(data, size));
       return 0;
     }
@@ -175,14 +186,17 @@ class GrpcClientConnection::Session {
       s.output_suspended = true;
       return NGHTTP2_ERR_DEFERRED;
     }
-    const size_t n = std::min(limit, s.output.size());
-    std::memcpy(to, s.output.data(), n);
-    s.output.erase(0, n);
+    const size_t n = std::min(limit, s.output.size() - s.sent);
+    std::memcpy(to, s.output.data() + s.sent, n);
+    s.sent += n;
+    // Erasing each frame at once would move a large message again and again.
+    if (s.sent >= s.output.size() - s.sent) s.output.erase(0, std::exchange(s.sent, 0));
     if (s.output.empty() && s.done) *flags |= NGHTTP2_DATA_FLAG_EOF;
     return static_cast<ssize_t>(n);
   }
 
   const GrpcClientOptions options_;
+  std::vector<nghttp2_nv> fields_;  // used by start() only, and kept so that a call allocates none
 };
 
 GrpcClientConnection::GrpcClientConnection(const GrpcClientOptions& options)
@@ -196,8 +210,10 @@ StreamId GrpcClientConnection::start(std::string_view path, const Headers& extra
 void GrpcClientConnection::send(StreamId stream, std::string_view message) {
   std::array<char, kGrpcPrefix> prefix{};
   write_grpc_prefix(prefix.data(), static_cast<uint32_t>(message.size()));
-  session_->stream(stream).output.append(prefix.data(), prefix.size());
-  send_raw(stream, message);
+  std::string& output = session_->stream(stream).output;
+  output.reserve(output.size() + prefix.size() + message.size());
+  output.append(prefix.data(), prefix.size()).append(message);
+  session_->resume_output(stream);
 }
 
 void GrpcClientConnection::send_raw(StreamId stream, std::string_view bytes) {

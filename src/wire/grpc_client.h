@@ -23,6 +23,7 @@ struct GrpcAnswer {
   std::map<std::string, std::string> trailers;  // a Trailers-Only response has them in `headers`
   bool closed = false;
   uint32_t reset_code = 0;  // HTTP/2 error code with which the stream was closed
+  bool too_large = false;   // the call exceeded GrpcClientOptions::max_answer, so the answer is incomplete
 
   // Returns the grpc-status; Unknown if there is none.
   GrpcStatus status() const;
@@ -35,6 +36,8 @@ struct GrpcClientOptions {
   uint32_t connection_window = 8u << 20;
   bool auto_window_update = true;  // false: only credit() returns flow-control windows
   bool keep_messages = true;       // false: messages are counted, not kept
+  bool keep_headers = true;        // false: only grpc-status and grpc-message are kept
+  size_t max_answer = SIZE_MAX;    // bytes of the headers and messages of one call. A call with more is reset
 };
 
 class GrpcClientConnection {
