@@ -117,7 +117,8 @@ double run(api::Messenger::Stub& stub, int outstanding, int threads, std::chrono
   const Clock::time_point end = begin + std::chrono::duration_cast<Clock::duration>(span);
   std::atomic<size_t> calls = 0;
   std::vector<std::jthread> callers(threads);
-  for (std::jthread& caller : callers) caller = std::jthread([&] { calls += call_until(stub, outstanding / threads, end); });
+  for (std::jthread& caller : callers)
+    caller = std::jthread([&] { calls += call_until(stub, outstanding / threads, end); });
   callers.clear();
   return static_cast<double>(calls) / std::chrono::duration<double>(Clock::now() - begin).count();
 }

@@ -4,6 +4,7 @@ import concurrent.futures
 import json
 import pathlib
 import random
+import shutil
 import signal
 import socket
 import subprocess
@@ -133,7 +134,8 @@ def test_commands_list_and_call_members(group):
     assert group.ok("call", "m", "--to", "a", stdin=b"y" * 3_000_000) == "a " + "y" * 3_000_000
     assert group.ok("call", "m", "x", "--idempotent") in ("a x", "b x")
     assert group.ok("call", "m", "x", "--all") == "a: a x\nb: b x\n"
-    assert json.loads(group.ok("call", "m", "--to", "a", "--json", stdin=b"\xff")) == {"member": "a", "body_base64": "YSD/"}
+    reply = json.loads(group.ok("call", "m", "--to", "a", "--json", stdin=b"\xff"))
+    assert reply == {"member": "a", "body_base64": "YSD/"}
     assert "has no member c" in group.error("call", "m", "x", "--to", "c")
     assert "limit of 4000000 bytes" in group.error("call", "m", stdin=b"y" * 4_000_001)
     assert group.run("call", "m", "x", "--to", "a", "--all").returncode == 2
@@ -155,11 +157,13 @@ def test_key_selects_the_member_that_the_format_describes(group):
     for member in "abc":
         group.join(member)
     for key in ("cats", "dogs", "é", "4", "5", "6"):
-        assert group.ok("call", "m", "", "--by-key", key) == max("abc", key=lambda member, key=key: rank(member, key)) + " "
+        _, owner = max((rank(member, key), member) for member in "abc")
+        assert group.ok("call", "m", "", "--by-key", key) == owner + " "
 
 
 def test_command_that_fails_hangs_or_floods_fails_only_its_call(group, tmp_path):
-    script = f'case $WITAN_METHOD in fail) echo why >&2; exit 3;; flood) yes;; hang) echo $$ >{tmp_path}/pid; exec sleep 100;; esac'
+    script = ("case $WITAN_METHOD in fail) echo why >&2; exit 3;; flood) yes;;"
+              f" hang) echo $$ >{tmp_path}/pid; exec sleep 100;; esac")
     group.join("a", program=("sh", "-c", script))
     group.join("b")
     assert "member a failed: exit code 3: why" in group.error("call", "fail", "", "--to", "a")
@@ -208,7 +212,8 @@ def test_second_member_with_an_id_waits_while_the_first_finishes_its_call(group,
 
 def test_second_signal_ends_the_running_command(subject, make_group, tmp_path):
     group = make_group(subject)
-    member = group.join("a", program=("sh", "-c", f"echo $$ >{tmp_path}/new; mv {tmp_path}/new {tmp_path}/pid; exec sleep 100"))
+    script = f"echo $$ >{tmp_path}/new; mv {tmp_path}/new {tmp_path}/pid; exec sleep 100"
+    member = group.join("a", program=("sh", "-c", script))
     call = group.start(group.argv("call", "m", "", "--timeout", "60s"))
     until((tmp_path / "pid").exists)
     member.process.send_signal(signal.SIGTERM)
@@ -254,9 +259,10 @@ def test_garbage_on_the_port_harms_no_call(subject, make_group):
     address = group.join("a").address
     host, port = address.split(":")
     preface = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"
+    page = b"GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n"
     noise = random.Random(1).randbytes(5000)
     with socket.create_connection((host, int(port))):  # stays silent
-        for garbage in (b"\x16\x03\x01" + noise, preface + noise, b"GET / HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n"):
+        for garbage in (b"\x16\x03\x01" + noise, preface + noise, page):
             with socket.create_connection((host, int(port)), timeout=TIMEOUT_S) as connection:
                 connection.sendall(garbage)
                 answer = connection.makefile("rb").read()
@@ -380,3 +386,37 @@ def test_full_quota_stops_joins_and_broadcasts_but_no_calls(make_cluster, make_g
     assert "unreachable or full" in group.error("broadcast", "topic", "x", "--timeout", "1s")
     assert b"unreachable or full" in group.run("join", "--id", "b", "--wait", "2s", "--", "cat").stderr
     assert group.ok("call", "m", "x") == "a x"
+
+
+@pytest.mark.long
+def test_member_joins_again_after_a_pause_and_after_a_restore(make_cluster, make_group, tmp_path):
+    cluster = make_cluster(1, "witan")
+    server = cluster[0]
+    assert harness.etcdctl(server.endpoint, "snapshot", "save", str(tmp_path / "backup")).code == 0
+    group = make_group(cluster)
+    member = group.join("a", "--ttl", "2s")
+    member.process.send_signal(signal.SIGSTOP)
+    until(lambda: group.ok("members") == "")
+    member.process.send_signal(signal.SIGCONT)
+    wait_for(member, "joined a", 2)
+    server.kill()
+    shutil.rmtree(server.data_dir)
+    library_package.run(harness.witan_binary(), "restore", tmp_path / "backup", "--data-dir", server.data_dir, "--name",
+                        server.name, "--initial-cluster", server.initial_cluster, "--initial-cluster-token", "t1")
+    cluster.start()
+    wait_for(member, "gap")
+    until(lambda: group.run("call", "m", "x").stdout == b"a x")
+
+
+def test_lack_of_descriptors_is_an_error(subject, make_group):
+    group = make_group(subject)
+    group.join("a")
+    errors = set()
+    for limit in range(8, 40):
+        limited = ["prlimit", f"--nofile={limit}", *group.argv("call", "m", "x", "--timeout", "300ms")]
+        done = subprocess.run(limited, capture_output=True, text=True, timeout=60, check=False)
+        if done.stdout == "a x":
+            break
+        assert done.returncode == 1, done
+        errors.add(done.stderr)
+    assert done.returncode == 0 and any("the messenger has no file descriptors" in error for error in errors)

@@ -46,8 +46,8 @@ struct MessengerOptions {
   // "host" or "host:port" by which others reach this program. Default: `listen`, or for 0.0.0.0 the only IPv4 address
   // of the machine.
   std::string advertise = {};
-  std::string data = {};                   // anything that others need to know; at most 64 KiB
-  size_t concurrency = 8;                  // calls of one method that run at once, each on a thread
+  std::string data = {};                  // anything that others need to know; at most 64 KiB
+  size_t concurrency = 8;                 // calls of one method that run at once, each on a thread
   size_t queue_bytes = size_t{16} << 20;  // of the unanswered calls of one method. Further calls are refused
 };
 
@@ -151,7 +151,7 @@ struct Gathered {
 
 struct GroupEvent {
   enum class Kind : uint8_t {
-    View,       // the first event
+    View,  // the first event
     Joined,
     Left,
     Broadcast,
@@ -222,8 +222,9 @@ class WITAN_API Messenger {
   void scatter(std::string method, std::map<std::string, std::string> bodies, const Wait& wait, Need need,
                Callback<Gathered> done) const;
 
-  // Writes a message to the cluster, and returns its revision. All subscribers get it once. The successful broadcasts of
-  // one messenger keep their order. Errors: Unknown if it may still be delivered; Exhausted if 16 MiB wait to be sent.
+  // Writes a message to the cluster, and returns its revision. All subscribers get it once. The successful broadcasts
+  // of one messenger keep their order. Errors: Unknown if it may still be delivered; Exhausted if 16 MiB wait to be
+  // sent.
   Result<Revision> broadcast(std::string topic, std::string body) const;
   void broadcast(std::string topic, std::string body, Callback<Revision> done) const;
 

@@ -5,3 +5,6 @@ witan_module(
   TESTS calls_test.cc group_test.cc ../client/testing/fake_etcd.cc
   DEPS base env wire client
   TEST_DEPS env/testing)
+
+# For other languages; not compiled. The library links no protobuf: format.cc describes the same messages.
+target_sources(witan_messaging PRIVATE messaging.proto)

@@ -22,8 +22,8 @@ void Broadcaster::send(std::string topic, std::string body, Duration timeout, Do
   env::Loop& loop = session_.api().loop();
   if (bytes_ + queued_size(body) > kMaxQueued) {
     return loop.post(guard_.wrap([done = std::move(done)]() mutable {
-      done(fail(Code::Exhausted, fmt::format("{} MiB of broadcasts wait to be sent: wait for their results",
-                                             kMaxQueued >> 20)));
+      done(fail(Code::Exhausted,
+                fmt::format("{} MiB of broadcasts wait to be sent: wait for their results", kMaxQueued >> 20)));
     }));
   }
   bytes_ += queued_size(body);
@@ -36,7 +36,8 @@ void Broadcaster::proceed() {
   if (!batch_) batch_ = make_batch();
   const Duration left = queue_.front().deadline - session_.api().loop().now();
   session_.with_lease(std::max(left, Duration::zero()), guard_.wrap([this](const Result<LeaseId>& lease) {
-    lease ? write(*lease) : give_up({lease.error().code, lease.error().message + "; the servers may be unreachable or full"});
+    lease ? write(*lease)
+          : give_up({lease.error().code, lease.error().message + "; the servers may be unreachable or full"});
   }));
 }
 
@@ -93,8 +94,8 @@ void Broadcaster::on_response(const Result<client::TxnResponse>& response) {
 
 // The key was written by an earlier copy of this batch, by an earlier batch, or by another messenger of the session.
 void Broadcaster::on_conflict(const client::KeyValue& found) {
-  const bool one_write = found.version == known_.version + 1 &&
-                         (known_.version == 0 || found.create_revision == known_.create_revision);
+  const bool one_write =
+      found.version == known_.version + 1 && (known_.version == 0 || found.create_revision == known_.create_revision);
   known_ = {.create_revision = found.create_revision, .mod_revision = found.mod_revision, .version = found.version};
   if (found.value == batch_->value) return finish(found.mod_revision);
   if (batch_->in_doubt && !one_write) return give_up({Code::Unavailable, "others have changed the sender's key"});

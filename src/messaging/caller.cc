@@ -37,8 +37,8 @@ Caller::~Caller() {
 }
 
 Error Caller::too_many_calls() {
-  return {Code::Exhausted, fmt::format("this messenger has {} MiB of unanswered calls: wait for their results",
-                                       kMaxUnanswered >> 20)};
+  return {Code::Exhausted,
+          fmt::format("this messenger has {} MiB of unanswered calls: wait for their results", kMaxUnanswered >> 20)};
 }
 
 // ---- Views --------------------------------------------------------------------------------------

@@ -24,10 +24,18 @@ using testing::HasSubstr;
 
 // Replies with its id and the body, unless it holds its calls. The method "fail" returns an error.
 struct Node {
-  Node(env::Loop& the_loop, env::Network& network, const std::string& the_id, uint16_t port)
+  Node(env::Loop& the_loop, env::Network& network, const std::string& the_id, uint16_t port, size_t max_buffered)
       : loop(the_loop), id(the_id),
-        server(loop, {.group = "g", .id = id, .queue_bytes = 3 * kOverhead + 100},
-               {.queue_of = [](std::string_view method) { return method == "none" ? std::nullopt : std::optional<size_t>(method.size()); },
+        server(loop,
+               {.group = "g",
+                .id = id,
+                .queue_bytes = 3 * kOverhead + 100,
+                .max_connections = 2,
+                .max_buffered = max_buffered},
+               {.queue_of =
+                    [](std::string_view method) {
+                      return method == "none" ? std::nullopt : std::optional<size_t>(method.size());
+                    },
                 .on_call = [this](const Server::Incoming& call) { return on_call(call); }}) {
     std::vector<env::AcceptTarget> targets;
     targets.push_back({&loop, [this](std::unique_ptr<env::Connection> made) { server.accept(std::move(made)); }});
@@ -69,9 +77,9 @@ class Calls : public testing::Test {
   }
   void announce(const std::string& id) { caller.apply({{.kind = Event::Kind::Joined, .members = {member(id)}}}); }
   // The port is the first byte of the id.
-  Node& add(const std::string& id) {
+  Node& add(const std::string& id, size_t max_buffered = SIZE_MAX) {
     announce(id);
-    return *(nodes[id] = std::make_unique<Node>(loop, network, id, id[0]));
+    return *(nodes[id] = std::make_unique<Node>(loop, network, id, id[0], max_buffered));
   }
   Pending begin(CallSpec spec, Duration timeout = seconds(3)) {
     const auto answer = std::make_shared<std::optional<Answer>>();
@@ -100,14 +108,15 @@ class Calls : public testing::Test {
   Caller caller{loop, network, {.group = "g", .id = "me"}, Rng(1)};
 };
 
-TEST_F(Calls, CallsOfOneTurnShareAConnectionAndAWrite) {
+TEST_F(Calls, CallsOfOneTurnShareAConnectionAndItsWrites) {
   add("a");
   EXPECT_EQ(call({.name = "a", .body = "1"}), "a1");
   loop.run_for(milliseconds(10));
   const uint64_t before = network.flushes();
-  const std::vector<Pending> answers = {begin({.name = "a"}), begin({.name = "a"}), begin({.name = "a"})};
+  std::vector<Pending> answers(50);
+  for (size_t i = 0; i < answers.size(); ++i) answers[i] = begin({.name = "a", .method = std::string(i + 5, 'm')});
   for (const Pending& answer : answers) EXPECT_EQ(end(answer), "a");
-  EXPECT_EQ(network.flushes() - before, 2u);
+  EXPECT_LE(network.flushes() - before, 4u);  // the first call goes ahead of the others
   EXPECT_EQ(network.connections_made(), 1u);
 }
 
@@ -151,7 +160,8 @@ TEST_F(Calls, StrangerOnAReusedPortRefuses) {
   Node& stranger = add("a2");
   announce("a1");
   const Error error = call({.name = "a1"}).error();
-  EXPECT_EQ(error, (Error{Code::Unavailable, "member a1 did not run the call: its port belongs to the member a2 of g"}));
+  EXPECT_EQ(error,
+            (Error{Code::Unavailable, "member a1 did not run the call: its port belongs to the member a2 of g"}));
   EXPECT_EQ(stranger.runs, 0);
   for (int i = 0; i < 20; ++i) EXPECT_EQ(call({.target = Target::Key, .name = std::to_string(i)}), "a2");
 }
@@ -213,6 +223,27 @@ TEST_F(Calls, RequestsAboveTheBuffersOfAConnectionAreNotRun) {
   }
   EXPECT_EQ(answered, a.runs);
   EXPECT_GT(answered, 0);
+}
+
+TEST_F(Calls, MemberClosesAConnectionAboveItsBuffers) {
+  Node& a = add("a", 100'000);
+  network.split_deliveries(16'000);
+  EXPECT_EQ(call({.name = "a", .body = std::string(1'000'000, 'x')}).error().code, Code::Unknown);
+  EXPECT_EQ(a.runs, 0);
+  EXPECT_TRUE(call({.name = "a", .body = std::string(90'000, 'x')}));
+}
+
+TEST_F(Calls, MemberClosesConnectionsAboveItsLimit) {
+  add("a");
+  std::vector<std::unique_ptr<env::Connection>> silent;
+  for (int i = 0; i < 2; ++i) {
+    network.connect(loop, {env::testing::TestNetwork::kHost, 'a'}, seconds(1),
+                    [&](Result<std::unique_ptr<env::Connection>> made) { silent.push_back(*std::move(made)); });
+  }
+  loop.run_for(seconds(1));
+  EXPECT_EQ(call({.name = "a"}).error().code, Code::Unavailable);
+  loop.run_for(seconds(10));
+  EXPECT_EQ(call({.name = "a"}), "a");
 }
 
 TEST_F(Calls, OversizedReplyBecomesAnError) {

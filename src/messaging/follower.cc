@@ -34,6 +34,7 @@ void Follower::on_listing(const client::Listing& listing) {
   restores_ = api_.restores();
   client::Watch::Handlers handlers;
   handlers.on_batch = [this](const client::WatchBatch& batch) {
+    if (api_.restores() != restores_) return list();
     revision_ = batch.revision;
     newest_ = std::max(newest_, revision_);
     handlers_.on_events(roster_.apply(batch.events));

@@ -49,9 +49,9 @@ class Follower {
   Handlers handlers_;
   Roster roster_;
   Revision revision_ = 0;
-  Revision newest_ = 0;    // the highest revision that the cluster is known to have reached
-  uint64_t restores_ = 0;  // Api::restores() at the last listing
-  uint64_t listings_ = 0;  // the answers to checks of earlier listings are ignored
+  Revision newest_ = 0;                   // the highest revision that the cluster is known to have reached
+  uint64_t restores_ = 0;                 // Api::restores() at the last listing
+  uint64_t listings_ = 0;                 // the answers to checks of earlier listings are ignored
   std::unique_ptr<client::Watch> watch_;  // null during a listing
   client::Backoff backoff_;
   env::Timer timer_;  // for the next listing or check

@@ -134,8 +134,9 @@ template bool decode(std::string_view, Broadcasts&);
 Status status_of(Fate fate, const Error& error) {
   CHECK(fate != Fate::Unknown, "a member knows whether it has run a call");
   const auto* row = std::ranges::find(kCodeRows, error.code, &CodeRow::first);
-  return {.code = row == kCodeRows.end() ? GrpcStatus::Unknown : row->second,
-          .message = std::string(fate == Fate::Ran ? kRanPrefix : kNotRunPrefix).append(error.message, 0, kMaxStatusText)};
+  return {
+      .code = row == kCodeRows.end() ? GrpcStatus::Unknown : row->second,
+      .message = std::string(fate == Fate::Ran ? kRanPrefix : kNotRunPrefix).append(error.message, 0, kMaxStatusText)};
 }
 
 Outcome outcome_of(const Status& status) {

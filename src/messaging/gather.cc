@@ -17,10 +17,10 @@ class Gathering {
       : caller_(caller), spec_(std::move(spec)), done_(std::move(done)) {}
 
   static void start(const Shared& self) {
-    const Caller::ViewWait wait{.members = self->spec_.bodies ? 0u : 1u, .deadline = self->spec_.deadline, .brief = true};
-    self->wait_ = self->caller_.await_view(wait, [self](const Result<>& view) {
-      view ? scatter(self) : self->finish(view.error());
-    });
+    const Caller::ViewWait wait{
+        .members = self->spec_.bodies ? 0u : 1u, .deadline = self->spec_.deadline, .brief = true};
+    self->wait_ = self->caller_.await_view(
+        wait, [self](const Result<>& view) { view ? scatter(self) : self->finish(view.error()); });
   }
 
   void cancel() {

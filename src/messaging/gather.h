@@ -19,7 +19,7 @@ struct GatherSpec {
   enum class Need : uint8_t { Partial, All, First, Quorum };
 
   std::string method;
-  std::string body = {};  // for all members of the view, unless `bodies` is set
+  std::string body = {};                                          // for all members of the view, unless `bodies` is set
   std::optional<std::map<std::string, std::string>> bodies = {};  // by id
   Need need = Need::Partial;
   Instant deadline;

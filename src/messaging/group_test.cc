@@ -126,7 +126,8 @@ TEST_F(MessagingGroup, MemberJoinsAgainAfterItsKeysOrItsLeaseAreGone) {
 }
 
 TEST_F(MessagingGroup, ForeignKeysGiveNoEventsAndABlockingKeyIsNamed) {
-  for (const char* key : {"/g/x", "/g/", "/g/-1", "/g.~v1/", "/g.~v1/id/", "/g.~v1/from/1", "/g.~v2/id/a", "/g.~v1/id/a"}) {
+  for (const char* key :
+       {"/g/x", "/g/", "/g/-1", "/g.~v1/", "/g.~v1/id/", "/g.~v1/from/1", "/g.~v2/id/a", "/g.~v1/id/a"}) {
     etcd.put(key, "\xff\xff\n");
   }
   etcd.put(q.member_key(), "a plain Group\n", q.session.lease());
@@ -211,6 +212,16 @@ TEST_F(MessagingGroup, RestoreGivesAGapAndANewJoin) {
   EXPECT_THAT(q.seen, HasSubstr("gap:"));
   EXPECT_EQ(p.joins, 2);
   EXPECT_NE(q.follower.roster().member("a"), nullptr);
+}
+
+TEST_F(MessagingGroup, EventsOfAnotherClusterFollowAGap) {
+  p.send("before");
+  settle();
+  etcd.restore(1, 2);
+  Broadcasts value{.messages = {{"t", "after"}}};
+  for (int i = 0; i < 5; ++i) etcd.put("/g.~v1/from/1", std::string(encode(value).view()));
+  settle();
+  EXPECT_EQ(q.seen, "view: !before gap: ");
 }
 
 }  // namespace witan::messaging::group_test

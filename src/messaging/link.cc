@@ -28,6 +28,9 @@ std::string timeout_text(Duration left) {
 }
 
 Outcome outcome_of_answer(const wire::GrpcAnswer& answer) {
+  if (answer.too_large) {
+    return {Fate::Ran, Error{Code::Unknown, fmt::format("sent a reply above the limit of {} bytes", kMaxBody)}};
+  }
   const wire::GrpcStatus status = answer.status();
   if (status == wire::GrpcStatus::Ok) {
     CallReply reply;
@@ -46,7 +49,8 @@ Outcome outcome_of_answer(const wire::GrpcAnswer& answer) {
 }  // namespace
 
 Link::Link(env::Loop& loop, env::Network& network, const env::Address& address, Handlers handlers)
-    : loop_(loop), address_(address), handlers_(std::move(handlers)), headers_{{"grpc-timeout", ""}}, timer_(loop),
+    : loop_(loop), address_(address), handlers_(std::move(handlers)),
+      grpc_({.keep_headers = false, .max_answer = kMaxMessage}), headers_{{"grpc-timeout", ""}}, timer_(loop),
       flush_(loop, [this] { flush(); }) {
   timer_.start(kHandshakeTimeout, [this] { end("no answer to the handshake"); });
   network.connect(loop, address, kHandshakeTimeout, guard_.wrap([this](Result<std::unique_ptr<env::Connection>> made) {
@@ -67,7 +71,8 @@ void Link::send(CallId call, Blob request, Instant deadline) {
   Call& added = calls_.emplace_hint(calls_.end(), call, Call{std::move(request), deadline})->second;
   if (!ready_) return;
   start(call, added);
-  flush_.schedule();
+  // A single call saves a turn of the loop.
+  calls_.size() == 1 && !retired_ ? write() : flush_.schedule();
 }
 
 void Link::start(CallId id, Call& call) {
@@ -123,11 +128,15 @@ void Link::deliver() {
   }
 }
 
+void Link::write() {
+  Chain bytes;
+  bytes.append(grpc_.take_output());
+  if (!bytes.empty()) connection_->write(std::move(bytes));
+}
+
 void Link::flush() {
   if (connection_ != nullptr) {
-    Chain bytes;
-    bytes.append(grpc_.take_output());
-    if (!bytes.empty()) connection_->write(std::move(bytes));
+    write();
     deliver();  // the calls that a GOAWAY has overtaken end during the output
   }
   if (retired_ && calls_.empty()) end("");

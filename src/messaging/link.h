@@ -24,8 +24,8 @@ namespace witan::messaging {
 
 using CallId = uint64_t;
 
-// Unlike client::Channel, a link never connects again, sends a deadline with each call, and writes the calls of one turn
-// together. A link sends no call before the member has answered a ping, so that the calls to a paused, leaving or
+// Unlike client::Channel, a link never connects again, sends a deadline with each call, and writes the calls of one
+// turn together. A link sends no call before the member has answered a ping, so that the calls to a paused, leaving or
 // foreign process end as NotRun. All calls and callbacks run on the loop.
 class Link final : private env::ConnectionHandler {
  public:
@@ -60,6 +60,7 @@ class Link final : private env::ConnectionHandler {
   void on_closed(std::string_view reason) override { end(reason); }
   void start(CallId id, Call& call);
   void deliver();
+  void write();
   void flush();
   void check();
   void end(std::string_view reason);
@@ -72,7 +73,7 @@ class Link final : private env::ConnectionHandler {
   std::unique_ptr<env::Connection> connection_;
   absl::btree_map<CallId, Call> calls_;
   absl::btree_map<wire::StreamId, CallId> streams_;  // the calls that were sent
-  bool ready_ = false;                        // the member has answered the first ping
+  bool ready_ = false;                               // the member has answered the first ping
   bool retired_ = false;
   bool ended_ = false;
   // Since the member last sent bytes:

@@ -48,7 +48,8 @@ const client::KeyValue* first_key(const client::TxnResponse& response, size_t op
 
 Membership::Membership(client::Session& session, const Follower& follower, Member self, Rng rng, Handlers handlers)
     : session_(session), follower_(follower), self_(std::move(self)), rng_(rng), handlers_(std::move(handlers)),
-      listener_(session.listen({.on_lost = [](LeaseId) {}, .on_granted = [this](LeaseId) { proceed(); }, .on_renewed = {}})),
+      listener_(
+          session.listen({.on_lost = [](LeaseId) {}, .on_granted = [this](LeaseId) { proceed(); }, .on_renewed = {}})),
       timer_(session.api().loop()) {
   timer_.start(Duration::zero(), [this] { proceed(); });
 }
@@ -65,9 +66,10 @@ std::string Membership::obstacle() const {
   const client::KeyValue* key = follower_.roster().obstacle(self_.id, session_.lease());
   if (key == nullptr) return "the servers have not confirmed the join";
   if (key->lease == session_.lease()) return "the session is a member of the group already; use another session";
-  return fmt::format("another program has the id {}; choose another id, or wait until that program has left or its "
-                     "lease has expired",
-                     self_.id);
+  return fmt::format(
+      "another program has the id {}; choose another id, or wait until that program has left or its "
+      "lease has expired",
+      self_.id);
 }
 
 void Membership::proceed() {
@@ -87,7 +89,8 @@ void Membership::proceed() {
   if (const client::KeyValue* key = follower_.roster().obstacle(self_.id, lease)) {
     if (key->lease != 0) return;
     return handlers_.on_refused(
-        {Code::Refused, fmt::format("the key {} has no lease, so it would block the id for ever: delete it", key->key)});
+        {Code::Refused,
+         fmt::format("the key {} has no lease, so it would block the id for ever: delete it", key->key)});
   }
   attempt_->ticket == 0 ? put_ticket() : claim();
 }
@@ -125,7 +128,8 @@ void Membership::claim() {
                      {PutRequest{.key = member, .value = self_.address + "\n" + self_.data, .lease = attempt_->lease}},
                      {DeleteRangeRequest{.key = ticket}}};
   request.failure = {{RangeRequest{.key = id}}, {RangeRequest{.key = ticket}}};
-  session_.api().txn(request, kJoinTimeout, then([this](const client::TxnResponse& response) { on_claimed(response); }));
+  session_.api().txn(request, kJoinTimeout,
+                     then([this](const client::TxnResponse& response) { on_claimed(response); }));
 }
 
 void Membership::on_claimed(const client::TxnResponse& response) {

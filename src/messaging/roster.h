@@ -42,10 +42,10 @@ class Roster {
   std::optional<Member> derive(const std::string& id) const;
 
   const Keys keys_;
-  std::map<std::string, client::KeyValue> id_keys_;     // by id
-  std::map<LeaseId, client::KeyValue> member_keys_;     // by the lease in the name of the key
+  std::map<std::string, client::KeyValue> id_keys_;      // by id
+  std::map<LeaseId, client::KeyValue> member_keys_;      // by the lease in the name of the key
   std::set<std::pair<LeaseId, std::string>> id_leases_;  // of id_keys_
-  std::map<std::string, Member> members_;               // by id
+  std::map<std::string, Member> members_;                // by id
 };
 
 }  // namespace witan::messaging

@@ -43,16 +43,20 @@ class Server::Connection final : private env::ConnectionHandler, private wire::G
   Connection(const Connection&) = delete;
   Connection& operator=(const Connection&) = delete;
 
+  // May destroy the connection.
   void answer(wire::StreamId stream, const Outcome& outcome) {
     if (streams_.erase(stream) == 0) return;
-    flush_.schedule();
-    if (!outcome.result) return finish(stream, status_of(outcome.fate, outcome.result.error()));
-    if (const Result<> fits = check_size("reply", outcome.result->size(), kMaxBody); !fits) {
-      return finish(stream, status_of(Fate::Ran, {Code::Unknown, fits.error().message}));
+    if (!outcome.result) {
+      finish(stream, status_of(outcome.fate, outcome.result.error()));
+    } else if (const Result<> fits = check_size("reply", outcome.result->size(), kMaxBody); !fits) {
+      finish(stream, status_of(Fate::Ran, {Code::Unknown, fits.error().message}));
+    } else {
+      Chain reply;
+      reply.append(encode(CallReply{*outcome.result}));
+      grpc_.reply(stream, std::move(reply));
     }
-    Chain reply;
-    reply.append(encode(CallReply{*outcome.result}));
-    grpc_.reply(stream, std::move(reply));
+    // The last answer need not wait for others, which saves a turn of the loop.
+    streams_.empty() ? flush() : flush_.schedule();
   }
 
   void go_away() {
@@ -90,7 +94,7 @@ class Server::Connection final : private env::ConnectionHandler, private wire::G
     }
     const size_t before = std::exchange(buffered_, grpc_.memory());
     server_.buffered_ += buffered_ - before;  // unsigned: the sum is right even if the buffers shrank
-    if (buffered_ > before && server_.buffered_ > kMaxBuffered) return close();
+    if (buffered_ > before && server_.buffered_ > server_.options_.max_buffered) return close();
     if (grpc_.wants_close()) {
       closing_ = true;
       return socket_->close_after_flush();
@@ -143,7 +147,7 @@ class Server::Connection final : private env::ConnectionHandler, private wire::G
   const std::unique_ptr<env::Connection> socket_;
   wire::GrpcServerConnection grpc_;
   absl::btree_map<wire::StreamId, Stream> streams_;  // the calls that have not ended
-  size_t buffered_ = 0;                       // its share of Server::buffered_
+  size_t buffered_ = 0;                              // its share of Server::buffered_
   bool closing_ = false;
   Instant armed_ = Instant::never();
   env::Timer timer_;
@@ -156,7 +160,7 @@ Server::Server(env::Loop& loop, ServerOptions options, Handlers handlers)
 Server::~Server() { connections_.clear(); }
 
 void Server::accept(std::unique_ptr<env::Connection> connection) {
-  if (drained_ || connections_.size() >= kMaxConnections) return;
+  if (drained_ || connections_.size() >= options_.max_connections) return;
   const uint64_t id = ++last_connection_;
   connections_.emplace(id, std::make_unique<Connection>(*this, id, std::move(connection)));
 }
@@ -181,8 +185,9 @@ Result<uint64_t> Server::admit(uint64_t connection, wire::StreamId stream, std::
   const size_t bytes = request.body.size() + kOverhead;
   size_t& queued = queued_[*queue];
   if (queued > 0 && queued + bytes > options_.queue_bytes) {
-    return fail(Code::Exhausted, fmt::format("it is overloaded with {} bytes of unanswered calls of {}; try again later",
-                                             queued, request.method));
+    return fail(Code::Exhausted,
+                fmt::format("it is overloaded with {} bytes of unanswered calls of {}; try again later", queued,
+                            request.method));
   }
   queued += bytes;
   const uint64_t id = ++last_call_;

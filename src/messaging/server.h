@@ -25,17 +25,16 @@ namespace witan::messaging {
 struct ServerOptions {
   std::string group;
   std::string id;
-  // Of the unanswered calls of one queue. Further calls are refused, but an empty queue accepts any call.
+  // Bytes of the unanswered calls of one queue. Further calls are refused, but an empty queue accepts any call.
   size_t queue_bytes = size_t{16} << 20;
+  size_t max_connections = 10'000;  // further ones are closed at once
+  // Bytes of incomplete requests and unsent replies on all connections. Above it, a connection that grows is closed.
+  size_t max_buffered = size_t{256} << 20;
 };
 
 // All calls and callbacks run on the loop. Callbacks must not destroy the server.
 class Server {
  public:
-  static constexpr size_t kMaxConnections = 10'000;  // further ones are closed at once
-  // Of incomplete requests and unsent replies on all connections. Above it, a connection that grows is closed.
-  static constexpr size_t kMaxBuffered = size_t{256} << 20;
-
   struct Incoming {
     uint64_t id = 0;
     size_t queue = 0;
@@ -45,7 +44,8 @@ class Server {
   struct Handlers {
     // Returns the queue of a method; nothing if the method is unknown.
     Function<std::optional<size_t>(std::string_view method)> queue_of;
-    // The application must call answer() later. Returns a task that runs if the caller stops waiting before that.
+    // The application must call answer() after this callback. Returns a task that runs if the caller stops waiting
+    // before that.
     Function<Task(const Incoming&)> on_call;
   };
 
@@ -86,7 +86,7 @@ class Server {
   bool open_ = false;
   std::map<uint64_t, std::unique_ptr<Connection>> connections_;
   uint64_t last_connection_ = 0;
-  size_t buffered_ = 0;             // by all connections
+  size_t buffered_ = 0;                    // by all connections
   absl::btree_map<uint64_t, Call> calls_;  // until answer(), also after a cancellation
   uint64_t last_call_ = 0;
   std::map<size_t, size_t> queued_;  // by queue: the bytes of its calls

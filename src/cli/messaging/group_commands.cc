@@ -143,7 +143,8 @@ int join_group(const Client& client, const ClientCommand& command, const Argumen
 
   const auto start = std::make_shared<GroupStep<Peer>>();
   node.start(arguments.duration("--wait", Wait::kForever), GroupStep<Peer>::callback(start));
-  const std::string waiting = fmt::format("witan: waiting for a lease, and until the id {} is free in {}", options.id, name);
+  const std::string waiting =
+      fmt::format("witan: waiting for a lease, and until the id {} is free in {}", options.id, name);
   if (const int signal = wait_for_group(signals, start->finished, waiting)) return kSignal + signal;
   if (!start->result) {
     fail_group_call("join " + name, start->result.error());
@@ -189,7 +190,8 @@ int call_group(const Client& client, const ClientCommand& command, const Argumen
   const std::string method = arguments.text("METHOD");
   const std::string task = "call " + one_line_of(method);
   const bool all = arguments.has("--all");
-  if (int{all} + int{arguments.has("--to")} + int{arguments.has("--by-key")} > 1 || (all && arguments.has("--idempotent"))) {
+  if (int{all} + int{arguments.has("--to")} + int{arguments.has("--by-key")} > 1 ||
+      (all && arguments.has("--idempotent"))) {
     print_error("witan: use only one of --to, --by-key and --all; --idempotent has no effect with --all");
     return kUsage;
   }
@@ -250,8 +252,8 @@ Subcommand join_subcommand() {
            {"--advertise", GroupKind::Name, "address by which others reach this member", "HOST[:PORT]"},
            {"--data", GroupKind::Text, "anything that others need to know", "TEXT"},
            {"--concurrency", GroupKind::Number, "commands that run at once (default: 8)", "N", false, 1, 1000},
-           {"--ttl", GroupKind::Duration, "a silent member is removed after this time (default: 10s)", "DURATION", false,
-            1000},
+           {"--ttl", GroupKind::Duration, "a silent member is removed after this time (default: 10s)", "DURATION",
+            false, 1000},
            {"--wait", GroupKind::Duration, "give up if the id is not free within this time", "DURATION", false, 1}},
           Subcommand::Program::Required,
           join_group};

@@ -76,7 +76,8 @@ void MessengerCalls::end() {
 
 Watch MessengerCalls::subscribe(Callback<GroupEvent> on_event) {
   const auto cancelled = std::make_shared<std::atomic<bool>>(false);
-  loop_.post([this, cancelled, callback = engine_->adopt(std::move(on_event))] { subscribers_.add(callback, cancelled); });
+  loop_.post(
+      [this, cancelled, callback = engine_->adopt(std::move(on_event))] { subscribers_.add(callback, cancelled); });
   Task on_end = [this, post = poster()] { post([this] { subscribers_.remove_cancelled(); }); };
   return Access::watch(
       std::make_shared<WatchState>(engine_, cancelled, [on_end = std::move(on_end)](client::Api&) mutable {

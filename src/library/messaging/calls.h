@@ -61,12 +61,13 @@ class MessengerCalls {
       pending_ -= bytes;
       return engine_->call_back([callback = std::move(callback)] { callback(messaging::Caller::too_many_calls()); });
     }
-    loop_.post(launch<T>(std::move(operation), wait, [this, bytes, callback = std::move(callback)](Result<T> value) mutable {
-      complete([this, bytes, callback = std::move(callback), value = std::move(value)]() mutable {
-        pending_ -= bytes;
-        callback(std::move(value));
-      });
-    }));
+    loop_.post(
+        launch<T>(std::move(operation), wait, [this, bytes, callback = std::move(callback)](Result<T> value) mutable {
+          complete([this, bytes, callback = std::move(callback), value = std::move(value)]() mutable {
+            pending_ -= bytes;
+            callback(std::move(value));
+          });
+        }));
   }
 
  private:

@@ -49,7 +49,8 @@ void MessengerControl::start(std::shared_ptr<MessengerService> service, const Wa
   handlers.on_refused = [this, end = waiter.guard.wrap([this](const Error& error) { end_start(error); })](Error error) {
     loop_.post([end = end, error = std::move(error)]() mutable { end(error); });
   };
-  membership_ = std::make_unique<messaging::Membership>(session_, follower_, self_, Rng(rng_.next()), std::move(handlers));
+  membership_ =
+      std::make_unique<messaging::Membership>(session_, follower_, self_, Rng(rng_.next()), std::move(handlers));
   waiter.limit(loop_, wait, [this] {
     end_start(Error{Code::Timeout, fmt::format("the wait for {} ended: {}", group_, membership_->obstacle())});
   });

@@ -33,8 +33,8 @@ class MessengerState {
   MessengerState(std::shared_ptr<SessionState> session, std::string group, MessengerOptions options)
       : session_(std::move(session)), group_(std::move(group)), options_(std::move(options)), calls_(start_calls()) {
     if (!calls_) return;
-    control_.emplace(session_->shared_engine(), [session = session_, group = group_, options = options_, calls = *calls_,
-                                                 started = started_](client::Api&) {
+    control_.emplace(session_->shared_engine(), [session = session_, group = group_, options = options_,
+                                                 calls = *calls_, started = started_](client::Api&) {
       return std::make_unique<MessengerControl>(session->on_loop(), group, options, calls, started);
     });
   }
@@ -180,10 +180,11 @@ CheckedCall<Reply> call_operation(To to, std::string method, std::string body) {
   messaging::CallSpec spec{target_of(to.kind), std::move(to.name), std::move(method), std::move(body), to.repeats, {}};
   auto operation = [spec = std::move(spec)](messaging::Caller& caller, Instant deadline, Done<Reply> done) mutable {
     spec.deadline = deadline;
-    const messaging::CallId id = caller.call(std::move(spec), [done = std::move(done)](messaging::Answer answer) mutable {
-      Result<std::string>& result = answer.outcome.result;
-      result ? done(Reply{std::move(answer.member), *std::move(result)}) : done(std::move(result).error());
-    });
+    const messaging::CallId id =
+        caller.call(std::move(spec), [done = std::move(done)](messaging::Answer answer) mutable {
+          Result<std::string>& result = answer.outcome.result;
+          result ? done(Reply{std::move(answer.member), *std::move(result)}) : done(std::move(result).error());
+        });
     return Task([&caller, id] { caller.cancel(id); });
   };
   return MessengerState::Checked<Reply>{std::move(operation), bytes};
@@ -214,12 +215,14 @@ CheckedCall<Gathered> gather_operation(std::string method, std::string body,
   messaging::GatherSpec spec{std::move(method), std::move(body), std::move(bodies), need_of(need), {}};
   auto operation = [spec = std::move(spec)](messaging::Caller& caller, Instant deadline, Done<Gathered> done) mutable {
     spec.deadline = deadline;
-    return messaging::gather(caller, std::move(spec), [done = std::move(done)](Result<messaging::Gathered> all) mutable {
-      if (!all) return done(std::move(all).error());
-      Gathered gathered{.replies = {}, .missing = std::move(all->missing)};
-      for (auto& [id, reply] : all->replies) gathered.replies.push_back({std::move(id), std::move(reply)});
-      done(std::move(gathered));
-    });
+    return messaging::gather(caller, std::move(spec),
+                             [done = std::move(done)](Result<messaging::Gathered> all) mutable {
+                               if (!all) return done(std::move(all).error());
+                               Gathered gathered{.replies = {}, .missing = std::move(all->missing)};
+                               for (auto& [id, reply] : all->replies)
+                                 gathered.replies.push_back({std::move(id), std::move(reply)});
+                               done(std::move(gathered));
+                             });
   };
   return MessengerState::Checked<Gathered>{std::move(operation), bytes};
 }

@@ -69,7 +69,8 @@ class MessengerTest : public ::testing::Test {
   }
 
   static inline testing::Server* server = nullptr;
-  const std::string group = std::string("/messengers/") + ::testing::UnitTest::GetInstance()->current_test_info()->name();
+  const std::string group =
+      std::string("/messengers/") + ::testing::UnitTest::GetInstance()->current_test_info()->name();
   Client client{server->endpoint()};
   Messenger caller{Session(client), group, {.id = "caller"}};
 };
@@ -247,7 +248,8 @@ TEST_F(MessengerTest, DestructionEndsCallsSubscriptionsAndHandlers) {
   const Gate freed;
   std::optional<Messenger> a = member("a");
   std::shared_ptr<void> owned(nullptr, [freed, copy = client](void*) { copy.get("/any"), freed.open(); });
-  a->handle("slow", [entered, gate, moved = std::move(owned)](const Request&) { return entered.open(), gate.pass(), "done"; });
+  a->handle("slow",
+            [entered, gate, moved = std::move(owned)](const Request&) { return entered.open(), gate.pass(), "done"; });
   Later<Reply> foreign;
   caller.call("a", "slow", "", kLong, foreign.callback());
   entered.pass();

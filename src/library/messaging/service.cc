@@ -86,7 +86,8 @@ void MethodTable::close() {
 
 class ResponderState {
  public:
-  ResponderState(std::shared_ptr<MessengerService> service, uint64_t call) : service_(std::move(service)), call_(call) {}
+  ResponderState(std::shared_ptr<MessengerService> service, uint64_t call)
+      : service_(std::move(service)), call_(call) {}
   ~ResponderState() {
     if (!answered_) respond(Error{Code::Unknown, "the handler dropped the call without an answer"});
   }
@@ -183,11 +184,12 @@ void MessengerService::run(uint64_t id, size_t method, const Request& request) {
     outcome.result = Error{Code::Timeout, "the deadline passed in its queue"};
   } else if (const auto* handler = std::get_if<Handler>(entry.get())) {
     outcome.fate = Fate::Ran;
-    if (Result<> ran = guarded_handler([&] { outcome.result = (*handler)(request); }); !ran) outcome.result = ran.error();
+    if (Result<> ran = guarded_handler([&] { outcome.result = (*handler)(request); }); !ran)
+      outcome.result = ran.error();
   } else {
     const auto responder = std::make_shared<ResponderState>(self_.lock(), id);
     const Result<> ran =
-        guarded_handler([&] { std::get<DeferredHandler>(*entry)(request, ResponderState::handle(responder)); });
+        guarded_handler([&] { std::get<DeferredHandler> (*entry)(request, ResponderState::handle(responder)); });
     if (!ran) responder->respond(ran.error());
     return;
   }

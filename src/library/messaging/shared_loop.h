@@ -1,4 +1,5 @@
-// SharedLoop: a loop that is run by the thread which needs its result, so that a call seldom waits for a thread to wake.
+// SharedLoop: a loop that is run by the thread which needs its result, so that a call seldom waits for a thread to
+// wake.
 #pragma once
 
 #include <condition_variable>
@@ -98,8 +99,8 @@ class SharedLoop final : public env::Network {
   std::mutex mutex_;
   bool attended_ = false;
   const Guest* guest_ = nullptr;  // the guest that attends the loop
-  bool stopping_ = false;  // the thread that attends the loop was asked to return
-  bool wanted_ = true;     // the loop has work that must not wait for a tick
+  bool stopping_ = false;         // the thread that attends the loop was asked to return
+  bool wanted_ = true;            // the loop has work that must not wait for a tick
   bool ended_ = false;
   uint64_t departures_ = 0;  // the times that a thread has left the loop
   bool keeper_sleeps_ = false;

@@ -21,11 +21,12 @@ std::vector<Peer> peers_of(std::vector<messaging::Member> members);
 // All functions are called on the loop of the directory.
 class MessengerSubscribers {
  public:
-  // Of the events that wait for one callback. Later events are dropped until the callback has caught up, and a Gap
-  // replaces them.
+  // Bytes of the events that wait for one callback. Later events are dropped until the callback has caught up, and a
+  // Gap replaces them.
   static constexpr size_t kMaxBacklog = size_t{16} << 20;
 
-  MessengerSubscribers(Engine& engine, const messaging::Directory& directory) : engine_(engine), directory_(directory) {}
+  MessengerSubscribers(Engine& engine, const messaging::Directory& directory)
+      : engine_(engine), directory_(directory) {}
 
   void add(SharedCallback<GroupEvent> callback, Cancelled cancelled);
   void remove_cancelled();

@@ -144,7 +144,8 @@ class MessagingClient final : public Workload {
 
   // Runs at world times, because a paused program could act at any time on what the library says.
   void sample() {
-    if (membership_ != nullptr && tenure_ != nullptr && program_->session().holds(tenure_lease_)) tenure_->until = now();
+    if (membership_ != nullptr && tenure_ != nullptr && program_->session().holds(tenure_lease_))
+      tenure_->until = now();
     context_.scheduler.after(Program::kSampling, guard_.wrap([this] { sample(); }));
   }
 

@@ -27,7 +27,8 @@ struct StoredBroadcastsFormat : MessageFormat {
 
 std::string text_of_event(const MessengerEvent& event) {
   constexpr std::string_view kNames[] = {"View", "Joined", "Left", "Broadcast", "Gap"};
-  std::string text = fmt::format("{} at revision {} {}", kNames[static_cast<size_t>(event.kind)], event.revision, event.body);
+  std::string text =
+      fmt::format("{} at revision {} {}", kNames[static_cast<size_t>(event.kind)], event.revision, event.body);
   for (const MessengerPeer& peer : event.members) text += fmt::format(" {}#{}", peer.id, peer.incarnation);
   return text;
 }
@@ -79,7 +80,8 @@ class MessagesChecker {
       before = std::move(now);
       for (const auto& [key, version] : below(own_ + "from/", revision)) {
         StoredBroadcasts value;
-        if (version.mod_revision != revision || !MessageCodec<StoredBroadcastsFormat>::decode(version.value, value)) continue;
+        if (version.mod_revision != revision || !MessageCodec<StoredBroadcastsFormat>::decode(version.value, value))
+          continue;
         for (const StoredMessage& message : value.messages) {
           expected_.push_back({.kind = MessengerKind::Broadcast, .revision = revision, .body = message.body});
         }
@@ -112,8 +114,8 @@ class MessagesChecker {
         }
         // The header of gRPC is rounded up to milliseconds.
         if (run.allowed > call.timeout + milliseconds(1)) {
-          findings_.add("G3 deadline", fmt::format("the handler of {} got {} ns, but the caller allowed {} ns", run.body,
-                                                   run.allowed.count(), call.timeout.count()));
+          findings_.add("G3 deadline", fmt::format("the handler of {} got {} ns, but the caller allowed {} ns",
+                                                   run.body, run.allowed.count(), call.timeout.count()));
         }
       }
     }
@@ -142,7 +144,8 @@ class MessagesChecker {
       size_t bytes = 0;
       for (const MessengerRun* unanswered : open) bytes += unanswered->bytes;
       if (open.size() > 1 && bytes > port.limit) {
-        findings_.add("G4 bound", fmt::format("{} has {} bytes of calls, above its limit {}", port.id, bytes, port.limit));
+        findings_.add("G4 bound",
+                      fmt::format("{} has {} bytes of calls, above its limit {}", port.id, bytes, port.limit));
       }
       if (run.answered > port.drained) {
         findings_.add("G4 leaving", fmt::format("{} closed before it had answered {}", port.id, run.body));
@@ -153,7 +156,8 @@ class MessagesChecker {
     const std::string end = key + '\0';
     for (int64_t at = truth_.revision_by(port.removed); at != 0; at = truth_.next_change(key, end, at)) {
       if (const auto member = truth_.at(key, at); member && member->value == port.value) {
-        return findings_.add("G4 leaving", fmt::format("{} is a member at revision {}, after it has left", port.id, at));
+        return findings_.add("G4 leaving",
+                             fmt::format("{} is a member at revision {}, after it has left", port.id, at));
       }
     }
   }
@@ -169,8 +173,9 @@ class MessagesChecker {
                                           truth_.has(event.revision) && event.members == members_at(event.revision)
                                     : last != 0 && next != expected_.end() && *next == event;
       if (!right) {
-        return findings_.add("G5 order", fmt::format("{} got {}, but the next event is {}", program, text_of_event(event),
-                                                     next == expected_.end() ? "none" : text_of_event(*next)));
+        return findings_.add("G5 order",
+                             fmt::format("{} got {}, but the next event is {}", program, text_of_event(event),
+                                         next == expected_.end() ? "none" : text_of_event(*next)));
       }
       if (event.kind == MessengerKind::Gap && truth_.compacted_by(Instant::never()) < last) {
         findings_.add("G5 gap", fmt::format("{} got a Gap after revision {}, which was not compacted", program, last));
@@ -178,7 +183,8 @@ class MessagesChecker {
       next = whole_view ? after : next + 1;
       last = event.revision;
     }
-    if (next != expected_.end()) findings_.add("G5 order", fmt::format("{} never got {}", program, text_of_event(*next)));
+    if (next != expected_.end())
+      findings_.add("G5 order", fmt::format("{} never got {}", program, text_of_event(*next)));
   }
 
   void check_broadcasts(const std::string& program, const std::deque<MessengerBroadcast>& broadcasts) {
@@ -192,9 +198,10 @@ class MessagesChecker {
         if (right) previous = found;
       }
       if (right) continue;
-      findings_.add("G5 sent", fmt::format("the broadcast {} of {} with the outcome {} and the revision {} is stored {} "
-                                           "times, or in another place",
-                                           sent.body, program, outcome_name(sent.outcome), sent.revision, times));
+      findings_.add("G5 sent",
+                    fmt::format("the broadcast {} of {} with the outcome {} and the revision {} is stored {} "
+                                "times, or in another place",
+                                sent.body, program, outcome_name(sent.outcome), sent.revision, times));
     }
   }
 

@@ -89,9 +89,9 @@ struct MessagesHistory {
   std::string group;
   std::deque<MessengerTenure> tenures;
   std::deque<MessengerPort> ports;
-  std::map<std::string, MessengerCall> calls;                       // by their unique bodies
+  std::map<std::string, MessengerCall> calls;                        // by their unique bodies
   std::map<std::string, std::deque<MessengerBroadcast>> broadcasts;  // by program, in the order of sending
-  std::map<std::string, std::vector<MessengerEvent>> events;        // by program, up to the end of the truth
+  std::map<std::string, std::vector<MessengerEvent>> events;         // by program, up to the end of the truth
 };
 
 std::vector<Violation> check_messages(const Truth& truth, const MessagesHistory& history);

@@ -24,9 +24,11 @@ class MessagesCheck : public testing::Test {
     truth.append(4, {{"g.~v1/id/a", id, {}}, {"g/7", member, {}}}, at_ms(30));
     history.group = "g";
     history.tenures = {{peer, at_ms(11), at_ms(29)}};
-    history.ports = {{.id = "a", .value = peer.value, .limit = 10, .removed = at_ms(31), .lease = 7, .drained = at_ms(40)}};
+    history.ports = {
+        {.id = "a", .value = peer.value, .limit = 10, .removed = at_ms(31), .lease = 7, .drained = at_ms(40)}};
     runs().push_back({.body = "c", .bytes = 6, .allowed = seconds(1), .begun = at_ms(12), .answered = at_ms(35)});
-    call() = {.to = "a", .in_view = true, .timeout = seconds(1), .outcome = CallOutcome::Ok, .member = "a", .reply = "a:c"};
+    call() = {
+        .to = "a", .in_view = true, .timeout = seconds(1), .outcome = CallOutcome::Ok, .member = "a", .reply = "a:c"};
     history.broadcasts["p"] = {{"x", CallOutcome::Ok, 3}};
     events() = {{Kind::View, 1}, {Kind::Joined, 2, {peer}}, {Kind::Broadcast, 3, {}, "x"}, {Kind::Left, 4, {peer}}};
   }
