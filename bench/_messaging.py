@@ -1,13 +1,11 @@
 """Measures echo calls of 100 bytes between two processes, with witan::Messenger and with Debian's grpc++.
 
-Needs the packages libgrpc++-dev and protobuf-compiler-grpc. grpc++ runs with one and with two threads at each end, and
-its better result counts.
+grpc++ runs with one and with two threads at each end, and its better result counts.
 """
 
 import argparse
 import contextlib
 import pathlib
-import shutil
 import statistics
 import subprocess
 import tempfile
@@ -26,25 +24,6 @@ def output_of(*words: object) -> str:
     if done.returncode != 0:
         raise RuntimeError(f"{' '.join(map(str, words))}: {done.stderr[-1000:]}")
     return done.stdout
-
-
-def build_comparison(folder: pathlib.Path) -> pathlib.Path:
-    """Compiles grpc_echo.cc into the folder, unless the program there is newer than its sources."""
-    source = harness.REPOSITORY / "bench" / "grpc_echo.cc"
-    proto = harness.REPOSITORY / "src" / "messaging" / "messaging.proto"
-    program = folder / "grpc_echo"
-    if program.exists() and program.stat().st_mtime > max(source.stat().st_mtime, proto.stat().st_mtime):
-        return program
-    plugin = shutil.which("grpc_cpp_plugin")
-    if plugin is None:
-        raise RuntimeError("the comparison needs grpc++: apt-get install libgrpc++-dev protobuf-compiler-grpc")
-    with tempfile.TemporaryDirectory() as name:
-        output_of("protoc", f"-I{proto.parent}", f"--cpp_out={name}", f"--grpc_out={name}",
-                  f"--plugin=protoc-gen-grpc={plugin}", proto)
-        libraries = output_of("pkg-config", "--libs", "grpc++", "protobuf").split()
-        generated = sorted(pathlib.Path(name).glob("*.cc"))
-        output_of("g++", "-std=c++20", "-O2", "-DNDEBUG", f"-I{name}", source, *generated, "-o", program, *libraries)
-    return program
 
 
 @contextlib.contextmanager
@@ -72,7 +51,7 @@ def one_round(load: pathlib.Path, comparison: pathlib.Path, endpoint: str) -> di
 def run(options: argparse.Namespace) -> dict[str, float]:
     """Returns calls per second, and their ratios."""
     folder = harness.witan_binary().parent / "bench"
-    comparison = build_comparison(folder)
+    comparison = folder / "grpc_echo"
     with tempfile.TemporaryDirectory(prefix="witan-bench-", dir="/var/tmp") as directory, \
             harness.Cluster(options.server, 1, directory) as cluster:
         rounds = []

@@ -1,4 +1,4 @@
-// The comparison for messaging_load.cc, with Debian's grpc++ and the same messages. _messaging.py compiles this file.
+// The comparison for messaging_load.cc, with Debian's grpc++ and the same messages.
 //
 //   grpc_echo serve THREADS                         prints its port, and serves until standard input ends
 //   grpc_echo call PORT OUTSTANDING SECONDS THREADS  prints its calls per second
