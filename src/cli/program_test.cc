@@ -19,7 +19,7 @@ class ProgramTest : public ::testing::Test {
   }
   int exit_code_of(Program& program) {
     for (;;) {
-      if (const std::optional<int> exit_code = program.ended()) return *exit_code;
+      if (const std::optional<int> exit_code = program.ended(/*lost=*/false)) return *exit_code;
       signals.wait(seconds(60));  // ends when the program does
     }
   }
