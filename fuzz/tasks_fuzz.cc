@@ -80,7 +80,7 @@ void run(std::string_view input) {
     queue.plan();
     rounds += 10;
   }
-  while (queue.plan()) CHECK(--rounds > 0, "the planner does not come to rest");
+  for (; queue.plan(); --rounds) CHECK(rounds > 0, "the planner does not come to rest");
 }
 
 }  // namespace

@@ -90,6 +90,9 @@ void Leader::commit(std::vector<Step> steps, size_t& undecided) {
 void Leader::on_written(const Subject& subject, const Result<Written>& written) {
   plan_.schedule();
   if (written && !written->refused_by) return backoff_.reset();
+  // The subject has changed, perhaps by an earlier request of this step, so the step keeps its worker's room until the
+  // change arrives. Test: TaskQueueTest.AssignmentWithALostAnswerStillTakesRoom
+  if (written && written->refused_by == 0U) return;
   // The planner would repeat the step at once if the change that refutes the step has not arrived, or if the servers
   // reject the step, for example because of their quota.
   if (!planner_->forget(subject) || std::exchange(paused_, true)) return;

@@ -30,7 +30,7 @@ struct Subject {
 
 struct Step {
   Subject subject;
-  Write write;
+  Write write;  // the first condition is that the key of the subject is unchanged
 };
 
 // Tasks for which a program's own rule has to select workers.

@@ -222,6 +222,17 @@ TEST_F(TaskQueueTest, LostAndLateRequestsRunEachTaskOnce) {
   EXPECT_EQ(worker.started.size(), 30U);
 }
 
+TEST_F(TaskQueueTest, AssignmentWithALostAnswerStillTakesRoom) {
+  add_worker();
+  submit({.id = "a", .delay = seconds(2)});
+  submit({.id = "b", .policy = {.priority = 1}, .delay = seconds(3)});
+  run(seconds(1));
+  etcd_.hold_history(true);
+  etcd_.fail_next("Txn", Fault::TimedOut);
+  run(seconds(4));
+  EXPECT_EQ(std::pair(record("a").state, record("b").state), std::pair(Running, Waiting));
+}
+
 TEST_F(TaskQueueTest, CrashesCountTowardsTheLimitAndRetryStartsAgain) {
   TestWorker& worker = add_worker(3);
   submit({"a", "", {.max_attempts = 2}});

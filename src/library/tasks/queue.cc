@@ -27,7 +27,7 @@ Call<T> producer_call(SharedTaskQueue state, Start start) {
   return [state = std::move(state), start = std::move(start)](client::Api&, Done<T> done) mutable {
     start(state->producer.object(),
           [state, done = std::move(done)](Result<T> result) mutable { done(std::move(result)); });
-  };
+  };  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): the destructor of Function frees the closure
 }
 
 Call<SubmittedTask> submit_task_call(SharedTaskQueue state, TaskSpec spec) {

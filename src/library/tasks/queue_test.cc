@@ -30,9 +30,8 @@ void wait_for_stop(const TaskAttempt& task) {
 
 class LibraryTaskTest : public ::testing::Test {
  protected:
-  static void SetUpTestSuite() {
-    ::setenv("WITAN_BIN", WITAN_BUILT_BIN, 0);
-  }  // NOLINT(concurrency-mt-unsafe): no threads
+  // NOLINTNEXTLINE(concurrency-mt-unsafe): no other thread reads the environment
+  static void SetUpTestSuite() { ::setenv("WITAN_BIN", WITAN_BUILT_BIN, 0); }
 
   std::jthread work(TaskHandler handler, WorkOptions options = {}) {
     return std::jthread(

@@ -24,7 +24,7 @@ class SimulatedTaskWorker {
  public:
   SimulatedTaskWorker(client::Session& session, RecordedTasks& recorded, tasks::WorkerOptions options, const bool& calm,
                       Rng rng)
-      : api_(session.api()), recorded_(recorded), calm_(calm), rng_(std::move(rng)),
+      : api_(session.api()), recorded_(recorded), calm_(calm), rng_(rng),
         worker_(session, recorded.keys, std::move(options), handlers()) {}
 
   void stop() { worker_.stop(); }
@@ -49,7 +49,7 @@ class SimulatedTaskWorker {
     made.rule = [this](tasks::Offer offer, Function<void(std::vector<tasks::Choice>)> answer) {
       after(milliseconds(5),
             [this, offer = std::move(offer), answer = std::move(answer)]() mutable { answer(choose(offer)); });
-    };
+    };  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): the destructor of Function frees the closure
     return made;
   }
 
@@ -111,13 +111,14 @@ class SimulatedTaskWorker {
 class TaskClient final : public Workload {
  public:
   TaskClient(Context context, MachineId machine, int number, History& history, Rng rng)
-      : Workload(context, machine, fmt::format("tasks{}", number), history, std::move(rng)),
+      : Workload(context, machine, fmt::format("tasks{}", number), history, rng),
         recorded_(history.recipe_as<RecordedTasks>()), first_(recorded_.programs++ == 0) {
     if (first_) recorded_.told.has_rule = rng_.chance(1, 4);
   }
 
   void set_members(const std::vector<const Member*>& members) override {
     std::vector<env::Address> endpoints;
+    endpoints.reserve(members.size());
     for (const Member* member : members) endpoints.push_back(member->client_address());
     if (api_) return channel_.set_endpoints(std::move(endpoints), Channel::Choice::InTurn);
     api_.emplace(channel_.loop(), channel_, std::move(endpoints), rng_.fork("api"));
@@ -241,7 +242,7 @@ class TaskClient final : public Workload {
 }  // namespace
 
 std::unique_ptr<Workload> make_task_client(Context context, MachineId machine, int number, History& history, Rng rng) {
-  return std::make_unique<TaskClient>(context, machine, number, history, std::move(rng));
+  return std::make_unique<TaskClient>(context, machine, number, history, rng);
 }
 
 }  // namespace witan::sim
