@@ -6,6 +6,7 @@
 #include <cstdio>
 #include <cstdlib>
 #include <latch>
+#include <optional>
 #include <string>
 #include <utility>
 
@@ -49,10 +50,9 @@ class Load {
       while (count(node_.call("echo", "echo", body_, kDeadline))) {
       }
     } else {
-      std::latch ended(outstanding);
-      ended_ = &ended;
+      ended_.emplace(outstanding);
       for (int i = 0; i < outstanding; ++i) call();
-      ended.wait();
+      ended_->wait();
     }
     return static_cast<double>(calls_) / std::chrono::duration<double>(Clock::now() - begin).count();
   }
@@ -73,7 +73,7 @@ class Load {
   const std::string body_ = std::string(kBodyBytes, 'x');
   Clock::time_point end_;
   size_t calls_ = 0;
-  std::latch* ended_ = nullptr;
+  std::optional<std::latch> ended_;
 };
 
 }  // namespace

@@ -5,7 +5,6 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
-#include <cstring>
 
 #include <absl/container/btree_map.h>
 
@@ -110,7 +109,7 @@ class GrpcClientConnection::Session {
 
  private:
   void note_change(int32_t id, ClientStream& s) {
-    if (!std::exchange(s.changed, true)) changed.push_back(StreamId(id));
+    if (!std::exchange(s.changed, true)) changed.emplace_back(id);
   }
 
   ClientStream* find(int32_t id) {
@@ -187,7 +186,7 @@ class GrpcClientConnection::Session {
       return NGHTTP2_ERR_DEFERRED;
     }
     const size_t n = std::min(limit, s.output.size() - s.sent);
-    std::memcpy(to, s.output.data() + s.sent, n);
+    s.output.copy(reinterpret_cast<char*>(to), n, s.sent);
     s.sent += n;
     // Erasing each frame at once would move a large message again and again.
     if (s.sent >= s.output.size() - s.sent) s.output.erase(0, std::exchange(s.sent, 0));

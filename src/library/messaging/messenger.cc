@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <future>
+#include <new>
 #include <optional>
 #include <variant>
 
@@ -42,7 +43,7 @@ class MessengerState {
   // still own the calls and the service.
   ~MessengerState() {
     if (engine().forked()) {
-      [[maybe_unused]] auto* leaked = new std::shared_ptr(methods_);
+      [[maybe_unused]] auto* leaked = new (std::nothrow) std::shared_ptr(methods_);
       return;  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): see above
     }
     methods_->close();

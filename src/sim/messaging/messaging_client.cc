@@ -39,7 +39,7 @@ verify::MessengerPeer recorded_peer(const messaging::Member& member) {
 class MessagingClient final : public Workload {
  public:
   MessagingClient(Context context, MachineId machine, int number, History& history, Rng rng)
-      : Workload(context, machine, fmt::format("messenger{}", number), history, std::move(rng)), number_(number),
+      : Workload(context, machine, fmt::format("messenger{}", number), history, rng), number_(number),
         recorded_(history.recipe_as<RecordedMessages>()), network_(context.network.at(machine)),
         caller_(channel_.loop(), *network_, {.group = group_, .id = name_}, rng_.fork("caller")) {
     recorded_.history.group = group_;
@@ -264,7 +264,7 @@ class MessagingClient final : public Workload {
 
 std::unique_ptr<Workload> make_messaging_client(Context context, MachineId machine, int number, History& history,
                                                 Rng rng) {
-  return std::make_unique<MessagingClient>(context, machine, number, history, std::move(rng));
+  return std::make_unique<MessagingClient>(context, machine, number, history, rng);
 }
 
 }  // namespace witan::sim
