@@ -4,6 +4,7 @@
 #include <pthread.h>
 #include <signal.h>
 #include <sys/prctl.h>
+#include <sys/socket.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -35,6 +36,10 @@ struct Launch {
   if (launch.terminal != nullptr) launch.terminal->give_to(::getpid());
   ::prctl(PR_SET_PDEATHSIG, SIGKILL);
   if (::getppid() != launch.parent) ::_exit(1);  // The parent died before the call of prctl().
+  // Waits until the KeyListener is in the group, so that no Ctrl-C reaches the program unnoticed.
+  char none = 0;
+  while (::read(launch.report, &none, 1) < 0 && errno == EINTR) {
+  }
   ::pthread_sigmask(SIG_SETMASK, &launch.mask, nullptr);
   ::execvpe(launch.words[0], launch.words, launch.environment);
   const int error = errno;
@@ -94,9 +99,10 @@ Result<std::unique_ptr<Program>> Program::start(const std::vector<std::string>& 
   // In a pipeline, another process of the same job may need the terminal. The program is then moved to the foreground
   // only after SIGTTIN or SIGTTOU has stopped the program: see on_stopped().
   const bool has_terminal = terminal.is_ours() && ::isatty(STDIN_FILENO) == 1 && ::isatty(STDOUT_FILENO) == 1;
+  // A pair of sockets, because the child first waits for the end of its input, and then reports.
   int report[2] = {-1, -1};
-  if (::pipe2(report, O_CLOEXEC) != 0) {
-    return fail(Code::Io, fmt::format("no pipe can be created: {}", std::strerror(errno)));
+  if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, report) != 0) {
+    return fail(Code::Io, fmt::format("no sockets can be created: {}", std::strerror(errno)));
   }
   const os::Descriptor read_end(report[0]);
   os::Descriptor write_end(report[1]);
@@ -111,6 +117,7 @@ Result<std::unique_ptr<Program>> Program::start(const std::vector<std::string>& 
   if (process == 0) become_program(launch);
   ::setpgid(process, process);  // The child may not have run yet.
   if (terminal.exists()) program->key_listener_.emplace(process);
+  ::shutdown(read_end.get(), SHUT_WR);
   {
     const os::Descriptor closed = std::move(write_end);
   }
