@@ -179,6 +179,18 @@ def test_reload_runs_once_for_each_change_and_its_failure_is_shown(config):
     assert log.read_text().split() == ["1", "3", "4", "5"]
 
 
+def test_failed_reload_runs_again_after_a_restart_of_the_follower(config):
+    log, fixed = config.directory / "log", config.directory / "fixed"
+    words = ["--reload", f"test -e {fixed} && echo ran >> {log}"]
+    first = config.follow("file", *words)
+    assert config.push(b"a").returncode == 3
+    assert first.interrupt() == 0
+    fixed.touch()
+    config.follow("file", *words)
+    wait_until(lambda: sorted(os.listdir(config.directory)) == ["file", "fixed", "log"])
+    assert content(log) == b"ran\n"
+
+
 def test_file_is_replaced_atomically_keeps_its_mode_and_link_and_is_repaired(config):
     target = config.directory / "target"
     target.write_bytes(b"before")

@@ -131,7 +131,7 @@ def test_commands_list_and_call_members(group):
     assert group.ok("members") == f"a {a.address} zone\\n1\nb {b.address}\n"
     assert [json.loads(line)["data"] for line in group.ok("members", "--json").splitlines()] == ["zone\n1", ""]
     assert group.ok("call", "m", "x", "--to", "b") == "b x"
-    assert group.ok("call", "m", "--to", "a", stdin=b"y" * 3_000_000) == "a " + "y" * 3_000_000
+    assert group.ok("call", "m", "-", "--to", "a", stdin=b"y" * 3_000_000) == "a " + "y" * 3_000_000
     assert group.ok("call", "m", "x", "--idempotent") in ("a x", "b x")
     assert group.ok("call", "m", "x", "--all") == "a: a x\nb: b x\n"
     reply = json.loads(group.ok("call", "m", "--to", "a", "--json", stdin=b"\xff"))

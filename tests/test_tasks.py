@@ -117,6 +117,25 @@ def test_cancellation_timeout_and_stop_end_the_program(queue):
     assert found == {"cancelled": ("cancelled", 1), "late": ("failed", 1), "stopped": ("waiting", 0)}
 
 
+def test_second_signal_ends_the_grace_time(queue):
+    assert b"the queue has no tasks" in queue("wait").stderr
+    worker = queue.work("echo started >&2; exec sleep 600", "--grace", "1h")
+    queue("submit", "", "--id", "a")
+    assert worker.line(LIMIT_S) == "started"
+    worker.process.send_signal(signal.SIGTERM)
+    assert "a second signal ends them" in worker.line(LIMIT_S)
+    assert worker.interrupt() == 0
+    assert (queue.tasks()["a"]["state"], queue.tasks()["a"]["attempts"]) == ("waiting", 0)
+
+
+def test_program_that_cannot_start_is_reported_before_the_first_task_or_call(queue, tmp_path):
+    (tmp_path / "text").touch()
+    for command in (["task", "work", queue.name], ["group", "join", queue.name, "--id", "a"]):
+        for program, code in (("no-such-program", 127), (tmp_path / "text", 126)):
+            argv = [harness.require_witan(), *command, "--endpoints", queue.endpoints, "--", program]
+            assert subprocess.run(argv, capture_output=True, timeout=LIMIT_S).returncode == code
+
+
 def test_task_of_a_killed_worker_returns(queue):
     queue("submit", "", "--id", "a", "--backoff", "1ms")
     first = queue.work("echo started >&2; exec sleep 600", "--ttl", "2s", "--name", "first")

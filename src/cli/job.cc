@@ -12,13 +12,18 @@
 #include <array>
 #include <cerrno>
 #include <cstdio>
+#include <cstdlib>
 #include <memory>
 #include <system_error>
+#include <vector>
 
 #include <absl/strings/ascii.h>
+#include <absl/strings/str_split.h>
 #include <fmt/format.h>
 
+#include "cli/actions.h"
 #include "cli/program.h"
+#include "cli/terminal.h"
 #include "cli/watchdog.h"
 #include "library/boot_clock.h"
 #include "os/descriptor.h"
@@ -29,9 +34,9 @@ namespace {
 constexpr size_t kKeptErrors = 1000;  // bytes
 constexpr int kJobTickMs = 20;
 
-Error job_error(const Job& job, int number) {
+Error job_error(const std::string& program, int number) {
   return {number == ENOENT ? Code::NotFound : Code::Io,
-          fmt::format("the program {} cannot be started: {}", job.words[0], std::generic_category().message(number))};
+          fmt::format("the program {} cannot be started: {}", program, std::generic_category().message(number))};
 }
 
 // A pipe from the job. Both ends are invalid if the pipe cannot be created.
@@ -68,7 +73,7 @@ Result<pid_t> spawn_job(const Job& job, JobPipe& output, JobPipe& errors) {
   const os::Descriptor input(::memfd_create("input", MFD_CLOEXEC));
   if (!output_end.valid() || !errors_end.valid() || !input.valid() ||
       ::pwrite(input.get(), job.input.data(), job.input.size(), 0) != std::ssize(job.input)) {
-    return job_error(job, errno);
+    return job_error(job.words[0], errno);
   }
   posix_spawn_file_actions_t files;
   ::posix_spawn_file_actions_init(&files);
@@ -88,7 +93,7 @@ Result<pid_t> spawn_job(const Job& job, JobPipe& output, JobPipe& errors) {
                                    pointers_to(environment).data());
   ::posix_spawnattr_destroy(&attributes);
   ::posix_spawn_file_actions_destroy(&files);
-  if (error != 0) return job_error(job, error);
+  if (error != 0) return job_error(job.words[0], error);
   return process;
 }
 
@@ -148,6 +153,24 @@ Result<JobResult> run_job(const Job& job) {
   // After a pause of this process, the watchdog may have killed the job.
   if (WIFSIGNALED(status) && job.remaining && job.remaining() <= Duration::zero()) result.stopped = true;
   return result;
+}
+
+Result<> find_program(const std::string& program) {
+  const char* path = std::getenv("PATH");  // NOLINT(concurrency-mt-unsafe): no thread changes the environment
+  std::vector<std::string> folders{""};
+  if (!program.contains('/')) folders = absl::StrSplit(path != nullptr ? path : "/bin:/usr/bin", ':');
+  int problem = ENOENT;
+  for (const std::string& folder : folders) {
+    const std::string file = folder.empty() ? program : fmt::format("{}/{}", folder, program);
+    if (::access(file.c_str(), X_OK) == 0) return {};
+    if (errno == EACCES) problem = EACCES;
+  }
+  return job_error(program, problem);
+}
+
+int fail_program(const Error& error) {
+  print_error("witan: " + error.message);
+  return error.code == Code::NotFound ? kUnknownProgram : kNotExecutable;
 }
 
 }  // namespace witan::cli

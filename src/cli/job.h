@@ -40,4 +40,9 @@ struct JobResult {
 // program; Io if it cannot be started; Exhausted if its output exceeds Job::max_output.
 Result<JobResult> run_job(const Job& job);
 
+// Returns the error of run_job() for a program that does not exist or may not be executed.
+Result<> find_program(const std::string& program);
+// Prints such an error, and returns the exit code of a shell for it.
+int fail_program(const Error& error);
+
 }  // namespace witan::cli

@@ -269,6 +269,18 @@ TEST_F(ConfigurationTest, EndedFollowerDeletesItsReportAndLiveFollowerRepairsIt)
   EXPECT_EQ(etcd_.find(key), nullptr);
 }
 
+TEST_F(ConfigurationTest, FollowerReportsAtOnceAfterTheDeletionOfTheWholeConfiguration) {
+  const std::string key = report_key(follow("A"), 1);
+  // Three rounds, so that no renewal of the lease explains the repairs.
+  for (int round = 0; round < 3; ++round) {
+    EXPECT_EQ(push("bytes"), "active");
+    etcd_.erase(key);
+    etcd_.erase(kKeys.history());
+    loop_.run_for(milliseconds(50));
+    EXPECT_NE(etcd_.find(key), nullptr);
+  }
+}
+
 TEST_F(ConfigurationTest, HistoryIsBoundedAndRollbackCopiesAVersion) {
   Program& a = follow("A");
   for (int i = 1; i <= 20; ++i) EXPECT_EQ(push(std::to_string(i)), "active");

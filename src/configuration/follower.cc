@@ -48,6 +48,8 @@ void Follower::on_update(const client::CacheUpdate& update) {
       Result<History> history = deleted ? History() : decode_history(item.value());
       history_warning_ = history ? "" : fmt::format("the key {} is unreadable", keys_.history());
       if (history) history_ = *std::move(history);
+      // An operator may have deleted the whole configuration, and a push asks only followers that have a report.
+      if (deleted) reporter_.audit();
     } else if (item.key() == keys_.offer()) {
       const Result<Offer> offer = decode_offer(item.value());  // a deletion has no value
       offer_ = offer ? std::optional(*offer) : std::nullopt;

@@ -151,6 +151,8 @@ Reporter::Reporter(client::Session& session, const Keys& keys, uint64_t token, T
 Reporter::~Reporter() { writer_->close(); }
 
 void Reporter::set(const Report& report) { writer_->set(encode(report)); }
+void Reporter::audit() { writer_->audit(); }
+
 std::string Reporter::id() const { return writer_->id(); }
 client::Revision Reporter::created() const { return writer_->created(); }
 

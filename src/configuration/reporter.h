@@ -25,6 +25,8 @@ class Reporter {
 
   // Writes in the background, with retries. A report replaces an earlier report that was not sent yet.
   void set(const Report& report);
+  // Looks at once whether someone else has changed the key.
+  void audit();
   // The last part of the key.
   std::string id() const;
   // The create revision of the key; 0 unless the key is known to exist under a valid lease.

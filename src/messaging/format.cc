@@ -69,8 +69,7 @@ constexpr std::string_view kSenderFolder = "from/";
 
 Result<> check_name(std::string_view what, std::string_view name) {
   if (!name.empty() && name.size() <= kMaxName && is_utf8(name)) return {};
-  return fail(Code::Invalid,
-              fmt::format("the {} must be UTF-8 of 1 to {} bytes, and has {} bytes", what, kMaxName, name.size()));
+  return fail(Code::Invalid, fmt::format("the {} must be valid UTF-8 of 1 to {} bytes", what, kMaxName));
 }
 
 Result<> check_size(std::string_view what, size_t size, size_t most) {

@@ -20,8 +20,8 @@ constexpr std::string_view kExitCodesHelp = R"(Exit codes:
   4    get, delete, task, config: the key, task or version does not exist; services: the service has no instance
   124  lock, elect, group join, task wait: the time of --wait has passed
   125  lock, elect: the lock or the leadership was lost, and the program was stopped
-  126  lock, elect, task work: the program cannot be executed
-  127  lock, elect, task work: the program does not exist
+  126  lock, elect, task work, group join: the program cannot be executed
+  127  lock, elect, task work, group join: the program does not exist
 Otherwise, lock and elect return the exit code of the program, and 128 + N if signal N ended the program.
 )";
 

@@ -1,5 +1,6 @@
 // `witan config follow`.
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <condition_variable>
 #include <memory>
@@ -26,6 +27,9 @@ namespace witan::cli {
 namespace {
 
 constexpr Duration kFollowTick = seconds(1);  // between two comparisons of the file with its version
+
+// The hidden file beside `path` that exists from before a change of `path` until the reload has succeeded.
+std::string reload_mark_of(std::string path) { return path.insert(path.rfind('/') + 1, ".") + ".witan-reload"; }
 
 // The file and the commands of one follower. The threads of the library share this object with the main thread.
 class FollowedFile {
@@ -61,8 +65,7 @@ class FollowedFile {
   std::optional<Config<std::string>> config_;
   std::shared_ptr<const std::string> bytes_;
   int64_t version_ = 0;
-  bool reload_due_ = false;  // the file has changed since the last successful reload
-  std::string failure_;      // of version_
+  std::string failure_;  // of version_
 };
 
 void FollowedFile::start(const std::shared_ptr<FollowedFile>& self, const Session& session, std::string id) {
@@ -123,9 +126,11 @@ bool FollowedFile::differs() const {
 
 void FollowedFile::apply() {
   const bool changes = differs();
-  Result<> done = changes ? library::replace_file(path_, *bytes_, DEFFILEMODE) : Result<>();
-  reload_due_ = reload_due_ || (changes && done);
-  if (done && reload_due_ && !reload_.empty()) {
+  // The mark is on disk, so that the next follower makes up for a reload that has failed or was interrupted.
+  const std::string mark = reload_mark_of(path_);
+  Result<> done = changes && !reload_.empty() ? library::replace_file(mark, "", DEFFILEMODE) : Result<>();
+  if (done && changes) done = library::replace_file(path_, *bytes_, DEFFILEMODE);
+  if (done && !reload_.empty() && ::access(mark.c_str(), F_OK) == 0) {
     done = run(reload_, "", {fmt::format("WITAN_CONFIG_VERSION={}", version_)});
     if (!done) done.error().message.insert(0, "reload: ");
   }
@@ -134,7 +139,7 @@ void FollowedFile::apply() {
     print_error(fmt::format("witan: version {} has failed: {}", version_, failure_));
     return config_->report_failure(version_, failure_);
   }
-  reload_due_ = false;
+  ::unlink(mark.c_str());
   if (!std::exchange(failure_, "").empty()) config_->clear_failure();
   print_now(json_ ? fmt::format("{{{},\"version\":{},\"changed\":{}}}\n", json_field("file", path_), version_, changes)
                   : fmt::format("{} has version {}\n", one_line_of(path_), version_));

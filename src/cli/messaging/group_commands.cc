@@ -30,9 +30,9 @@ int fail_group_call(std::string_view task, const Error& error) {
   return kError;
 }
 
-// The argument BODY, or else standard input. Errors: Invalid above `most` bytes.
+// The argument BODY; standard input for "-" or without one. Errors: Invalid above `most` bytes.
 Result<std::string> message_body(const Arguments& arguments, size_t most) {
-  if (arguments.has("BODY")) return arguments.text("BODY");
+  if (arguments.text("BODY", "-") != "-") return arguments.text("BODY");
   std::string body;
   std::array<char, 64 << 10> buffer{};
   while (body.size() <= most) {
@@ -134,6 +134,7 @@ int join_group(const Client& client, const ClientCommand& command, const Argumen
   options.listen = arguments.text("--listen", options.listen);
   options.data = arguments.text("--data");
   options.concurrency = static_cast<size_t>(arguments.number("--concurrency", 8));
+  if (const Result<> found = find_program(arguments.program[0]); !found) return fail_program(found.error());
   if (const Result<> found = find_server(client); !found) return fail_reading(command, "join " + name, found.error());
   const Messenger node(Session(client, arguments.duration("--ttl", seconds(10))), name, options);
   node.handle("*", [jobs = GroupJobs{arguments.program, options.id}](const Request& call) { return jobs.run(call); });
@@ -236,7 +237,7 @@ int broadcast_to_group(const Client& client, const ClientCommand& command, const
 
 using GroupKind = Parameter::Kind;
 constexpr Parameter kGroupName{"NAME", GroupKind::Name, "the group", {}, true};
-constexpr Parameter kGroupBody{"BODY", GroupKind::Text, "the message (default: standard input)"};
+constexpr Parameter kGroupBody{"BODY", GroupKind::Text, "the message (default: -, which reads standard input)"};
 
 Subcommand join_subcommand() {
   return {"join",

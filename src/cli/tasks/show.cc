@@ -123,6 +123,7 @@ int wait_for_all_tasks(const TaskQueue& queue, const ClientCommand& command, Dur
   const int printed = print_now(command.json ? fmt::format("{{\"done\":{},\"failed\":{},\"cancelled\":{}}}\n",
                                                            counts.done, counts.failed, counts.cancelled)
                                              : task_progress(counts) + "\n");
+  if (counts == TaskCounts{.workers = counts.workers}) print_error("witan: the queue has no tasks");
   if (counts.ignored > 0) {
     print_error(fmt::format("witan: {} keys of the queue are ignored; `witan task list` names them", counts.ignored));
   }

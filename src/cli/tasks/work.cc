@@ -32,6 +32,7 @@ class TaskProgram {
       : session_(session), json_(command.json), words_(arguments.program) {}
 
   Result<std::string> run(TaskAttempt& task) {
+    const std::stop_callback on_hurry(hurry.get_token(), [&task] { task.release(); });
     // The limit is that of the session, so that the program of a cancelled task gets its notice.
     Result<JobResult> job =
         run_job({.words = words_,
@@ -51,6 +52,7 @@ class TaskProgram {
   }
 
   std::stop_source stop;
+  std::stop_source hurry;  // ends the grace time
   std::atomic<int> exit_code = kDone;
 
  private:
@@ -58,16 +60,16 @@ class TaskProgram {
   Error give_up(TaskAttempt& task, const Error& error) {
     stop.request_stop();
     task.release();
-    const int code = error.code == Code::NotFound ? kUnknownProgram : kNotExecutable;
-    if (exit_code.exchange(code) == kDone) print_error("witan: " + error.message);
+    if (exit_code == kDone) exit_code = fail_program(error);
     return error;
   }
 
   void report(const TaskAttempt& task, const std::string& error) {
-    const std::string line = json_ ? fmt::format("{{{},\"attempt\":{}{}}}\n", json_field("id", task.id()),
-                                                 task.attempt(), error.empty() ? "" : "," + json_field("error", error))
-                                   : fmt::format("{}\t{}\t{}\n", one_line_of(task.id()), task.attempt(),
-                                                 error.empty() ? "ok" : one_line_of(error));
+    const std::string line =
+        json_ ? fmt::format("{{{},\"attempt\":{},\"ok\":{}{}}}\n", json_field("id", task.id()), task.attempt(),
+                            error.empty(), error.empty() ? "" : "," + json_field("error", error))
+              : fmt::format("{}\t{}\t{}\n", one_line_of(task.id()), task.attempt(),
+                            error.empty() ? "ok" : one_line_of(error));
     const std::lock_guard lock(output_);
     if (print_now(line) == kDone) return;
     exit_code = kError;
@@ -86,6 +88,7 @@ int work_on_tasks(const Client& client, const ClientCommand& command, const Argu
   SignalQueue signals;
   const std::string name = arguments.text("QUEUE");
   const std::string task = "work on " + one_line_of(name);
+  if (const Result<> found = find_program(arguments.program[0]); !found) return fail_program(found.error());
   if (const Result<> found = find_server(client); !found) return fail_reading(command, task, found.error());
   const Session session(client, arguments.duration("--ttl", seconds(10)));
   const WorkOptions options{.capacity = static_cast<int>(arguments.number("--capacity", 1)),
@@ -106,7 +109,12 @@ int work_on_tasks(const Client& client, const ClientCommand& command, const Argu
   while (worked.wait_for(seconds(0)) != std::future_status::ready) {
     const int signal = signals.wait(Duration::max(), ended.get());
     if (signal == SIGTSTP) SignalQueue::stop_job();
-    if (asks_to_end(signal)) program.stop.request_stop();
+    if (!asks_to_end(signal)) continue;
+    if (!program.stop.request_stop()) {
+      program.hurry.request_stop();
+    } else if (options.grace > Duration::zero()) {
+      print_error("witan: finishing the running tasks; a second signal ends them");
+    }
   }
   const Result<> result = worked.get();
   return result ? program.exit_code.load() : fail_with(command, task, result.error());

@@ -30,7 +30,9 @@ Error foreign_key(const KeyFamily& family, const KeyValue& kv) {
 }
 
 Error leaseless_key(const std::string& name, const KeyValue& kv) {
-  return {Code::Refused, fmt::format("the key {} has no lease, so it blocks {} for ever: delete it", kv.key, name)};
+  return {Code::Refused, fmt::format("the key {} has no lease, so it blocks {} for ever: choose another name, or "
+                                     "delete the key if nothing uses it",
+                                     kv.key, name)};
 }
 
 Blocked until_deleted(std::string key) {

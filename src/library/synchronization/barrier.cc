@@ -31,6 +31,10 @@ Awaitable<Holding> closing_wait(const std::shared_ptr<SessionState>& session, co
 
 Awaitable<void> opening_wait(const std::string& name) {
   auto begin = [name](client::Session& session, Instant limit, Done<void> done) {
+    if (name.empty()) {
+      done(empty_name());
+      return CancelWait();
+    }
     return own_barrier_wait(std::make_unique<client::BarrierWait>(session, name, limit, std::move(done)));
   };
   return {name, std::move(begin)};

@@ -117,6 +117,8 @@ TEST_F(SynchronizationLibraryTest, WrongLimitsAndForeignKeysAreErrors) {
   Semaphore(session, name, 0).acquire(kPatience, invalid.callback());
   EXPECT_EQ(code_of(invalid.get()), Code::Invalid);
   EXPECT_EQ(code_of(DoubleBarrier(session, name, 129).enter(kPatience)), Code::Invalid);
+  EXPECT_EQ(code_of(Semaphore(session, "", 1).acquire(kPatience)), Code::Invalid);
+  EXPECT_EQ(code_of(Barrier(session, "").wait(kPatience)), Code::Invalid);
   Result<Permit> permit = Semaphore(session, name, 2).acquire(kPatience);
   ASSERT_TRUE(permit);
   const Result<Permit> refused = Semaphore(other, name, 3).acquire(kPatience);

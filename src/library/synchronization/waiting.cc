@@ -20,6 +20,7 @@ Awaitable<client::Place> first_place_wait(const std::string& name, std::string v
 }
 
 Awaitable<client::Place> ruled_place_wait(const std::string& name, Result<client::QueueRule> rule) {
+  if (name.empty()) rule = empty_name();
   auto begin = [rule = std::move(rule)](client::Session& session, Instant limit, Done<client::Place> done) mutable {
     if (rule) return leave_queue(session, session.queue().enter(*std::move(rule), limit, std::move(done)));
     done(rule.error());
@@ -27,6 +28,8 @@ Awaitable<client::Place> ruled_place_wait(const std::string& name, Result<client
   };
   return {name, std::move(begin)};
 }
+
+Error empty_name() { return {Code::Invalid, "the name is empty: choose a name such as /locks/index"}; }
 
 Error wait_stopped(const std::string& name) {
   return {Code::Timeout, fmt::format("the wait for {} was ended by its stop token", name)};

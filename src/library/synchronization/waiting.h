@@ -57,6 +57,7 @@ Awaitable<Held> to_holding(std::shared_ptr<SessionState> session, Awaitable<clie
   return {std::move(place.name), std::move(begin)};
 }
 
+Error empty_name();  // which would claim all keys below "/"
 Error wait_stopped(const std::string& name);
 
 // An operation that has begun. Lives on the loop.
