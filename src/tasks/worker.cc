@@ -375,7 +375,7 @@ void Worker::commit(RunId id, const std::shared_ptr<const Write>& write) {
       const std::string text = "the result cannot be stored: " + error.message;
       end_with(id, failed(found->second.claim.record, text, api_.loop().wall()));
     });
-  });
+  });  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): the destructor of Function frees the closure
 }
 
 void Worker::advance(RunId id, Attempt::Phase phase) {
