@@ -61,7 +61,7 @@ def fmt(options):
 
 def tidy_command(options):
     tidy.require_clean()
-    if options.full and not lint.clang_tidy(lint.sources(".cc", ".h", under=options.paths)):
+    if options.full and not lint.clang_tidy(lint.sources(".cc", ".h", under=options.paths), deep=True):
         raise Failed("clang-tidy found problems")
 
 

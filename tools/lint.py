@@ -20,7 +20,7 @@ EXEMPT = "tools/lint_exempt.txt"
 REQUIREMENTS = ROOT / "tools" / "lint_requirements.txt"
 VENV = ROOT / "build" / "lint"
 UNITS = "build/lint-units"
-# Every EXPECT doubles the paths through a test. A deep analysis spends minutes on one file inside GoogleTest.
+# The deep analysis takes half a minute for a source and minutes for a test, which exceeds the time of CI.
 SHALLOW_ANALYSIS = [f"--extra-arg={word}" for word in ("-Xclang", "-analyzer-config", "-Xclang", "mode=shallow")]
 # Copies from a release, which must never change.
 FROZEN = ("tests/released/include/", "tests/released/released_api.cc")
@@ -98,8 +98,8 @@ def write_units(units: list[list[str]], built: Path, folder: Path) -> list[Path]
     return paths
 
 
-def clang_tidy(files: list[str]) -> bool:
-    """Reports findings in `files` only."""
+def clang_tidy(files: list[str], deep: bool = False) -> bool:
+    """Reports findings in `files` only. With `deep`, the analyser follows long paths through functions."""
     units = units_of(files)
     paths = write_units(units, compile_commands(), ROOT / UNITS)
     command = ["env", "GLIBC_TUNABLES=glibc.malloc.hugetlb=1", "clang-tidy-19", f"-p={ROOT / UNITS}", "--quiet"]
@@ -107,13 +107,10 @@ def clang_tidy(files: list[str]) -> bool:
     # clang-tidy guesses the flags of a file that the build does not compile. The builds check the warnings.
     folders = (ROOT / "src", ROOT / "include", ROOT / "build/tidy/generated", ROOT / "build/tidy/generated/proto/etcd")
     command += ["--extra-arg=-Wno-error", *(f"--extra-arg=-I{folder}" for folder in folders)]
-
-    def check(unit: list[str], path: Path) -> bool:
-        return passes([*command, *(SHALLOW_ANALYSIS if unit[0].endswith("_test.cc") else ()), path])
-
+    command += [] if deep else SHALLOW_ANALYSIS
     failed = 0
     with ThreadPoolExecutor(int(project.JOBS)) as pool:
-        for unit, passed in zip(units, pool.map(check, units, paths), strict=True):
+        for unit, passed in zip(units, pool.map(passes, ([*command, path] for path in paths)), strict=True):
             say(f"clang-tidy {' '.join(unit)}: {'passed' if passed else 'FAILED'}")
             failed += not passed
     return not failed

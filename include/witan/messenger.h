@@ -97,8 +97,8 @@ struct To {
   enum class Kind : uint8_t { Member, Any, Key };
 
   // The member with this id.
-  To(std::string id) : name(std::move(id)) {}
-  To(const char* id) : name(id) {}
+  To(std::string id) : name(std::move(id)) {}  // NOLINT(google-explicit-constructor): call("s2", ...)
+  To(const char* id) : name(id) {}             // NOLINT(google-explicit-constructor): likewise
   // A member with few unanswered calls of this messenger. Members that were overloaded, late or unreachable in the last
   // second are avoided.
   static To any() { return with(Kind::Any, {}); }

@@ -38,7 +38,8 @@ void for_each_process(Visit visit) {
   alignas(dirent64) std::array<char, 8192> entries{};
   for (ssize_t size = 0; (size = ::getdents64(folder.get(), entries.data(), entries.size())) > 0;) {
     for (ssize_t at = 0; at < size;) {
-      const auto* entry = static_cast<const dirent64*>(static_cast<const void*>(&entries[at]));
+      const void* record = &entries[at];  // aligned by the kernel
+      const auto* entry = static_cast<const dirent64*>(record);
       const std::string_view name = entry->d_name;
       pid_t process = 0;
       if (std::from_chars(name.begin(), name.end(), process).ec == std::errc()) visit(process);

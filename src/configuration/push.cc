@@ -64,7 +64,7 @@ void Push::start() {
                  request_.bytes = std::move(old->bytes);
                  take_lease();
                }));
-}
+}  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): the destructor of Function frees the closure
 
 void Push::take_lease() {
   session_.emplace(api_, client::SessionOptions{.ttl = request_.ttl});

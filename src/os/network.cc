@@ -8,11 +8,11 @@
 #include <boost/asio/ip/tcp.hpp>
 
 #include "base/check.h"
+#include "os/descriptor.h"
 #include "os/listener.h"
 #include "os/loop_impl.h"
 #include "os/names.h"
 #include "os/stream.h"
-#include "os/descriptor.h"
 
 namespace witan::os {
 namespace asio = boost::asio;
