@@ -64,7 +64,7 @@ class ServerSlot {
   builder.AddChannelArgument(GRPC_ARG_MINIMAL_STACK, 1);
   std::vector<std::unique_ptr<grpc::ServerCompletionQueue>> queues(threads);
   for (auto& queue : queues) queue = builder.AddCompletionQueue();
-  const auto server = builder.BuildAndStart();
+  [[maybe_unused]] const auto server = builder.BuildAndStart();
   for (const auto& queue : queues) {
     std::thread([&service, &queue] {
       std::vector<std::unique_ptr<ServerSlot>> slots(kServerSlots);

@@ -119,6 +119,7 @@ PushResult wait_for_push(const std::shared_ptr<Engine>& engine, const std::strin
                          configuration::PushRequest request, PushOptions options) {
   std::promise<configuration::PushEnd> promise;
   std::future<configuration::PushEnd> end = promise.get_future();
+  // NOLINTNEXTLINE(clang-analyzer-cplusplus.NewDeleteLeaks): the destructor of Function frees the closure
   auto on_end = [promise = std::move(promise)](configuration::PushEnd each) mutable {
     promise.set_value(std::move(each));
   };
