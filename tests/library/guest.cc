@@ -50,13 +50,14 @@ struct Global {
 
 void global_holder() { global.lock = take(global.client.emplace(new_client())); }
 
+// NOLINTBEGIN(concurrency-mt-unsafe): exit() beside running threads is the subject
 void exit_with_locals() {
-  const witan::Lock lock = take(new_client());
+  [[maybe_unused]] const witan::Lock lock = take(new_client());
   std::exit(0);
 }
 
 void quick_exit_with_locals() {
-  const witan::Lock lock = take(new_client());
+  [[maybe_unused]] const witan::Lock lock = take(new_client());
   std::quick_exit(0);
 }
 
@@ -93,6 +94,7 @@ void exit_in_stop_callback() {
   other.release();
   pause();
 }
+// NOLINTEND(concurrency-mt-unsafe)
 
 void destructors_call_the_library() {
   const witan::Client client = new_client();
