@@ -31,6 +31,9 @@ ALLOWED_OF_THE_ORIGINAL = {
         "waits 6 s to become a read-only client after two of three members are gone, which takes ZooKeeper longer",
 }
 ALLOWED = {}
+# A member becomes read-only up to 4 s after the loss of its quorum. This test waits 6 s, and its client pauses for a
+# random time of 2 to 4.5 s by then, so the client sometimes makes no attempt in between.
+BY_CHANCE = "test_connection.TestReadOnlyMode.test_read_only"
 SKIPPED = {
     "test_sasl.TestSASLGSSAPIAuthentication.test_connect_gssapi_auth": "needs a Kerberos server",
     "test_sasl.TestSASLGSSAPIAuthentication.test_invalid_gssapi_auth": "needs a Kerberos server",
@@ -79,14 +82,14 @@ def _environment(directory, original):
     return env
 
 
-def _run(directory, original):
+def _run(directory, original, *selection):
     """Runs kazoo's tests in a separate process group, and kills the group afterwards with all its servers."""
     results = directory / "kazoo.xml"
     log = directory / "kazoo.log"
     with open(log, "wb") as output:
         process = subprocess.Popen(
             [sys.executable, "-m", "pytest", "-p", "no:cacheprovider", "-q", "--timeout=120", "--tb=short",
-             f"--rootdir={directory}", f"--junitxml={results}", "--pyargs", "kazoo.tests"],
+             f"--rootdir={directory}", f"--junitxml={results}", "--pyargs", "kazoo.tests", *selection],
             cwd=directory, env=_environment(directory, original), stdin=subprocess.DEVNULL, stdout=output,
             stderr=subprocess.STDOUT, start_new_session=True)
         try:
@@ -143,6 +146,10 @@ def test_kazoos_own_tests(tmp_path, capsys):
         assert known.returncode == 0, "this witan has no command `witan zookeeper`"
     results, log = _run(pathlib.Path(tmp_path), original)
     outcomes = _outcomes(results)
+    for attempt in ("second", "third"):
+        if not original and outcomes[BY_CHANCE][0] == "failure":
+            (tmp_path / attempt).mkdir()
+            outcomes |= _outcomes(_run(tmp_path / attempt, original, "-k", "TestReadOnlyMode")[0])
     complaints = _judge(outcomes, ALLOWED_OF_THE_ORIGINAL if original else ALLOWED)
     passed = sum(outcome == "passed" for outcome, _ in outcomes.values())
     with capsys.disabled():
