@@ -12,7 +12,8 @@ namespace witan::wire {
 namespace {
 
 constexpr size_t kHeaderSize = LDNS_HEADER_SIZE;
-constexpr size_t kFixedSize = 10;                   // type, class, TTL and length of a record
+constexpr size_t kFixedSize = 10;  // type, class, TTL and length of a record
+constexpr size_t kTtlAndLength = 6;
 constexpr size_t kSrvTarget = kFixedSize + 6;       // the offset of the target in an SRV record
 constexpr size_t kMaxPointer = 0x3fff;              // RFC 1035 4.1.4
 constexpr std::string_view kQuestion = "\xc0\x0c";  // a pointer to the name of the question
@@ -45,10 +46,11 @@ std::string_view bytes_of(const ldns_rdf* field) {
   return {reinterpret_cast<const char*>(ldns_rdf_data(field)), ldns_rdf_size(field)};
 }
 
-// Returns null for a malformed record.
-RecordPtr read_record(std::string_view message, size_t& offset, ldns_pkt_section section) {
+// Reads the name, type and class of a question or record. Returns null if they are malformed. ldns must not see the
+// data of a record, because it allocates the size of all data for each field: a gigabyte for one query.
+RecordPtr read_head(std::string_view message, size_t& offset) {
   ldns_rr* record = nullptr;
-  const ldns_status status = ldns_wire2rr(&record, octets(message), message.size(), &offset, section);
+  const ldns_status status = ldns_wire2rr(&record, octets(message), message.size(), &offset, LDNS_SECTION_QUESTION);
   return {status == LDNS_STATUS_OK ? record : nullptr, &ldns_rr_free};
 }
 
@@ -90,7 +92,7 @@ DnsCode read_sections(std::string_view message, DnsQuery& query) {
   const uint8_t* const header = octets(message);
   size_t offset = kHeaderSize;
   if (LDNS_QDCOUNT(header) != 1) return DnsCode::FormErr;
-  const RecordPtr question = read_record(message, offset, LDNS_SECTION_QUESTION);
+  const RecordPtr question = read_head(message, offset);
   if (!question) return DnsCode::FormErr;
   // The first name of a message cannot be compressed.
   const std::string_view name = bytes_of(ldns_rr_owner(question.get()));
@@ -103,8 +105,10 @@ DnsCode read_sections(std::string_view message, DnsQuery& query) {
   if (records > kMaxQueryRecords) return DnsCode::FormErr;
   for (size_t i = 0; i < records; ++i) {
     const size_t start = offset;
-    const RecordPtr record = read_record(message, offset, LDNS_SECTION_ADDITIONAL);
-    if (!record) return DnsCode::FormErr;
+    const RecordPtr record = read_head(message, offset);
+    if (!record || message.size() - offset < kTtlAndLength) return DnsCode::FormErr;
+    offset += kTtlAndLength + ldns_read_uint16(&message[offset + 4]);
+    if (offset > message.size()) return DnsCode::FormErr;
     if (ldns_rr_get_type(record.get()) != LDNS_RR_TYPE_OPT) continue;
     const DnsCode code = read_edns(message.substr(start, offset - start), query);
     if (code != DnsCode::NoError) return code;
