@@ -1,7 +1,6 @@
 """Two thousand watchers: each receives exactly its events. (`./dev bench watchers` measures the speed.)"""
 
-import statistics
-import time
+import pathlib
 
 import client
 
@@ -77,24 +76,26 @@ def _open_in_the_past(c, revision):
     return streams
 
 
-def _median_put(c, rounds=12, count=100):
-    """Returns the lowest of several medians in seconds, because other processes may slow some rounds down."""
-    medians = []
-    for _ in range(rounds):
-        took = []
+def _cpu_of_a_put(server, c, rounds=12, count=100):
+    """Returns seconds of the server's processor time, which other processes hardly change. The best round counts."""
+    def used():
+        threads = pathlib.Path(f"/proc/{server.pid}/task").glob("*/schedstat")
+        return sum(int(path.read_text().split()[0]) for path in threads) / 1e9
+
+    def one_round():
+        before = used()
         for _ in range(count):
-            began = time.perf_counter()
             c.put(b"elsewhere", b"x")
-            took.append(time.perf_counter() - began)
-        medians.append(statistics.median(took))
-    return min(medians)
+        return (used() - before) / count
+
+    return min(one_round() for _ in range(rounds))
 
 
 def test_watchers_of_other_keys_do_not_slow_a_put(subject):
     with client.Client(subject[0].endpoint, 60) as c:
-        without = _median_put(c)
+        without = _cpu_of_a_put(subject[0], c)
         streams = _open(c, lambda s, w: b"quiet/%d/%d" % (s, w))
-        with_them = _median_put(c)
-        assert with_them < 3 * without + 0.001, f"{without * 1e6:.0f} us without, {with_them * 1e6:.0f} with"
+        with_them = _cpu_of_a_put(subject[0], c)
+        assert 0 < with_them < 3 * without + 0.001, f"{without * 1e6:.0f} us without, {with_them * 1e6:.0f} with"
         for stream in streams:
             stream.close()
