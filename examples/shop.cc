@@ -2,6 +2,9 @@
 //
 // The leader takes orders and submits a task for each. Any copy fills an order: it finds a healthy copy in the
 // registry, asks that copy for the configured price, and writes one receipt.
+#include <witan/config.h>
+#include <witan/messenger.h>
+#include <witan/tasks.h>
 #include <witan/witan.h>
 
 #include <charconv>

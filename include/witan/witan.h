@@ -1,20 +1,17 @@
-// All headers of the client library. Begin with client.h, which also explains results, threads and lifetimes.
+// The basic headers of the client library. Begin with client.h, which also explains results, threads and lifetimes.
+//
+// Include barrier.h, config.h, messenger.h, semaphore.h, shared_mutex.h and tasks.h by name. They declare common names
+// such as Config and Task, which would clash with those of a program that says `using namespace witan`.
 #pragma once
 
-#include "witan/barrier.h"
 #include "witan/cache.h"
 #include "witan/client.h"
-#include "witan/config.h"
 #include "witan/counter.h"
 #include "witan/election.h"
 #include "witan/group.h"
 #include "witan/holding.h"
-#include "witan/messenger.h"
 #include "witan/mutex.h"
 #include "witan/registry.h"
 #include "witan/result.h"
-#include "witan/semaphore.h"
 #include "witan/session.h"
-#include "witan/shared_mutex.h"
-#include "witan/tasks.h"
 #include "witan/wait.h"
