@@ -2,8 +2,10 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <utility>
 
+#include "base/guard.h"
 #include "base/planted.h"
 #include "node/calls.h"
 #include "node/membership.h"
@@ -35,16 +37,16 @@ Result<> check_own_entry(const Options& options) {
                                          list_cluster(options), options.name, options.name, options.peer_url));
 }
 
-// Joiner: asks the members of a running cluster in turn for this member's identity. Deletes itself after the answer.
-class Joiner final : public peer::Handler {
+// Joiner: asks the members of a running cluster in turn for this member's identity.
+class Joiner final : public Preparation, public peer::Handler {
  public:
   static constexpr int kRounds = 10;
 
   Joiner(const Options& options, const Environment& environment, std::string uuid,
          Function<void(Result<Identity>)> done)
       : options_(options), loop_(environment.loop), uuid_(std::move(uuid)), done_(std::move(done)),
-        peers_(peer::Options{}, environment.loop, environment.network, Rng(environment.seed).fork("join"), *this,
-               Logger(environment.log, "join")) {
+        peers_(std::in_place, peer::Options{}, environment.loop, environment.network,
+               Rng(environment.seed).fork("join"), *this, Logger(environment.log, "join")) {
     for (const auto& member : options_.initial_cluster) {
       if (member.peer_url == options_.peer_url) continue;
       if (auto address = env::parse_address(member.peer_url)) targets_.push_back(std::move(*address));
@@ -57,8 +59,8 @@ class Joiner final : public peer::Handler {
     }
     if (next_ == targets_.size() * kRounds) return finish(fail(Code::Unavailable, last_error_));
     const env::Address& target = targets_[next_++ % targets_.size()];
-    peers_.call_address(target, {static_cast<uint8_t>(CallKind::AskMembers), peer::Priority::Control, Blob("")},
-                        seconds(2), [this, target](peer::CallResult reply) { on_reply(target, std::move(reply)); });
+    peers_->call_address(target, {static_cast<uint8_t>(CallKind::AskMembers), peer::Priority::Control, Blob("")},
+                         seconds(2), [this, target](peer::CallResult reply) { on_reply(target, std::move(reply)); });
   }
 
   // Members send nothing to a joining member.
@@ -124,28 +126,29 @@ class Joiner final : public peer::Handler {
 
   void retry(std::string why) {
     last_error_ = std::move(why);
-    loop_.call_at(loop_.now() + milliseconds(500), [this] { ask_next(); });
+    loop_.call_at(loop_.now() + milliseconds(500), guard_.wrap([this] { ask_next(); }));
   }
 
   void finish(Result<Identity> result) {
     // Posted, because a call of peers_ may be on the stack. `done` runs last, because it may destroy the loop's
     // environment.
-    loop_.post([this, result = std::move(result)]() mutable {
+    loop_.post(guard_.wrap([this, result = std::move(result)]() mutable {
       Function<void(Result<Identity>)> done = std::move(done_);
-      delete this;
+      peers_.reset();
       done(std::move(result));
-    });
+    }));
   }
 
   const Options options_;
   env::Loop& loop_;
   const std::string uuid_;
   Function<void(Result<Identity>)> done_;
-  peer::Peers peers_;
+  std::optional<peer::Peers> peers_;  // until the result is known
   std::vector<env::Address> targets_;
   std::map<MemberId, MembersAnswer> answers_;  // the last answer of each member
   size_t next_ = 0;
   std::string last_error_;
+  Guard guard_;
 };
 
 }  // namespace
@@ -186,9 +189,11 @@ Result<Identity> make_initial_identity(const Options& options, const std::string
                   .known_members = {}};
 }
 
-void join_cluster(const Options& options, const Environment& environment, std::string directory_uuid,
-                  Function<void(Result<Identity>)> done) {
-  (new Joiner(options, environment, std::move(directory_uuid), std::move(done)))->ask_next();
+std::unique_ptr<Preparation> join_cluster(const Options& options, const Environment& environment,
+                                          std::string directory_uuid, Function<void(Result<Identity>)> done) {
+  auto joiner = std::make_unique<Joiner>(options, environment, std::move(directory_uuid), std::move(done));
+  joiner->ask_next();
+  return joiner;
 }
 
 }  // namespace witan::node

@@ -1,6 +1,8 @@
 // Creates the identity of a member whose data directory is empty, which either founds a cluster or joins one.
 #pragma once
 
+#include <memory>
+
 #include "node/identity.h"
 #include "node/node.h"
 
@@ -11,8 +13,8 @@ Result<Identity> make_initial_identity(const Options& options, const std::string
 
 // Requests the member list from the members in options.initial_cluster, one after the other, until the cluster has a
 // member with this member's peer URL (core M6, M6a). Fails after a few rounds.
-void join_cluster(const Options& options, const Environment& environment, std::string directory_uuid,
-                  Function<void(Result<Identity>)> done);
+std::unique_ptr<Preparation> join_cluster(const Options& options, const Environment& environment,
+                                          std::string directory_uuid, Function<void(Result<Identity>)> done);
 
 // Returns a UUID of 128 random bits.
 std::string make_uuid(Rng& rng);

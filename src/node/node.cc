@@ -37,9 +37,11 @@ void believe_commit(raft::Initial& initial, raft::SnapshotMeta& applied) {
 
 }  // namespace
 
-void Node::prepare(const Options& options, const Environment& environment, Function<void(Result<>)> done) {
+std::unique_ptr<Preparation> Node::prepare(const Options& options, const Environment& environment,
+                                           Function<void(Result<>)> done) {
   const auto reply = [&environment, &done](Result<> result) {
     environment.loop.post([done = std::move(done), result = std::move(result)]() mutable { done(std::move(result)); });
+    return nullptr;
   };
   auto lock = lock_directory(options, environment.disk);
   if (!lock) return reply(std::unexpected(lock.error()));
@@ -57,12 +59,12 @@ void Node::prepare(const Options& options, const Environment& environment, Funct
     return initialize_directory(options, context, *identity);
   };
   if (!options.join_existing) return reply(initialize(make_initial_identity(options, uuid)));
-  join_cluster(options, environment, uuid,
-               [initialize, lock = std::move(*lock), done = std::move(done)](Result<Identity> identity) mutable {
-                 Result<> result = initialize(identity);
-                 lock.reset();
-                 done(std::move(result));
-               });
+  return join_cluster(options, environment, uuid,
+                      [initialize, lock = std::move(*lock), done = std::move(done)](Result<Identity> identity) mutable {
+                        Result<> result = initialize(identity);
+                        lock.reset();
+                        done(std::move(result));
+                      });
 }
 
 // ---- Putting the parts together -----------------------------------------------------------------

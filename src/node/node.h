@@ -86,13 +86,21 @@ struct Environment {
   env::Metrics* metrics = nullptr;  // receives the member's metrics; null: none are collected
 };
 
+// The work of Node::prepare() that waits for other members. The destructor abandons the work, and drops its callback.
+class Preparation {
+ public:
+  virtual ~Preparation() = default;
+};
+
 class Node {
  public:
   // Initializes an empty data directory for a member of a new cluster, or of a running cluster, whose members are then
   // asked for this member's identity. Does nothing if the directory already has an identity. Call it on the
   // environment's loop, which must run; `done` runs once. Errors name the cause and the remedy: the name is missing in
-  // the initial cluster, no member answers, the member was not added yet.
-  static void prepare(const Options& options, const Environment& environment, Function<void(Result<>)> done);
+  // the initial cluster, no member answers, the member was not added yet. The result may be null; keep it until `done`
+  // has run, and destroy it before the environment.
+  [[nodiscard]] static std::unique_ptr<Preparation> prepare(const Options& options, const Environment& environment,
+                                                            Function<void(Result<>)> done);
 
   // Locks and recovers a prepared data directory. Blocks until the directory is read. Errors: another process has
   // locked the directory, the log is damaged, the directory belongs to another cluster.

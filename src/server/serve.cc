@@ -209,8 +209,9 @@ int MemberProcess::run() {
 
 Result<> MemberProcess::prepare() {
   Result<> result;
+  std::unique_ptr<node::Preparation> preparation;
   loop_.post([&] {
-    node::Node::prepare(options_, environment_, [&](Result<> prepared) {
+    preparation = node::Node::prepare(options_, environment_, [&](Result<> prepared) {
       result = std::move(prepared);
       loop_.stop();
     });

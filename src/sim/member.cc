@@ -59,6 +59,7 @@ struct Member::Process {
   std::unique_ptr<env::Network> network;
   std::unique_ptr<env::Network> peer_network;  // null if the members share no cluster key
   uint64_t seed;
+  std::unique_ptr<node::Preparation> preparation;
   std::unique_ptr<node::Node> node;
   std::vector<std::unique_ptr<Api>> apis;
   std::unique_ptr<env::Listener> listener;
@@ -95,8 +96,8 @@ void Member::start() {
   process_ = processes_.back().get();
   // Runs as a task of the node's loop, as in the real process, because the node's callbacks run there, too.
   process_->node_loop.post([this, number = process_->number] {
-    node::Node::prepare(options_, environment(*process_),
-                        [this, number](Result<> result) { prepared(number, std::move(result)); });
+    process_->preparation = node::Node::prepare(
+        options_, environment(*process_), [this, number](Result<> result) { prepared(number, std::move(result)); });
   });
 }
 
@@ -239,6 +240,7 @@ void Member::end_process(bool power_lost) {
     api->zookeeper_client.reset();
   }
   process.node.reset();
+  process.preparation.reset();
 }
 
 void Member::kill() {

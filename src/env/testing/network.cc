@@ -164,7 +164,7 @@ class Network::View final : public env::Network {
     auto& here = static_cast<Loop&>(loop);
     testing::Network& network = network_;
     network.scheduler_.after(
-        network.delay(),
+        std::min(network.delay(), timeout),
         [&network, machine = machine_, &here, address, deadline = network.scheduler_.now() + timeout,
          done = std::move(done)]() mutable { network.open(machine, here, address, deadline, std::move(done)); });
   }
@@ -186,8 +186,8 @@ void Network::open(MachineId from, Loop& loop, const env::Address& address, Inst
   };
   const auto found = ports_.find(address.text());
   const MachineId to = static_cast<MachineId>(std::stoul(address.host.substr(address.host.rfind('.') + 1)));
-  // A lost SYN is sent again until the timeout.
-  if (blocked(from, to) || blocked(to, from) || powered_off_.contains(to)) {
+  // A lost SYN is sent again until the timeout. On a slow network, even the first SYN can be too late.
+  if (blocked(from, to) || blocked(to, from) || powered_off_.contains(to) || scheduler_.now() >= deadline) {
     const Instant again = scheduler_.now() + milliseconds(200);
     if (again >= deadline) return answer(std::move(done), Code::Timeout, address.text() + " does not answer");
     return scheduler_.at(again, [this, from, &loop, address, deadline, done = std::move(done)]() mutable {

@@ -130,6 +130,17 @@ TEST_F(NetworkTest, ConnectingThroughAPartitionTimesOut) {
   EXPECT_TRUE(callees_.empty());
 }
 
+TEST_F(NetworkTest, ConnectingOverASlowNetworkTimesOut) {
+  listen();
+  const Instant start = scheduler_.now();
+  network_.set_slowness(1'000'000);
+  connect(seconds(1));
+  run_for(seconds(2));
+  EXPECT_EQ(refusal_, Code::Timeout);
+  EXPECT_LT(answered_ - start, milliseconds(1001));
+  EXPECT_TRUE(callees_.empty());
+}
+
 TEST_F(NetworkTest, ConnectSucceedsAfterAShortPartition) {
   listen();
   network_.block(1, 2);

@@ -34,7 +34,7 @@ void Member::start() {
                                 .file_worker = process_->file_worker,
                                 .seed = ++seed_};
   std::optional<Result<>> prepared;
-  Node::prepare(options_, environment, [&](Result<> result) { prepared = std::move(result); });
+  const auto preparation = Node::prepare(options_, environment, [&](Result<> result) { prepared = std::move(result); });
   CHECK(base_.run_until([&] { return prepared.has_value(); }), "Node::prepare() did not finish");
   CHECK(prepared->has_value(), "{}", prepared->error().message);
   auto opened = Node::open(options_, environment);

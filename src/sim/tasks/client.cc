@@ -57,11 +57,17 @@ class SimulatedTaskWorker {
     api_.loop().call_at(api_.loop().now() + Duration(rng_.between(0, most.count())), guard_.wrap(std::move(task)));
   }
 
+  // After the faults, the rule declines no task that fits a worker. Otherwise the ticks of the schedule could wait for
+  // longer than its interval, and the queue would never be empty.
   std::vector<tasks::Choice> choose(const tasks::Offer& offer) {
     std::vector<tasks::Choice> choices;
     for (const auto& [subject, record] : offer.tasks) {
-      const tasks::Offer::Worker& worker = offer.workers[rng_.below(offer.workers.size())];
-      choices.push_back({subject, tasks::fits(worker.record, record.policy.tags) ? worker.id : ""});
+      const size_t first = rng_.below(offer.workers.size());
+      tasks::Choice& choice = choices.emplace_back(subject, "");
+      for (size_t i = 0; i < (calm_ ? offer.workers.size() : 1) && choice.worker.empty(); ++i) {
+        const tasks::Offer::Worker& worker = offer.workers[(first + i) % offer.workers.size()];
+        if (tasks::fits(worker.record, record.policy.tags)) choice.worker = worker.id;
+      }
     }
     return choices;
   }

@@ -27,6 +27,6 @@ TEST(TaskWorlds, AHandlerThatOutlivesItsClaimCompletesNothing) {
   run_worlds({1, 2}, "path: task handler outlived its claim");
 }
 
-TEST(TaskWorlds, ACrashSpendsAnAttempt) { run_worlds({1}, "fault: task worker crashes"); }
+TEST(TaskWorlds, ACrashSpendsAnAttempt) { run_worlds({3, 4}, "fault: task worker crashes"); }
 
 }  // namespace witan::sim::tasks_test
