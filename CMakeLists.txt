@@ -16,7 +16,7 @@ include(witan)
 enable_testing()
 
 # All modules, from the bottom of the dependency table to its top. A module is a folder of src/ with a CMakeLists.txt.
-set(WITAN_ALL_MODULES base env env/testing raft store wire proto registry client messaging tasks configuration wal peer
+set(WITAN_ALL_MODULES base env env/testing raft store wire proto registry client messaging tasks configuration placement wal peer
     node migrate/zookeeper api/common api/etcd api/zookeeper api/consul os library verify sim cli server)
 foreach(module IN LISTS WITAN_ALL_MODULES)
   add_subdirectory(src/${module})

@@ -17,6 +17,6 @@ set(WITAN_WARNINGS -w) # so that the parent's warnings and -Werror cannot fail o
 include(cmake/language.cmake)
 include(cmake/libraries.cmake)
 include(cmake/witan.cmake)
-foreach(module base env wire registry client messaging tasks configuration os library)
+foreach(module base env wire registry client messaging tasks configuration placement os library)
   add_subdirectory(src/${module})
 endforeach()

@@ -105,6 +105,11 @@ constexpr std::array kBugs = {
             "The attempt of a dead worker does not count towards the limit of its task."},
     BugInfo{Bug::ActivationIgnoresNewcomer, "activation-ignores-newcomer",
             "A push activates its version without a check that no program has joined or answered meanwhile."},
+    BugInfo{Bug::SlotNotCompared, "slot-not-compared",
+            "A replica enters a state with a bound without a check that its slot is free."},
+    BugInfo{Bug::ControllerNotFenced, "controller-not-fenced",
+            "The controller of a placement writes without a check that it still leads."},
+    BugInfo{Bug::DropBeforeAdd, "drop-before-add", "A planned move drops the old replica before the new one serves."},
 };
 
 }  // namespace

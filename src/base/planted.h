@@ -62,6 +62,9 @@ enum class Bug : uint8_t {
   CompletionNotFenced,
   CrashSpendsNoAttempt,
   ActivationIgnoresNewcomer,
+  SlotNotCompared,
+  ControllerNotFenced,
+  DropBeforeAdd,
 };
 
 struct BugInfo {

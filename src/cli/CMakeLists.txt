@@ -9,4 +9,4 @@ witan_module(
   TESTS job_test.cc key_text_test.cc program_test.cc status_test.cc
   DEPS base env wire proto registry os library
   LIBS absl::strings
-  PARTS configuration messaging tasks)
+  PARTS configuration messaging placement tasks)

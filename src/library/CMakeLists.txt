@@ -7,7 +7,7 @@ witan_module(
   TESTS cache_test.cc client_config_test.cc counter_test.cc library_test.cc registry_test.cc
   DEPS base env registry client os
   LIBS Threads::Threads
-  PARTS configuration messaging synchronization tasks
+  PARTS configuration messaging placement synchronization tasks
   SHARDS 2)
 
 if(TARGET library_test)

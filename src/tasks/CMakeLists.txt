@@ -1,9 +1,8 @@
 witan_module(
   NAME tasks
-  SOURCES batcher.cc follower.cc keys.cc leader.cc observers.cc planner.cc producer.cc records.cc timetable.cc
-          worker.cc
-  HEADERS batcher.h follower.h keys.h leader.h observers.h planner.h producer.h records.h timetable.h worker.h
+  SOURCES keys.cc leader.cc observers.cc planner.cc producer.cc records.cc timetable.cc worker.cc
+  HEADERS keys.h leader.h observers.h planner.h producer.h records.h timetable.h worker.h
   TESTS queue_test.cc records_test.cc timetable_test.cc ../client/testing/fake_etcd.cc
   DEPS base env wire client
-  LIBS absl::flat_hash_set absl::strings
+  LIBS absl::strings
   TEST_DEPS env/testing)

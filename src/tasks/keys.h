@@ -6,12 +6,20 @@
 #include <string>
 #include <string_view>
 
+#include "client/batcher.h"
 #include "client/messages.h"
+#include "client/names.h"
 
 namespace witan::tasks {
 
+using client::Batcher;
+using client::check_name;
+using client::Condition;
+using client::is_name;
 using client::LeaseId;
 using client::Revision;
+using client::Write;
+using client::Written;
 
 // A worker is named "<16 random hexadecimal digits>/<its lease in hexadecimal>", so a new lease makes a new worker.
 // Returns nothing if `worker` has another form.

@@ -10,10 +10,10 @@
 #include "base/result.h"
 #include "client/api.h"
 #include "client/backoff.h"
+#include "client/batcher.h"
+#include "client/range_follower.h"
 #include "env/once_per_turn.h"
 #include "env/timer.h"
-#include "tasks/batcher.h"
-#include "tasks/follower.h"
 #include "tasks/keys.h"
 #include "tasks/planner.h"
 
@@ -53,7 +53,7 @@ class Leader {
   client::Backoff backoff_;
   env::Timer timer_;
   env::OncePerTurn plan_;
-  Follower follower_;
+  client::RangeFollower follower_;
   Guard guard_;
 };
 

@@ -23,7 +23,7 @@ void EndObserver::read() {
 }
 
 void EndObserver::on_read(Result<Stored> task) {
-  if (!task && is_passing(task.error())) {
+  if (!task && client::is_passing(task.error())) {
     return timer_.start(api_.pause(backoff_), [this] { read(); });
   }
   if (!task || has_ended(task->record.state)) return done_(std::move(task));

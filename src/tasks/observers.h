@@ -14,9 +14,9 @@
 #include "base/result.h"
 #include "client/api.h"
 #include "client/backoff.h"
+#include "client/range_follower.h"
 #include "client/watch.h"
 #include "env/timer.h"
-#include "tasks/follower.h"
 #include "tasks/keys.h"
 #include "tasks/producer.h"
 
@@ -60,7 +60,7 @@ class Tally {
   std::map<std::string, size_t> indexes_;  // by key
   Counts counts_{};
   std::optional<Counts> reported_;
-  Follower follower_;
+  client::RangeFollower follower_;
 };
 
 }  // namespace witan::tasks

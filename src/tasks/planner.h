@@ -14,8 +14,8 @@
 #include <vector>
 
 #include "base/time.h"
+#include "client/batcher.h"
 #include "client/messages.h"
-#include "tasks/batcher.h"
 #include "tasks/keys.h"
 #include "tasks/records.h"
 

@@ -11,7 +11,7 @@
 #include "base/result.h"
 #include "base/time.h"
 #include "client/api.h"
-#include "tasks/batcher.h"
+#include "client/batcher.h"
 #include "tasks/keys.h"
 #include "tasks/records.h"
 

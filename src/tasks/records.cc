@@ -8,8 +8,6 @@
 #include <absl/strings/escaping.h>
 #include <fmt/format.h>
 
-#include "base/utf8.h"
-#include "tasks/keys.h"
 #include "wire/json.h"
 
 namespace witan::tasks {
@@ -91,22 +89,11 @@ Result<> check_format(const wire::JsonDocument& document) {
 
 std::string_view state_name(State state) { return kStateNames[static_cast<size_t>(state)]; }
 
-bool is_name(std::string_view text, size_t longest) {
-  const auto is_control = [](unsigned char c) { return c < ' ' || c == 0x7f; };
-  return !text.empty() && text.size() <= longest && std::ranges::none_of(text, is_control) && is_utf8(text);
-}
-
 bool fits(const WorkerRecord& worker, const std::vector<std::string>& tags) {
   return std::ranges::all_of(tags, [&](const std::string& tag) { return std::ranges::count(worker.tags, tag) > 0; });
 }
 
 // ---- Limits -------------------------------------------------------------------------------------
-
-Result<> check_name(std::string_view what, std::string_view text, size_t longest) {
-  if (is_name(text, longest)) return {};
-  return fail(Code::Invalid,
-              fmt::format("{} must have 1 to {} bytes of UTF-8 without control characters", what, longest));
-}
 
 Result<> check(const Record& record) {
   TRY(check_policy(record.policy));

@@ -10,6 +10,7 @@
 
 #include "base/result.h"
 #include "base/time.h"
+#include "tasks/keys.h"
 #include "tasks/timetable.h"
 
 namespace witan::tasks {
@@ -77,11 +78,7 @@ struct ScheduleRecord {
   friend bool operator==(const ScheduleRecord&, const ScheduleRecord&) = default;
 };
 
-// Whether the text has 1 to `longest` bytes of UTF-8 without control characters.
-bool is_name(std::string_view text, size_t longest);
-
 // Errors: Invalid, with the limit that is exceeded.
-Result<> check_name(std::string_view what, std::string_view text, size_t longest);
 Result<> check(const Record& record);
 Result<> check(const WorkerRecord& worker);
 Result<> check(const ScheduleRecord& schedule);

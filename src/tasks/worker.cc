@@ -7,7 +7,7 @@
 #include "base/check.h"
 #include "base/planted.h"
 #include "client/listing.h"
-#include "tasks/follower.h"
+#include "client/range_follower.h"
 #include "wire/json.h"
 
 namespace witan::tasks {
@@ -269,7 +269,7 @@ void Worker::on_data(const std::vector<RunId>& ids, const Result<client::TxnResp
   reconcile_.schedule();
   if (!response) {
     unread_.insert(unread_.begin(), ids.begin(), ids.end());
-    if (!is_passing(response.error())) abort(response.error());
+    if (!client::is_passing(response.error())) abort(response.error());
     return later([this] {
       reading_ = false;
       reconcile_.schedule();

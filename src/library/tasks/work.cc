@@ -279,9 +279,9 @@ Transaction TaskAttempt::completion(std::string result) const {
   Transaction made = transaction();
   client::TxnRequest& request = library::Access::state(made).request;
   const WallTime now{run_->wall_start.ms + (library::boot_now() - run_->start) / milliseconds(1)};
-  tasks::Write write = tasks::completion(run_->keys, run_->claim, std::move(result), now);
+  client::Write write = tasks::completion(run_->keys, run_->claim, std::move(result), now);
   request.compare.clear();
-  for (const tasks::Condition& condition : write.conditions) request.compare.push_back(condition.compare());
+  for (const client::Condition& condition : write.conditions) request.compare.push_back(condition.compare());
   request.success = std::move(write.changes);
   return made;
 }

@@ -91,10 +91,10 @@ class SimulatedTaskWorker {
     }
     if (!call.data.starts_with(RecordedTasks::kWithEffect)) return finish(id, {tasks::Outcome::Kind::Done, "result"});
     // As TaskAttempt::completion(). A lost claim is sent, too, because a paused program does not know of the loss.
-    tasks::Write write = tasks::completion(recorded_.keys, run.claim, "result", api_.loop().wall());
+    client::Write write = tasks::completion(recorded_.keys, run.claim, "result", api_.loop().wall());
     write.put(std::string(RecordedTasks::kEffects) + call.id, std::to_string(call.token));
     client::TxnRequest request{.compare = {}, .success = std::move(write.changes), .failure = {}};
-    for (const tasks::Condition& condition : write.conditions) request.compare.push_back(condition.compare());
+    for (const client::Condition& condition : write.conditions) request.compare.push_back(condition.compare());
     api_.txn(request, kTaskCallTimeout,
              guard_.wrap([this, id](const auto&) { finish(id, {tasks::Outcome::Kind::Failed, "no commit"}); }));
   }

@@ -1,5 +1,5 @@
-// Follower: delivers the keys of a range and then their changes in slices, so that a large range does not keep the loop
-// from renewing leases. Unlike client::Cache, the follower keeps no copy of the keys.
+// RangeFollower: delivers the keys of a range and then their changes in slices, so that a large range does not keep the
+// loop from renewing leases. Unlike Cache, the follower keeps no copy of the keys.
 #pragma once
 
 #include <cstdint>
@@ -16,9 +16,8 @@
 #include "client/watch.h"
 #include "env/once_per_turn.h"
 #include "env/timer.h"
-#include "tasks/keys.h"
 
-namespace witan::tasks {
+namespace witan::client {
 
 // Whether a read that has failed with the error may succeed later.
 inline bool is_passing(const Error& error) {
@@ -27,10 +26,10 @@ inline bool is_passing(const Error& error) {
 
 // Keeps trying while no server answers. All calls and callbacks run on the loop of the Api. Callbacks must not destroy
 // the follower.
-class Follower {
+class RangeFollower {
  public:
   struct Handlers {
-    Function<void(const client::Event&)> on_change;
+    Function<void(const Event&)> on_change;
     Function<void()> on_current;  // is_current() has become true, or revision() has risen
     // The delivered changes cannot be continued, because the history was compacted or the cluster was restored. Nothing
     // is delivered until restart().
@@ -39,7 +38,7 @@ class Follower {
   };
 
   // `api` must outlive the follower. `range_end` is as in RangeRequest.
-  Follower(client::Api& api, std::string key, std::string range_end, Handlers handlers);
+  RangeFollower(Api& api, std::string key, std::string range_end, Handlers handlers);
 
   // Delivers all keys again. Requires that on_stale was the last callback.
   void restart();
@@ -49,25 +48,25 @@ class Follower {
 
  private:
   void read_page();
-  void on_page(Result<client::RangeResponse> page);
+  void on_page(Result<RangeResponse> page);
   void watch();
   void deliver();
   void check();
   void stop(const Error& error);
 
-  client::Api& api_;
+  Api& api_;
   const std::string key_;
   const std::string range_end_;
   Handlers handlers_;
   std::string next_key_;   // of the next page
   Revision revision_ = 0;  // of all pages, and then of the last change in backlog_; 0: no page has arrived
   uint64_t cluster_ = 0;
-  std::unique_ptr<client::Watch> watch_;  // null until the last page has arrived
-  std::deque<client::Event> backlog_;
-  client::Backoff backoff_;
+  std::unique_ptr<Watch> watch_;  // null until the last page has arrived
+  std::deque<Event> backlog_;
+  Backoff backoff_;
   env::Timer timer_;
   env::OncePerTurn deliver_;
   std::unique_ptr<Guard> guard_;  // of the requests since restart()
 };
 
-}  // namespace witan::tasks
+}  // namespace witan::client

@@ -1,4 +1,4 @@
-#include "tasks/batcher.h"
+#include "client/batcher.h"
 
 #include <algorithm>
 #include <map>
@@ -10,7 +10,7 @@
 
 #include <absl/container/flat_hash_set.h>
 
-namespace witan::tasks {
+namespace witan::client {
 namespace {
 
 constexpr size_t kMostOperations = 128;            // of each list of a transaction; the default of servers
@@ -18,7 +18,7 @@ constexpr size_t kBatchBytes = size_t{256} << 10;  // far below the servers' lim
 constexpr size_t kUsualOperations = 3;             // of each list of a write
 constexpr Duration kBatchTimeout = seconds(5);
 
-const std::string& key_of(const client::RequestOp& op) {
+const std::string& key_of(const RequestOp& op) {
   return std::visit([](const auto& request) -> const std::string& { return request.key; }, op.request);
 }
 
@@ -26,14 +26,14 @@ size_t bytes_of(const Write& write) {
   size_t bytes = 0;
   for (const Condition& condition : write.conditions) bytes += 2 * condition.key.size();
   for (const std::string& pin : write.pins) bytes += pin.size();
-  for (const client::RequestOp& op : write.changes) {
-    const auto* put = std::get_if<client::PutRequest>(&op.request);
+  for (const RequestOp& op : write.changes) {
+    const auto* put = std::get_if<PutRequest>(&op.request);
     bytes += key_of(op).size() + (put != nullptr ? put->value.size() : 0);
   }
   return bytes;
 }
 
-bool holds(const Condition& condition, const client::RangeResponse& read) {
+bool holds(const Condition& condition, const RangeResponse& read) {
   const Revision created = read.kvs.empty() ? 0 : read.kvs.front().create_revision;
   const Revision modified = read.kvs.empty() ? 0 : read.kvs.front().mod_revision;
   switch (condition.kind) {
@@ -65,17 +65,17 @@ class Batch {
         request.compare.push_back(condition.compare());
       }
     }
-    for (const client::RequestOp& op : write.changes) {
+    for (const RequestOp& op : write.changes) {
       changed_.insert(key_of(op));
       request.success.push_back(op);
     }
     for (const std::string& pin : write.pins) {
-      if (changed_.insert(pin).second) request.success.push_back({client::PutRequest{.key = pin}});
+      if (changed_.insert(pin).second) request.success.push_back({PutRequest{.key = pin}});
     }
     return true;
   }
 
-  client::TxnRequest request;
+  TxnRequest request;
 
  private:
   // A server evaluates all conditions before the changes, so a write cannot follow the change that it depends on.
@@ -92,9 +92,8 @@ class Batch {
 
 }  // namespace
 
-client::Compare Condition::compare() const {
-  using client::Compare;
-  using enum client::CompareResult;
+Compare Condition::compare() const {
+  using enum CompareResult;
   switch (kind) {
     case Kind::ModifiedAt: return Compare::mod_revision(key, Equal, revision);
     case Kind::NotModifiedAfter: return Compare::mod_revision(key, Less, revision + 1);
@@ -112,22 +111,22 @@ Write& Write::require(std::string key, Condition::Kind kind, Revision revision) 
 
 Write& Write::put(std::string key, std::string value, LeaseId lease) {
   changes.reserve(kUsualOperations);
-  changes.push_back({client::PutRequest{.key = std::move(key), .value = std::move(value), .lease = lease}});
+  changes.push_back({PutRequest{.key = std::move(key), .value = std::move(value), .lease = lease}});
   return *this;
 }
 
 Write& Write::erase(std::string key) {
-  changes.push_back({client::DeleteRangeRequest{.key = std::move(key)}});
+  changes.push_back({DeleteRangeRequest{.key = std::move(key)}});
   return *this;
 }
 
-Batcher::Batcher(client::Api& api) : api_(api), pause_(api.loop()), send_(api.loop(), [this] { send(); }) {}
+Batcher::Batcher(Api& api) : api_(api), pause_(api.loop()), send_(api.loop(), [this] { send(); }) {}
 
-void Batcher::add(Write write, Instant deadline, client::Api::Done<Written> done) {
+void Batcher::add(Write write, Instant deadline, Api::Done<Written> done) {
   add(std::make_shared<const Write>(std::move(write)), deadline, std::move(done));
 }
 
-void Batcher::add(std::shared_ptr<const Write> write, Instant deadline, client::Api::Done<Written> done) {
+void Batcher::add(std::shared_ptr<const Write> write, Instant deadline, Api::Done<Written> done) {
   entries_.push_back({.write = std::move(write), .deadline = deadline, .done = std::move(done)});
   if (!busy_) send_.schedule();
 }
@@ -152,15 +151,14 @@ void Batcher::send() {
   std::vector<std::string> reads;
   for (size_t i = 0; (expects_refusal_ || count == 1) && i < batch.request.compare.size(); ++i) {
     reads.push_back(batch.request.compare[i].key);
-    batch.request.failure.push_back({client::RangeRequest{.key = reads.back(), .keys_only = true}});
+    batch.request.failure.push_back({RangeRequest{.key = reads.back(), .keys_only = true}});
   }
   api_.txn(batch.request, std::min(entries_.front().deadline, now + kBatchTimeout) - now,
            guard_.wrap(
                [this, count, reads = std::move(reads)](const auto& response) { on_response(count, reads, response); }));
 }
 
-void Batcher::on_response(size_t count, const std::vector<std::string>& keys,
-                          const Result<client::TxnResponse>& response) {
+void Batcher::on_response(size_t count, const std::vector<std::string>& keys, const Result<TxnResponse>& response) {
   busy_ = false;
   send_.schedule();
   if (!response) return on_error(count, response.error());
@@ -176,15 +174,15 @@ void Batcher::on_response(size_t count, const std::vector<std::string>& keys,
 }
 
 // Ends the writes whose own conditions do not hold. The other writes stay first in line.
-void Batcher::on_refusal(size_t count, const std::vector<std::string>& keys, const client::TxnResponse& response) {
+void Batcher::on_refusal(size_t count, const std::vector<std::string>& keys, const TxnResponse& response) {
   if (keys.empty()) return;
-  std::map<std::string_view, const client::RangeResponse*> reads;
+  std::map<std::string_view, const RangeResponse*> reads;
   for (size_t i = 0; i < keys.size(); ++i) reads[keys[i]] = response.range(i);
   std::vector<std::pair<Entry, size_t>> refused;
   for (size_t i = 0; i + refused.size() < count;) {
     const std::vector<Condition>& conditions = entries_[i].write->conditions;
     const auto broken = std::ranges::find_if(conditions, [&](const Condition& condition) {
-      const client::RangeResponse* read = reads.at(condition.key);
+      const RangeResponse* read = reads.at(condition.key);
       return read != nullptr && !holds(condition, *read);
     });
     if (broken == conditions.end()) {
@@ -222,4 +220,4 @@ void Batcher::fail_first(Error error) {
   entry.done(std::move(error));
 }
 
-}  // namespace witan::tasks
+}  // namespace witan::client

@@ -18,9 +18,8 @@
 #include "client/messages.h"
 #include "env/once_per_turn.h"
 #include "env/timer.h"
-#include "tasks/keys.h"
 
-namespace witan::tasks {
+namespace witan::client {
 
 struct Condition {
   enum class Kind : uint8_t { ModifiedAt, NotModifiedAfter, CreatedAt, Exists };
@@ -28,14 +27,14 @@ struct Condition {
   Kind kind = Kind::ModifiedAt;
   Revision revision = 0;  // of an absent key: 0
 
-  client::Compare compare() const;
+  Compare compare() const;
   friend auto operator<=>(const Condition&, const Condition&) = default;
 };
 
 // The changes must make one of the conditions false, because a write with an unknown outcome is sent again.
 struct Write {
   std::vector<Condition> conditions{};
-  std::vector<client::RequestOp> changes{};
+  std::vector<RequestOp> changes{};
   std::vector<std::string> pins{};  // keys that get an empty value; several writes of a transaction may name a key
 
   Write& require(std::string key, Condition::Kind kind, Revision revision = 0);
@@ -53,37 +52,37 @@ struct Written {
 class Batcher {
  public:
   // `api` must outlive the batcher.
-  explicit Batcher(client::Api& api);
+  explicit Batcher(Api& api);
 
   // Sends the write until a server has decided it, or until `deadline`. Errors: as Api::txn(). The error of one write
   // does not affect other writes.
-  void add(Write write, Instant deadline, client::Api::Done<Written> done);
-  void add(std::shared_ptr<const Write> write, Instant deadline, client::Api::Done<Written> done);
+  void add(Write write, Instant deadline, Api::Done<Written> done);
+  void add(std::shared_ptr<const Write> write, Instant deadline, Api::Done<Written> done);
 
  private:
   struct Entry {
     std::shared_ptr<const Write> write;
     Instant deadline;
-    client::Api::Done<Written> done;
+    Api::Done<Written> done;
     bool repeated = false;
     bool alone = false;  // a transaction with this write was rejected, and the cause is not known yet
   };
 
   void send();
-  void on_response(size_t count, const std::vector<std::string>& keys, const Result<client::TxnResponse>& response);
-  void on_refusal(size_t count, const std::vector<std::string>& keys, const client::TxnResponse& response);
+  void on_response(size_t count, const std::vector<std::string>& keys, const Result<TxnResponse>& response);
+  void on_refusal(size_t count, const std::vector<std::string>& keys, const TxnResponse& response);
   void on_error(size_t count, const Error& error);
   void fail_first(Error error);
 
-  client::Api& api_;
+  Api& api_;
   std::deque<Entry> entries_;     // the first ones are in flight
   bool busy_ = false;             // a transaction is in flight, or pause_ runs
   bool expects_refusal_ = false;  // the last transaction was refused
   Error last_error_;              // for writes that reach their deadline
-  client::Backoff backoff_;
+  Backoff backoff_;
   env::Timer pause_;
   env::OncePerTurn send_;
   Guard guard_;
 };
 
-}  // namespace witan::tasks
+}  // namespace witan::client

@@ -1,0 +1,51 @@
+// Drainer: drains a participant, and waits until it has no replica (rule P5).
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <string>
+
+#include "base/function.h"
+#include "base/guard.h"
+#include "base/result.h"
+#include "client/api.h"
+#include "client/backoff.h"
+#include "env/timer.h"
+#include "placement/keys.h"
+#include "placement/records.h"
+
+namespace witan::placement {
+
+// Keeps trying while no server answers. The destructor ends the waiting, but the participant stays drained. All calls
+// and callbacks run on the loop of the Api. Callbacks must not destroy the drainer.
+class Drainer {
+ public:
+  struct Handlers {
+    Function<void(size_t replicas)> on_progress;  // after each change of the number
+    // The last callback. Errors: NotFound for an unknown placement or id; Refused if the participant was enabled
+    // meanwhile; those of the servers.
+    Function<void(Result<>)> on_end;
+  };
+
+  // `api` must outlive the drainer. `id` must pass check_id().
+  Drainer(client::Api& api, Keys keys, std::string id, DrainRecord drain, Handlers handlers);
+
+ private:
+  void read();
+  void on_read(const Result<client::TxnResponse>& response);
+  void write(Revision definition, Revision over);
+  void on_error(const Error& error);
+
+  client::Api& api_;
+  const Keys keys_;
+  const std::string id_;
+  const DrainRecord drain_;
+  Handlers handlers_;
+  bool begun_ = false;  // a read has found the drain
+  std::optional<size_t> replicas_;
+  client::Backoff backoff_;
+  env::Timer timer_;
+  Guard guard_;
+};
+
+}  // namespace witan::placement

@@ -1,0 +1,113 @@
+// Participant: keeps an id registered in a placement, with the Replicas of each registration, and stands for the
+// election of the controller.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "base/function.h"
+#include "base/guard.h"
+#include "base/result.h"
+#include "base/time.h"
+#include "client/backoff.h"
+#include "client/batcher.h"
+#include "client/cache.h"
+#include "client/queue.h"
+#include "client/session.h"
+#include "env/once_per_turn.h"
+#include "env/timer.h"
+#include "placement/controller.h"
+#include "placement/definition_watch.h"
+#include "placement/keys.h"
+#include "placement/records.h"
+#include "placement/replicas.h"
+
+namespace witan::placement {
+
+struct ParticipantOptions {
+  std::string id;                                 // must pass check_id()
+  Profile profile{};                              // must pass check()
+  Duration hand_over = seconds(10);               // between stop() and stepping down without orders
+  Duration patience = seconds(12);                // for another registration of the id
+  std::optional<ControllerOptions> controller{};  // none: does not stand for election
+};
+
+// All calls and callbacks run on the loop of the session. Callbacks must not call or destroy the participant.
+class Participant {
+ public:
+  struct Handlers {
+    ReplicaHandlers replicas;
+    ControllerHandlers controller;  // without on_error
+    // Runs once, before all handlers of replicas. The model does not change afterwards.
+    Function<void(const Model&)> on_model;
+    Function<void(std::string)> on_notice;
+    // The last callback, after stop() or after an error that a retry would repeat. No handler runs any more.
+    Function<void(Result<>)> on_end;
+  };
+
+  // `session` must outlive the participant.
+  Participant(client::Session& session, Keys keys, ParticipantOptions options, Handlers handlers);
+  // Before on_end, the destruction is a crash: the slots stay until the lease ends.
+  ~Participant();
+  Participant(const Participant&) = delete;
+  Participant& operator=(const Participant&) = delete;
+
+  // As in Replicas. `incarnation` is that of the hop's or role's registration: see incarnation().
+  void finish(PartitionId partition, const Result<>& outcome);
+  void release(Revision incarnation, PartitionId partition, uint64_t role);
+  // The number of the present registration; 0 if there is none.
+  Revision incarnation() const { return replicas_ ? replicas_->incarnation().number : 0; }
+  // Asks the controller to hand the replicas over, and ends when they are offline.
+  void stop();
+  bool leads() const { return controller_ && controller_->leads(); }
+
+ private:
+  void on_definition(const Result<Definition>& definition);
+  void abort(const Error& error);
+  void reconcile();
+
+  void enter();
+  void on_entered(const Result<client::Place>& place);
+  void check_for_twin(Revision earlier);
+  void lose(const std::string& why);
+  void announce_leaving();
+  void deregister();
+  void delete_orders(const std::string& prefix, LeaseId lease);
+
+  client::Session& session_;
+  client::Api& api_;
+  const Keys keys_;
+  const ParticipantOptions options_;
+  Handlers handlers_;
+  client::Session::ListenerId listener_ = 0;
+  std::optional<Definition> definition_;
+  std::optional<Controller> controller_;
+
+  enum class Phase : uint8_t {
+    Out,
+    Entering,
+    In,
+    Falling,        // the replicas step down, because the registration is lost or the participant ends
+    Deregistering,  // no replica is left
+    Ended,
+  } phase_ = Phase::Out;
+  client::Ticket ticket_ = 0;
+  client::Place place_;  // of the last registration
+  bool was_registered_ = false;
+  std::unique_ptr<Replicas> replicas_;  // in the phases In and Falling
+  bool stopping_ = false;
+  bool announced_ = false;  // the registration says that the participant leaves
+  Result<> result_;
+
+  client::Backoff backoff_;
+  client::Batcher batcher_;
+  env::Timer timer_;  // for the next step of the present phase
+  env::Timer hand_over_;
+  env::OncePerTurn reconcile_;
+  DefinitionWatch definition_watch_;
+  Guard guard_;
+};
+
+}  // namespace witan::placement

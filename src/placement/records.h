@@ -1,0 +1,136 @@
+// The values that a placement stores (docs/formats/placement.md), and their limits.
+#pragma once
+
+#include <chrono>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "base/result.h"
+#include "base/time.h"
+#include "placement/keys.h"
+#include "placement/model.h"
+
+namespace witan::placement {
+
+inline constexpr size_t kMaxName = 100;  // bytes of an id, a zone, a tag, and the name of a controller
+inline constexpr size_t kMaxTags = 32;
+inline constexpr size_t kMaxPreference = 32;  // ids
+inline constexpr size_t kMaxError = 500;      // bytes; a longer text is cut
+
+// witan::PlacementSpec describes the fields.
+struct Definition {
+  int64_t partitions = 0;
+  int64_t replicas = 1;
+  Model model = Model::chain("replica", "primary");
+  std::vector<std::string> tags{};
+  int64_t min_replicas = 0;
+  milliseconds delay = seconds(30);
+  int64_t throttle = 10;
+  int64_t total_throttle = 1000;
+  milliseconds transition_timeout = std::chrono::minutes(5);
+  int64_t max_absent_percent = 50;
+  bool maintenance = false;
+  bool own_planner = false;
+
+  size_t least_replicas() const;
+  // Whether this definition may replace `earlier`.
+  bool continues(const Definition& earlier) const { return partitions == earlier.partitions && model == earlier.model; }
+
+  friend bool operator==(const Definition&, const Definition&) = default;
+};
+
+// The value of a registration, and of the member's key that outlives the registration.
+struct Profile {
+  std::string zone{};
+  std::string address{};
+  int64_t weight = 1;
+  int64_t capacity = 0;  // 0: no limit
+  std::vector<std::string> tags{};
+  bool leaving = false;  // in a registration only
+  bool expired = false;  // in a member's key only: the delay has passed
+
+  friend bool operator==(const Profile&, const Profile&) = default;
+};
+
+// As witan::TransitionReason. An order never has the reason Lost.
+enum class Reason : uint8_t { Assigned, Dropped, Stopped, Lost, Reset };
+std::string_view reason_name(Reason reason);
+
+// The state that a replica should enter.
+struct Order {
+  std::string state;
+  uint32_t slot = 0;  // of a state with a bound
+  Reason reason = Reason::Assigned;
+
+  friend bool operator==(const Order&, const Order&) = default;
+};
+
+// The state that a replica has.
+struct Report {
+  struct Claim {
+    std::string state;
+    uint32_t slot = 0;
+
+    friend bool operator==(const Claim&, const Claim&) = default;
+  };
+  std::string state;   // kErrorName after a failed transition
+  Revision order = 0;  // the revision of the last order that the replica has carried out, or has failed at
+  Revision token = 0;  // of a state with a bound
+  std::string error{};
+  // The transaction that wrote this report has created the slot's key, so the report's revision is the fencing token.
+  std::optional<Claim> claim{};
+
+  friend bool operator==(const Report&, const Report&) = default;
+};
+
+// The owners of a partition, or its preference list.
+struct IdList {
+  std::vector<std::string> ids;
+
+  friend bool operator==(const IdList&, const IdList&) = default;
+};
+
+struct DrainRecord {
+  bool evacuate = true;  // otherwise the replicas wait for the participant during the delay
+
+  friend bool operator==(const DrainRecord&, const DrainRecord&) = default;
+};
+
+struct ControllerRecord {
+  std::string name;
+  std::string problem{};  // of the last plan
+  bool idle = false;      // with a planner of its own: the plan is carried out
+
+  friend bool operator==(const ControllerRecord&, const ControllerRecord&) = default;
+};
+
+// Errors: Invalid, with the limit that is exceeded.
+Result<> check_id(std::string_view id);
+Result<> check(const Definition& definition);
+Result<> check(const Profile& profile);
+Result<> check(const IdList& list);
+
+// Returns the text as valid UTF-8 of at most kMaxError bytes.
+std::string shortened(std::string_view error);
+
+std::string encode(const Definition& definition);
+std::string encode(const Profile& profile);
+std::string encode(const Order& order);
+std::string encode(const Report& report);
+std::string encode(const IdList& list);
+std::string encode(const DrainRecord& drain);
+std::string encode(const ControllerRecord& controller);
+
+// Defined for the types of encode(). Errors: Invalid, with the reason. A result passes check().
+template <class Record>
+Result<Record> decode(std::string_view bytes);
+
+// The errors of a placement without a usable definition.
+Error no_such_placement(const Keys& keys);
+Error unreadable_definition(const Keys& keys, const Error& cause);
+
+}  // namespace witan::placement

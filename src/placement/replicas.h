@@ -1,0 +1,186 @@
+// Replicas: the replicas of one registration of a participant. Follows their orders, takes their slots, runs their
+// transitions and reports their states (rule P1).
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+
+#include "base/function.h"
+#include "base/guard.h"
+#include "base/result.h"
+#include "client/batcher.h"
+#include "client/cache.h"
+#include "client/queue.h"
+#include "client/session.h"
+#include "env/once_per_turn.h"
+#include "env/timer.h"
+#include "placement/keys.h"
+#include "placement/records.h"
+
+namespace witan::placement {
+
+// The right to act as a replica, or as a replica in a state with a bound. Valid from ReplicaHandlers::on_role until
+// on_role_ended, as long as the session holds the lease of `place`.
+struct RoleGrant {
+  uint64_t id = 0;  // never 0, and never reused by a Replicas
+  PartitionId partition = 0;
+  std::string bounded_state{};  // empty: the role of the replica
+  client::Place place{};        // the slot or the order. Its create revision is the fencing token
+};
+
+// One call of the program's handler.
+struct Hop {
+  PartitionId partition = 0;
+  std::string from;
+  std::string to;
+  Reason reason = Reason::Assigned;
+  RoleGrant role;  // as witan::Transition::role(); may have ended
+};
+
+struct ReplicaHandlers {
+  Function<void(const RoleGrant&)> on_role;
+  // Runs before the slot is deleted.
+  Function<void(const RoleGrant&)> on_role_ended;
+  // Starts the handler, which must end with finish(), also after a timeout. The replica serves no requests from now on.
+  Function<void(const Hop&)> on_hop;
+  Function<void(PartitionId)> on_interrupt;  // the running handler should return soon
+  // The replica serves requests in the state from now on, until its next hop or the end of the role.
+  Function<void(const RoleGrant&, StateId)> on_serving;
+};
+
+// All calls and callbacks run on the loop of the session. Callbacks must not call or destroy this object.
+class Replicas {
+ public:
+  struct Registration {
+    std::string id;
+    client::Place place;
+  };
+  // `session`, `keys`, `definition` and `handlers` must outlive this object; the definition may change. `on_progress`
+  // runs after changes that may have made empty() true, and gets the error if the servers refuse the keys for good.
+  Replicas(client::Session& session, const Keys& keys, Registration registration, const Definition& definition,
+           ReplicaHandlers& handlers, Function<void(Result<>)> on_progress);
+  ~Replicas();
+  Replicas(const Replicas&) = delete;
+  Replicas& operator=(const Replicas&) = delete;
+
+  // The handler has returned.
+  void finish(PartitionId partition, const Result<>& outcome);
+  // Ends a role, so that its replica steps down. Ignores a role that has ended.
+  void release(PartitionId partition, uint64_t role);
+  // Takes all replicas offline, whatever the orders say. With Reason::Lost, all roles end at once.
+  void step_down(Reason reason);
+  // Sends no more writes, because the servers refuse them. The keys stay until the lease ends.
+  void give_up_writes();
+  // Whether no replica is left, in the program or in the keys that this object can still change.
+  bool empty() const { return replicas_.empty(); }
+  const Incarnation& incarnation() const { return incarnation_; }
+
+ private:
+  struct Slot {
+    StateId state = 0;
+    uint32_t number = 0;
+    RoleGrant role;
+    bool ended = false;  // the key waits for its deletion
+  };
+  struct Command {
+    StateId state = 0;
+    Order order;
+  };
+  struct Running {
+    StateId to = 0;
+    Reason reason = Reason::Assigned;
+    Revision order = 0;
+    bool interrupted = false;
+    bool overdue = false;  // the timeout has passed, so the outcome does not count
+    env::TimerId timer = 0;
+  };
+  struct Replica {
+    // The keys, as far as the caches know them. A revision is 0 if the key does not exist.
+    std::optional<Command> command;  // none if the order is absent or unreadable
+    Revision order_created = 0;
+    Revision order_modified = 0;
+    std::optional<Report> stored;
+    Revision report_modified = 0;
+
+    StateId state = 0;
+    std::optional<std::string> error;  // the state "error"; `state` is then the initial state
+    Revision acknowledged = 0;         // Report::order
+    RoleGrant role;                    // of the replica; the last one if it has ended
+    bool has_role = false;
+    bool falls = false;      // the role of the replica has ended, so the replica goes offline before anything else
+    bool was_reset = false;  // has left the state "error" while it falls, and does not try again
+    std::deque<Slot> slots;  // oldest first
+    std::optional<Running> running;
+
+    bool writing = false;
+    std::optional<std::pair<Revision, Revision>> written_over;  // the order and the report of the last write
+    bool dirty = false;
+  };
+  struct Goal {
+    StateId state = 0;
+    Reason reason = Reason::Assigned;
+  };
+
+  client::Cache follow(const std::string& prefix, void (Replicas::*on_change)(PartitionId, const client::TableChange&));
+  Replica& replica_of(PartitionId partition);
+  void on_order(PartitionId partition, const client::TableChange& change);
+  void on_report(PartitionId partition, const client::TableChange& change);
+  void touch(PartitionId partition);
+  void reconcile();
+  void examine(PartitionId partition, Replica& replica);
+
+  // ---- Roles
+  void end_role(Replica& replica);
+  void end_slot(Slot& slot);
+  void end_roles(Replica& replica);
+  static Slot* slot_of(Replica& replica, StateId state);
+
+  // ---- Transitions
+  Goal goal_of(Replica& replica) const;
+  std::optional<Goal> next_hop(Replica& replica) const;
+  void start_hops();
+  void start_hop(PartitionId partition, Replica& replica, Goal hop);
+  void interrupt(PartitionId partition, Replica& replica);
+  void fail_replica(Replica& replica, std::string_view error);
+
+  // ---- Writes
+  bool can_write() const;
+  bool is_offline(const Replica& replica) const;
+  std::optional<client::Write> next_write(PartitionId partition, Replica& replica) const;
+  void send(PartitionId partition, Replica& replica, client::Write write);
+  void on_written(PartitionId partition, Revision freed, const Result<client::Written>& written);
+
+  client::Session& session_;
+  const Keys& keys_;
+  const Incarnation incarnation_;
+  const client::Place registration_;
+  const Definition& definition_;
+  const Model& model_;
+  ReplicaHandlers& handlers_;
+  Function<void(Result<>)> on_progress_;
+
+  std::map<PartitionId, Replica> replicas_;
+  std::deque<PartitionId> dirty_;
+  std::set<std::pair<bool, PartitionId>> due_;  // need a handler; false sorts the changes of bounded states first
+  std::set<PartitionId> retries_;               // their last write has changed nothing so far
+  size_t running_ = 0;                          // handlers within their timeout
+  size_t overdue_ = 0;                          // handlers past their timeout
+  uint64_t last_role_ = 0;
+  std::optional<Reason> stepping_down_;
+  bool gave_up_ = false;
+
+  client::Batcher batcher_;
+  env::Timer retry_;
+  env::OncePerTurn reconcile_;
+  client::Cache orders_;
+  client::Cache reports_;
+  Guard guard_;
+};
+
+}  // namespace witan::placement
