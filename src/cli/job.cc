@@ -98,8 +98,13 @@ Result<pid_t> spawn_job(const Job& job, JobPipe& output, JobPipe& errors) {
 }
 
 // Returns whether any bytes have arrived.
-bool collect_output(JobPipe& output, JobPipe& errors, JobResult& result) {
+bool collect_output(const Job& job, JobPipe& output, JobPipe& errors, JobResult& result) {
   const size_t written = output.read_into(result.output);
+  if (job.output_to != nullptr && written > 0) {
+    std::fwrite(result.output.data(), 1, written, job.output_to);
+    std::fflush(job.output_to);
+    result.output.clear();
+  }
   const size_t size = errors.read_into(result.errors);
   std::fwrite(result.errors.data() + result.errors.size() - size, 1, size, stderr);
   result.errors.erase(0, result.errors.size() - std::min(result.errors.size(), kKeptErrors));
@@ -138,14 +143,14 @@ Result<JobResult> run_job(const Job& job) {
                                    pollfd{.fd = errors.open ? errors.ours.get() : -1, .events = POLLIN, .revents = 0}};
     // A program that has closed both pipes is probably about to exit.
     ::poll(ready.data(), ready.size(), output.open || errors.open ? kJobTickMs : 1);
-    collect_output(output, errors, result);
+    collect_output(job, output, errors, result);
   }
   ::kill(-process, SIGKILL);
   watchdog.reset();
   int status = 0;
   ::waitpid(process, &status, 0);
   // A pipe holds 1 MiB at most. The limit matters for a process that has left the group and keeps writing.
-  for (int reads = 0; reads < 16 && collect_output(output, errors, result);) ++reads;
+  for (int reads = 0; reads < 16 && collect_output(job, output, errors, result);) ++reads;
   if (result.output.size() > job.max_output) {
     return fail(Code::Exhausted, fmt::format("the program {} wrote more than {} bytes", job.words[0], job.max_output));
   }

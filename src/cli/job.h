@@ -1,7 +1,8 @@
-// run_job(): runs a command for one call, task or configuration, with its input in memory and its output captured.
+// run_job(): runs a command for one call, task, configuration or transition, with its input in memory.
 #pragma once
 
 #include <cstddef>
+#include <cstdio>
 #include <functional>
 #include <stop_token>
 #include <string>
@@ -17,6 +18,7 @@ struct Job {
   std::vector<std::string> variables;  // "NAME=value", added to the environment
   std::string input;                   // standard input
   size_t max_output = size_t{1} << 20;
+  std::FILE* output_to = nullptr;  // gets standard output as it arrives, which then is neither kept nor limited
   // On request the job gets SIGTERM, and SIGKILL after `notice`.
   std::stop_token stop;
   Duration notice = seconds(2);

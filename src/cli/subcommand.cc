@@ -23,7 +23,9 @@ Duration Arguments::duration(std::string_view name, Duration fallback) const {
   return Duration(number(name, fallback.count()));
 }
 
-std::vector<CommandFamily> command_families() { return {group_commands(), task_commands(), config_commands()}; }
+std::vector<CommandFamily> command_families() {
+  return {group_commands(), task_commands(), config_commands(), placement_commands()};
+}
 
 int act(const Client& client, const ClientCommand& command, const RunSubcommand& subcommand) {
   return subcommand.run(client, command, subcommand.arguments);

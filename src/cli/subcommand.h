@@ -26,6 +26,8 @@ struct Parameter {
     Switch,    // a flag without a value
     Number,    // a whole number from `least` to `most`
     Duration,  // of at least `least` milliseconds
+    Limit,     // a Duration that may be left out after its flag; Arguments::duration() then returns the fallback
+    Choice,    // one of the words of `value`: "on|off"
   };
   std::string_view name;  // "QUEUE" for a positional argument, "--ttl" for a flag
   Kind kind = Kind::Text;
@@ -71,6 +73,7 @@ struct CommandFamily {
 CommandFamily group_commands();
 CommandFamily task_commands();
 CommandFamily config_commands();
+CommandFamily placement_commands();
 std::vector<CommandFamily> command_families();
 
 // The action of a ClientCommand.

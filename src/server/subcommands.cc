@@ -15,7 +15,7 @@ namespace {
 using ParameterKind = cli::Parameter::Kind;
 
 Parsed<int64_t> number_of(const cli::Parameter& parameter, const std::string& text) {
-  if (parameter.kind == ParameterKind::Duration) {
+  if (parameter.kind != ParameterKind::Number) {
     const Parsed<Duration> duration = parse_duration(text);
     if (!duration) return std::unexpected(duration.error());
     if (*duration >= milliseconds(parameter.least)) return duration->count();
@@ -26,6 +26,10 @@ Parsed<int64_t> number_of(const cli::Parameter& parameter, const std::string& te
   const bool whole = error == std::errc() && end == text.data() + text.size();
   if (whole && number >= parameter.least && number <= parameter.most) return number;
   return std::unexpected(fmt::format("expected a whole number from {} to {}", parameter.least, parameter.most));
+}
+
+bool is_choice(std::string_view choices, const std::string& text) {
+  return !text.contains('|') && fmt::format("|{}|", choices).contains('|' + text + '|');
 }
 
 }  // namespace
@@ -40,6 +44,7 @@ void declare_parameters(CLI::App& command, const cli::Subcommand& subcommand) {
     CLI::Option* option = command.add_option(name)->description(std::string(parameter.help));
     option->type_name(std::string(parameter.value))->required(parameter.required);
     if (parameter.kind == ParameterKind::Texts) option->take_all();
+    if (parameter.kind == ParameterKind::Limit) option->expected(0, 1);
   }
 }
 
@@ -53,7 +58,11 @@ Result<cli::Arguments> read_arguments(const CLI::App& command, const cli::Subcom
     if (parameter.kind == ParameterKind::Name && texts.back().empty()) {
       return fail(Code::Invalid, name + " must not be empty");
     }
-    if (parameter.kind != ParameterKind::Number && parameter.kind != ParameterKind::Duration) continue;
+    if (parameter.kind == ParameterKind::Choice && !is_choice(parameter.value, texts.back())) {
+      return fail(Code::Invalid, fmt::format("{} {}: expected {}", name, texts.back(), parameter.value));
+    }
+    const bool has_limit = parameter.kind == ParameterKind::Limit && !texts.back().empty();
+    if (parameter.kind != ParameterKind::Number && parameter.kind != ParameterKind::Duration && !has_limit) continue;
     const Parsed<int64_t> number = number_of(parameter, texts.back());
     if (!number) return fail(Code::Invalid, fmt::format("{} {}: {}", name, texts.back(), number.error()));
     arguments.numbers[name] = *number;

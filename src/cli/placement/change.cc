@@ -1,0 +1,175 @@
+// `witan placement create`, `set`, `delete`, `enable` and `reset`.
+#include <cstdio>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <absl/strings/numbers.h>
+#include <absl/strings/str_split.h>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "cli/actions.h"
+#include "cli/key_text.h"
+#include "cli/placement/actions.h"
+#include "cli/placement/spec.h"
+#include "cli/terminal.h"
+#include "placement/records.h"
+#include "wire/json.h"
+#include "witan/placement.h"
+
+namespace witan::cli {
+namespace {
+
+struct PreferFlag {
+  int partition = 0;
+  std::vector<std::string> ids;
+};
+
+Result<std::vector<PreferFlag>> read_prefer_flags(const Arguments& arguments) {
+  std::vector<PreferFlag> flags;
+  for (const std::string& text : arguments.all("--prefer")) {
+    PreferFlag& flag = flags.emplace_back();
+    const size_t equals = text.find('=');
+    if (equals == std::string::npos || !absl::SimpleAtoi(text.substr(0, equals), &flag.partition) ||
+        flag.partition < 0) {
+      return fail(Code::Invalid, fmt::format("--prefer {}: expected PARTITION=ID,ID, such as 3=db1,db2", text));
+    }
+    if (equals + 1 < text.size()) flag.ids = absl::StrSplit(text.substr(equals + 1), ',');
+    if (const Result<> valid = placement::check(placement::IdList{flag.ids}); !valid) {
+      return fail(Code::Invalid, fmt::format("--prefer {}: {}", text, valid.error().message));
+    }
+  }
+  return flags;
+}
+
+// Names the flag for a refusal that the library's `force` overrides.
+Result<> with_force_advice(Result<> result, bool force) {
+  if (result || force || result.error().code != Code::Refused) return result;
+  if (!result.error().message.ends_with("permission denied"))
+    result.error().message += "; --force overrides this check";
+  return result;
+}
+
+// Makes the changes of `set` one by one, and stops at the first error.
+class PlacementSetter {
+ public:
+  PlacementSetter(const Client& client, const Arguments& arguments)
+      : name_(arguments.text("NAME")), placement_(client, name_), force_(arguments.has("--force")) {}
+
+  // Changes nothing if a flag does not fit the stored spec.
+  Result<> run(const SpecFlags& flags, const std::vector<PreferFlag>& preferences, bool accept_loss) {
+    spec_ = TRY(placement_.spec());
+    TRY(flags.check_change(spec_));
+    for (const PreferFlag& each : preferences) {
+      if (each.partition < spec_.partitions) continue;
+      return fail(Code::Invalid,
+                  fmt::format("--prefer {}: the partitions are 0 to {}", each.partition, spec_.partitions - 1));
+    }
+    if (!flags.empty()) {
+      const auto change = [&](PlacementSpec& spec) { spec_ = spec = flags.applied_to(spec); };
+      TRY(with_force_advice(placement_.update(change, force_), force_));
+      done_ += spec_text(name_, spec_);
+    }
+    for (const PreferFlag& each : preferences) TRY(prefer(each));
+    if (!accept_loss) return {};
+    given_up_ = TRY(placement_.accept_loss());
+    done_ += given_up_.empty()
+                 ? "No participant is absent within the delay.\n"
+                 : fmt::format("Gave up {}.\n", one_line_of(fmt::format("{}", fmt::join(given_up_, ", "))));
+    return {};
+  }
+
+  // The changes that are stored, in complete lines.
+  const std::string& done() const { return done_; }
+  std::string json() const {
+    return open_placement_json(name_, spec_).field("given_up", given_up_).close('}').take() + "\n";
+  }
+
+ private:
+  Result<> prefer(const PreferFlag& flag) {
+    TRY(with_force_advice(placement_.prefer(flag.partition, flag.ids, force_), force_));
+    const std::string ids = one_line_of(fmt::format("{}", fmt::join(flag.ids, ", ")));
+    done_ += fmt::format("Partition {} {}.\n", flag.partition, ids.empty() ? "has no preference" : "prefers " + ids);
+    return {};
+  }
+
+  const std::string name_;
+  const Placement placement_;
+  const bool force_;
+  PlacementSpec spec_;
+  std::vector<std::string> given_up_;
+  std::string done_;
+};
+
+}  // namespace
+
+int fail_with_placement(const ClientCommand& command, std::string_view task, const Error& error) {
+  fail_with(command, task, error);
+  return error.code == Code::NotFound ? kMissing : kError;
+}
+
+int fail_reading_placement(const ClientCommand& command, std::string_view task, const Error& error) {
+  fail_reading(command, task, error);
+  return error.code == Code::NotFound ? kMissing : kError;
+}
+
+int fail_placement_usage(std::string_view text) {
+  print_error(fmt::format("witan: {}", text));
+  return kUsage;
+}
+
+int create_placement(const Client& client, const ClientCommand& command, const Arguments& arguments) {
+  const Result<SpecFlags> flags = SpecFlags::read(arguments);
+  if (!flags) return fail_placement_usage(flags.error().message);
+  const std::string name = arguments.text("NAME");
+  const PlacementSpec spec = flags->applied_to({});
+  Result<> created = Placement(client, name).create(spec);
+  if (!created && created.error().code == Code::Exists) {
+    created.error().message += "; `witan placement show` prints the settings, and `set` changes them";
+  }
+  if (!created) return fail_with_placement(command, "create " + one_line_of(name), created.error());
+  return print_now(command.json ? open_placement_json(name, spec).close('}').take() + "\n" : spec_text(name, spec));
+}
+
+int set_placement(const Client& client, const ClientCommand& command, const Arguments& arguments) {
+  const Result<SpecFlags> flags = SpecFlags::read(arguments);
+  if (!flags) return fail_placement_usage(flags.error().message);
+  const Result<std::vector<PreferFlag>> preferences = read_prefer_flags(arguments);
+  if (!preferences) return fail_placement_usage(preferences.error().message);
+  if (flags->empty() && preferences->empty() && !arguments.has("--accept-loss")) {
+    return fail_placement_usage("set needs a flag, such as --replicas 3; see witan placement set --help");
+  }
+  PlacementSetter setter(client, arguments);
+  const Result<> changed = setter.run(*flags, *preferences, arguments.has("--accept-loss"));
+  if (changed) return print_now(command.json ? setter.json() : setter.done());
+  if (!setter.done().empty()) std::fprintf(stderr, "These changes are stored:\n%s", setter.done().c_str());
+  return fail_with_placement(command, "change " + one_line_of(arguments.text("NAME")), changed.error());
+}
+
+int delete_placement(const Client& client, const ClientCommand& command, const Arguments& arguments) {
+  const std::string name = arguments.text("NAME");
+  const bool force = arguments.has("--force");
+  const Result<> removed = with_force_advice(Placement(client, name).remove(force), force);
+  if (!removed) return fail_with_placement(command, "delete " + one_line_of(name), removed.error());
+  return command.json ? print_now(fmt::format("{{{}}}\n", json_field("name", name))) : kDone;
+}
+
+int enable_participant(const Client& client, const ClientCommand& command, const Arguments& arguments) {
+  const std::string id = arguments.text("ID");
+  const Result<> enabled = Placement(client, arguments.text("NAME")).enable(id);
+  if (!enabled) return fail_with_placement(command, "enable " + one_line_of(id), enabled.error());
+  return command.json ? print_now(fmt::format("{{{}}}\n", json_field("id", id))) : kDone;
+}
+
+int reset_replicas(const Client& client, const ClientCommand& command, const Arguments& arguments) {
+  std::optional<int> partition;
+  if (arguments.has("--partition")) partition = static_cast<int>(arguments.number("--partition", 0));
+  const Result<size_t> count = Placement(client, arguments.text("NAME")).reset(arguments.text("ID"), partition);
+  if (!count) return fail_with_placement(command, "reset the replicas", count.error());
+  return print_now(command.json ? fmt::format("{{\"reset\":{}}}\n", *count)
+                                : fmt::format("Reset {} in the error state.\n", counted(*count, "replica")));
+}
+
+}  // namespace witan::cli

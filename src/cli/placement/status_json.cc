@@ -1,0 +1,49 @@
+#include "cli/placement/status_json.h"
+
+#include "cli/placement/spec.h"
+#include "cli/placement/status_text.h"
+#include "wire/json.h"
+
+namespace witan::cli {
+namespace {
+
+void write_participant(wire::JsonWriter& out, const PlacementStatus::Member& member) {
+  const ParticipantInfo& info = member.info;
+  out.open('{').field("id", info.id).field("zone", info.zone).field("address", info.address);
+  out.field("weight", info.weight).field("capacity", info.capacity).field("tags", info.tags);
+  out.field("live", member.live).field("leaving", member.leaving).field("expired", member.expired);
+  out.field("drain", member.drain == Drain::None ? "none" : member.drain == Drain::Restart ? "restart" : "evacuate");
+  out.field("replicas", member.replicas).field("primaries", member.primaries).close('}');
+}
+
+void write_partition(wire::JsonWriter& out, const PlacementStatus& status, size_t number, bool with_addresses) {
+  const PlacementStatus::Partition& partition = status.partitions[number];
+  out.open('{').field("partition", number).key("replicas").open('[');
+  for (const PlacementStatus::Replica& replica : partition.replicas) {
+    out.open('{').field("participant", replica.participant).field("state", replica.state);
+    out.optional("next", replica.next).optional("fencing_token", replica.fencing_token);
+    if (with_addresses) out.optional("address", address_of(status, replica.participant));
+    out.optional("error", replica.error).close('}');
+  }
+  out.close(']').optional("preference", partition.preference).close('}');
+}
+
+}  // namespace
+
+std::string placement_json(std::string_view name, const PlacementStatus& status) {
+  wire::JsonWriter out = open_placement_json(name, status.spec);
+  out.field("revision", status.revision).field("controller", status.controller).field("settled", status.settled);
+  out.field("frozen", status.frozen).field("problems", status.problems).key("participants").open('[');
+  for (const PlacementStatus::Member& member : status.participants) write_participant(out, member);
+  out.close(']').key("partitions").open('[');
+  for (size_t number = 0; number < status.partitions.size(); ++number) write_partition(out, status, number, false);
+  return out.close(']').close('}').take() + "\n";
+}
+
+std::string partition_json(const PlacementStatus& status, size_t partition) {
+  wire::JsonWriter out;
+  write_partition(out, status, partition, true);
+  return out.take() + "\n";
+}
+
+}  // namespace witan::cli
