@@ -9,6 +9,8 @@ witan_bench(NAME configuration_load SOURCES configuration_load.cc DEPS library c
 witan_bench(NAME messaging_load SOURCES messaging_load.cc DEPS library client os)
 witan_bench(NAME registry_load SOURCES registry_load.cc DEPS library client os)
 witan_bench(NAME tasks_load SOURCES tasks_load.cc DEPS library client os)
+# The planner of `./dev bench placement`
+witan_bench(NAME planner_load SOURCES planner_load.cc DEPS placement)
 
 # The comparison of _messaging.py. No other target depends on it, so only `./dev bench` and `./dev lint` need grpc++.
 set(messages "${PROJECT_SOURCE_DIR}/src/messaging")

@@ -41,9 +41,17 @@ struct Plan {
 // The priorities, in order:
 //   1. one replica of a partition on a host; tags; capacity; distinct zones, or with too few zones an even spread;
 //   2. as many replicas as possible, and no partition with two less than another;
-//   3. even replicas by weight, and even primaries by weight;
-//   4. few moves of replicas, and then of primaries.
+//   3. even replicas: each host has its share by weight, rounded up or down; the part of a share that a capacity or a
+//      zone does not allow goes to the other hosts;
+//   4. the fewest new replicas;
+//   5. primaries as even by weight as these replicas allow;
+//   6. the fewest primaries on new replicas, and then the fewest changes of primaries.
+// There are enough zones if the hosts that can take a replica are in at least `replicas` zones. Apart from the primary,
+// the replicas that stay keep their order, and new replicas follow them.
 // The result is its own plan: planning it again changes nothing.
 Plan plan(const PlanInput& input);
+
+// Returns the first of input.tags that the host lacks, or null.
+const std::string* missing_tag(const PlanInput& input, const Host& host);
 
 }  // namespace witan::placement

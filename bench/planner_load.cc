@@ -1,0 +1,169 @@
+// The planner's part of `./dev bench placement`. Prints its figures as one line of JSON.
+//
+//   planner_load [WORD]
+//
+// Plans each case with 100,000 partitions on 1,000 hosts, and with a tenth of both. Only the small failover has
+// other sizes. A time is the least processor time of a few runs. With WORD, only the cases whose names
+// contain WORD run.
+#include <algorithm>
+#include <cstddef>
+#include <cstdint>
+#include <ctime>
+#include <functional>
+#include <limits>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+#include <sys/resource.h>
+
+#include "base/check.h"
+#include "placement/layout.h"
+#include "placement/planner/planner.h"
+
+namespace witan::placement {
+namespace {
+
+constexpr int kRuns = 3;
+
+struct Size {
+  size_t partitions = 0;
+  size_t hosts = 0;
+};
+
+struct Case {
+  std::string name;
+  size_t zones = 0;
+  std::function<void(PlanInput&)> prepare;  // gets equal hosts, 3 replicas and an empty layout
+  Size full{.partitions = 100'000, .hosts = 1'000};
+  Size tenth{.partitions = 10'000, .hosts = 100};
+};
+
+// Sets the present layout to a plan for the first hosts.
+void settle_on(PlanInput& input, size_t hosts) {
+  PlanInput before = input;
+  before.hosts.resize(hosts);
+  input.present = plan(before).layout;
+}
+
+void from_nothing(PlanInput& /*input*/) {}
+
+void join(PlanInput& input) { settle_on(input, input.hosts.size() - 1); }
+
+void leave(PlanInput& input) {
+  settle_on(input, input.hosts.size());
+  input.hosts[input.hosts.size() / 2].gone = true;
+}
+
+void grow_from_a_twentieth(PlanInput& input) { settle_on(input, input.hosts.size() / 20); }
+
+void replace_most(PlanInput& input) {
+  settle_on(input, input.hosts.size());
+  for (size_t i = 0; i < input.hosts.size() * 9 / 10; ++i) input.hosts[i].gone = true;
+}
+
+void name_zones(PlanInput& input) {
+  settle_on(input, input.hosts.size());
+  for (size_t i = 0; i < input.hosts.size(); ++i) input.hosts[i].zone = fmt::format("z{}", i % 3);
+}
+
+void one_huge_zone(PlanInput& input) {
+  for (size_t i = 4; i < input.hosts.size(); ++i) input.hosts[i].zone = "huge";
+  leave(input);
+}
+
+void extreme_weights(PlanInput& input) {
+  settle_on(input, input.hosts.size());
+  for (size_t i = 0; i < input.hosts.size(); i += 50) input.hosts[i].weight = 10'000;
+}
+
+void varied_hosts(PlanInput& input) {
+  settle_on(input, input.hosts.size());
+  for (size_t i = 0; i < input.hosts.size(); ++i) {
+    input.hosts[i].weight = static_cast<uint32_t>(1 + i * 7919 % 10'000);  // primes scatter the values
+    if (i % 4 != 0) input.hosts[i].capacity = static_cast<uint32_t>(1 + i * 131 % 400);
+  }
+}
+
+void capacity_one(PlanInput& input) {
+  settle_on(input, input.hosts.size());
+  for (Host& host : input.hosts) host.capacity = 1;
+}
+
+// Neighbours share their partitions, so a primary needs a long chain of changes to reach a distant host.
+void leave_a_ring(PlanInput& input) {
+  for (size_t partition = 0; partition < input.present.partitions(); ++partition) {
+    for (size_t i = 0; i < input.replicas; ++i) {
+      input.present.add(partition, static_cast<HostIndex>((partition + i) % input.hosts.size()));
+    }
+  }
+  input.hosts[0].gone = true;
+}
+
+std::vector<Case> all_cases() {
+  std::vector<Case> cases;
+  for (const size_t zones : {0, 3, 10}) {
+    const auto add = [&](std::string_view name, void (*prepare)(PlanInput&)) {
+      cases.push_back({.name = fmt::format("{}, {} zones", name, zones), .zones = zones, .prepare = prepare});
+    };
+    add("from nothing", from_nothing);
+    add("one host joins", join);
+    add("one host leaves", leave);
+    add("twenty times the hosts", grow_from_a_twentieth);
+    add("nine tenths leave", replace_most);
+  }
+  cases.push_back({.name = "hosts get zones", .prepare = name_zones});
+  cases.push_back({.name = "fewer zones than replicas", .zones = 2, .prepare = grow_from_a_twentieth});
+  cases.push_back({.name = "one host", .prepare = [](PlanInput& input) { input.hosts.resize(1); }});
+  cases.push_back({.name = "fewer hosts than replicas", .prepare = [](PlanInput& input) { input.hosts.resize(2); }});
+  cases.push_back({.name = "everything on one host", .prepare = [](PlanInput& input) { settle_on(input, 1); }});
+  cases.push_back({.name = "one huge zone", .prepare = one_huge_zone});
+  cases.push_back({.name = "extreme weights", .prepare = extreme_weights});
+  cases.push_back({.name = "varied weights and capacities", .zones = 10, .prepare = varied_hosts});
+  cases.push_back({.name = "capacity 1", .prepare = capacity_one});
+  cases.push_back({.name = "one host leaves a ring", .prepare = leave_a_ring});
+  cases.push_back({.name = "small failover (the tenth is 1,024 partitions on 12 hosts)",
+                   .zones = 3,
+                   .prepare = leave,
+                   .full = {.partitions = 10'240, .hosts = 120},
+                   .tenth = {.partitions = 1'024, .hosts = 12}});
+  return cases;
+}
+
+double seconds_to_plan(const Case& measured, Size size) {
+  PlanInput input{.replicas = 3, .present = Layout(size.partitions, 3)};
+  for (size_t i = 0; i < size.hosts; ++i) {
+    input.hosts.push_back({.id = fmt::format("h{:04}", i)});
+    if (measured.zones > 0) input.hosts.back().zone = fmt::format("z{}", i % measured.zones);
+  }
+  measured.prepare(input);
+  double least = std::numeric_limits<double>::max();
+  for (int run = 0; run < kRuns; ++run) {
+    const std::clock_t start = std::clock();
+    const Plan result = plan(input);
+    least = std::min(least, static_cast<double>(std::clock() - start) / CLOCKS_PER_SEC);
+    CHECK(result.layout.partitions() == size.partitions);
+  }
+  return least;
+}
+
+}  // namespace
+}  // namespace witan::placement
+
+int main(int argc, char** argv) {
+  const std::string_view word = argc > 1 ? argv[1] : "";
+  std::vector<std::string> lines;
+  for (const witan::placement::Case& measured : witan::placement::all_cases()) {
+    if (!measured.name.contains(word)) continue;
+    const double tenth = seconds_to_plan(measured, measured.tenth);
+    const double full = seconds_to_plan(measured, measured.full);
+    lines.push_back(fmt::format(R"({{"name": "{}", "seconds": {}, "tenth_seconds": {}}})", measured.name, full, tenth));
+  }
+  rusage usage{};
+  CHECK(getrusage(RUSAGE_SELF, &usage) == 0);
+  fmt::print("{{\"cases\": [{}], \"peak_mib\": {:.1f}}}\n", fmt::join(lines, ", "),
+             static_cast<double>(usage.ru_maxrss) / 1024);
+}

@@ -1,0 +1,14 @@
+// The second step of a plan: the primary of each partition.
+#pragma once
+
+#include "base/rng.h"
+#include "placement/layout.h"
+#include "placement/planner/planner.h"
+
+namespace witan::placement::planner {
+
+// Moves the primary to the front of each row, and keeps the order of the other hosts. The primaries are as even by
+// weight as the rows allow. Then as few primaries as possible are new replicas, and then as few as possible change.
+void choose_primaries(const PlanInput& input, Layout& layout, Rng& rng);
+
+}  // namespace witan::placement::planner
