@@ -37,7 +37,9 @@ class Balancer {
   }
 
   std::vector<bool> run() {
-    if (!balanced()) list_seats();
+    if (balanced()) return {};
+    list_seats();
+    find_spare_offers();
     while (!balanced()) {
       if (find_levels()) {
         push_along_levels();
@@ -52,7 +54,6 @@ class Balancer {
 
  private:
   using Node = uint32_t;  // a host or the pool
-  static constexpr uint32_t kUnreached = std::numeric_limits<uint32_t>::max() - 1;
   static constexpr int64_t kNoGap = std::numeric_limits<int64_t>::max();
 
   // The state of one search.
@@ -66,29 +67,39 @@ class Balancer {
   bool balanced() const {
     return std::ranges::all_of(excess_, [](int64_t excess) { return excess == 0; });
   }
-  bool reached(Node node) const { return levels_[node] != kUnreached; }
+  bool reached(Node node) const { return levels_[node] <= pool_; }
   bool can_raise_target(HostIndex host) const { return targets_[host] < seating_.quotas[host].high; }
   bool can_lower_target(HostIndex host) const { return targets_[host] > seating_.quotas[host].low; }
 
   // The order is random, so that hosts that join one after the other do not get the same partitions.
   void list_seats() {
-    seats_of_.resize(pool_);
-    for (HostIndex host = 0; host < pool_; ++host) seats_of_[host].reserve(targets_[host] + excess_[host]);
+    hosts_.resize(pool_);
+    for (HostIndex host = 0; host < pool_; ++host) hosts_[host].seats.reserve(targets_[host] + excess_[host]);
     const auto width = static_cast<uint32_t>(seating_.width);
     for (uint32_t first = 0; first < seating_.seats.size(); first += width) {
       for (uint32_t seat = first + 1; seat < first + width; ++seat) {
-        std::vector<uint32_t>& seats = seats_of_[seating_.seats[seat]];
+        std::vector<uint32_t>& seats = hosts_[seating_.seats[seat]].seats;
         seats.push_back(seat);
         std::swap(seats.back(), seats[rng_.below(seats.size())]);
       }
     }
     for (uint32_t first = 0; first < seating_.seats.size(); first += width) {
-      seats_of_[seating_.seats[first]].push_back(first);
+      hosts_[seating_.seats[first]].seats.push_back(first);
+    }
+  }
+
+  void find_spare_offers() {
+    const size_t rows = seating_.rows();
+    for (size_t row = 0; row < rows; ++row) {
+      for (const Offer& offer : seating_.offers_for(row)) {
+        if (offer.host == kNoHost || hosts_[offer.host].spare_offer) continue;
+        hosts_[offer.host].spare_offer = std::ranges::count(seating_.row(row), offer.host) == 0;
+      }
     }
   }
 
   Search start_search(std::span<const uint32_t> levels) {
-    return {.exchanges = Exchanges(seating_, seats_of_, prices_, levels, rng_),
+    return {.exchanges = Exchanges(seating_, hosts_, prices_, levels, rng_),
             .closed = std::vector<bool>(pool_ + 1),
             .by_level = !levels.empty()};
   }
@@ -117,7 +128,7 @@ class Balancer {
   // Sets the distances from the nodes with an excess. Returns whether a node with a deficit was reached.
   bool find_levels() {
     Search search = start_search({});
-    levels_.assign(pool_ + 1, kUnreached);
+    levels_.assign(pool_ + 1, pool_ + 1);
     std::vector<Node> queue;
     const auto deficits = std::ranges::count_if(excess_, [](int64_t excess) { return excess < 0; });
     ptrdiff_t found = 0;
@@ -176,7 +187,8 @@ class Balancer {
         --targets_[to];
       } else {
         seating_.seats[seat] = to;
-        seats_of_[to].push_back(seat);
+        hosts_[to].seats.push_back(seat);
+        hosts_[from].spare_offer = seating_.offer_width > 0;
       }
       from = to;
     }
@@ -187,7 +199,7 @@ class Balancer {
   // Returns the least rise of the price of a reached host that adds an exchange with a host that was not reached.
   int64_t gap_to_offers(HostIndex host) const {
     int64_t gap = kNoGap;
-    for (const uint32_t seat : seats_of_[host]) {
+    for (const uint32_t seat : hosts_[host].seats) {
       if (seating_.seats[seat] != host) continue;
       const std::span<const Offer> offers = seating_.offers_for(seat / seating_.width);
       const int64_t paid = prices_[host] + std::ranges::find(offers, host, &Offer::host)->cost;
@@ -228,8 +240,8 @@ class Balancer {
   std::vector<int64_t> excess_;   // by node; for a host: seats - target; the sum is 0
   std::vector<int64_t> prices_;   // by node
   std::vector<int64_t> targets_;  // by host; `high` if the price is above that of the pool, `low` if it is below
-  Exchanges::SeatLists seats_of_;
-  std::vector<uint32_t> levels_;  // by node
+  std::vector<HostSeats> hosts_;
+  std::vector<uint32_t> levels_;  // by node; pool_ + 1 if the node was not reached
   uint32_t last_level_ = 0;       // the highest level with a deficit
   std::vector<Exchange> path_;
 };

@@ -9,15 +9,32 @@
 #include <utility>
 
 namespace witan::placement::planner {
+namespace {
 
-Exchanges::Exchanges(const Seating& seating, const SeatLists& seats_of, std::span<const int64_t> prices,
+// The seats of a host are scattered over a layout that is larger than the cache. Eight seats take about as long as a
+// load from memory.
+constexpr uint32_t kPrefetchDistance = 8;
+
+}  // namespace
+
+Exchanges::Exchanges(const Seating& seating, std::span<const HostSeats> hosts, std::span<const int64_t> prices,
                      std::span<const uint32_t> levels, Rng& rng)
-    : seating_(seating), seats_of_(seats_of), prices_(prices), levels_(levels), rng_(rng), cursors_(seats_of.size()),
-      order_(seats_of.size()), position_(seats_of.size()), skip_(seats_of.size() + 1) {
+    : seating_(seating), hosts_(hosts), prices_(prices), levels_(levels), rng_(rng), cursors_(hosts.size()),
+      offering_(hosts.size()), open_offering_(hosts.size() + 3), order_(hosts.size()), position_(hosts.size()),
+      skip_(hosts.size() + 1) {
   std::iota(order_.begin(), order_.end(), 0);
   std::iota(skip_.begin(), skip_.end(), 0);
   if (seating.outsiders) index_takers();
   for (uint32_t position = 0; position < order_.size(); ++position) position_[order_[position]] = position;
+  for (HostIndex host = 0; host < hosts.size(); ++host) {
+    offering_[host] = hosts[host].spare_offer;
+    if (offering_[host]) ++open_offering_[level_of(host)];
+  }
+}
+
+void Exchanges::close(HostIndex host) {
+  skip_[position_[host]] = position_[host] + 1;
+  if (offering_[host]) --open_offering_[level_of(host)];
 }
 
 void Exchanges::index_takers() {
@@ -34,21 +51,30 @@ void Exchanges::index_takers() {
   takers_.resize(order_.size());
   for (const HostIndex host : order_) {
     zone_end_.push_back(range_of(by_zone(host), by_zone).end);
+    const uint32_t zone = seating_.zone_of[host];
+    const bool fixed = seating_.zones[zone].low == seating_.zones[zone].high;
     for (uint32_t cost = 0; cost <= Seating::kOutsiderCost; ++cost) {
       const int64_t price = prices_[host] + cost - Seating::kOutsiderCost;
-      takers_[host][cost] = {
-          .all = range_of(std::tuple(level_after(host), price), by_price),
-          .same_zone = range_of(std::tuple(level_after(host), price, seating_.zone_of[host]), by_zone)};
+      Takers& takers = takers_[host][cost];
+      takers.same_zone = range_of(std::tuple(level_after(host), price, zone), by_zone);
+      takers.all = fixed ? takers.same_zone : range_of(std::tuple(level_after(host), price), by_price);
     }
   }
 }
 
 std::optional<Exchange> Exchanges::next(HostIndex from) {
-  const std::vector<uint32_t>& seats = seats_of_[from];
+  if (!may_have_taker(from)) return std::nullopt;
+  const std::vector<uint32_t>& seats = hosts_[from].seats;
+  const auto width = static_cast<uint32_t>(seating_.width);
   for (uint32_t& cursor = cursors_[from]; cursor < seats.size(); ++cursor) {
+    if (cursor + kPrefetchDistance < seats.size()) {
+      const uint32_t later = seats[cursor + kPrefetchDistance];
+      __builtin_prefetch(&seating_.seats[later]);
+      __builtin_prefetch(seating_.offers_for(later / width).data());
+    }
     const uint32_t seat = seats[cursor];
     if (seating_.seats[seat] != from) continue;
-    const HostIndex to = find_taker(seat / static_cast<uint32_t>(seating_.width), from);
+    const HostIndex to = find_taker(seat / width, from);
     if (to != kNoHost) return Exchange{.seat = seat, .to = to};
   }
   return std::nullopt;
@@ -57,6 +83,12 @@ std::optional<Exchange> Exchanges::next(HostIndex from) {
 uint32_t Exchanges::first_open(uint32_t position) {
   while (skip_[position] != position) position = skip_[position] = skip_[skip_[position]];
   return position;
+}
+
+// Saves the look at each seat of a host that has no edge at all, which is the common case after a small change.
+bool Exchanges::may_have_taker(HostIndex from) {
+  if (open_offering_[level_after(from)] > 0) return true;
+  return seating_.outsiders && std::ranges::any_of(takers_[from], [&](const Takers& t) { return any_open(t.all); });
 }
 
 HostIndex Exchanges::find_taker(size_t row, HostIndex from) {
@@ -74,13 +106,13 @@ HostIndex Exchanges::find_taker(size_t row, HostIndex from) {
   }
   if (!seating_.outsiders) return kNoHost;
   const Takers& takers = takers_[from][cost];
-  if (first_open(takers.all.begin) >= takers.all.end) return kNoHost;
+  if (!any_open(takers.all)) return kNoHost;
   return find_outsider(hosts, from, can_leave_zone(hosts, from) ? takers.all : takers.same_zone);
 }
 
 // Starts at a random host, so that the replicas that leave one host spread over many hosts.
 HostIndex Exchanges::find_outsider(std::span<const HostIndex> row, HostIndex from, Range range) {
-  if (first_open(range.begin) >= range.end) return kNoHost;
+  if (!any_open(range)) return kNoHost;
   const auto start = static_cast<uint32_t>(range.begin + rng_.below(range.end - range.begin));
   for (const Range part : {Range{.begin = start, .end = range.end}, Range{.begin = range.begin, .end = start}}) {
     for (uint32_t position = first_open(part.begin); position < part.end;) {

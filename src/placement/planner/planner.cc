@@ -18,7 +18,15 @@
 namespace witan::placement {
 namespace {
 
-constexpr uint64_t kPlannerSeed = 1;  // any number; random choices only break ties
+// Random choices only break ties. They differ with the hosts, because equal choices would move the same replicas at
+// every join, and leave the other replicas unmixed.
+Rng tie_breaker(const PlanInput& input) {
+  Rng rng(0);
+  for (const Host& host : input.hosts) {
+    if (!host.gone) rng = rng.fork(host.id);
+  }
+  return rng;
+}
 
 // Returns the cause and the remedy if there are fewer fit hosts than replicas of a partition.
 std::string lack_of_hosts(const PlanInput& input, size_t live, size_t fit) {
@@ -84,7 +92,7 @@ const std::string* missing_tag(const PlanInput& input, const Host& host) {
 
 Plan plan(const PlanInput& input) {
   CHECK(input.replicas >= 1 && input.replicas <= 16, "cannot plan {} replicas", input.replicas);
-  Rng rng(kPlannerSeed);
+  Rng rng = tie_breaker(input);
   Plan result{.layout = planner::choose_replicas(input, rng), .unplaced = 0, .problem = {}};
   if (input.has_primary) planner::choose_primaries(input, result.layout, rng);
   for (size_t partition = 0; partition < result.layout.partitions(); ++partition) {

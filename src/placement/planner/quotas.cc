@@ -127,6 +127,10 @@ ReplicaQuotas divide_replicas(std::span<const Claim> claims, std::vector<Zone> z
     zones[zone].low = static_cast<uint32_t>(sum.least / partitions);
     zones[zone].high = static_cast<uint32_t>((sum.most + partitions - 1) / partitions);
   }
+  // With as many zones as replicas, each zone is in each row. The tighter bound saves the balancer futile searches.
+  if (zones.size() == replicas && total == partitions * replicas) {
+    for (Zone& zone : zones) zone.low = 1;
+  }
   return {.quotas = std::move(quotas), .zones = std::move(zones), .total = total};
 }
 
