@@ -27,7 +27,7 @@
 namespace witan::placement {
 namespace {
 
-constexpr int kRuns = 3;
+constexpr int kRuns = 5;
 
 struct Size {
   size_t partitions = 0;

@@ -15,7 +15,6 @@
 #include <limits>
 #include <optional>
 #include <span>
-#include <utility>
 
 #include "base/check.h"
 #include "placement/planner/exchanges.h"
@@ -77,12 +76,9 @@ class Balancer {
     for (HostIndex host = 0; host < pool_; ++host) hosts_[host].seats.reserve(targets_[host] + excess_[host]);
     const auto width = static_cast<uint32_t>(seating_.width);
     for (uint32_t first = 0; first < seating_.seats.size(); first += width) {
-      for (uint32_t seat = first + 1; seat < first + width; ++seat) {
-        std::vector<uint32_t>& seats = hosts_[seating_.seats[seat]].seats;
-        seats.push_back(seat);
-        std::swap(seats.back(), seats[rng_.below(seats.size())]);
-      }
+      for (uint32_t seat = first + 1; seat < first + width; ++seat) hosts_[seating_.seats[seat]].seats.push_back(seat);
     }
+    for (HostSeats& host : hosts_) rng_.shuffle(std::span(host.seats));
     for (uint32_t first = 0; first < seating_.seats.size(); first += width) {
       hosts_[seating_.seats[first]].seats.push_back(first);
     }

@@ -47,7 +47,7 @@ void Exchanges::index_takers() {
     return Range{.begin = static_cast<uint32_t>(found.begin() - order_.begin()),
                  .end = static_cast<uint32_t>(found.end() - order_.begin())};
   };
-  std::ranges::stable_sort(order_, {}, by_zone);
+  std::ranges::sort(order_, {}, [&](HostIndex host) { return std::tuple(by_zone(host), host); });
   takers_.resize(order_.size());
   for (const HostIndex host : order_) {
     zone_end_.push_back(range_of(by_zone(host), by_zone).end);

@@ -68,10 +68,12 @@ class MoveFinder {
       if (!input_.present.contains(partition, host)) arriving.push_back(host);
     }
     std::vector<Move> moves;
-    for (const HostIndex host : input_.present.row(partition)) {
-      if (!next_.contains(partition, host)) moves.push_back(make_move(partition, host, std::nullopt));
+    for (const bool could_stay : {false, true}) {
+      for (const HostIndex host : input_.present.row(partition)) {
+        if (next_.contains(partition, host) || defect_of(host).empty() != could_stay) continue;
+        moves.push_back(make_move(partition, host, std::nullopt));
+      }
     }
-    std::ranges::stable_partition(moves, [&](const Move& move) { return !defect_of(*move.from).empty(); });
     const std::span<Move> paired = std::span(moves).first(std::min(moves.size(), arriving.size()));
     for (const bool any_zone : {false, true}) {
       for (Move& move : paired) {

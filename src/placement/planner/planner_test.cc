@@ -402,7 +402,7 @@ TEST(Planner, ResultIsTheSameInEveryBuild) {
       for (const HostIndex host : layout.row(partition)) digest = (digest * 31 + host) % 1'000'000'007;
     }
   }
-  EXPECT_EQ(digest, 464355105);
+  EXPECT_EQ(digest, 802187889);
 }
 
 TEST(Planner, ProblemNamesTheCauseAndTheRemedy) {

@@ -1,4 +1,4 @@
-// The primaries are divided by weight, and the balancer tries to meet these quotas with one seat for each partition.
+// The primaries are divided by weight, and the balancer meets these quotas with one seat for each partition.
 // If the replicas do not allow that, the balancer names the crowded hosts. In the most even result, these hosts have
 // only the primaries that no other host can take. So the crowded hosts and the other hosts become two groups, each with
 // quotas of its own (the decomposition algorithm for convex costs on a polymatroid).
@@ -76,8 +76,12 @@ void take_cheapest_offers(Seating& seating, size_t rows) {
   }
 }
 
-void split_group(const PrimaryGroup& group, const Seating& seating, const std::vector<bool>& crowded,
-                 std::vector<PrimaryGroup>& groups) {
+// Adds the two parts of the group to `groups` if the quotas are impossible. The costs do not matter for that, and the
+// balancer is much quicker without costs.
+bool split_group(const PrimaryGroup& group, Seating seating, std::vector<PrimaryGroup>& groups, Rng& rng) {
+  for (Offer& offer : seating.offers) offer.cost = 0;
+  const std::vector<bool> crowded = balance(seating, rng);
+  if (crowded.empty()) return false;
   PrimaryGroup full;
   PrimaryGroup rest;
   for (size_t host = 0; host < group.hosts.size(); ++host) {
@@ -89,6 +93,7 @@ void split_group(const PrimaryGroup& group, const Seating& seating, const std::v
   CHECK(!full.hosts.empty() && !rest.hosts.empty(), "the quotas of the primaries do not add up");
   groups.push_back(std::move(full));
   groups.push_back(std::move(rest));
+  return true;
 }
 
 PrimaryGroup group_of_all(const PlanInput& input, const Layout& layout) {
@@ -111,10 +116,9 @@ void choose_primaries(const PlanInput& input, Layout& layout, Rng& rng) {
     groups.pop_back();
     Seating seating = offers_of(input, layout, group);
     take_cheapest_offers(seating, group.partitions.size());
-    if (const std::vector<bool> crowded = balance(seating, rng); !crowded.empty()) {
-      split_group(group, seating, crowded, groups);
-      continue;
-    }
+    if (split_group(group, seating, groups, rng)) continue;
+    const std::vector<bool> crowded = balance(seating, rng);
+    CHECK(crowded.empty(), "the costs made possible quotas impossible");
     for (size_t row = 0; row < group.partitions.size(); ++row) {
       const std::span<HostIndex> hosts = layout.row(group.partitions[row]);
       const auto primary = std::ranges::find(hosts, group.hosts[seating.seats[row]]);

@@ -8,7 +8,6 @@
 #include <algorithm>
 #include <cstddef>
 #include <cstdint>
-#include <functional>
 #include <numeric>
 #include <span>
 #include <string_view>
@@ -138,7 +137,8 @@ class Filler {
       if (loads_[host] < quota.low) tickets_.insert(tickets_.end(), quota.low - loads_[host], host);
       if (std::max(loads_[host], quota.low) < quota.high) with_room.push_back(host);
     }
-    std::ranges::stable_sort(with_room, std::greater(), [&](HostIndex host) { return seating_.quotas[host].fraction; });
+    std::ranges::sort(with_room, {},
+                      [&](HostIndex host) { return std::pair(-int64_t{seating_.quotas[host].fraction}, host); });
     for (size_t i = 0; i < with_room.size() && tickets_.size() < empty; ++i) tickets_.push_back(with_room[i]);
   }
 
