@@ -234,6 +234,7 @@ class WITAN_API Messenger {
   Watch subscribe(Callback<GroupEvent> on_event) const;
 
  private:
+  friend struct library::Access;
   std::unique_ptr<library::MessengerState> state_;
 };
 

@@ -102,8 +102,8 @@ struct ParticipantOptions {
   std::chrono::nanoseconds hand_over = std::chrono::seconds(10);
   bool controls = true;  // takes part in the election of the controller
   ControlOptions control{};
-  // Gets a line for people when the participant joins, waits for its id or loses its lease. Runs on the callback
-  // thread.
+  // Gets a line for people when the participant joins, waits for its id or loses its lease. Runs on the thread of
+  // run().
   std::function<void(const std::string&)> on_notice{};
 };
 
@@ -136,7 +136,8 @@ class WITAN_API Participant {
 
   // Returns the role of a replica that is in `state` or in an earlier state of the model, and in no transition. An
   // empty state means the first one. The next transition of the replica waits until the result is destroyed, so keep
-  // the result for one request only. Errors: NotLeader, after which the sender should ask a router again.
+  // the result for one request only. Errors: NotLeader, after which the sender should ask a router again; Invalid for
+  // an unknown state.
   Result<Role> enter(int partition, std::string_view state = {}) const;
 
   // Answers the calls of routers with a method of `messenger`, whose id must be that of this participant. A call that

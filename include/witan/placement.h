@@ -104,7 +104,7 @@ using Assignment = std::vector<std::vector<std::string>>;
 
 struct PlanRequest {
   PlacementSpec spec;
-  std::vector<ParticipantInfo> participants;  // by id; with the absent ones during the delay
+  std::vector<ParticipantInfo> participants;  // by id, without addresses; also the absent ones during the delay
   Assignment present;                         // empty: nothing is placed yet
 };
 
@@ -183,14 +183,15 @@ struct DrainProgress {
 
 struct DrainOptions {
   Drain mode = Drain::Evacuate;
-  std::function<void(const DrainProgress&)> on_progress{};  // runs on the callback thread, after each change
+  // Runs after each change: on the thread of drain(), or with a callback on the callback thread.
+  std::function<void(const DrainProgress&)> on_progress{};
 };
 
 struct ControlOptions {
   std::string name{};  // for people, 100 bytes at most; empty: the participant's id, or "<host>:<process id>"
-  // Used if PlacementSpec::own_planner is set. Runs on a thread of the library, one call at a time.
-  PlacementPlanner planner{};
-  std::function<void(bool leads)> on_leading{};  // runs on the callback thread
+  // Both functions run on the thread of Placement::control() or Participant::run().
+  PlacementPlanner planner{};  // used if PlacementSpec::own_planner is set
+  std::function<void(bool leads)> on_leading{};
 };
 
 // The name of a placement. Its keys are below "<name>/". Except for create() and remove(), all functions fail with
@@ -237,7 +238,7 @@ class WITAN_API Placement {
 
   // Takes part in the election of the controller, without being a participant, until `stop` is requested. Errors:
   // NotFound, also when the placement is removed; Invalid if the placement needs a planner; Refused without
-  // permissions; Exhausted without threads.
+  // permissions.
   Result<> control(const Session& session, const std::stop_token& stop, const ControlOptions& options = {}) const;
 
  private:

@@ -76,7 +76,8 @@ class WITAN_API Router {
   Result<std::vector<Route>> replicas(int partition) const;
 
   // Calls `on_change` with all partitions as soon as the table is known, and then with the partitions whose replicas
-  // have changed since the last call. The callback also gets the errors above, and continues after them.
+  // have changed since the last call. The callback also gets the errors above, and continues after them as long as
+  // the router exists.
   [[nodiscard]] Watch subscribe(Callback<std::vector<int>> on_change) const;
 
   // Calls the handler of Participant::handle() for the key's partition. `messenger` is of the participants' group, and

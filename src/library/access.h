@@ -6,6 +6,7 @@
 
 #include "witan/client.h"
 #include "witan/holding.h"
+#include "witan/messenger.h"
 #include "witan/session.h"
 
 namespace witan::library {
@@ -14,6 +15,7 @@ struct Access {
   static const std::shared_ptr<Engine>& engine(const Client& client) { return client.engine_; }
   static const std::shared_ptr<SessionState>& state(const Session& session) { return session.state_; }
   static const std::shared_ptr<HoldingState>& state(const Holding& holding) { return holding.state_; }
+  static MessengerState& state(const Messenger& messenger) { return *messenger.state_; }
   static TransactionState& state(const Transaction& transaction) { return *transaction.state_; }
 
   // A Holding, or a class that inherits the constructor of Holding.

@@ -23,7 +23,7 @@ void ReportingSession::on_deadline(client::LeaseId lease) {
 }
 
 SessionState::SessionState(const std::shared_ptr<Engine>& engine, Duration ttl)
-    : session_(engine, [ttl, &stops = engine->stops(), lease = lease_](client::Api& api) {
+    : ttl_(Wait(ttl).limit()), session_(engine, [ttl, &stops = engine->stops(), lease = lease_](client::Api& api) {
         return std::make_unique<ReportingSession>(api, ttl, stops, lease);
       }) {}
 

@@ -48,6 +48,7 @@ class SessionState {
   Engine& engine() const { return session_.engine(); }
   const std::shared_ptr<Engine>& shared_engine() const { return session_.shared_engine(); }
   client::LeaseId lease() const { return *lease_; }
+  Duration ttl() const { return ttl_; }  // as requested
 
   // Waits for the first place in the queue of `name`. Errors: Timeout if the wait ended; otherwise those of Queue.
   Result<client::Place> enter(const std::string& name, std::string value, const Wait& wait);
@@ -58,6 +59,7 @@ class SessionState {
   client::Session& on_loop() const { return session_.object().session(); }
 
  private:
+  const Duration ttl_;
   const CurrentLease lease_ = std::make_shared<std::atomic<client::LeaseId>>(0);
   OnLoop<ReportingSession> session_;
 };

@@ -6,7 +6,6 @@
 #include <string>
 
 #include "base/function.h"
-#include "base/guard.h"
 #include "base/result.h"
 #include "client/backoff.h"
 #include "client/queue.h"
@@ -39,7 +38,7 @@ class Controller {
  public:
   // `session` must outlive the controller.
   Controller(client::Session& session, Keys keys, ControllerOptions options, ControllerHandlers handlers);
-  // Leaves the election in the background.
+  // Leaves the election in the background, and calls on_leading if the controller leads.
   ~Controller();
   Controller(const Controller&) = delete;
   Controller& operator=(const Controller&) = delete;
@@ -49,6 +48,7 @@ class Controller {
   bool leads() const { return reign_ != nullptr; }
 
  private:
+  bool can_plan() const { return definition_ && (options_.has_planner || !definition_->own_planner); }
   void enter();
   void on_elected(const Result<client::Place>& place);
   void resign();
@@ -59,12 +59,11 @@ class Controller {
   const ControllerOptions options_;
   ControllerHandlers handlers_;
   client::Session::ListenerId listener_ = 0;
-  bool stands_ = false;
+  std::optional<Definition> definition_;
   client::Ticket ticket_ = 0;
   std::unique_ptr<Reign> reign_;
   client::Backoff backoff_;
   env::Timer timer_;
-  Guard guard_;
 };
 
 }  // namespace witan::placement

@@ -104,6 +104,11 @@ std::optional<StateId> Model::find(std::string_view name) const {
   return found == states_.end() ? std::nullopt : std::optional(static_cast<StateId>(found - states_.begin()));
 }
 
+std::optional<StateId> Model::find(std::string_view name, uint32_t slot) const {
+  const std::optional<StateId> state = find(name);
+  return state && slot < std::max(states_[*state].bound, 1U) ? state : std::nullopt;
+}
+
 size_t Model::most_replicas() const {
   size_t bounds = 0;
   for (const ModelState& state : states_) bounds += state.bound;

@@ -49,9 +49,12 @@ class Model {
   // Whether a replica in the state counts as one of its partition's replicas.
   bool serves(StateId state) const { return state <= resting_ && state != initial(); }
   size_t most_replicas() const;
+  // The state of an order, if the model has the state and its slot.
+  std::optional<StateId> find(std::string_view name, uint32_t slot) const;
 
   // The first state after `from` on the path to `to`. No path passes through a state with a bound. No path between two
-  // states that serve passes through initial(), if resting() serves. Requires: from != to.
+  // states that serve passes through initial(), if resting() serves. Requires: distance(from, to) > 0,
+  // which holds for different states if `to` serves or is initial().
   StateId next(StateId from, StateId to) const { return paths_[from * states_.size() + to].next; }
   size_t distance(StateId from, StateId to) const { return paths_[from * states_.size() + to].length; }
 

@@ -6,6 +6,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "base/function.h"
 #include "base/guard.h"
@@ -54,7 +55,7 @@ class Participant {
   Participant(const Participant&) = delete;
   Participant& operator=(const Participant&) = delete;
 
-  // As in Replicas. `incarnation` is that of the hop's or role's registration: see incarnation().
+  // As in Replicas. `incarnation` is the result of incarnation() when the role was granted.
   void finish(PartitionId partition, const Result<>& outcome);
   void release(Revision incarnation, PartitionId partition, uint64_t role);
   // The number of the present registration; 0 if there is none.
@@ -70,11 +71,13 @@ class Participant {
 
   void enter();
   void on_entered(const Result<client::Place>& place);
-  void check_for_twin(Revision earlier);
+  void check_for_twin();
+  void on_twins(const client::RangeResponse& registrations);
   void lose(const std::string& why);
   void announce_leaving();
   void deregister();
-  void delete_orders(const std::string& prefix, LeaseId lease);
+  void delete_orders();
+  void on_deregistered();
 
   client::Session& session_;
   client::Api& api_;
@@ -94,9 +97,9 @@ class Participant {
     Ended,
   } phase_ = Phase::Out;
   client::Ticket ticket_ = 0;
-  client::Place place_;  // of the last registration
-  bool was_registered_ = false;
-  std::unique_ptr<Replicas> replicas_;  // in the phases In and Falling
+  client::Place place_;                               // of the last registration
+  std::optional<std::pair<Revision, Instant>> twin_;  // the registration that has the id, and since when it is known
+  std::unique_ptr<Replicas> replicas_;                // in the phases In and Falling
   bool stopping_ = false;
   bool announced_ = false;  // the registration says that the participant leaves
   Result<> result_;
@@ -107,6 +110,7 @@ class Participant {
   env::Timer hand_over_;
   env::OncePerTurn reconcile_;
   DefinitionWatch definition_watch_;
+  std::unique_ptr<Guard> phase_guard_;  // of the requests of the phases Entering and Deregistering
   Guard guard_;
 };
 

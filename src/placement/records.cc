@@ -130,6 +130,10 @@ Error no_such_placement(const Keys& keys) {
   return {Code::NotFound, fmt::format("there is no placement {}: create it first", keys.name())};
 }
 
+Error no_such_participant(const Keys& keys, std::string_view id) {
+  return {Code::NotFound, fmt::format("the placement {} has no participant {}", keys.name(), id)};
+}
+
 Error unreadable_definition(const Keys& keys, const Error& cause) {
   return {Code::Corrupt,
           fmt::format("the key {} is unreadable ({}): put its earlier value back, or delete the placement",

@@ -129,8 +129,8 @@ std::string encode(const ControllerRecord& controller);
 template <class Record>
 Result<Record> decode(std::string_view bytes);
 
-// The errors of a placement without a usable definition.
 Error no_such_placement(const Keys& keys);
+Error no_such_participant(const Keys& keys, std::string_view id);
 Error unreadable_definition(const Keys& keys, const Error& cause);
 
 }  // namespace witan::placement

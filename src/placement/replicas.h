@@ -10,6 +10,7 @@
 #include <set>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "base/function.h"
 #include "base/guard.h"
@@ -62,7 +63,8 @@ class Replicas {
     client::Place place;
   };
   // `session`, `keys`, `definition` and `handlers` must outlive this object; the definition may change. `on_progress`
-  // runs after changes that may have made empty() true, and gets the error if the servers refuse the keys for good.
+  // runs after changes that may have made empty() true, and gets the error if the servers refuse the keys for good;
+  // it may call step_down() and give_up_writes().
   Replicas(client::Session& session, const Keys& keys, Registration registration, const Definition& definition,
            ReplicaHandlers& handlers, Function<void(Result<>)> on_progress);
   ~Replicas();
@@ -84,9 +86,8 @@ class Replicas {
  private:
   struct Slot {
     StateId state = 0;
-    uint32_t number = 0;
     RoleGrant role;
-    bool ended = false;  // the key waits for its deletion
+    bool ended = false;
   };
   struct Command {
     StateId state = 0;
@@ -94,7 +95,6 @@ class Replicas {
   };
   struct Running {
     StateId to = 0;
-    Reason reason = Reason::Assigned;
     Revision order = 0;
     bool interrupted = false;
     bool overdue = false;  // the timeout has passed, so the outcome does not count
@@ -113,9 +113,10 @@ class Replicas {
     Revision acknowledged = 0;         // Report::order
     RoleGrant role;                    // of the replica; the last one if it has ended
     bool has_role = false;
-    bool falls = false;      // the role of the replica has ended, so the replica goes offline before anything else
-    bool was_reset = false;  // has left the state "error" while it falls, and does not try again
-    std::deque<Slot> slots;  // oldest first
+    bool falls = false;       // the role of the replica has ended, so the replica goes offline before anything else
+    bool was_reset = false;   // has left the state "error" while it falls, and does not try again
+    size_t freeing = 0;       // slots whose deletion has no result yet
+    std::vector<Slot> slots;  // oldest first
     std::optional<Running> running;
 
     bool writing = false;
@@ -137,24 +138,30 @@ class Replicas {
 
   // ---- Roles
   void end_role(Replica& replica);
-  void end_slot(Slot& slot);
+  void end_slot(Replica& replica, Slot& slot);
+  void end_unneeded_slots(Replica& replica);
+  void free_slot(const RoleGrant& role);
   void end_roles(Replica& replica);
   static Slot* slot_of(Replica& replica, StateId state);
 
   // ---- Transitions
   Goal goal_of(Replica& replica) const;
   std::optional<Goal> next_hop(Replica& replica) const;
+  bool lacks_slot(Replica& replica, StateId state) const;
+  void acknowledge(Replica& replica) const;
   void start_hops();
   void start_hop(PartitionId partition, Replica& replica, Goal hop);
   void interrupt(PartitionId partition, Replica& replica);
+  void time_out(PartitionId partition);
   void fail_replica(Replica& replica, std::string_view error);
 
   // ---- Writes
   bool can_write() const;
   bool is_offline(const Replica& replica) const;
+  Report report_of(Replica& replica) const;
+  void on_write_error(const Error& error);
   std::optional<client::Write> next_write(PartitionId partition, Replica& replica) const;
   void send(PartitionId partition, Replica& replica, client::Write write);
-  void on_written(PartitionId partition, Revision freed, const Result<client::Written>& written);
 
   client::Session& session_;
   const Keys& keys_;

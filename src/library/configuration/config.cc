@@ -28,6 +28,7 @@
 #include "library/session_state.h"
 #include "library/signals_blocked.h"
 #include "library/watch_state.h"
+#include "library/user_code.h"
 #include "os/input_file.h"
 #include "os/loop.h"
 #include "os/machine.h"
@@ -57,12 +58,6 @@ Result<ConfigValue> run_config_parser(const ConfigParser& parser, std::string_vi
 
 Result<configuration::Parsed> adopt_config_value(Engine& engine, Result<ConfigValue> value) {
   return configuration::Parsed(engine.adopt(TRY(std::move(value))));
-}
-
-std::string default_program_name() {
-  std::array<char, HOST_NAME_MAX + 1> host{};
-  ::gethostname(host.data(), host.size() - 1);
-  return fmt::format("{}:{}", host.data(), ::getpid());
 }
 
 // The program may change its directory later.
@@ -234,7 +229,7 @@ Result<configuration::Version> ConfigState::read_cache_file() const {
 }
 
 Result<configuration::FollowerOptions> ConfigState::follower_options(ConfigOptions options) const {
-  configuration::FollowerOptions out{.name = options.program.empty() ? default_program_name() : options.program,
+  configuration::FollowerOptions out{.name = options.program.empty() ? process_name() : options.program,
                                      .token = os::random_seed(),
                                      .parse_timeout = Wait(options.parse_timeout).limit()};
   if (options.fallback) {

@@ -106,4 +106,7 @@ class MessengerCalls {
   std::vector<Task> completions_;
 };
 
+// For operations of other recipes. Errors: those with which all calls of the messenger fail.
+Result<std::shared_ptr<MessengerCalls>> calls_of(const Messenger& messenger);
+
 }  // namespace witan::library

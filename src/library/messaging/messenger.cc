@@ -62,6 +62,10 @@ class MessengerState {
   }
 
   // ---- Operations on the loop of the calls
+  Result<std::shared_ptr<MessengerCalls>> calls() const {
+    if (auto refused = refusal()) return *std::move(refused);
+    return calls_;
+  }
   template <class T>
   Result<T> wait(Result<Checked<T>> checked, const Wait& wait) {
     if (auto refused = refusal()) return *std::move(refused);
@@ -229,6 +233,11 @@ CheckedCall<Gathered> gather_operation(std::string method, std::string body,
 }
 
 }  // namespace
+
+Result<std::shared_ptr<MessengerCalls>> calls_of(const Messenger& messenger) {
+  return Access::state(messenger).calls();
+}
+
 }  // namespace library
 
 const Peer* peer_for(const std::vector<Peer>& members, std::string_view key) {

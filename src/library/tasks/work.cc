@@ -1,11 +1,7 @@
 // TaskQueue::work(): runs the handlers of a tasks::Worker on threads of their own, and the rule on the calling thread.
-#include <unistd.h>
-
-#include <array>
 #include <atomic>
 #include <condition_variable>
 #include <deque>
-#include <exception>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -24,6 +20,7 @@
 #include "library/tasks/conversions.h"
 #include "library/tasks/queue_state.h"
 #include "library/transaction_state.h"
+#include "library/user_code.h"
 #include "os/machine.h"
 #include "tasks/worker.h"
 #include "witan/tasks.h"
@@ -48,23 +45,10 @@ struct TaskRun {
 
 namespace {
 
-// Calls user code. Returns the text of its exception, if any.
-template <class Code>
-std::optional<std::string> task_exception_of(Code code) {
-  try {
-    code();
-    return {};
-  } catch (const std::exception& error) {
-    return error.what();
-  } catch (...) {
-    return "an exception that is no std::exception";
-  }
-}
-
 tasks::Outcome run_task_handler(const TaskHandler& handler, TaskAttempt& attempt, const TaskRun& run) {
   using enum tasks::Outcome::Kind;
   Result<std::string> result;
-  if (const auto thrown = task_exception_of([&] { result = handler(attempt); })) {
+  if (const auto thrown = exception_of([&] { result = handler(attempt); })) {
     return {Failed, "the handler threw: " + *thrown};
   }
   if (!result) return {result.error().code == Code::Invalid ? Hopeless : Failed, std::move(result).error().message};
@@ -85,7 +69,7 @@ Result<std::vector<tasks::Choice>> apply_task_rule(const TaskRule& rule, tasks::
     }
     const TaskInfo task = task_info(subject.id, record);
     std::optional<size_t> index;
-    if (const auto thrown = task_exception_of([&] { index = rule(task, workers); })) {
+    if (const auto thrown = exception_of([&] { index = rule(task, workers); })) {
       return fail(Code::Invalid, fmt::format("the rule threw for the task {}: {}", task.id, *thrown));
     }
     if (index && *index >= workers.size()) {
@@ -257,12 +241,6 @@ class TaskWork {
   std::vector<std::thread> threads_;
 };
 
-std::string default_worker_name() {
-  std::array<char, 65> host{};  // HOST_NAME_MAX and a final zero
-  ::gethostname(host.data(), host.size() - 1);
-  return fmt::format("{}:{}", host.data(), ::getpid());
-}
-
 }  // namespace
 }  // namespace library
 
@@ -290,7 +268,7 @@ Result<> TaskQueue::work(const std::stop_token& stop, const TaskHandler& handler
   constexpr Duration kDefaultTtl = seconds(10);  // that of Session
   if (auto refused = state_->engine->refusal()) return *std::move(refused);
   tasks::WorkerOptions checked{.random = os::random_seed(),
-                               .record = {.name = options.name.empty() ? library::default_worker_name() : options.name,
+                               .record = {.name = options.name.empty() ? library::process_name() : options.name,
                                           .tags = options.tags,
                                           .capacity = options.capacity > 0 ? options.capacity : -1},
                                .grace = Wait(options.grace).limit(),

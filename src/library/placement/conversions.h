@@ -1,0 +1,30 @@
+// Conversions between the public types of placement and those of the module.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "base/result.h"
+#include "placement/keys.h"
+#include "placement/planner/planner.h"
+#include "placement/records.h"
+#include "witan/placement.h"
+
+namespace witan::library {
+
+// Errors: Invalid, with the limit that is exceeded.
+Result<placement::Keys> placement_keys(const std::string& name);
+Result<placement::Definition> placement_definition(const PlacementSpec& spec);
+Result<placement::Profile> placement_profile(const ParticipantInfo& info);
+Result<> check_partition(const placement::Definition& definition, int partition);
+// An empty name means the first state.
+Result<placement::StateId> serving_state(const placement::Model& model, std::string_view name);
+
+PlacementSpec placement_spec(const placement::Definition& definition);
+ParticipantInfo participant_info(std::string id, const placement::Profile& profile);
+
+// Runs a program's planner. Errors: those of the planner; Invalid for an exception or a wrong result.
+Result<placement::Plan> run_own_planner(const PlacementPlanner& planner, const placement::Definition& definition,
+                                        const placement::PlanInput& input);
+
+}  // namespace witan::library

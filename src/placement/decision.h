@@ -1,0 +1,72 @@
+// The controller's rule for one partition: the next orders, from the target and the present replicas (rules P4, P5).
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <vector>
+
+#include "placement/model.h"
+#include "placement/records.h"
+
+namespace witan::placement {
+
+// The fitness of a live participant for replicas, best first.
+enum class Standing : uint8_t {
+  Usable,
+  Drained,  // keeps a replica as long as the partition needs it
+  Leaving,  // stops soon in any case
+};
+
+// A live participant that has a replica of the partition, or is usable and may get one.
+struct Candidate {
+  Standing standing = Standing::Usable;
+  std::optional<size_t> position{};  // in the target
+  StateId state = 0;                 // the initial state without a replica, and in the error state
+  bool failed = false;               // the error state
+  std::optional<StateId> ordered{};  // the last order
+  bool pending = false;              // the replica has not carried out `ordered` yet
+  bool stuck = false;                // the replica cannot follow its order, which is unreadable or needs a taken slot
+  double primaries = 0;              // of all partitions, divided by the weight
+
+  // The state that the replica has or is entering.
+  StateId heading() const { return pending && ordered ? *ordered : state; }
+};
+
+struct Situation {
+  struct Slot {
+    StateId state = 0;
+    uint32_t number = 0;
+
+    friend bool operator==(const Slot&, const Slot&) = default;
+  };
+  std::vector<Candidate> candidates;
+  std::vector<Slot> taken;  // held, or named by a pending order
+  size_t targets = 0;       // also the absent ones
+  bool planning = false;    // the target is about to change
+};
+
+// Most urgent first.
+enum class Urgency : uint8_t {
+  Immediate,  // does not wait for the throttles
+  Offline,    // no replica serves the partition
+  Short,      // the partition has too few replicas that stay
+  Balance,
+};
+
+struct Directive {
+  size_t candidate = 0;
+  StateId state = 0;
+  uint32_t slot = 0;
+  Reason reason = Reason::Assigned;
+  Urgency urgency = Urgency::Balance;
+};
+
+// The number of further usable candidates that the partition needs for Definition::least_replicas(). A failed replica
+// is not replaced, because a transition that fails everywhere would otherwise go from participant to participant.
+size_t shortage(const Definition& definition, const Situation& situation);
+
+// Returns at most one order for each candidate, one hop from its state. Any subset of the orders is safe.
+std::vector<Directive> decide(const Definition& definition, const Situation& situation);
+
+}  // namespace witan::placement

@@ -1,0 +1,196 @@
+#include "placement/participant.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+namespace witan::placement {
+namespace {
+
+constexpr Duration kRegistrationTimeout = seconds(5);
+constexpr Duration kCheckForTwin = milliseconds(500);
+
+}  // namespace
+
+Participant::Participant(client::Session& session, Keys keys, ParticipantOptions options, Handlers handlers)
+    : session_(session), api_(session.api()), keys_(std::move(keys)), options_(std::move(options)),
+      handlers_(std::move(handlers)),
+      listener_(session.listen({.on_lost = [this](LeaseId) { lose("its lease has ended"); }})), batcher_(api_),
+      timer_(api_.loop()), hand_over_(api_.loop()), reconcile_(api_.loop(), [this] { reconcile(); }),
+      definition_watch_(api_, keys_, [this](const Result<Definition>& definition) { on_definition(definition); }) {}
+
+Participant::~Participant() {
+  session_.unlisten(listener_);
+  session_.held_keys().remove(place_.key, place_.create_revision);
+  session_.queue().leave(ticket_);
+}
+
+void Participant::finish(PartitionId partition, const Result<>& outcome) { replicas_->finish(partition, outcome); }
+
+void Participant::release(Revision incarnation, PartitionId partition, uint64_t role) {
+  if (replicas_ && incarnation == this->incarnation()) replicas_->release(partition, role);
+}
+
+void Participant::on_definition(const Result<Definition>& definition) {
+  if (!definition) return abort(definition.error());
+  if (!result_ || phase_ == Phase::Ended) return;
+  const bool is_first = !definition_;
+  definition_ = *definition;
+  if (is_first) {
+    handlers_.on_model(definition->model);
+    enter();
+  }
+  if (is_first && options_.controller) {
+    handlers_.controller.on_error = [this](const Error& error) { abort(error); };
+    controller_.emplace(session_, keys_, *options_.controller, std::move(handlers_.controller));
+  }
+  if (controller_) controller_->set_definition(*definition);
+}
+
+void Participant::stop() {
+  if (std::exchange(stopping_, true)) return;
+  reconcile_.schedule();
+  if (phase_ != Phase::In) return;
+  announce_leaving();
+  hand_over_.start(options_.hand_over, [this] {
+    if (phase_ != Phase::In) return;
+    if (!replicas_->empty()) handlers_.on_notice("the hand-over has not ended in time, so the replicas go offline now");
+    phase_ = Phase::Falling;
+    replicas_->step_down(Reason::Stopped);
+    reconcile_.schedule();
+  });
+}
+
+void Participant::abort(const Error& error) {
+  if (result_) result_ = error;
+  stop();
+  if (replicas_ == nullptr) return;
+  phase_ = Phase::Falling;
+  replicas_->step_down(Reason::Stopped);
+  if (error.code != Code::NotFound) replicas_->give_up_writes();
+  reconcile_.schedule();
+}
+
+void Participant::reconcile() {
+  const bool has_left = phase_ == Phase::In && stopping_ && announced_;
+  if ((has_left || phase_ == Phase::Falling) && replicas_->empty()) return deregister();
+  if (!stopping_) return;
+  if (phase_ == Phase::Entering) return deregister();
+  if (phase_ != Phase::Out) return;
+  phase_ = Phase::Ended;
+  timer_.cancel();
+  controller_.reset();
+  handlers_.on_end(result_);
+}
+
+// ---- The registration ---------------------------------------------------------------------------
+
+void Participant::enter() {
+  if (stopping_) return;
+  phase_ = Phase::Entering;
+  phase_guard_ = std::make_unique<Guard>();
+  twin_.reset();
+  ticket_ = session_.queue().enter(keys_.live(options_.id), encode(options_.profile), Instant::never(),
+                                   [this](const Result<client::Place>& place) { on_entered(place); });
+  timer_.start(kCheckForTwin, [this] { check_for_twin(); });
+}
+
+void Participant::on_entered(const Result<client::Place>& place) {
+  timer_.cancel();
+  phase_guard_.reset();
+  if (!place) {
+    ticket_ = 0;
+    phase_ = Phase::Out;
+    // A full quota is an error for a new participant. A participant that has run waits until there is room again.
+    if (place_.lease == 0 || place.error().code != Code::Exhausted) return abort(place.error());
+    return timer_.start(api_.pause(backoff_), [this] { enter(); });
+  }
+  if (stopping_) return;
+  backoff_.reset();
+  phase_ = Phase::In;
+  place_ = *place;
+  session_.held_keys().add(place_.key, place_.create_revision, [this] { lose("its key was deleted"); });
+  replicas_ = std::make_unique<Replicas>(
+      session_, keys_, Replicas::Registration{options_.id, place_}, *definition_, handlers_.replicas,
+      [this](const Result<>& progress) { progress ? reconcile_.schedule() : abort(progress.error()); });
+  handlers_.on_notice(fmt::format("{} has joined {}", options_.id, keys_.name()));
+}
+
+// The registration of a program that has crashed ends with its lease. A registration that lasts belongs to a twin.
+void Participant::check_for_twin() {
+  const std::string prefix = keys_.live(options_.id) + "/";
+  api_.range({.key = prefix, .range_end = client::prefix_end(prefix)}, kRegistrationTimeout,
+             phase_guard_->wrap([this](const Result<client::RangeResponse>& registrations) {
+               timer_.start(kCheckForTwin, [this] { check_for_twin(); });
+               // A new leader of the cluster can extend leases.
+               registrations && !registrations->kvs.empty() ? on_twins(*registrations) : twin_.reset();
+             }));
+}
+
+void Participant::on_twins(const client::RangeResponse& registrations) {
+  const client::KeyValue& first = *std::ranges::min_element(registrations.kvs, {}, &client::KeyValue::create_revision);
+  const Instant now = api_.loop().now();
+  if (!twin_ || twin_->first != first.create_revision) {
+    twin_ = {first.create_revision, now};
+    if (first.lease == session_.lease()) return;
+    return handlers_.on_notice(
+        fmt::format("the id {} is in use; waiting for the end of that program's lease", options_.id));
+  }
+  if (now - twin_->second < options_.patience) return;
+  const std::string address = decode<Profile>(first.value).value_or(Profile()).address;
+  abort({Code::Exists, fmt::format("another program{} has the id {} in {}: stop that program, or choose another id",
+                                   address.empty() ? "" : " at " + address, options_.id, keys_.name())});
+}
+
+void Participant::lose(const std::string& why) {
+  if (phase_ == Phase::Deregistering) return on_deregistered();
+  if (replicas_ == nullptr) return;
+  if (std::exchange(phase_, Phase::Falling) == Phase::In) {
+    handlers_.on_notice(fmt::format("{} has lost its replicas, because {}", options_.id, why));
+  }
+  replicas_->step_down(Reason::Lost);
+  if (!session_.holds(place_.lease)) replicas_->give_up_writes();
+  reconcile_.schedule();
+}
+
+// If the write fails, the participant steps down by itself at the end of the hand-over.
+void Participant::announce_leaving() {
+  Profile profile = options_.profile;
+  profile.leaving = true;
+  client::Write write;
+  write.require(place_.key, client::Condition::Kind::CreatedAt, place_.create_revision)
+      .put(place_.key, encode(profile), place_.lease);
+  batcher_.add(std::move(write), Instant::never(), [this](const Result<client::Written>&) {
+    announced_ = true;
+    reconcile_.schedule();
+  });
+}
+
+// The orders are deleted last, because the controller can write orders as long as the registration exists.
+void Participant::deregister() {
+  const bool was_in = std::exchange(replicas_, nullptr) != nullptr;
+  phase_ = Phase::Deregistering;
+  phase_guard_ = std::make_unique<Guard>();
+  session_.held_keys().remove(place_.key, place_.create_revision);
+  timer_.start(kRegistrationTimeout, [this] { on_deregistered(); });
+  session_.queue().leave(std::exchange(ticket_, 0),
+                         phase_guard_->wrap([this, was_in] { was_in ? delete_orders() : on_deregistered(); }));
+}
+
+void Participant::delete_orders() {
+  if (!session_.holds(place_.lease)) return on_deregistered();
+  const std::string prefix = keys_.orders(Incarnation{options_.id, place_.create_revision});
+  api_.delete_range({.key = prefix, .range_end = client::prefix_end(prefix)}, kRegistrationTimeout,
+                    phase_guard_->wrap([this](const Result<client::DeleteRangeResponse>& deleted) {
+                      !deleted&& deleted.error().code == Code::Unknown ? delete_orders() : on_deregistered();
+                    }));
+}
+
+void Participant::on_deregistered() {
+  phase_ = Phase::Out;
+  phase_guard_.reset();
+  timer_.start(Duration::zero(), [this] { enter(); });
+  reconcile_.schedule();
+}
+
+}  // namespace witan::placement

@@ -1,0 +1,118 @@
+#include "placement/partition.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "placement/records.h"
+
+namespace witan::placement {
+namespace {
+
+bool is_deleted(const client::Event& change) { return change.type == client::EventType::Delete; }
+Revision revision_of(const client::Event& change) { return is_deleted(change) ? 0 : change.kv.mod_revision; }
+
+Result<> apply_order(ReplicaKeys& replica, const client::Event& change, const Model& model) {
+  replica.order_modified = revision_of(change);
+  replica.ordered.reset();
+  if (is_deleted(change)) return {};
+  const Order order = TRY(decode<Order>(change.kv.value));
+  replica.ordered = model.find(order.state, order.slot);
+  replica.slot = order.slot;
+  return replica.ordered ? Result<>() : fail(Code::Invalid, "the model has no such state or slot");
+}
+
+Result<> apply_report(ReplicaKeys& replica, const client::Event& change, const Model& model) {
+  replica.report_modified = revision_of(change);
+  replica.state = model.initial();
+  replica.acknowledged = replica.token = 0;
+  replica.error.clear();
+  if (is_deleted(change)) return {};
+  Report report = TRY(decode<Report>(change.kv.value));
+  const std::optional<StateId> state = model.find(report.state);
+  if (!state && report.state != kErrorName) return fail(Code::Invalid, "the model has no such state");
+  replica.state = state.value_or(model.initial());
+  replica.acknowledged = report.order;
+  replica.token = report.token;
+  if (!state) replica.error = report.error.empty() ? "no reason given" : std::move(report.error);
+  return {};
+}
+
+// An unreadable value leaves the earlier list in force.
+Result<> apply_ids(Members& members, const client::Event& change, Roster& roster) {
+  const IdList list = is_deleted(change) ? IdList() : TRY(decode<IdList>(change.kv.value));
+  members.clear();
+  for (const std::string& id : list.ids) members.push_back(roster.get(id));
+  return {};
+}
+
+}  // namespace
+
+Result<> Partition::apply(const ParsedKey& key, const client::Event& change, const Model& model, Roster& roster) {
+  using Kind = ParsedKey::Kind;
+  if (key.kind == Kind::Preference) return apply_ids(preference, change, roster);
+  if (key.kind == Kind::Owners) {
+    owners_modified = revision_of(change);
+    Result<> read = is_deleted(change) ? Result<>() : apply_ids(owners, change, roster);
+    owners_damaged = is_deleted(change) || !read;
+    return read;
+  }
+  if (key.kind == Kind::Slot) {
+    const std::optional<StateId> state = model.find(key.state, key.slot);
+    if (!state || !model.is_bounded(*state)) return fail(Code::Invalid, "the model has no such slot");
+    const Situation::Slot slot{*state, key.slot};
+    std::erase_if(slots, [&](const Slot& each) { return each.slot == slot; });
+    if (!is_deleted(change)) slots.push_back({slot, change.kv.value.substr(0, kMaxName)});
+    return {};
+  }
+  auto replica = std::ranges::find_if(replicas, [&](const ReplicaKeys& each) {
+    return each.incarnation == key.incarnation && each.member->id == key.id;
+  });
+  if (replica == replicas.end()) {
+    replica = replicas.insert(replica,
+                              {.member = roster.get(key.id), .incarnation = key.incarnation, .state = model.initial()});
+  }
+  Result<> read =
+      key.kind == Kind::Order ? apply_order(*replica, change, model) : apply_report(*replica, change, model);
+  if (replica->order_modified == 0 && replica->report_modified == 0) replicas.erase(replica);
+  return read;
+}
+
+const ReplicaKeys* Partition::replica_of(const Member& member) const {
+  const auto found = std::ranges::find_if(
+      replicas, [&](const ReplicaKeys& each) { return each.member.get() == &member && each.is_current(); });
+  return found == replicas.end() ? nullptr : &*found;
+}
+
+Candidate Partition::candidate(const Member& member, const Model& model) const {
+  Candidate made{.standing = member.standing(),
+                 .state = model.initial(),
+                 .primaries = static_cast<double>(member.primaries) / static_cast<double>(member.profile()->weight)};
+  const ReplicaKeys* replica = replica_of(member);
+  if (replica == nullptr) return made;
+  made.state = replica->state;
+  made.failed = !replica->error.empty();
+  made.pending = replica->is_pending();
+  // A replica without an order goes offline.
+  made.ordered = replica->order_modified == 0 ? model.initial() : replica->ordered;
+  made.stuck = !made.ordered;
+  if (made.stuck || !made.pending || made.failed || made.ordered == made.state) return made;
+  const auto slot = std::ranges::find(slots, Situation::Slot{*made.ordered, replica->slot}, &Slot::slot);
+  made.stuck = model.distance(made.state, *made.ordered) == 0 || (slot != slots.end() && slot->holder != member.id);
+  return made;
+}
+
+std::vector<Situation::Slot> Partition::taken_slots(const Model& model) const {
+  std::vector<Situation::Slot> taken;
+  taken.reserve(slots.size());
+  for (const Slot& each : slots) taken.push_back(each.slot);
+  for (const ReplicaKeys& each : replicas) {
+    // A replica whose slot was deleted takes the slot again.
+    const bool claims = each.is_current() && each.ordered && model.is_bounded(*each.ordered) && each.error.empty();
+    if (claims && (each.is_pending() || std::ranges::count(slots, each.member->id, &Slot::holder) == 0)) {
+      taken.push_back({*each.ordered, each.slot});
+    }
+  }
+  return taken;
+}
+
+}  // namespace witan::placement
