@@ -43,7 +43,7 @@ class Placement:
         return self.witan("placement", command, self.name, *flags.split(), *words, code=code)
 
     def json(self, command, flags="", *words):
-        return json.loads(self(command, flags + " --json", *words).stdout)
+        return json.loads(self(command, flags, *words, "--json").stdout)
 
     def refuses(self, command, flags, text, code=1):
         assert text in self(command, flags, code=code).stderr
