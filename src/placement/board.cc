@@ -12,8 +12,8 @@ bool has(const Members& members, const MemberRef& member) { return std::ranges::
 
 }  // namespace
 
-Board::Board(Keys keys, Definition definition)
-    : keys_(std::move(keys)), definition_(std::move(definition)), roster_(keys_),
+Board::Board(Keys keys, Definition definition, Revision controller)
+    : keys_(std::move(keys)), controller_(controller), definition_(std::move(definition)), roster_(keys_),
       entries_(static_cast<size_t>(definition_.partitions)) {}
 
 // ---- Changes ------------------------------------------------------------------------------------
@@ -282,7 +282,7 @@ std::optional<Step> Board::step_of(PartitionId partition) {
     if (entry.next_owners == entry.owners && !entry.owners_damaged) return {};
   }
   account(partition, scene, {});
-  IdList owners;
+  IdList owners{.ids = {}, .controller = controller_};
   for (const MemberRef& member : entry.next_owners) owners.ids.push_back(member->id);
   step.write.put(keys_.owners(partition), encode(owners));
   entry.step = ++last_step_;

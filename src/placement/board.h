@@ -60,7 +60,7 @@ class Board {
   };
 
   // The partitions and the model of `definition` stay; the key of the definition sets the other fields.
-  Board(Keys keys, Definition definition);
+  Board(Keys keys, Definition definition, Revision controller = 0);
   Board(const Board&) = delete;
   Board& operator=(const Board&) = delete;
 
@@ -122,6 +122,7 @@ class Board {
   void add_order(client::Write& write, PartitionId partition, const Member& member, const Directive& order) const;
 
   const Keys keys_;
+  const Revision controller_;  // IdList::controller
   Definition definition_;
   Revision definition_modified_ = 0;
   bool definition_changed_ = true;  // since the last review

@@ -94,6 +94,7 @@ Result<> read(const wire::Json& in, Report& out) {
 
 Result<> read(const wire::Json& in, IdList& out) {
   out.ids = in["ids"].texts();
+  out.controller = read_number(in["controller"]);
   return check(out);
 }
 
@@ -225,7 +226,9 @@ std::string encode(const Report& report) {
   return out.optional("error", report.error).close('}').take();
 }
 
-std::string encode(const IdList& list) { return begin_record().field("ids", list.ids).close('}').take(); }
+std::string encode(const IdList& list) {
+  return begin_record().field("ids", list.ids).optional("controller", list.controller).close('}').take();
+}
 
 std::string encode(const DrainRecord& drain) {
   return begin_record().field("evacuate", drain.evacuate).close('}').take();

@@ -90,6 +90,7 @@ struct Report {
 // The owners of a partition, or its preference list.
 struct IdList {
   std::vector<std::string> ids;
+  Revision controller = 0;  // of owners: the create revision of the writer's key in the election
 
   friend bool operator==(const IdList&, const IdList&) = default;
 };
