@@ -5,7 +5,7 @@ cmake_minimum_required(VERSION 3.25)
 project(witan_examples CXX)
 find_package(witan 0.1 REQUIRED)
 
-foreach(program barrier configuration messages pushed_limits scheduler shop tasks worker)
+foreach(program barrier configuration messages pushed_limits scheduler shards shop tasks worker)
   add_executable(${program} ${program}.cc)
   target_link_libraries(${program} PRIVATE witan::witan)
 endforeach()

@@ -1,0 +1,287 @@
+// Placement, Participant and Router against a real server.
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <atomic>
+#include <chrono>
+#include <condition_variable>
+#include <cstdlib>
+#include <deque>
+#include <future>
+#include <mutex>
+#include <set>
+#include <stdexcept>
+#include <string>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "witan/participant.h"
+#include "witan/router.h"
+#include "witan/testing.h"
+
+namespace witan::library_placement_test {
+
+using namespace std::chrono_literals;
+using ::testing::Contains;
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+
+Result<> obey(Transition&) { return {}; }
+
+void wait_for_stop(const std::stop_token& stop) {
+  std::mutex mutex;
+  std::unique_lock lock(mutex);
+  std::condition_variable_any().wait(lock, stop, [] { return false; });
+}
+
+// A participant whose method "who" answers with its state, the keys and the body.
+struct Node {
+  Node(const Client& client, ParticipantOptions options, TransitionHandler handler)
+      : session(client), messenger(session, "/g", {.id = options.id}), me(session, "/p", std::move(options)) {
+    me.handle(messenger, "who", [](const PartitionRequest& request, Role& role) {
+      std::string reply = role.state();
+      for (const std::string& key : request.keys) reply += " " + key;
+      return reply + " " + request.call.body;
+    });
+    EXPECT_TRUE(messenger.start(60s));
+    runner = std::jthread([this, handler = std::move(handler)](const std::stop_token& stop) { result = me.run(stop, handler); });
+  }
+
+  Session session;
+  Messenger messenger;
+  Participant me;
+  Result<> result;
+  std::jthread runner;
+};
+
+class LibraryPlacementTest : public ::testing::Test {
+ protected:
+  // NOLINTNEXTLINE(concurrency-mt-unsafe): no other thread reads the environment
+  static void SetUpTestSuite() { ::setenv("WITAN_BIN", WITAN_BUILT_BIN, 0); }
+
+  Node& join(ParticipantOptions options, TransitionHandler handler = obey) {
+    return nodes.emplace_back(client, std::move(options), std::move(handler));
+  }
+  template <class Test>
+  PlacementStatus status_when(Test test) {
+    for (const auto end = std::chrono::steady_clock::now() + 60s;; std::this_thread::sleep_for(5ms)) {
+      PlacementStatus status = placement.status().value();
+      if (test(status)) return status;
+      if (std::chrono::steady_clock::now() > end) return ADD_FAILURE() << "the placement does not get there", status;
+    }
+  }
+  PlacementStatus settled(size_t participants) {
+    return status_when([&](const PlacementStatus& status) {
+      return status.settled && std::cmp_equal(std::ranges::count(status.participants, true, &PlacementStatus::Member::live), participants);
+    });
+  }
+
+  testing::Server server;
+  Client client{server.endpoint()};
+  Placement placement{client, "/p"};
+  Router router{client, "/p"};
+  Messenger caller{Session(client), "/g"};
+  std::deque<Node> nodes;
+};
+
+TEST_F(LibraryPlacementTest, CallsReachTheReplicasOfTheirKeys) {
+  ASSERT_TRUE(placement.create({.partitions = 4, .replicas = 2}));
+  join({.id = "a", .address = "a:1"});
+  join({.id = "b", .address = "b:1"});
+  const PlacementStatus status = settled(2);
+  const Router fresh(client, "/p/");
+  const Route primary = fresh.find("k").value();
+  const PlacementStatus::Replica& stored = status.partitions[partition_of("k", 4)].replicas[0];
+  EXPECT_EQ(primary, (Route{partition_of("k", 4), stored.participant, stored.participant + ":1", "primary", stored.fencing_token}));
+  EXPECT_EQ(fresh.call(caller, "k", "who", "body", 60s)->body, "primary k body");
+  std::set<std::string> bodies;
+  for (int i = 0; i < 2; ++i) bodies.insert(fresh.call(caller, "k", "who", "", 60s, {.state = "replica"})->body);
+  EXPECT_THAT(bodies, ElementsAre("primary k ", "replica k "));
+
+  std::promise<Scattered> answer;
+  fresh.scatter(caller, {"a", "b", "c", "d", "e", "f"}, "who", "x", 60s, {}, [&](Result<Scattered> all) { answer.set_value(*std::move(all)); });
+  const Scattered all = answer.get_future().get();
+  size_t keys = 0;
+  for (const auto& [partition, part] : all.parts) {
+    keys += part.keys.size();
+    EXPECT_EQ(partition_of(part.keys.back(), 4), partition);
+    EXPECT_THAT(part.reply->body, HasSubstr(part.keys.back() + " x"));
+    EXPECT_EQ(part.reply->member, status.partitions[partition].replicas[0].participant);
+  }
+  EXPECT_EQ(keys, 6);
+  EXPECT_TRUE(all.missing.empty());
+  EXPECT_TRUE(fresh.scatter(caller, {}, "who", "", 60s)->parts.empty());
+}
+
+TEST_F(LibraryPlacementTest, WrongCallsFailAtOnce) {
+  EXPECT_EQ(router.call(caller, "k", "who", "", 60s).error().code, Code::NotFound);
+  ASSERT_TRUE(placement.create({.partitions = 1}));
+  const Router fresh(client, "/p");
+  EXPECT_EQ(fresh.find("k", 20ms).error().code, Code::Timeout);
+  EXPECT_EQ(fresh.call(caller, "k", "who", "", 20ms).error().code, Code::Unavailable);
+  Node& node = join({.id = "a"});
+  std::atomic<int> runs = 0;
+  node.me.handle(node.messenger, "rejects", [&](const auto&, Role&) -> Result<std::string> { return ++runs, Error{Code::NotLeader, "no"}; });
+  EXPECT_EQ(fresh.call(caller, "k", "rejects", "", 60s).error().code, Code::Refused);
+  EXPECT_EQ(runs, 1);
+  EXPECT_EQ(fresh.call(caller, "k", "unknown", "", 60s).error().code, Code::NotFound);
+  EXPECT_EQ(fresh.call(caller, "k", "who", "", 60s, {.state = "offline"}).error().code, Code::Invalid);
+  EXPECT_EQ(fresh.call(caller, "k", "who", std::string(kMaxCallBody, 'x'), 60s).error().code, Code::Invalid);
+  EXPECT_EQ(caller.call("a", "who", "\xff", 60s).error().code, Code::Invalid);
+  EXPECT_EQ(fresh.replicas(1).error().code, Code::Invalid);
+  EXPECT_EQ(Router(client, "").find("k").error().code, Code::Invalid);
+}
+
+TEST_F(LibraryPlacementTest, ScatterRepeatsOnlyThePartitionsThatDidNotRun) {
+  ASSERT_TRUE(placement.create({.partitions = 2}));
+  std::promise<void> first_ran;
+  std::atomic<int> runs = 0;
+  Node& node = join({.id = "a"}, [ran = first_ran.get_future().share()](Transition& t) -> Result<> {
+    if (t.partition() == 1 && t.to() == "primary") ran.wait();
+    return {};
+  });
+  node.me.handle(node.messenger, "count", [&](const auto&, Role&) {
+    if (++runs == 1) first_ran.set_value();
+    return "";
+  });
+  const Scattered all = Router(client, "/p").scatter(caller, {"a", "b", "c", "d", "e", "f"}, "count", "", 60s).value();
+  EXPECT_EQ(all.parts.size(), 2);
+  EXPECT_TRUE(all.missing.empty());
+  EXPECT_EQ(runs, 2);
+}
+
+TEST_F(LibraryPlacementTest, HandOverWaitsForAdmittedRequestsAndRejectsNewOnes) {
+  ASSERT_TRUE(placement.create({.partitions = 1, .replicas = 2}));
+  Node& a = join({.id = "a"});
+  settled(1);
+  Node& b = join({.id = "b"});
+  settled(2);
+  EXPECT_EQ(b.me.enter(0).error().code, Code::NotLeader);
+  std::optional<Role> request = a.me.enter(0).value();
+  const Revision old_token = request->fencing_token();
+  const std::stop_token old_stop = request->stop_token();
+  std::promise<Result<>> drained;
+  const Watch drain = placement.drain("a", {}, [&](Result<> result) { drained.set_value(std::move(result)); });
+  status_when([&](const PlacementStatus&) { return !a.me.enter(0); });
+  std::future<Result<Reply>> call = std::async([&] { return Router(client, "/p").call(caller, "k", "who", "", 60s); });
+  EXPECT_EQ(call.wait_for(50ms), std::future_status::timeout);
+  EXPECT_TRUE(request->transaction().put("/data", "last write of a").commit());
+  request.reset();
+  EXPECT_EQ(call.get()->member, "b");
+  EXPECT_EQ(drained.get_future().get(), Result<>());
+  EXPECT_GT(b.me.enter(0)->fencing_token(), old_token);
+  wait_for_stop(old_stop);
+}
+
+TEST_F(LibraryPlacementTest, RouterKeepsItsTableWhileNoServerAnswers) {
+  std::mutex mutex;
+  std::vector<Result<std::vector<int>>> changes;
+  const Watch watch = router.subscribe([&](Result<std::vector<int>> partitions) {
+    const std::lock_guard lock(mutex);
+    changes.push_back(std::move(partitions));
+  });
+  const auto has_changes = [&](size_t count) {
+    status_when([&](const auto&) { return std::lock_guard(mutex), changes.size() >= count; });
+  };
+  EXPECT_EQ(router.partitions().error().code, Code::NotFound);
+  ASSERT_TRUE(placement.create({.partitions = 2}));
+  has_changes(1);
+  status_when([&](const auto&) { return router.partitions().has_value(); });
+  join({.id = "a"});
+  ASSERT_TRUE(router.call(caller, "k", "who", "", 60s));
+  has_changes(2);
+  server.pause();
+  EXPECT_EQ(router.find("k", 0s)->id, "a");
+  EXPECT_TRUE(router.call(caller, "k", "who", "", 60s));
+  server.resume();
+  const std::lock_guard lock(mutex);
+  EXPECT_THAT(changes, Contains(Result<std::vector<int>>(std::vector{0, 1})));
+}
+
+TEST_F(LibraryPlacementTest, HandlersThatThrowOrTimeOutNeedAReset) {
+  ASSERT_TRUE(placement.create({.partitions = 2, .transition_timeout = 1s}));
+  std::atomic<bool> broken = true;
+  join({.id = "a"}, [&](Transition& t) -> Result<> {
+    if (broken && t.partition() == 0) throw std::runtime_error("boom");
+    if (broken) wait_for_stop(t.stop_token());
+    EXPECT_EQ(t.from() == "error", t.reason() == TransitionReason::Reset);
+    return {};
+  });
+  const PlacementStatus failed = settled(1);
+  EXPECT_EQ(failed.partitions[0].replicas.at(0).error, "the handler threw: boom");
+  EXPECT_EQ(failed.partitions[1].replicas.at(0).error, "the transition to replica timed out after 1s");
+  broken = false;
+  EXPECT_EQ(placement.reset("a", 0), size_t{1});
+  EXPECT_EQ(settled(1).partitions[0].replicas.at(0).state, "primary");
+  status_when([&](const PlacementStatus& status) { return status.participants[0].primaries == 2 || (placement.reset(), false); });
+  nodes.clear();
+}
+
+TEST_F(LibraryPlacementTest, OwnPlannerPlacesTheReplicasAndItsFailureMovesNothing) {
+  ASSERT_TRUE(placement.create({.partitions = 3, .own_planner = true}));
+  join({.id = "a"});
+  join({.id = "b"});
+  EXPECT_EQ(placement.control(Session(client), {}).error().code, Code::Invalid);
+  const auto planner = [](const PlanRequest& request) -> Result<Assignment> {
+    if (request.participants.size() == 3) return Assignment{{"c"}, {"c"}, {"stranger"}};
+    if (request.participants.size() == 4) throw std::runtime_error("boom");
+    return Assignment(3, {request.participants.at(1).id});
+  };
+  status_when([](const PlacementStatus& status) { return status.participants.size() == 2; });
+  const std::jthread controller([&](const std::stop_token& stop) {
+    EXPECT_EQ(placement.control(Session(client), stop, {.name = "boss", .planner = planner}), Result<>());
+  });
+  EXPECT_EQ(settled(2).participants[1].primaries, 3);
+  for (const auto& [id, problem] : {std::pair("c", "partition 2 has an id that is not in the request"), {"d", "threw: boom"}}) {
+    join({.id = id});
+    const PlacementStatus status = status_when([text = problem](const PlacementStatus& each) {
+      return !each.problems.empty() && each.problems[0].contains(text);
+    });
+    EXPECT_EQ(status.controller, "boss");
+    EXPECT_EQ(status.participants[1].primaries, 3);
+  }
+  EXPECT_EQ(placement.plan().error().code, Code::Refused);
+  nodes.clear();
+}
+
+TEST_F(LibraryPlacementTest, TasksRunAtThePrimaryAndFollowAHandOver) {
+  ASSERT_TRUE(placement.create({.partitions = 1, .replicas = 2}));
+  Node& a = join({.id = "a"});
+  settled(1);
+  Node& b = join({.id = "b"});
+  settled(2);
+  const TaskQueue queue(client, "/q");
+  std::promise<void> started;
+  const auto work = [&](const Node& node, const std::string& id) {
+    return std::jthread([&, id](const std::stop_token& stop) {
+      const auto handler = [&](TaskAttempt& task, Role& role) -> Result<std::string> {
+        if (task.data() != "long" || id == "b") return id + " " + role.state();
+        started.set_value();
+        wait_for_stop(task.stop_token());
+        return Error{Code::Unavailable, "stopped"};
+      };
+      EXPECT_EQ(node.me.work(queue, stop, handler), Result<>());
+    });
+  };
+  const std::jthread workers[] = {work(b, "b"), work(a, "a")};
+  for (const char* id : {"p0:short", "p1:beyond", "plain"}) queue.submit({.id = id});
+  EXPECT_EQ(queue.wait("p0:short", 60s)->result, "a primary");
+  for (const char* id : {"p1:beyond", "plain"}) EXPECT_THAT(queue.wait(id, 60s)->error, HasSubstr("names no partition"));
+  queue.submit({.id = partition_task_id(0, "long"), .data = "long", .max_attempts = 1});
+  started.get_future().wait();
+  EXPECT_EQ(placement.drain("a", 60s), Result<>());
+  EXPECT_EQ(queue.wait("p0:long", 60s)->result, "b primary");
+}
+
+TEST(LibraryPlanner, PlansWithIdsAndRejectsWrongRequests) {
+  PlanRequest request{.spec = {.partitions = 2, .replicas = 2}, .participants = {{.id = "b"}, {.id = "a"}}, .present = {{"gone", "b"}, {"a"}}};
+  EXPECT_EQ(plan_placement(request), (Assignment{{"b", "a"}, {"a", "b"}}));
+  request.present.pop_back();
+  EXPECT_EQ(plan_placement(request).error().code, Code::Invalid);
+  request.present.clear();
+  request.participants.push_back({.id = "a"});
+  EXPECT_THAT(plan_placement(request).error().message, HasSubstr("a twice"));
+}
+
+}  // namespace witan::library_placement_test

@@ -1,0 +1,401 @@
+// Participants and their controller against a model of etcd.
+#include "placement/participant.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "client/testing/fake_etcd.h"
+#include "env/testing/test_loop.h"
+#include "placement/drain.h"
+
+namespace witan::placement::participant_test {
+
+using client::Fault;
+using ::testing::ElementsAre;
+using ::testing::HasSubstr;
+using ::testing::IsEmpty;
+
+const Keys kKeys("/p");
+constexpr Duration kTtl = seconds(5);
+
+// A process with a participant. Its handlers succeed at once, except for the hops into `slow`.
+struct Program {
+  Program(env::testing::TestLoop& loop, client::FakeEtcd& etcd, uint64_t seed, ParticipantOptions options)
+      : process(loop, etcd, seed), session(process.api, {.ttl = kTtl}), participant(session, kKeys, std::move(options), handlers()) {}
+
+  Participant::Handlers handlers() {
+    const auto plan_later = [this](const Definition&, PlanInput input, Function<void(Result<Plan>)> done) {
+      process.loop.post([input = std::move(input), done = std::move(done)]() mutable { done(plan(input)); });
+    };
+    return {.replicas = {.on_role = [this](const RoleGrant& role) { roles[role.id] = role; },
+                         .on_role_ended = [this](const RoleGrant& role) { roles.erase(role.id); },
+                         .on_hop = [this](const Hop& hop) { on_hop(hop); },
+                         .on_interrupt = [](PartitionId) {},
+                         .on_serving = [](const RoleGrant&, StateId) {}},
+            .controller = {.plan = plan_later},
+            .on_model = [](const Model&) {},
+            .on_notice = [](const std::string&) {},
+            .on_end = [this](Result<> result) { end = std::move(result); }};
+  }
+  void on_hop(const Hop& hop) {
+    EXPECT_EQ(hop.from, states.try_emplace(hop.partition, "offline").first->second);
+    hops.push_back(fmt::format("{} {} {}", hop.partition, hop.to, reason_name(hop.reason)));
+    running[hop.partition] = hop.to;
+    if (hop.to != slow) process.loop.post([this, partition = hop.partition] { finish(partition); });
+  }
+  void finish(PartitionId partition, const Result<>& outcome = {}) {
+    const std::string to = running.extract(partition).mapped();
+    states[partition] = outcome ? to : "error";
+    participant.finish(partition, outcome);
+  }
+  void catch_up() {
+    slow.clear();
+    while (!running.empty()) finish(running.begin()->first);
+  }
+  int count(const std::string& state) const {
+    return static_cast<int>(std::ranges::count_if(states, [&](const auto& each) { return each.second == state; }));
+  }
+  int replicas() const { return static_cast<int>(states.size()) - count("offline"); }
+
+  std::string slow;
+  std::vector<std::string> hops;
+  std::map<PartitionId, std::string> states;
+  std::map<PartitionId, std::string> running;
+  std::map<uint64_t, RoleGrant> roles;
+  std::optional<Result<>> end;
+  client::TestClient process;
+  client::Session session;
+  Participant participant;
+};
+
+class PlacementTest : public testing::Test {
+ protected:
+  void define(const Definition& definition) { etcd_.put(kKeys.definition(), encode(definition)); }
+  Program& start(const std::string& id, Profile profile = {}) {
+    const ParticipantOptions options{.id = id, .profile = std::move(profile), .patience = kTtl + seconds(2), .controller = {{.name = id}}};
+    all_.push_back(std::make_unique<Program>(loop_, etcd_, all_.size() + 2, options));
+    return *(programs_[id] = all_.back().get());
+  }
+  // Starts participants with the letters as ids, of which the first one leads, and forgets their first hops.
+  void settle(const Definition& definition, const std::string& letters) {
+    define(definition);
+    for (const char letter : letters) start({letter}), run();
+    for (const auto& program : all_) program->hops.clear();
+  }
+  Program& at(const std::string& id) { return *programs_.at(id); }
+  void crash(const std::string& id) {
+    at(id).process.pause(true);
+    etcd_.end_lease(at(id).session.lease());
+    programs_.erase(id);
+  }
+  std::optional<Result<>>& drain(const std::string& id, bool evacuate) {
+    std::optional<Result<>>& end = drained_[id];
+    drainers_.push_back(std::make_unique<Drainer>(
+        operator_.api, kKeys, id, DrainRecord{evacuate},
+        Drainer::Handlers{[](size_t) {}, [&end](Result<> result) { end = std::move(result); }}));
+    return end;
+  }
+  // Checks rule P1 after each task.
+  void run(Duration span = milliseconds(500)) {
+    const Instant end = loop_.now() + span;
+    loop_.call_at(end, [] {});
+    loop_.run_until([&] {
+      std::set<std::string> slots;
+      for (const auto& [id, program] : programs_) {
+        for (const auto& [number, role] : program->roles) {
+          if (role.bounded_state.empty() || !program->session.holds(role.place.lease)) continue;
+          EXPECT_TRUE(slots.insert(role.place.key).second) << role.place.key;
+        }
+      }
+      return loop_.now() >= end;
+    });
+  }
+  // Such as "a:4/2 b:4/2": the replicas and primaries of each participant.
+  std::string loads() const {
+    std::string text;
+    for (const auto& [id, each] : programs_) text += fmt::format("{}{}:{}/{}", text.empty() ? "" : " ", id, each->replicas(), each->count("primary"));
+    return text;
+  }
+  size_t hops_with(const std::string& text) const {
+    size_t found = 0;
+    for (const auto& [id, each] : programs_) found += std::ranges::count_if(each->hops, [&](const auto& hop) { return hop.contains(text); });
+    return found;
+  }
+  int total(const std::string& state) const {
+    int found = 0;
+    for (const auto& [id, each] : programs_) found += each->count(state);
+    return found;
+  }
+  std::string order_key(const std::string& id, PartitionId partition) { return kKeys.order({id, at(id).participant.incarnation()}, partition); }
+  std::string report_key(const std::string& id, PartitionId partition) { return kKeys.report({id, at(id).participant.incarnation()}, partition); }
+
+  env::testing::TestLoop loop_;
+  client::FakeEtcd etcd_{loop_};
+  client::TestClient operator_{loop_, etcd_, 1};
+  std::vector<std::unique_ptr<Program>> all_;
+  std::map<std::string, Program*> programs_;  // that have not crashed
+  std::map<std::string, std::optional<Result<>>> drained_;
+  std::vector<std::unique_ptr<Drainer>> drainers_;
+};
+
+TEST_F(PlacementTest, MoveAddsTheNewReplicaBeforeItDropsTheOldOne) {
+  settle({.partitions = 2, .replicas = 1}, "a");
+  start("b").slow = "replica";
+  run();
+  ASSERT_EQ(at("b").running.size(), 1);
+  const PartitionId moved = at("b").running.begin()->first;
+  EXPECT_THAT(at("a").hops, IsEmpty());
+  at("b").catch_up();
+  run();
+  EXPECT_THAT(at("a").hops, ElementsAre(fmt::format("{} replica assigned", moved), fmt::format("{} offline dropped", moved)));
+  EXPECT_EQ(loads(), "a:1/1 b:1/1");
+  const Revision quiet = etcd_.revision();
+  run(seconds(60));
+  EXPECT_EQ(etcd_.revision(), quiet);
+}
+
+TEST_F(PlacementTest, ParticipantThatReturnsWithinTheDelayGetsItsReplicasBack) {
+  settle({.partitions = 6, .replicas = 2}, "abc");
+  const auto before = at("c").states;
+  crash("c");
+  run();
+  EXPECT_EQ(total("primary"), 6);
+  run(seconds(25));
+  start("c");
+  run(seconds(60));
+  EXPECT_EQ(loads(), "a:4/2 b:4/2 c:4/2");
+  for (const auto& [partition, state] : at("c").states) EXPECT_EQ(before.at(partition), state);
+  EXPECT_EQ(hops_with("offline"), 0);
+}
+
+TEST_F(PlacementTest, ReplicasAreRebuiltAfterTheDelayAndTheRecordIsDeleted) {
+  settle({.partitions = 6, .replicas = 2}, "abc");
+  crash("a");  // the controller
+  run(seconds(29));
+  EXPECT_EQ(total("primary") + total("replica"), 8);
+  run(seconds(2));
+  EXPECT_EQ(loads(), "b:6/3 c:6/3");
+  run(seconds(61));
+  EXPECT_EQ(etcd_.find(kKeys.member("a")), nullptr);
+}
+
+TEST_F(PlacementTest, PartitionBelowItsMinimumGetsAStandInDuringTheDelay) {
+  settle({.partitions = 3, .replicas = 1}, "abc");
+  crash("c");
+  run();
+  EXPECT_EQ(total("primary"), 3);
+  start("c");
+  run();
+  EXPECT_EQ(loads(), "a:1/1 b:1/1 c:1/1");
+}
+
+TEST_F(PlacementTest, LossOfMostParticipantsMovesNoDataUntilAnOperatorAgrees) {
+  settle({.partitions = 10, .replicas = 2, .delay = seconds(1)}, "abcde");
+  for (const char* id : {"c", "d", "e"}) crash(id);
+  run(seconds(120));
+  EXPECT_EQ(at("a").replicas() + at("b").replicas(), 8);
+  for (const char* id : {"c", "d", "e"}) etcd_.erase(kKeys.member(id));
+  run();
+  EXPECT_EQ(loads(), "a:10/5 b:10/5");
+}
+
+TEST_F(PlacementTest, MaintenanceMovesOnlyPrimaries) {
+  Definition definition{.partitions = 4, .replicas = 2, .delay = seconds(0)};
+  settle(definition, "ab");
+  definition.maintenance = true;
+  define(definition);
+  start("c");
+  crash("a");
+  run(seconds(120));
+  EXPECT_EQ(loads(), "b:4/4 c:0/0");
+  start("a");
+  run();
+  EXPECT_EQ(loads(), "a:4/2 b:4/2 c:0/0");
+}
+
+TEST_F(PlacementTest, ThrottleLimitsCopiesButNotAFailover) {
+  settle({.partitions = 12, .replicas = 2, .throttle = 2}, "ab");
+  start("c").slow = "replica";
+  run();
+  EXPECT_EQ(at("c").running.size(), 2);
+  define({.partitions = 12, .replicas = 2, .throttle = 2, .total_throttle = 1});
+  crash("b");
+  run();
+  EXPECT_EQ(loads(), "a:12/12 c:0/0");
+  at("c").finish(at("c").running.begin()->first);
+  run();
+  EXPECT_EQ(at("c").running.size(), 1);
+}
+
+TEST_F(PlacementTest, RecoveryGoesBeforeBalance) {
+  settle({.partitions = 12, .replicas = 1, .delay = seconds(0), .throttle = 1}, "ab");
+  etcd_.put(kKeys.preference(0), encode(IdList{{"b"}}));
+  run();
+  const auto lost = at("b").states;
+  at("a").slow = "replica";
+  crash("b");
+  start("c").slow = "replica";
+  start("d").slow = "replica";
+  run();
+  // c and d also wait for replicas that a has.
+  for (const char* id : {"c", "d"}) {
+    ASSERT_EQ(at(id).running.size(), 1);
+    const auto found = lost.find(at(id).running.begin()->first);
+    EXPECT_TRUE(found != lost.end() && found->second == "primary");
+  }
+}
+
+TEST_F(PlacementTest, SecondDrainWaitsUntilThePartitionsCanSpareIt) {
+  settle({.partitions = 3, .replicas = 3}, "abc");
+  const auto& first = drain("a", true);
+  run();
+  const auto& second = drain("b", false);
+  run(seconds(60));
+  EXPECT_EQ(first, Result<>());
+  EXPECT_EQ(second, std::nullopt);
+  EXPECT_EQ(loads(), "a:0/0 b:3/0 c:3/3");
+  EXPECT_EQ(hops_with("dropped"), 0);
+  etcd_.erase(kKeys.drain("a"));
+  run();
+  EXPECT_EQ(second, Result<>());
+  EXPECT_EQ(total("primary"), 3);
+}
+
+TEST_F(PlacementTest, DrainsAtOnceMoveAllReplicasAway) {
+  settle({.partitions = 8, .replicas = 2}, "abcd");
+  drain("a", true);
+  drain("b", true);
+  run();
+  EXPECT_EQ(loads(), "a:0/0 b:0/0 c:8/4 d:8/4");
+  EXPECT_EQ(hops_with("stopped"), 0);
+  for (const auto& [id, end] : drained_) EXPECT_EQ(end, Result<>());
+}
+
+TEST_F(PlacementTest, ParticipantsThatStopTogetherEndAtOnceAndLeaveNoLeasedKey) {
+  settle({.partitions = 4, .replicas = 2}, "abc");
+  for (const auto& program : all_) program->participant.stop();
+  run(seconds(1));
+  for (const auto& program : all_) EXPECT_EQ(program->end, Result<>());
+  EXPECT_EQ(etcd_.keys(), 1 + 4 + 3) << "the definition, the owners and the members";
+}
+
+TEST_F(PlacementTest, PausedPrimaryStepsDownAndJoinsAgain) {
+  settle({.partitions = 1, .replicas = 2}, "ab");
+  at("a").process.pause(true);
+  run(kTtl + seconds(2));
+  EXPECT_EQ(at("b").count("primary"), 1);
+  at("a").process.pause(false);
+  run(seconds(2));
+  EXPECT_THAT(at("a").hops, ElementsAre("0 replica lost", "0 offline lost", "0 replica assigned", "0 primary assigned"));
+}
+
+TEST_F(PlacementTest, WrongOrderMakesNoSecondPrimary) {
+  settle({.partitions = 1, .replicas = 2}, "ab");
+  for (const uint32_t slot : {0, 1}) {
+    etcd_.put(order_key("b", 0), encode(Order{"primary", slot}), at("b").session.lease());
+    run();
+    EXPECT_EQ(etcd_.find(order_key("b", 0))->value, encode(Order{"replica"}));
+  }
+  EXPECT_EQ(hops_with(""), 0);
+}
+
+TEST_F(PlacementTest, UnreadableAndDeletedKeysLeaveTheAssignment) {
+  settle({.partitions = 2, .replicas = 2}, "ab");
+  const std::vector<std::string> keys{kKeys.owners(0), kKeys.member("b"), order_key("b", 0), report_key("a", 0)};
+  for (const std::string& key : {kKeys.definition(), kKeys.drain("a"), kKeys.preference(1), kKeys.all() + "x"}) etcd_.put(key, "{");
+  for (const std::string& key : keys) etcd_.put(key, "{");
+  etcd_.erase(kKeys.owners(1));
+  etcd_.erase(report_key("b", 1));
+  run(seconds(60));
+  EXPECT_EQ(hops_with(""), 0);
+  for (const std::string& key : keys) EXPECT_NE(etcd_.find(key)->value, "{") << key;
+  EXPECT_NE(etcd_.find(report_key("b", 1)), nullptr);
+}
+
+TEST_F(PlacementTest, PrimaryWhoseSlotIsDeletedStepsDownAndGetsANewToken) {
+  settle({.partitions = 1, .replicas = 1}, "a");
+  const std::string slot = kKeys.slot(0, "primary", 0);
+  const Revision token = etcd_.find(slot)->create_revision;
+  etcd_.erase(slot);
+  run(kTtl);
+  EXPECT_THAT(at("a").hops, ElementsAre("0 replica lost", "0 primary assigned"));
+  EXPECT_GT(etcd_.find(slot)->create_revision, token);
+}
+
+TEST_F(PlacementTest, FailedPrimaryIsReplacedAndWaitsForAReset) {
+  settle({.partitions = 1, .replicas = 2}, "ab");
+  at("b").slow = "primary";
+  etcd_.put(kKeys.preference(0), encode(IdList{{"b", "a"}}));
+  run();
+  at("b").finish(0, fail(Code::Io, "disk"));
+  at("b").catch_up();
+  run(seconds(60));
+  EXPECT_EQ(loads(), "a:1/1 b:1/0");
+  EXPECT_THAT(etcd_.find(report_key("b", 0))->value, HasSubstr("disk"));
+  etcd_.put(order_key("b", 0), encode(Order{"offline", 0, Reason::Reset}), at("b").session.lease());
+  run();
+  EXPECT_EQ(loads(), "a:1/0 b:1/1");
+}
+
+TEST_F(PlacementTest, ImpossibleConstraintLeavesTheAssignment) {
+  settle({.partitions = 4, .replicas = 2}, "abcd");
+  define({.partitions = 4, .replicas = 2, .tags = {"gpu"}});
+  run(seconds(60));
+  define({.partitions = 4, .replicas = 2});
+  run();
+  EXPECT_EQ(hops_with(""), 0);
+}
+
+TEST_F(PlacementTest, SecondProgramWithAnIdWaitsAndThenFails) {
+  settle({.partitions = 1}, "a");
+  Program& first = at("a");
+  Program& twin = start("a");
+  run(kTtl);
+  EXPECT_EQ(twin.end, std::nullopt);
+  run(kTtl);
+  EXPECT_EQ(twin.end.value().error().code, Code::Exists);
+  EXPECT_THAT(first.hops, IsEmpty());
+}
+
+TEST_F(PlacementTest, LostAndLateRequestsLeaveNoSlotBehind) {
+  settle({.partitions = 3, .replicas = 2, .delay = seconds(0)}, "a");
+  for (const Fault fault : {Fault::LoseResponse, Fault::Late, Fault::TimedOut, Fault::LoseRequest}) {
+    for (int i = 0; i < 12; ++i) etcd_.fail_next("Txn", fault), etcd_.fail_next("Txn", Fault::None);
+    start("b");
+    run(seconds(20));
+    EXPECT_EQ(loads().substr(0, 4), "a:3/");
+    EXPECT_EQ(at("b").replicas(), 3);
+    at("b").participant.stop();
+    run(seconds(20));
+    EXPECT_EQ(loads(), "a:3/3 b:0/0");
+  }
+}
+
+TEST_F(PlacementTest, ModelWithoutStandbyHandsOverThroughOffline) {
+  const Model model = Model::make({{"primary", 1}, {"offline"}}, {{"offline", "primary"}, {"primary", "offline"}}).value();
+  settle({.partitions = 4, .model = model}, "ab");
+  EXPECT_EQ(loads(), "a:2/2 b:2/2");
+}
+
+TEST_F(PlacementTest, PlacementContinuesAfterARestore) {
+  settle({.partitions = 2, .replicas = 2}, "a");
+  const Revision backup = etcd_.revision();
+  start("b");
+  run();
+  etcd_.restore(backup, 99);
+  run(seconds(30));
+  EXPECT_EQ(loads(), "a:2/1 b:2/1");
+}
+
+}  // namespace witan::placement::participant_test
