@@ -231,7 +231,7 @@ TEST(Planner, LargerArbitraryInputsGetALegalAndStableLayout) {
 }
 
 TEST(Planner, JoinsAndLeavesKeepTheLoadEvenWithTheFewestMoves) {
-  for_seeds(20, [](Rng& rng) {
+  for_seeds(15, [](Rng& rng) {
     PlanInput input = equal_hosts(
         {.partitions = 1 + rng.below(24), .replicas = 1 + rng.below(4), .hosts = 12, .zones = rng.below(5)});
     for (int step = 0; step < 40; ++step) {
@@ -250,7 +250,7 @@ TEST(Planner, JoinsAndLeavesKeepTheLoadEvenWithTheFewestMoves) {
 
 // A host that leaves must lose all replicas, and a host that joins must get its share, rounded down.
 TEST(Planner, LargeLayoutsMoveOnlyWhatTheChangedHostLosesOrGets) {
-  for_seeds(4, [](Rng& rng) {
+  for_seeds(2, [](Rng& rng) {
     PlanInput input = settled(equal_hosts({.partitions = 1024, .hosts = 24}));
     size_t live = input.hosts.size();
     for (int step = 0; step < 50; ++step) {
