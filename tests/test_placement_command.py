@@ -147,7 +147,10 @@ def check_hand_overs(steps, least_replicas):
             partition[step.id] = step.target
 
 
-@pytest.fixture(params=["subject", "reference"])
+also_etcd_in_the_normal_run = pytest.mark.parametrize("db", ["subject", "reference"], indirect=True)
+
+
+@pytest.fixture(params=["subject", pytest.param("reference", marks=pytest.mark.long)])
 def db(request, tmp_path):
     placement = Placement(request.getfixturevalue(request.param).endpoints, "/" + tmp_path.name, tmp_path)
     yield placement
@@ -227,9 +230,10 @@ def test_wrong_usage_and_unknown_names_get_clear_errors(witan_db):
     for words in ("set", "set --prefer 1", "set --prefer x=a", "set --prefer 1=a,a", "set --prefer 1=a,", "join --id a",
                   "show --partition 4", "show --partition 1 --for-key k", "show --wait soon"):
         db(*words.split(" ", 1), code=2)
+    db.refuses("show", "--key user-17", "--for-key", code=2)
     db.refuses("set", "--delay 1s --prefer 4=a", "the partitions are 0 to 3")
     assert db.json("show")["spec"]["delay_ms"] == 30_000
-    db.refuses("set", "--delay 1s --prefer 1=x", "These changes are stored")
+    db.refuses("set", "--delay 1s --prefer 1=x", "earlier changes of the command are stored")
     db.refuses("set", "--prefer 1=x", "--force")
     db("set", "--prefer 1=x --force")
     assert db.json("show", "--partition 1") == {"partition": 1, "replicas": [], "preference": ["x"]}
@@ -246,6 +250,7 @@ def test_model_file_defines_the_transitions(witan_db):
     db.refuses("create", flags, "No such file", code=2)
     good = json.dumps(WRITER_MODEL, indent=1)
     for text, code, error in ((good.replace("bound", "limit"), 2, 'unknown field "limit"'), (good[:-9], 2, "in line"),
+                              (good.replace(": 1", ": null"), 2, '"bound" of state 1 is null'),
                               ("", 2, "is empty"), (good + " " * (1 << 20), 2, "1 MiB"),
                               (good.replace('"to": "idle"', '"to": "loading"'), 1, "no path from writer to idle")):
         file.write_text(text)
@@ -275,6 +280,7 @@ def test_delete_ends_the_participants_and_frees_the_name(db):
 # ---- Participants ---------------------------------------------------------------------------------
 
 
+@also_etcd_in_the_normal_run
 def test_participants_get_their_roles_and_show_prints_them(db):
     db("create", "--partitions 4 --replicas 2 --tag ssd")
     for name in "ab":
@@ -309,6 +315,34 @@ def test_participants_get_their_roles_and_show_prints_them(db):
     db.until(lambda status: status["controller"] == "")
 
 
+def test_fencing_key_and_token_protect_a_write(db):
+    """Runs the transaction of the page of the commands."""
+    page = (harness.REPOSITORY / "docs" / "library" / "placement-commands.md").read_text()
+    write = page[page.index("etcdctl txn <<END"):page.index("\nEND\n") + 5]
+    (db.directory / "write").write_text(write.replace("etcdctl", f"ETCDCTL_API=3 etcdctl --endpoints={db.endpoints}"))
+    db.form("--partitions 1 --replicas 2", "ab", script="test $WITAN_TO != primary || { export -p > env$WITAN_ID; }")
+
+    def write_as(name):
+        return subprocess.run(["sh", "-c", f". ./env{name}; . ./write"], cwd=db.directory, capture_output=True,
+                              text=True, timeout=LIMIT_S).stdout.split()[0]
+
+    for order in ("a,b", "b,a"):
+        db("set", f"--prefer 0={order}")
+        db("show", "--wait")
+        assert write_as(order[0]) == "SUCCESS"
+    assert write_as("a") == "FAILURE"
+    assert db.witan("get", "/db/writer/0").stdout == "b"
+
+
+def test_stop_interrupts_a_transition_upwards(witan_db):
+    db = witan_db
+    db("create", "--partitions 1")
+    participant = db.join("a", "--hand-over 0s", "test $WITAN_TO = offline || { echo began; exec sleep 600; }")
+    line_with(participant, "began")
+    assert participant.interrupt(LIMIT_S) == 0
+    assert [step[2:4] for step in db.steps()] == [("error", "offline")]
+
+
 def test_programs_run_at_once_and_their_output_is_passed_on(witan_db):
     db = witan_db
     db("create", "--partitions 3 --model online-offline")
@@ -332,6 +366,7 @@ def test_programs_run_at_once_and_their_output_is_passed_on(witan_db):
     assert last == {"partition": 1, "from": "online", "to": "offline", "reason": "stopped", "ok": True}
 
 
+@also_etcd_in_the_normal_run
 def test_signal_hands_over_and_a_return_within_the_delay_moves_no_replica(db):
     members = db.form("--partitions 6 --replicas 2 --delay 1h", flags="--hand-over 1h")
     before = replicas(db.json("show"))
@@ -569,7 +604,8 @@ def test_unreadable_and_foreign_keys_leave_the_assignment_alone(db, prefix):
     assert all(each.process.poll() is None for each in members.values())
 
 
-@pytest.mark.parametrize("prefix", ["control/owners/", "orders/", "view/replicas/", "view/live/", "slots/"])
+@pytest.mark.parametrize("prefix", ["control/owners/", "orders/", "view/replicas/",
+                                    *(pytest.param(slow, marks=pytest.mark.long) for slow in ("view/live/", "slots/"))])
 def test_placement_recovers_from_a_deleted_key(db, prefix):
     db.form("--partitions 2 --replicas 2", "ab", "--ttl 3s")
     old = db.entries(prefix)
@@ -605,7 +641,7 @@ def test_promotion_ends_with_the_lease_of_a_paused_participant(witan_db):
     db("create", "--partitions 1")
     participant = db.join("a", "--ttl 2s", 'test $WITAN_TO != primary -o -e go || { echo "began $$"; exec sleep 600; }')
     program = line_with(participant, "began").split()[1]
-    # The watchdog of the program has its first limit when a later command has run.
+    # The program gets its watchdog's first limit just after its start, so the pause must come a little later.
     db.until(lambda status: status["partitions"][0]["replicas"][0].get("next") == "primary")
     participant.process.send_signal(signal.SIGSTOP)
     db.until(lambda status: not member(status, "a")["live"])

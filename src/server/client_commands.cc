@@ -24,7 +24,7 @@ constexpr std::string_view kExitCodesHelp = R"(Exit codes:
   126  lock, elect, task work, group join, placement join: the program cannot be executed
   127  lock, elect, task work, group join, placement join: the program does not exist
 Otherwise, lock and elect return the exit code of the program, and 128 + N if signal N ended the program.
-placement join returns 128 + N after a second signal N.
+placement join and controller return 128 + N after a second signal N.
 )";
 
 namespace {

@@ -76,7 +76,7 @@ class PlacementSetter {
     if (!accept_loss) return {};
     given_up_ = TRY(placement_.accept_loss());
     done_ += given_up_.empty()
-                 ? "No participant is absent within the delay.\n"
+                 ? "No participant is absent.\n"
                  : fmt::format("Gave up {}.\n", one_line_of(fmt::format("{}", fmt::join(given_up_, ", "))));
     return {};
   }
@@ -144,7 +144,8 @@ int set_placement(const Client& client, const ClientCommand& command, const Argu
   PlacementSetter setter(client, arguments);
   const Result<> changed = setter.run(*flags, *preferences, arguments.has("--accept-loss"));
   if (changed) return print_now(command.json ? setter.json() : setter.done());
-  if (!setter.done().empty()) std::fprintf(stderr, "These changes are stored:\n%s", setter.done().c_str());
+  if (!setter.done().empty())
+    std::fprintf(stderr, "These earlier changes of the command are stored:\n%s", setter.done().c_str());
   return fail_with_placement(command, "change " + one_line_of(arguments.text("NAME")), changed.error());
 }
 

@@ -44,9 +44,8 @@ class PlacementLog {
     print(json_ ? fmt::format("{{{}}}", json_field("notice", text)) : one_line_of(text));
   }
   void leading(bool leads) {
-    print(json_   ? fmt::format("{{\"controller\":{}}}", leads)
-          : leads ? "is the controller now"
-                  : "is no longer the controller");
+    if (json_) return print(fmt::format("{{\"controller\":{}}}", leads));
+    print(leads ? "this process is the controller now" : "this process is no longer the controller");
   }
   void transition(const Transition& done, const std::string& error) {
     const std::string_view reason = transition_reason_name(done.reason());

@@ -79,6 +79,9 @@ int show_placement(const Client& client, const ClientCommand& command, const Arg
   if (arguments.has("--for-key") && arguments.has("--partition")) {
     return fail_placement_usage("--for-key and --partition exclude each other: remove one of them");
   }
+  if (const ClientOptions& tls = command.connection.options; !tls.key.empty() && tls.cert.empty()) {
+    return fail_placement_usage("--key is the private key of --cert; --for-key KEY shows the partition of a key");
+  }
   const std::string name = arguments.text("NAME");
   const Placement placement(client, name);
   Result<PlacementStatus> status = placement.status();
@@ -115,12 +118,11 @@ int show_placement_plan(const Client& client, const ClientCommand& command, cons
   const Result<PlacementSpec> stored = placement.spec();
   if (!stored) return fail_reading_placement(command, task, stored.error());
   if (const Result<> valid = flags->check_change(*stored); !valid) return fail_with(command, task, valid.error());
-  const PlacementSpec spec = flags->applied_to(*stored);
   PlanQuery query{.without = arguments.all("--without")};
-  if (!flags->empty()) query.spec = spec;
+  if (!flags->empty()) query.spec = flags->applied_to(*stored);
   const Result<PlacementPlan> plan = placement.plan(query);
   if (!plan) return fail_reading_placement(command, task, plan.error());
-  return print_now(command.json ? plan_json(*plan) : plan_text(placement_view(name, arguments), spec, *plan));
+  return print_now(command.json ? plan_json(*plan) : plan_text(placement_view(name, arguments), *plan));
 }
 
 }  // namespace witan::cli

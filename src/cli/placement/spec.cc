@@ -55,6 +55,10 @@ Result<StateModel> read_model_file(const std::string& path) {
   const wire::JsonDocument document(text, wire::JsonDocument::UnknownFields::Refuse);
   StateModel model;
   for (const wire::Json& state : document.root()["states"].items()) {
+    // A bound of null would read as no bound, and allow several primaries.
+    for (const auto& [field, value] : state.fields()) {
+      if (!value) return fail(Code::Invalid, fmt::format("\"{}\" of state {} is null", field, model.states.size() + 1));
+    }
     model.states.push_back({state["name"].text(), state["bound"].number<uint16_t>()});
   }
   for (const wire::Json& transition : document.root()["transitions"].items()) {

@@ -266,13 +266,13 @@ std::string partition_text(const PlacementStatus& status, size_t partition) {
   return rows.size() == 1 ? out : out + placement_table(std::move(rows));
 }
 
-std::string plan_text(const PlacementView& view, const PlacementSpec& spec, const PlacementPlan& plan) {
+std::string plan_text(const PlacementView& view, const PlacementPlan& plan) {
   const auto primaries = static_cast<size_t>(std::ranges::count(plan.moves, true, &PlacementPlan::Move::primary));
   std::string out = plan.moves.empty()
                         ? "Nothing would move.\n"
                         : fmt::format("{} and {} would change.\n", counted(plan.moves.size() - primaries, "replica"),
                                       counted(primaries, "primary", "primaries"));
-  if (!plan.frozen.empty()) out += fmt::format("frozen: {}\n", frozen_advice(view.name, spec, plan.frozen));
+  if (!plan.frozen.empty()) out += fmt::format("No data moves, because {}.\n", printable(plan.frozen));
   const std::vector<size_t> shown = items_to_show(view, plan.moves.size(), kPlacementTableLimit);
   PlacementRows rows{{"PARTITION", "WHAT", "FROM", "TO", "WHY"}};
   for (const size_t index : shown) {

@@ -19,7 +19,7 @@ struct PlacementView {
 std::string placement_text(const PlacementView& view, const PlacementStatus& status);
 // The replicas of one partition of `status`, with their tokens and addresses, in complete lines.
 std::string partition_text(const PlacementStatus& status, size_t partition);
-std::string plan_text(const PlacementView& view, const PlacementSpec& spec, const PlacementPlan& plan);
+std::string plan_text(const PlacementView& view, const PlacementPlan& plan);
 
 // The next three functions return a part of a line.
 // "settled", or the transitions that run; then the partitions that lack replicas.
