@@ -21,4 +21,5 @@ witan_fuzzer(NAME zookeeper_log SOURCES zookeeper_log_fuzz.cc ../src/migrate/zoo
 witan_fuzzer(NAME config_files SOURCES config_files_fuzz.cc DEPS server os)
 witan_fuzzer(NAME configuration SOURCES configuration_fuzz.cc DEPS configuration env/testing)
 witan_fuzzer(NAME messaging SOURCES messaging_fuzz.cc DEPS messaging env/testing)
+witan_fuzzer(NAME placement SOURCES placement_fuzz.cc DEPS placement)
 witan_fuzzer(NAME tasks SOURCES tasks_fuzz.cc DEPS tasks env/testing)

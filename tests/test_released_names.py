@@ -7,7 +7,7 @@ import pytest
 import harness
 
 # One class of each header that witan.h does not include.
-NAMES = ("Barrier", "Config", "Request", "Semaphore", "SharedMutex", "Task")
+NAMES = ("Barrier", "Config", "Participant", "Request", "Role", "Router", "Semaphore", "SharedMutex", "Task")
 
 
 @pytest.mark.parametrize("folder", ["tests/released/include", "include"])

@@ -32,7 +32,8 @@ constexpr Duration kTtl = seconds(5);
 // A process with a participant. Its handlers succeed at once, except for the hops into `slow`.
 struct Program {
   Program(env::testing::TestLoop& loop, client::FakeEtcd& etcd, uint64_t seed, ParticipantOptions options)
-      : process(loop, etcd, seed), session(process.api, {.ttl = kTtl}), participant(session, kKeys, std::move(options), handlers()) {}
+      : process(loop, etcd, seed), session(process.api, {.ttl = kTtl}),
+        participant(session, kKeys, std::move(options), handlers()) {}
 
   Participant::Handlers handlers() {
     const auto plan_later = [this](const Definition&, PlanInput input, Function<void(Result<Plan>)> done) {
@@ -83,7 +84,8 @@ class PlacementTest : public testing::Test {
  protected:
   void define(const Definition& definition) { etcd_.put(kKeys.definition(), encode(definition)); }
   Program& start(const std::string& id, Profile profile = {}) {
-    const ParticipantOptions options{.id = id, .profile = std::move(profile), .patience = kTtl + seconds(2), .controller = {{.name = id}}};
+    const ParticipantOptions options{
+        .id = id, .profile = std::move(profile), .patience = kTtl + seconds(2), .controller = {{.name = id}}};
     all_.push_back(std::make_unique<Program>(loop_, etcd_, all_.size() + 2, options));
     return *(programs_[id] = all_.back().get());
   }
@@ -124,12 +126,14 @@ class PlacementTest : public testing::Test {
   // Such as "a:4/2 b:4/2": the replicas and primaries of each participant.
   std::string loads() const {
     std::string text;
-    for (const auto& [id, each] : programs_) text += fmt::format("{}{}:{}/{}", text.empty() ? "" : " ", id, each->replicas(), each->count("primary"));
+    for (const auto& [id, each] : programs_)
+      text += fmt::format("{}{}:{}/{}", text.empty() ? "" : " ", id, each->replicas(), each->count("primary"));
     return text;
   }
   size_t hops_with(const std::string& text) const {
     size_t found = 0;
-    for (const auto& [id, each] : programs_) found += std::ranges::count_if(each->hops, [&](const auto& hop) { return hop.contains(text); });
+    for (const auto& [id, each] : programs_)
+      found += std::ranges::count_if(each->hops, [&](const auto& hop) { return hop.contains(text); });
     return found;
   }
   int total(const std::string& state) const {
@@ -137,8 +141,12 @@ class PlacementTest : public testing::Test {
     for (const auto& [id, each] : programs_) found += each->count(state);
     return found;
   }
-  std::string order_key(const std::string& id, PartitionId partition) { return kKeys.order({id, at(id).participant.incarnation()}, partition); }
-  std::string report_key(const std::string& id, PartitionId partition) { return kKeys.report({id, at(id).participant.incarnation()}, partition); }
+  std::string order_key(const std::string& id, PartitionId partition) {
+    return kKeys.order({id, at(id).participant.incarnation()}, partition);
+  }
+  std::string report_key(const std::string& id, PartitionId partition) {
+    return kKeys.report({id, at(id).participant.incarnation()}, partition);
+  }
 
   env::testing::TestLoop loop_;
   client::FakeEtcd etcd_{loop_};
@@ -158,7 +166,8 @@ TEST_F(PlacementTest, MoveAddsTheNewReplicaBeforeItDropsTheOldOne) {
   EXPECT_THAT(at("a").hops, IsEmpty());
   at("b").catch_up();
   run();
-  EXPECT_THAT(at("a").hops, ElementsAre(fmt::format("{} replica assigned", moved), fmt::format("{} offline dropped", moved)));
+  EXPECT_THAT(at("a").hops,
+              ElementsAre(fmt::format("{} replica assigned", moved), fmt::format("{} offline dropped", moved)));
   EXPECT_EQ(loads(), "a:1/1 b:1/1");
   const Revision quiet = etcd_.revision();
   run(seconds(60));
@@ -297,7 +306,8 @@ TEST_F(PlacementTest, PausedPrimaryStepsDownAndJoinsAgain) {
   EXPECT_EQ(at("b").count("primary"), 1);
   at("a").process.pause(false);
   run(seconds(2));
-  EXPECT_THAT(at("a").hops, ElementsAre("0 replica lost", "0 offline lost", "0 replica assigned", "0 primary assigned"));
+  EXPECT_THAT(at("a").hops,
+              ElementsAre("0 replica lost", "0 offline lost", "0 replica assigned", "0 primary assigned"));
 }
 
 TEST_F(PlacementTest, WrongOrderMakesNoSecondPrimary) {
@@ -313,7 +323,8 @@ TEST_F(PlacementTest, WrongOrderMakesNoSecondPrimary) {
 TEST_F(PlacementTest, UnreadableAndDeletedKeysLeaveTheAssignment) {
   settle({.partitions = 2, .replicas = 2}, "ab");
   const std::vector<std::string> keys{kKeys.owners(0), kKeys.member("b"), order_key("b", 0), report_key("a", 0)};
-  for (const std::string& key : {kKeys.definition(), kKeys.drain("a"), kKeys.preference(1), kKeys.all() + "x"}) etcd_.put(key, "{");
+  for (const std::string& key : {kKeys.definition(), kKeys.drain("a"), kKeys.preference(1), kKeys.all() + "x"})
+    etcd_.put(key, "{");
   for (const std::string& key : keys) etcd_.put(key, "{");
   etcd_.erase(kKeys.owners(1));
   etcd_.erase(report_key("b", 1));
@@ -383,7 +394,8 @@ TEST_F(PlacementTest, LostAndLateRequestsLeaveNoSlotBehind) {
 }
 
 TEST_F(PlacementTest, ModelWithoutStandbyHandsOverThroughOffline) {
-  const Model model = Model::make({{"primary", 1}, {"offline"}}, {{"offline", "primary"}, {"primary", "offline"}}).value();
+  const Model model =
+      Model::make({{"primary", 1}, {"offline"}}, {{"offline", "primary"}, {"primary", "offline"}}).value();
   settle({.partitions = 4, .model = model}, "ab");
   EXPECT_EQ(loads(), "a:2/2 b:2/2");
 }
@@ -394,6 +406,7 @@ TEST_F(PlacementTest, PlacementContinuesAfterARestore) {
   start("b");
   run();
   etcd_.restore(backup, 99);
+  loop_.run_for(kTtl);  // As with a lock, a holder notices a restore only within its TTL.
   run(seconds(30));
   EXPECT_EQ(loads(), "a:2/1 b:2/1");
 }

@@ -15,8 +15,9 @@ constexpr Duration kPlanAgainAfter = seconds(5);  // after a failure of the plan
 
 Reign::Reign(client::Api& api, Basis basis, ControllerHandlers& handlers, Function<void(Result<>)> on_end)
     : api_(api), basis_(std::move(basis)), handlers_(handlers), on_end_(std::move(on_end)),
-      board_(basis_.keys, basis_.definition, basis_.place.create_revision), record_{.name = basis_.options.name}, batcher_(api), review_(api.loop()),
-      retry_(api.loop()), replan_(api.loop()), work_(api.loop(), [this] { work(); }),
+      board_(basis_.keys, basis_.definition, basis_.place.create_revision), record_{.name = basis_.options.name},
+      batcher_(api), review_(api.loop()), retry_(api.loop()), replan_(api.loop()),
+      work_(api.loop(), [this] { work(); }),
       follower_(api, basis_.keys.all(), client::prefix_end(basis_.keys.all()),
                 {.on_change = [this](const client::Event& change) { on_change(change); },
                  .on_current = [this] { refuted_ ? retry() : work_.schedule(); },

@@ -34,7 +34,9 @@ Result<> Roster::apply(const ParsedKey& key, const client::Event& change) {
   }
   member.writing = false;
   member.record_modified = deleted ? 0 : change.kv.mod_revision;
+  member.record_damaged = true;
   member.record = deleted ? std::nullopt : std::optional(TRY(decode<Profile>(change.kv.value)));
+  member.record_damaged = false;
   return {};
 }
 
@@ -112,7 +114,7 @@ Roster::Review Roster::review(const Definition& definition, Instant now) {
     if (std::exchange(member->counted, counted) != counted) review.fitness_changed = true;
     if (std::exchange(member->seen, seen) != seen) review.fitness_changed = true;
     if (counted) hosts.emplace_back(id, *record);
-    const bool is_stored = record ? record == member->record : member->record_modified == 0;
+    const bool is_stored = record ? record == member->record && !member->record_damaged : member->record_modified == 0;
     if (is_stored || std::exchange(member->writing, true)) continue;
     client::Write& write = review.writes.emplace_back();
     write.require(keys_.member(id), client::Condition::Kind::ModifiedAt, member->record_modified);

@@ -51,6 +51,7 @@ struct Member {
   std::map<Revision, Registration> registrations{};  // by create revision
   std::optional<Profile> record{};                   // the member's key, which outlives the registration
   Revision record_modified = 0;
+  bool record_damaged = false;  // the key does not hold `record`
   std::optional<DrainRecord> drain{};
   Revision drain_modified = 0;
 

@@ -32,7 +32,9 @@ int main(int argc, char** argv) {
     const std::lock_guard lock(mutex);
     const bool held = role && role->remaining() > 0s;
     const auto written = role ? role->transaction().put(name + ".data", line).commit() : witan::Error{};
-    std::cout << (written ? "committed" : witan::is_lost(written.error()) ? "lost" : written.error().message)
+    std::cout << (written                           ? "committed"
+                  : witan::is_lost(written.error()) ? "lost"
+                                                    : written.error().message)
               << (held ? " while held" : "") << std::endl;
   }
 }

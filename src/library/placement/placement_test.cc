@@ -45,7 +45,8 @@ struct Node {
       return reply + " " + request.call.body;
     });
     EXPECT_TRUE(messenger.start(60s));
-    runner = std::jthread([this, handler = std::move(handler)](const std::stop_token& stop) { result = me.run(stop, handler); });
+    runner = std::jthread(
+        [this, handler = std::move(handler)](const std::stop_token& stop) { result = me.run(stop, handler); });
   }
 
   Session session;
@@ -73,7 +74,9 @@ class LibraryPlacementTest : public ::testing::Test {
   }
   PlacementStatus settled(size_t participants) {
     return status_when([&](const PlacementStatus& status) {
-      return status.settled && std::cmp_equal(std::ranges::count(status.participants, true, &PlacementStatus::Member::live), participants);
+      return status.settled &&
+             std::cmp_equal(std::ranges::count(status.participants, true, &PlacementStatus::Member::live),
+                            participants);
     });
   }
 
@@ -93,14 +96,16 @@ TEST_F(LibraryPlacementTest, CallsReachTheReplicasOfTheirKeys) {
   const Router fresh(client, "/p/");
   const Route primary = fresh.find("k").value();
   const PlacementStatus::Replica& stored = status.partitions[partition_of("k", 4)].replicas[0];
-  EXPECT_EQ(primary, (Route{partition_of("k", 4), stored.participant, stored.participant + ":1", "primary", stored.fencing_token}));
+  EXPECT_EQ(primary, (Route{partition_of("k", 4), stored.participant, stored.participant + ":1", "primary",
+                            stored.fencing_token}));
   EXPECT_EQ(fresh.call(caller, "k", "who", "body", 60s)->body, "primary k body");
   std::set<std::string> bodies;
   for (int i = 0; i < 2; ++i) bodies.insert(fresh.call(caller, "k", "who", "", 60s, {.state = "replica"})->body);
   EXPECT_THAT(bodies, ElementsAre("primary k ", "replica k "));
 
   std::promise<Scattered> answer;
-  fresh.scatter(caller, {"a", "b", "c", "d", "e", "f"}, "who", "x", 60s, {}, [&](Result<Scattered> all) { answer.set_value(*std::move(all)); });
+  fresh.scatter(caller, {"a", "b", "c", "d", "e", "f"}, "who", "x", 60s, {},
+                [&](Result<Scattered> all) { answer.set_value(*std::move(all)); });
   const Scattered all = answer.get_future().get();
   size_t keys = 0;
   for (const auto& [partition, part] : all.parts) {
@@ -122,7 +127,8 @@ TEST_F(LibraryPlacementTest, WrongCallsFailAtOnce) {
   EXPECT_EQ(fresh.call(caller, "k", "who", "", 20ms).error().code, Code::Unavailable);
   Node& node = join({.id = "a"});
   std::atomic<int> runs = 0;
-  node.me.handle(node.messenger, "rejects", [&](const auto&, Role&) -> Result<std::string> { return ++runs, Error{Code::NotLeader, "no"}; });
+  node.me.handle(node.messenger, "rejects",
+                 [&](const auto&, Role&) -> Result<std::string> { return ++runs, Error{Code::NotLeader, "no"}; });
   EXPECT_EQ(fresh.call(caller, "k", "rejects", "", 60s).error().code, Code::Refused);
   EXPECT_EQ(runs, 1);
   EXPECT_EQ(fresh.call(caller, "k", "unknown", "", 60s).error().code, Code::NotFound);
@@ -214,7 +220,9 @@ TEST_F(LibraryPlacementTest, HandlersThatThrowOrTimeOutNeedAReset) {
   broken = false;
   EXPECT_EQ(placement.reset("a", 0), size_t{1});
   EXPECT_EQ(settled(1).partitions[0].replicas.at(0).state, "primary");
-  status_when([&](const PlacementStatus& status) { return status.participants[0].primaries == 2 || (placement.reset(), false); });
+  status_when([&](const PlacementStatus& status) {
+    return status.participants[0].primaries == 2 || (placement.reset(), false);
+  });
   nodes.clear();
 }
 
@@ -233,7 +241,8 @@ TEST_F(LibraryPlacementTest, OwnPlannerPlacesTheReplicasAndItsFailureMovesNothin
     EXPECT_EQ(placement.control(Session(client), stop, {.name = "boss", .planner = planner}), Result<>());
   });
   EXPECT_EQ(settled(2).participants[1].primaries, 3);
-  for (const auto& [id, problem] : {std::pair("c", "partition 2 has an id that is not in the request"), {"d", "threw: boom"}}) {
+  for (const auto& [id, problem] :
+       {std::pair("c", "partition 2 has an id that is not in the request"), {"d", "threw: boom"}}) {
     join({.id = id});
     const PlacementStatus status = status_when([text = problem](const PlacementStatus& each) {
       return !each.problems.empty() && each.problems[0].contains(text);
@@ -267,7 +276,8 @@ TEST_F(LibraryPlacementTest, TasksRunAtThePrimaryAndFollowAHandOver) {
   const std::jthread workers[] = {work(b, "b"), work(a, "a")};
   for (const char* id : {"p0:short", "p1:beyond", "plain"}) queue.submit({.id = id});
   EXPECT_EQ(queue.wait("p0:short", 60s)->result, "a primary");
-  for (const char* id : {"p1:beyond", "plain"}) EXPECT_THAT(queue.wait(id, 60s)->error, HasSubstr("names no partition"));
+  for (const char* id : {"p1:beyond", "plain"})
+    EXPECT_THAT(queue.wait(id, 60s)->error, HasSubstr("names no partition"));
   queue.submit({.id = partition_task_id(0, "long"), .data = "long", .max_attempts = 1});
   started.get_future().wait();
   EXPECT_EQ(placement.drain("a", 60s), Result<>());
@@ -275,7 +285,9 @@ TEST_F(LibraryPlacementTest, TasksRunAtThePrimaryAndFollowAHandOver) {
 }
 
 TEST(LibraryPlanner, PlansWithIdsAndRejectsWrongRequests) {
-  PlanRequest request{.spec = {.partitions = 2, .replicas = 2}, .participants = {{.id = "b"}, {.id = "a"}}, .present = {{"gone", "b"}, {"a"}}};
+  PlanRequest request{.spec = {.partitions = 2, .replicas = 2},
+                      .participants = {{.id = "b"}, {.id = "a"}},
+                      .present = {{"gone", "b"}, {"a"}}};
   EXPECT_EQ(plan_placement(request), (Assignment{{"b", "a"}, {"a", "b"}}));
   request.present.pop_back();
   EXPECT_EQ(plan_placement(request).error().code, Code::Invalid);
