@@ -13,7 +13,6 @@
 #include <limits>
 #include <string>
 #include <string_view>
-#include <utility>
 #include <vector>
 
 #include <fmt/format.h>
@@ -133,21 +132,33 @@ std::vector<Case> all_cases() {
   return cases;
 }
 
-double seconds_to_plan(const Case& measured, Size size) {
+PlanInput input_of(const Case& measured, Size size) {
   PlanInput input{.replicas = 3, .present = Layout(size.partitions, 3)};
   for (size_t i = 0; i < size.hosts; ++i) {
     input.hosts.push_back({.id = fmt::format("h{:04}", i)});
     if (measured.zones > 0) input.hosts.back().zone = fmt::format("z{}", i % measured.zones);
   }
   measured.prepare(input);
-  double least = std::numeric_limits<double>::max();
+  return input;
+}
+
+double seconds_per_plan(const PlanInput& input, int plans) {
+  const std::clock_t start = std::clock();
+  for (int i = 0; i < plans; ++i) CHECK(plan(input).layout.partitions() == input.present.partitions());
+  return static_cast<double>(std::clock() - start) / CLOCKS_PER_SEC / plans;
+}
+
+// The two sizes alternate, and a run of the small size has ten plans, so that other processes disturb both alike.
+std::string measure(const Case& measured) {
+  const PlanInput full_input = input_of(measured, measured.full);
+  const PlanInput tenth_input = input_of(measured, measured.tenth);
+  double full = std::numeric_limits<double>::max();
+  double tenth = full;
   for (int run = 0; run < kRuns; ++run) {
-    const std::clock_t start = std::clock();
-    const Plan result = plan(input);
-    least = std::min(least, static_cast<double>(std::clock() - start) / CLOCKS_PER_SEC);
-    CHECK(result.layout.partitions() == size.partitions);
+    full = std::min(full, seconds_per_plan(full_input, 1));
+    tenth = std::min(tenth, seconds_per_plan(tenth_input, 10));
   }
-  return least;
+  return fmt::format(R"({{"name": "{}", "seconds": {:.6f}, "tenth_seconds": {:.6f}}})", measured.name, full, tenth);
 }
 
 }  // namespace
@@ -157,10 +168,7 @@ int main(int argc, char** argv) {
   const std::string_view word = argc > 1 ? argv[1] : "";
   std::vector<std::string> lines;
   for (const witan::placement::Case& measured : witan::placement::all_cases()) {
-    if (!measured.name.contains(word)) continue;
-    const double tenth = seconds_to_plan(measured, measured.tenth);
-    const double full = seconds_to_plan(measured, measured.full);
-    lines.push_back(fmt::format(R"({{"name": "{}", "seconds": {}, "tenth_seconds": {}}})", measured.name, full, tenth));
+    if (measured.name.contains(word)) lines.push_back(measure(measured));
   }
   rusage usage{};
   CHECK(getrusage(RUSAGE_SELF, &usage) == 0);

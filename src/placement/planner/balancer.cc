@@ -36,6 +36,7 @@ class Balancer {
   }
 
   std::vector<bool> run() {
+    CHECK(seating_.outsiders || seating_.width == 1);
     if (balanced()) return {};
     list_seats();
     find_spare_offers();
@@ -53,6 +54,8 @@ class Balancer {
 
  private:
   using Node = uint32_t;  // a host or the pool
+  static constexpr int64_t kSpareSeats =
+      8;  // in a host's list, so that a few paths through the host do not copy the list
   static constexpr int64_t kNoGap = std::numeric_limits<int64_t>::max();
 
   // The state of one search.
@@ -73,7 +76,8 @@ class Balancer {
   // The order is random, so that hosts that join one after the other do not get the same partitions.
   void list_seats() {
     hosts_.resize(pool_);
-    for (HostIndex host = 0; host < pool_; ++host) hosts_[host].seats.reserve(targets_[host] + excess_[host]);
+    for (HostIndex host = 0; host < pool_; ++host)
+      hosts_[host].seats.reserve(targets_[host] + std::max<int64_t>(excess_[host], 0) + kSpareSeats);
     const auto width = static_cast<uint32_t>(seating_.width);
     for (uint32_t first = 0; first < seating_.seats.size(); first += width) {
       for (uint32_t seat = first + 1; seat < first + width; ++seat) hosts_[seating_.seats[seat]].seats.push_back(seat);
@@ -88,8 +92,8 @@ class Balancer {
     const size_t rows = seating_.rows();
     for (size_t row = 0; row < rows; ++row) {
       for (const Offer& offer : seating_.offers_for(row)) {
-        if (offer.host == kNoHost || hosts_[offer.host].spare_offer) continue;
-        hosts_[offer.host].spare_offer = std::ranges::count(seating_.row(row), offer.host) == 0;
+        if (offer.host() == kNoHost || hosts_[offer.host()].spare_offer) continue;
+        hosts_[offer.host()].spare_offer = std::ranges::count(seating_.row(row), offer.host()) == 0;
       }
     }
   }
@@ -192,24 +196,26 @@ class Balancer {
     ++excess_[from];
   }
 
-  // Returns the least rise of the price of a reached host that adds an exchange with a host that was not reached.
-  int64_t gap_to_offers(HostIndex host) const {
-    int64_t gap = kNoGap;
-    for (const uint32_t seat : hosts_[host].seats) {
-      if (seating_.seats[seat] != host) continue;
-      const std::span<const Offer> offers = seating_.offers_for(seat / seating_.width);
-      const int64_t paid = prices_[host] + std::ranges::find(offers, host, &Offer::host)->cost;
-      for (const auto [to, cost] : offers) {
-        if (to != kNoHost && !reached(to)) gap = std::min(gap, prices_[to] + cost - paid);
-      }
+  // Returns the least rise of the prices that adds an exchange of the seat with a host that was not reached.
+  int64_t gap_to_offers(size_t row, HostIndex holder) const {
+    int64_t best = kNoGap;
+    int64_t paid = 0;
+    for (const Offer& offer : seating_.offers_for(row)) {
+      if (offer.host() == kNoHost) break;
+      const int64_t sum = prices_[offer.host()] + seating_.cost_of(offer);
+      if (offer.host() == holder) paid = sum;
+      if (!reached(offer.host())) best = std::min(best, sum);
     }
-    return gap;
+    return best == kNoGap ? kNoGap : best - paid;
   }
 
+  // Without outsiders, a row has one seat.
   int64_t gap_to_any_edge() const {
     int64_t gap = kNoGap;
+    for (size_t row = 0; row < seating_.seats.size(); ++row) {
+      if (reached(seating_.seats[row])) gap = std::min(gap, gap_to_offers(row, seating_.seats[row]));
+    }
     for (HostIndex host = 0; host < pool_; ++host) {
-      if (reached(host)) gap = std::min(gap, gap_to_offers(host));
       if (reached(host) == reached(pool_)) continue;
       if (reached(host) && can_raise_target(host)) gap = std::min(gap, prices_[pool_] - prices_[host]);
       if (reached(pool_) && can_lower_target(host)) gap = std::min(gap, prices_[host] - prices_[pool_]);

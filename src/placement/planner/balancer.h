@@ -12,8 +12,8 @@ namespace witan::placement::planner {
 // seats of equal cost, a host gives the first seat of a row away last.
 //
 // Returns an empty vector if the quotas are met. With outsiders, the quotas must be possible. Without outsiders, the
-// result for impossible quotas marks the crowded hosts: they have too many seats, and no other host has an offer for
-// any of these seats. The marks depend only on the quotas and on the hosts of the offers.
+// width must be 1, and the result for impossible quotas marks the crowded hosts: they have too many seats, and no other
+// host has an offer for any of these seats. The marks depend only on the quotas and on the hosts of the offers.
 std::vector<bool> balance(Seating& seating, Rng& rng);
 
 }  // namespace witan::placement::planner

@@ -95,11 +95,13 @@ HostIndex Exchanges::find_taker(size_t row, HostIndex from) {
   const std::span<const HostIndex> hosts = seating_.row(row);
   const std::span<const Offer> offers = seating_.offers_for(row);
   uint32_t cost = Seating::kOutsiderCost;
-  for (const Offer& offer : offers) cost = offer.host == from ? offer.cost : cost;
+  for (const Offer& offer : offers) cost = offer.host() == from ? seating_.cost_of(offer) : cost;
 
-  for (const auto [to, offered] : offers) {
+  for (const Offer& offer : offers) {
+    const HostIndex to = offer.host();
     if (to == kNoHost) break;
-    if (prices_[to] + offered != prices_[from] + cost || level_of(to) != level_after(from)) continue;
+    if (prices_[to] + seating_.cost_of(offer) != prices_[from] + cost) continue;
+    if (level_of(to) != level_after(from)) continue;
     if (skip_[position_[to]] != position_[to] || std::ranges::find(hosts, to) != hosts.end()) continue;
     if (seating_.zone_of[to] == seating_.zone_of[from]) return to;
     if (can_leave_zone(hosts, from) && zone_accepts(hosts, from, to)) return to;

@@ -27,15 +27,14 @@ struct PrimaryGroup {
   std::vector<PartitionId> partitions;
 };
 
-// A new replica has no data yet, so it costs more than the longest chain of changes among existing replicas.
-uint32_t primary_cost(const PlanInput& input, PartitionId partition, HostIndex host) {
-  const std::span<const HostIndex> present = input.present.row(partition);
+// Returns 0 for the present primary, 1 for another present replica, and 2 for a new replica.
+uint32_t primary_grade(std::span<const HostIndex> present, HostIndex host) {
   const auto found = std::ranges::find(present, host);
-  if (found == present.end()) return static_cast<uint32_t>(input.hosts.size() + 2);
+  if (found == present.end()) return 2;
   return found == present.begin() ? 0 : 1;
 }
 
-// Returns a seating without seats, whose hosts and rows are numbered as in the group.
+// Returns a seating without seats and costs, whose hosts and rows are numbered as in the group.
 Seating offers_of(const PlanInput& input, const Layout& layout, const PrimaryGroup& group) {
   std::vector<HostIndex> numbers(input.hosts.size(), kNoHost);
   std::vector<Claim> claims;
@@ -50,7 +49,7 @@ Seating offers_of(const PlanInput& input, const Layout& layout, const PrimaryGro
     size_t next = row * seating.offer_width;
     for (const HostIndex host : layout.row(group.partitions[row])) {
       if (numbers[host] == kNoHost) continue;
-      seating.offers[next++] = {.host = numbers[host], .cost = primary_cost(input, group.partitions[row], host)};
+      seating.offers[next++] = Offer(numbers[host], primary_grade(input.present.row(group.partitions[row]), host));
       ++claims[numbers[host]].limit;
     }
   }
@@ -58,28 +57,27 @@ Seating offers_of(const PlanInput& input, const Layout& layout, const PrimaryGro
   return seating;
 }
 
-// Among the cheapest offers of a row, takes the host that is farthest below its share.
+// Among the offers of a row with the lowest grade, takes the host that is farthest below its share.
 void take_cheapest_offers(Seating& seating, size_t rows) {
   std::vector<int64_t> loads(seating.quotas.size());
   const auto rank = [&](const Offer& offer) {
-    const Quota& quota = seating.quotas[offer.host];
-    return std::tuple(offer.cost, loads[offer.host] - quota.low, -int64_t{quota.fraction});
+    const Quota& quota = seating.quotas[offer.host()];
+    return std::tuple(offer.grade(), loads[offer.host()] - quota.low, -int64_t{quota.fraction});
   };
   seating.seats.reserve(rows);
   for (size_t row = 0; row < rows; ++row) {
     Offer best = seating.offers_for(row).front();
     for (const Offer& offer : seating.offers_for(row).subspan(1)) {
-      if (offer.host != kNoHost && rank(offer) < rank(best)) best = offer;
+      if (offer.host() != kNoHost && rank(offer) < rank(best)) best = offer;
     }
-    seating.seats.push_back(best.host);
-    ++loads[best.host];
+    seating.seats.push_back(best.host());
+    ++loads[best.host()];
   }
 }
 
 // Adds the two parts of the group to `groups` if the quotas are impossible. The costs do not matter for that, and the
 // balancer is much quicker without costs.
-bool split_group(const PrimaryGroup& group, Seating seating, std::vector<PrimaryGroup>& groups, Rng& rng) {
-  for (Offer& offer : seating.offers) offer.cost = 0;
+bool split_group(const PrimaryGroup& group, Seating& seating, std::vector<PrimaryGroup>& groups, Rng& rng) {
   const std::vector<bool> crowded = balance(seating, rng);
   if (crowded.empty()) return false;
   PrimaryGroup full;
@@ -98,6 +96,7 @@ bool split_group(const PrimaryGroup& group, Seating seating, std::vector<Primary
 
 PrimaryGroup group_of_all(const PlanInput& input, const Layout& layout) {
   PrimaryGroup group;
+  group.partitions.reserve(layout.partitions());
   group.hosts.resize(input.hosts.size());
   std::iota(group.hosts.begin(), group.hosts.end(), 0);
   for (PartitionId partition = 0; partition < layout.partitions(); ++partition) {
@@ -116,7 +115,11 @@ void choose_primaries(const PlanInput& input, Layout& layout, Rng& rng) {
     groups.pop_back();
     Seating seating = offers_of(input, layout, group);
     take_cheapest_offers(seating, group.partitions.size());
+    std::vector<HostIndex> cheapest = seating.seats;
     if (split_group(group, seating, groups, rng)) continue;
+    seating.seats = std::move(cheapest);
+    // A new replica has no data yet, so it costs more than the longest chain of changes among existing replicas.
+    seating.costs = {0, 1, static_cast<uint32_t>(input.hosts.size() + 2)};
     const std::vector<bool> crowded = balance(seating, rng);
     CHECK(crowded.empty(), "the costs made possible quotas impossible");
     for (size_t row = 0; row < group.partitions.size(); ++row) {

@@ -76,7 +76,7 @@ Seating empty_seating(const PlanInput& input, const Usable& usable) {
     size_t next = row * seating.offer_width;
     for (const HostIndex host : input.present.row(row)) {
       CHECK(host < input.hosts.size(), "the present layout has an unknown host");
-      if (usable.seating_index[host] != kNoHost) seating.offers[next++].host = usable.seating_index[host];
+      if (usable.seating_index[host] != kNoHost) seating.offers[next++] = Offer(usable.seating_index[host]);
     }
   }
   return seating;
@@ -99,7 +99,7 @@ class Filler {
   void run() {
     for (size_t row = 0; row < sizes_.size(); ++row) {
       for (const Offer& offer : seating_.offers_for(row)) {
-        if (offer.host != kNoHost) try_add(row, offer.host);
+        if (offer.host() != kNoHost) try_add(row, offer.host());
       }
     }
     issue_tickets();
@@ -131,6 +131,7 @@ class Filler {
   // A host gets a ticket for each seat that it lacks. The largest fractions get the remaining seats.
   void issue_tickets() {
     const size_t empty = seating_.seats.size() - std::reduce(loads_.begin(), loads_.end(), size_t{0});
+    tickets_.reserve(empty);
     std::vector<HostIndex> with_room;
     for (HostIndex host = 0; host < loads_.size(); ++host) {
       const Quota& quota = seating_.quotas[host];
@@ -176,7 +177,7 @@ void copy_row(const Seating& seating, const Usable& usable, size_t row, Layout& 
   const std::span<const HostIndex> hosts = seating.row(row);
   const std::span<const Offer> offers = seating.offers_for(row);
   for (const Offer& offer : offers) {
-    if (std::ranges::count(hosts, offer.host) > 0) layout.add(row, usable.input_index[offer.host]);
+    if (std::ranges::count(hosts, offer.host()) > 0) layout.add(row, usable.input_index[offer.host()]);
   }
   for (const HostIndex host : hosts) {
     const bool stand_in = host == usable.input_index.size();

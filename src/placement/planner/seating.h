@@ -2,9 +2,9 @@
 // is a replica, or the row's only seat is the primary.
 #pragma once
 
+#include <array>
 #include <cstddef>
 #include <cstdint>
-#include <limits>
 #include <span>
 #include <vector>
 
@@ -13,12 +13,20 @@
 
 namespace witan::placement::planner {
 
-inline constexpr HostIndex kNoHost = std::numeric_limits<HostIndex>::max();
+inline constexpr HostIndex kNoHost = (1U << 30) - 1;
 
-// A host that can take a seat of a row, and the cost if the host has the seat in the end.
-struct Offer {
-  HostIndex host = kNoHost;
-  uint32_t cost = 0;
+// A host that can take a seat of a row. The grade selects the cost if the host has the seat in the end. An offer has
+// only four bytes, because the time of a large plan depends on how much of the seating fits into the cache.
+class Offer {
+ public:
+  static constexpr uint32_t kGrades = 4;
+
+  explicit Offer(HostIndex host = kNoHost, uint32_t grade = 0) : bits_(host * kGrades + grade) {}
+  HostIndex host() const { return bits_ / kGrades; }
+  uint32_t grade() const { return bits_ % kGrades; }
+
+ private:
+  uint32_t bits_;
 };
 
 struct Seating {
@@ -29,6 +37,7 @@ struct Seating {
   std::span<const Offer> offers_for(size_t index) const {
     return std::span(offers).subspan(index * offer_width, offer_width);
   }
+  uint32_t cost_of(Offer offer) const { return costs[offer.grade()]; }
   // Returns how many of the hosts are in the zone.
   uint32_t count_in(uint32_t zone, std::span<const HostIndex> hosts) const {
     uint32_t count = 0;
@@ -45,6 +54,7 @@ struct Seating {
 
   size_t offer_width = 0;
   std::vector<Offer> offers{};  // row after row; unused entries are at the end of a row, and have kNoHost
+  std::array<uint32_t, Offer::kGrades> costs{};  // by grade
   // If true, a host without an offer can take a seat for kOutsiderCost, and all offers have the cost 0.
   bool outsiders = false;
 };
