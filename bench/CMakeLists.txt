@@ -3,6 +3,8 @@ witan_bench(NAME grpc_bench SOURCES grpc_bench.cc DEPS wire)
 witan_bench(NAME store_bench SOURCES store_bench.cc DEPS store)
 witan_bench(NAME wal_bench SOURCES wal_bench.cc DEPS wal os)
 witan_bench(NAME coding_bench SOURCES coding_bench.cc DEPS base)
+# The driver of placement.py
+witan_bench(NAME placement_load SOURCES placement_load.cc DEPS library client os)
 # The loads of library.py
 witan_bench(NAME library_load SOURCES library_load.cc DEPS library client os)
 witan_bench(NAME configuration_load SOURCES configuration_load.cc DEPS library client os)

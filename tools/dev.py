@@ -35,6 +35,12 @@ examples:
   ./dev bench etcd                compare the speed with Debian's etcd
 """
 
+# The targets that a script of bench/ runs, besides the server.
+BENCH_PROGRAMS = {
+    "library": ("library_load", "configuration_load", "messaging_load", "registry_load", "tasks_load", "grpc_echo"),
+    "placement": ("placement_load", "planner_load"),
+}
+
 
 def run(options, extra):
     project.build("release", "witan", tests=False)
@@ -68,8 +74,7 @@ def tidy_command(options):
 def bench(options, extra):
     script = ROOT / "bench" / f"{options.name}.py"
     if script.exists():
-        loads = sorted(path.stem for path in (ROOT / "bench").glob("*_load.cc"))  # the programs of library.py
-        project.build("release", "witan", *([*loads, "grpc_echo"] if options.name == "library" else []))
+        project.build("release", "witan", *BENCH_PROGRAMS.get(options.name, ()))
         command = ["/usr/bin/python3", str(script), *extra]
     else:
         if options.name not in benchmarks():
