@@ -406,6 +406,7 @@ TEST_F(PlacementTest, PlacementContinuesAfterARestore) {
   start("b");
   run();
   etcd_.restore(backup, 99);
+  loop_.run_for(kTtl);  // As with a lock, a holder notices a restore only within its TTL.
   run(seconds(30));
   EXPECT_EQ(loads(), "a:2/1 b:2/1");
 }
