@@ -444,6 +444,7 @@ def test_failed_transition_stays_in_the_error_state_until_reset(db):
         ("error", "offline", "reset"), ("offline", "replica", "assigned")]
 
 
+@pytest.mark.long
 def test_timeout_ends_the_program_and_its_children(witan_db):
     db = witan_db
     db("create", "--partitions 1 --transition-timeout 1s")
@@ -526,6 +527,7 @@ def test_drain_for_a_restart_moves_no_data(db):
     assert replicas(db.complete("abc")).keys() == before.keys()
 
 
+@pytest.mark.long
 def test_drain_says_what_blocks_it(witan_db):
     db = witan_db
     db("create", "--partitions 2")
@@ -582,6 +584,9 @@ def test_loss_of_most_participants_freezes_until_it_is_accepted(db):
 
 @pytest.mark.parametrize("prefix", ["view/definition", "control/owners/", "orders/", "view/replicas/"])
 def test_unreadable_and_foreign_keys_leave_the_assignment_alone(db, prefix):
+    db("create", "--partitions 2 --replicas 2")
+    controller = db.start("controller")
+    line_with(controller, "is the controller now")
     members = db.form("--partitions 2 --replicas 2")
     before, steps = db.json("show"), db.steps()
     key, entry = next(iter(db.entries(prefix).items()))
@@ -601,7 +606,7 @@ def test_unreadable_and_foreign_keys_leave_the_assignment_alone(db, prefix):
     db.until(lambda status: status["settled"] and primaries(status)[number] == replica)
     assert [step[:4] for step in db.steps()[len(steps):]] == [
         (primary, number, "primary", "replica"), (replica, number, "replica", "primary")]
-    assert all(each.process.poll() is None for each in members.values())
+    assert all(each.process.poll() is None for each in (*members.values(), controller))
 
 
 @pytest.mark.parametrize("prefix", ["control/owners/", "orders/", "view/replicas/",
@@ -653,11 +658,12 @@ def test_promotion_ends_with_the_lease_of_a_paused_participant(witan_db):
 
 
 @pytest.mark.long
-def test_duplicate_id_is_refused_and_harms_nothing(db):
+def test_duplicate_id_is_refused_and_harms_nothing(witan_db):
+    db = witan_db
     db.form("--partitions 2", "a")
     steps = db.steps()
     twin = db.join("a", "--ttl 2s")
-    assert "id" in line_with(twin, "cannot take part")
+    assert "the id a" in line_with(twin, "cannot take part")
     assert twin.wait(LIMIT_S) == 1
     db.complete("a")
     assert db.steps() == steps
@@ -665,17 +671,23 @@ def test_duplicate_id_is_refused_and_harms_nothing(db):
 
 @pytest.mark.long
 @pytest.mark.parametrize("kind", ["witan", "etcd"])
-def test_roles_outlast_a_restart_of_the_server(own_db, kind):
+def test_roles_and_waits_outlast_a_restart_of_the_server(own_db, kind):
     db, server = own_db(kind)
     db.form("--partitions 4 --replicas 2", "ab", "--ttl 1m")
     steps = db.steps()
+    db.join("c", "--ttl 1m", "until test -e go; do sleep 0.02; done")
+    db.until(lambda status: "c" in {name for name, _ in replicas(status)})
+    drain = db.start("drain", "a")
+    line_with(drain, "a still has 4 replicas")
+    waiting = db.start("show", "--wait", "--timeout", "2s")
+    line_with(waiting, "under way")
     server.kill()
-    db.refuses("show", "--timeout 200ms", "Is a server")
+    line_with(waiting, "no server answers")
     server.start().wait_ready()
-    db.complete("ab")
-    assert db.steps() == steps
-    db.join("c")
-    db.complete("abc")
+    (db.directory / "go").touch()
+    assert (drain.wait(LIMIT_S), waiting.wait(LIMIT_S)) == (0, 0)
+    db.complete("bc")
+    assert {step.reason for step in db.steps()[len(steps):]} <= {"assigned", "dropped", "stopped"}
     check_hand_overs(db.steps(), 2)
 
 
@@ -685,7 +697,7 @@ def test_roles_outlast_a_full_quota(own_db):
     members = db.form("--partitions 4 --replicas 2", "ab", script="until test ! -e hold; do sleep 0.02; done")
     (db.directory / "hold").touch()
     db.join("c", script="until test ! -e hold; do sleep 0.02; done")
-    db.until(lambda status: ("c" in {name for name, _ in replicas(status)}))
+    db.until(lambda status: "c" in {name for name, _ in replicas(status)})
     before, steps = db.json("show"), db.steps()
     put = [harness.require_witan(), "put", "--endpoints", db.endpoints]
     assert any(subprocess.run([*put, f"/fill/{n}"], input=b"x" * 1_000_000, capture_output=True).returncode
