@@ -165,8 +165,6 @@ void answer_commands(const std::string& endpoint, const PlacementSpec& spec, siz
 
 int main(int argc, char** argv) {
   CHECK(argc == 5, "usage: placement_load ENDPOINT PARTITIONS REPLICAS PARTICIPANTS");
-  const witan::PlacementSpec spec{.partitions = std::stoi(argv[2]),
-                                  .replicas = std::stoi(argv[3]),
-                                  .delay = {}};
+  const witan::PlacementSpec spec{.partitions = std::stoi(argv[2]), .replicas = std::stoi(argv[3]), .delay = {}};
   witan::answer_commands(argv[1], spec, std::stoul(argv[4]));
 }

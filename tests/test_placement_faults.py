@@ -76,13 +76,13 @@ def test_rolling_restart_of_six_participants_fails_no_request(kind, programs, ma
     ids = [f"s{number}" for number in range(6)]
     even = dict.fromkeys(ids, 4)
     shards = {name: start(programs / "shards", cluster.endpoints, "--id", name) for name in ids}
-    eventually(lambda: primaries(cluster, COUNTERS) == even, "an even placement", LIMIT_S)
+    eventually(lambda: primaries(cluster, COUNTERS) == even, LIMIT_S, "an even placement")
     loads = [Load(start(programs / "shards", cluster.endpoints), [f"k{i}-{k}" for k in range(40)]) for i in range(4)]
 
     def served():
         before = [len(load.answers) for load in loads]
         eventually(lambda: all(len(load.answers) > old + 40 for load, old in zip(loads, before, strict=True)),
-                   "answers for all keys", LIMIT_S)
+                   LIMIT_S, "answers for all keys")
 
     # First by signals alone, then with each kind of drain.
     for name, drain in [*((name, None) for name in ids), *zip(ids, itertools.cycle([[], ["--restart"]]))]:
@@ -94,7 +94,7 @@ def test_rolling_restart_of_six_participants_fails_no_request(kind, programs, ma
         shards[name] = start(programs / "shards", cluster.endpoints, "--id", name)
         if drain is not None:
             witan(cluster, "placement", "enable", COUNTERS, name)
-        eventually(lambda: primaries(cluster, COUNTERS) == even, f"the return of {name}", LIMIT_S)
+        eventually(lambda: primaries(cluster, COUNTERS) == even, LIMIT_S, f"the return of {name}")
 
     counts = collections.Counter()
     for load in loads:

@@ -200,12 +200,14 @@ class Decision {
       if (intents_[i].wanted || intents_[i].role || !is_free(i) || !has_replica(i) || model_.is_bounded(each.state))
         continue;
       const size_t others = count([&](size_t j) { return j != i && is_up(j); });
-      const size_t staying =
-          count([&](size_t j) { return j != i && is_up(j) && all_[j].standing != Standing::Leaving; });
+      // Two drained replicas may count each other, because the second one then has to wait.
+      const Standing worst = std::min(each.standing, Standing::Drained);
+      const size_t staying = count([&](size_t j) { return j != i && is_up(j) && all_[j].standing <= worst; });
+      const size_t lasting = count([&](size_t j) { return j != i && is_up(j) && is_usable(j); });
       const bool is_replaced = staying >= needed_without(i) || planted(Bug::DropBeforeAdd);
       const bool cannot_wait = each.standing == Standing::Leaving && (others >= replicas_ || !has_prospect());
       if (model_.serves(each.state) && !(roles_filled && (is_replaced || cannot_wait))) continue;
-      const bool for_good = !each.position && (staying >= replicas_ || planted(Bug::DropBeforeAdd));
+      const bool for_good = !each.position && (lasting >= replicas_ || planted(Bug::DropBeforeAdd));
       tell(i, model_.next(each.state, model_.initial()), Urgency::Balance,
            for_good ? Reason::Dropped : Reason::Stopped);
     }

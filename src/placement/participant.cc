@@ -64,14 +64,15 @@ void Participant::stop() {
 void Participant::abort(const Error& error) {
   if (result_) result_ = error;
   stop();
+  reconcile_.schedule();
   if (replicas_ == nullptr) return;
   phase_ = Phase::Falling;
   replicas_->step_down(Reason::Stopped);
   if (error.code != Code::NotFound) replicas_->give_up_writes();
-  reconcile_.schedule();
 }
 
 void Participant::reconcile() {
+  if (!result_) controller_.reset();
   const bool has_left = phase_ == Phase::In && stopping_ && announced_;
   if ((has_left || phase_ == Phase::Falling) && replicas_->empty()) return deregister();
   if (!stopping_) return;
@@ -172,7 +173,8 @@ void Participant::deregister() {
   phase_ = Phase::Deregistering;
   phase_guard_ = std::make_unique<Guard>();
   session_.held_keys().remove(place_.key, place_.create_revision);
-  timer_.start(kRegistrationTimeout, [this] { on_deregistered(); });
+  // The orders would stay as long as the lease, so only the loss of the lease ends the attempts to delete them.
+  if (!was_in || !session_.holds(place_.lease)) timer_.start(kRegistrationTimeout, [this] { on_deregistered(); });
   session_.queue().leave(std::exchange(ticket_, 0),
                          phase_guard_->wrap([this, was_in] { was_in ? delete_orders() : on_deregistered(); }));
 }
@@ -182,7 +184,9 @@ void Participant::delete_orders() {
   const std::string prefix = keys_.orders(Incarnation{options_.id, place_.create_revision});
   api_.delete_range({.key = prefix, .range_end = client::prefix_end(prefix)}, kRegistrationTimeout,
                     phase_guard_->wrap([this](const Result<client::DeleteRangeResponse>& deleted) {
-                      !deleted&& deleted.error().code == Code::Unknown ? delete_orders() : on_deregistered();
+                      const Code code = deleted ? Code::Invalid : deleted.error().code;
+                      if (code != Code::Unknown && code != Code::Unavailable) return on_deregistered();
+                      timer_.start(api_.pause(backoff_), [this] { delete_orders(); });
                     }));
 }
 

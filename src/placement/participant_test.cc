@@ -281,6 +281,18 @@ TEST_F(PlacementTest, SecondDrainWaitsUntilThePartitionsCanSpareIt) {
   EXPECT_EQ(total("primary"), 3);
 }
 
+TEST_F(PlacementTest, DrainedReplicaIsNoReasonToDropAnother) {
+  settle({.partitions = 1, .replicas = 2}, "ab");
+  start("c").slow = "replica";
+  etcd_.put(kKeys.preference(0), encode(IdList{{"a", "c"}}));
+  run();
+  drain("c", false);
+  run();
+  at("c").catch_up();
+  run();
+  EXPECT_EQ(loads(), "a:1/1 b:1/0 c:0/0");
+}
+
 TEST_F(PlacementTest, DrainsAtOnceMoveAllReplicasAway) {
   settle({.partitions = 8, .replicas = 2}, "abcd");
   drain("a", true);

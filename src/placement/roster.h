@@ -102,10 +102,11 @@ class Roster {
 
   // Why no data moves; empty if data may move.
   const std::string& frozen() const { return frozen_; }
+  // The same for the present participants and any definition.
+  std::string reason_to_freeze(const Definition& definition) const;
 
  private:
   Result<> apply_registration(Member& member, const client::Event& change);
-  std::string reason_to_freeze(const Definition& definition) const;
   std::optional<Profile> wanted_record(Member& member, const Definition& definition, Instant now);
 
   const Keys& keys_;

@@ -207,7 +207,7 @@ Result<PlacementPlan> PlacementSurvey::plan(const PlanQuery& query) {
   }
   const placement::PlanJob job = job_for(definition);
   const placement::Plan next = placement::plan(job.input);
-  PlacementPlan made{.frozen = board_.roster().frozen()};
+  PlacementPlan made{.frozen = board_.roster().reason_to_freeze(definition)};
   const auto id_of = [&](std::optional<placement::HostIndex> host) { return host ? job.input.hosts[*host].id : ""; };
   for (placement::Move& move : placement::moves_to(job.input, next.layout)) {
     made.moves.push_back({static_cast<int>(job.rows[move.partition]), move.primary, id_of(move.from), id_of(move.to),
