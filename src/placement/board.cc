@@ -98,12 +98,16 @@ Board::Scene Board::scene_of(const Entry& entry) const {
   Scene scene{.situation = {.taken = entry.taken_slots(definition_.model),
                             .targets = target.size(),
                             .planning = !is_frozen() && (plan_due_ || planning_)}};
+  const bool is_final = !is_frozen() && !scene.situation.planning && std::ranges::all_of(target, &Member::is_usable);
   const auto add = [&](const MemberRef& member) {
     if (has(scene.members, member)) return;
     Candidate& candidate = scene.situation.candidates.emplace_back(entry.candidate(*member, definition_.model));
     if (const auto found = std::ranges::find(target, member); found != target.end()) {
       candidate.position = static_cast<size_t>(found - target.begin());
     }
+    // Other replicas stay if the planner has found no place for their successors.
+    candidate.yields =
+        is_final && !target.empty() && !candidate.position && member->is_usable() && member->profile()->capacity > 0;
     scene.members.push_back(member);
   };
   for (const MemberRef& member : target) {
@@ -113,7 +117,7 @@ Board::Scene Board::scene_of(const Entry& entry) const {
     if (replica.is_current()) add(replica.member);
   }
   // Without a target that is away, the planner has found no room, and a search for a stand-in would find none either.
-  if (is_frozen() || scene.situation.planning || std::ranges::all_of(target, &Member::is_usable)) return scene;
+  if (is_frozen() || scene.situation.planning || is_final) return scene;
   for (size_t missing = shortage(definition_, scene.situation); missing > 0; --missing) {
     if (const MemberRef stand_in = find_stand_in(entry, scene)) add(stand_in);
   }

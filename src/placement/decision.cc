@@ -77,7 +77,7 @@ class Decision {
   void select_wanted() {
     for (size_t i = 0; i < all_.size(); ++i) intents_[i].wanted = is_usable(i) && all_[i].position;
     for (size_t have = count([&](size_t i) { return intents_[i].wanted; }); have < least_; ++have) {
-      const auto stand_in = best([&](size_t i) { return is_usable(i) && !intents_[i].wanted; },
+      const auto stand_in = best([&](size_t i) { return is_usable(i) && !intents_[i].wanted && !all_[i].yields; },
                                  [&](size_t i) { return std::pair(!is_up(i), heading(i)); });
       if (!stand_in) return;
       intents_[*stand_in].wanted = true;
@@ -188,6 +188,7 @@ class Decision {
 
   // The replicas that must serve elsewhere before this one goes.
   size_t needed_without(size_t i) const {
+    if (all_[i].yields) return situation_.targets;
     if (is_usable(i) || situation_.planning) return replicas_;
     return all_[i].position ? least_ : std::max(least_, situation_.targets);
   }

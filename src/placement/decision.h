@@ -27,6 +27,7 @@ struct Candidate {
   std::optional<StateId> ordered{};  // the last order
   bool pending = false;              // the replica has not carried out `ordered` yet
   bool stuck = false;                // the replica cannot follow its order, which is unreadable or needs a taken slot
+  bool yields = false;               // the planner has given the replica's room to another partition
   double primaries = 0;              // of all partitions, divided by the weight
 
   // The state that the replica has or is entering.

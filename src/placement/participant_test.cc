@@ -380,6 +380,20 @@ TEST_F(PlacementTest, ImpossibleConstraintLeavesTheAssignment) {
   EXPECT_EQ(hops_with(""), 0);
 }
 
+TEST_F(PlacementTest, CapacityHoldsWhenThereIsNoRoomForAllReplicas) {
+  define({.partitions = 4, .replicas = 2, .delay = seconds(0)});
+  for (PartitionId each = 0; each < 4; ++each) {
+    etcd_.put(kKeys.owners(each),
+              encode(IdList{each < 2 ? std::vector<std::string>{"a", "b"} : std::vector<std::string>{"c", "d"}}));
+  }
+  for (const char* id : {"a", "b", "c", "d"}) start(id, {.capacity = 2});
+  run();
+  crash("c");
+  crash("d");
+  run();
+  EXPECT_EQ(loads(), "a:2/2 b:2/2");
+}
+
 TEST_F(PlacementTest, SecondProgramWithAnIdWaitsAndThenFails) {
   settle({.partitions = 1}, "a");
   Program& first = at("a");
