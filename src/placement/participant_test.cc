@@ -281,6 +281,18 @@ TEST_F(PlacementTest, SecondDrainWaitsUntilThePartitionsCanSpareIt) {
   EXPECT_EQ(total("primary"), 3);
 }
 
+TEST_F(PlacementTest, DrainedReplicaIsNoReasonToDropAnother) {
+  settle({.partitions = 1, .replicas = 2}, "ab");
+  start("c").slow = "replica";
+  etcd_.put(kKeys.preference(0), encode(IdList{{"a", "c"}}));
+  run();
+  drain("c", false);
+  run();
+  at("c").catch_up();
+  run();
+  EXPECT_EQ(loads(), "a:1/1 b:1/0 c:0/0");
+}
+
 TEST_F(PlacementTest, DrainsAtOnceMoveAllReplicasAway) {
   settle({.partitions = 8, .replicas = 2}, "abcd");
   drain("a", true);
@@ -366,6 +378,20 @@ TEST_F(PlacementTest, ImpossibleConstraintLeavesTheAssignment) {
   define({.partitions = 4, .replicas = 2});
   run();
   EXPECT_EQ(hops_with(""), 0);
+}
+
+TEST_F(PlacementTest, CapacityHoldsWhenThereIsNoRoomForAllReplicas) {
+  define({.partitions = 4, .replicas = 2, .delay = seconds(0)});
+  for (PartitionId each = 0; each < 4; ++each) {
+    etcd_.put(kKeys.owners(each),
+              encode(IdList{each < 2 ? std::vector<std::string>{"a", "b"} : std::vector<std::string>{"c", "d"}}));
+  }
+  for (const char* id : {"a", "b", "c", "d"}) start(id, {.capacity = 2});
+  run();
+  crash("c");
+  crash("d");
+  run();
+  EXPECT_EQ(loads(), "a:2/2 b:2/2");
 }
 
 TEST_F(PlacementTest, SecondProgramWithAnIdWaitsAndThenFails) {
