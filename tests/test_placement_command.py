@@ -562,6 +562,7 @@ def test_maintenance_moves_primaries_but_no_data(db):
     assert "--maintenance off" in db("show").stdout
     plan = db.json("plan")
     assert plan["frozen"] and plan["moves"]
+    assert db.json("plan", "--maintenance off")["frozen"] == ""
     db("set", "--maintenance off")
     db.complete("bc")
 
