@@ -52,6 +52,7 @@ void Participant::stop() {
   reconcile_.schedule();
   if (phase_ != Phase::In) return;
   announce_leaving();
+  replicas_->leave();
   hand_over_.start(options_.hand_over, [this] {
     if (phase_ != Phase::In) return;
     if (!replicas_->empty()) handlers_.on_notice("the hand-over has not ended in time, so the replicas go offline now");
@@ -161,7 +162,8 @@ void Participant::announce_leaving() {
   client::Write write;
   write.require(place_.key, client::Condition::Kind::CreatedAt, place_.create_revision)
       .put(place_.key, encode(profile), place_.lease);
-  batcher_.add(std::move(write), Instant::never(), [this](const Result<client::Written>&) {
+  batcher_.add(std::move(write), Instant::never(), [this](const Result<client::Written>& written) {
+    if (!written && written.error().code == Code::Refused) abort(written.error());
     announced_ = true;
     reconcile_.schedule();
   });
@@ -173,8 +175,10 @@ void Participant::deregister() {
   phase_ = Phase::Deregistering;
   phase_guard_ = std::make_unique<Guard>();
   session_.held_keys().remove(place_.key, place_.create_revision);
-  // The orders would stay as long as the lease, so only the loss of the lease ends the attempts to delete them.
-  if (!was_in || !session_.holds(place_.lease)) timer_.start(kRegistrationTimeout, [this] { on_deregistered(); });
+  // The orders would stay as long as the lease, so only its loss or a refusal ends the attempts to delete them.
+  const bool is_refused = !result_ && result_.error().code == Code::Refused;
+  if (!was_in || is_refused || !session_.holds(place_.lease))
+    timer_.start(kRegistrationTimeout, [this] { on_deregistered(); });
   session_.queue().leave(std::exchange(ticket_, 0),
                          phase_guard_->wrap([this, was_in] { was_in ? delete_orders() : on_deregistered(); }));
 }

@@ -42,7 +42,7 @@ struct Program {
     return {.replicas = {.on_role = [this](const RoleGrant& role) { roles[role.id] = role; },
                          .on_role_ended = [this](const RoleGrant& role) { roles.erase(role.id); },
                          .on_hop = [this](const Hop& hop) { on_hop(hop); },
-                         .on_interrupt = [](PartitionId) {},
+                         .on_interrupt = [this](PartitionId) { ++interrupted; },
                          .on_serving = [](const RoleGrant&, StateId) {}},
             .controller = {.plan = plan_later},
             .on_model = [](const Model&) {},
@@ -70,6 +70,7 @@ struct Program {
   int replicas() const { return static_cast<int>(states.size()) - count("offline"); }
 
   std::string slow;
+  int interrupted = 0;
   std::vector<std::string> hops;
   std::map<PartitionId, std::string> states;
   std::map<PartitionId, std::string> running;
@@ -309,6 +310,19 @@ TEST_F(PlacementTest, ParticipantsThatStopTogetherEndAtOnceAndLeaveNoLeasedKey) 
   run(seconds(1));
   for (const auto& program : all_) EXPECT_EQ(program->end, Result<>());
   EXPECT_EQ(etcd_.keys(), 1 + 4 + 3) << "the definition, the owners and the members";
+}
+
+TEST_F(PlacementTest, ParticipantThatStopsInterruptsItsCopies) {
+  settle({.partitions = 1, .replicas = 2}, "a");
+  start("b").slow = "replica";
+  run();
+  at("b").participant.stop();
+  run();
+  EXPECT_EQ(at("b").interrupted, 1);
+  at("b").finish(0, fail(Code::Timeout, "interrupted"));
+  run();
+  EXPECT_THAT(at("b").hops, ElementsAre("0 replica assigned", "0 offline stopped"));
+  EXPECT_EQ(at("b").end, Result<>());
 }
 
 TEST_F(PlacementTest, PausedPrimaryStepsDownAndJoinsAgain) {

@@ -127,6 +127,7 @@ void Replicas::reconcile() {
 
 // Derives the next actions of a replica from its present state.
 void Replicas::examine(PartitionId partition, Replica& replica) {
+  if (leaving_ && replica.error) replica.falls = true;
   const bool goes_down = stepping_down_ || replica.falls;
   if (replica.error && goes_down && replica.was_reset && !replica.running) replica.error.reset();
   if (is_offline(replica)) replica.falls = replica.was_reset = false;
@@ -164,6 +165,11 @@ void Replicas::step_down(Reason reason) {
     if (reason == Reason::Lost) end_roles(replica);
     touch(partition);
   }
+}
+
+void Replicas::leave() {
+  leaving_ = true;
+  for (const auto& [partition, replica] : replicas_) touch(partition);
 }
 
 void Replicas::give_up_writes() {
@@ -231,6 +237,8 @@ bool Replicas::lacks_slot(Replica& replica, StateId state) const {
 // ---- Transitions --------------------------------------------------------------------------------
 
 Replicas::Goal Replicas::goal_of(Replica& replica) const {
+  const bool is_idle = replica.error || replica.state == model_.initial();
+  if (leaving_ && is_idle && stepping_down_ != Reason::Lost) return {model_.initial(), Reason::Stopped};
   if (replica.falls) return {model_.initial(), Reason::Lost};
   if (lacks_slot(replica, replica.state)) return {stepping_down_ ? model_.initial() : model_.resting(), Reason::Lost};
   if (stepping_down_) return {model_.initial(), *stepping_down_};
@@ -305,8 +313,9 @@ void Replicas::interrupt(PartitionId partition, Replica& replica) {
   const StateId initial = model_.initial();
   const bool upwards = model_.is_bounded(running.to) || replica.state == initial ||
                        model_.distance(running.to, initial) > model_.distance(replica.state, initial);
-  const bool pointless =
-      !replica.error && upwards && (stepping_down_ || replica.falls || lacks_slot(replica, running.to));
+  const bool pointless = !replica.error && upwards &&
+                         (stepping_down_ || replica.falls || lacks_slot(replica, running.to) ||
+                          (leaving_ && !model_.serves(replica.state)));
   if ((pointless || running.overdue) && !std::exchange(running.interrupted, true)) handlers_.on_interrupt(partition);
 }
 
@@ -373,7 +382,7 @@ std::optional<client::Write> Replicas::next_write(PartitionId partition, Replica
   if (replica.order_modified == 0 && replica.report_modified == 0) return {};
   const std::optional<Goal> hop = next_hop(replica);
   const bool claims = hop && lacks_slot(replica, hop->state) && replica.freeing == 0;
-  const bool is_wanted = !stepping_down_ && replica.order_modified != 0 &&
+  const bool is_wanted = !stepping_down_ && !leaving_ && replica.order_modified != 0 &&
                          (!replica.command || replica.command->state != model_.initial());
   const bool ends = is_offline(replica) && !is_wanted;
   Report report = report_of(replica);

@@ -75,6 +75,8 @@ class Replicas {
   void finish(PartitionId partition, const Result<>& outcome);
   // Ends a role, so that its replica steps down. Ignores a role that has ended.
   void release(PartitionId partition, uint64_t role);
+  // Gives up the replicas that do not serve, and begins no new ones. The controller hands the others over.
+  void leave();
   // Takes all replicas offline, whatever the orders say. With Reason::Lost, all roles end at once.
   void step_down(Reason reason);
   // Sends no more writes, because the servers refuse them. The keys stay until the lease ends.
@@ -180,6 +182,7 @@ class Replicas {
   size_t overdue_ = 0;                          // handlers past their timeout
   uint64_t last_role_ = 0;
   std::optional<Reason> stepping_down_;
+  bool leaving_ = false;
   bool gave_up_ = false;
 
   client::Batcher batcher_;
