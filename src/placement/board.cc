@@ -118,6 +118,9 @@ Board::Scene Board::scene_of(const Entry& entry) const {
   }
   // Without a target that is away, the planner has found no room, and a search for a stand-in would find none either.
   if (is_frozen() || scene.situation.planning || is_final) return scene;
+  // With several replicas the data is in the replicas, so an empty stand-in must not become the primary before the end
+  // of the delay.
+  if (definition_.replicas > 1 && scene.members.empty()) return scene;
   for (size_t missing = shortage(definition_, scene.situation); missing > 0; --missing) {
     if (const MemberRef stand_in = find_stand_in(entry, scene)) add(stand_in);
   }

@@ -168,7 +168,7 @@ class Decision {
   }
 
   // Brings replicas to the resting state. In a partition without replicas the primary goes first, because another
-  // replica that finished earlier would stand in and hand over again.
+  // replica that finished earlier would stand in and hand over again. That replica gets the order for its whole path.
   void add() {
     if (!has_standby()) return;
     const size_t up = count([&](size_t i) { return is_up(i); });
@@ -182,7 +182,9 @@ class Decision {
     while (const std::optional<size_t> next = best(is_due, rank)) {
       if (one_by_one && count([&](size_t i) { return intents_[i].wanted && is_busy(i); }) > 0) return;
       if (!has_replica(*next) && count([&](size_t i) { return has_replica(i); }) > replicas_) return;
-      tell(*next, model_.next(all_[*next].state, model_.resting()), urgency);
+      const std::optional<uint32_t> slot = one_by_one ? take_slot(0) : std::nullopt;
+      tell(*next, slot ? 0 : model_.next(all_[*next].state, model_.resting()), urgency, Reason::Assigned,
+           slot.value_or(0));
     }
   }
 

@@ -67,7 +67,7 @@ struct Directive {
 // is not replaced, because a transition that fails everywhere would otherwise go from participant to participant.
 size_t shortage(const Definition& definition, const Situation& situation);
 
-// Returns at most one order for each candidate, one hop from its state. Any subset of the orders is safe.
+// Returns at most one order for each candidate. Any subset of the orders is safe.
 std::vector<Directive> decide(const Definition& definition, const Situation& situation);
 
 }  // namespace witan::placement

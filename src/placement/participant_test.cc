@@ -210,6 +210,17 @@ TEST_F(PlacementTest, PartitionBelowItsMinimumGetsAStandInDuringTheDelay) {
   EXPECT_EQ(loads(), "a:1/1 b:1/1 c:1/1");
 }
 
+TEST_F(PlacementTest, PartitionThatHasLostAllItsReplicasWaitsForThemDuringTheDelay) {
+  etcd_.put(kKeys.preference(0), encode(IdList{{"c", "d", "a", "b"}}));
+  settle({.partitions = 1, .replicas = 2}, "abcd");
+  crash("c");
+  crash("d");
+  run(seconds(29));
+  EXPECT_EQ(loads(), "a:0/0 b:0/0");
+  run(seconds(2));
+  EXPECT_EQ(loads(), "a:1/1 b:1/0");
+}
+
 TEST_F(PlacementTest, LossOfMostParticipantsMovesNoDataUntilAnOperatorAgrees) {
   settle({.partitions = 10, .replicas = 2, .delay = seconds(1)}, "abcde");
   for (const char* id : {"c", "d", "e"}) crash(id);

@@ -1,21 +1,13 @@
 // Participant::run(): runs the transitions of a placement::Participant on threads that are started on demand.
 #include "witan/participant.h"
 
-#include <condition_variable>
-#include <deque>
 #include <map>
-#include <mutex>
-#include <system_error>
-#include <thread>
 #include <utility>
-#include <vector>
-
-#include <fmt/format.h>
 
 #include "library/access.h"
 #include "library/placement/desk.h"
 #include "library/placement/participant_state.h"
-#include "library/signals_blocked.h"
+#include "library/placement/transition_threads.h"
 #include "library/user_code.h"
 #include "placement/participant.h"
 
@@ -28,77 +20,13 @@ static_assert(static_cast<int>(TransitionReason::Reset) == static_cast<int>(plac
 // Beyond the TTL, for the end of the lease of a crashed program with the same id.
 constexpr Duration kExpirySlack = seconds(2);
 
-// Runs tasks at once, each on a thread that is idle or new.
-class TransitionThreads {
- public:
-  TransitionThreads() = default;
-  // Waits for the tasks.
-  ~TransitionThreads() {
-    {
-      const std::lock_guard lock(mutex_);
-      ending_ = true;
-    }
-    changed_.notify_all();
-    for (std::thread& thread : threads_) thread.join();
-  }
-  TransitionThreads(const TransitionThreads&) = delete;
-  TransitionThreads& operator=(const TransitionThreads&) = delete;
-
-  // Errors: Exhausted.
-  Result<> add_thread() {
-    const SignalsBlocked blocked;
-    const std::lock_guard lock(mutex_);
-    try {
-      threads_.emplace_back([this] { serve(); });
-      ++idle_;
-      return {};
-    } catch (const std::system_error& error) {
-      return fail(
-          Code::Exhausted,
-          fmt::format("the participant cannot start a thread ({}): raise the limits of the process", error.what()));
-    }
-  }
-
-  // Without a new thread, the task waits for one of the others.
-  void run(Task task) {
-    std::unique_lock lock(mutex_);
-    tasks_.push_back(std::move(task));
-    const bool has_thread = tasks_.size() <= idle_;
-    lock.unlock();
-    if (has_thread || !add_thread()) changed_.notify_one();
-  }
-
- private:
-  void serve() {
-    std::unique_lock lock(mutex_);
-    while (true) {
-      changed_.wait(lock, [this] { return ending_ || !tasks_.empty(); });
-      if (tasks_.empty()) return;
-      Task task = std::move(tasks_.front());
-      tasks_.pop_front();
-      --idle_;
-      lock.unlock();
-      std::exchange(task, nullptr)();
-      lock.lock();
-      ++idle_;
-    }
-  }
-
-  std::mutex mutex_;
-  std::condition_variable changed_;
-  std::deque<Task> tasks_;
-  std::vector<std::thread> threads_;
-  size_t idle_ = 0;
-  bool ending_ = false;
-};
-
 // One call of run().
 class ParticipantRun {
  public:
   ParticipantRun(const ParticipantState& state, const TransitionHandler& handler) : state_(state), handler_(handler) {}
 
   Result<> run(const std::stop_token& stop, placement::ParticipantOptions options) {
-    TRY(threads_.add_thread());
+    TRY(threads_.start());
     session().run([this, &options](client::Session& held) {
       *participant_ = std::make_unique<placement::Participant>(held, *state_.keys, std::move(options), handlers());
     });
