@@ -400,7 +400,8 @@ def test_ctrl_c_spares_the_running_program_and_a_second_signal_kills_it(witan_db
     (db.directory / "goreplica").touch()
     assert line_with(participant, "primary -> replica").endswith(": ok")
     program = line_with(participant, "began").split()[1]
-    assert participant.interrupt(LIMIT_S) == 128 + signal.SIGINT
+    participant.process.send_signal(signal.SIGTERM)
+    assert participant.wait(LIMIT_S) == 128 + signal.SIGTERM
     eventually(lambda: has_ended(program), LIMIT_S, "the program still runs")
 
 

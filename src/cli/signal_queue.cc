@@ -9,6 +9,7 @@
 #include <iterator>
 
 #include "base/check.h"
+#include "library/boot_clock.h"
 
 namespace witan::cli {
 namespace {
@@ -40,6 +41,7 @@ int receive_signals(sigset_t& former_mask) {
 SignalQueue::SignalQueue() : signals_(receive_signals(former_mask_)) { CHECK(signals_.valid()); }
 
 int SignalQueue::wait(Duration limit, int other) {
+  constexpr Duration kEchoTime = milliseconds(100);  // less than a person needs for a second command
   // Rounded up, so that a short wait does not become none.
   const auto limit_ms = std::chrono::ceil<milliseconds>(std::min<Duration>(limit, std::chrono::hours(1))).count();
   pollfd ready[] = {{.fd = signals_.get(), .events = POLLIN, .revents = 0},
@@ -47,6 +49,12 @@ int SignalQueue::wait(Duration limit, int other) {
   ::poll(ready, std::size(ready), static_cast<int>(limit_ms));
   signalfd_siginfo info{};
   if (::read(signals_.get(), &info, sizeof info) != sizeof info) return 0;
+  const Instant now = library::boot_now();
+  const std::pair signal(info.ssi_signo, info.ssi_pid);
+  const bool is_echo = signal == last_ && info.ssi_code == SI_USER && now - last_at_ < kEchoTime;
+  if (is_echo && asks_to_end(static_cast<int>(info.ssi_signo))) return wait(limit, other);
+  last_ = signal;
+  last_at_ = now;
   if (info.ssi_signo == SIGINT && info.ssi_code == SI_KERNEL) interrupted_ = true;
   return static_cast<int>(info.ssi_signo);
 }

@@ -3,6 +3,9 @@
 
 #include <signal.h>
 
+#include <cstdint>
+#include <utility>
+
 #include "base/time.h"
 #include "os/descriptor.h"
 
@@ -14,7 +17,8 @@ class SignalQueue {
   // ends. Signals that the process ignores (nohup) stay ignored.
   SignalQueue();
 
-  // Returns the next signal; 0 after `limit`, or when the descriptor `other` is readable.
+  // Returns the next signal; 0 after `limit`, or when the descriptor `other` is readable. A request to end that one
+  // sender repeats at once counts once, because `timeout` signals both its child and the process group.
   int wait(Duration limit, int other = -1);
 
   // The signals that were blocked before. Programs that this process starts must get this mask.
@@ -33,7 +37,9 @@ class SignalQueue {
 
  private:
   sigset_t former_mask_{};
-  os::Descriptor signals_;  // a signalfd
+  os::Descriptor signals_;              // a signalfd
+  std::pair<uint32_t, uint32_t> last_;  // the signal that wait() has returned last, and its sender
+  Instant last_at_;
   bool interrupted_ = false;
   bool job_missed_interrupt_ = false;
 };

@@ -319,8 +319,10 @@ Members Board::preferred(const Partition& partition) const {
 
 PlanJob Board::plan_job() {
   const auto replicas = static_cast<size_t>(definition_.replicas);
-  PlanJob job{
-      .input = {.replicas = replicas, .has_primary = definition_.model.has_primary(), .tags = definition_.tags}};
+  PlanJob job{.input = {.replicas = replicas,
+                        .has_primary = definition_.model.has_primary(),
+                        .bounds = definition_.model.bounds(),
+                        .tags = definition_.tags}};
   for (const auto& [id, member] : roster_.members()) {
     if (member->profile() == nullptr) continue;
     member->index = static_cast<HostIndex>(job.hosts.size());

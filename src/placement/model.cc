@@ -109,6 +109,12 @@ std::optional<StateId> Model::find(std::string_view name, uint32_t slot) const {
   return state && slot < std::max(states_[*state].bound, 1U) ? state : std::nullopt;
 }
 
+std::vector<uint32_t> Model::bounds() const {
+  std::vector<uint32_t> all;
+  for (StateId state = 0; is_bounded(state); ++state) all.push_back(states_[state].bound);
+  return all;
+}
+
 size_t Model::most_replicas() const {
   size_t bounds = 0;
   for (const ModelState& state : states_) bounds += state.bound;

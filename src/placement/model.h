@@ -49,6 +49,8 @@ class Model {
   // Whether a replica in the state counts as one of its partition's replicas.
   bool serves(StateId state) const { return state <= resting_ && state != initial(); }
   size_t most_replicas() const;
+  // One for each state with a bound.
+  std::vector<uint32_t> bounds() const;
   // The state of an order, if the model has the state and its slot.
   std::optional<StateId> find(std::string_view name, uint32_t slot) const;
 

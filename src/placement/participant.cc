@@ -134,7 +134,7 @@ void Participant::on_twins(const client::RangeResponse& registrations) {
   const Instant now = api_.loop().now();
   if (!twin_ || twin_->first != first.create_revision) {
     twin_ = {first.create_revision, now};
-    if (first.lease == session_.lease()) return;
+    if (first.lease == session_.lease() || first.lease == place_.lease) return;
     return handlers_.on_notice(
         fmt::format("the id {} is in use; waiting for the end of that program's lease", options_.id));
   }

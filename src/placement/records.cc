@@ -128,7 +128,7 @@ std::string shortened(std::string_view error) {
 }
 
 Error no_such_placement(const Keys& keys) {
-  return {Code::NotFound, fmt::format("there is no placement {}: create it first", keys.name())};
+  return {Code::NotFound, fmt::format("there is no placement {}: check the name, or create it", keys.name())};
 }
 
 Error no_such_participant(const Keys& keys, std::string_view id) {

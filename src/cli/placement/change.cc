@@ -154,14 +154,16 @@ int delete_placement(const Client& client, const ClientCommand& command, const A
   const bool force = arguments.has("--force");
   const Result<> removed = with_force_advice(Placement(client, name).remove(force), force);
   if (!removed) return fail_with_placement(command, "delete " + one_line_of(name), removed.error());
-  return command.json ? print_now(fmt::format("{{{}}}\n", json_field("name", name))) : kDone;
+  return print_now(command.json ? fmt::format("{{{}}}\n", json_field("name", name))
+                                : fmt::format("Deleted {}.\n", one_line_of(name)));
 }
 
 int enable_participant(const Client& client, const ClientCommand& command, const Arguments& arguments) {
   const std::string id = arguments.text("ID");
   const Result<> enabled = Placement(client, arguments.text("NAME")).enable(id);
   if (!enabled) return fail_with_placement(command, "enable " + one_line_of(id), enabled.error());
-  return command.json ? print_now(fmt::format("{{{}}}\n", json_field("id", id))) : kDone;
+  return print_now(command.json ? fmt::format("{{{}}}\n", json_field("id", id))
+                                : fmt::format("{} is enabled.\n", one_line_of(id)));
 }
 
 int reset_replicas(const Client& client, const ClientCommand& command, const Arguments& arguments) {

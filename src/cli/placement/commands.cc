@@ -27,7 +27,7 @@ The program gets these variables:
   WITAN_ID, WITAN_PARTITION   the participant and the partition
   WITAN_FROM, WITAN_TO        the states: offline, replica or primary by default; WITAN_FROM may also be error
   WITAN_REASON                assigned; dropped (the data may be deleted); stopped; lost (the role has ended); reset
-  WITAN_FENCING_TOKEN         higher for each new primary of the partition
+  WITAN_FENCING_TOKEN         to or from primary: higher for each new primary of the partition
   WITAN_FENCING_KEY           a key whose create revision equals the token as long as the role lasts
 Several programs run at once, but one at a time for a partition. An exit code other than 0 puts the replica into the
 error state, with the end of standard error as the text. After the transition timeout, the program gets SIGTERM, and

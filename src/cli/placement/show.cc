@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <ranges>
 #include <string>
 #include <thread>
 #include <utility>
@@ -118,7 +119,10 @@ int show_placement_plan(const Client& client, const ClientCommand& command, cons
   const Result<PlacementSpec> stored = placement.spec();
   if (!stored) return fail_reading_placement(command, task, stored.error());
   if (const Result<> valid = flags->check_change(*stored); !valid) return fail_with(command, task, valid.error());
-  PlanQuery query{.without = arguments.all("--without")};
+  PlanQuery query;
+  for (const std::string& ids : arguments.all("--without")) {
+    for (const auto id : ids | std::views::split(',')) query.without.emplace_back(id.begin(), id.end());
+  }
   if (!flags->empty()) query.spec = flags->applied_to(*stored);
   const Result<PlacementPlan> plan = placement.plan(query);
   if (!plan) return fail_reading_placement(command, task, plan.error());

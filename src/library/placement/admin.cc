@@ -45,7 +45,7 @@ Result<> check_room(Engine& engine, const placement::Keys& keys, const placement
   if (std::ranges::all_of(input.hosts, &placement::Host::gone)) return {};
   const placement::Plan plan = placement::plan(input);
   if (plan.unplaced <= placement::plan(survey->job_for(present).input).unplaced) return {};
-  return fail(Code::Refused, fmt::format("nothing was changed, because {}", plan.problem));
+  return fail(Code::Refused, fmt::format("nothing was changed, because the planner {}", plan.problem));
 }
 
 // Returns the number of committed orders. Each order has the condition with its index.

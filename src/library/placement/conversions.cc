@@ -61,7 +61,7 @@ Assignment assignment_of(const placement::Layout& layout, const std::vector<plac
 
 Result<placement::Keys> placement_keys(const std::string& name) {
   const std::string_view bare = std::string_view(name).substr(0, name.find_last_not_of('/') + 1);
-  TRY(client::check_name("the name of a placement", bare, kMaxPlacementName));
+  TRY(client::check_name("without its final slashes, the name of a placement", bare, kMaxPlacementName));
   return placement::Keys(bare);
 }
 
@@ -168,6 +168,7 @@ Result<Assignment> plan_placement(const PlanRequest& request) {
   const placement::Definition definition = TRY(library::placement_definition(request.spec));
   placement::PlanInput input{.replicas = static_cast<size_t>(definition.replicas),
                              .has_primary = definition.model.has_primary(),
+                             .bounds = definition.model.bounds(),
                              .tags = definition.tags};
   for (const ParticipantInfo& info : request.participants) {
     const placement::Profile profile = TRY(library::placement_profile(info));

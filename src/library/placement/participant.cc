@@ -110,6 +110,8 @@ class ParticipantRun {
     if (!state_.gate->wait_until_empty(transition.partition(), transition.stop_token())) {
       return fail(Code::Timeout, "requests of the replica were still running");
     }
+    // During exit(), the objects that the handler uses may be destroyed already.
+    if (auto refused = session().engine().refusal()) return *std::move(refused);
     Result<> outcome;
     const auto thrown = exception_of([&] { outcome = handler_(transition); });
     return thrown ? fail(Code::Unknown, "the handler threw: " + *thrown) : outcome;

@@ -143,9 +143,9 @@ void PlacementSurvey::add_preference_problem(std::vector<std::string>& problems)
   const auto first = std::ranges::find_if(all, is_short);
   if (first == all.end()) return;
   problems.push_back(
-      fmt::format("the preferences of {} partitions, the first of which is {}, name fewer than {} "
-                  "participants that are present: start these, or change the preferences",
-                  std::ranges::count_if(all, is_short), first - all.begin(), stored_.definition.replicas));
+      fmt::format("the preference of partition {} ({} in all) names fewer than {} participants that are "
+                  "present: start these, or change the preference",
+                  first - all.begin(), std::ranges::count_if(all, is_short), stored_.definition.replicas));
 }
 
 PlacementStatus PlacementSurvey::status() {

@@ -5,6 +5,7 @@
 
 #include <algorithm>
 #include <cstddef>
+#include <ranges>
 #include <span>
 #include <utility>
 
@@ -28,7 +29,7 @@ class MoveFinder {
       if (std::ranges::equal(input_.present.row(partition), next_.row(partition))) continue;
       const size_t first = moves_.size();
       add_replica_moves(partition);
-      if (input_.has_primary) add_primary_move(partition, first);
+      if (input_.has_primary) add_primary_moves(partition, first);
     }
     return std::move(moves_);
   }
@@ -103,21 +104,28 @@ class MoveFinder {
   }
 
   // The moves of the partition's replicas begin at moves_[first]. A primary that leaves has the reason of its replica.
-  void add_primary_move(PartitionId partition, size_t first) {
-    const auto front = [](std::span<const HostIndex> row) {
-      return row.empty() ? std::nullopt : std::optional(row[0]);
+  void add_primary_moves(PartitionId partition, size_t first) {
+    const auto only_in = [&](std::span<const HostIndex> row, std::span<const HostIndex> other) {
+      const auto primaries = std::views::take(input_.bounds.front());
+      std::vector<std::optional<HostIndex>> hosts;
+      for (const HostIndex host : row | primaries) {
+        if (std::ranges::count(other | primaries, host) == 0) hosts.emplace_back(host);
+      }
+      return hosts;
     };
-    Move move = make_move(partition, front(input_.present.row(partition)), front(next_.row(partition)));
-    if (move.from == move.to) return;
-    const std::span<const Move> replicas = std::span(moves_).subspan(first);
-    const auto leaving = std::ranges::find(replicas, move.from, &Move::from);
-    move.primary = true;
-    if (!move.from) {
-      move.why = "the primary is missing";
-    } else {
-      move.why = leaving != replicas.end() ? leaving->why : "evens the primaries";
+    std::vector<std::optional<HostIndex>> from = only_in(input_.present.row(partition), next_.row(partition));
+    std::vector<std::optional<HostIndex>> to = only_in(next_.row(partition), input_.present.row(partition));
+    from.resize(std::max(from.size(), to.size()));
+    to.resize(from.size());
+    const size_t count = moves_.size() - first;
+    for (size_t i = 0; i < from.size(); ++i) {
+      const std::span<const Move> replicas = std::span(moves_).subspan(first, count);
+      const auto leaving = std::ranges::find(replicas, from[i], &Move::from);
+      Move move = make_move(partition, from[i], to[i]);
+      move.primary = true;
+      move.why = !from[i] ? "the primary is missing" : leaving != replicas.end() ? leaving->why : "evens the primaries";
+      moves_.push_back(std::move(move));
     }
-    moves_.push_back(std::move(move));
   }
 
   static Move make_move(PartitionId partition, std::optional<HostIndex> from, std::optional<HostIndex> to) {

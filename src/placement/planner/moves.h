@@ -18,7 +18,7 @@ struct Move {
   std::string why;                // such as "db3 is gone" or "evens the replicas"
 };
 
-// Returns the moves from input.present to `next`, by partition. In a partition, the change of the primary is last.
+// Returns the moves from input.present to `next`, by partition. In a partition, the changes of primaries are last.
 // `next` has as many partitions as input.present.
 std::vector<Move> moves_to(const PlanInput& input, const Layout& next);
 

@@ -26,6 +26,8 @@ struct Host {
 struct PlanInput {
   size_t replicas = 1;  // 1 to 16
   bool has_primary = true;
+  std::vector<uint32_t> bounds{
+      1};  // with has_primary: of the states with a bound, which take the first places of a row
   std::vector<std::string> tags{};  // a host needs all of them
   std::vector<Host> hosts{};        // by id
   // Has the number of partitions, which may be 0. A row has no host twice, and can be longer than `replicas`.
@@ -46,6 +48,7 @@ struct Plan {
 //   4. the fewest new replicas;
 //   5. primaries as even by weight as these replicas allow;
 //   6. the fewest primaries on new replicas, and then the fewest changes of primaries.
+// Each further place of a state with a bound is then filled as the first one, from the remaining replicas.
 // There are enough zones if the hosts that can take a replica are in at least `replicas` zones. Apart from the primary,
 // the replicas that stay keep their order, and new replicas follow them.
 // The result is its own plan: planning it again changes nothing.

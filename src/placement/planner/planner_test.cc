@@ -307,6 +307,25 @@ TEST(Planner, OnlyReplicaGoesToTheHeaviestHost) {
   EXPECT_THAT(plan(input).layout.row(0), ElementsAre(3));
 }
 
+TEST(Planner, EachPlaceOfAStateWithABoundIsEven) {
+  PlanInput input = equal_hosts({.partitions = 30, .replicas = 3, .hosts = 5});
+  input.bounds = {2};
+  for (Host& host : input.hosts) host.gone = true;
+  for (Host& host : input.hosts) {
+    host.gone = false;
+    input.present = plan(input).layout;
+    expect_stable(input, input.present);
+  }
+  EXPECT_THAT(count_hosts(input, input.present, 2), Each(12));
+  for_seeds(100, [](Rng& rng) {
+    PlanInput arbitrary = arbitrary_input(rng, 20, 8);
+    arbitrary.bounds = {2, 1};
+    const Plan result = plan(arbitrary);
+    expect_legal(arbitrary, result);
+    expect_stable(arbitrary, result.layout);
+  });
+}
+
 TEST(Planner, ChangeOfTheNumberOfReplicasOnlyAddsOrOnlyDrops) {
   PlanInput input = settled(equal_hosts({.partitions = 240, .replicas = 2, .hosts = 12, .zones = 4}));
   for (const size_t replicas : {3, 4, 6, 2, 1}) {

@@ -8,6 +8,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <numeric>
+#include <ranges>
 #include <span>
 #include <tuple>
 #include <utility>
@@ -105,9 +106,7 @@ PrimaryGroup group_of_all(const PlanInput& input, const Layout& layout) {
   return group;
 }
 
-}  // namespace
-
-void choose_primaries(const PlanInput& input, Layout& layout, Rng& rng) {
+void choose_first_place(const PlanInput& input, Layout& layout, Rng& rng) {
   std::vector<PrimaryGroup> groups;
   groups.push_back(group_of_all(input, layout));
   while (!groups.empty()) {
@@ -127,6 +126,35 @@ void choose_primaries(const PlanInput& input, Layout& layout, Rng& rng) {
       const auto primary = std::ranges::find(hosts, group.hosts[seating.seats[row]]);
       std::rotate(hosts.begin(), primary, primary + 1);
     }
+  }
+}
+
+// Returns the rows from `place` on.
+Layout places_from(const Layout& layout, size_t place) {
+  Layout rest(layout.partitions(), layout.width());
+  for (size_t row = 0; row < layout.partitions(); ++row) {
+    for (const HostIndex host : layout.row(row) | std::views::drop(place)) rest.add(row, host);
+  }
+  return rest;
+}
+
+}  // namespace
+
+void choose_primaries(const PlanInput& input, Layout& layout, Rng& rng) {
+  choose_first_place(input, layout, rng);
+  const size_t places = std::min<size_t>(std::reduce(input.bounds.begin(), input.bounds.end()), layout.width() - 1);
+  for (size_t place = 1; place < places; ++place) {
+    PlanInput later{.hosts = input.hosts, .present = Layout(layout.partitions(), input.present.width())};
+    for (size_t row = 0; row < layout.partitions(); ++row) {
+      const std::span<const HostIndex> filled = layout.row(row).first(std::min(place, layout.row(row).size()));
+      for (const HostIndex host : input.present.row(row)) {
+        if (std::ranges::count(filled, host) == 0 && layout.contains(row, host)) later.present.add(row, host);
+      }
+    }
+    Layout rest = places_from(layout, place);
+    choose_first_place(later, rest, rng);
+    for (size_t row = 0; row < layout.partitions(); ++row)
+      std::ranges::copy_backward(rest.row(row), layout.row(row).end());
   }
 }
 
