@@ -127,11 +127,12 @@ def phase(load: Driver, table: Table, command: str) -> Figures:
     replicas, primaries = table.holders(REPLICA), table.holders(PRIMARY)
     without_primary = {partition for partition, ranks in enumerate(table.ranks) if PRIMARY not in ranks.values()}
     short = {partition for partition, ranks in enumerate(table.ranks) if len(ranks) < table.shape.replicas}
-    found = {"primaries_s": 0.0, "replicas_s": 0.0, "settled_s": 0.0, "transitions": 0}
+    found = {"primaries_s": 0.0, "replicas_s": 0.0, "settled_s": 0.0, "transitions": 0, "promotions": 0}
     begun_ns = load.ask(command)
     for event in transitions(load, table):
         found["settled_s"] = seconds = (event.time_ns - begun_ns) / 1e9
         found["transitions"] += 1
+        found["promotions"] += event.rank == PRIMARY
         if event.partition in without_primary and event.rank == PRIMARY:
             without_primary.remove(event.partition)
             found["primaries_s"] = seconds

@@ -45,10 +45,12 @@ ROWS = {
     ("loss", "primary_spread"): "loss: spread of primaries",
     ("loss", "replica_moves"): "loss: replicas placed",
     ("loss", "primary_moves"): "loss: primaries changed",
+    ("loss", "promotions"): "loss: promotions to primary",
     ("join", "replica_spread"): "join: spread of replicas",
     ("join", "primary_spread"): "join: spread of primaries",
     ("join", "replica_moves"): "join: replicas placed",
     ("join", "primary_moves"): "join: primaries changed",
+    ("join", "promotions"): "join: promotions to primary",
 }
 SHARE_OF_TIME = 0.2
 PLANNER_S, PLANNER_MIB, PLANNER_GROWTH = 2, 256, 15
@@ -125,7 +127,7 @@ def rounds_of(load: _placement.Driver, variants: list[str], shape: Shape, count:
     for number in range(count):
         for variant in variants:
             _servers.progress(f"{variant}, round {number + 1} of {count}")
-            # Batches do not change the strategy's choice, but they make a join several times as slow.
+            # Batches do not change the strategy's choice, but they can make a join several times as slow.
             join = not variant.endswith("batched")
             found[variant].append(_placement.one_round(load, shape, variant, number % shape.participants, join=join))
     return found
@@ -154,7 +156,7 @@ def goal_against_helix(found: dict[str, Phases], phase: str, figure: str) -> Goa
     """Compares with the best variant for the figure. For moves, only variants that are as even as Witan count."""
     name, ours = ROWS[phase, figure], found[WITAN][phase]
     rivals = {variant: phases[phase] for variant, phases in found.items() if variant != WITAN and phase in phases}
-    if figure.endswith("_moves"):
+    if figure.endswith(("_moves", "promotions")):
         rivals = {variant: theirs for variant, theirs in rivals.items()
                   if all(theirs[spread] <= ours[spread] for spread in ("replica_spread", "primary_spread"))}
     if not rivals:
@@ -187,9 +189,9 @@ def show(found: dict[str, Phases], planner: dict[str, Any] | None, goals: list[G
         for name, *cells in table:
             print(f"{name:32}" + "".join(cell.rjust(len(head) + 3) for head, cell in zip(found, cells, strict=True)))
     if planner:
-        print(f"\n{'planner':42}{'seconds':>10}{'a tenth':>10}")
+        print(f"\n{'planner':60}{'seconds':>10}{'a tenth':>10}")
         for case in planner["cases"]:
-            print(f"{case['name']:42}{case['seconds']:10.4f}{case['tenth_seconds']:10.4f}")
+            print(f"{case['name']:60}{case['seconds']:10.4f}{case['tenth_seconds']:10.4f}")
     if goals:
         print()
     for goal in goals:

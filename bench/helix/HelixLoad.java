@@ -146,7 +146,7 @@ public final class HelixLoad {
     join(count);
   }
 
-  /** Helix mostly sleeps while it connects and disconnects, so the participants do that side by side. */
+  /** Helix takes many round trips to connect, so the participants connect side by side. */
   private void join(int newcomers) throws Exception {
     List<Callable<Participant>> joins = new ArrayList<>();
     for (int i = 0; i < newcomers; i++) {
