@@ -10,6 +10,17 @@ namespace {
 
 bool has(const Members& members, const MemberRef& member) { return std::ranges::count(members, member) > 0; }
 
+// A participant that stops before it has learned of its registration cannot delete the orders of that registration.
+const ReplicaKeys* find_orphan(const Partition& partition) {
+  const auto found = std::ranges::find_if(
+      partition.replicas, [](const ReplicaKeys& each) { return !each.is_current() && each.report_modified == 0; });
+  return found == partition.replicas.end() ? nullptr : &*found;
+}
+
+bool has_chore(const Board::Entry& entry) {
+  return entry.next_owners != entry.owners || entry.owners_damaged || find_orphan(entry) != nullptr;
+}
+
 }  // namespace
 
 Board::Board(Keys keys, Definition definition, Revision controller)
@@ -185,7 +196,7 @@ void Board::examine(PartitionId partition) {
   if (entry.step != 0) return;
   const Scene scene = scene_of(entry);
   account(partition, scene, decide(definition_, scene.situation));
-  if (entry.next_owners != entry.owners || entry.owners_damaged) chores_.insert(partition);
+  if (has_chore(entry)) chores_.insert(partition);
 }
 
 // Replaces the partition's share in the counters and queues.
@@ -286,7 +297,10 @@ std::optional<Step> Board::step_of(PartitionId partition) {
   }
   if (step.write.changes.empty()) {
     account(partition, scene, wanted);
-    if (entry.next_owners == entry.owners && !entry.owners_damaged) return {};
+    if (!has_chore(entry)) return {};
+  }
+  if (const ReplicaKeys* orphan = find_orphan(entry)) {
+    step.write.erase(keys_.order({orphan->member->id, orphan->incarnation}, partition));
   }
   account(partition, scene, {});
   IdList owners{.ids = {}, .controller = controller_};
@@ -315,6 +329,11 @@ Members Board::preferred(const Partition& partition) const {
     if (member->counted && std::ssize(members) < definition_.replicas) members.push_back(member);
   }
   return members;
+}
+
+bool Board::awaits_plan() const {
+  constexpr size_t kQuickPlan = 10'000;  // partitions; a few milliseconds
+  return (plan_due_ || planning_) && !is_frozen() && !definition_.own_planner && entries_.size() <= kQuickPlan;
 }
 
 PlanJob Board::plan_job() {
@@ -349,6 +368,10 @@ PlanJob Board::plan_job() {
       present.add(row, member->index);
     };
     const Entry& entry = entries_[job.rows[row]];
+    // A lost primary stays first, so that the planner prefers none of the other replicas.
+    const bool is_vacant =
+        !entry.owners.empty() && !entry.owners[0]->counted && std::ranges::none_of(entry.loads, &Entry::Load::primary);
+    if (is_vacant && std::ssize(entry.next_owners) < definition_.replicas) add(entry.owners[0]);
     std::ranges::for_each(entry.next_owners, add);
     for (const Entry::Load& load : entry.loads) add(load.member);
   }

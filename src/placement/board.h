@@ -79,8 +79,13 @@ class Board {
   // Whether no transition is pending or due.
   bool is_idle() const;
 
-  // Whether the planner should run now. A failover goes first, so that the planner keeps the new primaries.
-  bool wants_plan() const { return plan_due_ && !planning_ && !is_frozen() && dirty_.empty() && urgent_.empty(); }
+  // Whether a plan is due that is so quick that a failover should wait for it. The plan finds successors that leave
+  // the primaries even, so that no healthy primary has to move afterwards.
+  bool awaits_plan() const;
+  // Whether the planner should run now. Otherwise a failover goes first, and the planner keeps the new primaries.
+  bool wants_plan() const {
+    return plan_due_ && !planning_ && !is_frozen() && dirty_.empty() && (urgent_.empty() || awaits_plan());
+  }
   // Takes linear time, like set_plan(), but only copies indexes. Requires that settle() has returned true.
   PlanJob plan_job();
   void begin_plan();

@@ -221,6 +221,26 @@ TEST_F(PlacementTest, PartitionThatHasLostAllItsReplicasWaitsForThemDuringTheDel
   EXPECT_EQ(loads(), "a:1/1 b:1/0");
 }
 
+TEST_F(PlacementTest, LossWithoutADelayMovesNoHealthyPrimary) {
+  settle({.partitions = 240, .replicas = 3, .delay = seconds(0)}, "abcdefgh");
+  for (const char* id : {"h", "g", "f"}) {
+    const int lost = at(id).count("primary");
+    crash(id);
+    run();
+    EXPECT_EQ(hops_with("primary"), lost);
+    for (const auto& program : all_) program->hops.clear();
+  }
+  EXPECT_EQ(loads(), "a:144/48 b:144/48 c:144/48 d:144/48 e:144/48");
+}
+
+TEST_F(PlacementTest, OrdersOfARegistrationThatHasEndedAreDeleted) {
+  settle({.partitions = 1}, "a");
+  const std::string orphan = kKeys.order({"b", 1}, 0);
+  etcd_.put(orphan, encode(Order{"replica"}), at("a").session.lease());
+  run();
+  EXPECT_EQ(etcd_.find(orphan), nullptr);
+}
+
 TEST_F(PlacementTest, LossOfMostParticipantsMovesNoDataUntilAnOperatorAgrees) {
   settle({.partitions = 10, .replicas = 2, .delay = seconds(1)}, "abcde");
   for (const char* id : {"c", "d", "e"}) crash(id);

@@ -9,6 +9,8 @@ namespace {
 constexpr size_t kPartitionsOfSlice = 1000;  // a few milliseconds
 // Writes without an answer. A failover waits behind these, which take about five transactions.
 constexpr size_t kMostUndecided = 128;
+// The thread of the planner can be busy with a callback of the program.
+constexpr Duration kPatienceForPlan = milliseconds(20);
 constexpr Duration kPlanAgainAfter = seconds(5);  // after a failure of the planner
 
 }  // namespace
@@ -16,7 +18,7 @@ constexpr Duration kPlanAgainAfter = seconds(5);  // after a failure of the plan
 Reign::Reign(client::Api& api, Basis basis, ControllerHandlers& handlers, Function<void(Result<>)> on_end)
     : api_(api), basis_(std::move(basis)), handlers_(handlers), on_end_(std::move(on_end)),
       board_(basis_.keys, basis_.definition, basis_.place.create_revision), record_{.name = basis_.options.name},
-      batcher_(api), review_(api.loop()), retry_(api.loop()), replan_(api.loop()),
+      batcher_(api), review_(api.loop()), retry_(api.loop()), replan_(api.loop()), patience_(api.loop()),
       work_(api.loop(), [this] { work(); }),
       follower_(api, basis_.keys.all(), client::prefix_end(basis_.keys.all()),
                 {.on_change = [this](const client::Event& change) { on_change(change); },
@@ -53,13 +55,24 @@ void Reign::work() {
   }
   if (!board_.settle(kPartitionsOfSlice)) work_.schedule();
   // After an error, such as a full quota, other steps would fail in the same way.
-  if (!retrying_ || refuted_) {
+  if (!waits_for_plan() && (!retrying_ || refuted_)) {
     for (Step& step : board_.next_steps(kMostUndecided - std::min(undecided_, kMostUndecided))) {
       commit(std::move(step.write), {{step.partition, step.number}});
     }
   }
   if (board_.wants_plan() && (basis_.options.has_planner || !board_.definition().own_planner)) begin_plan();
   publish();
+}
+
+bool Reign::waits_for_plan() {
+  const Instant now = api_.loop().now();
+  if (!board_.awaits_plan()) {
+    awaits_since_.reset();
+  } else if (!awaits_since_) {
+    awaits_since_ = now;
+    patience_.start(kPatienceForPlan, [this] { work(); });
+  }
+  return awaits_since_ && now < *awaits_since_ + kPatienceForPlan;
 }
 
 void Reign::commit(client::Write write, std::optional<std::pair<PartitionId, uint64_t>> step) {

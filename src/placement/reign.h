@@ -45,6 +45,7 @@ class Reign {
   void on_change(const client::Event& change);
   void end(Result<> result);
   void work();
+  bool waits_for_plan();
   void commit(client::Write write, std::optional<std::pair<PartitionId, uint64_t>> step);
   void on_failure(const Result<client::Written>& written);
   void retry();
@@ -61,7 +62,8 @@ class Reign {
   size_t undecided_ = 0;                                  // writes without a result
   std::vector<std::pair<PartitionId, uint64_t>> failed_;  // steps that wait for retry()
   bool retrying_ = false;                                 // retry_ runs
-  bool refuted_ = false;  // the last failure was a refusal, so the next change is worth a retry
+  bool refuted_ = false;                 // the last failure was a refusal, so the next change is worth a retry
+  std::optional<Instant> awaits_since_;  // while Board::awaits_plan()
   ControllerRecord record_;
   std::optional<ControllerRecord> published_;  // the last write of the controller's key
   Revision record_modified_ = 0;
@@ -72,6 +74,7 @@ class Reign {
   env::Timer review_;
   env::Timer retry_;
   env::Timer replan_;
+  env::Timer patience_;  // for a quick plan
   env::OncePerTurn work_;
   client::RangeFollower follower_;
   Guard guard_;

@@ -381,13 +381,17 @@ Report Replicas::report_of(Replica& replica) const {
 std::optional<client::Write> Replicas::next_write(PartitionId partition, Replica& replica) const {
   if (replica.order_modified == 0 && replica.report_modified == 0) return {};
   const std::optional<Goal> hop = next_hop(replica);
-  const bool claims = hop && lacks_slot(replica, hop->state) && replica.freeing == 0;
   const bool is_wanted = !stepping_down_ && !leaving_ && replica.order_modified != 0 &&
                          (!replica.command || replica.command->state != model_.initial());
   const bool ends = is_offline(replica) && !is_wanted;
   Report report = report_of(replica);
   const bool is_silent = replica.report_modified == 0 && replica.state == model_.initial() && !replica.error;
-  if (!claims && !ends && (is_silent || replica.stored == report)) return {};
+  const bool is_reported = is_silent || replica.stored == report;
+  // A change of the report goes first, because a taken slot rejects the claim, and the controller needs the state to
+  // see that.
+  const bool claims =
+      (is_reported || replica.report_modified == 0) && hop && lacks_slot(replica, hop->state) && replica.freeing == 0;
+  if (!claims && !ends && is_reported) return {};
 
   const std::string report_key = keys_.report(incarnation_, partition);
   const std::string order_key = keys_.order(incarnation_, partition);
