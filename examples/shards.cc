@@ -26,7 +26,7 @@ struct Shard {
 witan::Result<> serve(const witan::Client& client, const witan::Session& session, const witan::Messenger& node,
                       const std::string& id) {
   const std::stop_token stop = stop_on_signals();
-  const auto created = witan::Placement(client, kName).create({.partitions = kPartitions, .replicas = 2});
+  auto created = witan::Placement(client, kName).create({.partitions = kPartitions, .replicas = 2});
   if (!created && created.error().code != witan::Code::Exists) return created;
 
   std::array<Shard, kPartitions> shards;
@@ -40,13 +40,13 @@ witan::Result<> serve(const witan::Client& client, const witan::Session& session
       if (!stored && stored.error().code != witan::Code::NotFound) return stored.error();
       shard.counts[key] = stored ? std::stol(stored->value) : 0;
     }
-    const std::string count = std::to_string(++shard.counts[key]);
+    std::string count = std::to_string(++shard.counts[key]);
     const auto written = role.transaction().put(key, count).commit();  // fails if another one is the primary by now
     if (!written) return shard.counts.erase(key), written.error();
     return count;
   });
   if (const auto joined = node.start(stop); !joined) return joined.error();
-  const witan::Result<> ended = me.run(stop, [&](witan::Transition& t) -> witan::Result<> {
+  witan::Result<> ended = me.run(stop, [&](witan::Transition& t) -> witan::Result<> {
     if (t.from() == "primary" || t.from() == "error") shards[t.partition()].counts.clear();
     return {};
   });

@@ -21,7 +21,7 @@ COUNTERS = "/placement/counters"
 def programs(tmp_path_factory):
     directory = tmp_path_factory.mktemp("placement")
     library_package.install(directory / "prefix")
-    for source in (harness.REPOSITORY / "examples" / "shards.cc", library_package.TESTS / "library" / "paused_primary.cc"):
+    for source in (harness.REPOSITORY / name for name in ("examples/shards.cc", "tests/library/paused_primary.cc")):
         library_package.compile_program(directory / "prefix", source, directory / source.stem)
     return directory
 
@@ -46,8 +46,8 @@ def witan(cluster, *words):
 
 def primaries(cluster, name):
     """The number of primaries of each live participant, once the placement is settled."""
-    done = subprocess.run([harness.require_witan(), "placement", "show", name, "--json", "--endpoints", cluster.endpoints],
-                          capture_output=True, timeout=LIMIT_S)
+    done = subprocess.run([harness.require_witan(), "placement", "show", name, "--json",
+                           "--endpoints", cluster.endpoints], capture_output=True, timeout=LIMIT_S)
     status = json.loads(done.stdout) if done.returncode == 0 else {"settled": False}
     return status["settled"] and {each["id"]: each["primaries"] for each in status["participants"] if each["live"]}
 

@@ -48,7 +48,9 @@ MODULES = {
         ("zlib", "snappy"),
     ),
     "os": Module(("base", "env"), libraries=("asio", "openssl", "spdlog", "prometheus", "posix")),
-    "library": Module(("witan", "base", "env", "registry", "client", *RECIPES, "placement", "os"), libraries=("posix",)),
+    "library": Module(
+        ("witan", "base", "env", "registry", "client", *RECIPES, "placement", "os"), libraries=("posix",)
+    ),
     "sim": Module((ANYTHING,), libraries=("protobuf",)),
     "cli": Module((ANYTHING,), libraries=("protobuf", "posix")),
     "server": Module((ANYTHING,), libraries=("cli11", "toml++")),

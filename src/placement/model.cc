@@ -74,8 +74,8 @@ Model Model::chain(const std::string& other, const std::string& top) {
 // A search in breadth from each target, against the direction of the transitions. A path through a state with a bound
 // would wait for a slot that the controller has not reserved.
 Result<> Model::find_paths(const std::vector<std::pair<StateId, StateId>>& edges) {
-  const size_t count = states_.size();
-  paths_.resize(count * count);
+  const auto count = static_cast<StateId>(states_.size());
+  paths_.resize(size_t{count} * count);
   for (StateId to = 0; to < count; ++to) {
     std::vector<StateId> reached{to};
     for (size_t i = 0; i < reached.size(); ++i) {

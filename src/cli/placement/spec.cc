@@ -74,6 +74,7 @@ std::string model_text(const StateModel& model) {
     if (each.make() == model) return fmt::format("model {}", each.name);
   }
   std::vector<std::string> states;
+  states.reserve(model.states.size());
   for (const StateModel::State& state : model.states) {
     states.push_back(state.bound == 0 ? state.name : fmt::format("{} ({})", state.name, state.bound));
   }

@@ -18,7 +18,7 @@ constexpr size_t kMaxPlacementName = 255;
 
 // A negative duration stays negative, so that the check rejects it.
 milliseconds placement_span(std::chrono::nanoseconds span) {
-  return span < span.zero() ? milliseconds(-1) : std::chrono::ceil<milliseconds>(Wait(span).limit());
+  return span < Duration::zero() ? milliseconds(-1) : std::chrono::ceil<milliseconds>(Wait(span).limit());
 }
 
 StateModel state_model(const placement::Model& model) {
@@ -67,6 +67,7 @@ Result<placement::Keys> placement_keys(const std::string& name) {
 
 Result<placement::Definition> placement_definition(const PlacementSpec& spec) {
   std::vector<placement::ModelState> states;
+  states.reserve(spec.model.states.size());
   for (const StateModel::State& state : spec.model.states)
     states.push_back({state.name, static_cast<uint32_t>(state.bound)});
   placement::Model model = TRY(placement::Model::make(std::move(states), spec.model.transitions));

@@ -29,16 +29,17 @@ void PlacementDesk::end(Result<> result) {
 
 // An exception of a callback has no effect, because the operation has to end in order.
 std::optional<Result<>> PlacementDesk::serve(const Wait& wait) {
-  const auto deadline = std::chrono::steady_clock::now() + wait.limit();
+  const Instant deadline = boot_now() + wait.limit();
   std::unique_lock lock(mutex_);
-  while (changed_.wait_until(lock, wait.stop(), deadline, [this] { return result_ || plan_ || !tasks_.empty(); })) {
+  while (changed_.wait_for(lock, wait.stop(), deadline - boot_now(),
+                           [this] { return result_ || plan_ || !tasks_.empty(); })) {
     if (tasks_.empty() && result_) return result_;
     Task task = tasks_.empty() ? std::exchange(plan_, nullptr) : std::move(tasks_.front());
     if (!tasks_.empty()) tasks_.pop_front();
     lock.unlock();
     exception_of([&task] { task(); });
     lock.lock();
-    if (!result_ && (wait.stop().stop_requested() || std::chrono::steady_clock::now() >= deadline)) break;
+    if (!result_ && (wait.stop().stop_requested() || boot_now() >= deadline)) break;
   }
   return {};
 }

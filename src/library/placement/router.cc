@@ -114,10 +114,9 @@ Result<Route> Router::find(std::string_view key) const { return find(key, state_
 
 Result<Route> Router::find(std::string_view key, const Wait& wait) const {
   const std::shared_ptr<library::RouteTable> table = TRY(state_->table());
-  const auto deadline = std::chrono::steady_clock::now() + wait.limit();
+  const Instant deadline = library::boot_now() + wait.limit();
   const int partition = witan::partition_of(key, static_cast<int>(TRY(table->partitions(wait))));
-  std::vector<Route> routes =
-      TRY(table->routes(partition, "", {deadline - std::chrono::steady_clock::now(), wait.stop()}));
+  std::vector<Route> routes = TRY(table->routes(partition, "", {deadline - library::boot_now(), wait.stop()}));
   if (!routes.empty()) return std::move(routes[state_->next_turn() % routes.size()]);
   return fail(Code::Timeout, fmt::format("the wait ended while partition {} of {} had no replica in the first state",
                                          partition, state_->name()));
