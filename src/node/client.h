@@ -133,8 +133,9 @@ class Client {
   virtual void leases(store::LeaseKind kind, Function<void(Answer<std::vector<store::LeaseId>>)> done) = 0;
 
   // ---- Members (member_change.h)
-  // Lists the members of the newest configuration in the log, which may still be rolled back. A client that added a
-  // member and got no answer finds the member here, even while the quorum waits for that member.
+  // Local: lists the members of the newest configuration in the log, which may still be rolled back. A client that
+  // added a member and got no answer finds the member there, even while the quorum waits for that member.
+  // Linearizable: lists no change that waits for a quorum (core M5c).
   virtual void members(Consistency consistency, Function<void(Answer<std::vector<MemberInfo>>)> done) = 0;
   // Lists the members of the last committed configuration that is not a joint one, as applied on this member.
   virtual void settled_members(Function<void(Answer<std::vector<MemberInfo>>)> done) = 0;

@@ -269,7 +269,7 @@ void LocalClient::members(Consistency consistency, Function<void(Answer<std::vec
     }
     state.reads().confirm([&state, id, done = std::move(done)](Answer<raft::Index> ready) mutable {
       if (!ready) return answer(state, id, std::move(done), Members(std::unexpected(std::move(ready.error()))));
-      answer(state, id, std::move(done), Members(list_members(state.configuration())));
+      answer(state, id, std::move(done), Members(list_members(state.certain_members())));
     });
   }));
 }

@@ -537,6 +537,14 @@ void StateMachine::on_configuration(const raft::Configuration& configuration) {
   if (configuration_.is_learner(options_.self) != was_learner) announce_view();
 }
 
+// The addition of a second voter is answered before its commit (core M5a).
+const raft::Configuration& StateMachine::certain_members() const {
+  const auto voters = [](const raft::Configuration& of) {
+    return std::ranges::count_if(of.members, [&](const raft::Member& member) { return of.is_voter(member.id); });
+  };
+  return voters(members_) <= 1 && voters(configuration_) > 1 ? configuration_ : members_;
+}
+
 void StateMachine::announce_members() {
   if (members_.version != applied_configuration_.version) members_since_ = store_->revision();
   members_ = applied_configuration_;

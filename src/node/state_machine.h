@@ -101,6 +101,8 @@ class StateMachine final : public ProposalOutcomes {
   const raft::Configuration& settled_members() const { return members_; }
   // The newest configuration in this member's log, which may still be rolled back.
   const raft::Configuration& configuration() const { return configuration_; }
+  // The members for a linearizable read: all changes that were answered, and none that waits for a quorum (core M5c).
+  const raft::Configuration& certain_members() const;
   raft::Index applied_index() const { return applied_; }
   // The number of client requests without an answer.
   size_t pending() const;

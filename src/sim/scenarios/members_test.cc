@@ -160,6 +160,32 @@ TEST(Members, AJoiningMemberRejectsAnOutdatedMemberList) {  // core M6a
   world.world().stop_for_good(stale);
 }
 
+// The followers answer heartbeats, so reads succeed, but their stalled disks keep the removal from being committed. An
+// operator who believed the list would wipe a machine that is still a member.
+TEST(Members, ALinearizableListShowsNoRemovalThatCanBeRolledBack) {  // core M5c
+  Scenario world;
+  const MachineId leader = world.leader();
+  const MachineId gone = world.follower();
+  Client client = world.client(leader);
+  client.put("a", "1").expect_ok();
+  world.run_for(seconds(1));
+  const auto listed = [&](bool linearizable) {
+    Answer list = client.rpc("/etcdserverpb.Cluster/MemberList", etcd::encode_member_list(linearizable));
+    return etcd::decode_members(list.expect_ok().message()).size();
+  };
+  for (const size_t n : {0, 1}) {
+    world.member(world.follower(n)).pace().stall_until(world.world().scheduler().now() + milliseconds(500));
+  }
+  Answer removal = client.remove_member(world.member(gone).id());
+  removal.expect_none_for(milliseconds(100));
+  EXPECT_EQ(listed(false), 2U);
+  EXPECT_EQ(listed(true), 3U);
+  removal.expect_ok();
+  EXPECT_EQ(listed(true), 2U);
+  expect_end_of(world, gone);
+  world.world().stop_for_good(gone);
+}
+
 // The cluster grows from one voter to two, and needs the second one for its quorum at once.
 TEST(Members, TheSecondMemberJoinsWithoutALeader) {  // core M5a, M6a
   Scenario world(1);
