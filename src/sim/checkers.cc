@@ -146,7 +146,10 @@ std::vector<verify::Violation> World::run_checkers() {
   add(check_sessions());
   for (const auto& [queue, holds] : history_.holds) add(verify::check_mutex(holds, history_.fenced_writes[queue]));
   add(check_library());
-  if (history_.recipe != nullptr) add(history_.recipe->check(truth));
+  if (history_.recipe != nullptr) {
+    for (const auto& [lease, end] : observer_.lease_ends()) history_.recipe->lease_ends[lease] = end.when;
+    add(history_.recipe->check(truth));
+  }
   if (plan_.settings.consul) add(check_consul());
   add(check_observations(history_, truth));
   add(check_grants(history_, truth));

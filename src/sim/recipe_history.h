@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "base/time.h"
 #include "verify/truth.h"
 #include "verify/violation.h"
 
@@ -18,6 +19,7 @@ class RecipeHistory {
   virtual std::vector<verify::Violation> check(const verify::Truth& truth) const = 0;
 
   std::map<std::string, uint64_t> counts;  // of operations and rare paths, for the summary of ./dev sim
+  std::map<int64_t, Instant> lease_ends;   // by lease; the world sets them before check()
 };
 
 }  // namespace witan::sim

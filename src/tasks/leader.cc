@@ -93,6 +93,8 @@ void Leader::on_written(const Subject& subject, const Result<Written>& written) 
   // The subject has changed, perhaps by an earlier request of this step, so the step keeps its worker's room until the
   // change arrives. Test: TaskQueueTest.AssignmentWithALostAnswerStillTakesRoom
   if (written && written->refused_by == 0U) return;
+  // A worker's key can outlive its lease (core L4b). Test: TaskQueueTest.WorkerWhoseLeaseHasEndedGetsNoMoreTasks
+  if (!written && written.error().code == Code::NotFound) planner_->close_worker_of(subject);
   // The planner would repeat the step at once if the change that refutes the step has not arrived, or if the servers
   // reject the step, for example because of their quota.
   if (!planner_->forget(subject) || std::exchange(paused_, true)) return;

@@ -308,6 +308,14 @@ bool Planner::forget(const Subject& subject) {
   return true;
 }
 
+void Planner::close_worker_of(const Subject& subject) {
+  const auto task = subject.is_schedule ? nodes_.end() : nodes_.find(subject.id);
+  if (task == nodes_.end() || task->second.step != subject.step || task->second.charged.empty()) return;
+  change_worker(task->second.charged, [](WorkerNode& worker) {
+    if (worker.record) worker.record->capacity = 0;
+  });
+}
+
 bool Planner::dismantle(size_t limit) {
   const auto drop = [&limit](auto& elements) {
     for (; limit > 0 && !elements.empty(); --limit) elements.erase(elements.begin());

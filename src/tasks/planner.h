@@ -84,6 +84,8 @@ class Planner {
   std::vector<Step> maintain(size_t limit, WallTime now, Revision revision);
   // Withdraws a step that was not committed. Returns false if the subject has changed since.
   bool forget(const Subject& subject);
+  // The servers have rejected the step because the lease of its worker has ended. The worker gets no more tasks.
+  void close_worker_of(const Subject& subject);
   // Frees up to `limit` elements, so that the destructor is short. Returns whether the planner is empty. No other
   // function may be called afterwards.
   bool dismantle(size_t limit);

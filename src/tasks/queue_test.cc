@@ -234,6 +234,16 @@ TEST_F(TaskQueueTest, AssignmentWithALostAnswerStillTakesRoom) {
   EXPECT_EQ(std::pair(record("a").state, record("b").state), std::pair(Running, Waiting));
 }
 
+// A server deletes the keys of an ended lease in steps (core L4b), so a worker's key can outlive its lease.
+TEST_F(TaskQueueTest, WorkerWhoseLeaseHasEndedGetsNoMoreTasks) {
+  TestWorker& worker = add_quick_worker();
+  run();  // The oldest worker leads.
+  etcd_.put(kKeys.worker("0123456789abcdef/7777"), encode(WorkerRecord{.name = "dead", .capacity = 5}));
+  submit({"a"});
+  ASSERT_TRUE(reaches("a", Done));
+  EXPECT_EQ(worker.started, Ids{"a"});
+}
+
 TEST_F(TaskQueueTest, CrashesCountTowardsTheLimitAndRetryStartsAgain) {
   TestWorker& worker = add_worker(3);
   submit({"a", "", {.max_attempts = 2}});

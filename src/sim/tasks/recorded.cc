@@ -12,8 +12,8 @@ namespace {
 // Turns the changes of the queue's keys into the terms of the checker.
 class TaskHistoryReader {
  public:
-  TaskHistoryReader(const tasks::Keys& keys, const verify::Truth& truth, verify::TaskHistory& history)
-      : keys_(keys), truth_(truth), history_(history) {}
+  TaskHistoryReader(const RecordedTasks& recorded, const verify::Truth& truth, verify::TaskHistory& history)
+      : keys_(recorded.keys), lease_ends_(recorded.lease_ends), truth_(truth), history_(history) {}
 
   void read(int64_t revision, const verify::Change& change) {
     const tasks::ParsedKey key = keys_.parse(change.key);
@@ -21,8 +21,10 @@ class TaskHistoryReader {
     if (key.kind == tasks::ParsedKey::Kind::Worker) {
       const tasks::WorkerRecord worker =
           change.after ? tasks::decode_worker(change.after->value).value() : tasks::WorkerRecord{.capacity = 0};
+      const auto end = change.after ? lease_ends_.find(change.after->lease) : lease_ends_.end();
+      const Instant ended = end == lease_ends_.end() ? Instant::never() : end->second;
       history_.workers[std::string(key.worker)].push_back(
-          {revision, worker.capacity, {worker.tags.begin(), worker.tags.end()}});
+          {revision, worker.capacity, {worker.tags.begin(), worker.tags.end()}, ended});
     }
     if (change.key.starts_with(RecordedTasks::kEffects) &&
         !changes(revision, keys_.task(change.key.substr(RecordedTasks::kEffects.size())))) {
@@ -72,6 +74,7 @@ class TaskHistoryReader {
   }
 
   const tasks::Keys& keys_;
+  const std::map<int64_t, Instant>& lease_ends_;
   const verify::Truth& truth_;
   verify::TaskHistory& history_;
   std::map<std::string, size_t> indexes_;  // in TaskHistory::lives, of the last task with each id
@@ -81,7 +84,7 @@ class TaskHistoryReader {
 
 std::vector<verify::Violation> RecordedTasks::check(const verify::Truth& truth) const {
   verify::TaskHistory history = told;
-  TaskHistoryReader reader(keys, truth, history);
+  TaskHistoryReader reader(*this, truth, history);
   for (int64_t revision = 2; revision <= truth.revision(); ++revision) {
     for (const verify::Change& change : truth.changes(revision)) reader.read(revision, change);
   }

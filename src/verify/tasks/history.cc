@@ -124,14 +124,17 @@ class TaskChecker {
   }
 
   // The leader has seen all tasks up to the revision `before`. The assignment of a better task can still be refused,
-  // but only if a worker has changed.
+  // but only if a worker has changed, or if a worker's lease has ended and its key is not deleted yet (core L4b).
   void check_order(const TaskLife& life, const TaskVersion& before, const TaskVersion& now) {
     const auto rank = [](const TaskLife& each) {
       return std::tuple(-int64_t{each.priority}, each.versions[0].revision, each.sequence);
     };
     int64_t workers_changed = 0;
     for (const auto& [name, versions] : history_.workers) {
-      if (const auto* last = at(versions, now.revision)) workers_changed = std::max(workers_changed, last->revision);
+      const auto* last = at(versions, now.revision);
+      if (last == nullptr) continue;
+      if (last->lease_ended <= now.when) return;
+      workers_changed = std::max(workers_changed, last->revision);
     }
     for (const TaskLife& other : history_.lives) {
       const int64_t created = other.versions[0].revision;

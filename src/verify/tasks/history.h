@@ -57,6 +57,7 @@ struct TaskWorkerVersion {
   int64_t revision = 0;
   int64_t capacity = 0;  // 0 after the deletion
   std::set<std::string> tags{};
+  Instant lease_ended = Instant::never();  // never() after the deletion
 };
 
 struct TaskSubmission {

@@ -97,6 +97,15 @@ TEST_F(TaskCheckerTest, RejectsATaskThatOvertakes) {
   expect_broken("order");
 }
 
+TEST_F(TaskCheckerTest, AcceptsOvertakingOnlyWhileTheKeyOfAWorkerOutlivesItsLease) {
+  history_.lives.push_back({.id = "c", .versions = {{4, Waiting}}, .priority = 1});
+  a()[1].when = at_ms(6);
+  history_.workers["y"] = {{.revision = 2, .capacity = 1, .lease_ended = at_ms(5)}};
+  EXPECT_EQ(told(check_tasks(history_)), "");
+  history_.workers["y"][0].lease_ended = at_ms(7);
+  expect_broken("order");
+}
+
 TEST_F(TaskCheckerTest, RejectsACrashThatSpendsNoAttempt) {
   a()[2].attempts = 0;
   a()[3].attempts = a()[4].attempts = 1;
