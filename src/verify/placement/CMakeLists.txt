@@ -1,1 +1,1 @@
-witan_part()
+witan_part(SOURCES programs.cc store.cc HEADERS programs.h store.h TESTS programs_test.cc store_test.cc)

@@ -1,0 +1,181 @@
+// PlacementStore: replays the committed history of one placement, and checks each revision. The rules:
+//
+//   fenced       a write that is fenced by a role commits only while the role's slot exists
+//   controller   each write of a partition's owners or orders comes from the controller that leads at its revision
+//   dropped      a serving replica is dropped only while `replicas` others serve
+//   minimum      a replica in the resting state is stopped only while `least` others serve, unless its participant leaves
+//   throttle     a throttled order is given only while fewer orders than each limit are pending
+//   maintenance  during maintenance, only an owner of a partition gets a replica
+//   drained      after a drain has ended successfully, the participant has no replica until it is enabled
+//   still        the controller gives no order in a placement that has converged
+//
+// A replica that has an order to stop serving does not count as one that serves.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <tuple>
+#include <utility>
+#include <variant>
+#include <vector>
+
+#include "base/time.h"
+#include "verify/violation.h"
+
+namespace witan::verify {
+
+// The changes of a placement's keys. An absent `value` is a deletion.
+namespace stored {
+
+struct Definition {
+  std::vector<std::string> states{};  // of the replicas of a partition, in the order of its owners
+  size_t least = 1;
+  size_t throttle = 1;
+  size_t total_throttle = 1;
+  bool maintenance = false;
+};
+struct ReplicaId {
+  uint32_t partition = 0;
+  std::string participant;
+  int64_t incarnation = 0;
+  friend auto operator<=>(const ReplicaId&, const ReplicaId&) = default;
+};
+struct State {
+  enum class Kind : uint8_t { Bounded, Resting, Passing, Initial, Error };
+  std::string name;
+  Kind kind = Kind::Resting;
+  bool serves() const { return kind <= Kind::Resting; }
+};
+struct Order {
+  enum class Reason : uint8_t { Assigned, Dropped, Stopped };
+  ReplicaId replica;
+  std::optional<State> value{};
+  Reason reason = Reason::Assigned;
+};
+struct Report {
+  ReplicaId replica;
+  std::optional<State> value{};
+  int64_t acknowledged = 0;  // the revision of an order
+};
+struct Owners {
+  uint32_t partition = 0;
+  std::vector<std::string> ids;
+  int64_t controller = 0;  // the create revision of the writer's key in the election
+};
+struct Registration {
+  std::string participant;
+  int64_t incarnation = 0;
+  enum class Status : uint8_t { Live, Leaving, Deleted } status = Status::Live;
+};
+struct Drain {
+  std::string participant;
+  bool exists = true;
+};
+struct Candidate {  // in the election of the controller
+  int64_t created = 0;
+  bool exists = true;
+};
+struct Slot {
+  uint32_t partition = 0;
+  std::string state;
+  int64_t created = 0;
+  bool exists = true;
+};
+struct FencedWrite {
+  uint32_t partition = 0;
+  std::string state;
+  int64_t token = 0;
+};
+using Change = std::variant<Definition, Order, Report, Owners, Registration, Drain, Candidate, Slot, FencedWrite>;
+
+}  // namespace stored
+
+struct PlacementRevision {
+  int64_t number = 0;
+  Instant when;
+  std::vector<stored::Change> changes;
+  bool by_operator = false;  // the orders come from the operator or a rogue controller
+};
+
+// A drain that has ended successfully.
+struct PlacementDrain {
+  std::string participant;
+  Instant began;
+  Instant ended;
+};
+
+class PlacementStore {
+ public:
+  explicit PlacementStore(size_t partitions) : owners_(partitions) {}
+
+  // Requires ascending revisions.
+  void apply(const PlacementRevision& revision);
+  // Returns "" if nothing is drained or pending, and each partition has as many replicas as the participants allow, on
+  // its owners and in the right states. Otherwise describes what is missing.
+  std::string unconverged() const;
+  // Declares that only a change of the participants or of the definition can be a reason for the next order.
+  void expect_stillness() { still_ = true; }
+  const std::vector<std::vector<std::string>>& owners() const { return owners_; }
+  size_t replicas() const { return definition_.states.size(); }
+
+  // Returns the violations so far, with those of the drains.
+  std::vector<Violation> check(const std::vector<PlacementDrain>& drains) const;
+
+ private:
+  struct Replica {
+    std::optional<stored::State> order;
+    std::optional<stored::State> report;
+    int64_t pending = 0;  // the revision of an order that is not acknowledged
+    bool by_operator = false;
+  };
+  // A time in which a participant is drained and has no replica. Ends when the participant is enabled.
+  struct Emptiness {
+    Instant from;
+    Instant until = Instant::never();
+  };
+  struct Drained {
+    bool exists = false;
+    std::optional<Instant> empty_since;
+    std::vector<Emptiness> earlier;
+  };
+
+  void take(const stored::Definition& change) { definition_ = change; }
+  void take(const stored::Order& change);
+  void take(const stored::Report& change);
+  void take(const stored::Owners& change) { owners_.at(change.partition) = change.ids; }
+  void take(const stored::Registration& change);
+  void take(const stored::Drain& change);
+  void take(const stored::Candidate& change);
+  void take(const stored::Slot& change);
+  void take(const stored::FencedWrite& change);
+  void follow_drains();
+
+  void check_controller(const PlacementRevision& revision);
+  void check_order(const stored::Order& order, const std::vector<const stored::Order*>& all);
+  void check_throttles(const std::vector<const stored::Order*>& orders);
+  bool is_throttled(const stored::Order& order) const;
+  std::optional<stored::Registration::Status> status_of(const stored::ReplicaId& replica) const;
+  Replica replica(const stored::ReplicaId& id) const;
+  std::vector<std::string> describe_partition(uint32_t partition) const;
+  std::string unconverged(uint32_t partition) const;
+  void add(const char* rule, uint32_t partition, const std::string& what);
+
+  stored::Definition definition_;
+  std::vector<std::vector<std::string>> owners_;
+  std::map<stored::ReplicaId, Replica> replicas_;  // with an order or a report
+  std::map<std::pair<std::string, int64_t>, stored::Registration::Status> registrations_;
+  std::map<std::string, Drained> drained_;
+  std::set<int64_t> candidates_;
+  std::set<std::tuple<uint32_t, std::string, int64_t>> slots_;
+  bool still_ = false;
+  int64_t revision_ = 0;  // the one in apply(), as the next two fields
+  Instant when_;
+  bool by_operator_ = false;
+  Findings findings_;
+};
+
+}  // namespace witan::verify
