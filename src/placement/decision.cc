@@ -77,7 +77,7 @@ class Decision {
   void select_wanted() {
     for (size_t i = 0; i < all_.size(); ++i) intents_[i].wanted = is_usable(i) && all_[i].position;
     for (size_t have = count([&](size_t i) { return intents_[i].wanted; }); have < least_; ++have) {
-      const auto stand_in = best([&](size_t i) { return is_usable(i) && !intents_[i].wanted; },
+      const auto stand_in = best([&](size_t i) { return is_usable(i) && !intents_[i].wanted && !all_[i].yields; },
                                  [&](size_t i) { return std::pair(!is_up(i), heading(i)); });
       if (!stand_in) return;
       intents_[*stand_in].wanted = true;
@@ -188,6 +188,7 @@ class Decision {
 
   // The replicas that must serve elsewhere before this one goes.
   size_t needed_without(size_t i) const {
+    if (all_[i].yields) return situation_.targets;
     if (is_usable(i) || situation_.planning) return replicas_;
     return all_[i].position ? least_ : std::max(least_, situation_.targets);
   }
@@ -200,12 +201,14 @@ class Decision {
       if (intents_[i].wanted || intents_[i].role || !is_free(i) || !has_replica(i) || model_.is_bounded(each.state))
         continue;
       const size_t others = count([&](size_t j) { return j != i && is_up(j); });
-      const size_t staying =
-          count([&](size_t j) { return j != i && is_up(j) && all_[j].standing != Standing::Leaving; });
+      // Two drained replicas may count each other, because the second one then has to wait.
+      const Standing worst = std::min(each.standing, Standing::Drained);
+      const size_t staying = count([&](size_t j) { return j != i && is_up(j) && all_[j].standing <= worst; });
+      const size_t lasting = count([&](size_t j) { return j != i && is_up(j) && is_usable(j); });
       const bool is_replaced = staying >= needed_without(i) || planted(Bug::DropBeforeAdd);
       const bool cannot_wait = each.standing == Standing::Leaving && (others >= replicas_ || !has_prospect());
       if (model_.serves(each.state) && !(roles_filled && (is_replaced || cannot_wait))) continue;
-      const bool for_good = !each.position && (staying >= replicas_ || planted(Bug::DropBeforeAdd));
+      const bool for_good = !each.position && (lasting >= replicas_ || planted(Bug::DropBeforeAdd));
       tell(i, model_.next(each.state, model_.initial()), Urgency::Balance,
            for_good ? Reason::Dropped : Reason::Stopped);
     }
