@@ -29,7 +29,7 @@ LIBRARY_LONG = (41, 200, 50)
 CONSUL_SHORT = (1, 20, 0)
 CONSUL_LONG = (21, 80, 20)
 # The same for the worlds of each recipe.
-RECIPES = {"--messages": "messages", "--tasks": "tasks", "--config": "configuration"}
+RECIPES = {"--messages": "messages", "--tasks": "tasks", "--config": "configuration", "--placement": "placement"}
 RECIPE_SHORT = (1, 15, 0)
 RECIPE_LONG = (16, 85, 20)
 KINDS = ("--library", "--consul", *RECIPES)
@@ -105,6 +105,9 @@ FOUND_WITH_RECIPE_WITHIN = {
     "completion-not-fenced": (200, ["--tasks"]),
     "crash-spends-no-attempt": (200, ["--tasks"]),
     "activation-ignores-newcomer": (200, ["--config"]),
+    "slot-not-compared": (200, ["--placement"]),
+    "controller-not-fenced": (200, ["--placement"]),
+    "drop-before-add": (200, ["--placement"]),
 }
 
 

@@ -31,7 +31,7 @@ constexpr const char* kUsage =
     "  runs the worlds of the seeds FIRST, FIRST + 1, ...\n"
     "  --library  runs worlds whose clients use the C++ client library\n"
     "  --consul   runs worlds whose clients use Consul's HTTP API\n"
-    "  --messages, --tasks, --config  run worlds whose clients use that recipe of the library\n"
+    "  --messages, --tasks, --config, --placement  run worlds whose clients use that recipe of the library\n"
     "  --twice N  runs every Nth world twice and compares the events of both runs\n"
     "  --trace    prints the log lines of all members\n"
     "  --json     prints one line of JSON per world\n"
@@ -53,6 +53,7 @@ constexpr Kind kKinds[] = {
     {" --messages", [](uint64_t seed) { return draw_recipe_plan(seed, Recipe::Messages); }},
     {" --tasks", [](uint64_t seed) { return draw_recipe_plan(seed, Recipe::Tasks); }},
     {" --config", [](uint64_t seed) { return draw_recipe_plan(seed, Recipe::Configuration); }},
+    {" --placement", [](uint64_t seed) { return draw_recipe_plan(seed, Recipe::Placement); }},
 };
 
 struct Options {

@@ -265,6 +265,8 @@ Plan draw_recipe_plan(uint64_t seed, Recipe recipe) {
   Plan plan = draw_library_plan(seed);
   plan.clients.recipe = recipe;
   plan.clients.with_recipe = 1 + plan.clients.library;
+  // The first two clients of a placement are no participants.
+  if (recipe == Recipe::Placement) plan.clients.with_recipe += 2;
   plan.clients.library = 0;
   return plan;
 }

@@ -88,6 +88,8 @@ std::unique_ptr<Workload> make_messaging_client(Context context, MachineId machi
 std::unique_ptr<Workload> make_task_client(Context context, MachineId machine, int number, History& history, Rng rng);
 std::unique_ptr<Workload> make_configuration_client(Context context, MachineId machine, int number, History& history,
                                                     Rng rng);
+std::unique_ptr<Workload> make_placement_client(Context context, MachineId machine, int number, History& history,
+                                                Rng rng);
 // Uses both protocols.
 std::unique_ptr<Workload> make_deaf_client(Context context, MachineId machine, int number, History& history, Rng rng);
 // Use the ZooKeeper protocol.

@@ -14,9 +14,10 @@ std::string describe_role(const PlacementRole& role) {
 
 std::string describe_hop(const PlacementHop& hop) {
   constexpr const char* kOutcomes[] = {"done", "failed", "late"};
-  const std::string end = hop.ended == Instant::never()
-                              ? "runs"
-                              : fmt::format("{} at {}", kOutcomes[static_cast<size_t>(hop.outcome)], describe(hop.ended));
+  const std::string end =
+      hop.ended == Instant::never()
+          ? "runs"
+          : fmt::format("{} at {}", kOutcomes[static_cast<size_t>(hop.outcome)], describe(hop.ended));
   return fmt::format("{}: {} -> {}, {}", describe(hop.began), hop.from, hop.to, end);
 }
 

@@ -101,12 +101,14 @@ void PlacementStore::check_controller(const PlacementRevision& revision) {
   }
   for (const stored::Change& change : revision.changes) {
     const auto* order = std::get_if<stored::Order>(&change);
-    if (order == nullptr || !order->value || by_operator_ || signed_partitions.contains(order->replica.partition)) continue;
+    if (order == nullptr || !order->value || by_operator_ || signed_partitions.contains(order->replica.partition))
+      continue;
     add("controller", order->replica.partition, "an order is written without the owners");
   }
 }
 
-void PlacementStore::check_order(const stored::Order& order, const std::vector<const stored::Order*>& all) {
+// `given` has all orders of the revision.
+void PlacementStore::check_order(const stored::Order& order, std::span<const stored::Order* const> given) {
   const auto& [partition, participant, incarnation] = order.replica;
   const Replica before = replica(order.replica);
   if (still_) add("still", partition, fmt::format("{} gets an order without a reason", participant));
@@ -116,14 +118,15 @@ void PlacementStore::check_order(const stored::Order& order, const std::vector<c
   }
   if (order.value->serves() || !before.report || !before.report->serves()) return;
   const auto others = static_cast<size_t>(std::ranges::count_if(replicas_, [&](const auto& each) {
-    const auto told = std::ranges::find(all, each.first, [](const stored::Order* other) { return other->replica; });
-    const std::optional<stored::State>& next = told == all.end() ? each.second.order : (*told)->value;
+    const auto told = std::ranges::find(given, each.first, [](const stored::Order* other) { return other->replica; });
+    const std::optional<stored::State>& next = told == given.end() ? each.second.order : (*told)->value;
     return each.first.partition == order.replica.partition && each.second.report && each.second.report->serves() &&
            (!next || next->serves());
   }));
   if (order.reason == OrderReason::Dropped && others < definition_.states.size()) {
     add("dropped", partition,
-        fmt::format("{} drops its replica while {} of {} others serve", participant, others, definition_.states.size()));
+        fmt::format("{} drops its replica while {} of {} others serve", participant, others,
+                    definition_.states.size()));
   } else if (before.report->kind == StateKind::Resting && others < definition_.least &&
              status_of(order.replica) != RegistrationStatus::Leaving) {
     add("minimum", partition,
@@ -131,13 +134,15 @@ void PlacementStore::check_order(const stored::Order& order, const std::vector<c
   }
 }
 
-// These orders do not wait: those on the way into a state with a bound, except the first one; those that correct an
-// order; and those to a participant that leaves or is drained.
+// These orders do not wait: those on the way into a state with a bound, except the first one; those that replace an
+// order that the replica does not follow; and those to a participant that leaves or is drained.
 bool PlacementStore::is_throttled(const stored::Order& order) const {
   const Replica before = replica(order.replica);
   const bool rises = has_kind(before.report, StateKind::Passing) && order.reason == OrderReason::Assigned;
+  const bool has_strayed = before.order && before.report && before.report->kind != StateKind::Error &&
+                           before.order->name != before.report->name;
   const auto drained = drained_.find(order.replica.participant);
-  return order.value->kind != StateKind::Bounded && !rises && before.pending == 0 &&
+  return order.value->kind != StateKind::Bounded && !rises && before.pending == 0 && !has_strayed &&
          status_of(order.replica) == RegistrationStatus::Live && (drained == drained_.end() || !drained->second.exists);
 }
 
@@ -225,7 +230,8 @@ PlacementStore::Replica PlacementStore::replica(const stored::ReplicaId& id) con
 }
 
 std::vector<std::string> PlacementStore::describe_partition(uint32_t partition) const {
-  std::vector<std::string> lines{fmt::format("partition {}, owners {}", partition, fmt::join(owners_.at(partition), " "))};
+  std::vector<std::string> lines{
+      fmt::format("partition {}, owners {}", partition, fmt::join(owners_.at(partition), " "))};
   for (const auto& [id, each] : replicas_) {
     if (id.partition != partition) continue;
     lines.push_back(fmt::format("{}/{} reports {}, order {}{}", id.participant, id.incarnation,
@@ -236,7 +242,8 @@ std::vector<std::string> PlacementStore::describe_partition(uint32_t partition) 
 }
 
 void PlacementStore::add(const char* rule, uint32_t partition, const std::string& what) {
-  findings_.add(rule, fmt::format("{}, in revision {} at {}", what, revision_, describe(when_)), describe_partition(partition));
+  findings_.add(rule, fmt::format("{}, in revision {} at {}", what, revision_, describe(when_)),
+                describe_partition(partition));
 }
 
 }  // namespace witan::verify

@@ -3,11 +3,11 @@
 //   fenced       a write that is fenced by a role commits only while the role's slot exists
 //   controller   each write of a partition's owners or orders comes from the controller that leads at its revision
 //   dropped      a serving replica is dropped only while `replicas` others serve
-//   minimum      a replica in the resting state is stopped only while `least` others serve, unless its participant leaves
-//   throttle     a throttled order is given only while fewer orders than each limit are pending
-//   maintenance  during maintenance, only an owner of a partition gets a replica
-//   drained      after a drain has ended successfully, the participant has no replica until it is enabled
-//   still        the controller gives no order in a placement that has converged
+//   minimum      a replica in the resting state is stopped only while `least` others serve, unless its participant
+//   leaves throttle     a throttled order is given only while fewer orders than each limit are pending maintenance
+//   during maintenance, only an owner of a partition gets a replica drained      after a drain has ended successfully,
+//   the participant has no replica until it is enabled still        the controller gives no order in a placement that
+//   has converged
 //
 // A replica that has an order to stop serving does not count as one that serves.
 #pragma once
@@ -17,6 +17,7 @@
 #include <map>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <tuple>
 #include <utility>
@@ -155,7 +156,7 @@ class PlacementStore {
   void follow_drains();
 
   void check_controller(const PlacementRevision& revision);
-  void check_order(const stored::Order& order, const std::vector<const stored::Order*>& all);
+  void check_order(const stored::Order& order, std::span<const stored::Order* const> given);
   void check_throttles(const std::vector<const stored::Order*>& orders);
   bool is_throttled(const stored::Order& order) const;
   std::optional<stored::Registration::Status> status_of(const stored::ReplicaId& replica) const;

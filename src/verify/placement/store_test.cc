@@ -71,6 +71,13 @@ TEST_F(PlacementStoreTest, RejectsTwoDropsThatCountOnEachOther) {
   EXPECT_BROKEN(check(), "dropped");
 }
 
+TEST_F(PlacementStoreTest, RejectsTwoSuchDropsInOneRevision) {
+  move({{0, "c", 1}, kReplica});
+  commit(
+      {Order{{0, "b", 1}, kOffline, Dropped}, Order{{0, "c", 1}, kOffline, Dropped}, stored::Owners{0, {}, kLeader}});
+  EXPECT_BROKEN(check(), "dropped");
+}
+
 TEST_F(PlacementStoreTest, RejectsAStopBelowTheMinimumUnlessTheParticipantLeaves) {
   definition_.least = 2;
   commit({definition_, stored::Registration{"b", 1, Status::Leaving}});
