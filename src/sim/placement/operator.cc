@@ -38,6 +38,7 @@ void PlacementOperator::read() {
 void PlacementOperator::act(const Snapshot& keys) {
   const PlacementScene& scene = recorded_.scene;
   if (scene.has_rogue) give_rogue_order(keys);
+  if (rng_.chance(scene.deposals, 100)) depose(keys);
   if (rng_.chance(1, 3)) reset(keys);
   const std::string& id = any_id();
   const bool is_drained = keys.contains(recorded_.keys.drain(id));
@@ -103,6 +104,19 @@ void PlacementOperator::reset(const Snapshot& keys) {
     if (placement::decode<placement::Report>(kv.value).value().state != placement::kErrorName) continue;
     order(keys, kv, {.state = model.name(model.initial()), .reason = placement::Reason::Reset}, "placement: resets");
   }
+}
+
+// Deletes the leader's key in the election. The leader goes on until its watch delivers the deletion.
+void PlacementOperator::depose(const Snapshot& keys) {
+  const client::KeyValue* leader = nullptr;
+  for (const auto& [key, kv] : keys) {
+    if (!key.starts_with(recorded_.keys.election())) continue;
+    if (leader == nullptr || kv.create_revision < leader->create_revision) leader = &kv;
+  }
+  if (leader == nullptr) return;
+  client::Write write;
+  write.require(leader->key, client::Condition::Kind::CreatedAt, leader->create_revision).erase(leader->key);
+  commit(std::move(write), "fault: placement controller deposed");
 }
 
 void PlacementOperator::give_rogue_order(const Snapshot& keys) {

@@ -1,5 +1,6 @@
-// PlacementOperator: creates the placement of a world, and then drains, enables, resets and changes the definition. In
-// some worlds it also acts as a rogue controller. After the faults, it undoes what keeps the placement from converging.
+// PlacementOperator: creates the placement of a world, and then drains, enables, resets, changes the definition and
+// deposes controllers. In some worlds it also acts as a rogue controller. After the faults, it undoes what keeps the
+// placement from converging.
 #pragma once
 
 #include <map>
@@ -32,6 +33,7 @@ class PlacementOperator {
   void drain(const std::string& id);
   void enable(const Snapshot& keys, const std::string& id);
   void reset(const Snapshot& keys);
+  void depose(const Snapshot& keys);
   void give_rogue_order(const Snapshot& keys);
   void order(const Snapshot& keys, const client::KeyValue& report, const placement::Order& order, const char* what);
   void commit(client::Write write, const char* what);

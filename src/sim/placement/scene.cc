@@ -63,7 +63,8 @@ PlacementScene draw_scene(Rng& rng) {
                        .bad_handlers = often(12),
                        .releases = often(15),
                        .drains = often(20),
-                       .changes = often(10)};
+                       .changes = often(10),
+                       .deposals = often(10)};
   draw_replicas(scene.definition, rng);
   return scene;
 }

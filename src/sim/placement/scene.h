@@ -24,6 +24,7 @@ struct PlacementScene {
   uint64_t releases = 0;            // of each role
   uint64_t drains = 0;              // in each round of the operator
   uint64_t changes = 0;             // of the definition, likewise
+  uint64_t deposals = 0;            // of the controller, likewise
 };
 
 PlacementScene draw_scene(Rng& rng);
