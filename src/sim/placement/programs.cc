@@ -1,5 +1,7 @@
 #include "sim/placement/programs.h"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "client/api.h"
@@ -30,6 +32,7 @@ placement::ControllerHandlers PlacementProgram::controller_handlers() {
                                   Function<void(Result<placement::Plan>)> done) {
     ++recorded_.counts["placement: plans"];
     const Duration most = milliseconds(!recorded_.calm && rng_.chance(1, 6) ? 1500 : 20);
+    recorded_.plans_until = std::max(recorded_.plans_until, recorded_.now() + most);
     after(most, [this, crash, input = std::move(input), done = std::move(done)]() mutable {
       // The steps of a plan take a few round trips, or the time of some handlers.
       if (rng_.chance(recorded_.scene.controller_crashes, 100))

@@ -11,6 +11,7 @@ namespace witan::sim {
 namespace {
 
 constexpr Duration kStillness = seconds(3);  // longer than the pauses between a controller's retries
+constexpr Duration kFirstStep = seconds(1);  // from a plan to the commit of its first orders
 
 std::vector<verify::KeyVersion> placement_keys(const placement::Keys& keys, const verify::Truth& truth) {
   return truth.range(keys.all(), verify::end_of_prefix(keys.all()), truth.revision());
@@ -69,6 +70,8 @@ std::string RecordedPlacement::advance(const verify::Truth& truth) {
 }
 
 std::string RecordedPlacement::unconverged(const verify::Truth& truth) const {
+  // A controller carries out its last plan until the next one arrives, so the placement can converge twice.
+  if (now() < plans_until + kFirstStep) return "a controller plans";
   size_t registrations = 0;
   for (const verify::KeyVersion& kv : placement_keys(keys, truth)) {
     const auto holds = [&](const auto& program) { return program.second->holds(kv.version.lease); };

@@ -51,6 +51,7 @@ class RecordedPlacement final : public RecipeHistory {
   verify::PlacementPrograms told;
   std::vector<verify::PlacementDrain> drains;
 
+  Instant plans_until;   // all calls of the planner so far have returned by this time
   bool created = false;  // the definition exists
   bool calm = false;     // the faults have ended, and the handlers are quick
   enum class Phase : uint8_t {
