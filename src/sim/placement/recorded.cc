@@ -89,6 +89,7 @@ bool RecordedPlacement::is_planned() const {
   const size_t replicas = store_->replicas();
   placement::PlanInput input{.replicas = replicas,
                              .has_primary = scene.definition.model.has_primary(),
+                             .bounds = scene.definition.model.bounds(),
                              .hosts = hosts,
                              .present = {owners.size(), replicas}};
   for (size_t partition = 0; partition < owners.size(); ++partition) {
