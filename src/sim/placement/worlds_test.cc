@@ -23,6 +23,10 @@ void run_worlds(std::initializer_list<uint64_t> seeds, const std::string& path) 
   EXPECT_GT(taken, 0U) << path;
 }
 
-TEST(PlacementWorlds, ARogueControllerMakesNoSecondPrimary) { run_worlds({1, 2}, "fault: placement rogue order"); }
+TEST(PlacementWorlds, ARogueControllerMakesNoSecondPrimary) { run_worlds({11, 15}, "fault: placement rogue order"); }
+
+TEST(PlacementWorlds, ADeposedControllerWritesNothing) { run_worlds({13, 14}, "fault: placement controller deposed"); }
+
+TEST(PlacementWorlds, AMoveAddsAReplicaBeforeItDropsOne) { run_worlds({6, 11}, "placement: transitions, dropped"); }
 
 }  // namespace witan::sim::placement_test
