@@ -29,7 +29,7 @@ LIBRARY_LONG = (41, 200, 50)
 CONSUL_SHORT = (1, 20, 0)
 CONSUL_LONG = (21, 80, 20)
 # The same for the worlds of each recipe.
-RECIPES = {"--messages": "messages", "--tasks": "tasks", "--config": "configuration"}
+RECIPES = {"--messages": "messages", "--tasks": "tasks", "--config": "configuration", "--placement": "placement"}
 RECIPE_SHORT = (1, 15, 0)
 RECIPE_LONG = (16, 85, 20)
 KINDS = ("--library", "--consul", *RECIPES)
@@ -74,7 +74,7 @@ FOUND_WITH_LEADER_CHURN_WITHIN = {
     "reused-read-index-id": 1800,
     "ticket-without-term": 9000,
 }
-FIRST_SEED = {"ticket-without-term": 5701}
+FIRST_SEED = {"ticket-without-term": 5701, "controller-not-fenced": 13}
 
 # Bugs of the C++ client library, and the highest seed of worlds whose clients use the library.
 FOUND_WITH_LIBRARY_WITHIN = {
@@ -105,6 +105,9 @@ FOUND_WITH_RECIPE_WITHIN = {
     "completion-not-fenced": (200, ["--tasks"]),
     "crash-spends-no-attempt": (200, ["--tasks"]),
     "activation-ignores-newcomer": (200, ["--config"]),
+    "slot-not-compared": (200, ["--placement"]),
+    "controller-not-fenced": (200, ["--placement"]),
+    "drop-before-add": (200, ["--placement"]),
 }
 
 
