@@ -282,7 +282,7 @@ std::optional<Step> Board::step_of(PartitionId partition) {
     if ((order.urgency != Urgency::Immediate && !fits) || step.write.changes.size() == kMaxReplicas) continue;
     add_order(step.write, partition, member, order);
     Candidate& candidate = scene.situation.candidates[order.candidate];
-    takes_away = takes_away || order.state > candidate.state;
+    takes_away = takes_away || order.state > candidate.state || candidate.stuck;
     candidate.ordered = order.state;
     candidate.pending = true;
     ++pending;

@@ -46,7 +46,7 @@ void Reign::end(Result<> result) {
 
 void Reign::work() {
   if (ended_ || !follower_.is_current()) return;
-  if (record_modified_ == 0 && !planted(Bug::ControllerNotFenced)) return end({});
+  if (record_modified_ == 0) return end({});
   if (board_.definition_modified() == 0) return;
   const Instant now = api_.loop().now();
   for (client::Write& write : board_.review(now)) commit(std::move(write), {});

@@ -3,11 +3,11 @@
 //   fenced       a write that is fenced by a role commits only while the role's slot exists
 //   controller   each write of a partition's owners or orders comes from the controller that leads at its revision
 //   dropped      a serving replica is dropped only while `replicas` others serve
-//   minimum      a replica in the resting state is stopped only while `least` others serve, unless its participant
-//   leaves throttle     a throttled order is given only while fewer orders than each limit are pending maintenance
-//   during maintenance, only an owner of a partition gets a replica drained      after a drain has ended successfully,
-//   the participant has no replica until it is enabled still        the controller gives no order in a placement that
-//   has converged
+//   minimum      a resting replica is stopped only while `least` others serve, unless its participant leaves
+//   throttle     a throttled order is given only while fewer orders than each limit are pending
+//   maintenance  during maintenance, only an owner of a partition gets a replica
+//   drained      after a drain has ended successfully, the participant has no replica until it is enabled
+//   still        the controller gives no order in a placement that has converged
 //
 // A replica that has an order to stop serving does not count as one that serves.
 #pragma once
