@@ -370,23 +370,30 @@ def test_barrier(three):
 
 def test_double_barrier(three):
     clients = three.clients(3)
+    barriers = [client.DoubleBarrier(three.path, len(clients)) for client in clients]
     entered, left = [], []
 
-    def work(client):
-        barrier = client.DoubleBarrier(three.path, len(clients))
+    def work(barrier):
         barrier.enter()
-        entered.append(client)
+        entered.append(barrier)
         ready.wait(60)
         barrier.leave()
-        left.append(client)
+        left.append(barrier)
+
+    def inside():
+        return clients[2].retry(clients[2].exists, three.path) and clients[2].retry(clients[2].get_children, three.path)
 
     ready = threading.Event()
-    threads = [threading.Thread(target=work, args=(c,), daemon=True) for c in clients]
-    for thread in threads[:2]:
+    early = [threading.Thread(target=barrier.enter, daemon=True) for barrier in barriers[:2]]
+    for thread in early:
         thread.start()
+    eventually(lambda: len(inside() or ()) == 2, 30, "two clients did not arrive")
     three.kill_leader()
-    assert not entered
-    threads[2].start()
+    assert all(thread.is_alive() for thread in early) and len(inside()) == 2
+    # kazoo drops its watches with a connection, and enter() then waits for ever, so the first two enter again.
+    threads = [threading.Thread(target=work, args=(barrier,), daemon=True) for barrier in barriers]
+    for thread in threads:
+        thread.start()
     eventually(lambda: len(entered) == 3, 30, "some clients did not enter")
     assert not left
     ready.set()
