@@ -16,7 +16,7 @@ placement::Revision modified_at(const std::map<std::string, client::KeyValue>& k
 }  // namespace
 
 PlacementOperator::PlacementOperator(client::Api& api, RecordedPlacement& recorded, Rng rng)
-    : api_(api), recorded_(recorded), rng_(std::move(rng)), batcher_(api) {
+    : api_(api), recorded_(recorded), rng_(rng), batcher_(api) {
   read();
 }
 

@@ -11,7 +11,7 @@ namespace witan::sim {
 
 PlacementProgram::PlacementProgram(Surroundings surroundings)
     : process_(std::move(surroundings.process)), session_(surroundings.session), recorded_(surroundings.recorded),
-      rng_(std::move(surroundings.rng)), crash_(std::move(surroundings.crash)) {
+      rng_(surroundings.rng), crash_(std::move(surroundings.crash)) {
   recorded_.programs.emplace(process_, &session_);
 }
 
