@@ -214,7 +214,9 @@ Result<PlacementPlan> PlacementSurvey::plan(const PlanQuery& query) {
                           std::move(move.why)});
   }
   add_preference_moves(made.moves);
-  std::ranges::stable_sort(made.moves, {}, &PlacementPlan::Move::partition);
+  std::ranges::sort(made.moves, {}, [](const PlacementPlan::Move& each) {
+    return std::tie(each.partition, each.primary, each.from, each.to);
+  });
   if (!next.problem.empty()) made.problems.push_back(next.problem);
   add_preference_problem(made.problems);
   return made;
