@@ -34,7 +34,8 @@ class KeyReader {
   }
   bool partition(PartitionId& out) { return number(out) && out < kMaxPartitions; }
   bool replica(ParsedKey& out) {
-    return id(out.id) && skip("/") && number(out.incarnation) && skip("/") && partition(out.partition) && done();
+    return id(out.id) && skip("/") && number(out.incarnation) && out.incarnation > 0 && skip("/") &&
+           partition(out.partition) && done();
   }
   bool done() const { return rest_.empty(); }
 

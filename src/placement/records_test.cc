@@ -54,8 +54,8 @@ TEST(PlacementKeys, EachKeyHasOneSpelling) {
   EXPECT_EQ(std::tuple(parsed.kind, parsed.id, parsed.incarnation, parsed.partition),
             std::tuple(ParsedKey::Kind::Order, "a", 7, 12U));
   for (const char* key :
-       {"/p/orders/a/7/012", "/p/orders/a/-7/1", "/p/orders/a/7/1/", "/p/orders//7/1", "/p/orders/a/7/100000",
-        "/p/view/definition2", "/p2/view/definition", "/p/slots/1/primary/"}) {
+       {"/p/orders/a/7/012", "/p/orders/a/-7/1", "/p/orders/a/0/1", "/p/orders/a/7/1/", "/p/orders//7/1",
+        "/p/orders/a/7/100000", "/p/view/definition2", "/p2/view/definition", "/p/slots/1/primary/"}) {
     EXPECT_EQ(keys.parse(key).kind, ParsedKey::Kind::Foreign) << key;
   }
 }
