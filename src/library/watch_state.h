@@ -18,6 +18,18 @@ class Subscription {
   virtual ~Subscription() = default;
 };
 
+// A subscription that another object delivers. Runs `on_end` when its Watch is destroyed.
+class ForeignSubscription final : public Subscription {
+ public:
+  explicit ForeignSubscription(Task on_end) : on_end_(std::move(on_end)) {}
+  ~ForeignSubscription() override { on_end_(); }
+  ForeignSubscription(const ForeignSubscription&) = delete;
+  ForeignSubscription& operator=(const ForeignSubscription&) = delete;
+
+ private:
+  Task on_end_;
+};
+
 // Set when the handle is destroyed, so that queued callbacks are skipped.
 using Cancelled = std::shared_ptr<std::atomic<bool>>;
 

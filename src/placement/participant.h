@@ -62,7 +62,6 @@ class Participant {
   Revision incarnation() const { return replicas_ ? replicas_->incarnation().number : 0; }
   // Asks the controller to hand the replicas over, and ends when they are offline.
   void stop();
-  bool leads() const { return controller_ && controller_->leads(); }
 
  private:
   void on_definition(const Result<Definition>& definition);

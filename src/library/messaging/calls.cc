@@ -9,21 +9,6 @@
 #include "os/machine.h"
 
 namespace witan::library {
-namespace {
-
-// Frees the callback of a subscription when its Watch is destroyed.
-class GroupSubscription final : public Subscription {
- public:
-  explicit GroupSubscription(Task on_end) : on_end_(std::move(on_end)) {}
-  ~GroupSubscription() override { on_end_(); }
-  GroupSubscription(const GroupSubscription&) = delete;
-  GroupSubscription& operator=(const GroupSubscription&) = delete;
-
- private:
-  Task on_end_;
-};
-
-}  // namespace
 
 Result<std::shared_ptr<MessengerCalls>> MessengerCalls::start(std::shared_ptr<Engine> engine,
                                                               messaging::Caller::Identity identity) {
@@ -81,7 +66,7 @@ Watch MessengerCalls::subscribe(Callback<GroupEvent> on_event) {
   Task on_end = [this, post = poster()] { post([this] { subscribers_.remove_cancelled(); }); };
   return Access::watch(
       std::make_shared<WatchState>(engine_, cancelled, [on_end = std::move(on_end)](client::Api&) mutable {
-        return std::make_unique<GroupSubscription>(std::move(on_end));
+        return std::make_unique<ForeignSubscription>(std::move(on_end));
       }));
 }
 

@@ -21,14 +21,6 @@ void wait_for_routes(std::condition_variable_any& changed, std::unique_lock<std:
   if (wait.limit() > Duration::zero()) changed.wait_for(lock, wait.stop(), wait.limit(), test);
 }
 
-struct RouteSubscription final : Subscription {
-  explicit RouteSubscription(Task task) : on_end(std::move(task)) {}
-  ~RouteSubscription() override { on_end(); }
-  RouteSubscription(const RouteSubscription&) = delete;
-  RouteSubscription& operator=(const RouteSubscription&) = delete;
-  Task on_end;
-};
-
 }  // namespace
 
 // Keeps a table current. A new listing goes into another table, which replaces the old one when it is complete. Lives
@@ -182,7 +174,7 @@ Watch RouterState::subscribe(Callback<std::vector<int>> on_change) {
   }
   return Access::watch(
       std::make_shared<WatchState>(engine_, subscriber->cancelled, [table = table_, subscriber](client::Api&) {
-        return std::make_unique<RouteSubscription>([table, subscriber] {
+        return std::make_unique<ForeignSubscription>([table, subscriber] {
           const std::lock_guard lock(table->mutex_);
           std::erase(table->subscribers_, subscriber);
         });
