@@ -279,22 +279,28 @@ TEST_F(PlacementTest, ThrottleLimitsCopiesButNotAFailover) {
   EXPECT_EQ(at("c").running.size(), 1);
 }
 
+// The lost partitions have the higher numbers, because the lower number goes first among equally urgent transitions.
 TEST_F(PlacementTest, RecoveryGoesBeforeBalance) {
-  settle({.partitions = 12, .replicas = 1, .delay = seconds(0), .throttle = 1}, "ab");
-  etcd_.put(kKeys.preference(0), encode(IdList{{"b"}}));
-  run();
-  const auto lost = at("b").states;
-  at("a").slow = "replica";
+  Definition definition{.partitions = 12, .replicas = 1, .delay = seconds(0), .throttle = 1};
+  for (PartitionId each = 0; each < 12; ++each)
+    etcd_.put(kKeys.preference(each), encode(IdList{{each < 6 ? "a" : "b"}}));
+  settle(definition, "ab");
+  definition.maintenance = true;
+  define(definition);
+  for (PartitionId each = 0; each < 12; ++each) etcd_.erase(kKeys.preference(each));
   crash("b");
-  start("c").slow = "replica";
-  start("d").slow = "replica";
+  for (const char* id : {"c", "d"}) start(id).slow = "replica";
   run();
-  // c and d also wait for replicas that a has.
+  definition.maintenance = false;
+  define(definition);
+  run();
   for (const char* id : {"c", "d"}) {
     ASSERT_EQ(at(id).running.size(), 1);
-    const auto found = lost.find(at(id).running.begin()->first);
-    EXPECT_TRUE(found != lost.end() && found->second == "primary");
+    EXPECT_GE(at(id).running.begin()->first, 6);
   }
+  for (const char* id : {"c", "d"}) at(id).catch_up();
+  run();
+  EXPECT_EQ(loads(), "a:4/4 c:4/4 d:4/4");
 }
 
 TEST_F(PlacementTest, SecondDrainWaitsUntilThePartitionsCanSpareIt) {
@@ -370,7 +376,11 @@ TEST_F(PlacementTest, PausedPrimaryStepsDownAndJoinsAgain) {
 TEST_F(PlacementTest, WrongOrderMakesNoSecondPrimary) {
   settle({.partitions = 1, .replicas = 2}, "ab");
   for (const uint32_t slot : {0, 1}) {
+    at("a").process.pause(true);  // The controller would replace the order before b acts on it.
     etcd_.put(order_key("b", 0), encode(Order{"primary", slot}), at("b").session.lease());
+    run();
+    EXPECT_EQ(at("b").count("primary"), 0);
+    at("a").process.pause(false);
     run();
     EXPECT_EQ(etcd_.find(order_key("b", 0))->value, encode(Order{"replica"}));
   }
