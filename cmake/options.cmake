@@ -67,7 +67,7 @@ if(WITAN_FUZZ)
 endif()
 
 # The speed of these modules matters little, so they are compiled like tests.
-set(WITAN_COLD_MODULES cli server)
+set(WITAN_COLD_MODULES cli config server)
 if(WITAN_SANITIZE)
   list(APPEND WITAN_COLD_MODULES os library)
 endif()

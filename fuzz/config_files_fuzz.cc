@@ -6,13 +6,13 @@
 #include <string_view>
 
 #include "base/check.h"
+#include "config/consul_settings.h"
+#include "config/definitions_file.h"
+#include "config/zoo_file.h"
 #include "os/cluster_key.h"
 #include "os/input_file.h"
-#include "server/consul_settings.h"
-#include "server/definitions_file.h"
-#include "server/zoo_file.h"
 
-namespace witan::server {
+namespace witan::config {
 namespace {
 
 constexpr char kFile[] = "fuzzed-file";
@@ -52,9 +52,9 @@ void fuzz(std::string_view bytes) {
 }
 
 }  // namespace
-}  // namespace witan::server
+}  // namespace witan::config
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
-  witan::server::fuzz({reinterpret_cast<const char*>(data), size});
+  witan::config::fuzz({reinterpret_cast<const char*>(data), size});
   return 0;
 }

@@ -11,11 +11,11 @@
 #define HAVE_STDBOOL_H 1  // otherwise ldns defines `bool` as a macro
 #include <ldns/ldns.h>
 
-#include "api/consul/dns_resolver.h"
 #include "base/check.h"
+#include "dns/resolver.h"
 #include "wire/testing/expand.h"
 
-namespace witan::api::consul {
+namespace witan::dns {
 namespace {
 
 registry::Catalog make_catalog() {
@@ -33,7 +33,7 @@ registry::Catalog make_catalog() {
 
 void check_response(std::string_view message, DnsTransport transport) {
   static const registry::Catalog catalog = make_catalog();
-  static const Options options;
+  static const discovery::Options options;
   const std::string response = DnsResolver(options, Rng(1)).answer(message, transport, &catalog, {});
   const auto query = wire::decode_dns_query(message);
   CHECK(response.empty() == !query);
@@ -55,15 +55,15 @@ void check_response(std::string_view message, DnsTransport transport) {
 }
 
 }  // namespace
-}  // namespace witan::api::consul
+}  // namespace witan::dns
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
-  using witan::api::consul::DnsTransport;
+  using witan::dns::DnsTransport;
   const std::string message = witan::wire::testing::expand({reinterpret_cast<const char*>(data), size}, 64 << 10);
   // A buffer of the exact size, so that a read beyond it is detected.
   const std::vector<char> exact(message.begin(), message.end());
   for (const DnsTransport transport : {DnsTransport::Udp, DnsTransport::Tcp}) {
-    witan::api::consul::check_response({exact.data(), exact.size()}, transport);
+    witan::dns::check_response({exact.data(), exact.size()}, transport);
   }
   return 0;
 }

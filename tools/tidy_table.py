@@ -15,8 +15,10 @@ class Module:
 BELOW_API = ("base", "env", "wire")
 API_USES = (*BELOW_API, "proto", "api/common")
 # The client interface of node: client.h, and the headers of the types in it.
-NODE_CLIENT = ("client", "outcome", "change_listener", "member_change", "member_status")
+NODE_CLIENT = ("client", "state_client", "outcome", "change_listener", "member_change", "member_status")
 API_SEES = (*(f"node/{name}.h" for name in NODE_CLIENT), "store/command.h", "store/types.h")
+STATE_SEES = tuple(name for name in API_SEES if name != "node/client.h")
+REGISTRY = ("registry", "discovery", "checks", "dns")
 RAFT_TYPES = ("raft/types.h", "raft/message.h")
 RECIPES = ("messaging", "tasks", "configuration")
 
@@ -39,9 +41,14 @@ MODULES = {
     "peer": Module(("base", "env", "wire"), RAFT_TYPES, ("protobuf",)),
     "node": Module(("base", "env", "raft", "store", "wal", "peer")),
     "api/common": Module(BELOW_API, API_SEES),
+    "discovery": Module(
+        (*BELOW_API, "registry"), (*STATE_SEES, "api/common/answer_memory.h", "api/common/member_keys.h")
+    ),
+    "checks": Module((*BELOW_API, "registry", "discovery"), STATE_SEES),
+    "dns": Module((*BELOW_API, "registry", "discovery"), ("api/common/connection_table.h", "api/common/front_end.h")),
     "api/etcd": Module(API_USES, API_SEES, ("protobuf", "json")),
     "api/zookeeper": Module(API_USES, (*API_SEES, "store/acl.h", "store/znode_events.h", "store/path.h"), ("json",)),
-    "api/consul": Module((*API_USES, "registry"), API_SEES, ("re2",)),
+    "api/consul": Module((*API_USES, *REGISTRY), API_SEES, ("re2",)),
     "migrate/zookeeper": Module(
         ("base", "env"),
         ("store/acl.h", "store/builder.h", "store/path.h", "store/store.h"),
@@ -53,10 +60,16 @@ MODULES = {
     ),
     "sim": Module((ANYTHING,), libraries=("protobuf",)),
     "cli": Module((ANYTHING,), libraries=("protobuf", "posix")),
-    "server": Module((ANYTHING,), libraries=("cli11", "toml++")),
+    "config": Module((ANYTHING,), libraries=("toml++",)),
+    "server": Module((ANYTHING,), libraries=("cli11",)),
 }
 # Exceptions from ANYTHING
-NEVER = {"sim": ("os", "library", "server", "cli"), "server": ("sim",), "cli": ("sim", "server")}
+NEVER = {
+    "sim": ("os", "library", "cli", "config", "server"),
+    "cli": ("sim", "config", "server"),
+    "config": ("sim", "server"),
+    "server": ("sim",),
+}
 
 # Library of a header in <>: the longest matching prefix decides.
 LIBRARIES = {

@@ -7,9 +7,9 @@
 
 #include <fmt/format.h>
 
-#include "api/consul/options.h"
 #include "cli/consul_actions.h"
 #include "cli/terminal.h"
+#include "discovery/options.h"
 #include "os/input_file.h"
 #include "wire/json.h"
 
@@ -23,11 +23,11 @@ Result<int> consul_version(const ConsulClient&, const GoFlags& flags) {
   if (format == "pretty") {
     return print_text(
         fmt::format("Consul v{}\nRevision witan\nBuild Date {}\nProtocol 2 spoken by default, understands 2 to 3",
-                    api::consul::kConsulVersion, kDate));
+                    discovery::kConsulVersion, kDate));
   }
   if (format != "json") return fail(Code::Invalid, "Unknown format: " + format);
   wire::JsonWriter out;
-  out.open('{').field("Version", api::consul::kConsulVersion).field("Revision", "witan").field("Prerelease", "");
+  out.open('{').field("Version", discovery::kConsulVersion).field("Revision", "witan").field("Prerelease", "");
   out.field("BuildDate", kDate).key("RPC").raw(R"({"Default":2,"Min":2,"Max":3})").close('}');
   size_t depth = 0;
   return print_text(wire::indent_json(out.take(), depth));

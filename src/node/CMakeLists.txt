@@ -18,7 +18,7 @@ witan_module(
           long_work.h member_calls.h member_change.h member_status.h membership.h membership_server.h node.h observer.h
           outcome.h pending_proposals.h proposal.h proposal_appender.h proposal_sender.h raft_driver.h
           testing/test_raft.h read_executor.h read_queue.h record_publisher.h remote.h snapshot_port.h
-          snapshot_transfer.h snapshot_trigger.h snapshots.h state_counters.h state_machine.h state_rebuild.h
+          snapshot_transfer.h snapshot_trigger.h snapshots.h state_client.h state_counters.h state_machine.h state_rebuild.h
           subscribers.h testing/test_client.h survivor.h testing/cluster.h upkeep.h
           first_level.h level_raiser.h member_levels.h replay_check.h
   TESTS calls_test.cc change_requests_test.cc change_test.cc cluster_clock_test.cc

@@ -5,6 +5,7 @@
 // before every reply that can reflect the change.
 //
 // The types of its parameters and results are in this header and in
+//   state_client.h     the calls that need no cluster
 //   outcome.h          results of proposals and reads
 //   change_listener.h  changes that the member delivers, and past changes
 //   member_change.h    changes of the membership
@@ -29,24 +30,11 @@
 #include "node/member_change.h"
 #include "node/member_status.h"
 #include "node/outcome.h"
+#include "node/state_client.h"
 #include "store/command.h"
 #include "store/types.h"
 
 namespace witan::node {
-
-enum class Consistency : uint8_t {
-  Linearizable,  // reflects every write that any member acknowledged before the read
-  Local,         // reflects the present state of this member
-};
-
-// Options of a read that may take many turns of the loop.
-struct LongRead {
-  // If this pointer has expired, the remaining work is dropped and the read is refused.
-  std::optional<std::weak_ptr<const void>> wanted;
-  // If the answer comes later, `placed` runs at the place in the sequence of changes and replies (core F1) whose state
-  // the answer shows.
-  Task placed;
-};
 
 // The identity behind a command of a ZooKeeper session. The views are not needed after the call.
 struct Caller {
@@ -57,9 +45,6 @@ struct Caller {
 // Identifies a proposal of this loop, so that a read can wait for its outcome; 0: none.
 using ProposalTicket = uint64_t;
 
-struct LeaseRenewal {
-  int64_t ttl_ms = 0;  // 0: the lease does not exist, perhaps because it has expired
-};
 struct LeaseTime {
   bool found = false;
   int64_t granted_ms = 0;
@@ -77,37 +62,16 @@ class SnapshotStream {
   virtual uint64_t remaining() const = 0;
 };
 
-class Client {
+class Client : public StateClient {
  public:
-  virtual ~Client() = default;
-
   // Constant while the process runs.
-  virtual uint64_t cluster_id() const = 0;
   virtual MemberId member_id() const = 0;
 
   // ---- Changes (change_listener.h)
-  // Sets the receiver of changes. Nothing is delivered before the first call. The listener must outlive the client.
-  virtual void listen(ChangeListener& listener) = 0;
-  // The newest view and revision that were delivered to this loop.
-  virtual View view() const = 0;
+  // The newest revision that was delivered to this loop.
   virtual store::Revision revision() const = 0;
   // Reads past changes for a watch that starts in the past, or finds the revision from which a watch is live (core F3).
   virtual void history(HistoryRequest request, Function<void(Answer<History>)> done) = 0;
-
-  // ---- Proposals and reads
-  // Replicates `body`. `done` runs after this member has applied the command. The views in the body are not needed
-  // after the call. Without a leader the command waits for one. Only the creation or attachment of a session fails at
-  // once, because the session's timeout runs and its client can connect to another member.
-  virtual void propose(const store::Body& body, Function<void(Outcome)> done) = 0;
-  // Evaluates `body`, a Range or a Txn that contains only ranges, without the log. Long ranges are read in slices at
-  // one revision.
-  virtual void read(const store::Body& body, Consistency consistency, LongRead options,
-                    Function<void(Answer<Done>)> done) = 0;
-  void read(const store::Body& body, Consistency consistency, Function<void(Answer<Done>)> done) {
-    read(body, consistency, {}, std::move(done));
-  }
-  // Runs `done` after this member has applied all writes that were acknowledged anywhere before the call (ReadIndex).
-  virtual void sync(Function<void(Answer<store::Revision>)> done) = 0;
 
   // ---- Sessions of ZooKeeper
   // Replicates a command of a session. Commands of a session keep their order: one that could overtake an earlier one
@@ -128,7 +92,6 @@ class Client {
                               Function<void(Answer<std::vector<store::LeaseId>>)> done) = 0;
 
   // ---- Leases
-  virtual void renew_lease(store::LeaseId id, store::LeaseKind kind, Function<void(Answer<LeaseRenewal>)> done) = 0;
   virtual void lease_time(store::LeaseId id, bool with_keys, Function<void(Answer<LeaseTime>)> done) = 0;
   virtual void leases(store::LeaseKind kind, Function<void(Answer<std::vector<store::LeaseId>>)> done) = 0;
 
@@ -137,8 +100,6 @@ class Client {
   // added a member and got no answer finds the member there, even while the quorum waits for that member.
   // Linearizable: lists no change that waits for a quorum (core M5c).
   virtual void members(Consistency consistency, Function<void(Answer<std::vector<MemberInfo>>)> done) = 0;
-  // Lists the members of the last committed configuration that is not a joint one, as applied on this member.
-  virtual void settled_members(Function<void(Answer<std::vector<MemberInfo>>)> done) = 0;
   virtual void change_members(MemberChange change,
                               Function<void(std::expected<MembersChanged, MemberFailure>)> done) = 0;
   // Errors: NotLeader: call it on the leader. Invalid: `to` is not a voter. Timeout: `to` did not become leader.

@@ -222,6 +222,13 @@ NodePtr Catalog::node_at(std::string_view address) const {
   return it != node_addresses_.end() && it->first.first == address ? node(it->first.second) : nullptr;
 }
 
+std::vector<NodePtr> Catalog::nodes_at(std::string_view address) const {
+  std::vector<NodePtr> found;
+  auto it = node_addresses_.lower_bound({std::string(address), ""});
+  for (; it != node_addresses_.end() && it->first.first == address; ++it) found.push_back(node(it->first.second));
+  return found;
+}
+
 ServicePtr Catalog::service(std::string_view node, std::string_view id) const {
   return first_below(services_by_node_, path_of({node, id}));
 }

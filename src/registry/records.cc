@@ -159,6 +159,7 @@ std::string encode(const Node& node) {
   JsonWriter out = begin_record();
   out.field("name", node.name).optional("id", node.id).optional("address", node.address);
   out.optional("tagged_addresses", node.tagged_addresses).optional("meta", node.meta);
+  out.optional("origin", node.origin);
   return out.close('}').take();
 }
 
@@ -169,7 +170,7 @@ std::string encode(const Service& service) {
   out.optional("port", service.port).optional("socket_path", service.socket_path);
   out.optional("tags", service.tags).optional("meta", service.meta);
   out.optional("region", service.region).optional("zone", service.zone);
-  out.optional("enable_tag_override", service.enable_tag_override);
+  out.optional("enable_tag_override", service.enable_tag_override).optional("origin", service.origin);
   if (service.weight != 1) out.field("weight", service.weight);
   if (service.warning_weight != 1) out.field("warning_weight", service.warning_weight);
   if (!service.tagged_addresses.empty()) {
@@ -188,6 +189,7 @@ std::string encode(const Check& check) {
   out.optional("name", check.name).optional("service_id", check.service_id).optional("notes", check.notes);
   out.field("status", status_name(check.status)).optional("output", check.output);
   out.optional("deregister_after", check.deregister_after);
+  out.optional("agent_kind", kind_name(check.agent_kind)).optional("origin", check.origin);
   write_probe(out, check.probe);
   return out.close('}').take();
 }
@@ -204,7 +206,8 @@ Result<Node> decode_node(Source source, std::string_view value) {
               .id = in["id"].text(),
               .address = in["address"].text(),
               .tagged_addresses = in["tagged_addresses"].text_map(),
-              .meta = in["meta"].text_map()};
+              .meta = in["meta"].text_map(),
+              .origin = in["origin"].text()};
     return with_source(std::move(node), source);
   });
 }
@@ -224,7 +227,8 @@ Result<Service> decode_service(Source source, std::string_view value) {
                     .region = in["region"].text(),
                     .zone = in["zone"].text(),
                     .tags = in["tags"].texts(),
-                    .meta = in["meta"].text_map()};
+                    .meta = in["meta"].text_map(),
+                    .origin = in["origin"].text()};
     for (const auto& [tag, address] : in["tagged_addresses"].fields()) {
       service.tagged_addresses.emplace(tag,
                                        env::Address{address["address"].text(), address["port"].number<uint16_t>()});
@@ -247,6 +251,9 @@ Result<Check> decode_check(Source source, std::string_view value) {
                 .deregister_after = in["deregister_after"].duration()};
     check.name = in["name"].text(check.id);
     check.probe = TRY(read_probe(in));
+    const auto agent_kind = std::ranges::find(kKindNames, in["agent_kind"].text());
+    if (agent_kind != kKindNames.end()) check.agent_kind = static_cast<CheckKind>(agent_kind - kKindNames.begin());
+    check.origin = in["origin"].text();
     return with_source(std::move(check), source);
   });
 }

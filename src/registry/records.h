@@ -39,12 +39,18 @@ struct Source {
   bool writable() const { return key.starts_with(kRoot); }
 };
 
+// Values of the field `origin`, which tells who keeps a record up to date. It is empty for all other writers.
+inline constexpr std::string_view kOriginAgent = "agent";  // the client agent of the node
+inline constexpr std::string_view kOriginHttp = "http";    // a caller of a process that has a node of its own
+inline constexpr std::string_view kOriginFile = "file:";   // the files of the process whose name follows
+
 struct Node {
   std::string name;
   std::string id;
   std::string address;
   TextMap tagged_addresses;
   TextMap meta;
+  std::string origin;
   Source source;
 };
 
@@ -65,6 +71,7 @@ struct Service {
   Texts tags;
   TextMap meta;
   std::map<std::string, env::Address> tagged_addresses;
+  std::string origin;
   Source source;
 };
 
@@ -110,6 +117,8 @@ struct Check {
   std::string output;
   Duration deregister_after{};  // 0: never
   Probe probe;
+  CheckKind agent_kind = CheckKind::Manual;  // of a check that a client agent runs; the kind of `probe` is then Manual
+  std::string origin;
   Source source;
 };
 

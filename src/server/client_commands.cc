@@ -6,8 +6,8 @@
 #include <fmt/format.h>
 #include <CLI/CLI.hpp>
 
+#include "config/values.h"
 #include "server/subcommands.h"
-#include "server/values.h"
 
 namespace witan::server {
 
@@ -104,7 +104,7 @@ constexpr std::string_view kServicesHelp = R"(Examples:
 )";
 
 Result<Duration> read_duration(std::string_view flag, const std::string& text, Duration least) {
-  const Parsed<Duration> duration = parse_duration(text);
+  const config::Parsed<Duration> duration = config::parse_duration(text);
   if (!duration) return fail(Code::Invalid, fmt::format("{} {}: {}", flag, text, duration.error()));
   if (*duration < least) return fail(Code::Invalid, fmt::format("{} {}: too short", flag, text));
   return *duration;

@@ -11,6 +11,8 @@
 namespace witan::server {
 namespace {
 
+using namespace config;
+
 using ::testing::AllOf;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;

@@ -10,11 +10,10 @@
 #include <CLI/CLI.hpp>
 
 #include "base/printable.h"
+#include "config/zoo_file.h"
 #include "server/client_commands.h"
 #include "server/completion.h"
-#include "server/definitions_file.h"
 #include "server/version.h"
-#include "server/zoo_file.h"
 
 namespace witan::server {
 namespace {
@@ -81,10 +80,10 @@ struct Arguments {
   std::vector<std::string> defined;  // the -D properties of `witan zookeeper`
 };
 
-constexpr auto kEverySetting = [](const Setting&) { return true; };
+constexpr auto kEverySetting = [](const config::Setting&) { return true; };
 
-void declare_settings(CLI::App& command, Arguments& arguments, bool (*wanted)(const Setting&)) {
-  for (const Setting& setting : settings()) {
+void declare_settings(CLI::App& command, Arguments& arguments, bool (*wanted)(const config::Setting&)) {
+  for (const config::Setting& setting : config::settings()) {
     if (!wanted(setting)) continue;
     std::string& text = arguments.given[setting.name];
     if (setting.value.empty()) {
@@ -133,7 +132,7 @@ std::string unknown_argument(const std::string& word, const CLI::App& first) {
   std::vector<std::string> names;
   for (const CLI::Option* option : command.get_options())
     std::ranges::copy(option->get_lnames(), std::back_inserter(names));
-  const std::string_view near = nearest_name(std::string_view(flag).substr(begin), names);
+  const std::string_view near = config::nearest_name(std::string_view(flag).substr(begin), names);
   if (near.empty()) return fmt::format("unknown flag {}; witan {} --help lists all flags", flag, name);
   if (flag == fmt::format("--{}", near)) return fmt::format("flags follow the command: witan {} {} …", name, word);
   return fmt::format("unknown flag {}; is --{} meant?", flag, near);
@@ -144,31 +143,26 @@ std::string unknown_command(const std::string& word, const CLI::App& app) {
   for (const CLI::App* command : app.get_subcommands(nullptr)) names.push_back(command->get_name());
   const std::string all = fmt::format("{}", fmt::join(names, ", "));
   names.insert(names.end(), {"--help", "--version"});
-  const std::string_view near = nearest_name(word, names);
+  const std::string_view near = config::nearest_name(word, names);
   return fmt::format("unknown command '{}'; the commands are {}; {}", word, all,
                      near.empty() ? "see witan --help" : fmt::format("is {} meant?", near));
 }
 
-Result<> apply_configuration_file(Config& config, std::string path, ConfigSources& sources) {
+Result<> apply_configuration_file(config::Config& config, std::string path, config::ConfigSources& sources) {
   if (path.empty()) path = sources.environment("WITAN_CONFIG").value_or("");
   if (path.empty()) return {};
   const std::string contents = TRY(sources.read_file(path));
   return apply_file(config, path, contents);
 }
 
-Result<> read_consul_definitions(ConsulConfig& consul, ConfigSources& sources) {
-  if (consul.definitions_file.empty()) return {};
-  const std::string contents = TRY(sources.read_file(consul.definitions_file));
-  return read_definitions_file(consul.definitions_file, contents, consul.options);
-}
-
 // Reads the settings of a command. Later sources override earlier ones: file, environment, flags.
-Result<Config> read_config(const Arguments& arguments, const CLI::App& command, ConfigSources& sources) {
-  Config config;
+Result<config::Config> read_config(const Arguments& arguments, const CLI::App& command,
+                                   config::ConfigSources& sources) {
+  config::Config config;
   TRY(arguments.zoo_path.empty() ? apply_configuration_file(config, arguments.config_path, sources)
                                  : apply_zoo_file(config, arguments.zoo_path, arguments.defined, sources.read_file));
   TRY(apply_environment(config, sources));
-  for (const Setting& setting : settings()) {
+  for (const config::Setting& setting : config::settings()) {
     const std::string flag = "--" + std::string(setting.name);
     if (!arguments.given.contains(setting.name) || command.count(flag) == 0) continue;
     const std::string& text = arguments.given.at(setting.name);
@@ -194,7 +188,7 @@ struct ImportArguments {
 };
 
 // Whether the setting influences the contents of a new data directory.
-bool affects_new_directory(const Setting& setting) {
+bool affects_new_directory(const config::Setting& setting) {
   constexpr std::string_view kNames[] = {"name",           "data-dir",        "peer-listen",
                                          "peer-advertise", "initial-cluster", "initial-cluster-token"};
   return std::ranges::find(kNames, setting.name) != std::end(kNames);
@@ -229,10 +223,10 @@ by one, remove the old line from all copies, and restart them one by one again.
   return key;
 }
 
-Invocation import_zookeeper(ImportArguments arguments, ConfigSources& sources) {
+Invocation import_zookeeper(ImportArguments arguments, config::ConfigSources& sources) {
   if (arguments.dry_run) return {.import_zookeeper = std::move(arguments.options)};
   if (arguments.options.json) return usage_error("--json is for --dry-run: an import prints what it did");
-  Result<Config> config = read_config(arguments.member, *arguments.command, sources);
+  Result<config::Config> config = read_config(arguments.member, *arguments.command, sources);
   if (!config) return usage_error(one_line(config.error().message));
   if (config->zookeeper.root != "/") {
     return usage_error(fmt::format("an import fills the whole tree, but --zookeeper-root is {}: remove this setting",
@@ -275,13 +269,13 @@ CLI::App* declare_restore(CLI::App& app, RestoreArguments& arguments) {
   return restore;
 }
 
-Invocation restore(RestoreArguments arguments, const CLI::App& command, ConfigSources& sources) {
+Invocation restore(RestoreArguments arguments, const CLI::App& command, config::ConfigSources& sources) {
   if (arguments.dry_run) return {.restore = std::move(arguments.options)};
-  Result<Config> config = read_config(arguments.member, command, sources);
+  Result<config::Config> config = read_config(arguments.member, command, sources);
   if (!config) return usage_error(one_line(config.error().message));
   // The member's own address is already in the initial cluster.
   if (command.count("--peer-advertise") == 0 && !sources.environment("WITAN_PEER_ADVERTISE")) {
-    for (const NamedAddress& member : config->initial_cluster) {
+    for (const config::NamedAddress& member : config->initial_cluster) {
       if (member.name == config->name) config->peer_advertise = member.address;
     }
   }
@@ -307,14 +301,15 @@ CLI::App* declare_recover(CLI::App& app, RecoverArguments& arguments) {
   add_bump(*recover, arguments.options.revision_bump);
   recover->add_option("--config", arguments.member.config_path, "a TOML file with settings of witan serve")
       ->type_name("FILE");
-  declare_settings(*recover, arguments.member,
-                   [](const Setting& setting) { return setting.name == "data-dir" || setting.name == "written-by"; });
+  declare_settings(*recover, arguments.member, [](const config::Setting& setting) {
+    return setting.name == "data-dir" || setting.name == "written-by";
+  });
   return recover;
 }
 
-Invocation recover(RecoverArguments arguments, const CLI::App& command, ConfigSources& sources) {
+Invocation recover(RecoverArguments arguments, const CLI::App& command, config::ConfigSources& sources) {
   if (arguments.options.json && !arguments.options.dry_run) return usage_error("--json is for --dry-run");
-  const Result<Config> config = read_config(arguments.member, command, sources);
+  const Result<config::Config> config = read_config(arguments.member, command, sources);
   if (!config) return usage_error(one_line(config.error().message));
   arguments.options.data_dir = config->data_dir;
   arguments.options.written_at = config->written_at;
@@ -383,8 +378,8 @@ Invocation use_cluster(const ClientCommands& arguments, const CLI::App& command)
   return {.client = std::move(*parsed)};
 }
 
-Invocation serve(const Arguments& arguments, const CLI::App& command, ConfigSources& sources) {
-  Result<Config> config = read_config(arguments, command, sources);
+Invocation serve_invocation(const Arguments& arguments, const CLI::App& command, config::ConfigSources& sources) {
+  Result<config::Config> config = read_config(arguments, command, sources);
   if (!config) return usage_error(one_line(config.error().message));
   if (const auto safe = check_exposure(*config); !safe) return usage_error(safe.error().message);
   return {.serve = std::move(*config)};
@@ -450,30 +445,7 @@ Invocation read_with(CLI::App& app, const std::vector<Command>& commands, std::v
 
 }  // namespace
 
-Result<> apply_environment(Config& config, ConfigSources& sources) {
-  for (const Setting& setting : settings()) {
-    const std::string variable = environment_name(setting.name);
-    const std::optional<std::string> text = sources.environment(variable);
-    if (!text) continue;
-    TRY(apply_setting(config, setting, *text, fmt::format("{}={}", variable, *text)));
-  }
-  return {};
-}
-
-Result<> read_named_files(Config& config, ConfigSources& sources) {
-  TRY(read_consul_definitions(config.consul, sources));
-  if (config.zookeeper.sasl_file.empty()) return {};
-  const std::string contents = TRY(sources.read_file(config.zookeeper.sasl_file));
-  config.zookeeper.sasl_users = TRY(parse_sasl_users(config.zookeeper.sasl_file, contents));
-  for (const auto& [user, password] : *config.zookeeper.sasl_users) {
-    if (trimmed(user) == user && trimmed(password) == password) continue;
-    config.warnings.push_back(fmt::format("{}: the spaces around the name or the password of '{}' are part of them",
-                                          config.zookeeper.sasl_file, user));
-  }
-  return {};
-}
-
-Invocation read_command_line(std::vector<std::string> arguments, ConfigSources& sources) {
+Invocation read_command_line(std::vector<std::string> arguments, config::ConfigSources& sources) {
   // Consul's flags have another syntax, so CLI11 only lists this command.
   if (!arguments.empty() && arguments[0] == "consul") {
     return {.consul = std::vector(arguments.begin() + 1, arguments.end())};
@@ -489,7 +461,7 @@ Invocation read_command_line(std::vector<std::string> arguments, ConfigSources& 
   RecoverArguments recovered;
   StatusArguments status;
   MakeKey key;
-  const auto run = [&](const CLI::App& command) { return serve(member, command, sources); };
+  const auto run = [&](const CLI::App& command) { return serve_invocation(member, command, sources); };
   ClientCommands client;
   std::vector<Command> commands = {
       {declare_serve(app, member), run},

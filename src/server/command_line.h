@@ -9,34 +9,24 @@
 #include "base/function.h"
 #include "base/result.h"
 #include "cli/client_command.h"
-#include "server/config.h"
+#include "config/config.h"
+#include "config/sources.h"
 
 namespace witan::server {
 
-// Access to the environment and to files, which tests replace.
-struct ConfigSources {
-  Function<std::optional<std::string>(const std::string& name)> environment;
-  Function<Result<std::string>(const std::string& path)> read_file;
-};
-
-// Applies the WITAN_ variables of all settings.
-Result<> apply_environment(Config& config, ConfigSources& sources);
-// Reads the files of consul-definitions and zookeeper-sasl-users, if these settings are used.
-Result<> read_named_files(Config& config, ConfigSources& sources);
-
 // `witan import zookeeper DIR`.
 struct ImportZookeeper {
-  std::string data_dir;          // ZooKeeper's dataDir
-  std::string data_log_dir;      // empty: the logs are in data_dir
-  bool json = false;             // print all contents as JSON instead of a report; only without `target`
-  std::optional<Config> target;  // the new member; none: only read the data
+  std::string data_dir;                  // ZooKeeper's dataDir
+  std::string data_log_dir;              // empty: the logs are in data_dir
+  bool json = false;                     // print all contents as JSON instead of a report; only without `target`
+  std::optional<config::Config> target;  // the new member; none: only read the data
 };
 
 // `witan restore FILE`.
 struct Restore {
   std::string file;
   int64_t revision_bump = 0;
-  std::optional<Config> target;  // the new member; none: only check the file
+  std::optional<config::Config> target;  // the new member; none: only check the file
 };
 
 // `witan recover`.
@@ -62,7 +52,7 @@ struct MakeKey {
 
 // The parsed command. At most one of the optional members is set; without one, `text` is printed and the process ends.
 struct Invocation {
-  std::optional<Config> serve;
+  std::optional<config::Config> serve;
   std::optional<std::vector<std::string>> consul;  // the words after `consul`
   std::optional<ImportZookeeper> import_zookeeper;
   std::optional<Restore> restore;
@@ -75,6 +65,6 @@ struct Invocation {
 };
 
 // `arguments` does not contain the program's name.
-Invocation read_command_line(std::vector<std::string> arguments, ConfigSources& sources);
+Invocation read_command_line(std::vector<std::string> arguments, config::ConfigSources& sources);
 
 }  // namespace witan::server

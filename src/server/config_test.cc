@@ -1,4 +1,4 @@
-#include "server/config.h"
+#include "config/config.h"
 
 #include <map>
 
@@ -9,6 +9,8 @@
 
 namespace witan::server {
 namespace {
+
+using namespace config;
 
 using ::testing::AllOf;
 using ::testing::ElementsAre;

@@ -12,10 +12,10 @@
 
 #include "cli/consul_command.h"
 #include "cli/terminal.h"
+#include "config/consul_config.h"
 #include "os/disk.h"
 #include "os/interfaces.h"
 #include "os/machine.h"
-#include "server/consul_config.h"
 #include "server/serve.h"
 
 namespace witan::server {
@@ -43,7 +43,7 @@ struct TemporaryPath {
   }
 };
 
-Result<std::string> make_dev_directory(ConfigSources& sources) {
+Result<std::string> make_dev_directory(config::ConfigSources& sources) {
   const std::string parent = sources.environment("TMPDIR").value_or("");
   std::string path = (parent.empty() ? "/tmp" : parent) + "/witan-dev-XXXXXX";
   if (::mkdtemp(path.data()) != nullptr) return path;
@@ -57,18 +57,18 @@ Result<> write_pid_file(const std::string& path) {
   return fail(Code::Io, fmt::format("the pid file {} cannot be written: {}", path, std::strerror(errno)));
 }
 
-Result<int> run_agent(std::span<const std::string> words, ConfigSources& common) {
-  const cli::GoFlags flags = TRY(parse_agent_flags(words));
+Result<int> run_agent(std::span<const std::string> words, config::ConfigSources& common) {
+  const cli::GoFlags flags = TRY(config::parse_agent_flags(words));
   if (flags.help) {
-    std::fputs((kAgentHelp + cli::GoFlags::describe(agent_flags())).c_str(), stdout);
+    std::fputs((kAgentHelp + cli::GoFlags::describe(config::agent_flags())).c_str(), stdout);
     return 0;
   }
-  AgentSources sources{.common = common,
-                       .list = [](const std::string& path) { return os::Disk().list(path); },
-                       .host_name = os::describe_host().name,
-                       .addresses = os::interface_addresses()};
-  AgentConfig agent = TRY(read_agent_config(flags, sources));
-  Config& config = agent.member;
+  config::AgentSources sources{.common = common,
+                               .list = [](const std::string& path) { return os::Disk().list(path); },
+                               .host_name = os::describe_host().name,
+                               .addresses = os::interface_addresses()};
+  config::AgentConfig agent = TRY(read_agent_config(flags, sources));
+  config::Config& config = agent.member;
   TemporaryPath directory;
   if (config.data_dir.empty()) config.data_dir = directory.path = TRY(make_dev_directory(common));
   if (!agent.pid_file.empty()) TRY(write_pid_file(agent.pid_file));
@@ -80,7 +80,7 @@ Result<int> run_agent(std::span<const std::string> words, ConfigSources& common)
 
 }  // namespace
 
-int run_consul(std::span<const std::string> words, ConfigSources& sources) {
+int run_consul(std::span<const std::string> words, config::ConfigSources& sources) {
   if (words.empty() || words[0] != "agent") return cli::run_consul_command(words);
   const Result<int> code = run_agent(words.subspan(1), sources);
   if (!code) cli::print_error("==> " + code.error().message);

@@ -9,6 +9,6 @@
 namespace witan::server {
 
 // `words` follow the name. Returns the exit code.
-int run_consul(std::span<const std::string> words, ConfigSources& sources);
+int run_consul(std::span<const std::string> words, config::ConfigSources& sources);
 
 }  // namespace witan::server

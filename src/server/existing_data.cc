@@ -72,7 +72,7 @@ Result<> check_only_leftovers(env::Disk& disk, const std::string& folder) {
 
 }  // namespace
 
-Result<> check_existing_data(const Config& config, env::Disk& disk) {
+Result<> check_existing_data(const config::Config& config, env::Disk& disk) {
   if (has_entry(disk, config.data_dir, "identity")) return {};
   // A joining member gets the data of its cluster.
   if (!config.join_existing) {

@@ -13,7 +13,7 @@ namespace {
 namespace zookeeper = migrate::zookeeper;
 
 // Creates the data directory and returns the report about it.
-Result<std::string> create_data_directory(const Config& target, const node::DiskContext& context,
+Result<std::string> create_data_directory(const config::Config& target, const node::DiskContext& context,
                                           zookeeper::Imported& imported) {
   auto store = TRY(zookeeper::make_store(imported));
   const store::Revision revision = store->revision();

@@ -90,7 +90,7 @@ int make_key(const MakeKey& options) {
 }
 
 int run(std::vector<std::string> words) {
-  ConfigSources sources{.environment = environment, .read_file = read_file};
+  config::ConfigSources sources{.environment = environment, .read_file = read_file};
   const Invocation invocation = read_command_line(std::move(words), sources);
   std::fputs(invocation.text.c_str(), invocation.exit_code == 0 ? stdout : stderr);
   if (invocation.import_zookeeper || invocation.restore || invocation.recover) return run_offline(invocation);

@@ -18,14 +18,14 @@ std::vector<std::string> urls(const std::vector<env::Address>& addresses) {
 
 }  // namespace
 
-node::Options node_options(const Config& config) {
+node::Options node_options(const config::Config& config) {
   node::Options out;
   out.name = config.name;
   out.data_dir = config.data_dir;
   out.peer_listen = config.peer_listen.value_or(env::Address());
   out.peer_url = config.peer_advertise->url();
   out.client_urls = urls(config.etcd_advertise);
-  for (const NamedAddress& member : config.initial_cluster) {
+  for (const config::NamedAddress& member : config.initial_cluster) {
     out.initial_cluster.push_back({.name = member.name,
                                    .peer_url = member.address.url(),
                                    .number = member.number,

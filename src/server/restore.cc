@@ -88,9 +88,9 @@ Result<node::Backup> read_backup(env::Disk& disk, const std::string& path) {
   return node::Backup{.store = std::move(*store), .checksum = checksum, .revision_bump = 0};
 }
 
-std::string names(const Config& target) {
+std::string names(const config::Config& target) {
   std::string text;
-  for (const NamedAddress& member : target.initial_cluster) text += (text.empty() ? "" : ", ") + member.name;
+  for (const config::NamedAddress& member : target.initial_cluster) text += (text.empty() ? "" : ", ") + member.name;
   return text;
 }
 
@@ -116,7 +116,7 @@ Result<std::string> restore(const Restore& options, const node::DiskContext& con
   auto backup = TRY(read_backup(context.disk, options.file));
   std::string text = describe(options.file, *backup.store);
   if (!options.target) return text + "the file is whole; nothing was written\n";
-  const Config& target = *options.target;
+  const config::Config& target = *options.target;
   const store::Revision revision = backup.store->revision() + options.revision_bump;
   backup.revision_bump = options.revision_bump;
   const auto identity = TRY(node::create_member_from_backup(node_options(target), context, std::move(backup)));

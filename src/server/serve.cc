@@ -12,11 +12,11 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "api/consul/probes.h"
 #include "api/consul/server.h"
 #include "api/etcd/server.h"
 #include "api/zookeeper/front_end.h"
 #include "base/rng.h"
+#include "checks/probes.h"
 #include "env/metrics.h"
 #include "node/node.h"
 #include "os/connection_counts.h"
@@ -49,7 +49,7 @@ constexpr int kElectionsBeforeServing = 3;
 constexpr Duration kLongestStop = seconds(8);
 constexpr unsigned kForceAfterS = 10;  // also ends a thread that is still working on a request
 
-api::etcd::Options etcd_options(const Config& config) {
+api::etcd::Options etcd_options(const config::Config& config) {
   api::etcd::Options out;
   out.max_request_bytes = config.max_request_bytes;
   out.election_timeout = config.election;
@@ -64,9 +64,9 @@ os::NetworkOptions network_options(LogSink& log, size_t share) {
   return {.spare_descriptors = spare_descriptors() / share, .log = Logger(&log, "net")};
 }
 
-std::unique_ptr<api::consul::Prober> system_prober(env::Loop& loop, const Logger& log) {
+std::unique_ptr<checks::Prober> system_prober(env::Loop& loop, const Logger& log) {
   const size_t spare = spare_descriptors();
-  return api::consul::make_prober(loop, os::make_dialer(loop, spare), os::make_launcher(loop, spare), log);
+  return checks::make_prober(loop, os::make_dialer(loop, spare), os::make_launcher(loop, spare), log);
 }
 
 std::unique_ptr<os::TlsNetwork> secured(env::Network& network, std::vector<os::ClusterKey> keys, Logger log) {
@@ -84,7 +84,7 @@ std::unique_ptr<os::TlsNetwork> secured(env::Network& network, std::vector<os::C
 class MemberProcess {
  public:
   // `keys` is empty if the cluster has no key, and `supervisor` if no supervisor expects notifications.
-  MemberProcess(const Config& config, std::vector<os::ClusterKey> keys, std::string supervisor, LogSink& log)
+  MemberProcess(const config::Config& config, std::vector<os::ClusterKey> keys, std::string supervisor, LogSink& log)
       : config_(config), supervisor_(std::move(supervisor)), log_(&log, "server"), seed_(os::random_seed()),
         network_(network_options(log, 2)), client_network_(network_options(log, 1)),
         tls_(secured(network_, std::move(keys), Logger(&log, "peers"))), loop_("node"), log_worker_(loop_, "log"),
@@ -127,7 +127,7 @@ class MemberProcess {
   void end(int exit_code);
   int fail_with(const Error& error);
 
-  const Config& config_;
+  const config::Config& config_;
   const std::string supervisor_;
   Logger log_;
   const uint64_t seed_;
@@ -239,7 +239,7 @@ Result<> MemberProcess::serve_apis() {
     log_.warn("the default address of {} is not served: {}", flag, served.error().message);
     return {};
   };
-  const ConsulConfig& consul = config_.consul;
+  const config::ConsulConfig& consul = config_.consul;
   TRY(fail_if(consul.listen_required, "--consul-listen",
               serve_api("Consul", consul.listen, &MemberProcess::add_consul)));
   TRY(fail_if(consul.dns_required, "--dns-listen", serve_dns()));
@@ -313,7 +313,7 @@ MemberProcess::Targets MemberProcess::add_zookeeper() {
 
 // The registry has one view, so it runs on one loop only.
 MemberProcess::Targets MemberProcess::add_consul() {
-  api::consul::Options options = config_.consul.options;
+  discovery::Options options = config_.consul.options;
   options.name = config_.name;
   options.answer_memory = answer_memory_;
   if (config_.peer_advertise->host != "localhost") options.address = config_.peer_advertise->host;
@@ -322,7 +322,8 @@ MemberProcess::Targets MemberProcess::add_consul() {
   Targets targets;
   targets.push_back(api_loop.add(node_->make_client(api_loop.loop()), [this, options, log = log_.named("registry")](
                                                                           env::Loop& loop, node::Client& client) {
-    auto server = std::make_unique<api::consul::Server>(loop, client, options, system_prober(loop, log), log);
+    auto server = std::make_unique<api::consul::Server>(
+        loop, client, options, api::consul::Server::Parts{.prober = system_prober(loop, log), .log = log});
     registry_ = server.get();
     return server;
   }));
@@ -434,7 +435,7 @@ std::string take_supervisor_address() {
 
 }  // namespace
 
-int serve(const Config& config) {
+int serve(const config::Config& config) {
   std::string supervisor = take_supervisor_address();
   const auto log = os::make_log_sink({.format = config.log_format, .level = config.log_level});
   std::vector<os::ClusterKey> keys;

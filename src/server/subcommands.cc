@@ -7,16 +7,16 @@
 #include <fmt/format.h>
 #include <CLI/CLI.hpp>
 
-#include "server/values.h"
+#include "config/values.h"
 
 namespace witan::server {
 namespace {
 
 using ParameterKind = cli::Parameter::Kind;
 
-Parsed<int64_t> number_of(const cli::Parameter& parameter, const std::string& text) {
+config::Parsed<int64_t> number_of(const cli::Parameter& parameter, const std::string& text) {
   if (parameter.kind != ParameterKind::Number) {
-    const Parsed<Duration> duration = parse_duration(text);
+    const config::Parsed<Duration> duration = config::parse_duration(text);
     if (!duration) return std::unexpected(duration.error());
     if (*duration >= milliseconds(parameter.least)) return duration->count();
     return std::unexpected(fmt::format("expected at least {}ms", parameter.least));
@@ -63,7 +63,7 @@ Result<cli::Arguments> read_arguments(const CLI::App& command, const cli::Subcom
     }
     const bool has_limit = parameter.kind == ParameterKind::Limit && !texts.back().empty();
     if (parameter.kind != ParameterKind::Number && parameter.kind != ParameterKind::Duration && !has_limit) continue;
-    const Parsed<int64_t> number = number_of(parameter, texts.back());
+    const config::Parsed<int64_t> number = number_of(parameter, texts.back());
     if (!number) return fail(Code::Invalid, fmt::format("{} {}: {}", name, texts.back(), number.error()));
     arguments.numbers[name] = *number;
   }

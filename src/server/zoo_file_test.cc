@@ -1,15 +1,17 @@
-#include "server/zoo_file.h"
+#include "config/zoo_file.h"
 
 #include <map>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "config/properties.h"
 #include "server/command_line.h"
-#include "server/properties.h"
 
 namespace witan::server {
 namespace {
+
+using namespace config;
 
 using ::testing::AllOf;
 using ::testing::Contains;

@@ -26,7 +26,7 @@ std::string version_text(WallTime written) {
 
 }  // namespace
 
-api::zookeeper::Options zookeeper_options(const Config& config) {
+api::zookeeper::Options zookeeper_options(const config::Config& config) {
   api::zookeeper::Options out;
   out.tick = config.zookeeper.tick;
   out.min_session = config.zookeeper.min_session;
@@ -46,8 +46,9 @@ api::zookeeper::Options zookeeper_options(const Config& config) {
   return out;
 }
 
-std::shared_ptr<const api::zookeeper::ServerInfo> zookeeper_server_info(const Config& config, const os::Host& host,
-                                                                        WallTime written, Instant started) {
+std::shared_ptr<const api::zookeeper::ServerInfo> zookeeper_server_info(const config::Config& config,
+                                                                        const os::Host& host, WallTime written,
+                                                                        Instant started) {
   auto info = std::make_shared<api::zookeeper::ServerInfo>();
   info->version = version_text(written);
   info->options = zookeeper_options(config);
@@ -59,7 +60,7 @@ std::shared_ptr<const api::zookeeper::ServerInfo> zookeeper_server_info(const Co
                        {"user.dir", host.directory}};
   info->started = started;
   if (!config.zookeeper.file) return info;
-  const ZooKeeperFile& file = *config.zookeeper.file;
+  const config::ZooKeeperFile& file = *config.zookeeper.file;
   info->server_id = file.server_id;
   info->init_limit = file.init_limit;
   info->sync_limit = file.sync_limit;

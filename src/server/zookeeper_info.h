@@ -5,17 +5,18 @@
 
 #include "api/zookeeper/operators.h"
 #include "base/time.h"
+#include "config/config.h"
 #include "os/machine.h"
-#include "server/config.h"
 
 namespace witan::server {
 
 // Options of the ZooKeeper server on each loop.
-api::zookeeper::Options zookeeper_options(const Config& config);
+api::zookeeper::Options zookeeper_options(const config::Config& config);
 
 // ServerInfo for four-letter words and the AdminServer. Requires that check(config) succeeded and that ZooKeeper is
 // served. `started` is a time of the loops' clock, `written` the build time of this program.
-std::shared_ptr<const api::zookeeper::ServerInfo> zookeeper_server_info(const Config& config, const os::Host& host,
-                                                                        WallTime written, Instant started);
+std::shared_ptr<const api::zookeeper::ServerInfo> zookeeper_server_info(const config::Config& config,
+                                                                        const os::Host& host, WallTime written,
+                                                                        Instant started);
 
 }  // namespace witan::server

@@ -161,13 +161,14 @@ void Member::install_consul(Process& process) {
   Loop& loop = *process.apis.back()->loop;
   process.consul_client = process.node->make_client(loop);
   loop.post([this, &process, &loop] {
-    api::consul::Options consul{.name = options_.name,
-                                .address = Network::host_of(machine_),
-                                .min_session_ttl = milliseconds(500),
-                                .max_topics = context_.plan.settings.consul_topics,
-                                .seed = Rng(process.seed).fork("consul").next()};
-    process.consul = std::make_unique<api::consul::Server>(loop, *process.consul_client, std::move(consul), nullptr,
-                                                           Logger(context_.log, "consul"));
+    discovery::Options consul{.name = options_.name,
+                              .address = Network::host_of(machine_),
+                              .min_session_ttl = milliseconds(500),
+                              .max_topics = context_.plan.settings.consul_topics,
+                              .seed = Rng(process.seed).fork("consul").next()};
+    process.consul =
+        std::make_unique<api::consul::Server>(loop, *process.consul_client, std::move(consul),
+                                              api::consul::Server::Parts{.log = Logger(context_.log, "consul")});
   });
 }
 

@@ -141,7 +141,7 @@ class Http1AnswerDecoder::Impl {
     }
     return parser_->is_done();
   }
-  const Http1Answer& answer() const { return answer_; }
+  Http1Answer& answer() { return answer_; }
 
  private:
   // Beast throws for a field of 64 KiB, so the parser never gets that many bytes at once.
@@ -193,6 +193,7 @@ class Http1AnswerDecoder::Impl {
     answer_.status = message.result_int();
     answer_.reason = std::string(message.reason());
     answer_.location = std::string(message[boost::beast::http::field::location]);
+    for (const auto& field : message) answer_.headers.emplace_back(field.name_string(), field.value());
     return {};
   }
 
@@ -223,5 +224,12 @@ Http1AnswerDecoder::~Http1AnswerDecoder() = default;
 
 Result<bool> Http1AnswerDecoder::feed(std::string_view bytes) { return impl_->feed(bytes); }
 const Http1Answer& Http1AnswerDecoder::answer() const { return impl_->answer(); }
+Http1Answer Http1AnswerDecoder::take_answer() { return std::move(impl_->answer()); }
+
+std::string_view Http1Answer::header(std::string_view name) const {
+  const auto found =
+      std::ranges::find_if(headers, [&](const auto& one) { return boost::beast::iequals(one.first, name); });
+  return found == headers.end() ? std::string_view() : found->second;
+}
 
 }  // namespace witan::wire

@@ -46,7 +46,11 @@ struct Http1Answer {
   unsigned status = 0;  // 0 until the header is complete and valid
   std::string reason;
   std::string location;
-  std::string body;  // the first bytes
+  std::vector<std::pair<std::string, std::string>> headers;  // as they were written
+  std::string body;                                          // the first bytes
+
+  // The value of the first header with this name in any case; empty if there is none.
+  std::string_view header(std::string_view name) const;
 };
 
 // Decodes one response in bounded memory, and skips interim responses (1xx).
@@ -62,6 +66,8 @@ class Http1AnswerDecoder {
   // again after true or an error. Errors: Invalid.
   Result<bool> feed(std::string_view bytes);
   const Http1Answer& answer() const;
+  // Moves the complete answer out of the decoder.
+  Http1Answer take_answer();
 
  private:
   class Impl;

@@ -33,7 +33,7 @@ class HttpServer::Connection final : private env::ConnectionHandler {
     socket_->start(*this);
   }
 
-  const std::string& remote() const { return socket_->peer().remote; }
+  const env::PeerInfo& peer() const { return socket_->peer(); }
 
   void answer(uint32_t request, const HttpResponse& response) {
     if (request != awaited_) return;
@@ -180,7 +180,7 @@ void HttpServer::answer(HttpKey key, const HttpResponse& response) {
   if (Connection* connection = connections_.find(key.connection)) connection->answer(key.request, response);
 }
 
-const std::string& HttpServer::remote(HttpKey key) const { return connections_.find(key.connection)->remote(); }
+const env::PeerInfo& HttpServer::peer(HttpKey key) const { return connections_.find(key.connection)->peer(); }
 
 void HttpServer::stop(Task done) {
   connections_.stop(options_.stop_grace, [](Connection& connection) { connection.stop(); }, std::move(done));

@@ -77,7 +77,8 @@ class HttpServer {
   std::string_view refusal() const { return connections_.refusal(); }
   void answer(HttpKey key, const HttpResponse& response);
   // The client of an unanswered request: "127.0.0.1:4711".
-  const std::string& remote(HttpKey key) const;
+  const std::string& remote(HttpKey key) const { return peer(key).remote; }
+  const env::PeerInfo& peer(HttpKey key) const;
 
   // Refuses new connections and requests, and closes each connection after its request in progress was answered.
   // `done` runs on the loop when no connection is left, at the latest after HttpOptions::stop_grace.

@@ -1,18 +1,22 @@
-// The endpoints of /v1/agent for services and checks. They act on the node of the caller (agent_node()).
+// The endpoints of /v1/agent for services and checks. They act on the node of the caller (discovery/identity.h).
 #include <algorithm>
 #include <utility>
 
 #include <absl/strings/match.h>
 
-#include "api/consul/registration.h"
+#include "api/consul/codec.h"
 #include "api/consul/routes.h"
 #include "base/digest.h"
 #include "base/json.h"
+#include "discovery/registration.h"
 
 namespace witan::api::consul {
 namespace {
 
-std::string node_of(const Request& request, const View& view) { return agent_node(view, request.caller).name; }
+// The node of the service in the argument.
+std::string node_of(const Request& request, const View& view) {
+  return node_of_service(view, request.caller, request.argument).name;
+}
 
 // Derived and foreign records do not belong to an agent.
 template <class Ptr>
@@ -34,17 +38,38 @@ Result<registry::Service> own_service(const Request& request, Draft& draft) {
 }
 
 Result<registry::Check> own_check(const Request& request, Draft& draft) {
-  return require_known(find_check(draft, node_of(request, draft.view()), request.argument), "check", request.argument);
+  const AgentNode node = node_of_check(draft.view(), request.caller, request.argument);
+  return require_known(find_check(draft, node.name, request.argument), "check", request.argument);
+}
+
+template <size_t kSize>
+constexpr std::array<Route, kSize> as_local(std::array<Route, kSize> routes) {
+  for (Route& route : routes) route.local = true;
+  return routes;
 }
 
 // ---- Registration
+
+AgentNode node_for(const View& view, const Request& request, const Registration& registration) {
+  if (registration.service) return node_of_service(view, request.caller, registration.service->id);
+  const registry::Check& check = registration.checks.front().check;
+  if (!check.service_id.empty()) return node_of_service(view, request.caller, check.service_id);
+  return node_of_check(view, request.caller, check.id);
+}
 
 Result<Reply> register_for_caller(const Request& request, Draft& draft, Registration registration) {
   if (std::ranges::any_of(registration.checks, [](const auto& check) { return !check.command.empty(); })) {
     return fail(Code::Refused,
                 "Scripts are disabled on this agent from remote calls; define the check in a member's configuration");
   }
-  TRY(register_on(draft, agent_node(draft.view(), request.caller), std::move(registration)));
+  const auto is_reserved = [](const auto& one) {
+    return absl::EqualsIgnoreCase(one.check.id, std::string(registry::kMemberCheck));
+  };
+  if (draft.view().options().client_agent && std::ranges::any_of(registration.checks, is_reserved)) {
+    return fail(Code::Invalid, "Invalid check: the ID serfHealth belongs to the agent itself");
+  }
+  const AgentNode node = node_for(draft.view(), request, registration);
+  TRY(register_on(draft, node, std::move(registration)));
   return empty_reply();
 }
 
@@ -52,7 +77,7 @@ Result<Reply> register_service(const Request& request, Draft& draft) {
   Registration registration = TRY(parse_service_registration(request.body));
   const std::string_view replace = request.target.get("replace-existing-checks");
   if (replace.empty() ? request.target.has("replace-existing-checks") : replace == "true") {
-    const std::string node = node_of(request, draft.view());
+    const std::string node = node_for(draft.view(), request, registration).name;
     for (const registry::CheckPtr& old : draft.view().catalog().checks_of(node, registration.service->id)) {
       const auto same = [&](const CheckDefinition& one) { return absl::EqualsIgnoreCase(one.check.id, old->id); };
       if (std::ranges::none_of(registration.checks, same)) delete_check(draft, node, old->id);
@@ -94,7 +119,7 @@ Result<Reply> maintenance(const Request& request, Draft& draft) {
                     of_node ? "node" : "service");
   }
   if (enable) return register_for_caller(request, draft, {.checks = {{check}}});
-  delete_check(draft, node_of(request, draft.view()), check.id);
+  delete_check(draft, node_of_check(draft.view(), request.caller, check.id).name, check.id);
   return empty_reply();
 }
 
@@ -128,7 +153,7 @@ Result<Reply> update_check(const Request& request, Draft& draft) {
 
 Result<Reply> agent_services(const Request& request, Draft& draft) {
   const View& view = draft.view();
-  const auto services = only_writable(view.catalog().services_on(node_of(request, view)));
+  const auto services = services_of(view, request.caller);
   return collection_reply(
       services.size(), request.target.get("filter"),
       [services, dc = view.options().datacenter](size_t i) { return agent_service_json(*services[i], dc); },
@@ -137,7 +162,7 @@ Result<Reply> agent_services(const Request& request, Draft& draft) {
 
 Result<Reply> agent_checks(const Request& request, Draft& draft) {
   const registry::Catalog& catalog = draft.view().catalog();
-  const auto checks = only_writable(catalog.checks_on(node_of(request, draft.view())));
+  const auto checks = checks_of(draft.view(), request.caller);
   std::vector<registry::ServicePtr> services;
   for (const registry::CheckPtr& check : checks) services.push_back(catalog.service(check->node, check->service_id));
   return collection_reply(
@@ -178,7 +203,7 @@ Result<Reply> local_health(const Request& request, Draft& draft) {
   const bool by_id = request.target.path.starts_with("/v1/agent/health/service/id/");
   std::vector<registry::Instance> found;
   registry::Status worst = registry::Status::Passing;
-  for (const auto& service : only_writable(view.catalog().services_on(node_of(request, view)))) {
+  for (const auto& service : services_of(view, request.caller)) {
     if ((by_id ? service->id : service->name) != request.argument) continue;
     worst = std::max(worst, found.emplace_back(view.catalog().instance(service)).status());
   }
@@ -197,7 +222,7 @@ Result<Reply> local_health(const Request& request, Draft& draft) {
   return reply;
 }
 
-constexpr Route kAgentRoutes[] = {
+constexpr auto kAgentRoutes = as_local(std::to_array<Route>({
     {.method = "PUT", .path = "/v1/agent/service/register", .write = register_service},
     {.method = "PUT", .path = "/v1/agent/service/deregister/", .write = deregister_service},
     {.method = "PUT", .path = "/v1/agent/service/maintenance/", .write = maintenance, .missing = "Missing service ID"},
@@ -220,7 +245,7 @@ constexpr Route kAgentRoutes[] = {
      .read = agent_service,
      .scope = node_of_caller,
      .hash = service_hash},
-};
+}));
 
 }  // namespace
 

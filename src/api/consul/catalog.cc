@@ -5,9 +5,10 @@
 
 #include <absl/strings/match.h>
 
-#include "api/consul/registration.h"
+#include "api/consul/codec.h"
 #include "api/consul/routes.h"
 #include "base/json.h"
+#include "discovery/registration.h"
 
 namespace witan::api::consul {
 namespace {

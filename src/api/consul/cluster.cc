@@ -4,10 +4,10 @@
 
 #include <absl/time/time.h>
 
-#include "api/consul/registration.h"
 #include "api/consul/routes.h"
 #include "base/certificate.h"
 #include "base/json.h"
+#include "discovery/registration.h"
 
 namespace witan::api::consul {
 namespace {
@@ -25,17 +25,6 @@ Result<Reply> status_peers(const Request&, const View& view) {
   wire::Texts peers;
   for (const registry::Member& member : view.membership().members) peers.push_back(member.address.text());
   return json_reply(wire::JsonWriter().value(peers).take());
-}
-
-Result<Reply> raft_configuration(const Request&, const View& view) {
-  wire::JsonWriter out;
-  out.open('{').key("Servers").open('[');
-  for (const registry::Member& member : view.membership().members) {
-    out.open('{').field("ID", member.id).field("Node", member.name).field("Address", member.address.text());
-    out.field("Leader", member.name == view.membership().leader).field("ProtocolVersion", "3");
-    out.field("Voter", member.voter).close('}');
-  }
-  return json_reply(out.close(']').field("Index", 0).close('}').take());
 }
 
 // The protocol numbers are those of kConsulVersion. Status 1 means alive.
@@ -159,18 +148,12 @@ Result<Reply> no_peering(const Request&, const View&) {
 Result<Reply> blocked_endpoint(const Request&, const View&) {
   return text_reply(403, "Endpoint is blocked by agent configuration");
 }
-// Any client can call these endpoints, and must not remove a voter by accident.
-Result<Reply> no_gossip(const Request&, const View&) {
-  return text_reply(403, "Endpoint is blocked by agent configuration: change the members with `etcdctl member`");
-}
-
 constexpr Route kClusterRoutes[] = {
     {"GET", "/v1/status/leader", status_leader},
     {"GET", "/v1/status/peers", status_peers},
-    {"GET", "/v1/operator/raft/configuration", raft_configuration},
-    {"GET", "/v1/agent/self", agent_self},
+    {.method = "GET", .path = "/v1/agent/self", .read = agent_self, .local = true},
     {"GET", "/v1/agent/members", agent_members},
-    {.method = "GET", .path = "/v1/agent/metrics", .write = agent_metrics},
+    {.method = "GET", .path = "/v1/agent/metrics", .write = agent_metrics, .local = true},
     {"GET", "/v1/connect/ca/roots", ca_roots, ca_scope, create_ca_root},
     {"GET", "/v1/agent/connect/ca/roots", ca_roots, ca_scope, create_ca_root},
     {"*", "/v1/acl/", no_acl},
@@ -181,10 +164,6 @@ constexpr Route kClusterRoutes[] = {
     {"*", "/v1/discovery-chain/", no_mesh},
     {"*", "/v1/peering/", no_peering},
     {"*", "/v1/peerings", no_peering},
-    {"PUT", "/v1/agent/join/", no_gossip},
-    {"PUT", "/v1/agent/leave", no_gossip},
-    {"PUT", "/v1/agent/force-leave/", no_gossip},
-    {"*", "/v1/agent/reload", blocked_endpoint},
     {"*", "/v1/agent/monitor", blocked_endpoint},
     {"*", "/v1/agent/host", blocked_endpoint},
     {"*", "/v1/agent/version", blocked_endpoint},

@@ -5,15 +5,13 @@
 #include <utility>
 
 #include <absl/strings/ascii.h>
+#include <absl/strings/escaping.h>
 #include <fmt/format.h>
 
 namespace witan::api::consul {
 
 using registry::CheckKind;
-using wire::Json;
 using wire::JsonWriter;
-
-// ---- Answers
 
 namespace {
 
@@ -90,7 +88,8 @@ std::string check_json(const registry::Check& check, const registry::Service* se
   out.field("ServiceID", check.service_id).field("ServiceName", service == nullptr ? "" : service->name);
   out.field("ServiceTags", service == nullptr ? wire::Texts() : service->tags);
   const bool maintenance = check.id == "_node_maintenance" || check.id.starts_with("_service_maintenance:");
-  out.field("Type", maintenance ? "maintenance" : kind_name(check.probe.kind));
+  const CheckKind kind = check.origin == registry::kOriginAgent ? check.agent_kind : check.probe.kind;
+  out.field("Type", maintenance ? "maintenance" : kind_name(kind));
   out.field("Interval", text_or_empty(check.probe.interval)).field("Timeout", text_or_empty(check.probe.timeout));
   out.field("ExposedPort", 0).key("Definition").open('{');
   // As in Consul, the checks of an agent do not show their definitions.
@@ -127,172 +126,14 @@ Result<std::string> instance_json(const registry::Instance& instance, std::strin
   return out.key("Checks").raw(checks).close('}').take();
 }
 
-// ---- Requests
-
-namespace {
-
-registry::Source read_source(Json in) {
-  in.ignore({"CreateIndex", "Namespace", "Partition", "PeerName", "Token"});
-  return {.modified = static_cast<int64_t>(in["ModifyIndex"].number<uint64_t>())};
-}
-
-// Reads the fields that say how a check runs.
-void read_definition(Json in, CheckDefinition& out) {
-  registry::Probe& probe = out.check.probe;
-  probe = {.interval = in["Interval"].duration(),
-           .timeout = in["Timeout"].duration(),
-           .ttl = in["TTL"].duration(),
-           .method = in["Method"].text(),
-           .body = in["Body"].text(),
-           .disable_redirects = in["DisableRedirects"].flag(),
-           .tls_skip_verify = in["TLSSkipVerify"].flag(),
-           .tls_server_name = in["TLSServerName"].text(),
-           .successes_before_passing = in["SuccessBeforePassing"].number<uint32_t>(),
-           .failures_before_warning = in["FailuresBeforeWarning"].number<uint32_t>(),
-           .failures_before_critical = in["FailuresBeforeCritical"].number<uint32_t>(),
-           .max_output = in["OutputMaxSize"].number<uint32_t>()};
-  for (const auto& [name, values] : in["Header"].fields()) probe.headers.emplace(name, values.texts());
-  for (const std::string_view name : {"TCPUseTLS", "GRPCUseTLS"}) probe.tls |= in[name].flag();
-  for (const std::string_view name : {"Args", "ScriptArgs"}) {
-    if (in[name]) out.command = in[name].texts();
-  }
-  if (!out.command.empty()) probe.kind = CheckKind::Script;
-  for (const CheckKind kind : {CheckKind::Grpc, CheckKind::Tcp, CheckKind::Http}) {
-    if (std::string target = in[kind_name(kind)].text(); !target.empty()) {
-      probe.kind = kind;
-      probe.target = std::move(target);
-    }
-  }
-  if (probe.kind == CheckKind::Manual && probe.ttl > Duration::zero()) probe.kind = CheckKind::Ttl;
-  for (const auto* name :
-       {"UDP", "H2PING", "DockerContainerID", "AliasNode", "AliasService", "OSService", "SessionName"}) {
-    if (!in[name].text().empty()) out.unsupported = name;
-  }
-  out.check.deregister_after = in["DeregisterCriticalServiceAfter"].duration();
-  in.ignore({"Shell", "H2PingUseTLS", "ProxyHTTP", "ProxyGRPC"});
-}
-
-CheckDefinition read_check(Json in, Json definition) {
-  const std::string status = in["Status"].text();
-  CheckDefinition out{.check = {.id = in["CheckID"].text(),
-                                .name = in["Name"].text(),
-                                .service_id = in["ServiceID"].text(),
-                                .notes = in["Notes"].text(),
-                                .status = registry::parse_status(status).value_or(registry::Status::Critical),
-                                .source = read_source(in)},
-                      .valid_status = status.empty() || registry::parse_status(status)};
-  read_definition(definition, out);
-  return out;
-}
-
-// Returns the reason why the pair is invalid, or the empty text.
-std::string_view meta_problem(std::string_view key, std::string_view value) {
-  const auto allowed = [](char c) { return absl::ascii_isalnum(c) || c == '_' || c == '-'; };
-  if (key.empty()) return "Key cannot be blank";
-  if (!std::ranges::all_of(key, allowed)) return "Key contains invalid characters";
-  if (key.size() > 128) return "Key is too long (limit: 128 characters)";
-  return value.size() > 512 ? "Value is too long (limit: 512 characters)" : "";
-}
-
-}  // namespace
-
-Result<> RequestBody::check(std::string_view prefix) const {
-  Result<> checked = document_.check();
-  if (!checked) checked.error().message.insert(0, prefix);
-  return checked;
-}
-
-ServiceDefinition read_service(Json in, std::string_view name) {
-  const Json weights = in["Weights"];
-  registry::Service service{.name = in[name].text(),
-                            .id = in["ID"].text(),
-                            .address = in["Address"].text(),
-                            .port = in["Port"].number<uint16_t>(),
-                            .weight = weights["Passing"].number<uint16_t>(weights ? 0 : 1),
-                            .warning_weight = weights["Warning"].number<uint16_t>(weights ? 0 : 1),
-                            .enable_tag_override = in["EnableTagOverride"].flag(),
-                            .socket_path = in["SocketPath"].text(),
-                            .region = in["Locality"]["Region"].text(),
-                            .zone = in["Locality"]["Zone"].text(),
-                            .tags = in["Tags"].texts(),
-                            .meta = in["Meta"].text_map(),
-                            .source = read_source(in)};
-  if (service.id.empty()) service.id = service.name;
-  // Go's client sends zeros to the catalog if the weights are not set.
-  if (name == "Service" && service.weight == 0) service.weight = service.warning_weight = 1;
-  for (const auto& [tag, address] : in["TaggedAddresses"].fields()) {
-    service.tagged_addresses.emplace(tag, env::Address{address["Address"].text(), address["Port"].number<uint16_t>()});
-  }
-  in.ignore({"Proxy", "Ports", "Datacenter", "ContentHash"});
-  const bool native = in["Connect"]["Native"].flag();
-  const bool sidecar = in["Connect"]["SidecarService"].is_object();
-  const std::string kind = in["Kind"].text();
-  return {std::move(service), native || sidecar || (!kind.empty() && kind != "typical")};
-}
-
-Result<> validate(const ServiceDefinition& definition) {
-  const registry::Service& service = definition.service;
-  if (service.name.empty()) return fail(Code::Invalid, "Missing service name");
-  if (service.address == "0.0.0.0" || service.address == "::" || service.address == "[::]") {
-    return fail(Code::Invalid, "Invalid service address");
-  }
-  if (service.weight == 0) return fail(Code::Invalid, "Invalid Weights: Passing must be greater than 0");
-  if (service.meta.size() > 64) {
-    return fail(Code::Invalid, "Invalid Service Meta: Node metadata cannot contain more than 64 key/value pairs");
-  }
-  for (const auto& [key, value] : service.meta) {
-    const std::string_view problem = meta_problem(key, value);
-    if (problem.empty()) continue;
-    return fail(Code::Invalid,
-                fmt::format("Invalid Service Meta: Couldn't load metadata pair ('{}', '{}'): {}", key, value, problem));
-  }
-  if (definition.needs_mesh) return fail(Code::Invalid, "Connect must be enabled in order to use this endpoint");
-  return {};
-}
-
-CheckDefinition read_agent_check(Json in) {
-  CheckDefinition out = read_check(in, in);
-  if (std::string id = in["ID"].text(); !id.empty()) out.check.id = std::move(id);
-  return out;
-}
-
-CheckDefinition read_catalog_check(Json in) {
-  CheckDefinition out = read_check(in, in["Definition"]);
-  out.check.node = in["Node"].text();
-  out.check.output = in["Output"].text();
-  if (out.check.id.empty()) out.check.id = out.check.name;
-  if (!out.check.probe.uses_network()) out.check.probe = {};
-  in.ignore({"ServiceName", "ServiceTags", "Type", "Interval", "Timeout", "ExposedPort"});
-  return out;
-}
-
-Result<> validate(const CheckDefinition& definition) {
-  const auto invalid = [](std::string_view why) { return fail(Code::Invalid, fmt::format("Invalid check: {}", why)); };
-  const registry::Probe& probe = definition.check.probe;
-  const bool has_interval = probe.interval > Duration::zero();
-  if (!definition.unsupported.empty()) {
-    return invalid(fmt::format("{} is not supported; use HTTP, TCP, GRPC or TTL", definition.unsupported));
-  }
-  if (has_interval && probe.ttl > Duration::zero()) return invalid("Interval and TTL cannot both be specified");
-  if (probe.kind == CheckKind::Manual) return invalid("TTL must be > 0 for TTL checks");
-  if (probe.kind != CheckKind::Ttl && !has_interval) {
-    return invalid("Interval must be > 0 for Script, HTTP, H2PING, TCP, UDP or OSService checks");
-  }
-  if (probe.failures_before_warning > probe.failures_before_critical) {
-    return invalid("FailuresBeforeWarning can't be higher than FailuresBeforeCritical");
-  }
-  if (!definition.valid_status) return fail(Code::Invalid, "Status for checks must 'passing', 'warning', 'critical'");
-  return {};
-}
-
-registry::Node read_node(Json in, std::string_view meta) {
-  in.ignore({"Datacenter", "Locality"});
-  return {.name = in["Node"].text(),
-          .id = in["ID"].text(),
-          .address = in["Address"].text(),
-          .tagged_addresses = in["TaggedAddresses"].text_map(),
-          .meta = in[meta].text_map(),
-          .source = read_source(in)};
+std::string entry_json(const Entry& entry, size_t root) {
+  const Blob& value = entry.cell.value;
+  JsonWriter out;
+  out.open('{').field("LockIndex", entry.attributes.lock_index).field("Key", entry.key.substr(root));
+  out.field("Flags", entry.attributes.flags).key("Value");
+  value.empty() ? out.raw("null") : out.value(absl::Base64Escape({value.data(), value.size()}));
+  out.optional("Session", entry.attributes.session);
+  return out.field("CreateIndex", entry.cell.created).field("ModifyIndex", entry.cell.modified).close('}').take();
 }
 
 }  // namespace witan::api::consul

@@ -1,105 +1,16 @@
 // /v1/kv
-#include "api/consul/kv.h"
-
 #include <algorithm>
 #include <utility>
 #include <vector>
 
 #include <absl/strings/escaping.h>
 
+#include "api/consul/codec.h"
 #include "api/consul/routes.h"
 #include "base/json.h"
 #include "base/planted.h"
 
 namespace witan::api::consul {
-namespace {
-
-Entry make_entry(std::string key, const Cell& cell, const Cell& attributes) {
-  return {std::move(key), cell, belongs_to(attributes, cell) ? decode_attributes(attributes.value) : Attributes()};
-}
-
-void write_entry(Draft& draft, const Entry& entry, Content content, Attributes attributes) {
-  attributes.flags = content.flags;
-  if (entry.cell && entry.cell.value.view() == content.value && entry.attributes == attributes) return;
-  draft.put(entry.key, content.value);
-  if (attributes == entry.attributes) return;
-  const std::string key = below(kAttributes, entry.key);
-  attributes == Attributes() ? draft.erase(key) : draft.put(key, encode(attributes));
-}
-
-Attributes unlocked(const Attributes& attributes) { return {attributes.flags, attributes.lock_index}; }
-
-}  // namespace
-
-Entry read_entry(Draft& draft, std::string key) {
-  const Cell cell = draft.get(key);
-  const Cell attributes = draft.get(below(kAttributes, key));
-  return make_entry(std::move(key), cell, attributes);
-}
-
-std::string entry_json(const Entry& entry, size_t root) {
-  const Blob& value = entry.cell.value;
-  wire::JsonWriter out;
-  out.open('{').field("LockIndex", entry.attributes.lock_index).field("Key", entry.key.substr(root));
-  out.field("Flags", entry.attributes.flags).key("Value");
-  value.empty() ? out.raw("null") : out.value(absl::Base64Escape({value.data(), value.size()}));
-  out.optional("Session", entry.attributes.session);
-  return out.field("CreateIndex", entry.cell.created).field("ModifyIndex", entry.cell.modified).close('}').take();
-}
-
-void set_entry(Draft& draft, const Entry& entry, Content content) {
-  write_entry(draft, entry, content, entry.attributes);
-}
-
-void delete_entry(Draft& draft, std::string_view key) {
-  draft.erase(key);
-  draft.erase(below(kAttributes, key));
-}
-
-void delete_tree(Draft& draft, std::string_view prefix) {
-  draft.erase_prefix(prefix);
-  draft.erase_prefix(below(kAttributes, prefix));
-}
-
-Result<Acquired> acquire(Draft& draft, const Entry& entry, std::string_view session, Content content) {
-  if (draft.get(below(kLockDelays, entry.key)) && !planted(Bug::LockDelayIgnored)) return Acquired::InLockDelay;
-  if (session.empty()) return fail(Code::Refused, "missing session");
-  const SessionPtr holder = draft.view().session(session);
-  if (!holder || !draft.get(holder->source.key)) return fail(Code::Refused, "invalid session " + json_string(session));
-  const Attributes& before = entry.attributes;
-  if (!before.session.empty() && before.session != holder->id) return Acquired::HeldByOther;
-  const uint64_t lock_index = before.lock_index + (before.session.empty() ? 1 : 0);
-  write_entry(draft, entry, content, {.lock_index = lock_index, .session = holder->id, .release = holder->release});
-  return Acquired::Yes;
-}
-
-Result<bool> release(Draft& draft, const Entry& entry, std::string_view session, Content content) {
-  if (session.empty()) return fail(Code::Refused, "missing session");
-  // The lock of an ended session stays visible until the Reaper breaks it.
-  if (entry.attributes.session != session || !draft.get(session_key(session))) return false;
-  write_entry(draft, entry, content, unlocked(entry.attributes));
-  return true;
-}
-
-void break_lock(Draft& draft, const Entry& entry) {
-  const auto [deletes, delay] = entry.attributes.release;
-  if (delay > Duration::zero()) draft.put(below(kLockDelays, entry.key), wire::duration_text(delay));
-  if (deletes) return delete_entry(draft, entry.key);
-  draft.update(entry.key, std::nullopt);
-  draft.put(below(kAttributes, entry.key), encode(unlocked(entry.attributes)));
-}
-
-void end_session(Draft& draft, std::string_view id) {
-  constexpr size_t kMaxKeyBytes = 32 << 10;
-  draft.erase_with_lease(session_key(id));
-  size_t bytes = 0;
-  for (const std::string& attributes : draft.view().dependents(session_key(id))) {
-    if ((bytes += attributes.size()) > kMaxKeyBytes) break;
-    const Entry entry = read_entry(draft, attributes.substr(kAttributes.size()));
-    if (entry.attributes.session == id) break_lock(draft, entry);
-  }
-}
-
 namespace {
 
 bool reads_many(const Request& request) { return request.target.has("recurse") || request.target.has("keys"); }

@@ -1,17 +1,19 @@
 // Tests of the probes and of the CheckRunner, with connections that the test completes.
-#include "api/consul/probes.h"
+#include "checks/probes.h"
 
 #include <vector>
 
 #include <gtest/gtest.h>
 
-#include "api/consul/check_runner.h"
 #include "api/consul/server.h"
+#include "checks/check_runner.h"
 #include "env/testing/fake_socket.h"
 #include "node/testing/fake_client.h"
 
 namespace witan::api::consul {
 namespace {
+
+using namespace checks;
 
 struct ManualDialer final : env::Dialer {
   struct Dial final : env::Operation {
@@ -78,11 +80,11 @@ class Probes : public ::testing::Test {
   env::testing::TestLoop loop_;
   node::testing::FakeClient client_{loop_};
   ManualDialer* const dialer_ = new ManualDialer;  // the server owns the dialer
-  Server server_{loop_,
-                 client_,
-                 {},
-                 make_prober(loop_, std::unique_ptr<env::Dialer>(dialer_), std::make_unique<ForbiddenLauncher>(), {}),
-                 {}};
+  Server server_{
+      loop_,
+      client_,
+      {},
+      {make_prober(loop_, std::unique_ptr<env::Dialer>(dialer_), std::make_unique<ForbiddenLauncher>(), {})}};
 };
 
 TEST_F(Probes, ShortageOfTheMemberKeepsTheStatus) {

@@ -26,7 +26,8 @@ std::string text_of(const Request& request) {
   std::string text = {request.format.gzip ? 'z' : '-', request.format.pretty ? 'p' : '-'};
   const auto add = [&](const std::string& part) { text.append(std::to_string(part.size())).append(":").append(part); };
   add(request.target.path);
-  add(request.caller);
+  add(request.caller.address);
+  add(request.caller.agent);
   for (const auto& [name, value] : request.target.parameters) {
     add(name);
     add(value);

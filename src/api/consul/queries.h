@@ -13,8 +13,8 @@
 #include <string>
 
 #include "api/common/range_index.h"
-#include "api/consul/live_view.h"
 #include "api/consul/routes.h"
+#include "discovery/live_view.h"
 
 namespace witan::api::consul {
 

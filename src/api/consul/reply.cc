@@ -1,5 +1,7 @@
 #include "api/consul/reply.h"
 
+#include "api/consul/member_client.h"
+
 #include <charconv>
 #include <optional>
 
@@ -30,8 +32,11 @@ Reply error_reply(const Error& error) {
     case Code::NotFound: return text_reply(404, error.message);
     case Code::OutOfRange: return text_reply(413, error.message);
     case Code::Exhausted: return text_reply(429, error.message);
-    default: return text_reply(500, error.message);
+    default: break;
   }
+  Reply reply = text_reply(500, error.message);
+  if (error.code == Code::Unavailable) reply.headers = std::string(kNotAppliedHeader) + ": true\r\n";
+  return reply;
 }
 
 Result<Reply> collection_reply(size_t count, std::string_view filter, Function<Result<std::string>(size_t)> json,

@@ -12,6 +12,7 @@
 #include "api/common/answer_memory.h"
 #include "api/common/http_server.h"
 #include "api/consul/filter.h"
+#include "api/consul/names.h"
 #include "env/turns.h"
 #include "wire/json.h"
 #include "wire/url.h"
@@ -29,7 +30,7 @@ struct Request {
   wire::Target target;
   std::string argument;  // the path after the fixed part of the route
   std::string body;
-  std::string caller;  // the IP address of the client; only for endpoints that act on the caller's node
+  discovery::Caller caller;  // only for endpoints that act on the caller's node
   Format format;
 };
 

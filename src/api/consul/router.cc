@@ -1,4 +1,5 @@
 #include "api/consul/router.h"
+#include "api/consul/member_client.h"
 
 #include <algorithm>
 #include <utility>
@@ -13,8 +14,8 @@ namespace {
 // The routes of the longest matching path. The routes of one path are adjacent in their table.
 std::span<const Route> routes_of(std::string_view path) {
   std::span<const Route> best;
-  for (const auto table :
-       {catalog_routes(), kv_routes(), agent_routes(), session_routes(), txn_routes(), cluster_routes()}) {
+  for (const auto table : {catalog_routes(), kv_routes(), agent_routes(), session_routes(), txn_routes(), link_routes(),
+                           member_routes(), operator_routes(), cluster_routes()}) {
     for (const Route& route : table) {
       if (!(route.path.ends_with('/') ? path.starts_with(route.path) : path == route.path)) continue;
       if (best.empty() || route.path.size() > best.front().path.size()) best = {&route, 1};
@@ -83,9 +84,16 @@ Result<> check_request(const wire::Http1Request& http, const wire::Target& targe
               fmt::format("Request body({} bytes) too large, max size: {} bytes.", http.body.size(), kMaxBody));
 }
 
+discovery::Caller caller_of(const wire::Http1Request& http, const env::PeerInfo& peer) {
+  if (const std::string_view agent = http.header(kNodeHeader); peer.alpn == kInternalProtocol && !agent.empty()) {
+    return {std::string(http.header(kAddressHeader)), wire::url_decode(agent).value_or("")};
+  }
+  return {env::parse_address(peer.remote).value_or(env::Address{peer.remote}).host};
+}
+
 }  // namespace
 
-std::expected<Routed, Reply> route(const wire::Http1Request& http, std::string_view remote, const Options& options) {
+std::expected<Routed, Reply> route(const wire::Http1Request& http, const env::PeerInfo& peer, const Options& options) {
   std::optional<wire::Target> target = wire::parse_target(http.target);
   if (!target || std::ranges::any_of(target->path, absl::ascii_iscntrl)) {
     return std::unexpected(text_reply(400, "Invalid URL: it has a bad escape or a non-printable character"));
@@ -93,7 +101,8 @@ std::expected<Routed, Reply> route(const wire::Http1Request& http, std::string_v
   const std::string path = clean_path(target->path);
   if (path != target->path) return std::unexpected(redirect_to(path, http.target));
   const std::span<const Route> routes = routes_of(path);
-  if (routes.empty()) return std::unexpected(no_route(path, http.target));
+  const bool internal = peer.alpn == kInternalProtocol;
+  if (routes.empty() || (routes.front().internal && !internal)) return std::unexpected(no_route(path, http.target));
   const auto found =
       std::ranges::find_if(routes, [&](auto& one) { return one.method == http.method || one.method == "*"; });
   if (found == routes.end()) return std::unexpected(other_method(http.method, routes));
@@ -106,9 +115,7 @@ std::expected<Routed, Reply> route(const wire::Http1Request& http, std::string_v
   Request request{.target = std::move(*target), .argument = path.substr(found->path.size()), .format = format};
   if (found->scope == nullptr) request.body = http.body;
   // Blocking queries without a caller are shared by all clients.
-  if (found->scope == nullptr || found->hash != nullptr) {
-    request.caller = env::parse_address(remote).value_or(env::Address{std::string(remote)}).host;
-  }
+  if (found->scope == nullptr || found->hash != nullptr || found->by_caller) request.caller = caller_of(http, peer);
   return Routed{&*found, std::move(request)};
 }
 

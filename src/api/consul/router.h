@@ -14,8 +14,8 @@ struct Routed {
   Request request;
 };
 
-// `remote` is the address and port of the client. Returns a Reply if no endpoint is to be called: for an unknown path,
+// Returns a Reply if no endpoint is to be called: for an unknown path,
 // a wrong method, OPTIONS, another datacenter or namespace, or a body that is too large.
-std::expected<Routed, Reply> route(const wire::Http1Request& http, std::string_view remote, const Options& options);
+std::expected<Routed, Reply> route(const wire::Http1Request& http, const env::PeerInfo& peer, const Options& options);
 
 }  // namespace witan::api::consul

@@ -1,14 +1,15 @@
-// Route: an endpoint of Consul's HTTP API. An endpoint is a pure function of the request and the view. Each family of
-// endpoints has a file, which ends with the table of its routes.
+// Route: an endpoint of Consul's HTTP API. Most endpoints are pure functions of the request and the view. Each family
+// of endpoints has a file, which ends with the table of its routes.
 #pragma once
 
 #include <span>
 #include <string>
 #include <string_view>
 
-#include "api/consul/draft.h"
+#include "api/consul/context.h"
 #include "api/consul/reply.h"
-#include "api/consul/view.h"
+#include "discovery/draft.h"
+#include "discovery/view.h"
 
 namespace witan::api::consul {
 
@@ -19,11 +20,15 @@ struct Scope {
 };
 inline Scope scope_of(std::string_view topic) { return {store::KeyRange::single(topic)}; }
 
+// Sends the reply. Must be called once, within the call of the endpoint or later.
+using Respond = Function<void(Result<Reply>)>;
+
 // A route has one of these combinations:
 //   read and scope  a blocking query, whose answers are cached
 //   read            answered at once from the view, which may not be ready; needs no leader
 //   write           a Plan; also for reads that depend on the caller
 //   all three       a blocking query, before which `write` creates its data if the data is missing
+//   call            any other work, which may take many turns
 struct Route {
   std::string_view method;  // "*": any
   std::string_view path;    // a final '/' is followed by Request::argument
@@ -33,12 +38,20 @@ struct Route {
   std::string_view missing;  // the error for an empty argument; empty: the argument is optional
   // The query blocks while this function returns the value of the parameter `hash`. The index is ignored.
   std::string (*hash)(const Request&, const View&) = nullptr;
+  void (*call)(const Request&, Context&, Respond) = nullptr;  // the request is valid during the call only
+  bool local = false;       // a client agent answers from its own view; it forwards all other requests to a member
+  bool repeatable = false;  // a client agent may send the request again after an unknown outcome, as it does with GET
+  bool internal = false;    // only for connections of agents and members (member_client.h)
+  bool by_caller = false;   // the answer of a blocking query depends on Request::caller
 };
 
 std::span<const Route> agent_routes();
 std::span<const Route> catalog_routes();  // with /v1/health
 std::span<const Route> cluster_routes();
 std::span<const Route> kv_routes();
+std::span<const Route> link_routes();      // for client agents
+std::span<const Route> member_routes();    // the members of the cluster
+std::span<const Route> operator_routes();  // events, snapshots, reload
 std::span<const Route> session_routes();
 std::span<const Route> txn_routes();
 

@@ -5,12 +5,14 @@
 #include <utility>
 #include <vector>
 
-#include "api/consul/check_runner.h"
-#include "api/consul/dns_server.h"
 #include "api/consul/queries.h"
-#include "api/consul/reaper.h"
-#include "api/consul/registration.h"
 #include "api/consul/router.h"
+#include "api/consul/upstream.h"
+#include "checks/check_runner.h"
+#include "discovery/configured.h"
+#include "discovery/reaper.h"
+#include "discovery/registration.h"
+#include "dns/server.h"
 
 namespace witan::api::consul {
 namespace {
@@ -24,20 +26,6 @@ constexpr env::Metric kProblemsMetric{"witan_registry_problems", MetricKind::Gau
 constexpr env::Metric kQueriesMetric{"witan_consul_queries", MetricKind::Gauge, "Blocking queries without an answer."};
 constexpr env::Metric kRequestsMetric{"witan_consul_requests_total", MetricKind::Counter, "Requests to Consul's API."};
 
-// The services come first, because a check may name one.
-Result<std::vector<Registration>> parse_definitions(const Options& options) {
-  std::vector<Registration> all;
-  for (const auto& [texts, parse] : {std::pair(&options.services, &parse_service_registration),
-                                     std::pair(&options.checks, &parse_check_registration)}) {
-    for (const std::string& text : *texts) {
-      Result<Registration> one = parse(text);
-      if (!one) return fail(Code::Invalid, fmt::format("the definition {} is invalid: {}", text, one.error().message));
-      all.push_back(std::move(*one));
-    }
-  }
-  return all;
-}
-
 registry::Settings with_options(const registry::Settings& stored, const Options& options) {
   return {options.kv_root.value_or(stored.kv_root), options.curator_prefixes.value_or(stored.curator),
           options.endpoint_prefixes.value_or(stored.endpoints)};
@@ -46,16 +34,22 @@ registry::Settings with_options(const registry::Settings& stored, const Options&
 }  // namespace
 
 Result<> check_definitions(const Options& options) {
-  TRY(check_dns_domains(options));
-  TRY(parse_definitions(options));
+  TRY(dns::check_dns_domains(options));
+  TRY(parse_definitions(options.definitions));
   TRY(registry::decode_settings(encode(with_options({}, options))));
   return {};
 }
 
 class Server::Impl final : public HttpHandler {
  public:
-  Impl(env::Loop& loop, node::Client& client, Options options, std::unique_ptr<Prober> prober, Logger log)
-      : options_(std::move(options)), log_(std::move(log)), rng_(options_.seed), prober_(std::move(prober)),
+  // One of `member` and `upstream` is null.
+  struct Role {
+    node::Client* member = nullptr;
+    Upstream* upstream = nullptr;
+  };
+
+  Impl(env::Loop& loop, node::StateClient& client, Role role, Options options, Parts parts)
+      : options_(std::move(options)), parts_(std::move(parts)), upstream_(role.upstream), rng_(options_.seed),
         // Go's client keeps an idle connection for 90 s. A body above kMaxBody is read, so that the client gets the
         // error.
         http_(loop, *this,
@@ -65,9 +59,17 @@ class Server::Impl final : public HttpHandler {
                .max_input = std::min(HttpOptions().max_input, options_.answer_memory.limit() / 4)}),
         live_(loop, client, options_), encoder_(loop, options_.answer_memory),
         committer_(loop, client, live_, rng_.fork("ids")), queries_(loop, live_, encoder_, http_, rng_.fork("jitter")),
-        reaper_(loop, live_, committer_, log_), dns_(loop, live_, rng_.fork("dns")), configure_timer_(loop) {
-    if (prober_) runner_.emplace(loop, live_, committer_, *prober_, rng_.fork("probes"));
-    configure();
+        reaper_(loop, live_, committer_, parts_.log), dns_(loop, live_, rng_.fork("dns")),
+        configured_(
+            loop, committer_,
+            [this](auto scripts) {
+              if (runner_) runner_->set_scripts(std::move(scripts));
+            },
+            parts_.log),
+        context_{loop, live_, committer_, role.member, parts_.process, parts_.log}, settings_timer_(loop) {
+    if (parts_.prober) runner_.emplace(loop, live_, committer_, *parts_.prober, rng_.fork("probes"));
+    if (role.member != nullptr) store_settings();
+    configured_.set(options_.definitions, nullptr);
   }
   ~Impl() override { http_.close_all(); }
 
@@ -76,18 +78,31 @@ class Server::Impl final : public HttpHandler {
 
   void on_request(HttpKey key, const wire::Http1Request& http) override {
     ++requests_;
-    auto routed = route(http, http_.remote(key), options_);
+    auto routed = route(http, http_.peer(key), options_);
     if (!routed) return reply(key, std::move(routed.error()));
     const Route& route = *routed->route;
     Request& request = routed->request;
+    if (upstream_ != nullptr && !route.local) return upstream_->forward(http_, key, http, *routed);
+    if (route.call != nullptr) {
+      return route.call(request, context_,
+                        context_.guard.wrap([this, key, format = request.format](Result<Reply> result) {
+                          reply(key, std::move(result), format);
+                        }));
+    }
     const View& view = live_.view();
     if (route.write != nullptr && (route.scope == nullptr || !view.find(route.scope(request, view).entry))) {
       return write(key, route, std::move(request));
     }
     read(key, route, std::move(request));
   }
-  void on_input_ended(HttpKey key) override { queries_.end_wait(key); }
-  void on_cancel(HttpKey key) override { queries_.cancel(key); }
+  void on_input_ended(HttpKey key) override {
+    queries_.end_wait(key);
+    if (upstream_ != nullptr) upstream_->end_wait(key);
+  }
+  void on_cancel(HttpKey key) override {
+    queries_.cancel(key);
+    if (upstream_ != nullptr) upstream_->cancel(key);
+  }
   HttpResponse on_malformed(unsigned status) override {
     HttpResponse response = HttpHandler::on_malformed(status);
     if (status == 413) response.body = fmt::format("Request body too large, max size: {} bytes.", kMaxBody);
@@ -114,7 +129,7 @@ class Server::Impl final : public HttpHandler {
     const auto plan = [this, &route, call](Draft& draft) -> Result<> {
       // No entry must be written below a root that is about to change, or that has changed.
       draft.get(registry::kSettings);
-      if (!configured_) TRY(check_root(draft.view()));
+      if (!settings_stored_) TRY(check_root(draft.view()));
       call->reply = TRY(route.write(call->request, draft));
       if (call->reply.status != 200) return fail(Code::Refused, "the reply describes the failure");
       return {};
@@ -122,7 +137,11 @@ class Server::Impl final : public HttpHandler {
     const auto done = [this, key, &route, call](const Result<>& committed) {
       if (!committed && call->reply.status == 200) return reply(key, committed.error());
       if (route.read != nullptr) return read(key, route, std::move(call->request));
-      reply(key, std::move(call->reply), call->request.format);
+      auto answer = [this, key, call](const Result<>& saved) {
+        saved ? reply(key, std::move(call->reply), call->request.format) : reply(key, saved.error());
+      };
+      if (upstream_ == nullptr || route.method == "GET") return answer({});
+      upstream_->after_change(context_.guard.wrap(std::move(answer)));
     };
     stale ? committer_.run_stale(plan, done) : committer_.run(plan, done);
   }
@@ -132,54 +151,47 @@ class Server::Impl final : public HttpHandler {
     return fail(Code::Unavailable, "the member is still storing its --consul-root; try again");
   }
 
-  // Writes the settings and the definitions of this member's configuration.
-  void configure() {
-    committer_.run([this](Draft& draft) { return plan_configuration(draft); },
-                   [this](const Result<>& done) {
-                     configured_ = done || done.error().code == Code::NotFound || done.error().code == Code::OutOfRange;
-                     if (!configured_) return configure_timer_.start(seconds(1), [this] { configure(); });
-                     if (!done)
-                       log_.error("the services and checks of the configuration are not registered: {}",
-                                  done.error().message);
-                   });
-  }
-
-  Result<> plan_configuration(Draft& draft) {
-    const registry::Settings& stored = draft.view().catalog().settings();
-    const bool missing = !draft.get(registry::kSettings) && options_.always_store_settings;
-    if (const auto wanted = with_options(stored, options_); wanted != stored || missing)
-      draft.put(registry::kSettings, encode(wanted));
-    const AgentNode node = agent_node(draft.view(), "127.0.0.1");
-    const std::vector<Registration> definitions = TRY(parse_definitions(options_));
-    for (const Registration& registration : definitions) {
-      TRY(register_on(draft, node, registration));
-      for (const CheckDefinition& one : registration.checks) {
-        if (runner_ && !one.command.empty())
-          runner_->add_script(registry::check_key(node.name, one.check.id), one.command);
-      }
-    }
-    return {};
+  // Writes the settings of this member's configuration.
+  void store_settings() {
+    const auto plan = [this](Draft& draft) -> Result<> {
+      const registry::Settings& stored = draft.view().catalog().settings();
+      const bool missing = !draft.get(registry::kSettings) && options_.always_store_settings;
+      const registry::Settings wanted = with_options(stored, options_);
+      if (wanted != stored || missing) draft.put(registry::kSettings, encode(wanted));
+      return {};
+    };
+    committer_.run(plan, [this](const Result<>& stored) {
+      settings_stored_ = stored.has_value();
+      if (!stored) settings_timer_.start(seconds(1), [this] { store_settings(); });
+    });
   }
 
   const Options options_;
-  const Logger log_;
+  Parts parts_;
+  Upstream* const upstream_;  // null on a member
   Rng rng_;
-  const std::unique_ptr<Prober> prober_;
   HttpServer http_;
   LiveView live_;
   Encoder encoder_;
   Committer committer_;
   Queries queries_;
-  Reaper reaper_;
-  DnsServer dns_;
-  std::optional<CheckRunner> runner_;
-  env::Timer configure_timer_;
-  bool configured_ = false;
+  discovery::Reaper reaper_;
+  dns::DnsServer dns_;
+  std::optional<checks::CheckRunner> runner_;
+  discovery::Configured configured_;
+  Context context_;
+  env::Timer settings_timer_;
+  bool settings_stored_ = false;
   uint64_t requests_ = 0;
 };
 
-Server::Server(env::Loop& loop, node::Client& client, Options options, std::unique_ptr<Prober> prober, Logger log)
-    : impl_(std::make_unique<Impl>(loop, client, std::move(options), std::move(prober), std::move(log))) {}
+Server::Server(env::Loop& loop, node::Client& client, Options options, Parts parts)
+    : impl_(std::make_unique<Impl>(loop, client, Impl::Role{.member = &client}, std::move(options), std::move(parts))) {
+}
+
+Server::Server(env::Loop& loop, node::StateClient& local, Upstream& upstream, Options options, Parts parts)
+    : impl_(std::make_unique<Impl>(loop, local, Impl::Role{.upstream = &upstream}, std::move(options),
+                                   std::move(parts))) {}
 
 Server::~Server() = default;
 
@@ -192,6 +204,7 @@ void Server::accept_dns(std::unique_ptr<env::Connection> connection) { impl_->dn
 void Server::stop(Task done) {
   impl_->http_.stop([this, done = std::move(done)]() mutable { impl_->dns_.stop(std::move(done)); });
   impl_->queries_.end_all_waits();
+  if (impl_->upstream_ != nullptr) impl_->upstream_->end_all_waits();
 }
 
 void Server::measure(env::MetricPage& page) {
@@ -206,6 +219,11 @@ void Server::measure(env::MetricPage& page) {
   impl_->dns_.measure(page);
 }
 
-LiveView& Server::live_view() { return impl_->live_; }
+void Server::reconfigure(const discovery::Definitions& definitions, Function<void(Result<>)> done) {
+  impl_->configured_.set(definitions, std::move(done));
+}
+
+bool Server::is_configured() const { return impl_->configured_.settled(); }
+Context& Server::context() { return impl_->context_; }
 
 }  // namespace witan::api::consul

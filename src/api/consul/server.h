@@ -8,23 +8,32 @@
 #include <memory>
 
 #include "api/common/front_end.h"
-#include "api/consul/options.h"
-#include "api/consul/prober.h"
+#include "api/consul/context.h"
 #include "base/log.h"
+#include "checks/prober.h"
+#include "discovery/options.h"
 #include "env/datagram_socket.h"
 
 namespace witan::api::consul {
 
-class LiveView;
+class Upstream;
 
 // Checks the domains, prefixes, services and checks of `options`. Error: Invalid, with the value and the reason.
 Result<> check_definitions(const Options& options);
 
 class Server final : public FrontEnd {
  public:
-  // `loop` and `client` must outlive the server. Without a prober, this member runs no probes.
-  // Requires that check_definitions() accepts the options.
-  Server(env::Loop& loop, node::Client& client, Options options, std::unique_ptr<Prober> prober, Logger log);
+  struct Parts {
+    std::unique_ptr<checks::Prober> prober;  // null: the process runs no probes
+    Logger log;
+    Process process;
+  };
+
+  // The registry of a member. `loop` and `client` must outlive the server. Requires that check_definitions() accepts
+  // the options.
+  Server(env::Loop& loop, node::Client& client, Options options, Parts parts);
+  // The registry of a client agent, on its private store and without DNS. `upstream` must outlive the server, too.
+  Server(env::Loop& loop, node::StateClient& local, Upstream& upstream, Options options, Parts parts);
   ~Server() override;
 
   // Serves an HTTP connection.
@@ -36,8 +45,12 @@ class Server final : public FrontEnd {
   void serve_dns(std::unique_ptr<env::DatagramSocket> socket);
   void accept_dns(std::unique_ptr<env::Connection> connection);
 
-  // For tests.
-  LiveView& live_view();
+  // Replaces the definitions of the options; see Configured::set(). Requires that check_definitions() accepts them.
+  void reconfigure(const discovery::Definitions& definitions, Function<void(Result<>)> done);
+  // True if the catalog is equal to the definitions.
+  bool is_configured() const;
+  Context& context();
+  LiveView& live_view() { return context().live; }
 
  private:
   class Impl;

@@ -2,11 +2,11 @@
 #include <algorithm>
 #include <utility>
 
-#include "api/consul/kv.h"
-#include "api/consul/registration.h"
 #include "api/consul/routes.h"
 #include "base/json.h"
 #include "base/planted.h"
+#include "discovery/entries.h"
+#include "discovery/registration.h"
 
 namespace witan::api::consul {
 namespace {
@@ -75,7 +75,11 @@ Result<Reply> create_session(const Request& request, Draft& draft) {
   Session session = TRY(parse_session(request.body));
   const Duration ttl = TRY(session_ttl(session.ttl, draft.view().options().min_session_ttl));
   const std::string own_node = agent_node(draft.view(), request.caller).name;
-  if (session.node.empty()) session.node = own_node;
+  const registry::Texts checks = session.checks();
+  const auto named = std::ranges::find_if(checks, [](const auto& id) { return id != registry::kMemberCheck; });
+  if (session.node.empty()) {
+    session.node = named == checks.end() ? own_node : node_of_check(draft.view(), request.caller, *named).name;
+  }
   do {
     const uint64_t high = draft.rng().next();
     session.id = uuid_text(high, draft.rng().next());
@@ -84,9 +88,9 @@ Result<Reply> create_session(const Request& request, Draft& draft) {
     return fail(Code::OutOfRange, "Session is too large");
   if (session.node != own_node && !find_node(draft, session.node))
     return fail(Code::Refused, "Missing node registration");
-  for (const std::string& id : session.checks()) {
+  for (const std::string& id : checks) {
     const auto check = find_check(draft, session.node, id);
-    // The machines of clients have no agent, so their serfHealth passes without an entry.
+    // The serfHealth of a machine without an agent passes without an entry.
     if (!check && id != registry::kMemberCheck) {
       return fail(Code::Refused, fmt::format("Missing check '{}' registration", id));
     }
@@ -133,7 +137,11 @@ Scope all_sessions(const Request&, const View&) { return {prefix_range(topic_of(
 constexpr Route kSessionRoutes[] = {
     {.method = "PUT", .path = "/v1/session/create", .write = create_session},
     {.method = "PUT", .path = "/v1/session/destroy/", .write = destroy_session, .missing = "Missing session"},
-    {.method = "PUT", .path = "/v1/session/renew/", .write = renew_session, .missing = "Missing session"},
+    {.method = "PUT",
+     .path = "/v1/session/renew/",
+     .write = renew_session,
+     .missing = "Missing session",
+     .repeatable = true},
     {"GET", "/v1/session/info/", session_info, one_session, nullptr, "Missing session"},
     {"GET", "/v1/session/node/", list_sessions, all_sessions, nullptr, "Missing node name"},
     {"GET", "/v1/session/list", list_sessions, all_sessions},

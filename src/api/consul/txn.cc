@@ -7,11 +7,12 @@
 
 #include <absl/strings/escaping.h>
 
-#include "api/consul/kv.h"
+#include "api/consul/codec.h"
 #include "api/consul/queries.h"
-#include "api/consul/registration.h"
 #include "api/consul/routes.h"
 #include "base/json.h"
+#include "discovery/entries.h"
+#include "discovery/registration.h"
 
 namespace witan::api::consul {
 namespace {

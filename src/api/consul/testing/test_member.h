@@ -22,7 +22,7 @@ struct Exchange {
 };
 
 struct TestMember {
-  explicit TestMember(Options options = {}) : server(loop, client, std::move(options), nullptr, {}) {}
+  explicit TestMember(Options options = {}) : server(loop, client, std::move(options), {}) {}
 
   // `request` is the method and the target after /v1/: "GET kv/a".
   Exchange send(std::string_view request, std::string_view body = {});

@@ -1,0 +1,31 @@
+// Context: the parts of the registry that an endpoint with Route::call and a background task may use.
+#pragma once
+
+#include "api/consul/names.h"
+#include "base/function.h"
+#include "base/log.h"
+#include "env/loop.h"
+#include "node/client.h"
+
+namespace witan::api::consul {
+
+// Actions of the whole process. Both are called on the loop of the registry, and call `done` on that loop. A null
+// function means that the process lacks the action.
+struct Process {
+  using Action = Function<void(Function<void(Result<>)> done)>;
+  Action reload;  // reads the configuration again, as SIGHUP does
+  Action leave;   // of a client agent: deletes its node, and ends the process
+};
+
+// Outlives all endpoints. A callback of `member` may run after the end of the registry, so it needs `guard`.
+struct Context {
+  env::Loop& loop;
+  LiveView& live;
+  Committer& committer;
+  node::Client* member;  // null in a client agent, which calls only routes with Route::local
+  Process& process;
+  Logger log;
+  Guard guard;
+};
+
+}  // namespace witan::api::consul

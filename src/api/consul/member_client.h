@@ -1,0 +1,71 @@
+// MemberClient: HTTP requests of a client agent or of a server to the registry of one member.
+//
+// Such a connection goes to the member's peer port or to its port for etcd clients, and begins with kInternalPreface.
+// The member hands the rest to its registry (internal_port.h), which then also serves the routes with Route::internal.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "api/common/answer_memory.h"
+#include "base/guard.h"
+#include "env/network.h"
+#include "env/operation.h"
+#include "wire/http1_client.h"
+
+namespace witan::api::consul {
+
+// No request of HTTP and no frame of members begins with these bytes.
+inline constexpr std::string_view kInternalPreface = "\xffwitan-registry/1\r\n\r\n";
+// The value of PeerInfo::alpn for a connection that began with the preface.
+inline constexpr std::string_view kInternalProtocol = "witan-registry/1";
+// Headers of a client agent: its name, percent-encoded, and its address.
+inline constexpr std::string_view kNodeHeader = "x-witan-node";
+inline constexpr std::string_view kAddressHeader = "x-witan-address";
+// A header of an error after which the request was certainly not applied, and may succeed at another member.
+inline constexpr std::string_view kNotAppliedHeader = "x-witan-not-applied";
+
+// Returns the bytes of a request. `headers` are lines, each with "\r\n".
+std::string member_request(std::string_view method, std::string_view target, std::string_view headers = {},
+                           std::string_view body = {});
+
+// A connection carries one request at a time, and is used again afterwards.
+class MemberClient {
+ public:
+  // Errors: Unavailable, if the request was not sent; Unknown, if it was sent and the connection ended or the time was
+  // up; Exhausted, if the answers in progress need too much memory.
+  using Done = Function<void(Result<wire::Http1Answer>)>;
+
+  // `loop` and `network` must outlive the client, and the client must outlive its operations.
+  MemberClient(env::Loop& loop, env::Network& network, env::Address address, AnswerMemory memory = {});
+  ~MemberClient();
+  MemberClient(const MemberClient&) = delete;
+  MemberClient& operator=(const MemberClient&) = delete;
+
+  // `request` is from member_request(), with another method than HEAD. `done` runs after this call has returned.
+  [[nodiscard]] std::unique_ptr<env::Operation> call(const Blob& request, Duration timeout, Done done);
+  const env::Address& address() const { return address_; }
+
+ private:
+  class Line;
+  class Call;
+
+  std::unique_ptr<Line> take_idle();
+  void keep(std::unique_ptr<Line> line);
+  void discard(std::unique_ptr<Line> line);
+
+  env::Loop& loop_;
+  env::Network& network_;
+  const env::Address address_;
+  const AnswerMemory memory_;
+  std::vector<std::unique_ptr<Line>> idle_;       // the last one was used last
+  std::vector<std::unique_ptr<Line>> discarded_;  // destroyed in the next turn, outside of their callbacks
+  Guard guard_;
+};
+
+}  // namespace witan::api::consul

@@ -1,0 +1,1 @@
+witan_part(SOURCES routes.cc)

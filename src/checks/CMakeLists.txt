@@ -1,0 +1,8 @@
+witan_module(
+  NAME checks
+  SOURCES check_runner.cc probes.cc
+  HEADERS check_runner.h prober.h probes.h
+  DEPS base env wire registry discovery
+  TEST_DEPS env/testing
+  TEST_LIBS witan_fake_client
+  LIBS absl::strings)

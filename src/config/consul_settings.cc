@@ -1,0 +1,163 @@
+#include "config/consul_settings.h"
+
+#include <fmt/format.h>
+
+#include "cli/go_flags.h"
+#include "wire/json.h"
+
+namespace witan::config {
+namespace {
+
+// Keys of one object, separated by spaces.
+struct AgentKeys {
+  std::string_view parent;  // the path of the object, with dots; empty for the top level
+  std::string_view names;
+};
+
+constexpr std::string_view kTlsKeys = "verify_incoming verify_outgoing verify_server_hostname cert_file key_file";
+constexpr std::string_view kTlsDetails = "ca_file ca_path tls_min_version tls_cipher_suites use_auto_cert";
+
+// These keys promise a protection that Witan does not give.
+constexpr AgentKeys kAgentSecurityKeys[] = {
+    {"", "acl_datacenter acl_master_token verify_incoming_rpc verify_incoming_https"},
+    {"", kTlsKeys},
+    {"acl", "enabled"},
+    {"audit", "enabled"},
+    {"auto_config", "enabled authorization"},
+    {"auto_encrypt", "tls allow_tls"},
+    {"http_config", "block_endpoints allow_write_http_from"},
+    {"tls.defaults", kTlsKeys},
+    {"tls.grpc", kTlsKeys},
+    {"tls.https", kTlsKeys},
+    {"tls.internal_rpc", kTlsKeys},
+};
+
+constexpr AgentKeys kAgentKeysWithoutEffect[] = {
+    {"",
+     "acl_agent_master_token acl_agent_token acl_default_policy acl_down_policy acl_enforce_version_8 acl_token "
+     "acl_ttl advertise_addr_ipv4 advertise_addr_ipv6 advertise_addr_wan advertise_reconnect_timeout "
+     "auto_reload_config autopilot cache check_output_max_size check_update_interval config_entries connect "
+     "default_query_time disable_anonymous_signature disable_coordinates disable_host_node_id "
+     "disable_http_unprintable_char_filter disable_keyring_file disable_remote_exec disable_update_check "
+     "discard_check_output discovery_max_stale enable_agent_tls_for_checks enable_central_service_config "
+     "enable_debug enable_syslog encrypt_verify_incoming encrypt_verify_outgoing experiments gossip_lan gossip_wan "
+     "leave_on_terminate license_path limits locality log_file log_rotate_bytes log_rotate_duration "
+     "log_rotate_max_files max_query_time node_id node_meta partition peering performance primary_datacenter "
+     "primary_gateways protocol raft_boltdb raft_logstore raft_protocol raft_snapshot_interval "
+     "raft_snapshot_threshold raft_trailing_logs reconnect_timeout reconnect_timeout_wan recursors "
+     "rejoin_after_leave reporting retry_interval retry_interval_wan retry_join_wan retry_max retry_max_wan rpc "
+     "segment segments serf_wan server_name server_rejoin_age_max skip_leave_on_interrupt start_join_wan "
+     "syslog_facility tagged_addresses telemetry translate_wan_addrs ui ui_config ui_content_path ui_dir "
+     "unix_sockets use_streaming_backend version watches xds"},
+    {"", kTlsDetails},
+    {"acl",
+     "default_policy disabled_ttl down_policy enable_key_list_policy enable_token_persistence enable_token_replication "
+     "policy_ttl role_ttl token_ttl tokens"},
+    {"addresses", "https grpc grpc_tls"},
+    {"dns_config",
+     "allow_stale cache_max_age disable_compression enable_additional_node_meta_txt max_stale "
+     "prefer_namespace recursor_strategy recursor_timeout use_cache"},
+    {"dns_config.soa", "expire refresh retry"},
+    {"http_config", "max_header_bytes response_headers use_cache"},
+    {"ports",
+     "https grpc grpc_tls serf_wan expose_min_port expose_max_port proxy_min_port proxy_max_port sidecar_min_port "
+     "sidecar_max_port"},
+    {"tls.defaults", kTlsDetails},
+    {"tls.grpc", kTlsDetails},
+    {"tls.https", kTlsDetails},
+    {"tls.internal_rpc", kTlsDetails},
+};
+
+wire::Json value_at(const wire::Json& object, std::string_view path) {
+  const size_t dot = path.find('.');
+  return dot == std::string_view::npos ? object[path] : value_at(object[path.substr(0, dot)], path.substr(dot + 1));
+}
+
+// Returns the paths of the keys whose values are neither empty nor false.
+std::set<std::string> keys_in_use(const wire::Json& root, std::span<const AgentKeys> table) {
+  std::set<std::string> out;
+  for (const AgentKeys& keys : table) {
+    for (const std::string_view name : cli::words_in(keys.names)) {
+      const std::string path = fmt::format("{}{}{}", keys.parent, keys.parent.empty() ? "" : ".", name);
+      const std::string value = value_at(root, path).encoded();
+      if (value != "null" && value != "false" && value != "\"\"" && value != "[]" && value != "{}") out.insert(path);
+    }
+  }
+  return out;
+}
+
+void merge_value(std::string& into, const wire::Json& value) { into = value.text(into); }
+void merge_value(bool& into, const wire::Json& value) { into = value.flag(into); }
+void merge_value(Duration& into, const wire::Json& value) { into = value.duration(into); }
+// A negative port is off.
+void merge_port(uint16_t& into, const wire::Json& value) {
+  into = value.encoded().starts_with('-') ? uint16_t{0} : value.number(into);
+}
+
+void merge_definitions(wire::Texts& into, const wire::Json& value) {
+  if (value.is_object()) return into.push_back(value.encoded());
+  for (const wire::Json item : value.items()) into.push_back(item.encoded());
+}
+
+void merge_registry_options(discovery::Options& options, const wire::Json& root) {
+  merge_value(options.datacenter, root["datacenter"]);
+  merge_value(options.min_session_ttl, root["session_ttl_min"]);
+  for (const std::string_view key : {"service", "services"}) merge_definitions(options.definitions.services, root[key]);
+  for (const std::string_view key : {"check", "checks"}) merge_definitions(options.definitions.checks, root[key]);
+  const wire::Json dns = root["dns_config"];
+  merge_value(options.dns.domain, root["domain"]);
+  merge_value(options.dns.alt_domain, root["alt_domain"]);
+  options.dns.udp_answer_limit = dns["udp_answer_limit"].number(options.dns.udp_answer_limit);
+  options.dns.a_record_limit = dns["a_record_limit"].number(options.dns.a_record_limit);
+  if (const wire::Json ttl = dns["soa"]["min_ttl"]) options.dns.negative_ttl = seconds(ttl.number<uint32_t>());
+  merge_value(options.dns.node_ttl, dns["node_ttl"]);
+  merge_value(options.dns.only_passing, dns["only_passing"]);
+  merge_value(options.dns.enable_truncate, dns["enable_truncate"]);
+  for (const auto& [name, ttl] : dns["service_ttl"].fields())
+    options.dns.service_ttl[std::string(name)] = ttl.duration();
+}
+
+void merge_addresses(AgentSettings& settings, const wire::Json& root) {
+  merge_value(settings.bind_addr, root["bind_addr"]);
+  merge_value(settings.serf_addr, root["serf_lan"]);
+  merge_value(settings.advertise_addr, root["advertise_addr"]);
+  merge_value(settings.client_addr, root["client_addr"]);
+  merge_value(settings.http_addr, root["addresses"]["http"]);
+  merge_value(settings.dns_addr, root["addresses"]["dns"]);
+  merge_port(settings.http_port, root["ports"]["http"]);
+  merge_port(settings.dns_port, root["ports"]["dns"]);
+  merge_port(settings.serf_port, root["ports"]["serf_lan"]);
+  merge_port(settings.server_port, root["ports"]["server"]);
+  for (const std::string_view key : {"retry_join", "start_join"}) {
+    for (const std::string& address : root[key].texts()) settings.join.push_back(address);
+  }
+}
+
+}  // namespace
+
+Result<> merge_agent_json(AgentSettings& settings, std::string_view json) {
+  const wire::JsonDocument document(json, wire::JsonDocument::UnknownFields::Refuse);
+  const wire::Json root = document.root();
+  if (const std::set<std::string> refused = keys_in_use(root, kAgentSecurityKeys); !refused.empty()) {
+    return fail(Code::Invalid, *refused.begin() +
+                                   " is a security setting that Witan does not support: remove the setting, and "
+                                   "restrict the ports to trusted hosts");
+  }
+  settings.without_effect.merge(keys_in_use(root, kAgentKeysWithoutEffect));
+  merge_value(settings.node_name, root["node_name"]);
+  merge_value(settings.data_dir, root["data_dir"]);
+  merge_value(settings.pid_file, root["pid_file"]);
+  merge_value(settings.log_level, root["log_level"]);
+  merge_value(settings.log_json, root["log_json"]);
+  merge_value(settings.server, root["server"]);
+  merge_value(settings.bootstrap, root["bootstrap"]);
+  settings.bootstrap_expect = root["bootstrap_expect"].number(settings.bootstrap_expect);
+  merge_value(settings.encrypt, root["encrypt"]);
+  merge_value(settings.script_checks, root["enable_script_checks"]);
+  merge_value(settings.local_script_checks, root["enable_local_script_checks"]);
+  merge_addresses(settings, root);
+  merge_registry_options(settings.options, root);
+  return document.check();
+}
+
+}  // namespace witan::config

@@ -1,0 +1,115 @@
+#include "discovery/committer.h"
+
+#include <optional>
+#include <utility>
+#include <vector>
+
+namespace witan::discovery {
+namespace {
+
+constexpr size_t kMaxDraftOperations = 50'000;  // below the limit of the store's decoder
+
+// True: applied. False: certainly not applied, and a new attempt can succeed.
+Result<bool> was_applied(const node::Outcome& outcome) {
+  if (const auto* refused = std::get_if<node::NotApplied>(&outcome)) {
+    if (refused->refusal == node::Refusal::LeaderChanged) return false;
+    return error_of(*refused);
+  }
+  const auto* const done = std::get_if<node::Done>(&outcome);
+  if (done == nullptr) return fail(Code::Unknown, "raft apply failed: leadership lost while committing log");
+  const store::Reason reason = done->reply.failure.reason;
+  if (reason == store::Reason::NoSpace) {
+    return fail(Code::Refused, "raft apply failed: the memory quota is exceeded; delete keys or raise --memory-quota");
+  }
+  if (reason == store::Reason::CorruptCluster) {
+    return fail(Code::Refused, "raft apply failed: the cluster has the alarm CORRUPT; see `witan status`");
+  }
+  const auto* const txn = std::get_if<store::TxnResult>(&done->reply.result);
+  return reason == store::Reason::None && (txn == nullptr || txn->succeeded);
+}
+
+}  // namespace
+
+struct Committer::Work {
+  Plan plan;
+  Function<void(Result<>)> done;
+  Instant deadline;
+  std::vector<store::LeaseId> ended;  // leases whose renewal failed
+  std::vector<Lease> granted;         // in this attempt
+  std::optional<Draft> draft;
+};
+
+void Committer::run(Plan plan, Function<void(Result<>)> done) {
+  sync(std::make_unique<Work>(std::move(plan), std::move(done), loop_.now() + kRequestTimeout));
+}
+
+void Committer::run_stale(Plan plan, Function<void(Result<>)> done) {
+  attempt(std::make_unique<Work>(std::move(plan), std::move(done), loop_.now() + kRequestTimeout));
+}
+
+// Starts an attempt. The view must be current, because a refusal of the plan is not checked by a commit.
+void Committer::sync(WorkPtr work) {
+  for (const Lease lease : std::exchange(work->granted, {})) revoke(lease);
+  if (loop_.now() > work->deadline) {
+    return work->done(fail(Code::Unavailable, "other writes conflicted with this request for too long; try again"));
+  }
+  live_.sync(guard_.wrap([this, work = std::move(work)](Result<> synced) mutable {
+    synced ? attempt(std::move(work)) : work->done(std::move(synced));
+  }));
+}
+
+void Committer::attempt(WorkPtr work) {
+  Result<> planned = work->plan(work->draft.emplace(live_.view(), rng_, loop_.wall(), work->ended));
+  planned ? proceed(std::move(work)) : work->done(std::move(planned));
+}
+
+void Committer::proceed(WorkPtr work) {
+  const Draft::Leases& leases = work->draft->leases();
+  if (!leases.renewals.empty()) return renew(std::move(work));
+  if (work->granted.size() < leases.grants.size()) return grant(std::move(work));
+  work->draft->has_writes() ? commit(std::move(work)) : work->done(Result<>());
+}
+
+void Committer::renew(WorkPtr work) {
+  const Lease lease = work->draft->leases().renewals.back();
+  work->draft->leases().renewals.pop_back();
+  client_.renew_lease(lease.id, lease.kind, guard_.wrap([this, lease, work = std::move(work)](auto renewal) mutable {
+    if (!renewal) return work->done(error_of(renewal.error()));
+    if (renewal->ttl_ms > 0) return proceed(std::move(work));
+    work->ended.push_back(lease.id);
+    sync(std::move(work));
+  }));
+}
+
+// A lease that is left behind by an error owns no key, and expires.
+void Committer::grant(WorkPtr work) {
+  const store::LeaseGrant lease = work->draft->leases().grants[work->granted.size()];
+  client_.propose(lease, guard_.wrap([this, lease, work = std::move(work)](const node::Outcome& outcome) mutable {
+    const Result<bool> applied = was_applied(outcome);
+    if (!applied) return work->done(applied.error());
+    if (!*applied) return sync(std::move(work));
+    work->granted.push_back({lease.id, lease.kind});
+    proceed(std::move(work));
+  }));
+}
+
+void Committer::commit(WorkPtr work) {
+  store::Txn txn = work->draft->txn();
+  if (txn.compares.size() + txn.success.size() > kMaxDraftOperations) {
+    return work->done(fail(Code::OutOfRange, "the request reads or changes too many keys; split it"));
+  }
+  client_.propose(std::move(txn), guard_.wrap([this, work = std::move(work)](const node::Outcome& outcome) mutable {
+    const Result<bool> applied = was_applied(outcome);
+    if (!applied) return work->done(applied.error());
+    if (!*applied) return sync(std::move(work));
+    work->draft->set_revision(std::get<node::Done>(outcome).reply.revision);
+    for (const Lease lease : work->draft->leases().revocations) revoke(lease);
+    work->done(Result<>());
+  }));
+}
+
+void Committer::revoke(Lease lease) {
+  client_.propose(store::LeaseRevoke{lease.id, lease.kind}, [](const node::Outcome&) {});
+}
+
+}  // namespace witan::discovery

@@ -1,0 +1,46 @@
+// Committer: runs a plan on a current view, commits its Draft, and runs the plan again after a conflict.
+#pragma once
+
+#include <memory>
+
+#include "base/guard.h"
+#include "discovery/draft.h"
+#include "discovery/live_view.h"
+
+namespace witan::discovery {
+
+// Fills a draft. An error discards the draft. A plan may run several times.
+using Plan = Function<Result<>(Draft&)>;
+
+class Committer {
+ public:
+  // All references must outlive the committer. Its destructor drops unfinished work without a callback.
+  Committer(env::Loop& loop, node::StateClient& client, LiveView& live, Rng rng)
+      : loop_(loop), client_(client), live_(live), rng_(rng) {}
+
+  // `done` gets the error of the plan or of the cluster. Only after Code::Unknown may the draft have been committed; it
+  // is never sent again then (core P2). A draft without writes needs no log entry.
+  void run(Plan plan, Function<void(Result<>)> done);
+  // The same, but the first attempt uses the view as it is. `done` may run within this call. Requires a ready view.
+  void run_stale(Plan plan, Function<void(Result<>)> done);
+
+ private:
+  struct Work;
+  using WorkPtr = std::unique_ptr<Work>;
+
+  void sync(WorkPtr work);
+  void attempt(WorkPtr work);
+  void proceed(WorkPtr work);
+  void renew(WorkPtr work);
+  void grant(WorkPtr work);
+  void commit(WorkPtr work);
+  void revoke(Lease lease);
+
+  env::Loop& loop_;
+  node::StateClient& client_;
+  LiveView& live_;
+  Rng rng_;
+  Guard guard_;
+};
+
+}  // namespace witan::discovery

@@ -1,0 +1,173 @@
+#include "discovery/configured.h"
+
+#include <set>
+#include <utility>
+
+#include <absl/strings/match.h>
+#include <fmt/format.h>
+
+#include "base/check.h"
+
+namespace witan::discovery {
+namespace {
+
+constexpr size_t kRecordsInStep = 16;  // of up to 64 KiB each, so that a step stays below the limit of a request
+
+AgentNode node_of_files(const View& view) {
+  AgentNode node = agent_node(view, {.address = "127.0.0.1"});
+  node.origin = std::string(registry::kOriginFile) + view.options().name;
+  return node;
+}
+
+// A node needs a key only for its id and its metadata.
+Result<> write_own_node(Draft& draft, const AgentNode& own, const Definitions& definitions) {
+  const std::optional<registry::Node> stored = find_node(draft, own.name);
+  if (definitions.node_meta.empty() && definitions.node_id.empty()) {
+    if (stored && stored->origin == own.origin) draft.erase(stored->source.key);
+    return {};
+  }
+  registry::Node node{
+      .name = own.name, .id = definitions.node_id, .address = own.address, .meta = definitions.node_meta};
+  node.origin = own.origin;
+  for (const registry::Member& member : draft.view().membership().members) {
+    if (node.id.empty() && member.name == own.name) node.id = member.id;
+  }
+  return put_node(draft, node);
+}
+
+// The ids that the files define, as segments.
+struct DefinedIds {
+  explicit DefinedIds(const std::vector<Registration>& registrations) {
+    for (const Registration& registration : registrations) {
+      if (registration.service) services.insert(registry::segment(registration.service->id));
+      for (const CheckDefinition& one : registration.checks) checks.insert(registry::segment(one.check.id));
+    }
+  }
+  std::set<std::string> services;
+  std::set<std::string> checks;
+};
+
+// True for a record of the files that is on another node or has no definition. A record without an origin counts if it
+// has a defined id and the address of this process, because it would otherwise stay beside the defined record.
+template <class Record>
+bool is_left_over(const Record& record, const View& view, const AgentNode& own, const std::set<std::string>& defined) {
+  const bool here = absl::EqualsIgnoreCase(record.node, own.name);
+  if (record.origin == own.origin) return !here || !defined.contains(registry::segment(record.id));
+  return view.options().own_node && !here && record.origin.empty() && record.node_address == own.address &&
+         defined.contains(registry::segment(record.id));
+}
+
+// Gives a record of this process's node the present address of the node.
+template <class Record>
+bool follow_address(Draft& draft, const AgentNode& own, const Record& record) {
+  if (record.node_address.empty() || record.node_address == own.address) return false;
+  if (!draft.view().options().own_node || !absl::EqualsIgnoreCase(record.node, own.name)) return false;
+  Record moved = record;
+  moved.node_address = own.address;
+  const std::string value = encode(moved);
+  if (value.size() > registry::kMaxValue || !draft.get(record.source.key)) return false;
+  draft.update(record.source.key, value);
+  return true;
+}
+
+// Returns true if work may be left.
+bool tidy_records(Draft& draft, const AgentNode& own, const DefinedIds& defined) {
+  const View& view = draft.view();
+  size_t changes = 0;
+  for (const registry::ServicePtr& service : view.catalog().services()) {
+    if (is_left_over(*service, view, own, defined.services)) {
+      delete_service(draft, service->node, service->id);
+      ++changes;
+    } else if (follow_address(draft, own, *service)) {
+      ++changes;
+    }
+    if (changes == kRecordsInStep) return true;
+  }
+  for (const registry::CheckPtr& check : view.catalog().checks()) {
+    if (is_left_over(*check, view, own, defined.checks)) {
+      delete_check(draft, check->node, check->id);
+      ++changes;
+    } else if (follow_address(draft, own, *check)) {
+      ++changes;
+    }
+    if (changes == kRecordsInStep) return true;
+  }
+  return false;
+}
+
+}  // namespace
+
+Result<std::vector<Registration>> parse_definitions(const Definitions& definitions) {
+  std::vector<Registration> all;
+  for (const auto& [texts, parse] : {std::pair(&definitions.services, &parse_service_registration),
+                                     std::pair(&definitions.checks, &parse_check_registration)}) {
+    for (const std::string& text : *texts) {
+      Result<Registration> one = parse(text);
+      if (!one) return fail(Code::Invalid, fmt::format("the definition {} is invalid: {}", text, one.error().message));
+      all.push_back(std::move(*one));
+    }
+  }
+  return all;
+}
+
+Configured::Configured(env::Loop& loop, Committer& committer, Function<void(Scripts)> on_scripts, Logger log)
+    : committer_(committer), on_scripts_(std::move(on_scripts)), log_(std::move(log)), retry_(loop) {}
+
+void Configured::set(const Definitions& definitions, Function<void(Result<>)> done) {
+  Result<std::vector<Registration>> parsed = parse_definitions(definitions);
+  CHECK(parsed.has_value(), "{}", parsed.error().message);
+  finish(fail(Code::Unavailable, "a later reload has replaced this one"));
+  definitions_ = definitions;
+  registrations_ = std::move(*parsed);
+  done_ = std::move(done);
+  first_refusal_ = {};
+  step_ = 0;
+  replaced_ = running_;
+  if (!running_) run_step();
+}
+
+void Configured::run_step() {
+  retry_.cancel();
+  running_ = true;
+  committer_.run([this](Draft& draft) { return plan(draft); },
+                 guard_.wrap([this](const Result<>& result) { on_step(result); }));
+}
+
+Result<> Configured::plan(Draft& draft) {
+  const AgentNode own = node_of_files(draft.view());
+  step_has_more_ = false;
+  if (step_ >= 2) return register_on(draft, own, registrations_[step_ - 2]);
+  if (step_ == 1) {
+    step_has_more_ = tidy_records(draft, own, DefinedIds(registrations_));
+    return {};
+  }
+  Scripts scripts;
+  for (const Registration& registration : registrations_) {
+    for (const CheckDefinition& one : registration.checks) {
+      if (!one.command.empty()) scripts[registry::check_key(own.name, one.check.id)] = one.command;
+    }
+  }
+  on_scripts_(std::move(scripts));
+  return write_own_node(draft, own, definitions_);
+}
+
+void Configured::on_step(const Result<>& result) {
+  running_ = false;
+  if (std::exchange(replaced_, false)) return run_step();
+  if (!result && result.error().code != Code::NotFound && result.error().code != Code::OutOfRange) {
+    finish(fail(result.error().code, "the files were read, and are registered later: " + result.error().message));
+    return retry_.start(seconds(1), [this] { run_step(); });
+  }
+  if (!result) {
+    log_.error("a definition of the configuration is not registered: {}", result.error().message);
+    if (first_refusal_) first_refusal_ = result;
+  }
+  if (!result || !step_has_more_) ++step_;
+  settled() ? finish(first_refusal_) : run_step();
+}
+
+void Configured::finish(Result<> result) {
+  if (auto done = std::exchange(done_, nullptr)) done(std::move(result));
+}
+
+}  // namespace witan::discovery

@@ -1,0 +1,69 @@
+// Options: the settings of one member's registry.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "api/common/answer_memory.h"
+#include "base/time.h"
+#include "registry/records.h"
+
+namespace witan::discovery {
+
+// The release of Consul whose behaviour this API follows. Clients choose features by this number.
+inline constexpr std::string_view kConsulVersion = "1.21.4";
+// The limit of a KV value and of a transaction, in bytes.
+inline constexpr size_t kMaxBody = 512 << 10;
+// The longest time that a request waits for a leader or for the view, or retries after conflicts.
+inline constexpr Duration kRequestTimeout = seconds(7);
+
+struct DnsOptions {
+  std::string domain = "consul";  // without a final dot
+  Duration node_ttl{};
+  std::map<std::string, Duration> service_ttl;  // by name; a name that ends with '*' is a prefix
+  bool only_passing = false;                    // instances with a warning are left out, too
+  bool enable_truncate = false;                 // a shortened UDP answer has the flag TC
+  std::string alt_domain;                       // a second domain with the same names; empty: none
+  Duration negative_ttl{};                      // of answers without records
+  size_t udp_answer_limit = 3;                  // records in a UDP answer without EDNS
+  size_t a_record_limit = 0;                    // addresses of a service in any answer; 0: no limit
+};
+
+// The entries that the files of a process define for its node.
+struct Definitions {
+  // In the JSON format of /v1/agent/service/register and /v1/agent/check/register. Only these may have scripts.
+  registry::Texts services;
+  registry::Texts checks;
+  registry::TextMap node_meta;
+  std::string node_id;  // empty: derived
+};
+
+struct Options {
+  std::string name = "n1";            // of this member
+  std::string address = "127.0.0.1";  // at which other members reach this machine; stands for a caller on loopback
+  std::string datacenter = "dc1";
+  DnsOptions dns;
+  Duration min_session_ttl = seconds(10);
+  bool pretty = false;               // all JSON is indented, as with `consul agent -dev`
+  size_t max_connections = 100'000;  // further HTTP connections are closed at once
+  api::AnswerMemory answer_memory;   // above its limit, large answers get status 429
+  size_t max_topics = 100'000;       // whose last change the view remembers
+
+  // The member writes these fields to registry::kSettings at its start. A field that is not set keeps its value.
+  std::optional<std::string> kv_root;
+  std::optional<registry::Texts> curator_prefixes;
+  std::optional<registry::Texts> endpoint_prefixes;
+  // Also writes default settings. The revision is then at least 2, which Go's test harness for Consul waits for.
+  bool always_store_settings = false;
+  Definitions definitions;  // at the start; a reload does not change this field
+  // Agent calls act on the node `name`, as in Consul. False: they act on the node of the caller's address.
+  bool own_node = false;
+  bool client_agent = false;  // the process is no member, and its view has only its own node
+  uint64_t seed = 0;          // for ids and jitter; must differ between all processes
+};
+
+}  // namespace witan::discovery

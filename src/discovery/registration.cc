@@ -1,0 +1,199 @@
+#include "discovery/registration.h"
+
+#include <algorithm>
+#include <cstdlib>
+#include <utility>
+
+#include "base/json.h"
+#include "base/utf8.h"
+#include "discovery/entries.h"
+
+namespace witan::discovery {
+namespace {
+
+constexpr Duration kOutputInterval = seconds(300);
+
+// Reads the record at `key`. Without one, returns `other` if it is derived or foreign.
+template <class Record>
+std::optional<Record> find_record(Draft& draft, const std::string& key, const std::shared_ptr<const Record>& other,
+                                  Result<Record> (*decode)(registry::Source, std::string_view)) {
+  if (const Cell cell = draft.get(key)) {
+    if (Result<Record> record = decode({key, cell.created, cell.modified}, cell.value)) return std::move(*record);
+  }
+  if (other && !other->source.writable()) return *other;
+  return std::nullopt;
+}
+
+Result<> put_record(Draft& draft, const std::string& key, const std::string& value) {
+  TRY(check_key_size(key));
+  if (value.size() > registry::kMaxValue) {
+    return fail(Code::OutOfRange,
+                fmt::format("Registration is too large ({} > {} bytes)", value.size(), registry::kMaxValue));
+  }
+  if (draft.get(key).value.view() != value) draft.put(key, value);
+  return {};
+}
+
+// The keys of the instances on a node that this draft has written.
+std::vector<std::string> written_services(const Draft& draft, std::string_view node) {
+  std::vector<std::string> keys = draft.written(registry::kServices);
+  const std::string middle = fmt::format("/{}/", registry::segment(node));
+  std::erase_if(keys, [&](const std::string& key) { return key.find(middle, registry::kServices.size()) == key.npos; });
+  return keys;
+}
+
+// A heartbeat exists while a TTL check is not critical. Its lease is the timer of the check.
+void keep_heartbeat(Draft& draft, const registry::Check& check) {
+  const std::string key = heartbeat_key(check);
+  if (check.probe.kind != registry::CheckKind::Ttl || check.status == registry::Status::Critical) {
+    return draft.erase_with_lease(key);
+  }
+  if (!draft.renew(key)) draft.put(key, "", check.probe.ttl);
+}
+
+// The sessions end in the same transaction, because the check may pass again before the Reaper acts. The size of a
+// transaction is limited, so the Reaper breaks most of their locks.
+void end_sessions_of_check(Draft& draft, const std::string& key) {
+  constexpr size_t kWithLocks = 4;
+  constexpr size_t kMost = 5000;
+  const std::vector<std::string> sessions = draft.view().dependents(key);
+  for (size_t i = 0; i < std::min(sessions.size(), kMost); ++i) {
+    i < kWithLocks ? end_session(draft, sessions[i].substr(kSessions.size())) : draft.erase_with_lease(sessions[i]);
+  }
+}
+
+// The output as it is after it was stored and read again.
+std::string stored_output(const registry::Check& check, std::string_view output) {
+  const uint32_t limit = check.probe.max_output == 0 ? registry::kMaxOutput : check.probe.max_output;
+  output = output.substr(0, std::min(limit, registry::kMaxOutput));
+  return is_utf8(output) ? std::string(output) : wire::JsonDocument(json_string(output)).root().text();
+}
+
+}  // namespace
+
+std::optional<registry::Node> find_node(Draft& draft, std::string_view name) {
+  return find_record(draft, registry::node_key(name), draft.view().catalog().node(name), registry::decode_node);
+}
+
+std::optional<registry::Service> find_service(Draft& draft, std::string_view node, std::string_view id) {
+  const registry::ServicePtr known = draft.view().catalog().service(node, id);
+  for (const std::string& key : written_services(draft, node)) {
+    if (key.ends_with('/' + registry::segment(id))) return find_record(draft, key, known, registry::decode_service);
+  }
+  return known ? find_record(draft, key_of(*known), known, registry::decode_service) : std::nullopt;
+}
+
+std::optional<registry::Check> find_check(Draft& draft, std::string_view node, std::string_view id) {
+  return find_record(draft, registry::check_key(node, id), draft.view().catalog().check(node, id),
+                     registry::decode_check);
+}
+
+Result<> put_node(Draft& draft, const registry::Node& node) { return put_record(draft, key_of(node), encode(node)); }
+
+Result<> put_service(Draft& draft, const registry::Service& service) {
+  const auto before = find_service(draft, service.node, service.id);
+  if (before && key_of(*before) != key_of(service)) draft.erase(key_of(*before));  // the service has another name now
+  return put_record(draft, key_of(service), encode(service));
+}
+
+Result<> put_check(Draft& draft, const registry::Check& check) {
+  const auto before = find_check(draft, check.node, check.id);
+  if (before && before->probe.ttl != check.probe.ttl) draft.erase_with_lease(heartbeat_key(check));
+  keep_heartbeat(draft, check);
+  if (check.status == registry::Status::Critical) end_sessions_of_check(draft, key_of(check));
+  return put_record(draft, key_of(check), encode(check));
+}
+
+Result<> put_catalog_check(Draft& draft, const CheckDefinition& definition) {
+  const registry::Check& check = definition.check;
+  if (check.id.empty()) return fail(Code::Refused, "Must provide CheckID or Name");
+  if (!definition.valid_status) return fail(Code::Refused, "Status for checks must 'passing', 'warning', 'critical'");
+  if (!find_node(draft, check.node)) return fail(Code::Refused, "Missing node registration");
+  if (!check.service_id.empty() && !find_service(draft, check.node, check.service_id)) {
+    return fail(Code::Refused, "Missing service registration");
+  }
+  return put_check(draft, check);
+}
+
+void delete_node(Draft& draft, std::string_view name) {
+  const View& view = draft.view();
+  const std::string node = registry::segment(name);
+  for (const std::string& key : written_services(draft, name)) draft.erase(key);
+  for (const registry::ServicePtr& service : view.catalog().services_on(name)) draft.erase(key_of(*service));
+  for (const SessionPtr& session : view.sessions()) {
+    if (registry::segment(session->node) == node) end_session(draft, session->id);
+  }
+  draft.erase_prefix(below(registry::kChecks, node + '/'));
+  draft.erase_prefix(below(kHeartbeats, node + '/'));
+  draft.erase(registry::node_key(name));
+}
+
+void delete_service(Draft& draft, std::string_view node, std::string_view id) {
+  if (const auto service = find_service(draft, node, id)) draft.erase(key_of(*service));
+  std::vector<std::string> keys = draft.written(registry::check_key(node, ""));
+  for (const registry::CheckPtr& check : draft.view().catalog().checks_of(node, id)) keys.push_back(key_of(*check));
+  for (const std::string& key : keys) {
+    const auto check = find_record<registry::Check>(draft, key, nullptr, registry::decode_check);
+    if (check && registry::segment(check->service_id) == registry::segment(id)) delete_check(draft, node, check->id);
+  }
+}
+
+void delete_check(Draft& draft, std::string_view node, std::string_view id) {
+  const auto check = find_check(draft, node, id);
+  if (!check || !check->source.writable()) return;
+  draft.erase(check->source.key);
+  draft.erase_with_lease(heartbeat_key(*check));
+  end_sessions_of_check(draft, check->source.key);
+}
+
+bool is_worth_writing(const View& view, const registry::Check& check, registry::Status status, std::string_view output,
+                      WallTime now) {
+  if (status != check.status) return true;
+  if (stored_output(check, output) == check.output) return false;
+  const store::VersionRef version = view.find(check.source.key);
+  return check.output.empty() || std::abs(now.ms - version->modified.ms()) >= kOutputInterval / milliseconds(1);
+}
+
+void report(Draft& draft, registry::Check check, registry::Status status, std::string_view output) {
+  if (is_worth_writing(draft.view(), check, status, output, draft.now())) {
+    check.status = status;
+    check.output = stored_output(check, output);
+    // A value above the limit would hide the check, and its instance would pass.
+    if (encode(check).size() > registry::kMaxValue) {
+      check.notes = "";
+      check.output = "the check is too large; register a smaller one";
+      check.name = check.id;
+      check.status = registry::Status::Critical;
+      check.probe = {};
+    }
+    draft.update(check.source.key, encode(check));
+    if (check.status == registry::Status::Critical) end_sessions_of_check(draft, check.source.key);
+  }
+  keep_heartbeat(draft, check);
+}
+
+Result<> register_on(Draft& draft, const AgentNode& node, Registration registration) {
+  if (auto& service = registration.service) {
+    service->node = node.name;
+    service->node_address = node.address;
+    service->origin = node.origin;
+    TRY(put_service(draft, *service));
+  }
+  for (CheckDefinition& definition : registration.checks) {
+    registry::Check& check = definition.check;
+    check.node = node.name;
+    check.node_address = node.address;
+    check.origin = node.origin;
+    if (!check.service_id.empty() && !find_service(draft, node.name, check.service_id)) {
+      return fail(Code::NotFound, fmt::format("ServiceID {} does not exist", json_string(check.service_id)));
+    }
+    if (const auto before = find_check(draft, node.name, check.id); before && before->probe == check.probe) {
+      check.status = before->status;
+      check.output = before->output;
+    }
+    TRY(put_check(draft, check));
+  }
+  return {};
+}
+
+}  // namespace witan::discovery

@@ -1,0 +1,9 @@
+witan_module(
+  NAME dns
+  SOURCES resolver.cc server.cc zone.cc
+  HEADERS resolver.h server.h zone.h
+  TESTS server_test.cc
+  DEPS base env wire registry api/common discovery
+  TEST_DEPS env/testing
+  TEST_LIBS witan_fake_client
+  LIBS absl::strings)

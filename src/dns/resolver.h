@@ -1,0 +1,41 @@
+// DnsResolver: answers DNS messages from the catalog, with the names and limits of Consul. No I/O.
+#pragma once
+
+#include <cstdint>
+#include <list>
+#include <string>
+#include <string_view>
+
+#include "base/rng.h"
+#include "dns/zone.h"
+
+namespace witan::dns {
+
+enum class DnsTransport : uint8_t { Udp, Tcp };
+
+class DnsResolver {
+ public:
+  // `options` must outlive the resolver, and check_dns_domains() must accept them.
+  DnsResolver(const discovery::Options& options, Rng rng);
+
+  // Returns the response; empty if the message must not be answered. Without a catalog, lookups get SERVFAIL.
+  std::string answer(std::string_view message, DnsTransport transport, const registry::Catalog* catalog, WallTime now);
+
+  // Must be called for each topic of the view that has changed, before the next answer.
+  void invalidate(const std::string& topic);
+  // Must be called when another catalog replaces the catalog.
+  void clear();
+
+ private:
+  class Lookup;
+
+  // The zone with the longest domain that contains the name; null if there is none.
+  DnsZone* zone_of(std::span<const std::string> labels);
+
+  const discovery::DnsOptions& options_;
+  Rng rng_;
+  std::list<DnsZone> zones_;  // the main domain is first
+  uint64_t responses_ = 0;
+};
+
+}  // namespace witan::dns
