@@ -1,1 +1,1 @@
-witan_part(SOURCES routes.cc)
+witan_part(SOURCES routes.cc HEADERS failure.h seat.h)

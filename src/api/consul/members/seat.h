@@ -1,0 +1,31 @@
+// Seat: the facts about a member's place in its cluster that only the process knows.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "env/address.h"
+#include "env/network.h"
+
+namespace witan::api::consul {
+
+// A server as it takes part in the founding of a cluster.
+struct Founder {
+  std::string address;  // of the peer port
+  std::string name;
+  std::string directory_uuid;
+
+  friend bool operator==(const Founder&, const Founder&) = default;
+};
+
+struct Seat {
+  env::Network* peers = nullptr;  // reaches the peer ports, and outlives the registry; null: no member can be called
+  // The peer address of a server that maintains its own record: it announces a new address, and ends its time as a
+  // learner. None: the operator does both.
+  std::optional<env::Address> address;
+  env::Address address_if_alone;  // the listed address while the cluster has one member; requires `address`
+  std::vector<Founder> founders;  // of the cluster; empty if this member has joined it later
+};
+
+}  // namespace witan::api::consul
