@@ -2,7 +2,7 @@
 # or PUBLIC_LIBS of witan_module():
 #
 #   fmt::fmt  absl::<name>  protobuf::libprotobuf  witan::nghttp2  witan::isal  witan::zstd  witan::zlib
-#   witan::snappy  witan::jemalloc  witan::json (of Boost)  witan::re2  witan::ldns
+#   witan::snappy  witan::jemalloc  witan::json and witan::url (of Boost)  witan::re2  witan::ldns
 #   OpenSSL::SSL
 #   Boost::headers (Asio, Beast; header only)  spdlog::spdlog  CLI11::CLI11  tomlplusplus::tomlplusplus
 #   GTest::gmock (tests have it already)  benchmark::benchmark
@@ -31,6 +31,9 @@ target_link_libraries(witan::json INTERFACE $<LINK_ONLY:Boost::json>)
 
 if(PROJECT_IS_TOP_LEVEL)
   find_package(Protobuf 3.21 REQUIRED)
+  find_package(Boost 1.81 REQUIRED CONFIG COMPONENTS url)
+  add_library(witan::url INTERFACE IMPORTED)
+  target_link_libraries(witan::url INTERFACE $<LINK_ONLY:Boost::url>)
   find_package(CLI11 REQUIRED)
   find_package(tomlplusplus REQUIRED)
   witan_pkg_config(zstd libzstd)

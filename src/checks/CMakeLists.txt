@@ -1,7 +1,7 @@
 witan_module(
   NAME checks
-  SOURCES check_runner.cc probes.cc
-  HEADERS check_runner.h prober.h probes.h
+  SOURCES check_runner.cc probe_queue.cc probes.cc
+  HEADERS check_runner.h probe_queue.h prober.h probes.h
   DEPS base env wire registry discovery
   TEST_DEPS env/testing
   TEST_LIBS witan_fake_client

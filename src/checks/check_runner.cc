@@ -25,35 +25,27 @@ std::optional<registry::Status> Streak::add(const registry::Probe& probe, regist
   return std::nullopt;
 }
 
-// A job waits for its interval, waits in `due_`, runs its probe, and writes the result, one after the other.
+// A job waits for its interval, waits in the queue, runs its probe, and writes the result, one after the other.
 struct CheckRunner::Job {
-  Job(env::Loop& loop, registry::CheckPtr of) : check(std::move(of)), timer(loop) {}
+  Job(env::Loop& loop, ProbeQueue& queue, registry::CheckPtr of) : check(std::move(of)), timer(loop), ticket(queue) {}
 
   registry::CheckPtr check;  // as in the view
   env::Timer timer;
-  std::unique_ptr<ProbeRun> run;
+  ProbeQueue::Ticket ticket;
   Streak streak;
   Guard guard;
 };
 
 CheckRunner::CheckRunner(env::Loop& loop, discovery::LiveView& live, discovery::Committer& committer, Prober& prober,
                          Rng rng)
-    : loop_(loop), live_(live), committer_(committer), prober_(prober), rng_(rng) {
+    : loop_(loop), live_(live), committer_(committer), queue_(loop, prober, committer.log()), rng_(rng) {
   live.add(*this);
 }
 
 CheckRunner::~CheckRunner() = default;
 
 void CheckRunner::set_scripts(registry::Catalog::Map<registry::Texts> scripts) {
-  // The jobs without a command end before any job can start.
-  const auto before = std::exchange(scripts_, std::move(scripts));
-  for (const auto& [key, command] : before) {
-    const auto job = jobs_.find(key);
-    if (job == jobs_.end() || is_mine(*job->second->check)) continue;
-    if (job->second->run) --running_;
-    jobs_.erase(job);
-  }
-  start_due();
+  for (const auto& [key, command] : std::exchange(scripts_, std::move(scripts))) examine(key);
   for (const auto& [key, command] : scripts_) examine(key);
 }
 
@@ -65,7 +57,6 @@ void CheckRunner::on_key(std::string_view key) {
 void CheckRunner::on_replaced() {
   jobs_.clear();
   probed_.clear();
-  running_ = 0;
   read_checkers();
 }
 
@@ -86,6 +77,7 @@ void CheckRunner::enlist() {
   const auto plan = [](discovery::Draft& draft) -> Result<> {
     const std::string& name = draft.view().options().name;
     const std::string key = discovery::below(registry::kCheckers, registry::segment(name));
+    draft.keep_health();
     if (!draft.renew(key)) draft.put(key, name, kCheckerTtl);
     return {};
   };
@@ -112,43 +104,31 @@ void CheckRunner::examine(const std::string& key) {
       known->second->check = check;
       return;
     }
-    if (known->second->run) --running_;
     jobs_.erase(known);
-    start_due();
   }
   if (!mine) return;
   // A new instance is critical until its first probe, so that probe comes soon. Many probes are spread over more time.
   const Duration spread = std::clamp<Duration>(milliseconds(jobs_.size()), milliseconds(200), kDefaultInterval);
-  wait(*(jobs_[key] = std::make_shared<Job>(loop_, check)), Duration(rng_.between(0, spread.count())));
+  wait(*(jobs_[key] = std::make_unique<Job>(loop_, queue_, check)), Duration(rng_.between(0, spread.count())));
 }
 
 void CheckRunner::wait(Job& job, Duration delay) {
   job.timer.start(delay, [this, &job] {
-    due_.push_back(jobs_.at(job.check->source.key));
-    start_due();
+    job.ticket.submit([this, &job] { return request_of(*job.check); },
+                      [this, &job](ProbeResult result) { on_result(job, std::move(result)); });
   });
 }
 
-void CheckRunner::start_due() {
+ProbeRequest CheckRunner::request_of(const registry::Check& check) const {
   const discovery::View& view = live_.view();
-  for (; !due_.empty() && running_ < capacity_; due_.pop_front()) {
-    const std::shared_ptr<Job> job = due_.front().lock();
-    if (!job) continue;
-    const registry::Check& check = *job->check;
-    ProbeRequest request{.probe = check.probe};
-    const registry::NodePtr node = view.catalog().node(check.node);
-    if (node && node->address != view.options().address) request.localhost = node->address;
-    if (check.probe.kind == registry::CheckKind::Script) request.command = scripts_.at(check.source.key);
-    ++running_;
-    job->run = prober_.start(std::move(request),
-                             [this, &job = *job](ProbeResult result) { on_result(job, std::move(result)); });
-  }
+  ProbeRequest request{.probe = check.probe};
+  const registry::NodePtr node = view.catalog().node(check.node);
+  if (node && node->address != view.options().address) request.localhost = node->address;
+  if (check.probe.kind == registry::CheckKind::Script) request.command = scripts_.at(check.source.key);
+  return request;
 }
 
 void CheckRunner::on_result(Job& job, ProbeResult result) {
-  job.run = nullptr;
-  --running_;
-  start_due();
   const registry::Probe& probe = job.check->probe;
   const Duration interval =
       probe.interval == Duration::zero() ? kDefaultInterval : std::max(probe.interval, kShortestInterval);
@@ -167,8 +147,8 @@ void CheckRunner::on_result(Job& job, ProbeResult result) {
   // The job ends if its check is deleted, changed or moved. Its result is then dropped. The job of a moved check
   // lives until the rescan reaches its key, so the plan checks the assignment again.
   auto plan = [this, &job, alive = job.guard.watch(), status,
-               output = std::move(result.output)](discovery::Draft& draft) -> Result<> {
-    if (!alive.expired() && is_mine(*job.check)) report(draft, *job.check, *status, output);
+               result = std::move(result)](discovery::Draft& draft) -> Result<> {
+    if (!alive.expired() && is_mine(*job.check)) report(draft, *job.check, *status, result.output, result.summary);
     return {};
   };
   committer_.run(std::move(plan), job.guard.wrap([this, &job, interval](const Result<>&) { wait(job, interval); }));

@@ -6,7 +6,6 @@
 #pragma once
 
 #include <cstdint>
-#include <deque>
 #include <memory>
 #include <optional>
 #include <set>
@@ -14,6 +13,7 @@
 #include <string_view>
 #include <vector>
 
+#include "checks/probe_queue.h"
 #include "checks/prober.h"
 #include "discovery/committer.h"
 
@@ -53,22 +53,19 @@ class CheckRunner final : private discovery::ViewObserver {
   bool is_mine(const registry::Check& check) const;
   void examine(const std::string& key);
   void wait(Job& job, Duration delay);
-  void start_due();
+  ProbeRequest request_of(const registry::Check& check) const;
   void on_result(Job& job, ProbeResult result);
 
   env::Loop& loop_;
   discovery::LiveView& live_;
   discovery::Committer& committer_;
-  Prober& prober_;
-  const size_t capacity_ = prober_.capacity();
+  ProbeQueue queue_;  // outlives the jobs
   Rng rng_;
   registry::Catalog::Map<registry::Texts> scripts_;
   std::vector<std::string> checkers_;
-  std::set<std::string> probed_;  // the keys of all checks that any member can run
-  bool enlisted_ = false;         // enlist() repeats itself
-  size_t running_ = 0;
-  registry::Catalog::Map<std::shared_ptr<Job>> jobs_;  // by key
-  std::deque<std::weak_ptr<Job>> due_;                 // wait until fewer probes run
+  std::set<std::string> probed_;                       // the keys of all checks that any member can run
+  bool enlisted_ = false;                              // enlist() repeats itself
+  registry::Catalog::Map<std::unique_ptr<Job>> jobs_;  // by key
   env::Timer enlist_timer_{loop_};
   Guard guard_;
 };

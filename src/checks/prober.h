@@ -18,6 +18,7 @@ struct ProbeRequest {
 struct ProbeResult {
   registry::Status status = registry::Status::Critical;
   std::string output;      // in Consul's words; at most a few kilobytes
+  std::string summary;     // for the log: a few words without credentials, query, headers or body
   bool conclusive = true;  // false: this member lacked a resource, so the status says nothing about the target
 };
 

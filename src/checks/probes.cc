@@ -10,6 +10,7 @@
 
 #include "base/check.h"
 #include "base/coding.h"
+#include "base/json.h"
 #include "env/timer.h"
 #include "wire/grpc_client.h"
 #include "wire/http1_client.h"
@@ -48,7 +49,8 @@ struct ProbeSetup {
   Function<void(ProbeResult)> done;
 };
 
-// The timer and the result of a probe. finish() and abort() may destroy the probe, so their callers return at once.
+// The timer and the result of a probe. finish(), abort() and reject() may destroy the probe, so their callers return at
+// once.
 class TimedProbe : public ProbeRun {
  public:
   explicit TimedProbe(ProbeSetup setup) : setup_(std::move(setup)), timer_(setup_.loop) {
@@ -71,8 +73,14 @@ class TimedProbe : public ProbeRun {
     result.output = result.output.substr(0, registry::kMaxOutput);
     std::exchange(setup_.done, nullptr)(std::move(result));
   }
+  // The message of `error` is logged, so the message must quote neither the definition nor a response.
   void abort(const Error& error) {
-    finish({.output = error_prefix_ + error.message, .conclusive = error.code != Code::Exhausted});
+    finish({.output = error_prefix_ + error.message,
+            .summary = json_string(error.message),
+            .conclusive = error.code != Code::Exhausted});
+  }
+  void reject(const Error& error) {
+    finish({.output = error_prefix_ + error.message, .summary = "the definition is invalid"});
   }
 
   ProbeSetup setup_;
@@ -95,10 +103,14 @@ class ScriptProbe final : public TimedProbe {
   }
   void on_exit(const env::ProgramExit& ended) {
     using enum registry::Status;
-    finish({ended.code == 0 ? Passing : ended.code == 1 ? Warning : Critical, ended.output});
+    finish({ended.code == 0   ? Passing
+            : ended.code == 1 ? Warning
+                              : Critical,
+            ended.output, fmt::format("exit code {}", ended.code)});
   }
   void on_timeout() override {
-    finish({.output = fmt::format("Timed out ({}) running check", wire::duration_text(timeout_of(probe())))});
+    finish({.output = fmt::format("Timed out ({}) running check", wire::duration_text(timeout_of(probe()))),
+            .summary = "timeout"});
   }
 };
 
@@ -141,14 +153,16 @@ class TcpProbe final : public NetworkProbe {
  private:
   void begin() override {
     const Result<env::Address> address = parse_probe_address(probe().target);
-    address ? connect(*address, probe().tls, "") : abort(address.error());
+    address ? connect(*address, probe().tls, "") : reject(address.error());
   }
   void on_connected() override {
     finish({registry::Status::Passing,
-            fmt::format("{} connect {}: Success", probe().tls ? "TCP+TLS" : "TCP", probe().target)});
+            fmt::format("{} connect {}: Success", probe().tls ? "TCP+TLS" : "TCP", probe().target), "connected"});
   }
   void on_bytes(std::string_view) override {}
-  void on_timeout() override { on_closed(fmt::format("dial tcp {}: i/o timeout", probe().target)); }
+  void on_timeout() override {
+    finish({.output = fmt::format("dial tcp {}: i/o timeout", probe().target), .summary = "timeout"});
+  }
 };
 
 class HttpProbe final : public NetworkProbe {
@@ -181,7 +195,7 @@ class HttpProbe final : public NetworkProbe {
 
   void start_call() {
     Result<std::string> encoded = wire::encode_http1_call(call_);
-    if (!encoded) return abort(encoded.error());
+    if (!encoded) return reject(encoded.error());
     unsent_ = std::move(*encoded);
     received_ = 0;
     decoder_.emplace(call_.method, registry::kMaxOutput);
@@ -227,7 +241,8 @@ class HttpProbe final : public NetworkProbe {
 
   void judge(const wire::Http1Answer& answer) {
     ProbeResult result{.output = fmt::format("HTTP {} {}: {} {} Output: {}", method(), probe().target, answer.status,
-                                             answer.reason, answer.body)};
+                                             answer.reason, answer.body),
+                       .summary = fmt::format("HTTP status {}", answer.status)};
     if (answer.status / 100 == 2) result.status = registry::Status::Passing;
     if (answer.status == 429) result.status = registry::Status::Warning;
     finish(std::move(result));
@@ -253,7 +268,7 @@ class GrpcProbe final : public NetworkProbe {
     error_prefix_ = fmt::format("gRPC check {}: ", target);
     const size_t slash = target.find('/');
     const Result<env::Address> address = parse_probe_address(target.substr(0, slash));
-    if (!address) return abort(address.error());
+    if (!address) return reject(address.error());
     std::string request;
     if (slash != target.npos) FieldWriter(request).bytes(1, target.substr(slash + 1));
     stream_ = client_.call("/grpc.health.v1.Health/Check", request,
@@ -273,8 +288,8 @@ class GrpcProbe final : public NetworkProbe {
 
   void judge(const wire::GrpcAnswer& answer) {
     if (answer.status() != wire::GrpcStatus::Ok) {
-      return on_closed(
-          fmt::format("rpc error: code = {} desc = {}", static_cast<int>(answer.status()), answer.message()));
+      const std::string code = fmt::format("rpc error: code = {}", static_cast<int>(answer.status()));
+      return finish({.output = fmt::format("{}{} desc = {}", error_prefix_, code, answer.message()), .summary = code});
     }
     if (answer.messages.size() != 1) return on_closed("the response does not have exactly one message");
     constexpr std::array<std::string_view, 4> kStates = {"UNKNOWN", "SERVING", "NOT_SERVING", "SERVICE_UNKNOWN"};
@@ -284,8 +299,11 @@ class GrpcProbe final : public NetworkProbe {
       if (reader.field() == 1) number = reader.uint();
     }
     const std::string_view state = kStates[reader.ok() && number < kStates.size() ? number : 0];
-    if (state != "SERVING") return finish({.output = fmt::format("gRPC {} serving status: {}", probe().target, state)});
-    finish({registry::Status::Passing, fmt::format("gRPC check {}: success", probe().target)});
+    if (state != "SERVING") {
+      return finish(
+          {.output = fmt::format("gRPC {} serving status: {}", probe().target, state), .summary = std::string(state)});
+    }
+    finish({registry::Status::Passing, fmt::format("gRPC check {}: success", probe().target), "SERVING"});
   }
 
   wire::GrpcClientConnection client_;
@@ -303,7 +321,7 @@ class EnvProber final : public Prober {
   std::unique_ptr<ProbeRun> start(ProbeRequest request, Function<void(ProbeResult)> done) override {
     const registry::CheckKind kind = request.probe.kind;
     auto logged = [this, done = std::move(done)](ProbeResult result) mutable {
-      if (!result.conclusive) warn(result.output);
+      if (!result.conclusive) warn(result.summary);
       done(std::move(result));
     };
     ProbeSetup setup{loop_, *dialer_, *launcher_, std::move(request), std::move(logged)};
@@ -315,12 +333,10 @@ class EnvProber final : public Prober {
   }
 
  private:
-  // Logs only the last part of the output, because a target may contain a password.
-  void warn(std::string_view output) {
+  void warn(std::string_view summary) {
     if (loop_.now() < next_warning_) return;
     next_warning_ = loop_.now() + kShortageWarningInterval;
-    log_.warn("health checks keep their status, because this member cannot start probes:{}",
-              output.substr(output.rfind(':') + 1));
+    log_.warn("health checks keep their status, because this member cannot start probes: {}", summary);
   }
 
   env::Loop& loop_;

@@ -3,7 +3,7 @@ witan_module(
   SOURCES committer.cc configured.cc definitions.cc draft.cc entries.cc identity.cc live_view.cc reaper.cc
           registration.cc rows.cc view.cc
   HEADERS committer.h configured.h definitions.h draft.h entries.h identity.h live_view.h options.h reaper.h
-          registration.h rows.h view.h
+          registration.h rows.h view.h testing/test_registry.h
   DEPS base env store wire registry api/common
   TEST_DEPS env/testing
   TEST_LIBS witan_fake_client

@@ -4,23 +4,33 @@
 #include <utility>
 #include <vector>
 
+#include <fmt/format.h>
+
 namespace witan::discovery {
 namespace {
 
 constexpr size_t kMaxDraftOperations = 50'000;  // below the limit of the store's decoder
+constexpr std::string_view kQuotaExceeded =
+    "raft apply failed: the memory quota is exceeded; delete keys or raise --memory-quota";
+
+bool exceeded_quota(const node::Outcome& outcome) {
+  const auto* const done = std::get_if<node::Done>(&outcome);
+  return done != nullptr && done->reply.failure.reason == store::Reason::NoSpace;
+}
 
 // True: applied. False: certainly not applied, and a new attempt can succeed.
-Result<bool> was_applied(const node::Outcome& outcome) {
+Result<bool> was_applied(const node::Outcome& outcome, bool despite_quota) {
   if (const auto* refused = std::get_if<node::NotApplied>(&outcome)) {
     if (refused->refusal == node::Refusal::LeaderChanged) return false;
+    if (despite_quota && refused->refusal == node::Refusal::Other) {  // the feature level is too low
+      return fail(Code::Refused, fmt::format("{} ({})", kQuotaExceeded, refused->message));
+    }
     return error_of(*refused);
   }
   const auto* const done = std::get_if<node::Done>(&outcome);
   if (done == nullptr) return fail(Code::Unknown, "raft apply failed: leadership lost while committing log");
   const store::Reason reason = done->reply.failure.reason;
-  if (reason == store::Reason::NoSpace) {
-    return fail(Code::Refused, "raft apply failed: the memory quota is exceeded; delete keys or raise --memory-quota");
-  }
+  if (reason == store::Reason::NoSpace) return fail(Code::Refused, std::string(kQuotaExceeded));
   if (reason == store::Reason::CorruptCluster) {
     return fail(Code::Refused, "raft apply failed: the cluster has the alarm CORRUPT; see `witan status`");
   }
@@ -37,6 +47,9 @@ struct Committer::Work {
   std::vector<store::LeaseId> ended;  // leases whose renewal failed
   std::vector<Lease> granted;         // in this attempt
   std::optional<Draft> draft;
+  bool at_quota = false;
+
+  bool despite_quota() const { return at_quota && draft->keeps_health(); }
 };
 
 void Committer::run(Plan plan, Function<void(Result<>)> done) {
@@ -59,7 +72,7 @@ void Committer::sync(WorkPtr work) {
 }
 
 void Committer::attempt(WorkPtr work) {
-  Result<> planned = work->plan(work->draft.emplace(live_.view(), rng_, loop_.wall(), work->ended));
+  Result<> planned = work->plan(work->draft.emplace(live_.view(), rng_, loop_.wall(), work->ended, work->at_quota));
   planned ? proceed(std::move(work)) : work->done(std::move(planned));
 }
 
@@ -83,14 +96,12 @@ void Committer::renew(WorkPtr work) {
 
 // A lease that is left behind by an error owns no key, and expires.
 void Committer::grant(WorkPtr work) {
-  const store::LeaseGrant lease = work->draft->leases().grants[work->granted.size()];
-  client_.propose(lease, guard_.wrap([this, lease, work = std::move(work)](const node::Outcome& outcome) mutable {
-    const Result<bool> applied = was_applied(outcome);
-    if (!applied) return work->done(applied.error());
-    if (!*applied) return sync(std::move(work));
-    work->granted.push_back({lease.id, lease.kind});
-    proceed(std::move(work));
-  }));
+  store::LeaseGrant lease = work->draft->leases().grants[work->granted.size()];
+  lease.despite_quota = work->despite_quota();
+  propose(std::move(work), lease, [this, lease](WorkPtr granted, store::Revision) {
+    granted->granted.push_back({lease.id, lease.kind});
+    proceed(std::move(granted));
+  });
 }
 
 void Committer::commit(WorkPtr work) {
@@ -98,14 +109,26 @@ void Committer::commit(WorkPtr work) {
   if (txn.compares.size() + txn.success.size() > kMaxDraftOperations) {
     return work->done(fail(Code::OutOfRange, "the request reads or changes too many keys; split it"));
   }
-  client_.propose(std::move(txn), guard_.wrap([this, work = std::move(work)](const node::Outcome& outcome) mutable {
-    const Result<bool> applied = was_applied(outcome);
-    if (!applied) return work->done(applied.error());
-    if (!*applied) return sync(std::move(work));
-    work->draft->set_revision(std::get<node::Done>(outcome).reply.revision);
-    for (const Lease lease : work->draft->leases().revocations) revoke(lease);
-    work->done(Result<>());
-  }));
+  txn.despite_quota = work->despite_quota();
+  propose(std::move(work), std::move(txn), [this](WorkPtr committed, store::Revision revision) {
+    committed->draft->set_revision(revision);
+    for (const Lease lease : committed->draft->leases().revocations) revoke(lease);
+    for (const std::string& note : committed->draft->notes()) log_.info("{}", note);
+    committed->done(Result<>());
+  });
+}
+
+// Calls `applied`, starts a new attempt, or ends the work with an error.
+void Committer::propose(WorkPtr work, const store::Body& body, Function<void(WorkPtr, store::Revision)> applied) {
+  auto on_outcome = [this, work = std::move(work), applied = std::move(applied)](const node::Outcome& outcome) mutable {
+    if (exceeded_quota(outcome) && work->draft->keeps_health() && !std::exchange(work->at_quota, true)) {
+      return sync(std::move(work));
+    }
+    const Result<bool> result = was_applied(outcome, work->despite_quota());
+    if (!result) return work->done(result.error());
+    *result ? applied(std::move(work), std::get<node::Done>(outcome).reply.revision) : sync(std::move(work));
+  };
+  client_.propose(body, guard_.wrap(std::move(on_outcome)));
 }
 
 void Committer::revoke(Lease lease) {

@@ -1,9 +1,14 @@
 // Committer: runs a plan on a current view, commits its Draft, and runs the plan again after a conflict.
+//
+// If the memory quota refuses a draft that keeps health true, the plan runs again, and its commands are marked
+// `despite_quota`. So only a cluster at its quota needs the feature level of that mark.
 #pragma once
 
 #include <memory>
+#include <utility>
 
 #include "base/guard.h"
+#include "base/log.h"
 #include "discovery/draft.h"
 #include "discovery/live_view.h"
 
@@ -15,8 +20,11 @@ using Plan = Function<Result<>(Draft&)>;
 class Committer {
  public:
   // All references must outlive the committer. Its destructor drops unfinished work without a callback.
-  Committer(env::Loop& loop, node::StateClient& client, LiveView& live, Rng rng)
-      : loop_(loop), client_(client), live_(live), rng_(rng) {}
+  Committer(env::Loop& loop, node::StateClient& client, LiveView& live, Rng rng, Logger log = {})
+      : loop_(loop), client_(client), live_(live), rng_(rng), log_(std::move(log)) {}
+
+  // Receives the notes of committed drafts.
+  const Logger& log() const { return log_; }
 
   // `done` gets the error of the plan or of the cluster. Only after Code::Unknown may the draft have been committed; it
   // is never sent again then (core P2). A draft without writes needs no log entry.
@@ -34,12 +42,14 @@ class Committer {
   void renew(WorkPtr work);
   void grant(WorkPtr work);
   void commit(WorkPtr work);
+  void propose(WorkPtr work, const store::Body& body, Function<void(WorkPtr, store::Revision)> applied);
   void revoke(Lease lease);
 
   env::Loop& loop_;
   node::StateClient& client_;
   LiveView& live_;
   Rng rng_;
+  const Logger log_;
   Guard guard_;
 };
 

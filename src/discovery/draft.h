@@ -9,6 +9,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/rng.h"
@@ -19,6 +20,9 @@ namespace witan::discovery {
 
 // Stands for the revision of the draft itself, which is known only after the commit.
 inline constexpr int64_t kPendingRevision = std::numeric_limits<int64_t>::max();
+
+// At the memory quota, the output of a check and the value of a released entry keep their size or grow to this size.
+inline constexpr size_t kMaxGrowthAtQuota = 512;
 
 // The state of a key.
 struct Cell {
@@ -45,10 +49,10 @@ class Draft {
     std::vector<Lease> revocations;         // after a commit
   };
 
-  // `ended` are the leases whose renewal failed in earlier attempts. Only txn(), leases() and set_revision() may be
-  // called after the view has changed.
-  Draft(const View& view, Rng& rng, WallTime now, std::vector<store::LeaseId> ended = {})
-      : view_(view), rng_(rng), now_(now), read_at_(view.revision()), ended_(std::move(ended)) {}
+  // `ended` are the leases whose renewal failed in earlier attempts. Only the functions of the commit may be called
+  // after the view has changed.
+  Draft(const View& view, Rng& rng, WallTime now, std::vector<store::LeaseId> ended = {}, bool at_quota = false)
+      : view_(view), rng_(rng), now_(now), read_at_(view.revision()), ended_(std::move(ended)), at_quota_(at_quota) {}
 
   // Reads of the view itself are not compared at the commit, and do not see the draft's writes.
   const View& view() const { return view_; }
@@ -79,7 +83,25 @@ class Draft {
   // Deletes a key, and revokes its lease.
   void erase_with_lease(std::string_view key);
 
+  // ---- The memory quota (core S3)
+  // Marks the draft as a write that keeps health true, so that the draft is committed at the quota, too. The caller
+  // bounds the growth: a repetition of the write must need no further memory.
+  void keep_health() { keeps_health_ = true; }
+  // Marks only the writes that `write` adds. The quota refuses the draft if the draft has any other put.
+  void keep_health(const auto& write) {
+    const bool outer = std::exchange(in_health_write_, true);
+    write();
+    in_health_write_ = outer;
+  }
+  // True if the quota has refused an earlier attempt.
+  bool at_quota() const { return at_quota_; }
+
+  // Adds a line that is logged after the commit, and so only once.
+  void note(std::string line) { notes_.push_back(std::move(line)); }
+
   // ---- The commit
+  bool keeps_health() const { return keeps_health_ || !has_other_put_; }
+  const std::vector<std::string>& notes() const { return notes_; }
   bool has_writes() const { return !writes_.empty(); }
   // Contains views into this draft.
   store::Txn txn() const;
@@ -104,6 +126,11 @@ class Draft {
   const WallTime now_;
   const store::Revision read_at_;
   const std::vector<store::LeaseId> ended_;
+  const bool at_quota_;
+  bool keeps_health_ = false;
+  bool in_health_write_ = false;
+  bool has_other_put_ = false;  // was added outside of keep_health()
+  std::vector<std::string> notes_;
   registry::Catalog::Map<int64_t> read_;  // key -> its mod revision, or 0
   std::vector<store::KeyRange> listed_;
   std::vector<Write> writes_;

@@ -1,5 +1,6 @@
 #include "discovery/entries.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/json.h"
@@ -61,16 +62,21 @@ Result<bool> release(Draft& draft, const Entry& entry, std::string_view session,
   if (session.empty()) return fail(Code::Refused, "missing session");
   // The lock of an ended session stays visible until the Reaper breaks it.
   if (entry.attributes.session != session || !draft.get(session_key(session))) return false;
-  write_entry(draft, entry, content, unlocked(entry.attributes));
+  const auto write = [&] { write_entry(draft, entry, content, unlocked(entry.attributes)); };
+  content.value.size() <= std::max(entry.cell.value.size(), kMaxGrowthAtQuota) ? draft.keep_health(write) : write();
   return true;
 }
 
 void break_lock(Draft& draft, const Entry& entry) {
-  const auto [deletes, delay] = entry.attributes.release;
-  if (delay > Duration::zero()) draft.put(below(kLockDelays, entry.key), wire::duration_text(delay));
-  if (deletes) return delete_entry(draft, entry.key);
-  draft.update(entry.key, std::nullopt);
-  draft.put(below(kAttributes, entry.key), encode(unlocked(entry.attributes)));
+  const Release& release = entry.attributes.release;
+  draft.keep_health([&] {
+    if (release.lock_delay > Duration::zero()) {
+      draft.put(below(kLockDelays, entry.key), wire::duration_text(release.lock_delay));
+    }
+    if (release.deletes) return delete_entry(draft, entry.key);
+    draft.update(entry.key, std::nullopt);
+    draft.put(below(kAttributes, entry.key), encode(unlocked(entry.attributes)));
+  });
 }
 
 void end_session(Draft& draft, std::string_view id) {

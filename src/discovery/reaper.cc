@@ -15,8 +15,10 @@ constexpr size_t kDutiesAtOnce = 256;
 // still, and the agent then needs one attempt and one pause.
 constexpr Duration kAgentGrace = seconds(4);
 constexpr Duration kFailedAgentLifetime = seconds(72 * 3600);  // as in Consul
+// A check that has never passed may belong to a program that is still starting. Consul has this minimum for all checks.
+constexpr Duration kShortestStart = seconds(60);
 
-std::optional<Duty> duty_of_check(const View& view, const registry::Check& check) {
+std::optional<Duty> duty_of_check(const View& view, const registry::Check& check, bool seen_passing) {
   if (check.id == registry::kMemberCheck && check.origin == registry::kOriginAgent) {
     if (check.status == registry::Status::Critical) {
       return Duty{Duty::Kind::DeleteNode, kFailedAgentLifetime, check.source.modified};
@@ -27,7 +29,8 @@ std::optional<Duty> duty_of_check(const View& view, const registry::Check& check
     if (check.probe.kind == registry::CheckKind::Ttl && !view.find(heartbeat_key(check)))
       return Duty{Duty::Kind::ExpireTtl};
   } else if (check.deregister_after > Duration::zero() && !check.service_id.empty()) {
-    return Duty{Duty::Kind::Deregister, check.deregister_after, check.source.created};
+    const Duration least = check.has_passed || seen_passing ? Duration::zero() : kShortestStart;
+    return Duty{Duty::Kind::Deregister, std::max(check.deregister_after, least), check.source.created};
   }
   return std::nullopt;
 }
@@ -39,7 +42,7 @@ bool has_failed_check(const View& view, const Session& session) {
   });
 }
 
-std::optional<Duty> duty_of(const View& view, std::string_view key) {
+std::optional<Duty> duty_of(const View& view, std::string_view key, bool seen_passing) {
   const Cell cell = cell_of(view.find(key));
   if (!cell) return std::nullopt;
   if (key.starts_with(kLockDelays)) {
@@ -54,7 +57,7 @@ std::optional<Duty> duty_of(const View& view, std::string_view key) {
     const SessionPtr session = view.session(key.substr(kSessions.size()));
     if (session && has_failed_check(view, *session)) return Duty{Duty::Kind::EndSession};
   } else if (const registry::CheckPtr check = view.catalog().check_at(key)) {
-    return duty_of_check(view, *check);
+    return duty_of_check(view, *check, seen_passing);
   }
   return std::nullopt;
 }
@@ -70,11 +73,11 @@ void perform(Draft& draft, const std::string& key, Duty::Kind kind) {
     case Duty::Kind::Deregister: return delete_service(draft, check->node, check->service_id);
     case Duty::Kind::DeleteNode: return delete_node(draft, check->node);
     case Duty::Kind::FailAgent:
-      return report(draft, *check, registry::Status::Critical, "Agent not live or unreachable");
+      return report(draft, *check, registry::Status::Critical, "Agent not live or unreachable", "the agent is silent");
     case Duty::Kind::ExpireTtl: break;
   }
   const std::string last = check->output.empty() ? "" : " (last output before timeout follows): " + check->output;
-  report(draft, *check, registry::Status::Critical, "TTL expired" + last);
+  report(draft, *check, registry::Status::Critical, "TTL expired" + last, "TTL expired");
 }
 
 }  // namespace
@@ -95,10 +98,14 @@ void Reaper::on_key(std::string_view key) {
 void Reaper::on_replaced() {
   duties_.clear();
   queue_.clear();
+  passed_.clear();
 }
 
 void Reaper::examine(const std::string& key) {
-  const std::optional<Duty> duty = duty_of(live_.view(), key);
+  const registry::CheckPtr check = live_.view().catalog().check_at(key);
+  if (!check) passed_.erase(key);
+  if (check && check->has_passed && check->deregister_after > Duration::zero()) passed_.insert(key);
+  const std::optional<Duty> duty = duty_of(live_.view(), key, passed_.contains(key));
   const auto known = duties_.find(key);
   if (known == duties_.end() ? !duty : known->second.duty == duty) return;
   schedule(key, duty ? std::optional(Scheduled{*duty, loop_.now() + duty->delay}) : std::nullopt);
@@ -135,6 +142,9 @@ void Reaper::start(const std::string& key) {
     if (duty->kind == Duty::Kind::Deregister) {
       log_.info("deregistering the instance of {}: the check was critical for {}", key,
                 wire::duration_text(duty->delay));
+    }
+    if (duty->kind == Duty::Kind::DeleteNode) {
+      log_.info("deregistering the node of {}: its agent was silent for {}", key, wire::duration_text(duty->delay));
     }
     perform(draft, key, duty->kind);
     return {};

@@ -61,6 +61,8 @@ class Reaper final : private ViewObserver {
   const Logger log_;
   registry::Catalog::Map<Scheduled> duties_;         // by key
   std::set<std::pair<Instant, std::string>> queue_;  // the duties that are not in progress
+  // The keys of checks that were seen passing, because an etcd client that sets a status does not store `has_passed`.
+  std::set<std::string> passed_;
   size_t in_progress_ = 0;
   env::OncePerTurn run_later_{loop_, [this] { run(); }};
   env::Timer timer_{loop_};

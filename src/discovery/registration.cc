@@ -48,7 +48,7 @@ void keep_heartbeat(Draft& draft, const registry::Check& check) {
   if (check.probe.kind != registry::CheckKind::Ttl || check.status == registry::Status::Critical) {
     return draft.erase_with_lease(key);
   }
-  if (!draft.renew(key)) draft.put(key, "", check.probe.ttl);
+  if (!draft.renew(key)) draft.keep_health([&] { draft.put(key, "", check.probe.ttl); });
 }
 
 // The sessions end in the same transaction, because the check may pass again before the Reaper acts. The size of a
@@ -67,6 +67,29 @@ std::string stored_output(const registry::Check& check, std::string_view output)
   const uint32_t limit = check.probe.max_output == 0 ? registry::kMaxOutput : check.probe.max_output;
   output = output.substr(0, std::min(limit, registry::kMaxOutput));
   return is_utf8(output) ? std::string(output) : wire::JsonDocument(json_string(output)).root().text();
+}
+
+// The part of a new output that the memory quota has room for.
+std::string affordable_output(const Draft& draft, const registry::Check& before, std::string output) {
+  size_t size = std::max(before.output.size(), kMaxGrowthAtQuota);
+  if (!draft.at_quota() || output.size() <= size) return output;
+  while (size > 0 && utf8_length(std::string_view(output).substr(size)) == 0) --size;
+  output.resize(size);
+  return output;
+}
+
+bool differs_only_in_result(registry::Check before, const registry::Check& after) {
+  before.status = after.status;
+  before.output = after.output;
+  before.has_passed = after.has_passed;
+  return before.source.writable() && encode(before) == encode(after);
+}
+
+// The output is not logged, because an output may quote a URL with its password, or the body of a response.
+void note_status(Draft& draft, const registry::Check& check, registry::Status before, std::string_view cause) {
+  if (check.status == before) return;
+  draft.note(fmt::format("check {} on node {} is now {}, was {}: {}", json_string(check.id), json_string(check.node),
+                         status_name(check.status), status_name(before), cause));
 }
 
 }  // namespace
@@ -101,7 +124,15 @@ Result<> put_check(Draft& draft, const registry::Check& check) {
   if (before && before->probe.ttl != check.probe.ttl) draft.erase_with_lease(heartbeat_key(check));
   keep_heartbeat(draft, check);
   if (check.status == registry::Status::Critical) end_sessions_of_check(draft, key_of(check));
-  return put_record(draft, key_of(check), encode(check));
+  if (!before) return put_record(draft, key_of(check), encode(check));
+  note_status(draft, check, before->status, "registered");
+  registry::Check next = check;
+  if (check.origin != registry::kOriginAgent) next.has_passed |= before->has_passed;  // an agent publishes its own
+  if (!differs_only_in_result(*before, next)) return put_record(draft, key_of(next), encode(next));
+  next.output = affordable_output(draft, *before, std::move(next.output));
+  Result<> written;
+  draft.keep_health([&] { written = put_record(draft, key_of(next), encode(next)); });
+  return written;
 }
 
 Result<> put_catalog_check(Draft& draft, const CheckDefinition& definition) {
@@ -154,10 +185,11 @@ bool is_worth_writing(const View& view, const registry::Check& check, registry::
   return check.output.empty() || std::abs(now.ms - version->modified.ms()) >= kOutputInterval / milliseconds(1);
 }
 
-void report(Draft& draft, registry::Check check, registry::Status status, std::string_view output) {
+void report(Draft& draft, registry::Check check, registry::Status status, std::string_view output,
+            std::string_view cause) {
   if (is_worth_writing(draft.view(), check, status, output, draft.now())) {
-    check.status = status;
-    check.output = stored_output(check, output);
+    const registry::Status before = std::exchange(check.status, status);
+    check.output = affordable_output(draft, check, stored_output(check, output));
     // A value above the limit would hide the check, and its instance would pass.
     if (encode(check).size() > registry::kMaxValue) {
       check.notes = "";
@@ -165,8 +197,10 @@ void report(Draft& draft, registry::Check check, registry::Status status, std::s
       check.name = check.id;
       check.status = registry::Status::Critical;
       check.probe = {};
+      cause = check.output;
     }
-    draft.update(check.source.key, encode(check));
+    note_status(draft, check, before, cause);
+    draft.keep_health([&] { draft.update(check.source.key, encode(check)); });
     if (check.status == registry::Status::Critical) end_sessions_of_check(draft, check.source.key);
   }
   keep_heartbeat(draft, check);
@@ -187,8 +221,9 @@ Result<> register_on(Draft& draft, const AgentNode& node, Registration registrat
     if (!check.service_id.empty() && !find_service(draft, node.name, check.service_id)) {
       return fail(Code::NotFound, fmt::format("ServiceID {} does not exist", json_string(check.service_id)));
     }
-    if (const auto before = find_check(draft, node.name, check.id); before && before->probe == check.probe) {
+    if (const auto before = find_check(draft, node.name, check.id)) {
       check.status = before->status;
+      check.has_passed = before->has_passed;
       check.output = before->output;
     }
     TRY(put_check(draft, check));

@@ -21,6 +21,7 @@ std::optional<registry::Check> find_check(Draft& draft, std::string_view node, s
 // Each does nothing if the key has this record already. Error: OutOfRange, above registry::kMaxValue.
 Result<> put_node(Draft& draft, const registry::Node& node);
 Result<> put_service(Draft& draft, const registry::Service& service);
+// A change of only the status and the output is committed at the memory quota, too.
 Result<> put_check(Draft& draft, const registry::Check& check);
 // Further errors: Refused, if the status is invalid, or if the node or the instance of the check does not exist.
 Result<> put_catalog_check(Draft& draft, const CheckDefinition& definition);
@@ -34,10 +35,12 @@ void delete_check(Draft& draft, std::string_view node, std::string_view id);
 // output is written at once, too.
 bool is_worth_writing(const View& view, const registry::Check& check, registry::Status status, std::string_view output,
                       WallTime now);
-// Records a result of a check that find_check() has returned, and restarts its TTL.
-void report(Draft& draft, registry::Check check, registry::Status status, std::string_view output);
+// Records a result of a check that find_check() has returned, and restarts its TTL. A new status is logged with
+// `cause`, which must contain no secret.
+void report(Draft& draft, registry::Check check, registry::Status status, std::string_view output,
+            std::string_view cause = "reported");
 
-// A check that exists with the same probe keeps its status. Errors: OutOfRange; NotFound, for the instance of a check.
+// A check that exists keeps its status and its output. Errors: OutOfRange; NotFound, for the instance of a check.
 Result<> register_on(Draft& draft, const AgentNode& node, Registration registration);
 
 }  // namespace witan::discovery

@@ -20,6 +20,8 @@ using api::kSessions;
 
 static_assert(!api::client_may_write(registry::kCheckers));
 
+inline constexpr std::string_view kEvents = "/witan/events/";  // the user events of Consul's API
+
 inline constexpr Duration kMaxLockDelay = seconds(60);
 inline constexpr size_t kMaxSessionChecks = 64;
 

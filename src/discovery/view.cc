@@ -46,6 +46,7 @@ void View::set(const Blob& key, store::VersionRef version) {
   }
   if (name.starts_with(kAttributes)) touch(topic_of(name.substr(kAttributes.size())));
   if (name.starts_with(kv_root()) || name.starts_with(kSessions) || name == kCaRoot) touch(topic_of(name));
+  if (name.starts_with(kEvents)) touch(topic_of(kEvents));
 }
 
 void View::index(std::string_view key, const store::Version& version, bool present) {

@@ -189,6 +189,9 @@ std::string encode(const Check& check) {
   out.optional("name", check.name).optional("service_id", check.service_id).optional("notes", check.notes);
   out.field("status", status_name(check.status)).optional("output", check.output);
   out.optional("deregister_after", check.deregister_after);
+  if (check.status == Status::Critical && check.deregister_after > Duration::zero()) {
+    out.optional("has_passed", check.has_passed);
+  }
   out.optional("agent_kind", kind_name(check.agent_kind)).optional("origin", check.origin);
   write_probe(out, check.probe);
   return out.close('}').take();
@@ -250,6 +253,7 @@ Result<Check> decode_check(Source source, std::string_view value) {
                 .output = in["output"].text(),
                 .deregister_after = in["deregister_after"].duration()};
     check.name = in["name"].text(check.id);
+    check.has_passed = *status != Status::Critical || in["has_passed"].flag();
     check.probe = TRY(read_probe(in));
     const auto agent_kind = std::ranges::find(kKindNames, in["agent_kind"].text());
     if (agent_kind != kKindNames.end()) check.agent_kind = static_cast<CheckKind>(agent_kind - kKindNames.begin());

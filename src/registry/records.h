@@ -116,6 +116,7 @@ struct Check {
   Status status = Status::Critical;
   std::string output;
   Duration deregister_after{};  // 0: never
+  bool has_passed = false;      // the status is or was not critical; stored only with `deregister_after`
   Probe probe;
   CheckKind agent_kind = CheckKind::Manual;  // of a check that a client agent runs; the kind of `probe` is then Manual
   std::string origin;

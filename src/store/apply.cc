@@ -45,6 +45,9 @@ class Applier {
     if (!failure && state_.alarms.active(AlarmKind::NoSpace)) failure.reason = Reason::NoSpace;
     return failure;
   }
+  Failure refuse_growth(bool despite_quota) const {
+    return despite_quota && state_.level() >= kFeatureOfHealth ? refuse_corrupt() : refuse_growth();
+  }
   Failure refuse_session() const {
     if (header_.session == LeaseId(0)) return {};
     if (!state_.leases.has(header_.session, LeaseKind::ZooKeeper)) return {.reason = Reason::SessionExpired};
@@ -91,7 +94,7 @@ class Applier {
   }
 
   Failure run(const Txn& txn, Reply& reply) {
-    Failure failure = has_put(txn) ? refuse_growth() : refuse_corrupt();
+    Failure failure = has_put(txn) ? refuse_growth(txn.despite_quota) : refuse_corrupt();
     if (failure) return failure;
     const TxnRun run(state_, txn, header_.principals);
     failure = run.check();
@@ -112,7 +115,7 @@ class Applier {
   }
 
   Failure run(const LeaseGrant& grant, Reply& reply) {
-    Failure failure = refuse_growth();
+    Failure failure = refuse_growth(grant.despite_quota);
     if (failure) return failure;
     if (grant.ttl_ms > LeaseTable::kMaxTtlMs) return {.reason = Reason::LeaseTtlTooLarge};
     if (grant.id != LeaseId(0) && state_.leases.find(grant.id) != nullptr) return {.reason = Reason::LeaseExists};

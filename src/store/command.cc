@@ -75,6 +75,7 @@ struct CommandFormat : MessageFormat {
     v.field(1, m.compares);
     v.field(2, m.success);
     v.field(3, m.failure);
+    v.field(4, m.despite_quota);
   }
   static void fields(auto& v, Is<Compact> auto& m) { v.field(1, m.revision); }
 
@@ -82,6 +83,7 @@ struct CommandFormat : MessageFormat {
     v.field(1, m.id);
     v.field(2, m.kind, LeaseKind::Consul);
     v.field(3, m.ttl_ms);
+    v.field(4, m.despite_quota);
   }
   static void fields(auto& v, Is<LeaseRevoke> auto& m) {
     v.field(1, m.id);
@@ -189,9 +191,18 @@ bool names_lease_kind(const Variant& what) {
   return txn != nullptr && (std::ranges::any_of(txn->success, names) || std::ranges::any_of(txn->failure, names));
 }
 
+template <class Variant>
+bool names_quota(const Variant& what) {
+  const auto* const txn = std::get_if<Txn>(&what);
+  const auto names = [](const Operation& operation) { return names_quota(operation.what); };
+  return txn != nullptr &&
+         (txn->despite_quota || std::ranges::any_of(txn->success, names) || std::ranges::any_of(txn->failure, names));
+}
+
 // The feature level that a member needs to apply the command (core C5).
 uint32_t feature_level_of(const Body& body) {
   const auto* const grant = std::get_if<LeaseGrant>(&body);
+  if (names_quota(body) || (grant != nullptr && grant->despite_quota)) return kFeatureOfHealth;
   if (names_lease_kind(body) || (grant != nullptr && grant->kind == LeaseKind::Consul)) return kFeatureOfConsul;
   const auto* const revoke = std::get_if<LeaseRevoke>(&body);
   const auto* const settings = std::get_if<SettingsChange>(&body);

@@ -70,6 +70,8 @@ struct Txn {
   std::vector<Compare> compares;
   std::vector<Operation> success;
   std::vector<Operation> failure;
+  // Executed under a NOSPACE alarm, too (core S3). The proposer bounds the growth. Ignored in a nested transaction.
+  bool despite_quota = false;
 };
 
 struct Operation {
@@ -166,6 +168,7 @@ struct LeaseGrant {
   LeaseId id;  // 0: allocated at apply
   LeaseKind kind = LeaseKind::Etcd;
   int64_t ttl_ms = 0;
+  bool despite_quota = false;  // as in Txn
 };
 
 // Ends a lease and deletes its keys in one revision. A lease with more keys than Settings::lease_keys_at_once becomes

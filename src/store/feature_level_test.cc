@@ -38,6 +38,33 @@ TEST(FeatureLevel, NoSessionOpensWithoutSpaceAtLevel2) {
   }
 }
 
+TEST(FeatureLevel, OnlyMarkedCommandsPassTheQuotaAndOnlyFromLevel5) {
+  const Txn plain{.success = {{Put{.key = "k", .value = "v"}}}};
+  const Txn marked{.success = plain.success, .despite_quota = true};
+  const LeaseGrant grant{.ttl_ms = 5000, .despite_quota = true};
+  for (const uint32_t level : {2u, 4u, 5u}) {
+    Tester t;
+    mark(t.store, level);
+    t.must(AlarmChange{.member = MemberId(1), .kind = AlarmKind::NoSpace, .active = true});
+    const Reason expected = level < 5 ? Reason::NoSpace : Reason::None;
+    EXPECT_EQ(t.apply(marked).reply.failure.reason, expected) << level;
+    EXPECT_EQ(t.apply(grant).reply.failure.reason, expected) << level;
+    EXPECT_EQ(t.apply(plain).reply.failure.reason, Reason::NoSpace);
+    EXPECT_EQ(t.apply(Txn{.success = {{marked}}}).reply.failure.reason, Reason::NoSpace);
+    EXPECT_EQ(t.apply(LeaseGrant{.ttl_ms = 5000}).reply.failure.reason, Reason::NoSpace);
+    t.must(AlarmChange{.member = MemberId(1), .kind = AlarmKind::Corrupt, .active = true});
+    EXPECT_EQ(t.apply(marked).reply.failure.reason, Reason::CorruptCluster);
+  }
+}
+
+TEST(FeatureLevel, ACommandThatPassesTheQuotaNeedsLevel5) {
+  const auto level_of = [](Body body) { return needed_level(encode(Command{.body = std::move(body)}).view()); };
+  EXPECT_EQ(level_of(Txn{}), 1u);
+  EXPECT_EQ(level_of(Txn{.despite_quota = true}), 5u);
+  EXPECT_EQ(level_of(Txn{.failure = {{Txn{.despite_quota = true}}}}), 5u);
+  EXPECT_EQ(level_of(LeaseGrant{.kind = LeaseKind::Consul, .despite_quota = true}), 5u);
+}
+
 TEST(FeatureLevel, TheConfigZnodeCannotBeSetAtLevel2) {
   for (const uint32_t level : {2u, 4u, 5u}) {
     Tree t;

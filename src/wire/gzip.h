@@ -1,10 +1,13 @@
-// Gzip: compresses a stream of bytes with zlib (RFC 1952).
+// Gzip and Gunzip: compress and expand a stream of bytes with zlib (RFC 1952).
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <string_view>
+
+#include "base/result.h"
 
 struct z_stream_s;
 
@@ -21,6 +24,21 @@ class Gzip {
   std::string compress(std::string_view bytes, bool last);
 
  private:
+  std::unique_ptr<z_stream_s> stream_;
+};
+
+class Gunzip {
+ public:
+  // `input` is the whole stream, of less than 4 GiB. It must outlive this object.
+  explicit Gunzip(std::string_view input);
+  ~Gunzip();
+
+  // Appends at most `max_bytes` to `out`, from at most `max_bytes` of the input. Returns true at the end of the stream.
+  // Error: Invalid, also for a stream that is cut off or followed by other bytes.
+  Result<bool> expand(std::string& out, uint32_t max_bytes);
+
+ private:
+  std::string_view rest_;
   std::unique_ptr<z_stream_s> stream_;
 };
 

@@ -2,108 +2,56 @@
 
 #include <algorithm>
 #include <charconv>
+#include <cstdint>
 #include <optional>
 
 #include <absl/strings/ascii.h>
 #include <absl/strings/escaping.h>
 #include <fmt/format.h>
-#include <boost/beast/http/parser.hpp>
 
 #include "base/json.h"
-#include "wire/url.h"
 
 namespace witan::wire {
 namespace {
 
-bool has_only_alnum_or(std::string_view text, std::string_view others) {
-  return std::ranges::all_of(text, [&](char c) { return absl::ascii_isalnum(c) || others.contains(c); });
+bool is_token_byte(char c) { return absl::ascii_isalnum(c) || std::string_view("!#$%&'*+-.^_`|~").contains(c); }
+
+bool is_http_token(std::string_view text) { return !text.empty() && std::ranges::all_of(text, is_token_byte); }
+
+bool same_http_word(std::string_view a, std::string_view b) {
+  return std::ranges::equal(a, b, {}, absl::ascii_tolower, absl::ascii_tolower);
 }
 
-bool is_http_token(std::string_view text) { return !text.empty() && has_only_alnum_or(text, "!#$%&'*+-.^_`|~"); }
+std::string_view without_blanks(std::string_view text) {
+  text.remove_prefix(std::min(text.find_first_not_of(" \t"), text.size()));
+  return text.substr(0, text.find_last_not_of(" \t") + 1);
+}
+
+// Returns nullopt unless all of `text` is a number.
+std::optional<uint64_t> whole_number(std::string_view text, int base) {
+  uint64_t number = 0;
+  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number, base);
+  return error == std::errc() && end == text.data() + text.size() ? std::optional(number) : std::nullopt;
+}
+
+// The message quotes nothing of the response, because the message may be logged.
+Error malformed_response(std::string_view why) {
+  return {Code::Invalid, fmt::format("malformed HTTP response: {}", why)};
+}
 
 bool has_control_character(std::string_view text) {
   return std::ranges::any_of(text, [](char c) { return absl::ascii_iscntrl(c) && c != '\t'; });
 }
 
-std::string request_target_of(std::string_view text) {
-  return (text.starts_with('/') ? "" : "/") + url_encode(text.substr(0, text.find('#')), "!$%&'()*+,/:;=?@[]");
-}
-
-// Requires that `path` begins with '/'.
-std::string without_dot_segments(std::string_view path) {
-  std::string out;
-  while (!path.empty()) {
-    const std::string_view part = path.substr(0, path.find('/', 1));
-    path.remove_prefix(part.size());
-    if (part == "/.." && !out.empty()) out.erase(out.rfind('/'));
-    if (part != "/.." && part != "/.") {
-      out += part;
-    } else if (path.empty()) {
-      out += '/';
-    }
-  }
-  return out;
-}
-
-Result<> parse_authority(std::string_view text, HttpUrl& url) {
-  if (const size_t at = text.rfind('@'); at != text.npos) {
-    const std::optional<std::string> credentials = url_decode(text.substr(0, at));
-    if (!credentials) return fail(Code::Invalid, "invalid URL escape");
-    url.credentials = *credentials + (credentials->contains(':') ? "" : ":");
-    text.remove_prefix(at + 1);
-  }
-  url.authority = text;
-  url.port = url.tls ? 443 : 80;
-  if (const size_t colon = text.rfind(':'); colon != text.npos && !text.ends_with(']')) {
-    const char* const end = text.data() + text.size();
-    const auto parsed = std::from_chars(text.data() + colon + 1, end, url.port);
-    if (parsed.ec != std::errc() || parsed.ptr != end) return fail(Code::Invalid, "invalid port in URL");
-    text = text.substr(0, colon);
-  }
-  const bool bracketed = text.starts_with('[') && text.ends_with(']');
-  url.host = bracketed ? text.substr(1, text.size() - 2) : text;
-  absl::AsciiStrToLower(&url.host);
-  if (url.authority.empty() || !has_only_alnum_or(url.host, bracketed ? ":." : "-._")) {
-    return fail(Code::Invalid, "invalid host in URL");
-  }
-  return {};
-}
-
 }  // namespace
 
-Result<HttpUrl> parse_http_url(std::string_view text) {
-  if (has_control_character(text)) return fail(Code::Invalid, "invalid control character in URL");
-  HttpUrl url{.tls = boost::beast::iequals(text.substr(0, 8), "https://")};
-  if (!url.tls && !boost::beast::iequals(text.substr(0, 7), "http://")) {
-    return fail(Code::Invalid, "unsupported protocol scheme");
-  }
-  text.remove_prefix(text.find('/') + 2);
-  const std::string_view authority = text.substr(0, text.find_first_of("/?#"));
-  TRY(parse_authority(authority, url));
-  url.target = request_target_of(text.substr(authority.size()));
-  return url;
-}
-
-Result<HttpUrl> resolve_http_url(const HttpUrl& base, std::string_view reference) {
-  reference = reference.substr(0, reference.find('#'));
-  if (reference.empty()) return base;
-  if (reference.starts_with("//")) return parse_http_url((base.tls ? "https:" : "http:") + std::string(reference));
-  if (reference.find(':') < reference.find_first_of("/?")) return parse_http_url(reference);
-  const std::string_view relative = reference.substr(0, reference.find('?'));
-  std::string path = base.target.substr(0, base.target.find('?'));
-  if (!relative.empty()) path.erase(relative.starts_with('/') ? 0 : path.rfind('/') + 1).append(relative);
-  HttpUrl url = base;
-  url.target = request_target_of(without_dot_segments(path).append(reference.substr(relative.size())));
-  return url;
-}
-
 void Http1Call::set_default(std::string_view name, std::string_view value) {
-  const auto matches = [&](const auto& header) { return boost::beast::iequals(header.first, name); };
+  const auto matches = [&](const auto& header) { return same_http_word(header.first, name); };
   if (std::ranges::none_of(headers, matches)) headers.emplace(headers.begin(), name, value);
 }
 
 void Http1Call::erase_header(std::string_view name) {
-  std::erase_if(headers, [&](const auto& header) { return boost::beast::iequals(header.first, name); });
+  std::erase_if(headers, [&](const auto& header) { return same_http_word(header.first, name); });
 }
 
 Result<std::string> encode_http1_call(Http1Call call) {
@@ -126,96 +74,150 @@ Result<std::string> encode_http1_call(Http1Call call) {
   return out + "Connection: close\r\n\r\n" + call.body;
 }
 
+// RFC 9112, with the tolerance of Go's net/http. Beast's parser refuses responses that Go accepts.
 class Http1AnswerDecoder::Impl {
  public:
   Impl(bool head_only, size_t kept_body) : head_only_(head_only), kept_body_(kept_body) {}
 
   Result<bool> feed(std::string_view bytes) {
-    for (; answer_.status == 0; bytes.remove_prefix(1)) {
-      if (bytes.empty()) return false;
-      TRY(add_to_header(bytes.front()));
+    while (!bytes.empty() && part_ != Part::End) {
+      if (part_ == Part::Body || part_ == Part::Chunk) {
+        take_body(bytes);
+      } else {
+        TRY(take_line(bytes));
+      }
     }
-    for (; !bytes.empty() && !parser_->is_done(); bytes.remove_prefix(std::min(bytes.size(), kSlice))) {
-      pending_.append(bytes.substr(0, kSlice));
-      TRY(parse_body());
-    }
-    return parser_->is_done();
+    return part_ == Part::End;
   }
   Http1Answer& answer() { return answer_; }
 
  private:
-  // Beast throws for a field of 64 KiB, so the parser never gets that many bytes at once.
-  static constexpr size_t kSlice = 4096;
-  // The length of "0\r\n\r\n". Beast fails an assertion if the parser gets a shorter part of this end twice.
-  static constexpr size_t kLastChunk = 5;
+  enum class Part : uint8_t { StatusLine, Fields, Body, ChunkSize, Chunk, ChunkEnd, Trailer, End };
+  static constexpr size_t kMaxChunkLine = 4096;
 
-  // A body for Beast's parser that keeps only its first bytes.
-  struct Prefix {
-    struct value_type {
-      std::string* text = nullptr;
-      size_t limit = 0;
-    };
-    struct reader {
-      reader(auto& /*header*/, value_type& into) : body(into) {}
-      void init(const auto& /*length*/, boost::system::error_code& error) { error = {}; }
-      void finish(boost::system::error_code& error) { error = {}; }
-      size_t put(boost::asio::const_buffer bytes, boost::system::error_code& error) {
-        error = {};
-        body.text->append(static_cast<const char*>(bytes.data()),
-                          std::min(bytes.size(), body.limit - body.text->size()));
-        return bytes.size();
-      }
-      value_type& body;
-    };
+  // A header that is not complete yet.
+  struct Head {
+    Http1Answer answer;
+    bool has_encodings = false;  // the version is at least 1.1
+    bool chunked = false;
+    std::optional<uint64_t> length;
+    std::string field;  // the last field, which the next line may continue
   };
 
-  // Simple servers end lines without CR, or omit the blank after the status. Beast refuses both, so both are repaired.
-  Result<> add_to_header(char c) {
-    if (++header_bytes_ > kMaxHeader) return fail(Code::Invalid, "the header of the response is too large");
-    if ((c == '\r' || c == '\n') && pending_.size() == std::string_view("HTTP/1.1 200").size()) pending_ += ' ';
-    if (c == '\n' && !pending_.ends_with('\r')) pending_ += '\r';
-    pending_ += c;
-    if (pending_.size() == 5 && pending_ != "HTTP/") return fail(Code::Invalid, "malformed HTTP response");
-    return pending_.ends_with("\r\n\r\n") ? parse_header() : Result<>();
+  void take_body(std::string_view& bytes) {
+    const std::string_view piece = bytes.substr(0, left_);
+    answer_.body.append(piece.substr(0, kept_body_ - answer_.body.size()));
+    bytes.remove_prefix(piece.size());
+    left_ -= piece.size();
+    if (left_ == 0) part_ = part_ == Part::Chunk ? Part::ChunkEnd : Part::End;
   }
 
-  Result<> parse_header() {
-    parser_.emplace();
-    parser_->header_limit(2 * kMaxHeader);
-    parser_->body_limit(UINT64_MAX);
-    parser_->skip(head_only_);
-    parser_->eager(true);
-    auto& message = parser_->get();
-    message.body() = {&answer_.body, kept_body_};
-    TRY(put());
-    if (!parser_->is_header_done() || message.result_int() < 100) return fail(Code::Invalid, "malformed HTTP response");
-    if (message.result_int() < 200 && message.result_int() != 101) return {};
-    answer_.status = message.result_int();
-    answer_.reason = std::string(message.reason());
-    answer_.location = std::string(message[boost::beast::http::field::location]);
-    for (const auto& field : message) answer_.headers.emplace_back(field.name_string(), field.value());
+  Result<> take_line(std::string_view& bytes) {
+    const std::string_view piece = bytes.substr(0, std::min(bytes.find('\n'), bytes.size() - 1) + 1);
+    bytes.remove_prefix(piece.size());
+    if (part_ == Part::ChunkSize || part_ == Part::ChunkEnd) {
+      if (line_.size() + piece.size() > kMaxChunkLine) return malformed_response("a chunk header is too large");
+    } else if ((header_bytes_ += piece.size()) > kMaxHeader) {
+      return fail(Code::Invalid, "the header of the response is too large");
+    }
+    line_ += piece;
+    if (part_ == Part::StatusLine && !std::string_view("HTTP/").starts_with(std::string_view(line_).substr(0, 5))) {
+      return fail(Code::Invalid, "malformed HTTP response");
+    }
+    if (!line_.ends_with('\n')) return {};
+    TRY(on_line(std::string_view(line_).substr(0, line_.size() - (line_.ends_with("\r\n") ? 2 : 1))));
+    line_.clear();
     return {};
   }
 
-  Result<> parse_body() {
-    if (!parser_->chunked() || pending_.size() >= kLastChunk) TRY(put());
-    if (pending_.size() > kMaxHeader) return fail(Code::Invalid, "a chunk header of the response is too large");
+  Result<> on_line(std::string_view line) {
+    if (part_ == Part::StatusLine) return on_status_line(line);
+    if (part_ == Part::Fields) return on_field_line(line);
+    if (part_ == Part::ChunkSize) {
+      const auto size = whole_number(without_blanks(line.substr(0, line.find(';'))), 16);
+      if (!size) return malformed_response("bad chunk size");
+      left_ = *size;
+      part_ = left_ == 0 ? Part::Trailer : Part::Chunk;
+    } else if (line.empty()) {
+      part_ = part_ == Part::Trailer ? Part::End : Part::ChunkSize;
+    } else if (part_ == Part::ChunkEnd) {
+      return malformed_response("a chunk is longer than its size");
+    }
     return {};
   }
 
-  Result<> put() {
-    boost::system::error_code error;
-    pending_.erase(0, parser_->put(boost::asio::const_buffer(pending_.data(), pending_.size()), error));
-    if (!error || error == boost::beast::http::error::need_more) return {};
-    return fail(Code::Invalid, "malformed HTTP response: " + error.message());
+  Result<> on_status_line(std::string_view line) {
+    const std::string_view version = line.substr(0, line.find(' '));
+    if (version.size() != 8 || !absl::ascii_isdigit(line[5]) || line[6] != '.' || !absl::ascii_isdigit(line[7])) {
+      return malformed_response("bad version");
+    }
+    const std::string_view rest = without_blanks(line.substr(version.size()));
+    const std::string_view code = rest.substr(0, rest.find(' '));
+    const uint64_t status = code.size() == 3 ? whole_number(code, 10).value_or(0) : 0;
+    if (status < 100) return malformed_response("bad status");
+    head_ = {.has_encodings = version >= "HTTP/1.1"};
+    head_.answer.status = static_cast<unsigned>(status);
+    head_.answer.reason = rest.substr(std::min<size_t>(4, rest.size()));
+    part_ = Part::Fields;
+    return {};
+  }
+
+  Result<> on_field_line(std::string_view line) {
+    if (line.starts_with(' ') || line.starts_with('\t')) {
+      if (head_.field.empty()) return malformed_response("the first field is indented");
+      head_.field.append(" ").append(without_blanks(line));
+      return {};
+    }
+    if (!head_.field.empty()) TRY(on_field(head_.field));
+    head_.field = line;
+    if (line.empty()) begin_body();
+    return {};
+  }
+
+  // A name may contain spaces, and is then another name: "Content-Length : 5" sets no length.
+  Result<> on_field(std::string_view field) {
+    const std::string_view name = field.substr(0, field.find(':'));
+    if (name.size() == field.size()) return malformed_response("a field has no colon");
+    const std::string_view value = without_blanks(field.substr(name.size() + 1));
+    if (!std::ranges::all_of(name, [](char c) { return c == ' ' || is_token_byte(c); })) {
+      return malformed_response("bad field name");
+    }
+    if (has_control_character(value)) return malformed_response("bad field value");
+    if (same_http_word(name, "content-length")) {
+      const std::optional<uint64_t> length = whole_number(value, 10);
+      if (!length || head_.length.value_or(*length) != *length) return malformed_response("bad Content-Length");
+      head_.length = length;
+    } else if (same_http_word(name, "transfer-encoding") && head_.has_encodings) {
+      if (std::exchange(head_.chunked, true) || !same_http_word(value, "chunked")) {
+        return malformed_response("unsupported Transfer-Encoding");
+      }
+    } else if (same_http_word(name, "location") && head_.answer.location.empty()) {
+      head_.answer.location = value;
+    }
+    if (head_.answer.headers.size() < kMaxFields) head_.answer.headers.emplace_back(name, value);
+    return {};
+  }
+
+  void begin_body() {
+    const unsigned status = head_.answer.status;
+    if (status < 200 && status != 101) {
+      part_ = Part::StatusLine;
+      return;
+    }
+    answer_ = std::move(head_.answer);
+    left_ = head_.length.value_or(UINT64_MAX);
+    part_ = head_.chunked ? Part::ChunkSize : left_ == 0 ? Part::End : Part::Body;
+    if (head_only_ || status == 101 || status == 204 || status == 304) part_ = Part::End;
   }
 
   const bool head_only_;
   const size_t kept_body_;
-  size_t header_bytes_ = 0;
-  std::string pending_;  // not consumed by the parser yet
+  Part part_ = Part::StatusLine;
+  std::string line_;         // incomplete
+  size_t header_bytes_ = 0;  // <= kMaxHeader
+  uint64_t left_ = 0;        // bytes of the body or of the chunk
+  Head head_;
   Http1Answer answer_;
-  std::optional<boost::beast::http::response_parser<Prefix>> parser_;
 };
 
 Http1AnswerDecoder::Http1AnswerDecoder(std::string_view method, size_t kept_body)
@@ -227,8 +229,7 @@ const Http1Answer& Http1AnswerDecoder::answer() const { return impl_->answer(); 
 Http1Answer Http1AnswerDecoder::take_answer() { return std::move(impl_->answer()); }
 
 std::string_view Http1Answer::header(std::string_view name) const {
-  const auto found =
-      std::ranges::find_if(headers, [&](const auto& one) { return boost::beast::iequals(one.first, name); });
+  const auto found = std::ranges::find_if(headers, [&](const auto& one) { return same_http_word(one.first, name); });
   return found == headers.end() ? std::string_view() : found->second;
 }
 

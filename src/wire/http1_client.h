@@ -1,8 +1,7 @@
-// The client's side of HTTP/1: URLs, requests and responses. A connection carries one request.
+// The client's side of HTTP/1: requests and responses. A connection carries one request.
 #pragma once
 
 #include <cstddef>
-#include <cstdint>
 #include <memory>
 #include <string>
 #include <string_view>
@@ -10,22 +9,9 @@
 #include <vector>
 
 #include "base/result.h"
+#include "wire/url.h"
 
 namespace witan::wire {
-
-struct HttpUrl {
-  bool tls = false;
-  std::string credentials;  // "user:password", decoded; may be empty
-  std::string authority;    // host and port as they were written
-  std::string host;         // in lower case, without brackets; empty in "http://:80"
-  uint16_t port = 0;
-  std::string target;  // path and query; begins with '/', and has only visible ASCII characters
-};
-
-// Errors: Invalid.
-Result<HttpUrl> parse_http_url(std::string_view text);
-// Resolves the value of a Location header (RFC 3986, 5.2). Errors: Invalid.
-Result<HttpUrl> resolve_http_url(const HttpUrl& base, std::string_view reference);
 
 struct Http1Call {
   std::string method;
@@ -53,10 +39,12 @@ struct Http1Answer {
   std::string_view header(std::string_view name) const;
 };
 
-// Decodes one response in bounded memory, and skips interim responses (1xx).
+// Decodes one response in bounded memory, and skips interim responses (1xx). Accepts and refuses the same headers as
+// Go's client, so that a probe has the verdict that it has in Consul.
 class Http1AnswerDecoder {
  public:
-  static constexpr size_t kMaxHeader = 32 << 10;  // of all responses together; also limits a trailer
+  static constexpr size_t kMaxHeader = 256 << 10;  // bytes, of all responses and the trailer together
+  static constexpr size_t kMaxFields = 256;        // further fields are checked and obeyed, but not kept in `headers`
 
   // `method` is the method of the request. Bytes of the body after the first `kept_body` are discarded.
   Http1AnswerDecoder(std::string_view method, size_t kept_body);

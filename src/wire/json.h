@@ -31,7 +31,7 @@ class JsonDocument {
  public:
   enum class UnknownFields : uint8_t { Ignore, Refuse };
 
-  // Nesting deeper than 32 is an error.
+  // Nesting deeper than 32 is an error. In a string, a byte that is not UTF-8 and half a surrogate pair become U+FFFD.
   explicit JsonDocument(std::string_view text, UnknownFields unknown = UnknownFields::Ignore);
   ~JsonDocument();
 

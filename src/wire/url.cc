@@ -4,52 +4,63 @@
 #include <charconv>
 
 #include <absl/strings/ascii.h>
-#include <fmt/format.h>
+#include <boost/url/parse.hpp>
+#include <boost/url/url.hpp>
 
 namespace witan::wire {
 namespace {
 
-// Removes the text up to and including `separator` from `rest`, and returns the text before the separator.
-std::string_view cut_at(std::string_view& rest, char separator) {
-  const std::string_view before = rest.substr(0, rest.find(separator));
-  rest.remove_prefix(std::min(rest.size(), before.size() + 1));
-  return before;
+namespace urls = boost::urls;
+
+// RFC 3986 allows these characters in a path and in a query, beside the unreserved characters.
+constexpr std::string_view kUrlDelimiters = "!$&'()*+,/:;=?@";
+
+bool begins_with_escape(std::string_view text) {
+  return text.size() >= 3 && text[0] == '%' && absl::ascii_isxdigit(text[1]) && absl::ascii_isxdigit(text[2]);
 }
 
-std::optional<std::string> decode_parameter(std::string_view text) {
-  std::string spaced(text);
-  std::ranges::replace(spaced, '+', ' ');
-  return url_decode(spaced);
+// Escapes the bytes of a path and a query that Go accepts and Boost.URL refuses.
+std::string strict_target(std::string_view text) {
+  std::string out;
+  out.reserve(text.size());
+  for (; !text.empty(); text.remove_prefix(1)) {
+    if (absl::ascii_isalnum(text[0]) || begins_with_escape(text)) {
+      out += text[0];
+    } else {
+      out += url_encode(text.substr(0, 1), kUrlDelimiters);
+    }
+  }
+  return out;
+}
+
+// The path and the query of a call. Brackets and stray percent signs are sent as they were written.
+std::string call_target(std::string_view text) {
+  return (text.starts_with('/') ? "" : "/") + url_encode(text.substr(0, text.find('#')), "!$%&'()*+,/:;=?@[]");
+}
+
+Result<> read_authority(std::string_view text, HttpUrl& url) {
+  // Go lets a password contain '@', so the last '@' ends the credentials.
+  if (const size_t at = text.rfind('@'); at != text.npos) {
+    const std::optional<std::string> credentials = url_decode(text.substr(0, at));
+    if (!credentials) return fail(Code::Invalid, "invalid URL escape");
+    url.credentials = *credentials + (credentials->contains(':') ? "" : ":");
+    text.remove_prefix(at + 1);
+  }
+  url.authority = text;
+  const auto parsed = urls::parse_authority(text);
+  if (!parsed || text.empty() || text.find_first_of("!$%&'()*+,;=~") != text.npos) {
+    return fail(Code::Invalid, "invalid host or port in URL");
+  }
+  url.host = absl::AsciiStrToLower(parsed->host_address());
+  url.port = url.tls ? 443 : 80;
+  const std::string_view port = parsed->port();
+  if (!port.empty() && std::from_chars(port.data(), port.data() + port.size(), url.port).ec != std::errc()) {
+    return fail(Code::Invalid, "invalid port in URL");
+  }
+  return {};
 }
 
 }  // namespace
-
-std::string url_encode(std::string_view text, std::string_view keep) {
-  std::string out;
-  for (const char c : text) {
-    if (absl::ascii_isalnum(c) || c == '-' || c == '_' || c == '.' || c == '~' || keep.contains(c)) {
-      out += c;
-    } else {
-      out += fmt::format("%{:02x}", static_cast<unsigned char>(c));
-    }
-  }
-  return out;
-}
-
-std::optional<std::string> url_decode(std::string_view text) {
-  std::string out;
-  while (text.contains('%')) {
-    out += cut_at(text, '%');
-    unsigned char byte = 0;
-    if (text.size() < 2 || std::from_chars(text.data(), text.data() + 2, byte, 16).ptr != text.data() + 2) {
-      return std::nullopt;
-    }
-    out += static_cast<char>(byte);
-    text.remove_prefix(2);
-  }
-  out += text;
-  return out;
-}
 
 bool Target::has(std::string_view name) const {
   return std::ranges::any_of(parameters, [&](const auto& parameter) { return parameter.first == name; });
@@ -71,17 +82,56 @@ std::vector<std::string> Target::all(std::string_view name) const {
 }
 
 std::optional<Target> parse_target(std::string_view text) {
-  std::optional<std::string> path = url_decode(cut_at(text, '?'));
+  const size_t mark = std::min(text.find('?'), text.size());
+  std::optional<std::string> path = url_decode(text.substr(0, mark));
   if (!path) return std::nullopt;
   Target target{.path = std::move(*path)};
-  while (!text.empty()) {
-    std::string_view parameter = cut_at(text, '&');
-    std::optional<std::string> name = decode_parameter(cut_at(parameter, '='));
-    std::optional<std::string> value = decode_parameter(parameter);
-    if (!name || !value) return std::nullopt;
-    if (!name->empty()) target.parameters.emplace_back(std::move(*name), std::move(*value));
+  if (mark == text.size()) return target;
+  const std::string query = strict_target(text.substr(mark));
+  const auto parsed = urls::parse_relative_ref(query);
+  if (!parsed) return std::nullopt;
+  const urls::encoding_opts form(/*space_as_plus=*/true);
+  for (const auto& parameter : parsed->encoded_params()) {
+    if (!parameter.key.empty())
+      target.parameters.emplace_back(parameter.key.decode(form), parameter.value.decode(form));
   }
   return target;
+}
+
+Result<HttpUrl> parse_http_url(std::string_view text) {
+  if (std::ranges::any_of(text, [](char c) { return absl::ascii_iscntrl(c) && c != '\t'; })) {
+    return fail(Code::Invalid, "invalid control character in URL");
+  }
+  const std::string start = absl::AsciiStrToLower(std::string(text.substr(0, 8)));
+  HttpUrl url{.tls = start == "https://"};
+  if (!url.tls && !start.starts_with("http://")) return fail(Code::Invalid, "unsupported protocol scheme");
+  text.remove_prefix(text.find('/') + 2);
+  const std::string_view authority = text.substr(0, text.find_first_of("/?#"));
+  TRY(read_authority(authority, url));
+  url.target = call_target(text.substr(authority.size()));
+  return url;
+}
+
+Result<HttpUrl> resolve_http_url(const HttpUrl& base, std::string_view reference) {
+  reference = reference.substr(0, reference.find('#'));
+  if (reference.empty()) return base;
+  if (reference.starts_with("//")) return parse_http_url((base.tls ? "https:" : "http:") + std::string(reference));
+  if (reference.find(':') < reference.find_first_of("/?")) return parse_http_url(reference);
+  const std::string_view path = reference.substr(0, reference.find('?'));
+  const std::string from = "http://h" + strict_target(base.target.substr(0, base.target.find('?')));
+  const std::string to = strict_target(path);
+  const auto parsed_from = urls::parse_uri(from);
+  const auto parsed_to = urls::parse_relative_ref(to);
+  urls::url resolved;
+  if (!parsed_from || !parsed_to || !urls::resolve(*parsed_from, *parsed_to, resolved)) {
+    return fail(Code::Invalid, "invalid URL in the header Location");
+  }
+  // Boost.URL keeps the segments ".." that lead above the root.
+  std::string_view merged = resolved.encoded_path();
+  while (merged.starts_with("/../") || merged == "/..") merged.remove_prefix(3);
+  HttpUrl url = base;
+  url.target = call_target(std::string(merged).append(reference.substr(path.size())));
+  return url;
 }
 
 }  // namespace witan::wire
