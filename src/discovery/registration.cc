@@ -136,7 +136,8 @@ Result<> put_check(Draft& draft, const registry::Check& check) {
 }
 
 Result<> put_catalog_check(Draft& draft, const CheckDefinition& definition) {
-  const registry::Check& check = definition.check;
+  registry::Check check = definition.check;
+  check.unnamed = check.name.empty();
   if (check.id.empty()) return fail(Code::Refused, "Must provide CheckID or Name");
   if (!definition.valid_status) return fail(Code::Refused, "Status for checks must 'passing', 'warning', 'critical'");
   if (!find_node(draft, check.node)) return fail(Code::Refused, "Missing node registration");

@@ -34,15 +34,14 @@ bool View::covers(std::string_view key) const {
 
 void View::set(const Blob& key, store::VersionRef version) {
   const std::string_view name = key;
-  const auto slot = keys_.try_emplace(key).first;
-  if (slot->second) index(name, *slot->second, false);
+  if (const store::VersionRef before = find(name)) index(name, *before, false);
   if (version) {
     index(name, *version, true);
     catalog_.put(source_of(name, *version), version->value);
-    slot->second = std::move(version);
+    keys_.insert_or_assign(key, std::move(version));
   } else {
     catalog_.erase(name);
-    keys_.erase(slot);
+    keys_.erase(name);
   }
   if (name.starts_with(kAttributes)) touch(topic_of(name.substr(kAttributes.size())));
   if (name.starts_with(kv_root()) || name.starts_with(kSessions) || name == kCaRoot) touch(topic_of(name));
@@ -63,7 +62,7 @@ void View::index(std::string_view key, const store::Version& version, bool prese
     if (!session) return;
     for (const std::string& check : session->checks()) depend_on(registry::check_key(session->node, check));
     sessions_.erase(session->source.key);
-    if (present) sessions_.emplace(key, session);
+    if (present) sessions_.insert_or_assign(std::string(key), session);
   }
 }
 
@@ -112,7 +111,7 @@ store::VersionRef View::find(std::string_view key) const {
   return it == keys_.end() ? store::VersionRef() : it->second;
 }
 
-std::ranges::subrange<View::Keys::const_iterator> View::keys_in(const store::KeyRange& range) const {
+std::ranges::subrange<View::Keys::Iterator> View::keys_in(const store::KeyRange& range) const {
   if (range.empty()) return {keys_.end(), keys_.end()};
   return {keys_.lower_bound(range.begin), range.end.empty() ? keys_.end() : keys_.lower_bound(range.end)};
 }

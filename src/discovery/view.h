@@ -34,11 +34,8 @@ struct Membership {
 
 class View {
  public:
-  struct ByBytes {
-    using is_transparent = void;
-    bool operator()(std::string_view a, std::string_view b) const { return a < b; }
-  };
-  using Keys = std::map<Blob, store::VersionRef, ByBytes>;
+  using Keys = registry::SharedMap<Blob, store::VersionRef>;
+  using Sessions = registry::Catalog::Index<SessionPtr>;
 
   // `options` must outlive the view.
   View(const Options& options, registry::Settings settings) : options_(options), catalog_(std::move(settings)) {}
@@ -70,10 +67,13 @@ class View {
   // Null if the key does not exist.
   store::VersionRef find(std::string_view key) const;
   // Valid until the next change.
-  std::ranges::subrange<Keys::const_iterator> keys_in(const store::KeyRange& range) const;
+  std::ranges::subrange<Keys::Iterator> keys_in(const store::KeyRange& range) const;
+  // A copy takes constant time, and later changes do not affect the copy.
+  const Keys& keys() const { return keys_; }
 
   SessionPtr session(std::string_view id) const;  // null: none
   std::vector<SessionPtr> sessions() const;
+  Sessions::Cursor session_cursor() const { return sessions_.below(""); }
   // The keys of the sessions that name a check, or of the attributes that name a session. `key` need not exist.
   std::vector<std::string> dependents(std::string_view key) const;
 
@@ -86,7 +86,7 @@ class View {
   Membership membership_;
   registry::Catalog catalog_;
   Keys keys_;
-  registry::Catalog::Map<SessionPtr> sessions_;               // by key
+  Sessions sessions_;                                         // by key
   std::set<std::pair<std::string, std::string>> dependents_;  // (key, key of a dependent)
 
   store::Revision revision_;

@@ -13,16 +13,18 @@ std::string path_of(std::initializer_list<std::string_view> names) {
   return path;
 }
 
+std::string path_or_all(std::string_view name) { return name.empty() ? "" : path_of({name}); }
+
 std::string suffix_of(const Source& source) { return source.writable() ? "" : "~" + source.key; }
 
 template <class Ptr>
-Ptr first_below(const Catalog::Map<Ptr>& map, std::string_view prefix) {
+Ptr first_below(const Catalog::Index<Ptr>& map, std::string_view prefix) {
   const auto it = map.lower_bound(prefix);
   return it != map.end() && it->first.starts_with(prefix) ? it->second : nullptr;
 }
 
 template <class Ptr>
-std::vector<Ptr> all_below(const Catalog::Map<Ptr>& map, std::string_view prefix) {
+std::vector<Ptr> all_below(const Catalog::Index<Ptr>& map, std::string_view prefix) {
   std::vector<Ptr> out;
   for (auto it = map.lower_bound(prefix); it != map.end() && it->first.starts_with(prefix); ++it) {
     out.push_back(it->second);
@@ -32,14 +34,14 @@ std::vector<Ptr> all_below(const Catalog::Map<Ptr>& map, std::string_view prefix
 
 // The record that was read from `key`, in an index of the keys below `prefix`.
 template <class Ptr>
-Ptr stored_at(const Catalog::Map<Ptr>& map, std::string_view prefix, std::string_view key) {
+Ptr stored_at(const Catalog::Index<Ptr>& map, std::string_view prefix, std::string_view key) {
   if (!key.starts_with(prefix)) return nullptr;
   const auto it = map.find(std::string(key.substr(prefix.size())) + '/');
   return it != map.end() && it->second->source.key == key ? it->second : nullptr;
 }
 
 template <class Ptr>
-void set_or_erase(Catalog::Map<Ptr>& map, std::string path, const Ptr& record, bool present) {
+void set_or_erase(Catalog::Index<Ptr>& map, std::string path, const Ptr& record, bool present) {
   if (present) {
     map.insert_or_assign(std::move(path), record);
   } else {
@@ -105,7 +107,7 @@ Result<> Catalog::add(Source source, std::string_view value) {
     index(std::make_shared<const Check>(TRY(decode_check(std::move(source), value))), true);
   } else if (has_segments(key, kNodes, 1)) {
     const auto node = std::make_shared<const Node>(TRY(decode_node(std::move(source), value)));
-    stored_nodes_.emplace(path_of({node->name}), node);
+    stored_nodes_.insert_or_assign(path_of({node->name}), node);
     changed_nodes_.insert(node->name);
   } else if (key == kSettings) {
     TRY(decode_settings(value));
@@ -212,6 +214,26 @@ void Catalog::refresh_node(const std::string& name) {
 
 void Catalog::notify(Subject subject, std::string_view name) {
   if (changed_) changed_(subject, name);
+}
+
+std::shared_ptr<const Catalog> Catalog::snapshot() const {
+  auto copy = std::make_shared<Catalog>();
+  copy->nodes_ = nodes_;
+  copy->services_ = services_;
+  copy->services_by_node_ = services_by_node_;
+  copy->checks_ = checks_;
+  copy->checks_by_service_ = checks_by_service_;
+  return copy;
+}
+
+Catalog::Index<ServicePtr>::Cursor Catalog::service_cursor(std::string_view service) const {
+  return services_.below(path_or_all(service));
+}
+Catalog::Index<ServicePtr>::Cursor Catalog::service_cursor_on(std::string_view node) const {
+  return services_by_node_.below(path_or_all(node));
+}
+Catalog::Index<CheckPtr>::Cursor Catalog::check_cursor_on(std::string_view node) const {
+  return checks_.below(path_or_all(node));
 }
 
 NodePtr Catalog::node(std::string_view name) const { return first_below(nodes_, path_of({name})); }

@@ -16,6 +16,7 @@
 #include "base/function.h"
 #include "env/address.h"
 #include "registry/records.h"
+#include "registry/shared_map.h"
 
 namespace witan::registry {
 
@@ -62,6 +63,8 @@ class Catalog {
  public:
   template <class Value>
   using Map = std::map<std::string, Value, std::less<>>;
+  template <class Ptr>
+  using Index = SharedMap<std::string, Ptr>;
 
   explicit Catalog(Settings settings = {}) : settings_(std::move(settings)) {}
   const Settings& settings() const { return settings_; }
@@ -94,6 +97,14 @@ class Catalog {
   // The checks of one instance; with an empty id, the checks of the node itself.
   std::vector<CheckPtr> checks_of(std::string_view node, std::string_view service_id) const;
 
+  // For readers that take many turns: later changes affect neither a snapshot nor a cursor. A snapshot has only the
+  // nodes, instances and checks. The cursors have the order of the lists above; an empty name selects all entries.
+  std::shared_ptr<const Catalog> snapshot() const;
+  Index<NodePtr>::Cursor node_cursor() const { return nodes_.below(""); }
+  Index<ServicePtr>::Cursor service_cursor(std::string_view service) const;
+  Index<ServicePtr>::Cursor service_cursor_on(std::string_view node) const;
+  Index<CheckPtr>::Cursor check_cursor_on(std::string_view node) const;
+
   // Unreadable keys, with the reason.
   const Map<std::string>& problems() const { return problems_; }
   size_t service_count() const { return services_.size(); }
@@ -114,14 +125,14 @@ class Catalog {
   Function<void(Subject, std::string_view)> changed_;
   // The keys of these indexes are segments that each end with '/'. A record that is not writable adds a suffix, so that
   // it does not replace a record with the same names.
-  Map<NodePtr> nodes_;                // node: the stored node, else the member, else the implied node
-  Map<NodePtr> stored_nodes_;         // node
-  Map<NodePtr> member_nodes_;         // node
-  Map<ServicePtr> services_;          // service, node, id
-  Map<ServicePtr> services_by_node_;  // node, id, service
-  Map<CheckPtr> checks_;              // node, id
-  Map<CheckPtr> checks_by_service_;   // node, service id, id
-  Map<ServicePtr> foreign_;           // by the key in the tree
+  Index<NodePtr> nodes_;                // node: the stored node, else the member, else the implied node
+  Index<NodePtr> stored_nodes_;         // node
+  Index<NodePtr> member_nodes_;         // node
+  Index<ServicePtr> services_;          // service, node, id
+  Index<ServicePtr> services_by_node_;  // node, id, service
+  Index<CheckPtr> checks_;              // node, id
+  Index<CheckPtr> checks_by_service_;   // node, service id, id
+  Map<ServicePtr> foreign_;             // by the key in the tree
   std::vector<Instance> members_;
   std::map<std::pair<std::string, std::string>, size_t> node_addresses_;  // (node_address, node) -> number of entries
   std::set<std::string> changed_nodes_;                                   // names; empty between two calls

@@ -186,7 +186,8 @@ std::string encode(const Service& service) {
 std::string encode(const Check& check) {
   JsonWriter out = begin_record();
   out.field("node", check.node).field("id", check.id).optional("node_address", check.node_address);
-  out.optional("name", check.name).optional("service_id", check.service_id).optional("notes", check.notes);
+  if (check.unnamed || !check.name.empty()) out.field("name", check.name);
+  out.optional("service_id", check.service_id).optional("notes", check.notes);
   out.field("status", status_name(check.status)).optional("output", check.output);
   out.optional("deregister_after", check.deregister_after);
   if (check.status == Status::Critical && check.deregister_after > Duration::zero()) {
@@ -253,6 +254,7 @@ Result<Check> decode_check(Source source, std::string_view value) {
                 .output = in["output"].text(),
                 .deregister_after = in["deregister_after"].duration()};
     check.name = in["name"].text(check.id);
+    check.unnamed = check.name.empty();
     check.has_passed = *status != Status::Critical || in["has_passed"].flag();
     check.probe = TRY(read_probe(in));
     const auto agent_kind = std::ranges::find(kKindNames, in["agent_kind"].text());

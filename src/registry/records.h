@@ -111,6 +111,7 @@ struct Check {
   std::string id;
   std::string node_address;
   std::string name;
+  bool unnamed = false;    // `name` stays empty; otherwise an empty name is read back as the id
   std::string service_id;  // empty: a check of the node
   std::string notes;
   Status status = Status::Critical;

@@ -183,6 +183,10 @@ std::optional<uint64_t> Json::number_up_to(uint64_t most) const {
 }
 
 Duration Json::duration(Duration fallback) const {
+  if (value_ != nullptr && value_->is_double()) {
+    const std::chrono::duration<double, std::nano> time(value_->get_double());
+    if (time.count() >= 0 && time <= kLongestDuration) return std::chrono::duration_cast<Duration>(time);
+  }
   if (!is_text()) return Duration(number_up_to(kLongestDuration.count()).value_or(fallback.count()));
   const std::string written = text();
   const std::optional<Duration> parsed = written.empty() ? fallback : parse_duration(written);
