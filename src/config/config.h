@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <span>
 #include <string>
@@ -82,6 +83,7 @@ struct ConsulConfig {
   bool dns_required = false;
   discovery::Options options;        // serve() sets the name, the address and the seed
   std::string definitions_file;      // its services and checks are added to `options`; empty: none
+  std::string definitions_dir;       // has further files of that kind; empty: none
   std::vector<std::string> watches;  // the JSON objects of Consul's `watches`
 };
 
@@ -96,7 +98,20 @@ struct ClientAgentConfig {
   bool leave_on_interrupt = false;
 };
 
+// How a server of `consul agent` finds its cluster.
+struct Founding {
+  std::vector<env::Address> seeds;  // the peer ports in retry_join and start_join; may be empty or include this server
+  size_t expect = 0;                // bootstrap_expect; 0: only join a running cluster
+  uint16_t server_port = 0;         // ports.server
+};
+
 struct Config {
+  // Reads all files and directories again, with the same flags. It blocks, has no side effects, and may run on any
+  // thread. Null: the command has no such files.
+  std::function<Result<Config>()> reread;
+  // Set for `consul agent -server` without WITAN_INITIAL_CLUSTER. If the seeds are all expected servers,
+  // `initial_cluster` has them; otherwise `initial_cluster` has only this member.
+  std::optional<Founding> founding;
   std::optional<ClientAgentConfig> client_agent;  // none: the process is a member
   std::string name = "n1";
   std::string data_dir = "witan-data";
@@ -148,7 +163,8 @@ std::string environment_name(std::string_view setting);
 Result<> apply_setting(Config& config, const Setting& setting, std::string_view text, std::string_view where);
 
 // Applies all keys of the TOML text `contents`, which has passed os::normalize_text(). Errors name file and line.
-Result<> apply_file(Config& config, std::string_view path, std::string_view contents);
+Result<> apply_file(Config& config, std::string_view path, std::string_view contents,
+                    std::span<const Setting> known = settings());
 
 // Checks combinations of settings, and sets defaults that depend on other settings.
 Result<> check(Config& config);

@@ -20,15 +20,19 @@ std::optional<std::string> text_of(const toml::node& node) {
   return {};
 }
 
-Result<> apply_key(Config& config, std::string_view key, const toml::node& node, std::string_view place) {
-  const Setting* setting = find_setting(key);
-  if (setting == nullptr) {
+Result<> apply_key(Config& config, std::string_view key, const toml::node& node, std::string_view place,
+                   std::span<const Setting> known) {
+  const auto setting = std::ranges::find(known, key, &Setting::name);
+  if (setting == known.end()) {
     std::vector<std::string_view> names;
-    for (const Setting& known : settings()) names.push_back(known.name);
+    names.reserve(known.size());
+    for (const Setting& one : known) names.push_back(one.name);
     const std::string_view near = nearest_name(key, names);
-    return fail(Code::Invalid, fmt::format("{}: unknown setting '{}'; {}", place, key,
-                                           near.empty() ? "witan serve --help lists them (without the dashes)"
-                                                        : fmt::format("is '{}' meant?", near)));
+    const std::string_view command = config.client_agent ? "agent" : "serve";
+    return fail(Code::Invalid,
+                fmt::format("{}: unknown setting '{}'; {}", place, key,
+                            near.empty() ? fmt::format("witan {} --help lists them (without the dashes)", command)
+                                         : fmt::format("is '{}' meant?", near)));
   }
   const std::optional<std::string> text = text_of(node);
   if (!text)
@@ -85,7 +89,7 @@ std::optional<size_t> find_unsafe_toml(std::string_view text) {
 
 }  // namespace
 
-Result<> apply_file(Config& config, std::string_view path, std::string_view contents) {
+Result<> apply_file(Config& config, std::string_view path, std::string_view contents, std::span<const Setting> known) {
   if (const std::optional<size_t> at = find_unsafe_toml(contents)) {
     const std::string_view line = contents.substr(contents.rfind('\n', *at) + 1, 60);
     return fail(
@@ -98,7 +102,7 @@ Result<> apply_file(Config& config, std::string_view path, std::string_view cont
     const toml::table table = toml::parse(contents, path);
     for (const auto& [key, node] : table) {
       const std::string place = fmt::format("{}, line {}", path, key.source().begin.line);
-      TRY(apply_key(config, key.str(), node, place));
+      TRY(apply_key(config, key.str(), node, place, known));
     }
     return {};
   } catch (const toml::parse_error& error) {

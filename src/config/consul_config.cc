@@ -8,6 +8,8 @@
 #include <fmt/ranges.h>
 
 #include "base/json.h"
+#include "config/address_template.h"
+#include "config/agent_config.h"
 #include "config/consul_settings.h"
 #include "config/definitions_file.h"
 #include "discovery/registration.h"
@@ -88,25 +90,16 @@ Result<> merge_flag(AgentSettings& agent, const std::string& name, const std::st
 }
 
 // As in Consul, both flags accept a file or a directory.
-std::vector<std::string> agent_files(const cli::GoFlags& flags, AgentSources& sources) {
+std::vector<std::string> agent_files(const cli::GoFlags& flags, const ConfigSources& sources) {
   std::vector<std::string> files;
   for (const auto& [flag, path] : flags.given) {
     if (flag != "config-file" && flag != "config-dir") continue;
-    auto names = sources.list(path);
-    if (!names) {
-      files.push_back(path);
-      continue;
-    }
-    std::ranges::sort(*names);
-    for (const std::string& name : *names) {
-      const bool wanted = name.ends_with(".json") || name.ends_with(".hcl") || !flags.text("config-format").empty();
-      if (wanted && !sources.list(path + '/' + name)) files.push_back(path + '/' + name);
-    }
+    std::ranges::copy(files_at(path, sources, !flags.text("config-format").empty()), std::back_inserter(files));
   }
   return files;
 }
 
-Result<AgentSettings> read_agent_settings(const cli::GoFlags& flags, AgentSources& sources) {
+Result<AgentSettings> read_agent_settings(const cli::GoFlags& flags, const ConfigSources& sources) {
   if (!flags.arguments.empty()) return fail(Code::Invalid, "unexpected argument " + flags.arguments[0]);
   AgentSettings agent;
   if (flags.is_on("dev")) {
@@ -115,7 +108,7 @@ Result<AgentSettings> read_agent_settings(const cli::GoFlags& flags, AgentSource
   }
   for (const std::string& path : agent_files(flags, sources)) {
     if (flags.text("config-format", path.ends_with(".hcl") ? "hcl" : "json") != "json") TRY(refuse_hcl(path));
-    const std::string contents = TRY(sources.common.read_file(path));
+    const std::string contents = TRY(sources.read_file(path));
     if (contents.empty()) return fail(Code::Invalid, path + " is empty: expected a JSON object, at least {}");
     AgentSettings alone;
     TRY(merge_from(path, alone, contents));
@@ -151,12 +144,21 @@ bool has_host_name(const env::Address& address) {
 
 using AgentServers = std::map<std::string, env::Address>;  // by the text of the address
 
+std::vector<std::string> external_addresses(const Interfaces& interfaces) {
+  std::vector<std::string> out;
+  for (const os::InterfaceAddress& one : interfaces) {
+    if (os::is_external_ipv4(one.address)) out.push_back(one.address);
+  }
+  return out;
+}
+
 // Returns the address under which the other servers list this server.
 Result<env::Address> own_agent_address(const AgentSettings& agent, const AgentServers& listed,
-                                       const AgentSources& sources) {
+                                       const ConfigSources& sources) {
   if (!agent.advertise_addr.empty()) return agent_address(agent.advertise_addr, agent.serf_port);
   const env::Address bound = TRY(agent_address(agent.bind_addr, agent.serf_port));
-  std::vector<std::string> hosts = bound.is_wildcard() ? sources.addresses : std::vector{bound.host};
+  const Interfaces interfaces = sources.interfaces();
+  std::vector<std::string> hosts = bound.is_wildcard() ? external_addresses(interfaces) : std::vector{bound.host};
   if (hosts.empty()) hosts = {"127.0.0.1"};
   const bool is_unique = hosts.size() == 1;
   hosts.insert(hosts.end(), {agent.node_name, sources.host_name});
@@ -164,54 +166,68 @@ Result<env::Address> own_agent_address(const AgentSettings& agent, const AgentSe
     if (const env::Address own{host, bound.port}; listed.contains(own.text())) return own;
   }
   if (is_unique) return env::Address{hosts[0], bound.port};
+  if (const auto found = private_addresses(interfaces); found.size() == 1) return env::Address{found[0], bound.port};
   return fail(Code::Invalid, "this machine has several addresses: choose one with -bind or -advertise");
 }
 
-// The id of a cluster is derived from the addresses of its first members. Servers with different lists therefore refuse
-// each other, and each list needs its own majority.
-Result<> check_agent_servers(const AgentSettings& agent, AgentServers servers, const env::Address& own) {
+// True if `servers` and this server are exactly the expected servers.
+bool lists_all_servers(const AgentSettings& agent, AgentServers servers, const env::Address& own) {
   const bool is_listed = !servers.emplace(own.text(), own).second;
-  std::vector<std::string> texts;
-  bool same_form = true;  // A list of the other servers by name does not tell the name of this server.
-  for (const auto& [text, address] : servers) {
-    texts.push_back(text);
-    same_form = same_form && has_host_name(address) == has_host_name(own);
-  }
-  if (servers.size() == agent.bootstrap_expect && (is_listed || same_form)) return {};
-  return fail(
-      Code::Invalid,
-      fmt::format(
-          "Witan has no gossip, so it cannot form a cluster of {} expected servers from {}, where this server is {}. "
-          "Start all N servers with -bootstrap-expect N and the same N addresses in -retry-join, and each with its "
-          "listed host in -advertise. "
-          "To join a running cluster, use `etcdctl member add`, WITAN_INITIAL_CLUSTER and "
-          "WITAN_INITIAL_CLUSTER_STATE=existing",
-          agent.bootstrap_expect, fmt::join(texts, ", "), own.text()));
+  // A list of the other servers by name does not tell the name of this server.
+  const bool same_form =
+      std::ranges::all_of(servers, [&](const auto& one) { return has_host_name(one.second) == has_host_name(own); });
+  return servers.size() == agent.bootstrap_expect && (is_listed || same_form);
 }
 
-// The peer port is Consul's gossip port, because -retry-join names only this port of the other servers.
-Result<> apply_agent_members(Config& config, const AgentSettings& agent, AgentSources& sources) {
-  const bool members_given = sources.common.environment("WITAN_INITIAL_CLUSTER").has_value();
+Result<AgentServers> joined_servers(const AgentSettings& agent) {
   AgentServers servers;
-  for (const std::string& text : members_given ? std::vector<std::string>() : agent.join) {
+  for (const std::string& text : agent.join) {
     const env::Address address = TRY(agent_address(text, agent.serf_port));
     servers.emplace(address.text(), address);
   }
-  if (agent.serf_port == 0) return fail(Code::Invalid, "ports.serf_lan must be a port from 1 to 65535");
+  return servers;
+}
+
+std::vector<env::Address> addresses_of(const AgentServers& servers) {
+  std::vector<env::Address> out;
+  out.reserve(servers.size());
+  for (const auto& [text, address] : servers) out.push_back(address);
+  return out;
+}
+
+// The peer port is Consul's gossip port, because -retry-join names only this port of the other servers.
+Result<> apply_agent_members(Config& config, const AgentSettings& agent, const ConfigSources& sources) {
+  const bool members_given = sources.environment("WITAN_INITIAL_CLUSTER").has_value();
+  AgentServers servers;
+  if (!members_given) servers = TRY(joined_servers(agent));
   const env::Address own = TRY(own_agent_address(agent, servers, sources));
   config.peer_listen = TRY(agent_address(agent.bind_addr, agent.serf_port));
   config.peer_advertise = own;
   if (members_given) return {};
-  TRY(check_agent_servers(agent, servers, own));
-  if (agent.bootstrap_expect == 1) {
-    config.peer_listen.reset();
-    config.peer_advertise->port = agent.server_port;  // for /v1/status/leader
-    return {};
-  }
-  servers.emplace(own.text(), own);
-  for (const auto& [text, address] : servers) config.initial_cluster.push_back({.name = text, .address = address});
+  config.founding =
+      Founding{.seeds = addresses_of(servers), .expect = agent.bootstrap_expect, .server_port = agent.server_port};
+  if (agent.bootstrap_expect <= 1) return {};
   // The token also refuses the data directory of a single server, which would remain a cluster of its own.
   config.initial_cluster_token = "consul-" + config.consul.options.datacenter;
+  if (!lists_all_servers(agent, servers, own)) return {};
+  // The id of the cluster is derived from these addresses.
+  servers.emplace(own.text(), own);
+  for (const auto& [text, address] : servers) config.initial_cluster.push_back({.name = text, .address = address});
+  return {};
+}
+
+Result<> apply_client_agent(Config& config, const AgentSettings& agent, const ConfigSources& sources) {
+  if (agent.bootstrap_expect > 0) return fail(Code::Invalid, "-bootstrap and -bootstrap-expect need -server");
+  const AgentServers servers = TRY(joined_servers(agent));
+  if (servers.empty()) {
+    return fail(Code::Invalid, "a client agent needs the address of a server: use -retry-join, or -server or -dev");
+  }
+  config.peer_advertise = TRY(own_agent_address(agent, servers, sources));
+  config.client_agent = ClientAgentConfig{.endpoints = addresses_of(servers),
+                                          .peer_ports = true,
+                                          .address = config.peer_advertise->host,
+                                          .leave_on_terminate = agent.leave_on_terminate.value_or(true),
+                                          .leave_on_interrupt = !agent.skip_leave_on_interrupt.value_or(false)};
   return {};
 }
 
@@ -277,10 +293,23 @@ Result<> check_agent_scripts(Config& config, const AgentSettings& agent) {
   return {};
 }
 
+// Returns why a single server, which works without its peer port, must leave that port closed; empty: no reason.
+std::string_view peer_port_obstacle(const Config& config, const AgentSettings& agent, const ConfigSources& sources) {
+  if (!config.founding || config.founding->expect != 1 || !config.peer_listen) return {};
+  for (const auto& other :
+       {config.consul.listen, config.consul.dns_listen, config.etcd_listen, config.zookeeper.listen}) {
+    if (other && other->port == config.peer_listen->port) return "ports.serf_lan is also a port for clients";
+  }
+  if (!config.cluster_key_file.empty()) {
+    return sources.read_file(config.cluster_key_file) ? "" : "the cluster key file cannot be read";
+  }
+  return agent.encrypt.empty() ? "" : "encrypt does not protect the port, and WITAN_CLUSTER_KEY_FILE is not set";
+}
+
 Result<> check_agent_exposure(Config& config, const AgentSettings& agent) {
   constexpr std::string_view kRemedy =
-      "make a key with `witan key FILE`, copy it to all servers and start each with WITAN_CLUSTER_KEY_FILE=FILE";
-  if (!agent.encrypt.empty() && config.peer_listen && config.cluster_key_file.empty()) {
+      "make a key with `witan key FILE`, copy it to all agents and start each with WITAN_CLUSTER_KEY_FILE=FILE";
+  if (!agent.encrypt.empty() && (config.peer_listen || config.client_agent) && config.cluster_key_file.empty()) {
     return fail(Code::Invalid, fmt::format("encrypt does not protect the connections of Witan's members: {}", kRemedy));
   }
   // An open peer port is only a warning, because the replaced server had no protection either.
@@ -303,28 +332,32 @@ Result<cli::GoFlags> parse_agent_flags(std::span<const std::string> words) {
   return cli::GoFlags::parse(words, agent_flags().append(kOtherAgentFlags));
 }
 
-Result<AgentConfig> read_agent_config(const cli::GoFlags& flags, AgentSources& sources) {
+Result<AgentConfig> read_agent_config(const cli::GoFlags& flags, const ConfigSources& sources) {
   AgentSettings agent = TRY(read_agent_settings(flags, sources));
-  if (!agent.server) {
-    return fail(Code::Invalid,
-                "Witan has no client agents: set CONSUL_HTTP_ADDR of the programs on this machine to a server, which "
-                "gives each caller a node of its own; or use -server or -dev");
-  }
+  if (agent.serf_port == 0) return fail(Code::Invalid, "ports.serf_lan must be a port from 1 to 65535");
   Config config;
   TRY(apply_agent_basics(config, agent));
-  TRY(apply_agent_members(config, agent, sources));
+  TRY(agent.server ? apply_agent_members(config, agent, sources) : apply_client_agent(config, agent, sources));
   config.data_dir.clear();
   if (!flags.is_on("dev")) TRY(apply_agent_data_dir(config, agent));
-  TRY(apply_environment(config, sources.common));
-  TRY(read_named_files(config, sources.common));
-  TRY(check(config));
+  TRY(apply_environment(config, sources));
+  TRY(read_named_files(config, sources));
+  if (const std::string_view obstacle = peer_port_obstacle(config, agent, sources); !obstacle.empty()) {
+    config.peer_listen.reset();
+    config.warnings.push_back(fmt::format("other agents cannot join this server, because {}", obstacle));
+  }
+  TRY(agent.server ? check(config) : check_client_agent(config));
   TRY(check_agent_scripts(config, agent));
   TRY(check_agent_exposure(config, agent));
   if (flags.is_on("dev") && !agent.data_dir.empty()) agent.without_effect.insert("data_dir");
   if (!agent.encrypt.empty()) agent.without_effect.insert("encrypt");
+  if (agent.server && agent.leave_on_terminate.value_or(false)) agent.without_effect.insert("leave_on_terminate");
+  if (agent.server && !agent.skip_leave_on_interrupt.value_or(true))
+    agent.without_effect.insert("skip_leave_on_interrupt");
   if (!agent.without_effect.empty()) {
     config.warnings.push_back(fmt::format("settings without effect here: {}", fmt::join(agent.without_effect, ", ")));
   }
+  config.reread = [flags, sources]() -> Result<Config> { return TRY(read_agent_config(flags, sources)).member; };
   return AgentConfig{std::move(config), agent.pid_file};
 }
 

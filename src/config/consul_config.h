@@ -1,26 +1,15 @@
-// read_agent_config(): converts the flags and files of `consul agent` to the Config of a member.
+// read_agent_config(): converts the flags and files of `consul agent` to the Config of a member or a client agent.
 #pragma once
 
 #include <span>
 #include <string>
-#include <vector>
 
-#include "base/function.h"
 #include "base/result.h"
 #include "cli/go_flags.h"
 #include "config/config.h"
 #include "config/sources.h"
 
 namespace witan::config {
-
-// Access to the machine, which tests replace.
-struct AgentSources {
-  ConfigSources& common;
-  // Returns the names in a directory; an error for other paths.
-  Function<Result<std::vector<std::string>>(const std::string& path)> list;
-  std::string host_name;
-  std::vector<std::string> addresses;  // of the network interfaces, without loopback
-};
 
 struct AgentConfig {
   Config member;         // with -dev, data_dir is empty
@@ -35,8 +24,7 @@ Result<cli::GoFlags> parse_agent_flags(std::span<const std::string> words);
 // Later sources override earlier ones: files in the order of the flags, other flags, WITAN_ variables. The result has
 // passed check(), and its warnings name the settings without effect.
 //
-// Errors: Invalid or Io, with the next step. An agent that would join other agents in Consul never becomes a cluster of
-// its own: the agent gets all members from its settings, or an error.
-Result<AgentConfig> read_agent_config(const cli::GoFlags& flags, AgentSources& sources);
+// Errors: Invalid or Io, with the next step.
+Result<AgentConfig> read_agent_config(const cli::GoFlags& flags, const ConfigSources& sources);
 
 }  // namespace witan::config

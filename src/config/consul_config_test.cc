@@ -16,9 +16,12 @@ class ConsulAgentConfig : public ::testing::Test {
     const auto variable = [this](const std::string& name) {
       return variables_.contains(name) ? std::optional(variables_[name]) : std::nullopt;
     };
-    ConfigSources common{variable, [this](const std::string& path) -> Result<std::string> { return files_.at(path); }};
-    AgentSources sources{
-        common, [this](const std::string& path) { return list(path); }, "host", {"10.9.9.9", "10.0.0.2"}};
+    const ConfigSources sources{
+        .environment = variable,
+        .read_file = [this](const std::string& path) -> Result<std::string> { return files_.at(path); },
+        .list = [this](const std::string& path) { return list(path); },
+        .interfaces = [this] { return interfaces_; },
+        .host_name = "host"};
     const cli::GoFlags flags = TRY(parse_agent_flags(words));
     return TRY(read_agent_config(flags, sources)).member;
   }
@@ -37,13 +40,17 @@ class ConsulAgentConfig : public ::testing::Test {
 
   std::map<std::string, std::string> files_;
   std::map<std::string, std::string> variables_;
+  std::vector<os::InterfaceAddress> interfaces_ = {{"docker0", "10.9.9.9", 16, {"up"}},
+                                                   {"eth0", "10.0.0.2", 24, {"up"}, true}};
   const std::string three_ = "-server -data-dir d -bootstrap-expect 3 ";
 };
 
 TEST_F(ConsulAgentConfig, OpensOnlyThePortsOfConsul) {
   const Config config = *read("-dev -client 0.0.0.0 --dns-port=-1");
   EXPECT_EQ(config.consul.listen->text(), "0.0.0.0:8500");
-  EXPECT_FALSE(config.consul.dns_listen || config.etcd_listen || config.zookeeper.listen || config.peer_listen);
+  EXPECT_FALSE(config.consul.dns_listen || config.etcd_listen || config.zookeeper.listen);
+  EXPECT_EQ(config.peer_listen->text(), "127.0.0.1:8301");
+  EXPECT_FALSE(read("-dev -encrypt k")->peer_listen || read("-dev -http-port 8301")->peer_listen);
   EXPECT_TRUE(config.data_dir.empty() && config.consul.options.pretty);
   EXPECT_EQ(config.name, "host");
 }
@@ -103,17 +110,39 @@ TEST_F(ConsulAgentConfig, ServersComputeTheSameInitialCluster) {
   EXPECT_THAT(second.warnings.at(0), ::testing::HasSubstr("any host that reaches the peer port"));
 }
 
-TEST_F(ConsulAgentConfig, JoiningAgentNeverBecomesItsOwnCluster) {
-  const std::string lines[] = {"-dev -join 10.0.0.3",
-                               "-server -data-dir d",
-                               "-server -data-dir d -bootstrap -retry-join 10.0.0.3",
-                               three_,
-                               three_ + "-retry-join 10.0.0.3",
-                               three_ + "-retry-join b -retry-join c"};
-  for (const std::string& line : lines) {
-    EXPECT_THAT(refusal(line + " -bind 10.0.0.1"), ::testing::HasSubstr("the same N addresses")) << line;
-  }
-  EXPECT_THAT(refusal("-data-dir d -retry-join 10.0.0.3"), ::testing::HasSubstr("no client agents"));
+TEST_F(ConsulAgentConfig, IncompleteListOfServersBecomesSeeds) {
+  const Config seeded = *read(three_ + "-bind 10.0.0.1 -retry-join 10.0.0.3");
+  EXPECT_EQ(seeded.founding->seeds, (std::vector<env::Address>{{"10.0.0.3", 8301}}));
+  EXPECT_EQ(seeded.founding->expect, 3u);
+  EXPECT_EQ(seeded.initial_cluster.size(), 1u);
+  EXPECT_EQ(read("-server -data-dir d -bind 10.0.0.1 -join b")->founding->expect, 0u);
+  variables_["WITAN_INITIAL_CLUSTER"] = "host=10.0.0.1:8301";
+  EXPECT_FALSE(read(three_ + "-bind 10.0.0.1")->founding);
+}
+
+TEST_F(ConsulAgentConfig, ClientAgentUsesThePeerPortsOfItsJoinAddresses) {
+  const std::string line = "-data-dir d -bind 10.0.0.1 -retry-join a -join b:9";
+  const Config config = *read(line);
+  EXPECT_EQ(config.client_agent->endpoints, (std::vector<env::Address>{{"a", 8301}, {"b", 9}}));
+  EXPECT_EQ(config.client_agent->address, "10.0.0.1");
+  EXPECT_TRUE(config.client_agent->peer_ports && config.consul.options.client_agent && config.consul.options.own_node);
+  EXPECT_TRUE(config.client_agent->leave_on_terminate && config.client_agent->leave_on_interrupt);
+  EXPECT_FALSE(config.peer_listen || config.founding);
+  files_["f.json"] = R"({"leave_on_terminate":false,"skip_leave_on_interrupt":true})";
+  const Config staying = *read(line + " -config-file f.json");
+  EXPECT_FALSE(staying.client_agent->leave_on_terminate || staying.client_agent->leave_on_interrupt);
+  EXPECT_THAT(refusal("-data-dir d"), ::testing::HasSubstr("needs the address of a server"));
+  EXPECT_THAT(refusal(line + " -bootstrap"), ::testing::HasSubstr("need -server"));
+  EXPECT_THAT(refusal(line + " -encrypt k"), ::testing::HasSubstr("WITAN_CLUSTER_KEY_FILE"));
+}
+
+TEST_F(ConsulAgentConfig, RereadSeesNewAndRemovedFiles) {
+  files_["c/a.json"] = R"({"service":{"name":"a"}})";
+  const Config config = *read("-dev -config-dir c");
+  files_ = {{"c/b.json", R"({"check":{"name":"b","ttl":"1s"}})"}};
+  const discovery::Definitions definitions = config.reread()->consul.options.definitions;
+  EXPECT_EQ(definitions.services.size(), 0u);
+  EXPECT_EQ(definitions.checks.size(), 1u);
 }
 
 TEST_F(ConsulAgentConfig, EncryptedClusterNeedsClusterKey) {

@@ -41,12 +41,12 @@ constexpr AgentKeys kAgentKeysWithoutEffect[] = {
      "disable_http_unprintable_char_filter disable_keyring_file disable_remote_exec disable_update_check "
      "discard_check_output discovery_max_stale enable_agent_tls_for_checks enable_central_service_config "
      "enable_debug enable_syslog encrypt_verify_incoming encrypt_verify_outgoing experiments gossip_lan gossip_wan "
-     "leave_on_terminate license_path limits locality log_file log_rotate_bytes log_rotate_duration "
+     "license_path limits locality log_file log_rotate_bytes log_rotate_duration "
      "log_rotate_max_files max_query_time node_id node_meta partition peering performance primary_datacenter "
      "primary_gateways protocol raft_boltdb raft_logstore raft_protocol raft_snapshot_interval "
      "raft_snapshot_threshold raft_trailing_logs reconnect_timeout reconnect_timeout_wan recursors "
      "rejoin_after_leave reporting retry_interval retry_interval_wan retry_join_wan retry_max retry_max_wan rpc "
-     "segment segments serf_wan server_name server_rejoin_age_max skip_leave_on_interrupt start_join_wan "
+     "segment segments serf_wan server_name server_rejoin_age_max start_join_wan "
      "syslog_facility tagged_addresses telemetry translate_wan_addrs ui ui_config ui_content_path ui_dir "
      "unix_sockets use_streaming_backend version watches xds"},
     {"", kTlsDetails},
@@ -89,6 +89,9 @@ std::set<std::string> keys_in_use(const wire::Json& root, std::span<const AgentK
 void merge_value(std::string& into, const wire::Json& value) { into = value.text(into); }
 void merge_value(bool& into, const wire::Json& value) { into = value.flag(into); }
 void merge_value(Duration& into, const wire::Json& value) { into = value.duration(into); }
+void merge_value(std::optional<bool>& into, const wire::Json& value) {
+  if (value) into = value.flag();
+}
 // A negative port is off.
 void merge_port(uint16_t& into, const wire::Json& value) {
   into = value.encoded().starts_with('-') ? uint16_t{0} : value.number(into);
@@ -155,6 +158,8 @@ Result<> merge_agent_json(AgentSettings& settings, std::string_view json) {
   merge_value(settings.encrypt, root["encrypt"]);
   merge_value(settings.script_checks, root["enable_script_checks"]);
   merge_value(settings.local_script_checks, root["enable_local_script_checks"]);
+  merge_value(settings.leave_on_terminate, root["leave_on_terminate"]);
+  merge_value(settings.skip_leave_on_interrupt, root["skip_leave_on_interrupt"]);
   merge_addresses(settings, root);
   merge_registry_options(settings.options, root);
   return document.check();

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <set>
 #include <string>
 #include <string_view>
@@ -35,6 +36,8 @@ struct AgentSettings {
   uint8_t bootstrap_expect = 0;
   std::vector<std::string> join;
   std::string encrypt;
+  std::optional<bool> leave_on_terminate;  // this and the next default depend on `server`
+  std::optional<bool> skip_leave_on_interrupt;
 
   bool script_checks = false;
   bool local_script_checks = false;

@@ -1,5 +1,7 @@
 #include "config/sources.h"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "config/definitions_file.h"
@@ -7,16 +9,21 @@
 namespace witan::config {
 namespace {
 
-Result<> read_consul_definitions(ConsulConfig& consul, ConfigSources& sources) {
-  if (consul.definitions_file.empty()) return {};
-  const std::string contents = TRY(sources.read_file(consul.definitions_file));
-  return read_definitions_file(consul.definitions_file, contents, consul.options);
+Result<> read_consul_definitions(ConsulConfig& consul, const ConfigSources& sources) {
+  std::vector<std::string> paths;
+  if (!consul.definitions_dir.empty()) paths = files_at(consul.definitions_dir, sources);
+  if (!consul.definitions_file.empty()) paths.push_back(consul.definitions_file);
+  for (const std::string& path : paths) {
+    const std::string contents = TRY(sources.read_file(path));
+    TRY(read_definitions_file(path, contents, consul.options));
+  }
+  return {};
 }
 
 }  // namespace
 
-Result<> apply_environment(Config& config, ConfigSources& sources) {
-  for (const Setting& setting : settings()) {
+Result<> apply_environment(Config& config, const ConfigSources& sources, std::span<const Setting> known) {
+  for (const Setting& setting : known) {
     const std::string variable = environment_name(setting.name);
     const std::optional<std::string> text = sources.environment(variable);
     if (!text) continue;
@@ -25,7 +32,7 @@ Result<> apply_environment(Config& config, ConfigSources& sources) {
   return {};
 }
 
-Result<> read_named_files(Config& config, ConfigSources& sources) {
+Result<> read_named_files(Config& config, const ConfigSources& sources) {
   TRY(read_consul_definitions(config.consul, sources));
   if (config.zookeeper.sasl_file.empty()) return {};
   const std::string contents = TRY(sources.read_file(config.zookeeper.sasl_file));
@@ -36,6 +43,18 @@ Result<> read_named_files(Config& config, ConfigSources& sources) {
                                           config.zookeeper.sasl_file, user));
   }
   return {};
+}
+
+std::vector<std::string> files_at(const std::string& path, const ConfigSources& sources, bool any_name) {
+  Result<std::vector<std::string>> names = sources.list(path);
+  if (!names) return {path};
+  std::ranges::sort(*names);
+  std::vector<std::string> files;
+  for (const std::string& name : *names) {
+    const std::string file = path + (path.ends_with('/') ? "" : "/") + name;
+    if ((any_name || name.ends_with(".json") || name.ends_with(".hcl")) && !sources.list(file)) files.push_back(file);
+  }
+  return files;
 }
 
 }  // namespace witan::config

@@ -1,24 +1,35 @@
 // ConfigSources: the environment and the files from which settings are read.
 #pragma once
 
+#include <functional>
 #include <optional>
+#include <span>
 #include <string>
+#include <vector>
 
-#include "base/function.h"
 #include "base/result.h"
 #include "config/config.h"
+#include "os/interfaces.h"
 
 namespace witan::config {
 
-// Tests replace both functions.
+// Tests replace all members. Config::reread keeps a copy.
 struct ConfigSources {
-  Function<std::optional<std::string>(const std::string& name)> environment;
-  Function<Result<std::string>(const std::string& path)> read_file;
+  std::function<std::optional<std::string>(const std::string& name)> environment;
+  std::function<Result<std::string>(const std::string& path)> read_file;
+  // Returns the names in a directory; an error for other paths.
+  std::function<Result<std::vector<std::string>>(const std::string& path)> list;
+  std::function<std::vector<os::InterfaceAddress>()> interfaces;
+  std::string host_name;
 };
 
-// Applies the WITAN_ variables of all settings.
-Result<> apply_environment(Config& config, ConfigSources& sources);
-// Reads the files of consul-definitions and zookeeper-sasl-users, if these settings are used.
-Result<> read_named_files(Config& config, ConfigSources& sources);
+// Applies the WITAN_ variables of the settings `known`.
+Result<> apply_environment(Config& config, const ConfigSources& sources, std::span<const Setting> known = settings());
+// Reads the files of consul-definitions, config-dir and zookeeper-sasl-users, if these settings are used.
+Result<> read_named_files(Config& config, const ConfigSources& sources);
+
+// Returns the paths of the .json and .hcl files in a directory in lexical order, or `path` if it is no directory.
+// With `any_name`, other files count, too.
+std::vector<std::string> files_at(const std::string& path, const ConfigSources& sources, bool any_name = false);
 
 }  // namespace witan::config

@@ -70,6 +70,13 @@ CheckDefinition read_check(Json in, Json definition) {
   return out;
 }
 
+// Some clients send a check with empty fields for a service without one.
+bool is_empty_check(const CheckDefinition& definition) {
+  const registry::Check& check = definition.check;
+  return check.probe == registry::Probe() && definition.unsupported.empty() && check.id.empty() && check.name.empty() &&
+         check.notes.empty() && check.deregister_after == Duration::zero();
+}
+
 // Returns the reason why the pair is invalid, or the empty text.
 std::string_view meta_problem(std::string_view key, std::string_view value) {
   const auto allowed = [](char c) { return absl::ascii_isalnum(c) || c == '_' || c == '-'; };
@@ -77,6 +84,19 @@ std::string_view meta_problem(std::string_view key, std::string_view value) {
   if (!std::ranges::all_of(key, allowed)) return "Key contains invalid characters";
   if (key.size() > 128) return "Key is too long (limit: 128 characters)";
   return value.size() > 512 ? "Value is too long (limit: 512 characters)" : "";
+}
+
+Result<> validate_meta(const registry::TextMap& meta, std::string_view prefix) {
+  if (meta.size() > 64) {
+    return fail(Code::Invalid, fmt::format("{}Node metadata cannot contain more than 64 key/value pairs", prefix));
+  }
+  for (const auto& [key, value] : meta) {
+    const std::string_view problem = meta_problem(key, value);
+    if (problem.empty()) continue;
+    return fail(Code::Invalid,
+                fmt::format("{}Couldn't load metadata pair ('{}', '{}'): {}", prefix, key, value, problem));
+  }
+  return {};
 }
 
 }  // namespace
@@ -122,15 +142,7 @@ Result<> validate(const ServiceDefinition& definition) {
     return fail(Code::Invalid, "Invalid service address");
   }
   if (service.weight == 0) return fail(Code::Invalid, "Invalid Weights: Passing must be greater than 0");
-  if (service.meta.size() > 64) {
-    return fail(Code::Invalid, "Invalid Service Meta: Node metadata cannot contain more than 64 key/value pairs");
-  }
-  for (const auto& [key, value] : service.meta) {
-    const std::string_view problem = meta_problem(key, value);
-    if (problem.empty()) continue;
-    return fail(Code::Invalid,
-                fmt::format("Invalid Service Meta: Couldn't load metadata pair ('{}', '{}'): {}", key, value, problem));
-  }
+  TRY(validate_meta(service.meta, "Invalid Service Meta: "));
   if (definition.needs_mesh) return fail(Code::Invalid, "Connect must be enabled in order to use this endpoint");
   return {};
 }
@@ -180,6 +192,14 @@ registry::Node read_node(Json in, std::string_view meta) {
           .source = read_source(in)};
 }
 
+Result<> validate_node_meta(const registry::TextMap& meta) {
+  for (const auto& [key, value] : meta) {
+    if (!key.starts_with("consul-")) continue;
+    return fail(Code::Invalid, fmt::format("node_meta invalid: the prefix 'consul-' of the key '{}' is reserved", key));
+  }
+  return validate_meta(meta, "node_meta invalid: ");
+}
+
 Result<> check_key_size(std::string_view key) {
   if (key.size() <= registry::kMaxKey) return {};
   return fail(Code::OutOfRange, fmt::format("Names are too long ({} > {} bytes)", key.size(), registry::kMaxKey));
@@ -192,7 +212,7 @@ Result<Registration> parse_service_registration(std::string_view json) {
   const std::vector<wire::Json> listed = body.root()["Checks"].items();
   if (listed.size() > kMaxChecksOfService) return fail(Code::Invalid, "Invalid check: the service has too many checks");
   std::vector<CheckDefinition> checks = {read_agent_check(body.root()["Check"])};
-  if (checks.front().check.probe == registry::Probe() && checks.front().unsupported.empty()) checks.clear();
+  if (is_empty_check(checks.front())) checks.clear();
   for (const wire::Json check : listed) checks.push_back(read_agent_check(check));
   TRY(body.check());
   TRY(validate(definition));

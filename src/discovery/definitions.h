@@ -50,6 +50,9 @@ Result<> validate(const CheckDefinition& definition);
 // `meta` is the field with the metadata: "NodeMeta" or "Meta".
 registry::Node read_node(wire::Json in, std::string_view meta);
 
+// For the metadata that a configuration gives its node. Errors: Invalid, with Consul's text.
+Result<> validate_node_meta(const registry::TextMap& meta);
+
 // Error: OutOfRange, above registry::kMaxKey.
 Result<> check_key_size(std::string_view key);
 

@@ -10,6 +10,7 @@
 #include <CLI/CLI.hpp>
 
 #include "base/printable.h"
+#include "config/agent_config.h"
 #include "config/zoo_file.h"
 #include "server/client_commands.h"
 #include "server/completion.h"
@@ -31,6 +32,8 @@ constexpr std::string_view kExamples = R"(Examples:
       creates this key; copy the file to the other members
   witan serve --config /etc/witan/witan.toml
       reads the same settings from a file, for example data-dir = "/var/lib/witan"
+  witan agent --endpoints n1.example.net:2379,n2.example.net:2379
+      serves Consul's clients and DNS on another machine, and runs that machine's health checks
   witan import zookeeper /var/lib/zookeeper --data-dir /var/lib/witan
       creates a cluster from the data of a stopped ZooKeeper, including its sessions; --dry-run only reads the data
   witan restore backup.db --data-dir /var/lib/witan
@@ -68,6 +71,18 @@ overrides the file. Sizes may be written 64MiB, durations 1h30m, addresses with 
 -state and -token are read only while the data directory is empty.
 )";
 
+constexpr std::string_view kAgentFooter =
+    R"(The agent stores no part of the cluster's data. It finds a live member by itself, so programs on this machine need only
+the agent's address. Settings can also be given in a TOML file (--config) and in the environment (WITAN_ENDPOINTS), as
+for witan serve. SIGHUP reads the definitions again. After a stop the node is failed; `witan consul leave` removes it.
+
+Examples:
+  witan agent --endpoints n1.example.net:2379,n2.example.net:2379,n3.example.net:2379
+      serves Consul's HTTP API on 127.0.0.1:8500 and DNS on 127.0.0.1:8600
+  witan agent --endpoints n1.example.net:2379 --config-dir /etc/witan/agent.d --node-meta rack=r1
+      also registers the services and checks in the files of this directory
+)";
+
 Invocation usage_error(std::string_view what) {
   return {.text = fmt::format("witan: {}\n", printable(what)), .exit_code = 2};
 }
@@ -78,12 +93,15 @@ struct Arguments {
   std::string config_path;           // of `witan serve`
   std::string zoo_path;              // of `witan zookeeper`
   std::vector<std::string> defined;  // the -D properties of `witan zookeeper`
+  bool is_agent = false;
+
+  std::span<const config::Setting> known() const { return is_agent ? config::agent_settings() : config::settings(); }
 };
 
 constexpr auto kEverySetting = [](const config::Setting&) { return true; };
 
 void declare_settings(CLI::App& command, Arguments& arguments, bool (*wanted)(const config::Setting&)) {
-  for (const config::Setting& setting : config::settings()) {
+  for (const config::Setting& setting : arguments.known()) {
     if (!wanted(setting)) continue;
     std::string& text = arguments.given[setting.name];
     if (setting.value.empty()) {
@@ -103,6 +121,17 @@ CLI::App* declare_serve(CLI::App& app, Arguments& arguments) {
   serve->add_option("--config", arguments.config_path, "a TOML file with any of these settings")->type_name("FILE");
   declare_settings(*serve, arguments, kEverySetting);
   return serve;
+}
+
+CLI::App* declare_agent(CLI::App& app, Arguments& arguments) {
+  CLI::App* agent = app.add_subcommand("agent", "Run this machine's agent for Consul clients, DNS and health checks.");
+  agent->footer("\n" + std::string(kAgentFooter));
+  agent->allow_extras();
+  agent->get_formatter()->column_width(38);
+  agent->add_option("--config", arguments.config_path, "a TOML file with any of these settings")->type_name("FILE");
+  declare_settings(*agent, arguments, kEverySetting);
+  agent->get_option("--node-meta")->join(',');
+  return agent;
 }
 
 CLI::App* declare_zookeeper(CLI::App& app, Arguments& arguments) {
@@ -148,29 +177,40 @@ std::string unknown_command(const std::string& word, const CLI::App& app) {
                      near.empty() ? "see witan --help" : fmt::format("is {} meant?", near));
 }
 
-Result<> apply_configuration_file(config::Config& config, std::string path, config::ConfigSources& sources) {
-  if (path.empty()) path = sources.environment("WITAN_CONFIG").value_or("");
+Result<> apply_configuration_file(config::Config& config, const Arguments& arguments,
+                                  const config::ConfigSources& sources) {
+  if (!arguments.zoo_path.empty()) {
+    Function<Result<std::string>(const std::string&)> read_file = [&](const std::string& path) {
+      return sources.read_file(path);
+    };
+    return apply_zoo_file(config, arguments.zoo_path, arguments.defined, read_file);
+  }
+  const std::string path =
+      arguments.config_path.empty() ? sources.environment("WITAN_CONFIG").value_or("") : arguments.config_path;
   if (path.empty()) return {};
   const std::string contents = TRY(sources.read_file(path));
-  return apply_file(config, path, contents);
+  return apply_file(config, path, contents, arguments.known());
 }
 
-// Reads the settings of a command. Later sources override earlier ones: file, environment, flags.
-Result<config::Config> read_config(const Arguments& arguments, const CLI::App& command,
-                                   config::ConfigSources& sources) {
-  config::Config config;
-  TRY(arguments.zoo_path.empty() ? apply_configuration_file(config, arguments.config_path, sources)
-                                 : apply_zoo_file(config, arguments.zoo_path, arguments.defined, sources.read_file));
-  TRY(apply_environment(config, sources));
-  for (const config::Setting& setting : config::settings()) {
-    const std::string flag = "--" + std::string(setting.name);
-    if (!arguments.given.contains(setting.name) || command.count(flag) == 0) continue;
+// Later sources override earlier ones: file, environment, flags. `arguments` has only the flags that were given.
+Result<config::Config> read_sources(const Arguments& arguments, const config::ConfigSources& sources) {
+  config::Config config = arguments.is_agent ? default_agent_config(sources) : config::Config();
+  TRY(apply_configuration_file(config, arguments, sources));
+  TRY(apply_environment(config, sources, arguments.known()));
+  for (const config::Setting& setting : arguments.known()) {
+    if (!arguments.given.contains(setting.name)) continue;
     const std::string& text = arguments.given.at(setting.name);
-    TRY(apply_setting(config, setting, text, fmt::format("{} {}", flag, text)));
+    TRY(apply_setting(config, setting, text, fmt::format("--{} {}", setting.name, text)));
   }
   TRY(read_named_files(config, sources));
-  TRY(check(config));
+  TRY(arguments.is_agent ? check_client_agent(config) : check(config));
+  config.reread = [arguments, sources] { return read_sources(arguments, sources); };
   return config;
+}
+
+Result<config::Config> read_config(Arguments arguments, const CLI::App& command, const config::ConfigSources& sources) {
+  std::erase_if(arguments.given, [&](const auto& flag) { return command.count("--" + std::string(flag.first)) == 0; });
+  return read_sources(arguments, sources);
 }
 
 std::string one_line(std::string text) {
@@ -456,6 +496,7 @@ Invocation read_command_line(std::vector<std::string> arguments, config::ConfigS
   app.allow_extras();
   app.require_subcommand(0, 1);  // so that `witan get status` reads a key
   Arguments member;
+  Arguments agent{.is_agent = true};
   ImportArguments imported;
   RestoreArguments restored;
   RecoverArguments recovered;
@@ -465,8 +506,10 @@ Invocation read_command_line(std::vector<std::string> arguments, config::ConfigS
   ClientCommands client;
   std::vector<Command> commands = {
       {declare_serve(app, member), run},
+      {declare_agent(app, agent), [&](const CLI::App& it) { return serve_invocation(agent, it, sources); }},
       {declare_zookeeper(app, member), run},
-      {app.add_subcommand("consul", "Run a command of Consul: agent, kv, catalog, services, lock, members."),
+      {app.add_subcommand("consul",
+                          "Run a command of Consul: agent, validate, kv, catalog, services, lock, members and more."),
        [](const CLI::App&) { return usage_error("consul must be the first argument"); }},
       {declare_import(app, imported), [&](const CLI::App&) { return import_zookeeper(imported, sources); }},
       {declare_restore(app, restored), [&](const CLI::App& it) { return restore(restored, it, sources); }},

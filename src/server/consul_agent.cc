@@ -13,9 +13,6 @@
 #include "cli/consul_command.h"
 #include "cli/terminal.h"
 #include "config/consul_config.h"
-#include "os/disk.h"
-#include "os/interfaces.h"
-#include "os/machine.h"
 #include "server/serve.h"
 
 namespace witan::server {
@@ -57,20 +54,16 @@ Result<> write_pid_file(const std::string& path) {
   return fail(Code::Io, fmt::format("the pid file {} cannot be written: {}", path, std::strerror(errno)));
 }
 
-Result<int> run_agent(std::span<const std::string> words, config::ConfigSources& common) {
+Result<int> run_agent(std::span<const std::string> words, config::ConfigSources& sources) {
   const cli::GoFlags flags = TRY(config::parse_agent_flags(words));
   if (flags.help) {
     std::fputs((kAgentHelp + cli::GoFlags::describe(config::agent_flags())).c_str(), stdout);
     return 0;
   }
-  config::AgentSources sources{.common = common,
-                               .list = [](const std::string& path) { return os::Disk().list(path); },
-                               .host_name = os::describe_host().name,
-                               .addresses = os::interface_addresses()};
   config::AgentConfig agent = TRY(read_agent_config(flags, sources));
   config::Config& config = agent.member;
   TemporaryPath directory;
-  if (config.data_dir.empty()) config.data_dir = directory.path = TRY(make_dev_directory(common));
+  if (config.data_dir.empty()) config.data_dir = directory.path = TRY(make_dev_directory(sources));
   if (!agent.pid_file.empty()) TRY(write_pid_file(agent.pid_file));
   std::error_code ignored;
   const TemporaryPath pid_file{std::filesystem::is_regular_file(agent.pid_file, ignored) ? agent.pid_file : ""};

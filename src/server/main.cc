@@ -14,6 +14,7 @@
 #include "os/cluster_key.h"
 #include "os/disk.h"
 #include "os/input_file.h"
+#include "os/interfaces.h"
 #include "os/log.h"
 #include "os/machine.h"
 #include "server/command_line.h"
@@ -90,7 +91,11 @@ int make_key(const MakeKey& options) {
 }
 
 int run(std::vector<std::string> words) {
-  config::ConfigSources sources{.environment = environment, .read_file = read_file};
+  config::ConfigSources sources{.environment = environment,
+                                .read_file = read_file,
+                                .list = [](const std::string& path) { return os::Disk().list(path); },
+                                .interfaces = os::network_interfaces,
+                                .host_name = os::describe_host().name};
   const Invocation invocation = read_command_line(std::move(words), sources);
   std::fputs(invocation.text.c_str(), invocation.exit_code == 0 ? stdout : stderr);
   if (invocation.import_zookeeper || invocation.restore || invocation.recover) return run_offline(invocation);
