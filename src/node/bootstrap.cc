@@ -24,7 +24,7 @@ std::string list_cluster(const Options& options) {
 
 Result<> check_own_entry(const Options& options) {
   for (const auto& member : options.initial_cluster) {
-    // `consul agent` knows only the addresses, and uses them as names until each member has published its name.
+    // Founders with equal names use their addresses as names, until each member has published its name.
     if (member.name != options.name && "http://" + member.name != options.peer_url) continue;
     if (member.peer_url == options.peer_url) return {};
     return fail(Code::Invalid,
@@ -163,6 +163,7 @@ std::string make_uuid(Rng& rng) {
 Result<Identity> make_initial_identity(const Options& options, const std::string& directory_uuid) {
   TRY(check_own_entry(options));
   std::vector<InitialMember> members;
+  std::string uuid = directory_uuid;
   for (const auto& member : options.initial_cluster) {
     const auto same = std::ranges::find_if(
         members, [&](const InitialMember& m) { return m.name == member.name || m.peer_url == member.peer_url; });
@@ -172,7 +173,8 @@ Result<Identity> make_initial_identity(const Options& options, const std::string
                                              same->name, same->peer_url, member.name, member.peer_url));
     }
     members.push_back(
-        {member.name, member.peer_url, member.number, member.learner, member.zookeeper, member.election_port});
+        {member.name, member.peer_url, member.number, member.learner, member.zookeeper, member.election_port, member.directory_uuid});
+    if (member.peer_url == options.peer_url && !member.directory_uuid.empty()) uuid = member.directory_uuid;
   }
   // A cluster of one can record the address at once, because no other member has to compute the same configuration.
   if (members.size() == 1) members.front().zookeeper = options.zookeeper;
@@ -183,7 +185,7 @@ Result<Identity> make_initial_identity(const Options& options, const std::string
   return Identity{.cluster_id = make_cluster_id(ids, token),
                   .member = MemberId(make_member_id({options.peer_url}, token, 0)),
                   .name = options.name,
-                  .directory_uuid = directory_uuid,
+                  .directory_uuid = uuid,
                   .token = token,
                   .initial_configuration = raft::encode(configuration),
                   .known_members = {}};

@@ -38,12 +38,12 @@ ClusterClock::ClusterClock(MemberId self, WallTime newest, Instant now, Logger l
 // ---- Readings -----------------------------------------------------------------------------------
 
 void ClusterClock::heard(MemberId member, WallTime clock, Instant now, WallTime own) {
-  if (clock.ms <= 0) return;  // older versions do not send their clock
-  const int64_t distance = clock.ms - to_ms(now);
   const auto found = readings_.find(member);
   if (found == readings_.end()) return;
   Reading& reading = found->second;
   reading.heard = now;
+  if (clock.ms <= 0) return;  // older versions do not send their clock
+  const int64_t distance = clock.ms - to_ms(now);
   if (!std::exchange(reading.known, true)) {
     reading.distance_ms = reading.former_ms = distance;
     reading.window = now;
@@ -106,9 +106,9 @@ WallTime ClusterClock::stamp(Instant now, WallTime own) {
 ClockReport ClusterClock::report(Instant now, WallTime own) const {
   ClockReport out{.clock = own, .time = time(now, own), .members = {}};
   for (const auto& [member, reading] : readings_) {
-    if (!reading.known) continue;
-    out.members.push_back(
-        {.id = member, .ahead_ms = reading.best_ms() + to_ms(now) - own.ms, .heard_ago = now - reading.heard});
+    if (!reading.known && reading.heard == Instant{}) continue;
+    const int64_t ahead_ms = reading.known ? reading.best_ms() + to_ms(now) - own.ms : 0;
+    out.members.push_back({.id = member, .ahead_ms = ahead_ms, .heard_ago = now - reading.heard});
   }
   return out;
 }

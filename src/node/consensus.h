@@ -76,6 +76,9 @@ class Consensus final : public peer::Handler, public MemberCalls, private RaftHa
   void retire(Duration patience, Task done) { transfer_.retire(patience, std::move(done)); }
   // Runs `removed` once, after a committed configuration has removed this member.
   void when_removed(Task removed) { when_removed_ = std::move(removed); }
+  // Reports that no other member can connect to this one.
+  void set_unreachable() { membership_.set_unreachable(); }
+  size_t member_count() const { return driver_.raft().configuration().members.size(); }
 
   // ---- Called by the state machine, through a Remote<Consensus>
   // Appends the proposals on the leader, or forwards them to it. The state machine receives the ProposalOutcomes.

@@ -133,7 +133,7 @@ Result<> check_vacant(const Options& options, env::Disk& disk) {
   if (!names && names.error().code == Code::NotFound) return {};
   if (!names) return std::unexpected(names.error());
   // Files of an interrupted start or import, and of a new file system.
-  constexpr std::array<std::string_view, 7> kHarmless = {"applied",    "identity.tmp", "lock",     "log",
+  constexpr std::array<std::string_view, 9> kHarmless = {"applied", "founding", "founding.tmp",   "identity.tmp", "lock",     "log",
                                                          "lost+found", "restoring",    "snapshots"};
   for (const std::string& name : *names) {
     if (name == "identity") {

@@ -351,7 +351,7 @@ raft::Configuration initial_configuration(const std::vector<InitialMember>& memb
     configuration.last_number = std::max(configuration.last_number, number);
     // As in etcd, initial members have their names from the beginning, so they count as started in enough_started().
     configuration.members[i].info = encode(MemberRecord{.number = number,
-                                                        .directory_uuid = {},
+                                                        .directory_uuid = members[i].directory_uuid,
                                                         .name = members[i].name,
                                                         .peer_urls = {members[i].peer_url},
                                                         .client_urls = {},

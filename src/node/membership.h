@@ -49,6 +49,7 @@ struct InitialMember {
   bool learner = false;
   std::string zookeeper = {};  // as in MemberRecord, if it is known at this time
   uint16_t election_port = 0;
+  std::string directory_uuid = {};
 };
 // The configuration with which every initial member starts. Equal inputs give equal bytes on every member.
 raft::Configuration initial_configuration(const std::vector<InitialMember>& members, std::string_view token);

@@ -30,6 +30,7 @@ class MembershipServer {
   MembershipServer(MembershipOptions options, RaftDriver& driver, MemberCalls& calls)
       : options_(std::move(options)), driver_(driver), calls_(calls) {}
 
+  void set_unreachable() { options_.reachable = false; }
   // Appends a change to the log after a quorum has confirmed that this member is the leader. The error of the Result is
   // NotLeader or that of raft::ProposeMembership; a MemberFailure rejects the change itself.
   void change(MemberChange change, Function<void(Result<ChangeAnswer>)> done);
@@ -53,7 +54,7 @@ class MembershipServer {
   void propose_change(PlannedChange planned, Function<void(Result<ChangeAnswer>)> done);
   Blob member_list(bool confirmed) const;
 
-  const MembershipOptions options_;
+  MembershipOptions options_;
   RaftDriver& driver_;
   MemberCalls& calls_;
 };

@@ -295,7 +295,12 @@ std::unique_ptr<Client> Node::make_client(env::Loop& loop) {
 
 Result<> Node::start() {
   if (!core_->options.peer_listen.host.empty()) {
-    TRY(core_->peers->listen(core_->options.peer_listen));
+    const Result<> listening = core_->peers->listen(core_->options.peer_listen);
+    if (!listening && !(core_->options.peer_port_optional && is_alone())) return listening.error();
+    if (!listening) {
+      core_->logger.warn("the peer port stays closed, so no agent or server can join: {}", listening.error().message);
+      core_->consensus->set_unreachable();
+    }
   }
   core_->environment.state_loop.post([state = core_->state.get()] { state->start(); });
   core_->consensus->when_removed([core = core_.get()] { core->on_removed(); });
@@ -333,5 +338,6 @@ void Node::stop(Task done) {
 size_t Node::pending() const { return core_->state->pending(); }
 uint64_t Node::cluster_id() const { return core_->identity.cluster_id; }
 MemberId Node::member_id() const { return core_->identity.member; }
+bool Node::is_alone() const { return core_->consensus->member_count() == 1; }
 
 }  // namespace witan::node

@@ -26,6 +26,7 @@ struct Options {
   std::string name = "n1";
   std::string data_dir;
   env::Address peer_listen;              // without a host: no other member can connect, for a cluster of one
+  bool peer_port_optional = false;       // a cluster of one also runs if `peer_listen` cannot be used
   std::string peer_url;                  // at which other members reach this one
   std::vector<std::string> client_urls;  // shown to clients
   std::string zookeeper;                 // "host:port", shown to ZooKeeper clients; empty: ZooKeeper is not served
@@ -39,6 +40,7 @@ struct Options {
     // Further fields of MemberRecord. If they are empty, the members publish them after they have started.
     std::string zookeeper = {};
     uint16_t election_port = 0;
+    std::string directory_uuid = {};
   };
   std::vector<Initial> initial_cluster;
   bool join_existing = false;
@@ -129,6 +131,8 @@ class Node {
   size_t pending() const;
   uint64_t cluster_id() const;
   MemberId member_id() const;
+  // True if the newest configuration has only this member. Call it on the environment's `loop`, or before start().
+  bool is_alone() const;
 
  private:
   struct Core;

@@ -5,6 +5,7 @@
 #include <utility>
 #include <vector>
 
+#include "api/consul/members/roster.h"
 #include "api/consul/queries.h"
 #include "api/consul/router.h"
 #include "api/consul/upstream.h"
@@ -68,7 +69,10 @@ class Server::Impl final : public HttpHandler {
             parts_.log),
         context_{loop, live_, committer_, role.member, parts_.process, parts_.log}, settings_timer_(loop) {
     if (parts_.prober) runner_.emplace(loop, live_, committer_, *parts_.prober, rng_.fork("probes"));
-    if (role.member != nullptr) store_settings();
+    if (role.member != nullptr) {
+      context_.roster = &roster_.emplace(context_, std::move(parts_.seat));
+      store_settings();
+    }
     configured_.set(options_.definitions, nullptr);
   }
   ~Impl() override { http_.close_all(); }
@@ -180,6 +184,7 @@ class Server::Impl final : public HttpHandler {
   std::optional<checks::CheckRunner> runner_;
   discovery::Configured configured_;
   Context context_;
+  std::optional<Roster> roster_;  // of a member
   env::Timer settings_timer_;
   bool settings_stored_ = false;
   uint64_t requests_ = 0;

@@ -1,0 +1,196 @@
+#include "api/consul/members/changes.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <absl/strings/ascii.h>
+#include <absl/strings/match.h>
+#include <fmt/format.h>
+
+#include "api/consul/members/leader.h"
+#include "api/consul/members/roster.h"
+#include "base/json.h"
+
+namespace witan::api::consul {
+namespace {
+
+bool may_change_members(const Context& context) { return context.live.view().options().own_node; }
+
+Function<void(Result<>)> then_empty_reply(Respond respond) {
+  return [respond = std::move(respond)](const Result<>& result) mutable {
+    result ? respond(empty_reply()) : respond(result.error());
+  };
+}
+
+size_t members_named(const View& view, const std::string& name) {
+  return static_cast<size_t>(std::ranges::count_if(
+      view.membership().members, [&](const registry::Member& one) { return absl::EqualsIgnoreCase(one.name, name); }));
+}
+
+// ---- Joining
+
+Function<void(Result<>)> then_ask_again(std::string progress, Respond respond) {
+  return [progress = std::move(progress), respond = std::move(respond)](const Result<>& result) mutable {
+    respond(result ? Error{Code::Unavailable, progress} : result.error());
+  };
+}
+
+// Does one step for each request. The new member always gets a new id, because it has none of the old votes (core M1b).
+void admit(const Request& request, Context& context, const std::vector<Contact>& contacts, Respond respond) {
+  const std::string name(request.target.get("name"));
+  const std::string address = env::parse_address(request.target.get("address")).value().text();
+  Roster& roster = *context.roster;
+  const std::optional<env::Address>& own = roster.seat().address;
+  for (const Contact& contact : contacts) {
+    const node::MemberInfo& old = contact.member;
+    const std::string listed = listed_address(old);
+    if (listed != address && !absl::EqualsIgnoreCase(old.name, name)) continue;
+    if (contact.silence < kFailureSilence) {
+      return respond(fail(Code::Refused, fmt::format("the member {} at {} has this name or address, and is replaced "
+                                                     "only after {} of silence",
+                                                     json_string(old.name), listed,
+                                                     wire::duration_text(kFailureSilence))));
+    }
+    context.log.warn("replacing the silent member {} at {} by the empty server at {}", old.name, listed, address);
+    return roster.change(node::RemoveMember{old.id}, then_ask_again("the old member is removed", std::move(respond)));
+  }
+  for (const Contact& contact : contacts) {
+    const std::string listed = listed_address(contact.member);
+    if (contact.member.is_learner) {
+      return respond(fail(Code::Refused, fmt::format("the server at {0} is joining; if it does not run, remove it with "
+                                                     "`consul operator raft remove-peer -address={0}`",
+                                                     listed)));
+    }
+    // A single server is listed at a port that is not its peer port.
+    if (contacts.size() == 1 && own && listed != own->text()) {
+      return roster.change(node::UpdateMember{contact.member.id, {own->url()}},
+                           then_ask_again("the single server prepares for a second member", std::move(respond)));
+    }
+  }
+  context.log.info("adding the server {} at {} as a learner", name, address);
+  roster.change(node::AddMember{.peer_urls = {address}, .learner = true}, then_empty_reply(std::move(respond)));
+}
+
+// ---- Removing
+
+// Also deletes the node of the member, because no check would show that its services are gone.
+void remove_server(Context& context, const node::MemberInfo& member, Respond respond) {
+  const bool has_node = member.id != context.member->member_id() && members_named(context.live.view(), member.name) == 1;
+  context.log.info("removing the member {} at {}", member.name, listed_address(member));
+  auto removed = [&context, has_node, name = member.name,
+                  done = then_empty_reply(std::move(respond))](const Result<>& result) mutable {
+    if (!result || !has_node) return done(result);
+    const auto plan = [name](Draft& draft) -> Result<> {
+      delete_node(draft, name);
+      return {};
+    };
+    context.committer.run(plan, std::move(done));
+  };
+  context.roster->change(node::RemoveMember{member.id}, std::move(removed));
+}
+
+// A server that has just died gets the time to become silent, because its operator does not wait.
+void remove_when_silent(Context& context, std::string name, Instant deadline, Respond respond) {
+  context.roster->observe([&context, name = std::move(name), deadline,
+                           respond = std::move(respond)](const std::vector<Contact>& contacts) mutable {
+    if (contacts.empty()) return respond(fail(Code::Unavailable, "No cluster leader"));
+    for (const Contact& contact : contacts) {
+      if (!absl::EqualsIgnoreCase(contact.member.name, name) || contact.silence < kContactLimit) continue;
+      return remove_server(context, contact.member, std::move(respond));
+    }
+    const Instant now = context.loop.now();
+    if (now >= deadline) return respond(empty_reply());  // as in Consul, a live server stays
+    context.loop.call_at(now + milliseconds(250),
+                         context.guard.wrap([&context, name, deadline, respond = std::move(respond)]() mutable {
+                           remove_when_silent(context, name, deadline, std::move(respond));
+                         }));
+  });
+}
+
+void force_leave_server(const Request& request, Context& context, const std::vector<Contact>&, Respond respond) {
+  remove_when_silent(context, request.argument, context.loop.now() + kContactLimit + seconds(1), std::move(respond));
+}
+
+Result<> delete_failed_agent(Draft& draft, const std::string& name) {
+  const std::optional<registry::Check> alive = find_check(draft, name, registry::kMemberCheck);
+  if (!alive || alive->origin != registry::kOriginAgent) {
+    return fail(Code::Refused, fmt::format("agent: No node found with name '{}'", name));
+  }
+  if (alive->status == registry::Status::Critical) delete_node(draft, name);
+  return {};
+}
+
+// The node is deleted first, because a removed member cannot write.
+void remove_self(Context& context, Function<void(Result<>)> done) {
+  const auto plan = [](Draft& draft) -> Result<> {
+    const std::string& name = draft.view().options().name;
+    if (members_named(draft.view(), name) == 1) delete_node(draft, name);
+    return {};
+  };
+  context.committer.run(plan, [&context, done = std::move(done)](const Result<>& deleted) mutable {
+    if (!deleted) return done(deleted);
+    context.roster->change(node::RemoveMember{context.member->member_id()}, std::move(done));
+  });
+}
+
+}  // namespace
+
+Reply members_are_fixed() {
+  return text_reply(403, "Endpoint is blocked by agent configuration: change the members with `etcdctl member`");
+}
+
+void join_server(const Request& request, Context& context, Respond respond) {
+  if (!may_change_members(context)) return respond(members_are_fixed());
+  const std::string_view name = request.target.get("name");
+  if (name.empty() || std::ranges::any_of(name, absl::ascii_iscntrl) ||
+      !env::parse_address(request.target.get("address"))) {
+    return respond(fail(Code::Invalid, "a joining server needs a name, and an address as host:port"));
+  }
+  at_leader("PUT", request, context, admit, std::move(respond));
+}
+
+void remove_peer(const Request& request, Context& context, Respond respond) {
+  if (!may_change_members(context)) return respond(members_are_fixed());
+  const bool by_id = request.target.has("id");
+  if (by_id == request.target.has("address")) {
+    return respond(fail(Code::Invalid, by_id ? "Must specify only one of ?id or ?address"
+                                             : "Must specify either ?id with the server's ID or ?address with IP:port "
+                                               "of peer to remove"));
+  }
+  const std::string_view field = by_id ? "id" : "address";
+  auto listed = [&context, by_id, field, wanted = std::string(request.target.get(field)),
+                 respond = std::move(respond)](const node::Answer<std::vector<node::MemberInfo>>& members) mutable {
+    if (!members) return respond(discovery::error_of(members.error()));
+    for (const node::MemberInfo& member : *members) {
+      if ((by_id ? server_id(context, member.id) : listed_address(member)) != wanted) continue;
+      return remove_server(context, member, std::move(respond));
+    }
+    respond(fail(Code::Refused,
+                 fmt::format("{} {} was not found in the Raft configuration", field, json_string(wanted))));
+  };
+  context.member->members(node::Consistency::Linearizable, context.guard.wrap(std::move(listed)));
+}
+
+void leave_cluster(const Request&, Context& context, Respond respond) {
+  if (!may_change_members(context) || !context.process.leave) return respond(members_are_fixed());
+  auto end = [&context, respond = std::move(respond)](const Result<>& removed) mutable {
+    if (!removed) context.log.warn("this server ends, but may still be a member: {}", removed.error().message);
+    context.process.leave(then_empty_reply(std::move(respond)));
+  };
+  if (context.member == nullptr) return end(Result<>());
+  const std::string own_id = server_id(context, context.member->member_id());
+  const bool is_last = std::ranges::none_of(context.live.view().membership().members,
+                                            [&](const registry::Member& one) { return one.voter && one.id != own_id; });
+  is_last ? end(Result<>()) : remove_self(context, std::move(end));
+}
+
+void force_leave(const Request& request, Context& context, Respond respond) {
+  if (members_named(context.live.view(), request.argument) == 0) {
+    return context.committer.run([name = request.argument](Draft& draft) { return delete_failed_agent(draft, name); },
+                                 then_empty_reply(std::move(respond)));
+  }
+  if (!may_change_members(context)) return respond(members_are_fixed());
+  at_leader("PUT", request, context, force_leave_server, std::move(respond));
+}
+
+}  // namespace witan::api::consul

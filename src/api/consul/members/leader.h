@@ -1,0 +1,24 @@
+// Runs an endpoint on the leader, because only the leader hears all members.
+#pragma once
+
+#include <vector>
+
+#include "api/consul/members/contacts.h"
+#include "api/consul/routes.h"
+
+namespace witan::api::consul {
+
+// `contacts` are not empty, and are valid during the call.
+using LeaderWork = void (*)(const Request&, Context&, const std::vector<Contact>& contacts, Respond);
+
+// Runs `work` if a quorum confirms that this member is the leader. Any other member sends the request, without its
+// body, to the peer port of the leader, and responds with the leader's answer. A request is sent on at most once.
+// `method` must be a literal.
+void at_leader(std::string_view method, const Request& request, Context& context, LeaderWork work, Respond respond);
+
+// The id of a member in Consul's API.
+inline std::string server_id(const Context& context, MemberId id) {
+  return uuid_text(context.member->cluster_id(), id.value);
+}
+
+}  // namespace witan::api::consul
