@@ -49,6 +49,7 @@ MODULES = {
     "api/etcd": Module(API_USES, API_SEES, ("protobuf", "json")),
     "api/zookeeper": Module(API_USES, (*API_SEES, "store/acl.h", "store/znode_events.h", "store/path.h"), ("json",)),
     "api/consul": Module((*API_USES, *REGISTRY), API_SEES, ("re2",)),
+    "agent": Module((*BELOW_API, *REGISTRY, "api/common", "api/consul"), (*STATE_SEES, "store/store.h")),
     "migrate/zookeeper": Module(
         ("base", "env"),
         ("store/acl.h", "store/builder.h", "store/path.h", "store/store.h"),

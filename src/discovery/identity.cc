@@ -57,7 +57,9 @@ AgentNode agent_node(const View& view, const Caller& caller) {
   if (options.own_node) return {options.name, options.address, std::string(registry::kOriginHttp)};
   const std::string address = address_of_caller(view, caller.address);
   // Existing entries decide first, so that a change of the membership does not move the caller to another node.
-  if (const registry::NodePtr node = view.catalog().node_at(address)) return {node->name, address};
+  for (const registry::NodePtr& node : view.catalog().nodes_at(address)) {
+    if (node->origin != registry::kOriginAgent) return {node->name, address};
+  }
   for (const registry::Member& member : view.membership().members) {
     if (member.address.host == address) return {member.name, address};
   }

@@ -1,7 +1,7 @@
 witan_module(
   NAME dns
   SOURCES resolver.cc server.cc zone.cc
-  HEADERS resolver.h server.h zone.h
+  HEADERS resolver.h server.h view_answerer.h zone.h
   TESTS server_test.cc
   DEPS base env wire registry api/common discovery
   TEST_DEPS env/testing

@@ -46,8 +46,8 @@ std::string txt_attribute(std::string_view key, const std::string& value) {
 // Builds the response to one valid query. The methods find_*() return false if the name does not exist.
 class DnsResolver::Lookup {
  public:
-  Lookup(DnsResolver& resolver, const registry::Catalog& catalog, const wire::DnsQuery& query, size_t max_bytes)
-      : resolver_(resolver), options_(resolver.options_), catalog_(catalog), query_(query), writer_(query, max_bytes),
+  Lookup(DnsResolver& resolver, DnsSource& source, const wire::DnsQuery& query, size_t max_bytes)
+      : resolver_(resolver), options_(resolver.options_), source_(source), query_(query), writer_(query, max_bytes),
         max_answers_(max_bytes == DnsWriter::kClassicSize ? options_.udp_answer_limit : SIZE_MAX) {}
 
   std::string run(WallTime now) {
@@ -68,6 +68,7 @@ class DnsResolver::Lookup {
     } else {
       found = find(*zone, labels);
     }
+    if (unknown_) return DnsWriter(query_, DnsWriter::kClassicSize).finish({DnsCode::ServFail});
     const bool empty = writer_.answers() == 0;
     if (empty && !shortened_) writer_.add(Section::Authority, zone->name(), zone->soa(now));
     // If no record fits, TC is always set, because the client would otherwise conclude that there is no record.
@@ -81,6 +82,17 @@ class DnsResolver::Lookup {
 
   bool wants(DnsType type) const { return query_.type == type || query_.type == DnsType::Any; }
   bool wants_host() const { return wants(DnsType::A) || wants(DnsType::Aaaa) || wants(DnsType::Cname); }
+
+  const registry::Catalog* part(DnsSubject::Kind kind, std::string_view name) {
+    const registry::Catalog* const catalog = source_({kind, name});
+    if (catalog == nullptr) unknown_ = true;
+    return catalog;
+  }
+
+  DnsService* service_of(DnsZone& zone, std::string_view name) {
+    const registry::Catalog* const catalog = part(DnsSubject::Kind::Service, name);
+    return catalog == nullptr ? nullptr : zone.service(*catalog, name);
+  }
 
   // One step of a Fisher-Yates shuffle, so that the work depends on the size of the answer and not of the service.
   uint32_t draw(std::vector<uint32_t>& indexes, size_t drawn) {
@@ -116,7 +128,7 @@ class DnsResolver::Lookup {
 
   bool find(DnsZone& zone, std::span<const std::string> labels) {
     const DnsSubject subject = zone.subject_of(labels);
-    if (subject.name.empty()) return false;
+    if (subject.name.empty()) return zone.has_names_below(labels);
     if (subject.kind == DnsSubject::Kind::Service) return find_service(zone, subject);
     if (subject.kind == DnsSubject::Kind::Node) return find_node(zone, subject.name);
     add_address(zone.node_ttl_s(), subject.name);
@@ -124,7 +136,8 @@ class DnsResolver::Lookup {
   }
 
   bool find_node(const DnsZone& zone, std::string_view name) {
-    const registry::NodePtr node = catalog_.node(name);
+    const registry::Catalog* const catalog = part(DnsSubject::Kind::Node, name);
+    const registry::NodePtr node = catalog == nullptr ? nullptr : catalog->node(name);
     if (!node) return false;
     if (const std::string ip = wire::parse_ip(node->address); !ip.empty()) {
       add_address(zone.node_ttl_s(), ip);
@@ -139,7 +152,8 @@ class DnsResolver::Lookup {
   }
 
   bool find_service(DnsZone& zone, const DnsSubject& subject) {
-    DnsService* const service = zone.service(catalog_, subject.name);
+    if (subject.name == "_tcp" && subject.tag.empty()) return true;  // the parent of _web._tcp.service
+    DnsService* const service = service_of(zone, subject.name);
     if (service == nullptr) return false;
     const auto tagged = service->by_tag.find(subject.tag);
     if (tagged == service->by_tag.end()) return false;
@@ -172,13 +186,14 @@ class DnsResolver::Lookup {
   }
 
   bool find_reverse(DnsZone& zone, const std::string& ip) {
-    const std::optional<DnsName> name = ip.empty() ? std::nullopt : zone.name_at(catalog_, ip);
+    const registry::Catalog* const catalog = ip.empty() ? nullptr : part(DnsSubject::Kind::Address, ip);
+    const std::optional<DnsName> name = catalog == nullptr ? std::nullopt : zone.name_at(*catalog, ip);
     if (name && wants(DnsType::Ptr)) add(DnsRecord::link(DnsType::Ptr, 0, *name));
     return name.has_value();
   }
 
   void add_name_servers(DnsZone& zone, Section section) {
-    DnsService* const members = zone.service(catalog_, registry::kMemberService);
+    DnsService* const members = service_of(zone, registry::kMemberService);
     if (members == nullptr) return;
     std::vector<uint32_t> indexes;
     for (uint32_t i = 0; i < members->hosts.size(); ++i) indexes.push_back(i);
@@ -191,11 +206,12 @@ class DnsResolver::Lookup {
 
   DnsResolver& resolver_;
   const discovery::DnsOptions& options_;
-  const registry::Catalog& catalog_;
+  DnsSource& source_;
   const wire::DnsQuery& query_;
   DnsWriter writer_;
   size_t max_answers_;
   bool shortened_ = false;
+  bool unknown_ = false;                         // the source lacks a part
   DnsName owner_;                                // the target of the last CNAME; empty: the name of the question
   std::vector<std::vector<std::string>> chain_;  // the labels of the names in the chain of CNAMEs
 };
@@ -207,12 +223,15 @@ DnsResolver::DnsResolver(const discovery::Options& options, Rng rng) : options_(
 
 std::string DnsResolver::answer(std::string_view message, DnsTransport transport, const registry::Catalog* catalog,
                                 WallTime now) {
+  return answer_from(message, transport, [catalog](const DnsNeed&) { return catalog; }, now);
+}
+
+std::string DnsResolver::answer_from(std::string_view message, DnsTransport transport, DnsSource source, WallTime now) {
   const std::optional<wire::DnsQuery> query = wire::decode_dns_query(message);
   if (!query) return {};
   if (query->error != DnsCode::NoError) return DnsWriter(*query, DnsWriter::kClassicSize).finish({query->error});
-  if (catalog == nullptr) return DnsWriter(*query, DnsWriter::kClassicSize).finish({DnsCode::ServFail});
   ++responses_;
-  return Lookup(*this, *catalog, *query, max_response_size(*query, transport)).run(now);
+  return Lookup(*this, source, *query, max_response_size(*query, transport)).run(now);
 }
 
 DnsZone* DnsResolver::zone_of(std::span<const std::string> labels) {
@@ -226,6 +245,10 @@ DnsZone* DnsResolver::zone_of(std::span<const std::string> labels) {
 
 void DnsResolver::invalidate(const std::string& topic) {
   for (DnsZone& zone : zones_) zone.invalidate(topic);
+}
+
+void DnsResolver::forget_addresses() {
+  for (DnsZone& zone : zones_) zone.forget_addresses();
 }
 
 void DnsResolver::clear() {

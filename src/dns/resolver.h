@@ -13,6 +13,15 @@ namespace witan::dns {
 
 enum class DnsTransport : uint8_t { Udp, Tcp };
 
+// The part of a catalog that one step of a lookup reads.
+struct DnsNeed {
+  DnsSubject::Kind kind = DnsSubject::Kind::Service;
+  std::string_view name;  // in lower case; for Address, the bytes of the IP address whose owners are needed
+};
+
+// Returns a catalog that contains the part; null if the part is not known.
+using DnsSource = Function<const registry::Catalog*(const DnsNeed&)>;
+
 class DnsResolver {
  public:
   // `options` must outlive the resolver, and check_dns_domains() must accept them.
@@ -21,6 +30,10 @@ class DnsResolver {
   // Returns the response; empty if the message must not be answered. Without a catalog, lookups get SERVFAIL.
   std::string answer(std::string_view message, DnsTransport transport, const registry::Catalog* catalog, WallTime now);
 
+  // The same for a catalog in parts. The response is SERVFAIL if a part is not known.
+  std::string answer_from(std::string_view message, DnsTransport transport, DnsSource source, WallTime now);
+  // Must be called before `source` returns another catalog for an address than the last time.
+  void forget_addresses();
   // Must be called for each topic of the view that has changed, before the next answer.
   void invalidate(const std::string& topic);
   // Must be called when another catalog replaces the catalog.

@@ -25,6 +25,7 @@ class DnsServer::Connection final : private env::ConnectionHandler {
   // Answers the waiting queries.
   void flush() {
     for (size_t answered = 0; !closing_; ++answered) {
+      if (deferred_) return socket_->pause_reading(true);
       const std::optional<std::string_view> query = next_query();
       if (!query) return input_ended_ ? close() : socket_->pause_reading(false);
       const bool full = socket_->unsent() > kMaxUnsent;
@@ -33,7 +34,9 @@ class DnsServer::Connection final : private env::ConnectionHandler {
         return socket_->pause_reading(true);
       }
       consumed_ += 2 + query->size();
-      send(server_.answer(*query, DnsTransport::Tcp));
+      ++server_.queries_;
+      const std::string response = server_.answerer_.answer(*query, DnsTransport::Tcp, [this] { return defer(); });
+      if (!deferred_) send(response);
     }
   }
 
@@ -77,6 +80,16 @@ class DnsServer::Connection final : private env::ConnectionHandler {
     restart_timer();
   }
 
+  Answerer::Deferred defer() {
+    deferred_ = true;
+    return guard_.wrap([this](std::string_view response) {
+      deferred_ = false;
+      if (closing_) return;
+      send(response);
+      server_.connections_.flush_later(id_);
+    });
+  }
+
   void restart_timer() {
     idle_.start(kIdleTimeout, [this] { on_closed("idle"); });
   }
@@ -89,19 +102,22 @@ class DnsServer::Connection final : private env::ConnectionHandler {
   size_t consumed_ = 0;  // bytes of `input_`
   bool input_ended_ = false;
   bool closing_ = false;
+  bool deferred_ = false;  // the last query has no response yet
+  Guard guard_;
 };
 
-DnsServer::DnsServer(env::Loop& loop, discovery::LiveView& live, Rng rng)
-    : loop_(loop), live_(live), resolver_(live.view().options(), rng), connections_(loop, kMaxConnections) {
-  live.add(*this);
-}
+DnsServer::DnsServer(env::Loop& loop, Answerer& answerer)
+    : loop_(loop), answerer_(answerer), connections_(loop, kMaxConnections) {}
 
 DnsServer::~DnsServer() = default;
 
 void DnsServer::serve(std::unique_ptr<env::DatagramSocket> socket) {
   if (connections_.stopping()) return;
-  udp_ = std::move(socket);
-  udp_->start([this](std::string_view message) { return answer(message, DnsTransport::Udp); });
+  env::DatagramSocket& udp = *udp_.emplace_back(std::move(socket));
+  udp.start([this, &udp](std::string_view message) {
+    ++queries_;
+    return answerer_.answer(message, DnsTransport::Udp, [&udp] { return udp.defer(); });
+  });
 }
 
 void DnsServer::accept(std::unique_ptr<env::Connection> connection) {
@@ -111,23 +127,13 @@ void DnsServer::accept(std::unique_ptr<env::Connection> connection) {
 
 // The grace period is short, because a client repeats a query that gets no answer.
 void DnsServer::stop(Task done) {
-  udp_.reset();
+  udp_.clear();
   connections_.stop(milliseconds(200), [](Connection& connection) { connection.close(); }, std::move(done));
 }
 
 void DnsServer::measure(env::MetricPage& page) {
   page.add(kDnsQueriesMetric, static_cast<double>(queries_));
   page.add(kDnsConnectionsMetric, static_cast<double>(connections_.size()));
-}
-
-void DnsServer::on_topics(const std::set<std::string>& changed) {
-  for (const std::string& topic : changed) resolver_.invalidate(topic);
-}
-
-std::string DnsServer::answer(std::string_view message, DnsTransport transport) {
-  ++queries_;
-  const discovery::View& view = live_.view();
-  return resolver_.answer(message, transport, view.ready() ? &view.catalog() : nullptr, loop_.wall());
 }
 
 }  // namespace witan::dns

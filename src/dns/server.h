@@ -1,27 +1,39 @@
-// DnsServer: serves DNS over UDP and TCP (RFC 7766) from the view of the registry. The leader is not asked, so a member
-// without a leader answers from its last state. Before the first view is complete, the answer is SERVFAIL.
+// DnsServer: serves DNS over UDP and TCP (RFC 7766) with the responses of an Answerer.
 #pragma once
 
 #include <memory>
+#include <vector>
 
 #include "api/common/connection_table.h"
 #include "api/common/front_end.h"
-#include "discovery/live_view.h"
+#include "base/guard.h"
 #include "dns/resolver.h"
 #include "env/datagram_socket.h"
+#include "env/timer.h"
 
 namespace witan::dns {
 
-class DnsServer final : public api::FrontEnd, private discovery::ViewObserver {
+class Answerer {
+ public:
+  using Deferred = Function<void(std::string_view response)>;
+
+  virtual ~Answerer() = default;
+  // Returns the response, which is empty if the message gets none. To respond in a later turn instead, calls `defer`
+  // once and returns the empty text.
+  virtual std::string answer(std::string_view message, DnsTransport transport, Function<Deferred()> defer) = 0;
+};
+
+class DnsServer final : public api::FrontEnd {
  public:
   static constexpr size_t kMaxConnections = 512;  // further connections are closed at once
   // A connection is closed after this time without an answered query.
   static constexpr Duration kIdleTimeout = seconds(10);
 
-  // `loop` and `live` must outlive the server. The loop must not run between the ends of the server and of `live`.
-  DnsServer(env::Loop& loop, discovery::LiveView& live, Rng rng);
+  // `loop` and `answerer` must outlive the server.
+  DnsServer(env::Loop& loop, Answerer& answerer);
   ~DnsServer() override;
 
+  // Adds a socket.
   void serve(std::unique_ptr<env::DatagramSocket> socket);
   void accept(std::unique_ptr<env::Connection> connection) override;
   void stop(Task done) override;
@@ -30,15 +42,10 @@ class DnsServer final : public api::FrontEnd, private discovery::ViewObserver {
  private:
   class Connection;
 
-  void on_topics(const std::set<std::string>& changed) override;
-  void on_replaced() override { resolver_.clear(); }
-  std::string answer(std::string_view message, DnsTransport transport);
-
   env::Loop& loop_;
-  discovery::LiveView& live_;
-  DnsResolver resolver_;
+  Answerer& answerer_;
   uint64_t queries_ = 0;
-  std::unique_ptr<env::DatagramSocket> udp_;
+  std::vector<std::unique_ptr<env::DatagramSocket>> udp_;
   api::ConnectionTable<Connection> connections_;
 };
 

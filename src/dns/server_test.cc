@@ -9,6 +9,7 @@
 
 #include <fmt/format.h>
 
+#include "dns/view_answerer.h"
 #include "env/testing/fake_socket.h"
 #include "node/testing/fake_client.h"
 
@@ -60,7 +61,8 @@ class DnsTest : public ::testing::Test {
   node::testing::FakeClient client{loop};
   discovery::Options options;
   discovery::LiveView live{loop, client, options};
-  DnsServer server{loop, live, Rng(1)};
+  ViewAnswerer answerer{loop, live, Rng(1)};
+  DnsServer server{loop, answerer};
   DnsResolver resolver{options, Rng(2)};
 };
 

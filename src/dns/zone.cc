@@ -136,6 +136,14 @@ DnsSubject DnsZone::subject_of(DnsLabels labels) const {
   return {};
 }
 
+bool DnsZone::has_names_below(DnsLabels labels) const {
+  labels = labels.first(labels.size() - labels_.size());
+  if (names_this_datacenter(labels, options_.datacenter)) return true;
+  // "_tcp" is the parent of the names of RFC 2782.
+  const bool is_kind = labels[0] == "service" || labels[0] == "node" || labels[0] == "addr" || labels[0] == "_tcp";
+  return is_kind && names_this_datacenter(labels.subspan(1), options_.datacenter);
+}
+
 std::optional<wire::DnsName> DnsZone::name_of(std::string_view name, std::string_view kind) const {
   return wire::DnsName::parse(fmt::format("{}.{}.{}.{}", name, kind, options_.datacenter, domain_));
 }

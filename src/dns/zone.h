@@ -67,6 +67,9 @@ class DnsZone {
   bool contains(std::span<const std::string> labels) const;
   // Requires contains(labels).
   DnsSubject subject_of(std::span<const std::string> labels) const;
+  // True for the names between the domain and the subjects, such as service.dc1.consul, which exist without records
+  // (RFC 8020). Requires contains(labels).
+  bool has_names_below(std::span<const std::string> labels) const;
   // Returns <name>.<kind>.<datacenter>.<domain>, or nothing if that is no DNS name.
   std::optional<wire::DnsName> name_of(std::string_view name, std::string_view kind) const;
   wire::DnsRecord soa(WallTime now);
@@ -79,6 +82,7 @@ class DnsZone {
 
   // Drops the records that depend on a topic of the view.
   void invalidate(const std::string& topic);
+  void forget_addresses() { reverse_.reset(); }
   void clear();
 
  private:

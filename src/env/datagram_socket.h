@@ -21,6 +21,9 @@ class DatagramSocket {
   // Starts reading. The source of a reply is the address that its request was sent to. A reply is dropped if the system
   // cannot send the reply at once. Called once, on the loop.
   virtual void start(Handler handler) = 0;
+  // For a handler that returns no reply now: returns the function that sends the reply to the present request later.
+  // The function has no effect after the end of the socket.
+  virtual Function<void(std::string_view reply)> defer() = 0;
 };
 
 }  // namespace witan::env

@@ -32,9 +32,10 @@ struct Signals::Impl {
   boost::asio::signal_set set;
 };
 
-Signals::Signals(Loop& loop, Function<void(int)> on_signal)
+Signals::Signals(Loop& loop, Function<void(int)> on_signal, bool also_hangup)
     : impl_(std::make_shared<Impl>(loop, std::move(on_signal))) {
   std::signal(SIGPIPE, SIG_IGN);
+  if (also_hangup) impl_->set.add(SIGHUP);
   Impl::wait(impl_);
 }
 

@@ -16,8 +16,8 @@ void kill_process_after(unsigned seconds);
 // object may exist in a process.
 class Signals {
  public:
-  // Called on any thread, before or while the loop runs.
-  Signals(Loop& loop, Function<void(int)> on_signal);
+  // Called on any thread, before or while the loop runs. With `also_hangup`, SIGHUP is delivered in the same way.
+  Signals(Loop& loop, Function<void(int)> on_signal, bool also_hangup = false);
   // Called on the loop's thread, or while the loop does not run.
   ~Signals();
   Signals(const Signals&) = delete;

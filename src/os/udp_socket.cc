@@ -57,6 +57,20 @@ class UdpSocket final : public env::DatagramSocket {
     wait();
   }
 
+  Function<void(std::string_view)> defer() override {
+    return guard_.wrap(
+        [this, slot = slots_[present_], message = messages_[present_].msg_hdr](std::string_view reply) mutable {
+          if (reply.empty()) return;
+          slot.reply = reply;
+          slot.bytes = {slot.reply.data(), slot.reply.size()};
+          message.msg_name = &slot.remote;
+          message.msg_iov = &slot.bytes;
+          message.msg_control = slot.control;
+          clear_interface(message);
+          ::sendmsg(socket_.native_handle(), &message, MSG_DONTWAIT);
+        });
+  }
+
  private:
   static constexpr unsigned kBatch = 32;          // requests in one turn of the loop
   static constexpr int kReceiveBuffer = 1 << 20;  // for the requests that arrive during other turns
@@ -97,6 +111,8 @@ class UdpSocket final : public env::DatagramSocket {
     for (unsigned i = 0; i < requests; ++i) {
       if ((messages_[i].msg_hdr.msg_flags & MSG_TRUNC) != 0) continue;
       Slot& slot = slots_[i];
+      slot.reply.clear();
+      present_ = i;
       slot.reply = handler_(std::string_view(requests_[i].data(), messages_[i].msg_len));
       if (slot.reply.empty()) continue;
       slot.bytes = {slot.reply.data(), slot.reply.size()};
@@ -116,6 +132,7 @@ class UdpSocket final : public env::DatagramSocket {
   Loop& loop_;
   udp::socket socket_;
   Handler handler_;
+  unsigned present_ = 0;  // the slot whose request the handler has
   std::array<mmsghdr, kBatch> messages_{};
   std::array<Slot, kBatch> slots_{};
   std::array<std::array<char, kMaxRequest>, kBatch> requests_;

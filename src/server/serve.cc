@@ -1,7 +1,9 @@
 #include "server/serve.h"
 
 #include <algorithm>
+#include <csignal>
 #include <cstdlib>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -12,31 +14,30 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "api/consul/link/internal_port.h"
 #include "api/consul/server.h"
 #include "api/etcd/server.h"
 #include "api/zookeeper/front_end.h"
 #include "base/rng.h"
-#include "checks/probes.h"
 #include "env/metrics.h"
 #include "node/node.h"
 #include "os/connection_counts.h"
-#include "os/dialer.h"
 #include "os/disk.h"
-#include "os/launcher.h"
 #include "os/loop.h"
 #include "os/machine.h"
 #include "os/memory.h"
 #include "os/network.h"
 #include "os/signals.h"
-#include "os/supervisor.h"
 #include "os/tls_network.h"
 #include "os/udp_socket.h"
 #include "os/worker.h"
-#include "peer/frame.h"
 #include "server/api_loop.h"
+#include "server/client_agent.h"
 #include "server/command_line.h"
 #include "server/existing_data.h"
 #include "server/node_options.h"
+#include "server/process.h"
+#include "server/reloader.h"
 #include "server/version.h"
 #include "server/zookeeper_info.h"
 
@@ -57,40 +58,20 @@ api::etcd::Options etcd_options(const config::Config& config) {
   return out;
 }
 
-size_t spare_descriptors() { return std::min<size_t>(256, os::raise_open_files() / 4); }
-
-// Client connections leave some file descriptors to others, and member connections leave half of those to files.
-os::NetworkOptions network_options(LogSink& log, size_t share) {
-  return {.spare_descriptors = spare_descriptors() / share, .log = Logger(&log, "net")};
-}
-
-std::unique_ptr<checks::Prober> system_prober(env::Loop& loop, const Logger& log) {
-  const size_t spare = spare_descriptors();
-  return checks::make_prober(loop, os::make_dialer(loop, spare), os::make_launcher(loop, spare), log);
-}
-
-std::unique_ptr<os::TlsNetwork> secured(env::Network& network, std::vector<os::ClusterKey> keys, Logger log) {
-  if (keys.empty()) return nullptr;
-  Chain refusal =
-      peer::make_frame(peer::FrameType::Refuse,
-                       "this member accepts only connections with its cluster key: start the other one with the same "
-                       "--cluster-key-file");
-  return std::make_unique<os::TlsNetwork>(network, std::move(keys),
-                                          os::TlsOptions{.answer_to_plain = refusal.flatten(), .log = std::move(log)});
-}
-
 // The threads, files and sockets of a member, and their start and stop. All methods run on the node's loop, on the
 // thread that calls run().
 class MemberProcess {
  public:
-  // `keys` is empty if the cluster has no key, and `supervisor` if no supervisor expects notifications.
-  MemberProcess(const config::Config& config, std::vector<os::ClusterKey> keys, std::string supervisor, LogSink& log)
-      : config_(config), supervisor_(std::move(supervisor)), log_(&log, "server"), seed_(os::random_seed()),
+  // `keys` is empty if the cluster has no key.
+  MemberProcess(const config::Config& config, std::vector<os::ClusterKey> keys, const Supervisor& supervisor,
+                LogSink& log)
+      : config_(config), supervisor_(supervisor), log_(&log, "server"), seed_(os::random_seed()),
         network_(network_options(log, 2)), client_network_(network_options(log, 1)),
-        tls_(secured(network_, std::move(keys), Logger(&log, "peers"))), loop_("node"), log_worker_(loop_, "log"),
-        file_worker_(loop_, "files"), state_thread_("state"), options_(node_options(config)),
+        tls_(secured(network_, std::move(keys), Logger(&log, "peers"))),
+        peer_network_(tls_ == nullptr ? static_cast<env::Network&>(network_) : *tls_, internal_port_), loop_("node"),
+        log_worker_(loop_, "log"), file_worker_(loop_, "files"), state_thread_("state"), options_(node_options(config)),
         environment_{.disk = disk_,
-                     .network = tls_ == nullptr ? static_cast<env::Network&>(network_) : *tls_,
+                     .network = peer_network_,
                      .loop = loop_,
                      .state_loop = state_thread_.loop(),
                      .log_worker = log_worker_,
@@ -115,10 +96,13 @@ class MemberProcess {
   Result<std::string> listen(const env::Address& address, Targets targets);
   Targets add_etcd();
   Targets add_zookeeper();
+  void add_registry();
+  Result<> serve_consul();
   Targets add_consul();
   Result<> serve_dns();
   Targets add_dns();
-  void notify(std::string_view state);
+  Result<> serve_udp();
+  void notify(std::string_view state) { supervisor_.notify(state); }
   void on_ready();
   void on_signal(int number);
   void on_removed(const Error& error);
@@ -128,7 +112,7 @@ class MemberProcess {
   int fail_with(const Error& error);
 
   const config::Config& config_;
-  const std::string supervisor_;
+  const Supervisor& supervisor_;
   Logger log_;
   const uint64_t seed_;
   // The order is the order of destruction: members use those declared before them.
@@ -136,6 +120,8 @@ class MemberProcess {
   os::Network network_;
   os::Network client_network_;
   const std::unique_ptr<os::TlsNetwork> tls_;  // for the other members, if the cluster has a key
+  api::consul::InternalPort internal_port_;
+  api::consul::InternalPortNetwork peer_network_;
   os::Loop loop_;
   os::Worker log_worker_;
   os::Worker file_worker_;
@@ -149,9 +135,11 @@ class MemberProcess {
   std::vector<std::shared_ptr<api::zookeeper::LoopHandle>> zookeeper_handles_;  // of each API loop
   std::vector<std::unique_ptr<ApiLoop>> api_loops_;
   api::consul::Server* registry_ = nullptr;  // set and used on the last API loop only
+  std::optional<Reloader> reloader_;         // likewise
   os::Machine machine_;                      // after api_loops_, because its answers are posted to them
   env::Metrics metrics_;
   std::vector<std::unique_ptr<env::Listener>> listeners_;
+  env::AcceptTarget registry_gate_;  // without a loop until the registry is added
   std::vector<std::string> served_;  // "etcd on 127.0.0.1:2379", for the log
   std::optional<os::Signals> signals_;
 
@@ -188,7 +176,7 @@ int MemberProcess::run() {
   auto opened = node::Node::open(options_, environment_);
   if (!opened) return fail_with(opened.error());
   node_ = std::move(*opened);
-  signals_.emplace(loop_, [this](int number) { on_signal(number); });
+  signals_.emplace(loop_, [this](int number) { on_signal(number); }, Reloader::has_files(config_));
   loop_.post([this] {
     if (auto started = start(); !started) {
       fatal_ = std::move(started.error());
@@ -202,6 +190,8 @@ int MemberProcess::run() {
   state_thread_.stop();
   state_thread_.loop().close();
   loop_.close();
+  reloader_.reset();
+  std::ranges::reverse(api_loops_);  // the registry ends first, because its connections refer to the other loops
   if (fatal_) return fail_with(*fatal_);
   log_.info("stopped");
   return exit_code_;
@@ -240,8 +230,7 @@ Result<> MemberProcess::serve_apis() {
     return {};
   };
   const config::ConsulConfig& consul = config_.consul;
-  TRY(fail_if(consul.listen_required, "--consul-listen",
-              serve_api("Consul", consul.listen, &MemberProcess::add_consul)));
+  TRY(fail_if(consul.listen_required, "--consul-listen", serve_consul()));
   TRY(fail_if(consul.dns_required, "--dns-listen", serve_dns()));
   if (!config_.zookeeper.admin_listen) return {};
   // The AdminServer runs on one loop only.
@@ -281,7 +270,7 @@ MemberProcess::Targets MemberProcess::add_etcd() {
                                       return std::make_unique<api::etcd::Server>(loop, client, options, log);
                                     }));
   }
-  return targets;
+  return internal_port_.in_front_of(std::move(targets));
 }
 
 MemberProcess::Targets MemberProcess::add_zookeeper() {
@@ -312,47 +301,73 @@ MemberProcess::Targets MemberProcess::add_zookeeper() {
 }
 
 // The registry has one view, so it runs on one loop only.
-MemberProcess::Targets MemberProcess::add_consul() {
+void MemberProcess::add_registry() {
+  if (registry_gate_.loop != nullptr) return;
   discovery::Options options = config_.consul.options;
   options.name = config_.name;
   options.answer_memory = answer_memory_;
   if (config_.peer_advertise->host != "localhost") options.address = config_.peer_advertise->host;
   options.seed = Rng(seed_).fork("consul").next();
-  ApiLoop& api_loop = *api_loops_.back();
-  Targets targets;
-  targets.push_back(api_loop.add(node_->make_client(api_loop.loop()), [this, options, log = log_.named("registry")](
-                                                                          env::Loop& loop, node::Client& client) {
-    auto server = std::make_unique<api::consul::Server>(
-        loop, client, options, api::consul::Server::Parts{.prober = system_prober(loop, log), .log = log});
+  auto make = [this, options, log = log_.named("registry")](env::Loop& loop, node::Client& client) {
+    api::consul::Server::Parts parts{.prober = system_prober(loop, log), .log = log};
+    parts.process.reload = [this](auto done) { reloader_->reload(std::move(done)); };
+    parts.process.measure = [this, &loop](auto done) { metrics_.gather(loop, std::move(done)); };
+    auto server = std::make_unique<api::consul::Server>(loop, client, options, std::move(parts));
     registry_ = server.get();
+    reloader_.emplace(config_, std::bind_front(&api::consul::Server::reconfigure, registry_), log);
     return server;
-  }));
+  };
+  ApiLoop& api_loop = *api_loops_.back();
+  registry_gate_ = api_loop.add(node_->make_client(api_loop.loop()), std::move(make));
+}
+
+MemberProcess::Targets MemberProcess::add_consul() {
+  add_registry();
+  Targets targets;
+  targets.push_back(
+      {registry_gate_.loop, [this](auto connection) { registry_gate_.on_accept(std::move(connection)); }});
   return targets;
+}
+
+Result<> MemberProcess::serve_consul() {
+  TRY(serve_api("Consul", config_.consul.listen, &MemberProcess::add_consul));
+  for (const env::Address& more : config_.consul.more_listen)
+    TRY(serve_api("Consul", more, &MemberProcess::add_consul));
+  return {};
 }
 
 // DNS connections do not wait until the member is ready, because SERVFAIL makes a client ask another member at once.
 MemberProcess::Targets MemberProcess::add_dns() {
-  if (!config_.consul.listen) add_consul();
+  add_registry();
   Targets targets;
-  targets.push_back(
-      {.loop = &api_loops_.back()->loop(), .on_accept = [this](std::unique_ptr<env::Connection> connection) {
-         registry_->accept_dns(std::move(connection));
-       }});
+  targets.push_back({registry_gate_.loop, [this](auto connection) { registry_->accept_dns(std::move(connection)); }});
   return targets;
 }
 
-// UDP uses the address of the TCP listener, in which the host name and port 0 are resolved.
-Result<> MemberProcess::serve_dns() {
-  TRY(serve_api("DNS", config_.consul.dns_listen, &MemberProcess::add_dns));
-  if (!config_.consul.dns_listen) return {};
-  env::Loop& loop = api_loops_.back()->loop();
+// UDP uses the address of the last TCP listener, in which the host name and port 0 are resolved.
+Result<> MemberProcess::serve_udp() {
+  env::Loop& loop = *registry_gate_.loop;
   auto socket = TRY(os::bind_udp(loop, listeners_.back()->local()));
   loop.post([this, socket = std::move(socket)]() mutable { registry_->serve_dns(std::move(socket)); });
   return {};
 }
 
+Result<> MemberProcess::serve_dns() {
+  TRY(serve_api("DNS", config_.consul.dns_listen, &MemberProcess::add_dns));
+  if (config_.consul.dns_listen) TRY(serve_udp());
+  for (const env::Address& more : config_.consul.more_dns_listen) {
+    TRY(serve_api("DNS", more, &MemberProcess::add_dns));
+    TRY(serve_udp());
+  }
+  return {};
+}
+
 Result<> MemberProcess::start() {
   make_api_loops();
+  // These connections do not wait until the member is ready, so that an agent can try another member at once.
+  internal_port_.set_registry({&api_loops_.back()->loop(), [this](std::unique_ptr<env::Connection> connection) {
+                                 if (registry_ != nullptr) registry_->accept(std::move(connection));
+                               }});
   node_->on_ready([this] { on_ready(); });
   node_->on_fatal([this](Error error) {
     fatal_ = std::move(error);
@@ -371,12 +386,6 @@ Result<> MemberProcess::start() {
   return {};
 }
 
-void MemberProcess::notify(std::string_view state) {
-  if (supervisor_.empty()) return;
-  const Result<> sent = os::notify_supervisor(supervisor_, state);
-  if (!sent) log_.warn("the supervisor at NOTIFY_SOCKET={} was not notified: {}", supervisor_, sent.error().message);
-}
-
 void MemberProcess::on_ready() {
   ready_ = true;
   if (stopping_) return;
@@ -387,6 +396,11 @@ void MemberProcess::on_ready() {
 }
 
 void MemberProcess::on_signal(int number) {
+  if (number == SIGHUP) {
+    return api_loops_.back()->loop().post([this] {
+      if (reloader_) reloader_->reload(nullptr);
+    });
+  }
   if (stopping_) std::_Exit(128 + number);
   log_.info("signal {}: stopping (a second one ends the process at once)", number);
   begin_to_stop();
@@ -425,21 +439,15 @@ void MemberProcess::end(int exit_code) {
   loop_.stop();
 }
 
-// Removes the variable, so that the scripts of checks do not inherit it. Requires: the process has one thread.
-std::string take_supervisor_address() {
-  const char* const value = std::getenv("NOTIFY_SOCKET");
-  std::string address = value == nullptr ? "" : value;
-  ::unsetenv("NOTIFY_SOCKET");
-  return address;
-}
-
 }  // namespace
 
 int serve(const config::Config& config) {
-  std::string supervisor = take_supervisor_address();
   const auto log = os::make_log_sink({.format = config.log_format, .level = config.log_level});
+  const Supervisor supervisor(Logger(log.get(), "server"));
+  if (Reloader::has_files(config)) std::signal(SIGHUP, SIG_IGN);  // until the process can reload
   std::vector<os::ClusterKey> keys;
-  if (!config.cluster_key_file.empty() && config.peer_listen) {
+  if (!config.cluster_key_file.empty() &&
+      (config.client_agent ? config.client_agent->peer_ports : config.peer_listen.has_value())) {
     const Logger logger(log.get(), "server");
     auto read = os::read_cluster_keys(config.cluster_key_file, logger);
     if (!read) {
@@ -448,7 +456,8 @@ int serve(const config::Config& config) {
     }
     keys = std::move(*read);
   }
-  return MemberProcess(config, std::move(keys), std::move(supervisor), *log).run();
+  if (config.client_agent) return run_client_agent(config, std::move(keys), supervisor, *log);
+  return MemberProcess(config, std::move(keys), supervisor, *log).run();
 }
 
 }  // namespace witan::server

@@ -5,16 +5,20 @@
 #include "base/function.h"
 #include "base/log.h"
 #include "env/loop.h"
+#include "env/metrics.h"
 #include "node/client.h"
 
 namespace witan::api::consul {
 
-// Actions of the whole process. Both are called on the loop of the registry, and call `done` on that loop. A null
+class Roster;
+
+// Actions of the whole process. All are called on the loop of the registry, and call `done` on that loop. A null
 // function means that the process lacks the action.
 struct Process {
   using Action = Function<void(Function<void(Result<>)> done)>;
   Action reload;  // reads the configuration again, as SIGHUP does
-  Action leave;   // of a client agent: deletes its node, and ends the process
+  Action leave;   // ends the process; a client agent deletes its node first
+  Function<void(Function<void(env::MetricPage)> done)> measure;  // gathers the metrics of the whole process
 };
 
 // Outlives all endpoints. A callback of `member` may run after the end of the registry, so it needs `guard`.
@@ -26,6 +30,7 @@ struct Context {
   Process& process;
   Logger log;
   Guard guard;
+  Roster* roster = nullptr;  // null in a client agent
 };
 
 }  // namespace witan::api::consul

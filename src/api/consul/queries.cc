@@ -15,12 +15,6 @@ constexpr size_t kRowsInTurn = 4096;
 constexpr size_t kMaxCachedQueries = 4096;
 constexpr size_t kMaxCachedBytes = size_t{128} << 20;
 
-// True for parameters that do not change the body of the answer.
-bool is_query_option(std::string_view name) {
-  constexpr std::string_view kNames[] = {"index", "wait", "stale", "consistent", "cached", "max_stale", "token", "dc"};
-  return std::ranges::find(kNames, name) != std::end(kNames);
-}
-
 // Equal for requests with equal answers. Each part has its length, so that different requests have different texts.
 std::string text_of(const Request& request) {
   std::string text = {request.format.gzip ? 'z' : '-', request.format.pretty ? 'p' : '-'};
@@ -42,6 +36,11 @@ Result<Duration> duration_parameter(std::string_view text, std::string_view mess
 }
 
 }  // namespace
+
+bool is_query_option(std::string_view name) {
+  constexpr std::string_view kNames[] = {"index", "wait", "stale", "consistent", "cached", "max_stale", "token", "dc"};
+  return std::ranges::find(kNames, name) != std::end(kNames);
+}
 
 Result<QueryOptions> parse_query_options(const wire::Target& target) {
   QueryOptions options{.cached = target.has("cached")};

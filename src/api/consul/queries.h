@@ -28,6 +28,8 @@ struct QueryOptions {
 
   bool stale() const { return consistency == "stale"; }
 };
+// True for parameters that do not change the body of the answer.
+bool is_query_option(std::string_view name);
 // Error: Invalid, with Consul's text.
 Result<QueryOptions> parse_query_options(const wire::Target& target);
 

@@ -12,7 +12,7 @@
 #include "discovery/configured.h"
 #include "discovery/reaper.h"
 #include "discovery/registration.h"
-#include "dns/server.h"
+#include "dns/view_answerer.h"
 
 namespace witan::api::consul {
 namespace {
@@ -59,7 +59,7 @@ class Server::Impl final : public HttpHandler {
                .max_input = std::min(HttpOptions().max_input, options_.answer_memory.limit() / 4)}),
         live_(loop, client, options_), encoder_(loop, options_.answer_memory),
         committer_(loop, client, live_, rng_.fork("ids")), queries_(loop, live_, encoder_, http_, rng_.fork("jitter")),
-        reaper_(loop, live_, committer_, parts_.log), dns_(loop, live_, rng_.fork("dns")),
+        reaper_(loop, live_, committer_, parts_.log), answerer_(loop, live_, rng_.fork("dns")), dns_(loop, answerer_),
         configured_(
             loop, committer_,
             [this](auto scripts) {
@@ -176,6 +176,7 @@ class Server::Impl final : public HttpHandler {
   Committer committer_;
   Queries queries_;
   discovery::Reaper reaper_;
+  dns::ViewAnswerer answerer_;
   dns::DnsServer dns_;
   std::optional<checks::CheckRunner> runner_;
   discovery::Configured configured_;
@@ -216,7 +217,7 @@ void Server::measure(env::MetricPage& page) {
   add(kProbesMetric, impl_->runner_ ? impl_->runner_->size() : 0);
   add(kQueriesMetric, impl_->queries_.size());
   add(kRequestsMetric, impl_->requests_);
-  impl_->dns_.measure(page);
+  if (impl_->upstream_ == nullptr) impl_->dns_.measure(page);
 }
 
 void Server::reconfigure(const discovery::Definitions& definitions, Function<void(Result<>)> done) {

@@ -9,6 +9,7 @@
 
 #include "api/common/front_end.h"
 #include "api/consul/context.h"
+#include "api/consul/members/seat.h"
 #include "base/log.h"
 #include "checks/prober.h"
 #include "discovery/options.h"
@@ -27,6 +28,7 @@ class Server final : public FrontEnd {
     std::unique_ptr<checks::Prober> prober;  // null: the process runs no probes
     Logger log;
     Process process;
+    Seat seat;
   };
 
   // The registry of a member. `loop` and `client` must outlive the server. Requires that check_definitions() accepts

@@ -1,7 +1,224 @@
+// The endpoints that client agents call for themselves (protocol.h).
 #include "api/consul/routes.h"
 
-namespace witan::api::consul {
+#include <algorithm>
+#include <memory>
+#include <utility>
 
-std::span<const Route> link_routes() { return {}; }
+#include <absl/strings/match.h>
+#include <fmt/format.h>
+
+#include "api/consul/link/extract.h"
+#include "api/consul/link/protocol.h"
+#include "base/json.h"
+
+namespace witan::api::consul {
+namespace {
+
+using registry::kOriginAgent;
+
+// Routine reports wait for the next multiple of this time, so that the leader confirms their renewals together.
+constexpr Duration kReportTick = milliseconds(100);
+// A member that has known no leader for this long does not let a report wait for one.
+constexpr Duration kLongestElection = seconds(1);
+
+// ---- Reports
+
+struct AgentReport {
+  registry::Node node;
+  std::string datacenter;
+  std::string since;       // the version of the view at which the agent knew the digests of its records
+  bool published = false;  // the statuses in the catalog are those of the agent
+  bool routine = false;
+};
+
+Result<AgentReport> parse_report(const Request& request) {
+  const wire::JsonDocument document(request.body);
+  const wire::Json in = document.root();
+  AgentReport report{.node = {.name = request.caller.agent,
+                              .id = in["id"].text(),
+                              .address = request.caller.address,
+                              .meta = in["meta"].text_map(),
+                              .origin = std::string(kOriginAgent)},
+                     .datacenter = in["datacenter"].text(),
+                     .since = in["since"].text(),
+                     .published = in["published"].flag(),
+                     .routine = in["routine"].flag()};
+  TRY(document.check());
+  if (report.node.name.empty() || report.node.id.empty()) return fail(Code::Invalid, "the agent has no name or no id");
+  return report;
+}
+
+// Error: Exists.
+Result<> admit_agent(Draft& draft, const AgentReport& report) {
+  const View& view = draft.view();
+  const std::string& name = report.node.name;
+  if (report.datacenter != view.options().datacenter) {
+    return fail(Code::Exists,
+                fmt::format("the cluster is the datacenter {}, and this agent is in {}; give both the same "
+                            "datacenter",
+                            json_string(view.options().datacenter), json_string(report.datacenter)));
+  }
+  const auto has_name = [&](const registry::Member& member) { return absl::EqualsIgnoreCase(member.name, name); };
+  if (std::ranges::any_of(view.membership().members, has_name)) {
+    return fail(Code::Exists, fmt::format("a member has the name {}; give the agent another name", json_string(name)));
+  }
+  const auto node = find_node(draft, name);
+  const auto check = find_check(draft, name, registry::kMemberCheck);
+  if (!node || node->origin != kOriginAgent || node->id == report.node.id) return {};
+  if (!check || check->status == registry::Status::Critical) return {};
+  return fail(Code::Exists,
+              fmt::format("the agent at {} has the name {}; give this agent another name, or stop the other",
+                          json_string(node->address), json_string(name)));
+}
+
+// A failed node passes again only with the present statuses of its checks.
+Result<> keep_agent_alive(Draft& draft, const AgentReport& report) {
+  const auto before = find_check(draft, report.node.name, registry::kMemberCheck);
+  const bool known = before && before->origin == kOriginAgent;
+  const auto node = find_node(draft, report.node.name);
+  if (known && node && node->meta == report.node.meta) draft.keep_health();
+  TRY(put_node(draft, report.node));
+  if (known && before->status == registry::Status::Critical && !report.published) return {};
+  return put_check(draft, {.node = report.node.name,
+                           .id = std::string(registry::kMemberCheck),
+                           .node_address = report.node.address,
+                           .name = "Serf Health Status",
+                           .status = registry::Status::Passing,
+                           .output = "Agent alive and reachable",
+                           .probe = {.kind = registry::CheckKind::Ttl, .ttl = kAgentTtl},
+                           .origin = std::string(kOriginAgent)});
+}
+
+std::string report_answer(const View& view, const AgentReport& report) {
+  const std::string& node = report.node.name;
+  wire::JsonWriter out;
+  out.open('{').field("version", version_of(view));
+  if (changed_since(view, topic_of(registry::Subject::Node, node), report.since)) {
+    out.key("digests").open('{');
+    for (const registry::ServicePtr& service : view.catalog().services_on(node)) {
+      if (service->origin == kOriginAgent) out.field(service->source.key, digest_of(*service));
+    }
+    for (const registry::CheckPtr& check : view.catalog().checks_on(node)) {
+      if (check->origin != kOriginAgent || check->id == registry::kMemberCheck) continue;
+      out.field(check->source.key, digest_of(*check));
+    }
+    out.close('}');
+  }
+  return out.close('}').take();
+}
+
+// The renewal confirms the leader, so a routine report needs no current view: the next report corrects its answer.
+void commit_report(Context& context, AgentReport report, Respond respond) {
+  const bool stale = report.routine && report.published && context.live.view().ready();
+  const auto answer = std::make_shared<std::string>();
+  auto plan = [report = std::move(report), answer](Draft& draft) -> Result<> {
+    TRY(admit_agent(draft, report));
+    *answer = report_answer(draft.view(), report);
+    return keep_agent_alive(draft, report);
+  };
+  auto done = [answer, respond = std::move(respond)](const Result<>& committed) mutable {
+    if (committed) return respond(json_reply(std::move(*answer)));
+    if (committed.error().code == Code::Exists) return respond(text_reply(kAgentRefused, committed.error().message));
+    respond(committed.error());
+  };
+  stale ? context.committer.run_stale(std::move(plan), std::move(done))
+        : context.committer.run(std::move(plan), std::move(done));
+}
+
+void agent_report(const Request& request, Context& context, Respond respond) {
+  Result<AgentReport> report = parse_report(request);
+  if (!report) return respond(report.error());
+  if (context.live.leaderless() > kLongestElection) return respond(fail(Code::Unavailable, "No cluster leader"));
+  if (!report->routine) return commit_report(context, std::move(*report), std::move(respond));
+  const Instant now = context.loop.now();
+  context.loop.call_at(
+      now + (kReportTick - (now - Instant()) % kReportTick),
+      context.guard.wrap([&context, report = std::move(*report), respond = std::move(respond)]() mutable {
+        commit_report(context, std::move(report), std::move(respond));
+      }));
+}
+
+// ---- The records of an agent
+
+bool owns_node(Draft& draft, const Request& request) {
+  const auto node = find_node(draft, request.caller.agent);
+  return node && node->origin == kOriginAgent && node->id == request.target.get("id");
+}
+
+template <class Record>
+Result<Record> own_record(Result<Record> record, const Request& request) {
+  if (!record || (record->node == request.caller.agent && record->origin == kOriginAgent)) return record;
+  return fail(Code::Invalid, "the record does not belong to this agent");
+}
+
+// Returns true if the record is a check that exists already.
+Result<bool> publish_record(Draft& draft, const Request& request, const std::string& key, const std::string& value) {
+  if (key.starts_with(registry::kChecks)) {
+    const registry::Check check = TRY(own_record(registry::decode_check({key}, value), request));
+    const bool exists = find_check(draft, check.node, check.id).has_value();
+    TRY(put_check(draft, check));
+    return exists;
+  }
+  registry::Service service = TRY(own_record(registry::decode_service({key}, value), request));
+  const auto before = find_service(draft, service.node, service.id);
+  if (before && service.enable_tag_override) service.tags = before->tags;
+  TRY(put_service(draft, service));
+  return false;
+}
+
+// The checks of a dropped service are dropped by their own keys.
+void drop_record(Draft& draft, const Request& request, const std::string& key) {
+  const Cell cell = draft.get(key);
+  if (!cell) return;
+  if (const auto check = own_record(registry::decode_check({key}, cell.value), request)) {
+    return delete_check(draft, check->node, check->id);
+  }
+  if (own_record(registry::decode_service({key}, cell.value), request)) draft.erase(key);
+}
+
+Result<Reply> agent_publish(const Request& request, Draft& draft) {
+  const wire::JsonDocument document(request.body);
+  const wire::TextMap puts = document.root()["put"].text_map();
+  const wire::Texts drops = document.root()["drop"].texts();
+  TRY(document.check());
+  if (!owns_node(draft, request)) return text_reply(kAgentRefused, "the node does not belong to this agent");
+  bool adds = false;
+  for (const auto& [key, value] : puts) adds |= !TRY(publish_record(draft, request, key, value));
+  for (const std::string& key : drops) drop_record(draft, request, key);
+  if (!adds) draft.keep_health();
+  return empty_reply();
+}
+
+Result<Reply> agent_leave(const Request& request, Draft& draft) {
+  if (owns_node(draft, request)) delete_node(draft, request.caller.agent);
+  draft.keep_health();
+  return empty_reply();
+}
+
+// The parameter `peer` asks for the peer ports, instead of the ports for etcd clients.
+void agent_endpoints(const Request& request, Context& context, Respond respond) {
+  auto done = [peer = request.target.has("peer"), respond = std::move(respond)](const auto& members) mutable {
+    if (!members) return respond(discovery::error_of(members.error()));
+    wire::Texts urls;
+    for (const node::MemberInfo& member : *members) {
+      std::ranges::copy(peer ? member.peer_urls : member.client_urls, std::back_inserter(urls));
+    }
+    respond(json_reply(wire::JsonWriter().value(urls).take()));
+  };
+  context.member->settled_members(std::move(done));
+}
+
+constexpr Route kLinkRoutes[] = {
+    {.method = "PUT", .path = kReportPath, .call = agent_report, .internal = true},
+    {.method = "PUT", .path = kPublishPath, .write = agent_publish, .internal = true},
+    {.method = "PUT", .path = kLeavePath, .write = agent_leave, .internal = true},
+    {.method = "GET", .path = kEndpointsPath, .call = agent_endpoints, .internal = true},
+    {.method = "GET", .path = kExtractPath, .read = extract, .internal = true},
+};
+
+}  // namespace
+
+std::span<const Route> link_routes() { return kLinkRoutes; }
 
 }  // namespace witan::api::consul

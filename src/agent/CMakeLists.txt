@@ -1,0 +1,10 @@
+witan_module(
+  NAME agent
+  SOURCES agent.cc forwarder.cc last_answers.cc link.cc local_store.cc lookups.cc presence.cc publisher.cc
+          record_file.cc saved_state.cc
+  HEADERS agent.h forwarder.h last_answers.h link.h local_store.h lookups.h presence.h publisher.h record_file.h
+          saved_state.h
+  DEPS base env store wire registry api/common discovery dns api/consul
+  TEST_DEPS env/testing
+  TEST_LIBS witan_fake_client
+  LIBS absl::strings)

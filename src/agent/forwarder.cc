@@ -1,0 +1,219 @@
+#include "agent/forwarder.h"
+
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include <absl/strings/ascii.h>
+#include <fmt/format.h>
+
+#include "api/consul/queries.h"
+#include "env/timer.h"
+#include "wire/json.h"
+
+namespace witan::agent {
+namespace {
+
+using api::consul::QueryOptions;
+
+// A stale read waits this long for a member that seems to be alive, before it gets the last known answer.
+constexpr Duration kStalePatience = seconds(1);
+constexpr Duration kLongestSnapshot = seconds(600);
+
+// Equal for requests with equal answers.
+std::string answer_key(const api::consul::Request& request) {
+  std::string key = wire::url_encode(request.target.path, "/") + (request.format.pretty ? "?pretty" : "?");
+  auto parameters = request.target.parameters;
+  std::ranges::sort(parameters);
+  for (const auto& [name, value] : parameters) {
+    if (!api::consul::is_query_option(name))
+      key += fmt::format("&{}={}", wire::url_encode(name), wire::url_encode(value));
+  }
+  return key;
+}
+
+std::optional<Duration> cache_directive(std::string_view header, std::string_view name) {
+  const std::string lower = absl::AsciiStrToLower(std::string(header));
+  const size_t at = lower.find(name);
+  if (at == std::string::npos) return std::nullopt;
+  const std::string_view rest = std::string_view(lower).substr(at + name.size());
+  return wire::parse_duration(std::string(rest.substr(0, rest.find_first_of(", "))) + 's');
+}
+
+// The age above which the client prefers an error to the last known answer.
+Duration oldest_usable(const QueryOptions& options, std::string_view cache_control) {
+  if (options.max_stale > Duration::zero()) return options.max_stale;
+  const std::optional<Duration> max_age = cache_directive(cache_control, "max-age=");
+  if (!options.cached || !max_age) return Duration::max();
+  return std::max(*max_age, cache_directive(cache_control, "stale-if-error=").value_or(Duration::zero()));
+}
+
+// The server of the agent writes the other headers itself.
+std::string passed_headers(const wire::Http1Answer& answer) {
+  std::string lines;
+  for (const auto& [name, value] : answer.headers) {
+    if (name != "Date" && name != "Content-Length" && name != "Connection")
+      lines += fmt::format("{}: {}\r\n", name, value);
+  }
+  return lines;
+}
+
+int64_t index_of(const wire::Http1Answer& answer) {
+  return static_cast<int64_t>(api::consul::parse_number(answer.header("x-consul-index"), "").value_or(0));
+}
+
+}  // namespace
+
+struct Forwarder::Exchange {
+  Exchange(env::Loop& loop, api::HttpServer& from, api::HttpKey request) : server(from), key(request), timer(loop) {}
+
+  api::HttpServer& server;
+  const api::HttpKey key;
+  const api::consul::Route* route = nullptr;
+  std::string target;  // of a blocking query
+  Blob bytes;          // of any other request
+  bool reads = false;
+  QueryOptions options;  // the defaults, unless the route is a blocking query
+  Instant wait_until;
+  std::string answer_key;  // empty: the request has no last known answer
+  bool keeps_answer = false;
+  Duration oldest_usable{};
+  std::unique_ptr<env::Operation> request;
+  env::Timer timer;  // gives the last known answer
+};
+
+Forwarder::Forwarder(env::Loop& loop, Link& link, LastAnswers& answers, api::AnswerMemory memory)
+    : loop_(loop), link_(link), answers_(answers), memory_(std::move(memory)) {}
+
+Forwarder::~Forwarder() = default;
+
+// Answers are not compressed, so that all clients share one last answer.
+void Forwarder::forward(api::HttpServer& server, api::HttpKey key, const wire::Http1Request& http,
+                        const api::consul::Routed& routed) {
+  Exchange& exchange = *(exchanges_[key.connection] = std::make_unique<Exchange>(loop_, server, key));
+  exchange.route = routed.route;
+  exchange.reads = http.method == "GET" || http.method == "HEAD";
+  exchange.wait_until = loop_.now();
+  // The member reports invalid options.
+  if (const auto options = api::consul::parse_query_options(routed.request.target); options && routed.route->scope) {
+    const std::string_view path = routed.route->path;
+    exchange.options = *options;
+    exchange.answer_key = answer_key(routed.request);
+    exchange.keeps_answer = options->stale() || path.starts_with("/v1/health/") || path.starts_with("/v1/catalog/");
+    exchange.oldest_usable = oldest_usable(*options, http.header("cache-control"));
+  }
+  if (exchange.options.index > store::Revision(0)) {
+    exchange.target = http.target;
+    exchange.wait_until = loop_.now() + exchange.options.wait;
+  } else {
+    exchange.bytes = link_.encode(exchange.reads ? "GET" : http.method, http.target, http.body);
+  }
+  send(exchange);
+}
+
+void Forwarder::send(Exchange& exchange) {
+  const api::consul::Route& route = *exchange.route;
+  const bool from_view = route.read != nullptr && route.scope == nullptr;
+  Link::Request request{.repeatable = exchange.reads || route.repeatable,
+                        .needs_leader = !exchange.options.stale() && !from_view,
+                        .wait = std::max(exchange.wait_until - loop_.now(), Duration::zero())};
+  if (route.path == "/v1/snapshot") request.wait = kLongestSnapshot;
+  if (exchange.options.stale()) request.patience += request.wait;
+  // The first value of a parameter counts, and a wait of zero would mean the default.
+  request.bytes = [this, &exchange] {
+    if (exchange.target.empty()) return exchange.bytes;
+    const Duration left = std::max<Duration>(exchange.wait_until - loop_.now(), milliseconds(1));
+    std::string target = exchange.target;
+    return link_.encode("GET", target.insert(target.find('?') + 1, fmt::format("wait={}ns&", left.count())));
+  };
+  exchange.request =
+      link_.send(std::move(request), [this, &exchange](auto answer) { on_answer(exchange, std::move(answer)); });
+  if (exchange.options.stale()) await_last_answer(exchange);
+}
+
+// A blocked query gets an answer that it knows already only at the end of its wait, so that its client does not spin.
+void Forwarder::await_last_answer(Exchange& exchange) {
+  const LastAnswer* const known = usable_answer(exchange);
+  if (known == nullptr) return;
+  const Duration wait = std::max(exchange.wait_until - loop_.now(), Duration::zero());
+  if (link_.is_down() && (wait == Duration::zero() || known->index > exchange.options.index.value)) {
+    return give_last_answer(exchange, *known);
+  }
+  exchange.timer.start(wait + wait / 16 + kStalePatience, [this, &exchange] {
+    if (const LastAnswer* const last = usable_answer(exchange)) give_last_answer(exchange, *last);
+  });
+}
+
+const LastAnswer* Forwarder::usable_answer(const Exchange& exchange) {
+  const LastAnswer* const known = exchange.options.stale() ? answers_.find(exchange.answer_key) : nullptr;
+  return known != nullptr && milliseconds(loop_.wall().ms - known->confirmed.ms) <= exchange.oldest_usable ? known
+                                                                                                           : nullptr;
+}
+
+void Forwarder::on_answer(Exchange& exchange, Result<wire::Http1Answer> answer) {
+  if (!answer) {
+    if (const LastAnswer* const known = usable_answer(exchange)) return give_last_answer(exchange, *known);
+    return finish(exchange, answer.error().code == Code::Exhausted ? 429 : 500,
+                  fmt::format("Content-Type: {}\r\n", api::consul::kPlainText), Blob(answer.error().message));
+  }
+  // A member that stops ends all waits.
+  const int64_t index = index_of(*answer);
+  if (answer->header("connection") == "close" && index == exchange.options.index.value &&
+      exchange.wait_until > loop_.now()) {
+    return send(exchange);
+  }
+  const Blob body(std::exchange(answer->body, {}));
+  const bool is_data = !exchange.answer_key.empty() && (answer->status == 200 || answer->status == 404);
+  if (is_data && (exchange.keeps_answer || answers_.find(exchange.answer_key) != nullptr)) {
+    answers_.put(exchange.answer_key,
+                 {answer->status, index, std::string(answer->header("content-type")), body, loop_.wall()},
+                 body.size() <= 2 ? LastAnswers::Worth::Empty : LastAnswers::Worth::Full);
+  }
+  finish(exchange, answer->status, passed_headers(*answer), body);
+}
+
+// The index never falls below that of the request, because clients take a lower index for a restore.
+void Forwarder::give_last_answer(Exchange& exchange, const LastAnswer& answer) {
+  ++last_answers_given_;
+  const int64_t age_ms = std::max<int64_t>(loop_.wall().ms - answer.confirmed.ms, 0);
+  std::string headers = fmt::format(
+      "X-Consul-Index: {}\r\nX-Consul-Knownleader: false\r\nX-Consul-Lastcontact: {}\r\n"
+      "X-Consul-Effective-Consistency: stale\r\n",
+      std::max(answer.index, exchange.options.index.value), age_ms);
+  if (exchange.options.cached) headers += fmt::format("X-Cache: HIT\r\nAge: {}\r\n", age_ms / 1000);
+  if (!answer.content_type.empty()) headers += fmt::format("Content-Type: {}\r\n", answer.content_type);
+  finish(exchange, answer.status, std::move(headers), answer.body);
+}
+
+// The answer counts as memory until the client has read it.
+void Forwarder::finish(Exchange& exchange, unsigned status, std::string headers, Blob body) {
+  const auto encoded = std::make_shared<api::consul::Encoded>(memory_);
+  encoded->status = status;
+  encoded->memory.resize(body.size());
+  encoded->pieces.push_back(std::move(body));
+  const auto owned = exchanges_.extract(exchange.key.connection);
+  api::consul::send(exchange.server, exchange.key, encoded, std::move(headers));
+}
+
+Forwarder::Exchange* Forwarder::find(api::HttpKey key) {
+  const auto it = exchanges_.find(key.connection);
+  return it != exchanges_.end() && it->second->key == key ? it->second.get() : nullptr;
+}
+
+void Forwarder::end_wait(api::HttpKey key) {
+  Exchange* const exchange = find(key);
+  if (exchange == nullptr || exchange->wait_until <= loop_.now()) return;
+  exchange->wait_until = loop_.now();
+  send(*exchange);
+}
+
+void Forwarder::end_all_waits() {
+  for (auto it = exchanges_.begin(); it != exchanges_.end();) end_wait((it++)->second->key);
+}
+
+void Forwarder::cancel(api::HttpKey key) {
+  if (find(key) != nullptr) exchanges_.erase(key.connection);
+}
+
+}  // namespace witan::agent

@@ -1,0 +1,73 @@
+#include "agent/last_answers.h"
+
+#include <utility>
+
+#include "base/coding.h"
+
+namespace witan::agent {
+
+LastAnswers::LastAnswers(const Directory& directory, const Logger& log)
+    : file_(directory, "agent-answers", [this] { return contents(); }, log) {
+  const Result<Records> records = file_.read();
+  if (!records) {
+    log.warn("{}; the agent starts without last known answers", records.error().message);
+    return;
+  }
+  for (size_t i = 0; i + 1 < records->size(); i += 2) {
+    const auto& [key, head] = (*records)[i];
+    ByteReader in(head);
+    LastAnswer answer{
+        .status = in.fixed32(), .index = static_cast<int64_t>(in.fixed64()), .body = (*records)[i + 1].second};
+    answer.confirmed.ms = static_cast<int64_t>(in.fixed64());
+    answer.content_type = in.rest();
+    if (in.ok() && !by_key_.contains(key)) add(key, std::move(answer), Worth::Full);
+  }
+}
+
+// The body is a record of its own, so that the loop need not copy it.
+Records LastAnswers::contents() const {
+  Records records;
+  records.reserve(2 * by_use_.size());
+  for (const auto& [key, answer] : by_use_) {
+    std::string head;
+    put_fixed32(head, answer.status);
+    put_fixed64(head, static_cast<uint64_t>(answer.index));
+    put_fixed64(head, static_cast<uint64_t>(answer.confirmed.ms));
+    records.emplace_back(key, Blob(head + answer.content_type));
+    records.emplace_back("", answer.body);
+  }
+  return records;
+}
+
+const LastAnswer* LastAnswers::find(std::string_view key) {
+  const auto found = by_key_.find(key);
+  if (found == by_key_.end()) return nullptr;
+  by_use_.splice(by_use_.end(), by_use_, found->second);
+  return &found->second->second;
+}
+
+// A new index or time alone is saved with the next other change.
+void LastAnswers::put(const std::string& key, LastAnswer answer, Worth worth) {
+  const auto known = by_key_.find(key);
+  const bool is_known = known != by_key_.end();
+  if (!is_known || known->second->second.body.view() != answer.body.view()) file_.changed();
+  if (is_known) erase(known->second);
+  add(key, std::move(answer), worth);
+}
+
+void LastAnswers::add(const std::string& key, LastAnswer answer, Worth worth) {
+  const size_t bytes = key.size() + answer.body.size();
+  if (bytes > kMaxBytesOfOne) return;
+  while (by_use_.size() >= kMaxAnswers || bytes_ + bytes > kMaxBytes) erase(by_use_.begin());
+  const auto entry = by_use_.emplace(worth == Worth::Full ? by_use_.end() : by_use_.begin(), key, std::move(answer));
+  by_key_.emplace(entry->first, entry);
+  bytes_ += bytes;
+}
+
+void LastAnswers::erase(Entries::iterator entry) {
+  bytes_ -= entry->first.size() + entry->second.body.size();
+  by_key_.erase(entry->first);
+  by_use_.erase(entry);
+}
+
+}  // namespace witan::agent

@@ -1,0 +1,150 @@
+#include "agent/lookups.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "api/consul/link/protocol.h"
+#include "wire/json.h"
+#include "wire/url.h"
+
+namespace witan::agent {
+namespace {
+
+constexpr std::string_view kServicePart = "service=";
+// Resolvers repeat a query after about a second, so a known part must answer well before that.
+constexpr Duration kWaitWithKnownPart = milliseconds(300);
+constexpr Duration kWaitWithoutPart = seconds(4);
+// Parsed parts take about ten times the memory of their text.
+constexpr size_t kMaxParts = 512;
+constexpr size_t kMaxPartBytes = size_t{2} << 20;
+
+std::string part_name(const dns::DnsNeed& need) {
+  using Kind = dns::DnsSubject::Kind;
+  const std::string_view parameter = need.kind == Kind::Service ? kServicePart
+                                     : need.kind == Kind::Node  ? "node="
+                                                                : "address=";
+  return std::string(parameter) + wire::url_encode(need.name);
+}
+
+}  // namespace
+
+Lookups::Lookups(env::Loop& loop, Link& link, LastAnswers& answers, const discovery::Options& options, Rng rng)
+    : loop_(loop), link_(link), answers_(answers), resolver_(options, rng) {}
+
+std::string Lookups::answer(std::string_view message, dns::DnsTransport transport, Function<Deferred()> defer) {
+  Query query{std::string(message), transport};
+  std::string missing;
+  std::string response = resolve(query, missing);
+  if (missing.empty()) return response;
+  query.respond = defer();
+  wait_for(missing, std::move(query));
+  return "";
+}
+
+std::string Lookups::resolve(const Query& query, std::string& missing) {
+  const auto source = [&](const dns::DnsNeed& need) -> const registry::Catalog* {
+    std::string name = part_name(need);
+    if (!query.confirmed.contains(name) && may_wait_for(name)) {
+      missing = std::move(name);
+      return nullptr;
+    }
+    if (need.kind == dns::DnsSubject::Kind::Address) resolver_.forget_addresses();
+    const Part* const part = find_part(name);
+    return part == nullptr ? nullptr : &part->catalog;
+  };
+  std::string response = resolver_.answer_from(query.message, query.transport, source, loop_.wall());
+  drop_unused_parts();
+  return response;
+}
+
+bool Lookups::may_wait_for(const std::string& name) const {
+  if (link_.is_down() || waiting_ >= kMaxWaitingQueries) return false;
+  const auto fetch = fetches_.find(name);
+  return fetch == fetches_.end() ? fetches_.size() < kMaxFetches : !fetch->second.overdue;
+}
+
+void Lookups::wait_for(const std::string& name, Query query) {
+  const auto [slot, is_new] = fetches_.try_emplace(name, loop_);
+  Fetch& fetch = slot->second;
+  fetch.queries.push_back(std::move(query));
+  ++waiting_;
+  if (!is_new) return;
+  const Part* const known = find_part(name);
+  const Blob bytes = link_.encode("GET", fmt::format("{}?{}&since={}", api::consul::kExtractPath, name,
+                                                     wire::url_encode(known ? known->version : "")));
+  fetch.request = link_.send(
+      {.bytes = [bytes] { return bytes; }, .repeatable = true, .needs_leader = false, .patience = seconds(1)},
+      [this, name](const auto& answer) { on_fetched(name, answer); });
+  fetch.timer.start(known != nullptr ? kWaitWithKnownPart : kWaitWithoutPart, [this, name, &fetch] {
+    fetch.overdue = true;
+    resume(name, std::exchange(fetch.queries, {}));
+  });
+}
+
+void Lookups::on_fetched(const std::string& name, const Result<wire::Http1Answer>& answer) {
+  if (const Part* const part = answer && answer->status == 200 ? set_part(name, answer->body) : nullptr) {
+    // The version changes with each revision of the cluster, so only a change of the records is kept.
+    const auto records_of = [](std::string_view json) {
+      return json.substr(std::min(json.size(), json.find("\"records\"")));
+    };
+    const LastAnswer* const known = answers_.find(name);
+    if (known == nullptr || records_of(known->body) != records_of(answer->body)) {
+      const bool is_empty = part->catalog.nodes().empty();
+      answers_.put(name, {.body = Blob(answer->body), .confirmed = loop_.wall()},
+                   is_empty ? LastAnswers::Worth::Empty : LastAnswers::Worth::Full);
+    }
+  }
+  const auto fetch = fetches_.extract(name);
+  resume(fetch.key(), std::move(fetch.mapped().queries));
+}
+
+void Lookups::resume(const std::string& name, std::vector<Query> queries) {
+  waiting_ -= queries.size();
+  for (Query& query : queries) {
+    query.confirmed.insert(name);
+    std::string missing;
+    const std::string response = resolve(query, missing);
+    missing.empty() ? query.respond(response) : wait_for(missing, std::move(query));
+  }
+}
+
+const Lookups::Part* Lookups::find_part(const std::string& name) {
+  const LastAnswer* const last = answers_.find(name);  // also marks the answer as used
+  const auto parsed = parts_.find(name);
+  if (parsed == parts_.end()) return last == nullptr ? nullptr : set_part(name, last->body);
+  parsed->second.used = ++uses_;
+  return &parsed->second;
+}
+
+// Returns null, and changes nothing, if the text is unreadable.
+const Lookups::Part* Lookups::set_part(const std::string& name, std::string_view json) {
+  const wire::JsonDocument document(json);
+  Part part{.version = document.root()["version"].text(), .bytes = json.size(), .used = ++uses_};
+  for (const wire::Json record : document.root()["records"].items()) {
+    if (const wire::Texts pair = record.texts(); pair.size() == 2) part.catalog.put({pair[0]}, pair[1]);
+  }
+  if (!document.check()) return nullptr;
+  drop_part(name);
+  part_bytes_ += part.bytes;
+  return &parts_.emplace(name, std::move(part)).first->second;
+}
+
+void Lookups::drop_part(const std::string& name) {
+  const auto part = parts_.extract(name);
+  if (!part) return;
+  part_bytes_ -= part.mapped().bytes;
+  if (!part.key().starts_with(kServicePart)) return;
+  const std::string service = wire::url_decode(part.key().substr(kServicePart.size())).value_or("");
+  resolver_.invalidate(discovery::topic_of(registry::Subject::Health, service));
+}
+
+// The part that was used last stays, however large it is.
+void Lookups::drop_unused_parts() {
+  while (parts_.size() > kMaxParts || (part_bytes_ > kMaxPartBytes && parts_.size() > 1)) {
+    drop_part(std::ranges::min_element(parts_, {}, [](const auto& part) { return part.second.used; })->first);
+  }
+}
+
+}  // namespace witan::agent

@@ -1,0 +1,94 @@
+#include "api/consul/link/extract.h"
+
+#include <utility>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "base/json.h"
+#include "wire/dns.h"
+
+namespace witan::api::consul {
+namespace {
+
+template <class Record>
+std::string extract_row(const Record& record) {
+  return fmt::format("[{},{}]", json_string(key_of(record)), json_string(encode(record)));
+}
+
+// The id is a number, because an instance of another registry may have the same id as another instance. One check
+// carries the status of the instance.
+std::string instance_rows(const registry::Instance& instance, size_t number) {
+  const registry::Service& stored = *instance.service;
+  const registry::Service service{.name = stored.name,
+                                  .node = instance.node->name,
+                                  .id = std::to_string(number),
+                                  .node_address = instance.node->address,
+                                  .address = stored.address,
+                                  .port = stored.port,
+                                  .weight = stored.weight,
+                                  .warning_weight = stored.warning_weight,
+                                  .tags = stored.tags};
+  const registry::Status status = instance.status();
+  if (status == registry::Status::Passing) return extract_row(service);
+  if (status == registry::Status::Critical) return "";
+  const registry::Check check{.node = service.node, .id = service.id, .service_id = service.id, .status = status};
+  return extract_row(service) + ',' + extract_row(check);
+}
+
+// DNS names the first node with the address, or else the first service.
+std::string owner_row(const registry::Catalog& catalog, const std::string& ip) {
+  for (const registry::NodePtr& node : catalog.nodes()) {
+    if (wire::parse_ip(node->address) == ip)
+      return extract_row(registry::Node{.name = node->name, .address = node->address});
+  }
+  for (const registry::ServicePtr& one : catalog.services()) {
+    if (one->address.empty() || wire::parse_ip(one->address) != ip) continue;
+    // The address of the node is a name, so that the node does not own the address.
+    return extract_row(registry::Service{
+        .name = one->name, .node = one->node, .id = "0", .node_address = "unknown", .address = one->address});
+  }
+  return "";
+}
+
+}  // namespace
+
+std::string version_of(const View& view) {
+  return fmt::format("{:x}-{}", view.membership().cluster_id, view.revision().value);
+}
+
+bool changed_since(const View& view, const std::string& topic, std::string_view version) {
+  const std::string cluster = fmt::format("{:x}-", view.membership().cluster_id);
+  if (!version.starts_with(cluster)) return true;
+  const Result<uint64_t> revision = parse_number(version.substr(cluster.size()), "");
+  if (!revision || *revision > static_cast<uint64_t>(view.revision().value)) return true;
+  return view.changed_after(store::KeyRange::single(topic), store::Revision(static_cast<int64_t>(*revision)));
+}
+
+Result<Reply> extract(const Request& request, const View& view) {
+  if (!view.ready()) return fail(Code::Unavailable, "No cluster leader");
+  const wire::Target& target = request.target;
+  Reply reply{.head = fmt::format(R"({{"version":"{}","records":[)", version_of(view)), .tail = "]}"};
+  if (target.has("node")) {
+    if (const registry::NodePtr node = view.catalog().node(target.get("node"))) reply.head += extract_row(*node);
+    return reply;
+  }
+  if (target.has("address")) {
+    if (const std::string ip(target.get("address")); !ip.empty()) reply.head += owner_row(view.catalog(), ip);
+    return reply;
+  }
+  // A change of the members has no revision.
+  const std::string_view name = target.get("service");
+  if (name != registry::kMemberService &&
+      !changed_since(view, topic_of(registry::Subject::Health, name), target.get("since"))) {
+    return empty_reply(204);
+  }
+  std::vector<registry::Instance> instances = view.catalog().instances(name);
+  reply.rows = instances.size();
+  reply.row = [instances = std::move(instances)](size_t i) -> Result<std::string> {
+    return instance_rows(instances[i], i);
+  };
+  return reply;
+}
+
+}  // namespace witan::api::consul

@@ -1,0 +1,50 @@
+// InternalPort: hands the connections that begin with kInternalPreface from another port to the registry.
+//
+// The owner of the port gets each connection at once, so that its limits and timeouts apply to a silent one. For the
+// owner, a connection with the preface ends before its first byte.
+#pragma once
+
+#include <memory>
+#include <vector>
+
+#include "env/loop.h"
+#include "env/network.h"
+
+namespace witan::api::consul {
+
+// Must outlive all connections of its targets.
+class InternalPort {
+ public:
+  // Must be called before the first connection with the preface, which is closed otherwise. No loop of a target may be
+  // destroyed before the connections that the registry has received.
+  void set_registry(env::AcceptTarget registry) { registry_ = std::move(registry); }
+  // Returns targets for Network::listen() that pass all other connections to `owners`.
+  std::vector<env::AcceptTarget> in_front_of(std::vector<env::AcceptTarget> owners);
+
+ private:
+  class Sorter;
+
+  env::AcceptTarget registry_;
+};
+
+// A network whose listeners have an InternalPort in front of their targets.
+class InternalPortNetwork final : public env::Network {
+ public:
+  // Both must outlive this object.
+  InternalPortNetwork(env::Network& network, InternalPort& port) : network_(network), port_(port) {}
+
+  Result<std::unique_ptr<env::Listener>> listen(const env::Address& address,
+                                                std::vector<env::AcceptTarget> targets) override {
+    return network_.listen(address, port_.in_front_of(std::move(targets)));
+  }
+  void connect(env::Loop& loop, const env::Address& address, Duration timeout,
+               Function<void(Result<std::unique_ptr<env::Connection>>)> done) override {
+    network_.connect(loop, address, timeout, std::move(done));
+  }
+
+ private:
+  env::Network& network_;
+  InternalPort& port_;
+};
+
+}  // namespace witan::api::consul

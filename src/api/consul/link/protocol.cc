@@ -1,0 +1,25 @@
+#include "api/consul/link/protocol.h"
+
+#include "base/digest.h"
+
+namespace witan::api::consul {
+namespace {
+
+uint64_t digest_of_value(std::string_view value) {
+  uint64_t digest = 0;
+  for (size_t i = 0; const auto byte : sha1(value)) {
+    if (i++ < sizeof digest) digest = digest << 8 | static_cast<uint8_t>(byte);
+  }
+  return digest;
+}
+
+}  // namespace
+
+uint64_t digest_of(registry::Service service) {
+  if (service.enable_tag_override) service.tags.clear();
+  return digest_of_value(encode(service));
+}
+
+uint64_t digest_of(const registry::Check& check) { return digest_of_value(encode(check)); }
+
+}  // namespace witan::api::consul

@@ -1,0 +1,36 @@
+// The requests of a client agent to a member, besides those that it forwards. docs/formats/agent.md describes them.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <string>
+#include <string_view>
+
+#include "base/time.h"
+#include "registry/records.h"
+
+namespace witan::api::consul {
+
+inline constexpr std::string_view kReportPath = "/v1/internal/agent/report";
+inline constexpr std::string_view kPublishPath = "/v1/internal/agent/publish";
+inline constexpr std::string_view kLeavePath = "/v1/internal/agent/leave";
+inline constexpr std::string_view kEndpointsPath = "/v1/internal/agent/endpoints";
+inline constexpr std::string_view kExtractPath = "/v1/internal/agent/extract";
+
+// A report renews the lease of the agent. The lease outlasts one pause, the timeout at a member that hangs, and the
+// report to the next member.
+inline constexpr Duration kReportInterval = milliseconds(2500);
+inline constexpr Duration kReportTimeout = seconds(2);
+inline constexpr Duration kAgentTtl = seconds(8);
+// The member does not accept this agent: its name is taken, or its datacenter is another one.
+inline constexpr unsigned kAgentRefused = 409;
+
+// The services and checks of an agent's node: a digest for each key.
+using Digests = std::map<std::string, uint64_t>;
+
+// The digests are equal if the agent need not publish the record again. The tags of a service with
+// `enable_tag_override` do not count.
+uint64_t digest_of(registry::Service service);
+uint64_t digest_of(const registry::Check& check);
+
+}  // namespace witan::api::consul
