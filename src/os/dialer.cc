@@ -1,5 +1,7 @@
 #include "os/dialer.h"
 
+#include <fcntl.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -7,7 +9,7 @@
 
 #include "base/guard.h"
 #include "env/timer.h"
-#include "os/names.h"
+#include "os/resolver.h"
 #include "os/resources.h"
 #include "os/stream.h"
 #include "os/tls_stream.h"
@@ -17,19 +19,30 @@ namespace {
 
 constexpr Duration kNextAddressAfter = seconds(2);  // if a host has a further address
 constexpr uint64_t kMaxDialedTlsBytes = 4 << 20;
+constexpr int kMaxDialerLookUps = 512;  // each is a thread
 
 class SystemDialer final : public env::Dialer {
  public:
-  // A look-up opens sockets without a check of the limit, so look-ups get only a small part of the spare descriptors.
   SystemDialer(Loop& loop, size_t spare)
       : loop_(loop), descriptors_(descriptor_limit(spare)),
-        names_(nullptr, {.max_look_ups = std::max<size_t>(spare / 8, 2), .remember = false}) {}
+        resolver_(loop, [this, spare] { return room_for_look_ups(spare); }) {}
 
   std::unique_ptr<env::Operation> dial(env::Address address, std::optional<env::DialTls> tls, Done done) override;
   size_t capacity() const override { return std::max(descriptor_limit(1) / 4, 1); }
 
  private:
   class Dial;
+
+  // A look-up opens a socket for each of up to three servers, without a check of the limit. So look-ups get only a
+  // small part of the spare descriptors, unless many others are free. The kernel assigns the lowest free number, so a
+  // free number indicates that the numbers above it are free, too.
+  size_t room_for_look_ups(size_t spare) const {
+    const int many = std::min(descriptors_ / 8, kMaxDialerLookUps);
+    const int first = descriptors_ - 3 * many;
+    bool is_free = true;
+    for (int step = 0; step < 3; ++step) is_free = is_free && ::fcntl(first + step * many, F_GETFD) < 0;
+    return std::max<size_t>({is_free ? static_cast<size_t>(many) : 0, spare / 8, 2});
+  }
 
   // Created at the first use, because reading the system's authorities takes many milliseconds.
   Result<const TlsContext*> tls_context() {
@@ -40,7 +53,7 @@ class SystemDialer final : public env::Dialer {
   Loop& loop_;
   const int descriptors_;
   const NetworkOptions stream_options_{};
-  Names names_;  // not shared with a Network, so that slow names of clients do not block the names of members
+  Resolver resolver_;
   std::unique_ptr<const TlsContext> tls_context_;
 };
 
@@ -64,8 +77,8 @@ class SystemDialer::Dial final : public env::Operation {
     ErrorCode not_literal;
     boost::asio::ip::make_address(address_.host, not_literal);
     if (!not_literal) return on_resolved(Addresses{address_.host});
-    dialer_.names_.find(loop_, address_.host,
-                        guard_.wrap([this](Result<Addresses> found) { on_resolved(std::move(found)); }));
+    dialer_.resolver_.find(address_.host,
+                           guard_.wrap([this](Result<Addresses> found) { on_resolved(std::move(found)); }));
   }
 
   void on_resolved(Result<Addresses> found) {
@@ -98,9 +111,10 @@ class SystemDialer::Dial final : public env::Operation {
   void on_error(const ErrorCode& error) {
     // EADDRNOTAVAIL reports that no local port is free. For IPv6, the usual cause is that IPv6 is switched off.
     const bool shortage = is_shortage(error.value()) || (error.value() == EADDRNOTAVAIL && endpoint_.address().is_v4());
-    if (!shortage && tried_ < addresses_.size()) return connect_next();
-    finish(fail(shortage ? Code::Exhausted : Code::Unavailable,
-                "connect: " + (error.value() == ECONNREFUSED ? "connection refused" : error.message())));
+    const std::string text = "connect: " + (error.value() == ECONNREFUSED ? "connection refused" : error.message());
+    if (shortage) return finish(fail(Code::Exhausted, text));
+    if (first_error_.empty()) first_error_ = text;
+    tried_ < addresses_.size() ? connect_next() : finish(fail(Code::Unavailable, first_error_));
   }
 
   void on_connected() {
@@ -113,7 +127,8 @@ class SystemDialer::Dial final : public env::Operation {
                          .server_name = tls_->server_name,
                          .verify = tls_->verify,
                          .protocol = tls_->protocol,
-                         .input_left = kMaxDialedTlsBytes};
+                         .input_left = kMaxDialedTlsBytes,
+                         .judges_as_go = true};
     auto stream = std::make_unique<TlsStream>(loop_, std::move(connection_), std::move(role));
     stream->start_handshake({}, [this](Result<> result) { finish(std::move(result)); });
     connection_ = std::move(stream);
@@ -134,6 +149,7 @@ class SystemDialer::Dial final : public env::Operation {
   Dialer::Done done_;
   Addresses addresses_;
   size_t tried_ = 0;  // <= addresses_.size()
+  std::string first_error_;
   boost::asio::ip::tcp::endpoint endpoint_;
   boost::asio::ip::tcp::socket socket_{loop_.impl().context};
   std::unique_ptr<env::Connection> connection_;

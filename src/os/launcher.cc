@@ -58,6 +58,21 @@ Result<pid_t> spawn_group(std::vector<std::string>& command, const Descriptor& o
   return pid;
 }
 
+// A pipe of which only this process has the ends. When one end is closed, the kernel sends the signal of the other end
+// to its owner (fcntl(2), F_SETSIG). Unlike PR_SET_PDEATHSIG, this also reaches the children of a program.
+struct Lifeline {
+  void tie_to(pid_t group) const {
+    for (const int end : {reading.get(), writing.get()}) {
+      ::fcntl(end, F_SETOWN, -group);
+      ::fcntl(end, F_SETSIG, SIGKILL);
+      ::fcntl(end, F_SETFL, O_ASYNC);
+    }
+  }
+
+  Descriptor reading;
+  Descriptor writing;
+};
+
 // Returns true if no child is left in the group. The first process of a container also inherits the group's orphans.
 bool reap_group(pid_t group) {
   pid_t reaped = 0;
@@ -113,9 +128,12 @@ class SystemLauncher::Child final : public env::Operation {
     if (::pipe2(ends.data(), O_CLOEXEC) != 0) return launch_error(command[0], errno);
     Descriptor reading(ends[0]);
     const Descriptor writing(ends[1]);
-    if (reading.get() >= launcher_.descriptors_) return launch_error(command[0], EMFILE);
+    if (::pipe2(ends.data(), O_CLOEXEC) != 0) return launch_error(command[0], errno);
+    lifeline_.emplace(Lifeline{Descriptor(ends[0]), Descriptor(ends[1])});
+    if (lifeline_->writing.get() >= launcher_.descriptors_) return launch_error(command[0], EMFILE);
     CHECK(::fcntl(reading.get(), F_SETFL, O_NONBLOCK) == 0);
     pid_ = TRY(spawn_group(command, writing));
+    lifeline_->tie_to(pid_);
     pipe_.emplace(std::move(reading));
     return {};
   }
@@ -139,6 +157,7 @@ class SystemLauncher::Child final : public env::Operation {
   env::Timer timer_;
   pid_t pid_ = 0;
   std::optional<Descriptor> pipe_;
+  std::optional<Lifeline> lifeline_;
   std::string output_;
 };
 

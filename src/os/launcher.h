@@ -10,6 +10,7 @@
 namespace witan::os {
 
 // A program inherits the environment and the directory of this process, but no descriptor and no setting of a signal.
+// The kernel kills the process group of a program when this process ends, also by SIGKILL.
 // `spare_descriptors` is as in NetworkOptions.
 std::unique_ptr<env::Launcher> make_launcher(env::Loop& loop, size_t spare_descriptors);
 

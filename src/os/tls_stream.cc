@@ -1,5 +1,7 @@
 #include "os/tls_stream.h"
 
+#include <strings.h>
+
 #include <algorithm>
 #include <array>
 #include <cstring>
@@ -71,6 +73,50 @@ void demand_name(SSL* ssl, const std::string& name) {
   if (X509_VERIFY_PARAM_set1_ip_asc(rules, name.c_str()) == 1) return;
   CHECK(!name.empty() && X509_VERIFY_PARAM_set1_host(rules, name.c_str(), name.size()) == 1);
   SSL_set_tlsext_host_name(ssl, name.c_str());  // lets a server choose among several certificates
+}
+
+// A pattern may begin with the label "*", which stands for one label.
+bool matches_host(std::string_view pattern, std::string_view host) {
+  if (host.ends_with('.')) host.remove_suffix(1);
+  if (pattern.starts_with("*.") && !host.starts_with('.') && host.contains('.')) {
+    pattern.remove_prefix(1);
+    host.remove_prefix(host.find('.'));
+  }
+  return !host.empty() && pattern.size() == host.size() && ::strncasecmp(pattern.data(), host.data(), host.size()) == 0;
+}
+
+// OpenSSL's own comparison falls back to the common name, takes ".a.test" for all names below it, and lets no
+// wildcard match an underscore.
+int verify_alternative_names(int valid, X509_STORE_CTX* chain) {
+  if (valid == 0 || X509_STORE_CTX_get_error_depth(chain) != 0) return valid;
+  auto* const ssl = static_cast<SSL*>(X509_STORE_CTX_get_ex_data(chain, SSL_get_ex_data_X509_STORE_CTX_idx()));
+  auto* const names = static_cast<GENERAL_NAMES*>(
+      X509_get_ext_d2i(X509_STORE_CTX_get0_cert(chain), NID_subject_alt_name, nullptr, nullptr));
+  bool found = false;
+  for (int i = 0; i < sk_GENERAL_NAME_num(names) && !found; ++i) {
+    int type = 0;
+    const auto* const name = static_cast<ASN1_STRING*>(GENERAL_NAME_get0_value(sk_GENERAL_NAME_value(names, i), &type));
+    if (type != GEN_DNS) continue;
+    const std::string_view pattern(reinterpret_cast<const char*>(ASN1_STRING_get0_data(name)),
+                                   ASN1_STRING_length(name));
+    found = matches_host(pattern, role_of(ssl).server_name);
+  }
+  GENERAL_NAMES_free(names);
+  if (!found) X509_STORE_CTX_set_error(chain, X509_V_ERR_HOSTNAME_MISMATCH);
+  return found ? 1 : 0;
+}
+
+// Go ends a chain at every trusted certificate, accepts RSA keys of 1024 bits, and does not demand that a server
+// supports secure renegotiation.
+void judge_as_go(SSL* ssl, std::string name) {
+  X509_VERIFY_PARAM* rules = SSL_get0_param(ssl);
+  X509_VERIFY_PARAM_set_flags(rules, X509_V_FLAG_PARTIAL_CHAIN);
+  SSL_set_security_level(ssl, 1);
+  SSL_set_options(ssl, SSL_OP_LEGACY_SERVER_CONNECT);
+  if (X509_VERIFY_PARAM_set1_ip_asc(rules, name.c_str()) == 1) return;
+  SSL_set_verify(ssl, SSL_get_verify_mode(ssl), verify_alternative_names);
+  if (name.ends_with('.')) name.pop_back();  // RFC 6066, 3
+  if (!name.empty()) SSL_set_tlsext_host_name(ssl, name.c_str());
 }
 
 void offer_protocol(SSL* ssl, const std::string& name) {
@@ -160,7 +206,9 @@ TlsStream::TlsStream(env::Loop& loop, std::unique_ptr<env::Connection> below, Ro
   SSL_set_bio(ssl_, pipe, pipe);
   if (role_.is_client) {
     SSL_set_verify(ssl_, role_.verify ? SSL_VERIFY_PEER : SSL_VERIFY_NONE, nullptr);
-    if (uses_certificates()) demand_name(ssl_, role_.server_name);
+    if (uses_certificates()) {
+      role_.judges_as_go ? judge_as_go(ssl_, role_.server_name) : demand_name(ssl_, role_.server_name);
+    }
     if (uses_certificates() && !role_.protocol.empty()) offer_protocol(ssl_, role_.protocol);
     SSL_set_connect_state(ssl_);
   } else {

@@ -58,6 +58,7 @@ class TlsStream final : public env::Connection, private env::ConnectionHandler {
     // Offered by ALPN (RFC 7301), with certificates only; empty: none. gRPC servers refuse clients without "h2".
     std::string protocol = "h2";
     uint64_t input_left = UINT64_MAX;  // the connection ends if more encrypted bytes arrive
+    bool judges_as_go = false;  // a client accepts the servers that Go's client accepts, as a probe of Consul does
   };
 
   TlsStream(env::Loop& loop, std::unique_ptr<env::Connection> below, Role role);
