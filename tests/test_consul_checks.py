@@ -3,6 +3,7 @@
 import concurrent.futures
 import contextlib
 import http.server
+import itertools
 import json
 import pathlib
 import socket
@@ -24,6 +25,7 @@ CHUNKED = OK + b"Transfer-Encoding: chunked\r\n\r\n"
 # Path -> the first bytes, and bytes that are repeated without an end.
 RESPONSES = {
     "/chunked": (CHUNKED + b"2\r\nab\r\n1\r\nc\r\n0\r\n\r\n", b""),
+    "/untidy": (OK + b"Build Number: 7\r\nServer : a\r\nContent-Length: 2\r\n\r\nok", b""),
     "/binary": (OK + b"\r\n\xff\x00", b""),
     "/moved": (b"HTTP/1.1 302 Found\r\nLocation: /200\r\n\r\n", b""),
     "/circle": (b"HTTP/1.1 302 Found\r\nLocation: /circle\r\n\r\n", b""),
@@ -148,6 +150,7 @@ def test_http_status_decides(server, web):
         ({"HTTP": f"{url}/429"}, "warning", "429 Text"),
         ({"HTTP": f"{url}/500"}, "critical", "500 Text"),
         ({"HTTP": f"{url}/chunked"}, "passing", "Output: abc"),
+        ({"HTTP": f"{url}/untidy"}, "passing", "Output: ok"),
         ({"HTTP": f"{url}/binary"}, "passing", "Output: \ufffd"),
         ({"HTTP": f"{url}/moved"}, "passing", "200 Text"),
         ({"HTTP": f"{url}/moved", "DisableRedirects": True}, "critical", "302 Found"),
@@ -189,6 +192,32 @@ def test_tls_verifies_name_and_issuer(server, certificate, tmp_path):
             (tcp | named, "passing", "Success"),
             (tcp, "critical", "not valid"),
             (tcp | {"TLSServerName": "a\0b"}, "critical", "invalid host name"))
+
+
+def test_certificates_are_judged_as_in_go(tmp_path):
+    def issue(name, extension, issuer=None):
+        made = types.SimpleNamespace(path=tmp_path / f"{name}.pem", key=tmp_path / f"{name}.key")
+        signer = ["-CA", issuer.path, "-CAkey", issuer.key] if issuer else []
+        subprocess.run(
+            ["openssl", "req", "-x509", "-config", "/dev/null", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
+             "-nodes", "-subj", f"/CN={name}", "-addext", extension, "-keyout", made.key, "-out", made.path, *signer],
+            check=True, capture_output=True)
+        return made
+
+    authority = "basicConstraints=critical,CA:TRUE"
+    middle = issue("middle", authority, issue("root", authority))
+    named = issue("leaf", "subjectAltName=DNS:a.test,DNS:*.b.test,IP:127.0.0.1", middle)
+    members = consul_server.cluster(1, tmp_path)
+    members.options.env["SSL_CERT_FILE"] = str(middle.path)
+    with members, web_server(certificate=named) as web, web_server(certificate=issue("a.test", "keyUsage=digitalSignature", middle)) as old:
+        def row(target, name, status):
+            return {"HTTP": f"https://{target.address}", "TLSServerName": name}, status, "mismatch" * (status == "critical")
+
+        expect(
+            members[0],
+            *(row(web, name, "passing") for name in ("", "A.test", "a.test.", "x_y.b.test")),
+            *(row(web, name, "critical") for name in (".test", "b.test", ".b.test", "x.y.b.test", "leaf", "127.0.0.2")),
+            row(old, "a.test", "critical"))
 
 
 def test_grpc_passes_only_while_serving(server, certificate):
@@ -294,6 +323,35 @@ def test_scripts_of_the_configuration_run_and_leave_no_process(tmp_path):
         child, grandchild = (tmp_path / "pids").read_text().split()
         eventually(lambda: not process_state(child) and not process_state(int(finished)))
         eventually(lambda: process_state(grandchild) in (None, "Z"))
+
+
+def test_scripts_and_their_children_end_with_a_killed_member(tmp_path):
+    pids = tmp_path / "pids"
+    script = shell("hangs", f"trap '' HUP TERM IO; sleep 600 & echo $$ $! > {pids}; wait", timeout="1h")
+    with member_with(tmp_path, {"check": script}) as (member,):
+        started = eventually(lambda: pids.exists() and pids.read_text().split())
+        checks(member)  # the loop that answers has also finished the start of the script
+        member.kill()
+        eventually(lambda: all(process_state(pid) in (None, "Z") for pid in started))
+
+
+def test_health_stays_true_at_the_quota_also_after_a_restart(tmp_path, web):
+    with consul_server.cluster(1, tmp_path, "--memory-quota", "2MiB") as (member,):
+        register(member, "probed", HTTP=f"http://user:secret@{web.address}", Interval="1s")
+        assert result(member, "probed")[0] == "passing"
+        session = member.put("/v1/session/create", {"Checks": ["probed"]}).json["ID"]
+        assert member.put(f"/v1/kv/lock?acquire={session}").json
+        numbers = itertools.count()
+        eventually(lambda: "quota" in member.call("PUT", f"/v1/kv/fill/{next(numbers)}", ["x" * 400_000]).text)
+        web.status = lambda: 503
+        eventually(lambda: "Session" not in member.get("/v1/kv/lock").json[0])
+        assert member.output.wait_for('"probed" on node "n1" is now critical, was passing: HTTP status 503', 30)
+        assert "secret" not in member.output.text()
+        member.kill()
+        web.status = lambda: 200
+        member.start().wait_ready()
+        eventually(lambda: checks(member)["probed"]["Status"] == "passing")
+        assert "quota" in member.call("PUT", "/v1/kv/more", ["x"]).text
 
 
 @pytest.mark.parametrize("definitions, text", [({"servces": []}, "servces"), ({"check": {"ttl": "1s"}}, "check name")])

@@ -60,7 +60,7 @@ MODULES = {
     ),
     "sim": Module((ANYTHING,), libraries=("protobuf",)),
     "cli": Module((ANYTHING,), libraries=("protobuf", "posix")),
-    "config": Module((ANYTHING,), libraries=("toml++",)),
+    "config": Module((ANYTHING,), libraries=("toml++", "re2")),
     "server": Module((ANYTHING,), libraries=("cli11",)),
 }
 # Exceptions from ANYTHING

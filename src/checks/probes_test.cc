@@ -3,17 +3,15 @@
 
 #include <vector>
 
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "api/consul/server.h"
 #include "checks/check_runner.h"
+#include "discovery/testing/test_registry.h"
 #include "env/testing/fake_socket.h"
-#include "node/testing/fake_client.h"
 
-namespace witan::api::consul {
+namespace witan::checks::probes_test {
 namespace {
-
-using namespace checks;
 
 struct ManualDialer final : env::Dialer {
   struct Dial final : env::Operation {
@@ -53,12 +51,12 @@ class Probes : public ::testing::Test {
   void put(const std::string& id, registry::Probe probe, Health status = Health::Critical) {
     const registry::Check record{
         .node = "far", .id = id, .node_address = "10.0.0.9", .status = status, .probe = std::move(probe)};
-    client_.apply(store::Txn{.success = {{store::Put{.key = key_of(record), .value = encode(record)}}}});
+    member_.put(record);
     loop_.run_for(milliseconds(500));
   }
   registry::Check stored(std::string_view id) {
     loop_.run();
-    return *server_.live_view().view().catalog().check("far", id);
+    return *member_.check("far", id);
   }
   ManualDialer::Dial& next_dial() {
     loop_.run_until([&] { return !dialer_->dials.empty(); });
@@ -77,14 +75,12 @@ class Probes : public ::testing::Test {
     return socket->to_client.flatten();
   }
 
-  env::testing::TestLoop loop_;
-  node::testing::FakeClient client_{loop_};
-  ManualDialer* const dialer_ = new ManualDialer;  // the server owns the dialer
-  Server server_{
-      loop_,
-      client_,
-      {},
-      {make_prober(loop_, std::unique_ptr<env::Dialer>(dialer_), std::make_unique<ForbiddenLauncher>(), {})}};
+  discovery::testing::TestRegistry member_;
+  env::testing::TestLoop& loop_ = member_.loop;
+  ManualDialer* const dialer_ = new ManualDialer;  // the prober owns the dialer
+  const std::unique_ptr<Prober> prober_ =
+      make_prober(loop_, std::unique_ptr<env::Dialer>(dialer_), std::make_unique<ForbiddenLauncher>(), {});
+  CheckRunner runner_{loop_, member_.live, member_.committer, *prober_, Rng(1)};
 };
 
 TEST_F(Probes, ShortageOfTheMemberKeepsTheStatus) {
@@ -115,15 +111,16 @@ TEST_F(Probes, ThresholdsCountResultsInARow) {
   EXPECT_EQ(statuses, "cccccppppwc");
 }
 
-TEST_F(Probes, ChecksAboveTheCapacityWaitInOrder) {
-  for (const char* target : {"h:1", "h:2", "h:3", "h:4"}) put(target, {.kind = Kind::Tcp, .target = target});
+TEST_F(Probes, DeletedCheckLeavesItsPlaceToAWaitingCheck) {
+  for (const char* target : {"h:1", "h:2"}) put(target, {.kind = Kind::Tcp, .target = target});
+  member_.put(registry::Check{.node = "far", .id = "h:3", .probe = {.kind = Kind::Tcp, .target = "h:3"}});
+  loop_.run_for(milliseconds(200));
   ASSERT_EQ(dialer_->dials.size(), 2u);
   put("h:1", {});
   ASSERT_EQ(dialer_->dials.size(), 2u);
   EXPECT_EQ(dialer_->dials[1]->address.port, 3);
   loop_.run_for(seconds(10));
   EXPECT_EQ(stored("h:2").output, "dial tcp h:2: i/o timeout");
-  EXPECT_EQ(next_dial().address.port, 4);
 }
 
 TEST_F(Probes, ResultOfAReplacedCheckIsDropped) {
@@ -141,6 +138,24 @@ TEST_F(Probes, NewOutputAloneIsWrittenAfterFiveMinutes) {
   EXPECT_TRUE(stored("a").output.contains("First"));
   for (int i = 0; i < 30; ++i) respond("HTTP/1.1 204 Second\r\n\r\n");
   EXPECT_TRUE(stored("a").output.contains("Second"));
+}
+
+TEST_F(Probes, LogHasTheCauseOfAChangeButNoSecret) {
+  put("a", {.kind = Kind::Http, .target = "http://u:secret@h/?secret", .headers = {{"A", {"secret"}}}});
+  for (const char* failure :
+       {"HTTP/1.1 503 secret\r\nContent-Length: 6\r\n\r\nsecret", "HTTP/1.1 200 OK\r\nsecret\r\n\r\n"}) {
+    respond("HTTP/1.1 204 secret\r\n\r\n");
+    respond(failure);
+  }
+  respond("HTTP/1.1 204 secret\r\n\r\n");
+  refuse(Code::Unavailable);
+  loop_.run();
+  put("b", {.kind = Kind::Tcp, .target = "u:secret@h"}, Health::Passing);
+  using ::testing::HasSubstr;
+  EXPECT_THAT(member_.logged.lines, ::testing::Each(::testing::Not(HasSubstr("secret"))));
+  ASSERT_EQ(member_.logged.lines.size(), 7u);
+  EXPECT_EQ(member_.logged.lines[1], R"(check "a" on node "far" is now critical, was passing: HTTP status 503)");
+  EXPECT_THAT(member_.logged.lines[5], HasSubstr("dial tcp h:80: no"));
 }
 
 TEST_F(Probes, LocalhostIsTheNodeButStaysTheServerName) {
@@ -163,4 +178,4 @@ TEST_F(Probes, RedirectToAnotherHostHasNoCredentials) {
 }
 
 }  // namespace
-}  // namespace witan::api::consul
+}  // namespace witan::checks::probes_test

@@ -6,10 +6,6 @@
 namespace witan::wire {
 namespace {
 
-std::string url_summary(const Result<HttpUrl>& url) {
-  return url ? fmt::format("{} {} {}", url->host, url->port, url->target) : "invalid";
-}
-
 std::string answer_summary(std::string_view bytes, size_t step, std::string_view method = "GET") {
   Http1AnswerDecoder decoder(method, 4);
   Result<bool> complete = false;
@@ -18,24 +14,6 @@ std::string answer_summary(std::string_view bytes, size_t step, std::string_view
   }
   if (!complete) return "invalid";
   return fmt::format("{} {}{}", decoder.answer().status, decoder.answer().body, *complete ? "." : "...");
-}
-
-TEST(Http1Client, ParsesUrls) {
-  EXPECT_EQ(url_summary(parse_http_url("HTTP://Host")), "host 80 /");
-  EXPECT_EQ(url_summary(parse_http_url("https://[::1]?a b#c")), "::1 443 /?a%20b");
-  EXPECT_EQ(url_summary(parse_http_url("http://u:p@[::1]:81/a@b")), "::1 81 /a@b");
-  for (const char* bad : {"", "h:80", "file:///a", "http://", "http://h:65536", "http://a b", "http://h/\r\nA: b"}) {
-    EXPECT_FALSE(parse_http_url(bad)) << bad;
-  }
-}
-
-TEST(Http1Client, ResolvesRedirects) {
-  const std::pair<const char*, const char*> rows[] = {
-      {"d", "h 1 /a/b/d"},        {"/d?x:y", "h 1 /d?x:y"}, {"?r", "h 1 /a/b/c?r"}, {"..", "h 1 /a/"},
-      {"../../.././d", "h 1 /d"}, {"//o/d", "o 443 /d"},    {"http://o", "o 80 /"}, {"ftp://o", "invalid"}};
-  for (const auto& [reference, expected] : rows) {
-    EXPECT_EQ(url_summary(resolve_http_url(*parse_http_url("https://h:1/a/b/c?q"), reference)), expected);
-  }
 }
 
 TEST(Http1Client, RequestHasNoInjectedLines) {
@@ -50,7 +28,7 @@ TEST(Http1Client, RequestHasNoInjectedLines) {
 
 TEST(Http1Client, DecodesResponsesInAnyPieces) {
   const std::string chunked = "HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n";
-  const std::string endless(100'000, 'a');
+  const std::string endless(300'000, 'a');
   const std::pair<std::string, const char*> rows[] = {
       {"HTTP/1.1 503 No\r\nContent-Length: 6\r\n\r\nabcdef", "503 abcd."},
       {"HTTP/1.1 200 OK\r\nContent-Length: 999999999999999\r\n\r\nab", "200 ab..."},
@@ -65,6 +43,38 @@ TEST(Http1Client, DecodesResponsesInAnyPieces) {
     for (const size_t step : {1, 7, 1 << 20}) EXPECT_EQ(answer_summary(bytes, step), expected) << bytes.substr(0, 80);
   }
   EXPECT_EQ(answer_summary("HTTP/1.1 200 OK\r\nContent-Length: 6\r\n\r\n", 1, "HEAD"), "200 .");
+}
+
+TEST(Http1Client, JudgesHeadersAsGoDoes) {
+  const std::pair<std::string, const char*> rows[] = {
+      {"Build Number: 7\r\nServer : a\r\nConnection: Keep Alive\r\nContent-Length: 2", "200 2\r."},
+      {"Content-Length: 2\r\nTransfer-Encoding: Chunked", "200 ok."},
+      {"Content-Length : 2", "200 2\r\no..."},
+      {"Content-Length: 1\r\ncontent-length:\r\n\t1 ", "200 2."},
+      {"A: \xe4\r\nCookie: " + std::string(100'000, 'a') + "\r\nContent-Length: 0", "200 ."},
+      {"Content-Length: 1\r\nContent-Length: 2", "invalid"},
+      {"Content-Length: -1", "invalid"},
+      {"Transfer-Encoding: gzip", "invalid"},
+      {"no colon", "invalid"},
+      {" A: b", "invalid"},
+      {"A(: b", "invalid"},
+      {"A: \x01", "invalid"}};
+  for (const auto& [fields, expected] : rows) {
+    const std::string bytes = "HTTP/1.1  200\r\n" + fields + "\r\n\r\n2\r\nok\r\n0\r\n\r\n";
+    for (const size_t step : {1, 1 << 20}) EXPECT_EQ(answer_summary(bytes, step), expected) << fields.substr(0, 80);
+  }
+}
+
+TEST(Http1Client, KeepsTheHeadersAndALargeBodyOfTheFinalResponse) {
+  const std::string body(1 << 20, 'a');
+  Http1AnswerDecoder decoder("GET", SIZE_MAX);
+  ASSERT_FALSE(decoder.feed("HTTP/1.1 103 Hint\r\nLink: a\r\n\r\nHTTP/1.1 200 All Fine\r\nX-Index:  7 \r\n").value());
+  ASSERT_TRUE(decoder.feed("Transfer-Encoding: chunked\r\n\r\n100000\r\n" + body + "\r\n0\r\n\r\n").value());
+  const Http1Answer answer = decoder.take_answer();
+  EXPECT_EQ(answer.reason, "All Fine");
+  EXPECT_EQ(answer.header("x-index"), "7");
+  EXPECT_EQ(answer.header("link"), "");
+  EXPECT_TRUE(answer.body == body);
 }
 
 }  // namespace

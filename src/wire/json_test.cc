@@ -41,5 +41,13 @@ TEST(Json, DurationsHaveTheSyntaxOfGo) {
   for (const auto* text : {"", "5", "-1s", "1d", "inf", "9999999h"}) EXPECT_FALSE(parse_duration(text)) << text;
 }
 
+TEST(Json, BadCharactersInAStringAreReplacedAsInGo) {
+  const JsonDocument document("[\"\xe4t\", \"\\uD83D\\ud83d\\ude00\\udc00\", \"\\\\ud83d\"]");
+  EXPECT_EQ(document.root().texts(), (Texts{"\uFFFDt", "\uFFFD\U0001F600\uFFFD", "\\ud83d"}));
+  EXPECT_TRUE(document.check());
+  for (const char* bad : {"[\xe4]", "\"\xe4", "\"\\\xe4\"", "\"\\ud8\""})
+    EXPECT_FALSE(JsonDocument(bad).check()) << bad;
+}
+
 }  // namespace
 }  // namespace witan::wire

@@ -47,11 +47,18 @@ Result<> read_authority(std::string_view text, HttpUrl& url) {
     text.remove_prefix(at + 1);
   }
   url.authority = text;
-  const auto parsed = urls::parse_authority(text);
+  // Boost.URL refuses brackets around a host that is not IPv6, and a name that begins like an IPv4 address, such as
+  // "10.0.0.1.example.test". So each such host is parsed without brackets, and after a letter.
+  const size_t bracket = text.starts_with('[') ? text.find(']') : text.npos;
+  const bool is_ipv6 = bracket != text.npos && text.find(':') < bracket;
+  std::string strict(text);
+  if (!is_ipv6 && bracket != text.npos) strict.erase(bracket, 1).erase(0, 1);
+  if (!is_ipv6) strict.insert(0, "h");
+  const auto parsed = urls::parse_authority(strict);
   if (!parsed || text.empty() || text.find_first_of("!$%&'()*+,;=~") != text.npos) {
     return fail(Code::Invalid, "invalid host or port in URL");
   }
-  url.host = absl::AsciiStrToLower(parsed->host_address());
+  url.host = absl::AsciiStrToLower(parsed->host_address().substr(is_ipv6 ? 0 : 1));
   url.port = url.tls ? 443 : 80;
   const std::string_view port = parsed->port();
   if (!port.empty() && std::from_chars(port.data(), port.data() + port.size(), url.port).ec != std::errc()) {

@@ -2,6 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "api/consul/testing/test_member.h"
+#include "store/feature_level.h"
 
 namespace witan::api::consul::testing {
 namespace {
@@ -75,6 +76,31 @@ TEST(Commit, FailureOfACheckEndsItsSessionsInTheSameTransaction) {
   for (int i = 0; i < 10; ++i) ASSERT_NE(member.session(R"({"Checks": ["c"]})"), "");
   member.call("PUT agent/check/fail/c");
   EXPECT_EQ(member.call("GET session/list").body(), "[]");
+}
+
+TEST(Commit, QuotaAdmitsReportsReleasesAndDeregistrationsButNothingBesideThem) {
+  TestMember member;
+  member.client.store().assume_first_level(store::kFeatureOfHealth);
+  member.call("PUT agent/service/register", R"({"Name": "w", "Check": {"TTL": "1m"}})");
+  const std::string id = member.session("{}");
+  for (const char* key : {"a", "b"}) member.call(fmt::format("PUT kv/{}?acquire={}", key, id));
+  member.client.apply(store::AlarmChange{.member = MemberId(7), .kind = store::AlarmKind::NoSpace, .active = true});
+  const std::string txn = R"([{"KV": {"Verb": "unlock", "Key": "a", "Session": ")" + id +
+                          R"("}}, {"KV": {"Verb": "set", "Key": "new", "Value": "eA=="}}])";
+  EXPECT_THAT(member.call("PUT txn", txn).body(), HasSubstr("memory quota"));
+  EXPECT_EQ(member.call("PUT kv/a?release=" + id).body(), "true");
+  EXPECT_EQ(member.call("PUT session/destroy/" + id).body(), "true");
+  EXPECT_EQ(member.call("PUT agent/check/pass/service:w").status(), 200u);
+  EXPECT_EQ(member.call("PUT agent/service/deregister/w").status(), 200u);
+}
+
+TEST(Commit, OddTextLosesNoReport) {
+  TestMember member;
+  member.call("PUT agent/check/register", R"({"Name": "c", "TTL": "1m"})");
+  member.call("PUT agent/check/warn/c?note=disk+97%");
+  EXPECT_THAT(member.call("GET health/state/warning").body(), HasSubstr("disk 97%"));
+  member.call("PUT agent/check/update/c", "{\"Status\": \"critical\", \"Output\": \"\xe4 \\ud83d\"}");
+  EXPECT_THAT(member.call("GET health/state/critical").body(), HasSubstr("\xef\xbf\xbd \xef\xbf\xbd"));
 }
 
 TEST(Commit, RootOfTheEntriesIsReplicated) {

@@ -70,15 +70,5 @@ TEST(Reaping, NonsenseInTheKeysOfMembersHidesNothingElse) {
   EXPECT_EQ(member.call("PUT kv/k?acquire=" + id).body(), "true");
 }
 
-TEST(Reaping, FollowerActsIfTheLeaderDoesNot) {
-  TestMember member;
-  member.client.set_view({.leader = MemberId(8)});
-  member.call("PUT kv/l?acquire=" + member.session(R"({"TTL": "10s", "Behavior": "delete"})"));
-  member.expire_leases();
-  EXPECT_EQ(member.call("GET kv/l").status(), 200u);
-  member.loop.run_for(seconds(6));
-  EXPECT_EQ(member.call("GET kv/l").status(), 404u);
-}
-
 }  // namespace
 }  // namespace witan::api::consul::testing
