@@ -31,7 +31,7 @@ MODULES = {
     "raft": Module(("base",)),
     "verify": Module(("base",)),
     "store": Module(("base",), libraries=("protobuf", "zstd")),
-    "wire": Module(("base",), libraries=("protobuf", "nghttp2", "beast", "json", "ldns", "zlib")),
+    "wire": Module(("base",), libraries=("protobuf", "nghttp2", "beast", "json", "url", "ldns", "zlib")),
     "proto": Module(),
     "registry": Module(("base", "env", "wire")),
     "client": Module(("base", "env", "wire", "registry")),
@@ -61,7 +61,7 @@ MODULES = {
     ),
     "sim": Module((ANYTHING,), libraries=("protobuf",)),
     "cli": Module((ANYTHING,), libraries=("protobuf", "posix")),
-    "config": Module((ANYTHING,), libraries=("toml++",)),
+    "config": Module((ANYTHING,), libraries=("toml++", "re2")),
     "server": Module((ANYTHING,), libraries=("cli11",)),
 }
 # Exceptions from ANYTHING
@@ -86,6 +86,7 @@ LIBRARIES = {
     "boost/system": "asio",
     "boost/beast": "beast",
     "boost/json": "json",
+    "boost/url": "url",
     "ldns/": "ldns",
     "re2/": "re2",
     "openssl/": "openssl",

@@ -111,11 +111,13 @@ struct Check {
   std::string id;
   std::string node_address;
   std::string name;
+  bool unnamed = false;    // `name` stays empty; otherwise an empty name is read back as the id
   std::string service_id;  // empty: a check of the node
   std::string notes;
   Status status = Status::Critical;
   std::string output;
   Duration deregister_after{};  // 0: never
+  bool has_passed = false;      // the status is or was not critical; stored only with `deregister_after`
   Probe probe;
   CheckKind agent_kind = CheckKind::Manual;  // of a check that a client agent runs; the kind of `probe` is then Manual
   std::string origin;
