@@ -78,14 +78,20 @@ Result<pid_t> spawn_job(const Job& job, JobPipe& output, JobPipe& errors) {
   posix_spawn_file_actions_t files;
   ::posix_spawn_file_actions_init(&files);
   ::posix_spawn_file_actions_adddup2(&files, input.get(), STDIN_FILENO);
-  ::posix_spawn_file_actions_adddup2(&files, output_end.get(), STDOUT_FILENO);
+  ::posix_spawn_file_actions_adddup2(&files, (job.isolated ? errors_end : output_end).get(), STDOUT_FILENO);
   ::posix_spawn_file_actions_adddup2(&files, errors_end.get(), STDERR_FILENO);
   sigset_t none;
   sigemptyset(&none);
+  sigset_t defaults = none;
+  if (job.isolated) {
+    ::posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1);
+    sigfillset(&defaults);
+  }
   posix_spawnattr_t attributes;
   ::posix_spawnattr_init(&attributes);
   ::posix_spawnattr_setsigmask(&attributes, &none);
-  ::posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK);
+  ::posix_spawnattr_setsigdefault(&attributes, &defaults);
+  ::posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETPGROUP | POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
   std::vector<std::string> words = job.words;
   std::vector<std::string> environment = environment_with(job.variables);
   pid_t process = 0;
@@ -106,7 +112,7 @@ bool collect_output(const Job& job, JobPipe& output, JobPipe& errors, JobResult&
     result.output.clear();
   }
   const size_t size = errors.read_into(result.errors);
-  std::fwrite(result.errors.data() + result.errors.size() - size, 1, size, stderr);
+  if (!job.isolated) std::fwrite(result.errors.data() + result.errors.size() - size, 1, size, stderr);
   result.errors.erase(0, result.errors.size() - std::min(result.errors.size(), kKeptErrors));
   return written + size > 0;
 }
@@ -145,7 +151,7 @@ Result<JobResult> run_job(const Job& job) {
     ::poll(ready.data(), ready.size(), output.open || errors.open ? kJobTickMs : 1);
     collect_output(job, output, errors, result);
   }
-  ::kill(-process, SIGKILL);
+  if (!job.spares_background || result.stopped || !has_exited(process)) ::kill(-process, SIGKILL);
   watchdog.reset();
   int status = 0;
   ::waitpid(process, &status, 0);

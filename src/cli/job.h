@@ -25,6 +25,11 @@ struct Job {
   // The time for which the job may still run, such as Holding::remaining(). Then the job is killed, even if this
   // process is stopped. Called many times a second; null: no limit.
   std::function<Duration()> remaining;
+  // If the program ends by itself, the other processes of its group keep running.
+  bool spares_background = false;
+  // For jobs of a server. Both outputs go only to JobResult::errors, and the job inherits neither descriptors nor
+  // ignored signals.
+  bool isolated = false;
 };
 
 struct JobResult {
