@@ -46,6 +46,8 @@ struct Http1Decoder::Impl {
   Http1Request request;     // without the body; set when the header is complete
   size_t header_bytes = 0;  // consumed by `parser`
   uint64_t max_body = 0;
+  BodyLimit larger_body = nullptr;
+  uint64_t body_limit = 0;  // of `request`
   unsigned error = 0;
   bool needs_more = false;  // the last step ended in an incomplete line
   bool continued = false;   // take_expectation() has seen the header of this request
@@ -75,7 +77,7 @@ struct Http1Decoder::Impl {
   void begin() {
     parser.emplace();
     parser->header_limit(kMaxHeader);
-    parser->body_limit(max_body);
+    parser->body_limit(UINT64_MAX);  // until take_header()
     header_bytes = 0;
     continued = false;
   }
@@ -91,10 +93,18 @@ struct Http1Decoder::Impl {
       if (!boost::beast::iequals(field.value(), "chunked")) error = 501;
       if (!parser->chunked() || message.version() < 11) error = 400;
     }
+    const uint64_t length = parser->content_length().value_or(0);
+    const bool may_be_larger = larger_body != nullptr && (length > max_body || parser->chunked());
+    body_limit = may_be_larger ? std::max(max_body, larger_body(request)) : max_body;
+    parser->body_limit(body_limit);
+    if (length > body_limit) error = 413;
   }
 };
 
-Http1Decoder::Http1Decoder(uint64_t max_body) : impl_(std::make_unique<Impl>()) { impl_->max_body = max_body; }
+Http1Decoder::Http1Decoder(uint64_t max_body, BodyLimit larger_body) : impl_(std::make_unique<Impl>()) {
+  impl_->max_body = max_body;
+  impl_->larger_body = larger_body;
+}
 Http1Decoder::~Http1Decoder() = default;
 Http1Decoder::Http1Decoder(Http1Decoder&&) noexcept = default;
 Http1Decoder& Http1Decoder::operator=(Http1Decoder&&) noexcept = default;
@@ -104,6 +114,7 @@ void Http1Decoder::feed(std::string_view bytes) {
 }
 
 unsigned Http1Decoder::error_status() const { return impl_->error; }
+uint64_t Http1Decoder::body_limit() const { return impl_->body_limit; }
 size_t Http1Decoder::waiting() const { return impl_->bytes.size(); }
 
 Http1Decoder::Input Http1Decoder::next(Http1Request& request) {

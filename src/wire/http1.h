@@ -36,8 +36,11 @@ class Http1Decoder {
     Bad,      // see error_status(); no request follows
   };
 
-  // A body of more than `max_body` bytes is Bad.
-  explicit Http1Decoder(uint64_t max_body = kMaxBody);
+  // Returns the limit of the body for a request of which only the header is known.
+  using BodyLimit = uint64_t (*)(const Http1Request& head);
+
+  // A body of more than `max_body` bytes is Bad, unless `larger_body` allows the size.
+  explicit Http1Decoder(uint64_t max_body = kMaxBody, BodyLimit larger_body = nullptr);
   ~Http1Decoder();
   Http1Decoder(Http1Decoder&&) noexcept;
   Http1Decoder& operator=(Http1Decoder&&) noexcept;
@@ -49,6 +52,8 @@ class Http1Decoder {
   bool take_expectation();
   // The status to answer a Bad request with: 400, 413, 431 or 501.
   unsigned error_status() const;
+  // The limit of the body of the last request whose header is complete.
+  uint64_t body_limit() const;
   // Number of bytes that are not parsed yet.
   size_t waiting() const;
 

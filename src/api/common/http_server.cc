@@ -21,7 +21,8 @@ constexpr size_t kMaxUnsent = size_t{128} << 10;
 class HttpServer::Connection final : private env::ConnectionHandler {
  public:
   Connection(HttpServer& server, uint32_t id, std::unique_ptr<env::Connection> socket)
-      : server_(server), id_(id), socket_(std::move(socket)), decoder_(server.options_.max_body) {}
+      : server_(server), id_(id), socket_(std::move(socket)),
+        decoder_(server.options_.max_body, server.options_.larger_body) {}
   ~Connection() override {
     server_.loop_.cancel(timer_);
     count_input(0);
@@ -105,8 +106,13 @@ class HttpServer::Connection final : private env::ConnectionHandler {
 
   void refuse(unsigned status) {
     keep_alive_ = head_ = false;
+    HttpResponse response = server_.handler_.on_malformed(status);
+    // The text of the handler names the usual limit.
+    if (const uint64_t limit = decoder_.body_limit(); status == 413 && limit > server_.options_.max_body) {
+      response.body = "Request body too large, max size: " + std::to_string(limit) + " bytes.";
+    }
     decoder_ = wire::Http1Decoder();
-    write(server_.handler_.on_malformed(status));
+    write(response);
   }
 
   void write(const HttpResponse& response) {

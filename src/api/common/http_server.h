@@ -61,6 +61,7 @@ struct HttpOptions {
   Duration stop_grace = seconds(2);  // time for requests in progress when the server stops
   size_t max_body = wire::Http1Decoder::kMaxBody;
   size_t max_input = size_t{256} << 20;  // bytes of all unanswered requests; above it, large requests are refused
+  wire::Http1Decoder::BodyLimit larger_body = nullptr;  // raises `max_body` for some requests
 };
 
 // All calls run on `loop`. `loop` and `handler` must outlive the server.
