@@ -381,6 +381,18 @@ AGENT = [
     *reports("fail", "critical", 503),
     get("agent/health/service/id/x?format=text", "ServiceId x not found", 404),
     get("agent/health/service/name/x?format=text", "ServiceName x Not Found", 404),
+    get("agent/health/service/id/x", {"AggregatedStatus": "critical", "Service": None, "Checks": None}, 404),
+    get("agent/health/service/name/x", [], 404, headers={"X-Consul-Reason": "ServiceName x Not Found"}),
+    filtered("health/service/web", "Service.Connect.Native == false", [dict]),
+    filtered("health/service/web", "Service.Meta.none == false", []),
+    *(row for name, escaped in [("tcp://shop", "tcp%3A%2F%2Fshop"), ("..", "%2e%2e")] for row in [
+        agent("service/register", {"Name": name, "Check": {"TTL": "1h"}}),
+        agent(f"check/pass/service:{escaped}"),
+        get(f"health/service/{escaped}?passing", [dict]),
+        agent(f"service/deregister/{escaped}"),
+    ]),
+    agent("service/deregister/tcp://shop", status=301),
+    get("kv/a%2F%2Fb", status=301, headers={"Location": "/v1/kv/a/b"}),
     agent("check/update/service:w", {"Status": "passing", "Output": "fine"}),
     agent("check/update/service:w", {"Status": "x"}, "Invalid check status: 'x'", 400),
     agent("service/register", {"Name": "web", "ID": "w"}),
@@ -389,6 +401,8 @@ AGENT = [
     filtered("agent/checks", "Status != passing", {}),
     filtered("agent/services", "Port == 80", {}),
     agent("service/maintenance/w?enable=true&reason=why"),
+    agent("service/maintenance/w?enable=true&reason=later"),
+    get("agent/health/service/id/w?format=text", "maintenance", 503),
     agent("maintenance?enable=true"),
     get("health/state/critical", each("CheckID", "_node_maintenance", "_service_maintenance:w")),
     filtered("health/checks/web", "Type == maintenance", each("Notes", "why")),
@@ -531,11 +545,14 @@ HEALTH = [
 ]
 
 JSON_PATHS = ["agent/service/register", "agent/check/register", "agent/check/update/c", "catalog/register",
-              "catalog/deregister", "session/create"]
+              "catalog/deregister"]
 
 BAD_INPUT = [
     *(put(path, {"X": 1}, 'Request decode failed: json: unknown field "X"', 400) for path in JSON_PATHS),
-    *(put(path, body, UNDECODABLE, 400) for path in JSON_PATHS for body in ("{", "[]", b"\xff", "[" * 100_000)),
+    *(put(path, body, UNDECODABLE, 400) for path in [*JSON_PATHS, "session/create"]
+      for body in ("{", "[]", b"\xff", "[" * 100_000)),
+    session("odd", X=1, LockDelay=15e9),
+    put("session/destroy/$odd"),
     bad_service('Request decode failed: json: unknown field "X"', Check={"TTL": "1s", "X": 1}),
     *(bad_service(UNDECODABLE, **fields) for fields in ({"Port": "80"}, {"Tags": "a"}, {"Meta": {"a": 1}})),
     *(bad_check(UNDECODABLE, TTL=ttl) for ttl in ("soon", "10", "9" * 30 + "h")),
@@ -591,6 +608,8 @@ DIFFERENCES = [
     agent("check/pass/c?note=later"),
     get("agent/checks", {"c": Has(Output="x" * 4096)}),
     agent("service/register", {"Name": "sick", "Check": {"TTL": "1h", "DeregisterCriticalServiceAfter": "50ms"}}),
+    agent("check/pass/service:sick"),
+    agent("check/fail/service:sick"),
     get("catalog/service/sick", [], repeat=True),
 ]
 

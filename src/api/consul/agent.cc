@@ -60,7 +60,7 @@ AgentNode node_for(const View& view, const Request& request, const Registration&
 Result<Reply> register_for_caller(const Request& request, Draft& draft, Registration registration) {
   if (std::ranges::any_of(registration.checks, [](const auto& check) { return !check.command.empty(); })) {
     return fail(Code::Refused,
-                "Scripts are disabled on this agent from remote calls; define the check in a member's configuration");
+                "Scripts are disabled on this agent from remote calls; define the check in a configuration file");
   }
   const auto is_reserved = [](const auto& one) {
     return absl::EqualsIgnoreCase(one.check.id, std::string(registry::kMemberCheck));
@@ -118,8 +118,12 @@ Result<Reply> maintenance(const Request& request, Draft& draft) {
         fmt::format("Maintenance mode is enabled for this {}, but no reason was provided. This is a default message.",
                     of_node ? "node" : "service");
   }
-  if (enable) return register_for_caller(request, draft, {.checks = {{check}}});
-  delete_check(draft, node_of_check(draft.view(), request.caller, check.id).name, check.id);
+  const std::string node = node_of_check(draft.view(), request.caller, check.id).name;
+  if (!enable) {
+    delete_check(draft, node, check.id);
+  } else if (const auto before = find_check(draft, node, check.id); !before || before->status != check.status) {
+    return register_for_caller(request, draft, {.checks = {{check}}});  // as in Consul, the first reason stays
+  }
   return empty_reply();
 }
 
@@ -189,10 +193,20 @@ Result<Reply> agent_service(const Request& request, const View& view) {
                .head = agent_service_json(*service, view.options().datacenter, hash)};
 }
 
+// The states of an instance, from the best to the worst, with the status code for a load balancer.
+using LocalState = std::pair<std::string_view, unsigned>;
+constexpr std::array<LocalState, 4> kLocalStates = {
+    {{"passing", 200}, {"warning", 429}, {"critical", 503}, {"maintenance", 503}}};
+
+size_t local_state(const registry::Instance& instance) {
+  const bool paused = std::ranges::any_of(instance.checks, [](const auto& check) { return is_maintenance(*check); });
+  return paused ? kLocalStates.size() - 1 : static_cast<size_t>(instance.status());
+}
+
 Result<std::string> local_health_json(const registry::Instance& instance, std::string_view dc, size_t max_bytes) {
   const std::string checks = TRY(checks_json(only_writable(instance.checks), *instance.service, max_bytes));
   wire::JsonWriter out;
-  out.open('{').field("AggregatedStatus", status_name(instance.status()));
+  out.open('{').field("AggregatedStatus", kLocalStates[local_state(instance)].first);
   out.key("Service").raw(agent_service_json(*instance.service, dc));
   return out.key("Checks").raw(checks).close('}').take();
 }
@@ -202,23 +216,22 @@ Result<Reply> local_health(const Request& request, Draft& draft) {
   const View& view = draft.view();
   const bool by_id = request.target.path.starts_with("/v1/agent/health/service/id/");
   std::vector<registry::Instance> found;
-  registry::Status worst = registry::Status::Passing;
+  size_t worst = 0;
   for (const auto& service : services_of(view, request.caller)) {
     if ((by_id ? service->id : service->name) != request.argument) continue;
-    worst = std::max(worst, found.emplace_back(view.catalog().instance(service)).status());
+    worst = std::max(worst, local_state(found.emplace_back(view.catalog().instance(service))));
   }
-  if (found.empty()) {
-    return fail(Code::NotFound, by_id ? fmt::format("ServiceId {} not found", request.argument)
-                                      : fmt::format("ServiceName {} Not Found", request.argument));
-  }
-  const unsigned status = std::array{200u, 429u, 503u}[static_cast<size_t>(worst)];
+  const std::string missing = by_id ? fmt::format("ServiceId {} not found", request.argument)
+                                    : fmt::format("ServiceName {} Not Found", request.argument);
+  const auto [state, status] = found.empty() ? LocalState(missing, 404) : kLocalStates[worst];
   const auto json = [dc = view.options().datacenter, most = view.options().answer_memory.step_limit()](
                         const auto& one) { return local_health_json(one, dc, most); };
   Reply reply = *list_reply(std::move(found), "", json);
   if (by_id) reply.head = reply.tail = "";  // one instance, without a list around it
-  if (request.target.get("format") == "text") reply = text_reply(status, std::string(status_name(worst)));
+  if (by_id && status == 404) reply = json_reply(R"({"AggregatedStatus":"critical","Service":null,"Checks":null})");
+  if (request.target.get("format") == "text") reply = {.content_type = "text/plain", .head = std::string(state)};
   reply.status = status;
-  reply.headers = fmt::format("X-Consul-Reason: {}\r\n", status_name(worst));
+  reply.headers = fmt::format("X-Consul-Reason: {}\r\n", state);
   return reply;
 }
 

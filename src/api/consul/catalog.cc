@@ -29,10 +29,8 @@ class Selection {
     });
   }
 
-  std::vector<registry::Instance> instances(const View& view, std::string_view service) const {
-    std::vector<registry::Instance> found = view.catalog().instances(service);
-    std::erase_if(found, [&](const auto& one) { return !matches(*one.node) || !has_tags(*one.service); });
-    return found;
+  bool matches(const registry::Node& node, const registry::Service& service) const {
+    return matches(node) && has_tags(service);
   }
 
  private:
@@ -44,6 +42,24 @@ class Selection {
 
   wire::Texts meta_;
   wire::Texts tags_;
+};
+
+// Completes the instances of one snapshot. Adjacent instances on one node share the lookup of the node's checks.
+class InstanceReader {
+ public:
+  explicit InstanceReader(const View& view) : catalog_(view.catalog().snapshot()) {}
+
+  const registry::Instance& read(const registry::ServicePtr& service) {
+    if (!last_.service || last_.service->node != service->node) return last_ = catalog_->instance(service);
+    last_.service = service;
+    std::erase_if(last_.checks, [](const auto& check) { return !check->service_id.empty(); });
+    std::ranges::move(catalog_->checks_of(service->node, service->id), std::back_inserter(last_.checks));
+    return last_;
+  }
+
+ private:
+  std::shared_ptr<const registry::Catalog> catalog_;
+  registry::Instance last_;
 };
 
 Result<> check_datacenter(const View& view, std::string_view dc) {
@@ -117,48 +133,54 @@ Result<Reply> catalog_datacenters(const Request&, const View& view) {
 }
 
 Result<Reply> catalog_nodes(const Request& request, const View& view) {
-  std::vector<registry::NodePtr> nodes = view.catalog().nodes();
-  std::erase_if(nodes, [selection = Selection(request.target)](const auto& node) { return !selection.matches(*node); });
-  return list_reply(std::move(nodes), request.target.get("filter"),
-                    [dc = view.options().datacenter](const auto& node) { return node_json(*node, dc); });
+  return cursor_reply(view.catalog().node_cursor(), request.target.get("filter"),
+                      [selection = Selection(request.target), dc = view.options().datacenter](const auto& node) {
+                        return selection.matches(*node) ? node_json(*node, dc) : "";
+                      });
 }
 
 // The rows of /v1/catalog/services. The last instance of each service yields the name with the tags of all instances.
 struct ServiceSummary {
-  Result<std::string> operator()(size_t i) {
-    const registry::Service& service = *instances[i].service;
-    if (filter.empty() || TRY(filter.matches(flat_instance_json(*instances[i].node, service, dc)))) {
-      (tags ? *tags : tags.emplace()).insert(service.tags.begin(), service.tags.end());
-    }
-    const bool more = i + 1 < instances.size() && absl::EqualsIgnoreCase(instances[i + 1].service->name, service.name);
+  Result<std::string> operator()(size_t) {
+    const registry::Service& service = *services.take().second;
+    if (TRY(matches(service))) (tags ? *tags : tags.emplace()).insert(service.tags.begin(), service.tags.end());
+    const bool more = services.size() > 0 && absl::EqualsIgnoreCase(services.front().second->name, service.name);
     if (more || !tags) return "";
     const wire::Texts all(tags->begin(), tags->end());
     tags.reset();
     return wire::JsonWriter().field(service.name, all).take();
   }
 
+  Result<bool> matches(const registry::Service& service) const {
+    if (!selection.needs_node() && filter.empty()) return true;
+    const registry::NodePtr node = catalog->node(service.node);
+    if (!selection.matches(*node)) return false;
+    return filter.empty() ? true : filter.matches(flat_instance_json(*node, service, dc));
+  }
+
+  Selection selection;
   Filter filter;
   std::string dc;
-  std::vector<registry::Instance> instances;  // without checks; with nodes only if they are needed
+  std::shared_ptr<const registry::Catalog> catalog;
+  registry::Catalog::Index<registry::ServicePtr>::Cursor services;
   std::optional<std::set<std::string>> tags;  // none: no instance of this service has matched
 };
 
 Result<Reply> catalog_services(const Request& request, const View& view) {
-  const Selection selection(request.target);
   const Filter filter = TRY(Filter::parse(request.target.get("filter")));
-  ServiceSummary summary{filter, view.options().datacenter};
-  for (registry::ServicePtr& service : view.catalog().services()) {
-    const auto node = selection.needs_node() || !filter.empty() ? view.catalog().node(service->node) : nullptr;
-    if (!node || selection.matches(*node)) summary.instances.push_back({node, std::move(service)});
-  }
-  const size_t rows = summary.instances.size();
+  ServiceSummary summary{Selection(request.target), filter, view.options().datacenter, view.catalog().snapshot(),
+                         view.catalog().service_cursor("")};
+  const size_t rows = summary.services.size();
   return Reply{.head = "{", .rows = rows, .row = std::move(summary), .slow_rows = !filter.empty(), .tail = "}"};
 }
 
 Result<Reply> catalog_service(const Request& request, const View& view) {
-  return list_reply(
-      Selection(request.target).instances(view, request.argument), request.target.get("filter"),
-      [dc = view.options().datacenter](auto& one) { return flat_instance_json(*one.node, *one.service, dc); });
+  return cursor_reply(view.catalog().service_cursor(request.argument), request.target.get("filter"),
+                      [catalog = view.catalog().snapshot(), selection = Selection(request.target),
+                       dc = view.options().datacenter](const auto& service) {
+                        const registry::NodePtr node = catalog->node(service->node);
+                        return selection.matches(*node, *service) ? flat_instance_json(*node, *service, dc) : "";
+                      });
 }
 
 // /v1/catalog/node has the services in an object, and /v1/catalog/node-services in a list.
@@ -166,11 +188,17 @@ Result<Reply> catalog_node(const Request& request, const View& view) {
   const bool by_id = request.target.path.starts_with("/v1/catalog/node/");
   const registry::NodePtr node = view.catalog().node(request.argument);
   if (!node) return json_reply(by_id ? "null" : R"({"Node":null,"Services":null})");
-  const std::vector<registry::ServicePtr> services = view.catalog().services_on(node->name);
-  const auto json = [services](size_t i) { return service_json(*services[i]); };
+  const auto last_id = std::make_shared<std::string>();
+  auto services = view.catalog().service_cursor_on(node->name);
+  const size_t rows = services.size();
+  auto json = [services = std::move(services), last_id](size_t) mutable {
+    const registry::Service& service = *services.take().second;
+    *last_id = service.id;
+    return service_json(service);
+  };
   Function<std::string(size_t)> id;
-  if (by_id) id = [services](size_t i) { return services[i]->id; };
-  Reply reply = TRY(collection_reply(services.size(), request.target.get("filter"), json, std::move(id)));
+  if (by_id) id = [last_id](size_t) { return *last_id; };
+  Reply reply = TRY(collection_reply(rows, request.target.get("filter"), std::move(json), std::move(id)));
   reply.head.insert(0, fmt::format(R"({{"Node":{},"Services":)", node_json(*node, view.options().datacenter)));
   reply.tail += '}';
   return reply;
@@ -183,46 +211,66 @@ Result<Reply> no_instances(const Request&, const View&) { return json_reply("[]"
 
 Result<Reply> health_service(const Request& request, const View& view) {
   const wire::Target& target = request.target;
-  std::vector<registry::Instance> instances = Selection(target).instances(view, request.argument);
-  const std::string_view passing = target.get("passing");
-  if (passing.empty() ? target.has("passing") : TRY(parse_flag(passing, "Invalid value for ?passing"))) {
-    std::erase_if(instances, [](const auto& one) { return one.status() != registry::Status::Passing; });
-  }
-  return list_reply(std::move(instances), target.get("filter"),
-                    [dc = view.options().datacenter, most = view.options().answer_memory.step_limit()](
-                        const auto& one) { return instance_json(one, dc, most); });
+  const std::string_view flag = target.get("passing");
+  const bool passing = flag.empty() ? target.has("passing") : TRY(parse_flag(flag, "Invalid value for ?passing"));
+  auto json = [reader = InstanceReader(view), selection = Selection(target), passing, dc = view.options().datacenter,
+               most = view.options().answer_memory.step_limit()](const auto& service) mutable -> Result<std::string> {
+    const registry::Instance& instance = reader.read(service);
+    if (passing && instance.status() != registry::Status::Passing) return "";
+    return selection.matches(*instance.node, *service) ? instance_json(instance, dc, most) : "";
+  };
+  return cursor_reply(view.catalog().service_cursor(request.argument), target.get("filter"), std::move(json));
 }
 
-Result<Reply> checks_reply(const Request& request, const View& view, const std::vector<registry::CheckPtr>& checks) {
-  const Selection selection(request.target);
-  std::vector<std::pair<registry::CheckPtr, registry::ServicePtr>> rows;
-  for (const registry::CheckPtr& check : checks) {
-    if (selection.needs_node() && !selection.matches(*view.catalog().node(check->node))) continue;
-    rows.emplace_back(check, view.catalog().service(check->node, check->service_id));
-  }
-  return list_reply(std::move(rows), request.target.get("filter"),
-                    [](const auto& row) { return check_json(*row.first, row.second.get()); });
+// The checks on `node`, or on all nodes if the name is empty. `state` is a status or "any".
+Result<Reply> checks_reply(const Request& request, const View& view, std::string_view node, std::string state) {
+  auto json = [catalog = view.catalog().snapshot(), selection = Selection(request.target),
+               state = std::move(state)](const registry::CheckPtr& check) -> std::string {
+    if (state != "any" && status_name(check->status) != state) return "";
+    if (selection.needs_node() && !selection.matches(*catalog->node(check->node))) return "";
+    return check_json(*check, catalog->service(check->node, check->service_id).get());
+  };
+  return cursor_reply(view.catalog().check_cursor_on(node), request.target.get("filter"), std::move(json));
 }
 
 Result<Reply> health_node(const Request& request, const View& view) {
-  return checks_reply(request, view, view.catalog().checks_on(request.argument));
-}
-
-Result<Reply> health_checks(const Request& request, const View& view) {
-  std::vector<registry::CheckPtr> checks;
-  for (const registry::Instance& instance : view.catalog().instances(request.argument)) {
-    std::ranges::copy_if(instance.checks, std::back_inserter(checks),
-                         [](auto& one) { return !one->service_id.empty(); });
-  }
-  return checks_reply(request, view, checks);
+  return checks_reply(request, view, request.argument, "any");
 }
 
 Result<Reply> health_state(const Request& request, const View& view) {
-  std::vector<registry::CheckPtr> checks = view.catalog().checks();
-  if (request.argument != "any") {
-    std::erase_if(checks, [&](const auto& check) { return status_name(check->status) != request.argument; });
+  return checks_reply(request, view, "", request.argument);
+}
+
+// The rows of /v1/health/checks. A row is one check, so the number of an instance repeats until its last check.
+struct ServiceChecks {
+  Result<std::string> operator()(size_t& i) {
+    if (next == checks.size()) {
+      service = services.take().second;
+      checks = catalog->checks_of(service->node, service->id);
+      if (selection.needs_node() && !selection.matches(*catalog->node(service->node))) checks.clear();
+      next = 0;
+    }
+    if (checks.empty()) return "";
+    std::string json = check_json(*checks[next++], service.get());
+    if (next < checks.size()) --i;
+    return TRY(filter.matches(json)) ? std::move(json) : "";
   }
-  return checks_reply(request, view, checks);
+
+  Selection selection;
+  Filter filter;
+  std::shared_ptr<const registry::Catalog> catalog;
+  registry::Catalog::Index<registry::ServicePtr>::Cursor services;
+  registry::ServicePtr service;
+  std::vector<registry::CheckPtr> checks;  // of `service`
+  size_t next = 0;                         // in `checks`
+};
+
+Result<Reply> health_checks(const Request& request, const View& view) {
+  const Filter filter = TRY(Filter::parse(request.target.get("filter")));
+  ServiceChecks checks{Selection(request.target), filter, view.catalog().snapshot(),
+                       view.catalog().service_cursor(request.argument)};
+  const size_t rows = checks.services.size();
+  return Reply{.head = "[", .rows = rows, .row = std::move(checks), .slow_rows = !filter.empty(), .tail = "]"};
 }
 
 template <Subject kSubject>

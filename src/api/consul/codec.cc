@@ -61,6 +61,10 @@ constexpr std::string_view kNoProxy = R"({"Mode":"","MeshGateway":{},"Expose":{}
 
 }  // namespace
 
+bool is_maintenance(const registry::Check& check) {
+  return check.id == "_node_maintenance" || check.id.starts_with("_service_maintenance:");
+}
+
 std::string node_json(const registry::Node& node, std::string_view dc) {
   JsonWriter out;
   begin_node(out, node, dc);
@@ -87,9 +91,8 @@ std::string check_json(const registry::Check& check, const registry::Service* se
   out.field("Status", status_name(check.status)).field("Notes", check.notes).field("Output", check.output);
   out.field("ServiceID", check.service_id).field("ServiceName", service == nullptr ? "" : service->name);
   out.field("ServiceTags", service == nullptr ? wire::Texts() : service->tags);
-  const bool maintenance = check.id == "_node_maintenance" || check.id.starts_with("_service_maintenance:");
   const CheckKind kind = check.origin == registry::kOriginAgent ? check.agent_kind : check.probe.kind;
-  out.field("Type", maintenance ? "maintenance" : kind_name(kind));
+  out.field("Type", is_maintenance(check) ? "maintenance" : kind_name(kind));
   out.field("Interval", text_or_empty(check.probe.interval)).field("Timeout", text_or_empty(check.probe.timeout));
   out.field("ExposedPort", 0).key("Definition").open('{');
   // As in Consul, the checks of an agent do not show their definitions.

@@ -11,6 +11,9 @@
 
 namespace witan::api::consul {
 
+// True for the critical check that puts a node or an instance into maintenance.
+bool is_maintenance(const registry::Check& check);
+
 // `dc` is the name of the datacenter.
 std::string node_json(const registry::Node& node, std::string_view dc);
 std::string service_json(const registry::Service& service);

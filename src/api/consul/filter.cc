@@ -211,6 +211,13 @@ bool may_be_missing(std::span<const std::string> path) {
   return std::ranges::any_of(path, is_optional) && (path.size() > 1 || !path.back().ends_with("Meta"));
 }
 
+// True for a field of a structure that a result omits while the field has its zero value. A key of a map has no such
+// value.
+bool is_omitted_if_zero(std::span<const std::string> path) {
+  constexpr std::string_view kStructures[] = {"Connect", "ServiceConnect", "Proxy", "ServiceProxy", "Definition"};
+  return path.size() > 1 && std::ranges::count(kStructures, path[path.size() - 2]) > 0;
+}
+
 // Evaluates an expression for one result.
 class FilterRun {
  public:
@@ -269,7 +276,9 @@ class FilterRun {
   }
 
   static bool test_missing(const FilterExpression& e) {
-    const bool is_zero = e.kind == Term::Equals && e.value.empty();
+    const bool is_zero =
+        e.kind == Term::Equals &&
+        (e.value.empty() || ((e.value == "false" || e.value == "0") && is_omitted_if_zero(e.selector)));
     return (is_zero || e.kind == Term::Empty || e.kind == Term::Nil || e.kind == Term::All) != e.negated;
   }
 

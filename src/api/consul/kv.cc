@@ -22,45 +22,54 @@ Scope kv_scope(const Request& request, const View& view) {
 
 Result<Reply> list_keys(const Request& request, const View& view, const std::string& prefix) {
   // Consul accepts the misspelling, too.
-  const std::string_view separator = request.target.get(request.target.has("separator") ? "separator" : "seperator");
-  std::vector<Blob> names;
-  store::KeyRange rest = prefix_range(prefix);
-  for (auto keys = view.keys_in(rest); !keys.empty();) {
-    const Blob& key = keys.front().first;
-    const size_t at = separator.empty() ? std::string_view::npos : key.view().find(separator, prefix.size());
-    if (at == std::string_view::npos) {
-      names.push_back(key);
-      keys.advance(1);
+  std::string separator(request.target.get(request.target.has("separator") ? "separator" : "seperator"));
+  View::Keys::Cursor keys = view.keys().below(prefix);
+  const size_t rows = keys.size();
+  if (rows == 0 && !request.argument.empty()) return empty_reply(404);
+  auto row = [keys = std::move(keys), separator = std::move(separator), rows, from = prefix.size(),
+              root = view.kv_root().size()](size_t& i) mutable {
+    std::string_view name = keys.front().first;
+    if (const size_t at = separator.empty() ? name.npos : name.find(separator, from); at != name.npos) {
+      name = name.substr(0, at + separator.size());
+      keys.skip(name);
+      i = rows - keys.size() - 1;
     } else {
-      rest.begin = prefix_range(names.emplace_back(key.view().substr(0, at + separator.size()))).end;
-      keys = view.keys_in(rest);
+      keys.take();
     }
-  }
-  if (names.empty() && !request.argument.empty()) return empty_reply(404);
-  return list_reply(std::move(names), "", [root = view.kv_root().size()](const Blob& name) {
-    return wire::JsonWriter().value(name.view().substr(root)).take();
-  });
+    return wire::JsonWriter().value(name.substr(root)).take();
+  };
+  return Reply{.head = "[", .rows = rows, .row = std::move(row), .tail = "]"};
+}
+
+std::string stored_entry_json(const View::Keys& keys, const View::Keys::Item& item, size_t root) {
+  const auto found = keys.find(below(kAttributes, item.first));
+  const Cell attributes = found == keys.end() ? Cell() : cell_of(found->second);
+  return entry_json(make_entry(std::string(item.first.view()), cell_of(item.second), attributes), root);
+}
+
+Result<Reply> list_entries(const View& view, const std::string& prefix) {
+  View::Keys::Cursor entries = view.keys().below(prefix);
+  const size_t rows = entries.size();
+  if (rows == 0) return empty_reply(404);
+  return collection_reply(
+      rows, "", [keys = view.keys(), entries = std::move(entries), root = view.kv_root().size()](size_t) mutable {
+        return stored_entry_json(keys, entries.take(), root);
+      });
 }
 
 Result<Reply> get_kv(const Request& request, const View& view) {
   const std::string key = view.kv_root() + request.argument;
   if (request.target.has("keys")) return list_keys(request, view, key);
-  const bool many = reads_many(request);
-  if (!many && request.argument.empty()) return fail(Code::Invalid, "Missing key name");
-  std::vector<std::pair<store::KeyVersion, store::VersionRef>> found;  // with the attributes
-  for (const auto& [name, version] : view.keys_in(many ? prefix_range(key) : store::KeyRange::single(key))) {
-    found.push_back({{name, version}, view.find(below(kAttributes, name))});
-  }
-  if (found.empty()) return empty_reply(404);
-  if (!many && request.target.has("raw")) {
+  if (request.target.has("recurse")) return list_entries(view, key);
+  if (request.argument.empty()) return fail(Code::Invalid, "Missing key name");
+  const auto found = view.keys().find(key);
+  if (found == view.keys().end()) return empty_reply(404);
+  if (request.target.has("raw")) {
     return Reply{.content_type = "text/plain",
                  .headers = "X-Content-Type-Options: nosniff\r\nContent-Security-Policy: sandbox\r\n",
-                 .head = std::string(found.front().first.version->value.view())};
+                 .head = std::string(found->second->value.view())};
   }
-  return list_reply(std::move(found), "", [root = view.kv_root().size()](const auto& one) {
-    const auto& [entry, attributes] = one;
-    return entry_json(make_entry(std::string(entry.key.view()), cell_of(entry.version), cell_of(attributes)), root);
-  });
+  return json_reply('[' + stored_entry_json(view.keys(), *found, view.kv_root().size()) + ']');
 }
 
 Result<> refuse_conflicts(const wire::Target& target, std::initializer_list<std::string_view> names) {

@@ -289,7 +289,7 @@ void Queries::finish(Waiter& waiter, const EncodedPtr& encoded) {
   const HttpKey key = waiter.key;
   std::string headers;
   headers.reserve(256 + encoded->headers.size());
-  if (waiter.query->route.hash == nullptr) {
+  if (waiter.query->route.hash == nullptr && encoded->status != 400) {
     headers.append("X-Consul-Index: ").append(std::to_string(waiter.options.index.value));
     headers.append("\r\nX-Consul-Knownleader: ").append(live_.view().membership().leader.empty() ? "false" : "true");
     headers.append("\r\nX-Consul-Lastcontact: ").append(std::to_string(live_.leaderless() / milliseconds(1)));

@@ -77,7 +77,7 @@ class Queries final : private ViewObserver {
   size_t cached_bytes_ = 0;
   std::deque<std::shared_ptr<Query>> cache_;             // oldest first
   std::map<uint32_t, std::unique_ptr<Waiter>> waiters_;  // by connection
-  // A query collects its rows in one turn. Further queries wait for the next turn, because other APIs share the loop.
+  // A query encodes its first rows at once. Further queries wait for the next turn, because other APIs share the loop.
   size_t rows_of_turn_ = 0;
   std::deque<std::pair<HttpKey, bool>> postponed_;  // the arguments of answer()
   env::OncePerTurn next_turn_{loop_, [this] { answer_postponed(); }};

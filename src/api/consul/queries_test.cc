@@ -111,5 +111,53 @@ TEST(BlockingQuery, LongAnswerShowsOneRevisionWhileOthersAreServed) {
   EXPECT_TRUE(member.call("GET kv/?keys").body().ends_with("\"k998\"]"));
 }
 
+// A request, and a text that only the last row of its answer has.
+class LongList : public ::testing::TestWithParam<std::pair<std::string_view, std::string_view>> {};
+
+TEST_P(LongList, ShowsItsRevisionAlthoughUnreadRowsChange) {
+  constexpr int kRows = 600;
+  const auto keys_of = [](int i) {
+    return std::vector<std::pair<std::string, std::string>>{
+        {fmt::format("/consul/k{:03}/x", i), "1"},
+        {fmt::format("/witan/kv/consul/k{:03}/x", i), fmt::format(R"({{"flags":7{}}})", i)},
+        {fmt::format("/witan/nodes/m{:03}", i), R"({"address":"10.0.0.1"})"},
+        {fmt::format("/witan/services/web/m{:03}/w", i), "{}"},
+        {fmt::format("/witan/services/x{0:03}/m000/x{0:03}", i), "{}"},
+        {fmt::format("/witan/checks/m{:03}/c", i), R"({"service_id":"w"})"},
+        {fmt::format("/witan/checks/m{:03}/d", i), R"({"service_id":"w"})"},
+        {fmt::format("/witan/sessions/s{:03}", i), R"({"node":"m000"})"}};
+  };
+  TestMember member;
+  for (int i = 0; i < kRows; ++i) {
+    for (const auto& [key, value] : keys_of(i)) member.put(key, value);
+  }
+  const auto [path, last] = GetParam();
+  const Exchange calm = member.call(fmt::format("GET {}&stale", path));
+  EXPECT_THAT(calm.body(), HasSubstr(last));
+  const Exchange disturbed = member.send(fmt::format("GET {}&stale&uncached", path));
+  ASSERT_EQ(disturbed.status(), 0u);
+  for (const auto& [key, value] : keys_of(kRows - 1))
+    member.client.apply(store::DeleteRange{{.begin = key, .single = true}});
+  member.loop.run_until([&] { return member.server.live_view().view().revision().value > calm.index(); });
+  EXPECT_EQ(disturbed.status(), 0u) << "the view changes before the answer is complete";
+  member.loop.run();
+  EXPECT_EQ(disturbed.index(), calm.index());
+  EXPECT_EQ(disturbed.body(), calm.body());
+  EXPECT_THAT(member.call(fmt::format("GET {}", path)).body(), ::testing::Not(HasSubstr(last)));
+}
+
+INSTANTIATE_TEST_SUITE_P(Routes, LongList,
+                         ::testing::ValuesIn(std::vector<LongList::ParamType>{
+                             {"kv/?recurse", "7599"},
+                             {"kv/?keys&separator=/", "k599/"},
+                             {"catalog/nodes?", "m599"},
+                             {"catalog/services?", "x599"},
+                             {"catalog/service/web?", "m599"},
+                             {"catalog/node/m000?", "x599"},
+                             {"health/service/web?", "m599"},
+                             {"health/checks/web?", R"("m599","CheckID":"d")"},
+                             {"health/state/any?", "m599"},
+                             {"session/list?", "s599"}}));
+
 }  // namespace
 }  // namespace witan::api::consul::testing

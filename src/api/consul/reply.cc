@@ -1,10 +1,9 @@
 #include "api/consul/reply.h"
 
-#include "api/consul/member_client.h"
-
 #include <charconv>
 #include <optional>
 
+#include "api/consul/member_client.h"
 #include "wire/gzip.h"
 
 namespace witan::api::consul {
@@ -45,7 +44,7 @@ Result<Reply> collection_reply(size_t count, std::string_view filter, Function<R
   Reply reply{.head = name ? "{" : "[", .rows = count, .slow_rows = !parsed.empty(), .tail = name ? "}" : "]"};
   reply.row = [parsed, json = std::move(json), name = std::move(name)](size_t i) mutable -> Result<std::string> {
     std::string value = TRY(json(i));
-    if (!TRY(parsed.matches(value))) return "";
+    if (value.empty() || !TRY(parsed.matches(value))) return "";
     return name ? wire::JsonWriter().key(name(i)).raw(value).take() : std::move(value);
   };
   return reply;
@@ -94,9 +93,9 @@ class Encoder::Job {
 
   // Returns true after the last row.
   Result<bool> add_rows() {
-    const size_t end = std::min(reply_.rows, next_ + (reply_.slow_rows ? 8 : 256));
-    while (next_ < end && text_.size() < kPieceBytes) {
-      const std::string row = TRY(reply_.row(next_++));
+    for (int left = reply_.slow_rows ? 8 : 256; left > 0 && next_ < reply_.rows && text_.size() < kPieceBytes; --left) {
+      const std::string row = TRY(reply_.row(next_));
+      ++next_;
       if (!row.empty() && std::exchange(has_rows_, true)) text_ += ',';
       text_ += row;
     }

@@ -39,14 +39,15 @@ Result<uint64_t> parse_number(std::string_view text, std::string_view message);
 Result<bool> parse_flag(std::string_view text, std::string_view message);
 
 // The body is `head`, the rows with commas between them, and `tail`. Rows are made in later turns, so `row` must own
-// its data. It is called once for each number in order, and returns the empty text to omit the row.
+// its data. It is called once for each number in order, and returns the empty text to omit the row. A row that stands
+// for several numbers raises its argument; a number with several rows lowers it by one.
 struct Reply {
   unsigned status = 200;
   std::string_view content_type = "application/json";
   std::string headers;  // lines, each with "\r\n"
   std::string head;
   size_t rows = 0;
-  Function<Result<std::string>(size_t)> row;
+  Function<Result<std::string>(size_t&)> row;
   bool slow_rows = false;  // a row may take a millisecond
   std::string tail;
   bool after_write = false;  // the request was applied, so an error must not invite the client to repeat it
@@ -70,6 +71,16 @@ Result<Reply> list_reply(std::vector<Item> items, std::string_view filter, ToJso
   const size_t count = items.size();
   return collection_reply(count, filter,
                           [items = std::move(items), json](size_t i) -> Result<std::string> { return json(items[i]); });
+}
+
+// The same for the values of a cursor of a registry::SharedMap, so that no turn visits all rows. `json` returns the
+// empty text to omit a row.
+template <class Cursor, class ToJson>
+Result<Reply> cursor_reply(Cursor cursor, std::string_view filter, ToJson json) {
+  const size_t count = cursor.size();
+  return collection_reply(count, filter, [cursor = std::move(cursor), json = std::move(json)](size_t) mutable {
+    return Result<std::string>(json(cursor.take().second));
+  });
 }
 
 // A finished reply, which any number of connections share.

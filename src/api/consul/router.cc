@@ -1,11 +1,11 @@
 #include "api/consul/router.h"
-#include "api/consul/member_client.h"
 
 #include <algorithm>
 #include <utility>
 
 #include <absl/strings/ascii.h>
 
+#include "api/consul/member_client.h"
 #include "wire/gzip.h"
 
 namespace witan::api::consul {
@@ -39,6 +39,14 @@ std::string clean_path(std::string_view path) {
   }
   if (clean.empty() || path.ends_with('/')) clean += '/';
   return clean;
+}
+
+// True if only escapes, such as "%2F%2F", make the path unclean, and these are in an ID or a name. A KV key is a path.
+bool has_escaped_name(const std::string& path, std::string_view target) {
+  const std::string_view written = target.substr(0, target.find('?'));
+  const std::span<const Route> routes = routes_of(path);
+  return !routes.empty() && !path.starts_with("/v1/kv/") && written.starts_with(routes.front().path) &&
+         clean_path(written) == written;
 }
 
 Reply redirect_to(std::string_view path, std::string_view target) {
@@ -98,8 +106,10 @@ std::expected<Routed, Reply> route(const wire::Http1Request& http, const env::Pe
   if (!target || std::ranges::any_of(target->path, absl::ascii_iscntrl)) {
     return std::unexpected(text_reply(400, "Invalid URL: it has a bad escape or a non-printable character"));
   }
-  const std::string path = clean_path(target->path);
-  if (path != target->path) return std::unexpected(redirect_to(path, http.target));
+  const std::string path = target->path;
+  if (const std::string clean = clean_path(path); clean != path && !has_escaped_name(path, http.target)) {
+    return std::unexpected(redirect_to(clean, http.target));
+  }
   const std::span<const Route> routes = routes_of(path);
   const bool internal = peer.alpn == kInternalProtocol;
   if (routes.empty() || (routes.front().internal && !internal)) return std::unexpected(no_route(path, http.target));

@@ -2,6 +2,8 @@
 #include <algorithm>
 #include <utility>
 
+#include <absl/strings/match.h>
+
 #include "api/consul/routes.h"
 #include "base/json.h"
 #include "base/planted.h"
@@ -32,7 +34,7 @@ std::string session_json(const SessionPtr& session) {
 }
 
 Result<Session> parse_session(std::string_view json) {
-  const RequestBody body(json.empty() ? "{}" : json);
+  const wire::JsonDocument body(json.empty() ? "{}" : json);  // Consul ignores unknown fields only here
   const wire::Json in = body.root();
   Session session{.name = in["Name"].text(),
                   .node = in["Node"].text(),
@@ -43,16 +45,14 @@ Result<Session> parse_session(std::string_view json) {
     if (session.node_checks.size() > kMaxSessionChecks) return fail(Code::OutOfRange, "Session has too many checks");
   }
   if (!in["NodeChecks"] && !in["Checks"]) session.node_checks = {std::string(registry::kMemberCheck)};
-  for (const wire::Json check : in["ServiceChecks"].items()) {
-    session.service_checks.push_back(check["ID"].text());
-    check.ignore({"Namespace"});
-  }
+  for (const wire::Json check : in["ServiceChecks"].items()) session.service_checks.push_back(check["ID"].text());
   Duration delay = in["LockDelay"].duration(seconds(15));
   if (delay.count() < 1000) delay = seconds(delay.count());  // Consul takes small numbers as seconds
   const std::string behavior = in["Behavior"].text();
   session.release = {behavior == "delete", std::min(delay, kMaxLockDelay)};
-  in.ignore({"ID", "Namespace", "Partition", "CreateIndex", "ModifyIndex"});
-  TRY(body.check());
+  if (const Result<> read = body.check(); !read) {
+    return fail(Code::Invalid, "Request decode failed: " + read.error().message);
+  }
   if (!behavior.empty() && behavior != "release" && behavior != "delete") {
     return fail(Code::Refused, fmt::format("Invalid Behavior setting '{}'", behavior));
   }
@@ -124,11 +124,9 @@ Result<Reply> renew_session(const Request& request, Draft& draft) {
 
 // Lists all sessions, or those of the node in the argument.
 Result<Reply> list_sessions(const Request& request, const View& view) {
-  std::vector<SessionPtr> sessions = view.sessions();
-  if (const std::string node = registry::segment(request.argument); !node.empty()) {
-    std::erase_if(sessions, [&](const SessionPtr& session) { return registry::segment(session->node) != node; });
-  }
-  return list_reply(std::move(sessions), "", session_json);
+  return cursor_reply(view.session_cursor(), "", [node = request.argument](const SessionPtr& session) {
+    return node.empty() || absl::EqualsIgnoreCase(session->node, node) ? session_json(session) : "";
+  });
 }
 
 Scope one_session(const Request& request, const View&) { return scope_of(topic_of(session_key(request.argument))); }

@@ -33,6 +33,8 @@ struct TxnOperation {
   std::variant<KvOperation, registry::Node, ServiceDefinition, CheckDefinition> subject;
 };
 
+bool is_reading_verb(std::string_view verb) { return verb.starts_with("get") || verb.starts_with("check-"); }
+
 Result<TxnOperation> read_operation(wire::Json in) {
   in.ignore({"KV", "Node", "Service", "Check", "Session"});
   if (const wire::Json node = in["Node"]) return TxnOperation{node["Verb"].text(), read_node(node["Node"], "Meta")};
@@ -95,8 +97,7 @@ class TxnPlan {
     }
     if (operation.key.empty()) return refuse("Must provide key");
     const Entry entry = read_entry(draft_, key);
-    const bool reads = verb.starts_with("get") || verb.starts_with("check-");
-    TRY(reads ? check_entry(verb, operation, entry) : change_entry(verb, operation, entry));
+    TRY(is_reading_verb(verb) ? check_entry(verb, operation, entry) : change_entry(verb, operation, entry));
     if (!verb.starts_with("delete") && verb != "check-not-exists") add_entry(key, verb.starts_with("get"));
     return {};
   }
@@ -269,7 +270,7 @@ Result<Reply> run_txn(const Request& request, Draft& draft) {
     if (!done) errors.open('{').field("OpIndex", i).field("What", done.error().message).close('}');
   }
   Reply reply;
-  if (!draft.has_writes()) {
+  if (std::ranges::all_of(operations, is_reading_verb, &TxnOperation::verb)) {
     const bool known = !draft.view().membership().leader.empty();
     reply.headers = fmt::format("X-Consul-Knownleader: {}\r\nX-Consul-Lastcontact: 0\r\n", known);
   }
