@@ -172,8 +172,8 @@ Result<Identity> make_initial_identity(const Options& options, const std::string
                                              "differ",
                                              same->name, same->peer_url, member.name, member.peer_url));
     }
-    members.push_back(
-        {member.name, member.peer_url, member.number, member.learner, member.zookeeper, member.election_port, member.directory_uuid});
+    members.push_back({member.name, member.peer_url, member.number, member.learner, member.zookeeper,
+                       member.election_port, member.directory_uuid});
     if (member.peer_url == options.peer_url && !member.directory_uuid.empty()) uuid = member.directory_uuid;
   }
   // A cluster of one can record the address at once, because no other member has to compute the same configuration.

@@ -8,8 +8,8 @@
 
 namespace witan::node {
 
-// Computes the identity of an initial member, with `directory_uuid` unless its initial entry has a UUID. Writes nothing.
-// Error: Invalid, with the option that is wrong.
+// Computes the identity of an initial member, with `directory_uuid` unless its initial entry has a UUID. Writes
+// nothing. Error: Invalid, with the option that is wrong.
 Result<Identity> make_initial_identity(const Options& options, const std::string& directory_uuid);
 
 // Requests the member list from the members in options.initial_cluster, one after the other, until the cluster has a

@@ -133,8 +133,8 @@ Result<> check_vacant(const Options& options, env::Disk& disk) {
   if (!names && names.error().code == Code::NotFound) return {};
   if (!names) return std::unexpected(names.error());
   // Files of an interrupted start or import, and of a new file system.
-  constexpr std::array<std::string_view, 9> kHarmless = {"applied", "founding", "founding.tmp",   "identity.tmp", "lock",     "log",
-                                                         "lost+found", "restoring",    "snapshots"};
+  constexpr std::array<std::string_view, 9> kHarmless = {
+      "applied", "founding", "founding.tmp", "identity.tmp", "lock", "log", "lost+found", "restoring", "snapshots"};
   for (const std::string& name : *names) {
     if (name == "identity") {
       return fail(Code::Exists, fmt::format("the data directory {} already belongs to a member; name an empty one",

@@ -10,10 +10,11 @@ witan_module(
           import_zookeeper.h node_options.h process.h recover.h reloader.h
           restore.h serve.h subcommands.h version.h zookeeper_info.h
   TESTS api_loop_test.cc client_commands_test.cc config_test.cc zoo_file_test.cc
-  DEPS base env node store wire migrate/zookeeper api/common api/etcd api/zookeeper api/consul agent os cli config
+  DEPS base env raft node store wire migrate/zookeeper api/common api/etcd api/zookeeper api/consul agent os cli config
   TEST_DEPS env/testing
   TEST_LIBS witan_fake_client
-  LIBS CLI11::CLI11 Threads::Threads)
+  LIBS CLI11::CLI11 Threads::Threads
+  PARTS founding)
 
 # Version and commit are in a small unit of their own, so that a new commit compiles nothing else.
 set(commit_source "${CMAKE_CURRENT_BINARY_DIR}/commit.cc")

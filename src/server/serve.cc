@@ -35,6 +35,7 @@
 #include "server/client_agent.h"
 #include "server/command_line.h"
 #include "server/existing_data.h"
+#include "server/founding/entrance.h"
 #include "server/node_options.h"
 #include "server/process.h"
 #include "server/reloader.h"
@@ -87,7 +88,8 @@ class MemberProcess {
  private:
   using Targets = std::vector<env::AcceptTarget>;  // one for each API loop
 
-  Result<> prepare();
+  Result<> open_node();
+  Result<> prepare(const node::Options& options);
   Result<> start();
   void make_api_loops();
   Result<> serve_apis();
@@ -128,6 +130,7 @@ class MemberProcess {
   os::LoopThread state_thread_;
   const node::Options options_;
   const node::Environment environment_;
+  founding::Entrance entrance_{config_, {loop_, environment_, internal_port_, client_network_, supervisor_}};
   std::unique_ptr<node::Node> node_;
   const api::AnswerMemory answer_memory_ =
       os::usable_memory() == 0 ? api::AnswerMemory() : api::AnswerMemory(os::usable_memory() / 4);
@@ -155,8 +158,8 @@ int MemberProcess::fail_with(const Error& error) {
   return 1;
 }
 
-// Signals are handled only after the node is open. Before that, a signal simply ends the process, which a restart can
-// handle.
+// Signals are handled during the wait for other servers, and after the node is open. At other times a signal simply
+// ends the process, which a restart can handle.
 int MemberProcess::run() {
   log_.info("witan {} ({}): member {} in {}", kVersion, kCommit, config_.name, config_.data_dir);
   metrics_.add(loop_, measure_version);
@@ -172,10 +175,8 @@ int MemberProcess::run() {
                              config_.zookeeper.admin_listen, config_.consul.listen, config_.consul.dns_listen}) {
     if (listen) os::wait_for_own_name(*listen, log_);
   }
-  if (const auto prepared = prepare(); !prepared) return fail_with(prepared.error());
-  auto opened = node::Node::open(options_, environment_);
-  if (!opened) return fail_with(opened.error());
-  node_ = std::move(*opened);
+  if (const auto opened = open_node(); !opened) return fail_with(opened.error());
+  if (!node_) return 0;
   signals_.emplace(loop_, [this](int number) { on_signal(number); }, Reloader::has_files(config_));
   loop_.post([this] {
     if (auto started = start(); !started) {
@@ -197,11 +198,21 @@ int MemberProcess::run() {
   return exit_code_;
 }
 
-Result<> MemberProcess::prepare() {
+// Leaves `node_` null if a signal ends the wait for other servers.
+Result<> MemberProcess::open_node() {
+  const std::optional<node::Options> first = TRY(entrance_.enter(options_));
+  if (!first) return {};
+  TRY(prepare(*first));
+  node::Options options = TRY(entrance_.settle(options_));
+  node_ = TRY(node::Node::open(std::move(options), environment_));
+  return entrance_.check(*node_);
+}
+
+Result<> MemberProcess::prepare(const node::Options& options) {
   Result<> result;
   std::unique_ptr<node::Preparation> preparation;
   loop_.post([&] {
-    preparation = node::Node::prepare(options_, environment_, [&](Result<> prepared) {
+    preparation = node::Node::prepare(options, environment_, [&](Result<> prepared) {
       result = std::move(prepared);
       loop_.stop();
     });
@@ -309,7 +320,13 @@ void MemberProcess::add_registry() {
   if (config_.peer_advertise->host != "localhost") options.address = config_.peer_advertise->host;
   options.seed = Rng(seed_).fork("consul").next();
   auto make = [this, options, log = log_.named("registry")](env::Loop& loop, node::Client& client) {
-    api::consul::Server::Parts parts{.prober = system_prober(loop, log), .log = log};
+    api::consul::Server::Parts parts{.prober = system_prober(loop, log), .log = log, .seat = entrance_.seat()};
+    parts.process.leave = [this, &loop](auto done) {
+      loop.post([done = std::move(done)]() mutable { done(Result<>()); });
+      loop_.post([this] {
+        if (!stopping_) begin_to_stop();
+      });
+    };
     parts.process.reload = [this](auto done) { reloader_->reload(std::move(done)); };
     parts.process.measure = [this, &loop](auto done) { metrics_.gather(loop, std::move(done)); };
     auto server = std::make_unique<api::consul::Server>(loop, client, options, std::move(parts));
@@ -408,7 +425,9 @@ void MemberProcess::on_signal(int number) {
 
 // As in etcd, the exit code is 0, so that a supervisor does not start the removed member again.
 void MemberProcess::on_removed(const Error& error) {
-  log_.warn("{}", error.message);
+  log_.warn("{}", entrance_.after_removal(error));
+  // A server that was removed while it was down joins at its next start, so its supervisor should start it again.
+  if (entrance_.seat().address && !ready_) exit_code_ = 1;
   if (!stopping_) begin_to_stop();
 }
 
@@ -431,7 +450,7 @@ void MemberProcess::begin_to_stop() {
 
 void MemberProcess::on_api_stopped() {
   if (--api_loops_left_ > 0) return;
-  node_->stop([this] { end(0); });
+  node_->stop([this] { end(exit_code_); });
 }
 
 void MemberProcess::end(int exit_code) {

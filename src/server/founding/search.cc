@@ -41,7 +41,8 @@ void Search::call(const std::string& address, const std::string& request, Durati
     calls_.erase(call);
     if (!answer) return done(std::move(answer.error()));
     if (answer->status == 200) return done(std::move(answer->body));
-    done(fail(Code::Refused, fmt::format("{} answers {}", address, json_string(answer->body.substr(0, kLongestRefusal)))));
+    done(fail(Code::Refused,
+              fmt::format("{} answers {}", address, json_string(answer->body.substr(0, kLongestRefusal)))));
   };
   call->operation = call->client.call(Blob(request), timeout, std::move(answered));
 }

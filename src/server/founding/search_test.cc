@@ -74,7 +74,8 @@ class SearchingServer final : private api::HttpHandler {
  private:
   void on_request(api::HttpKey key, const wire::Http1Request& request) override {
     const wire::Target target = wire::parse_target(request.target).value_or(wire::Target());
-    if (target.path == api::consul::kJoinPath) return http_->answer(key, {.status = has_data() ? status_for_joiners : 500});
+    if (target.path == api::consul::kJoinPath)
+      return http_->answer(key, {.status = has_data() ? status_for_joiners : 500});
     const ServerReport member{.self = {address_}, .datacenter = datacenter, .cluster_id = 1, .founders = founders};
     http_->answer(key, {.body = encode_report(has_data() ? member : search_->report_to(target.get("from")))});
   }

@@ -69,8 +69,8 @@ std::string obstacle(const Knowledge& known, const Round& round) {
       if (report->self != own.self) return fmt::format("{} advertises the address of this server", address);
       if (known.seeds.size() > own.expect) silent.push_back(address + " is this server");
     } else if (report->expect != 0 && (report->expect != own.expect || report->token != own.token)) {
-      return fmt::format("{} expects {} servers with the token {}, and this server {} with {}: make them equal", address,
-                         report->expect, json_string(report->token), own.expect, json_string(own.token));
+      return fmt::format("{} expects {} servers with the token {}, and this server {} with {}: make them equal",
+                         address, report->expect, json_string(report->token), own.expect, json_string(own.token));
     }
   }
   // Two halves of a list that is longer than expected must not found one cluster each.
@@ -89,8 +89,8 @@ Result<Addresses> choose_founders(const Knowledge& known, const Round& round) {
     if (!report || report->expect == 0) continue;
     if (Addresses theirs = addresses_of(report->founders); !theirs.empty()) {
       if (std::ranges::count(theirs, own.self.address) == 1) return theirs;
-      return fail(Code::Refused, fmt::format("{} found a cluster, which this server joins afterwards",
-                                             fmt::join(theirs, ", ")));
+      return fail(Code::Refused,
+                  fmt::format("{} found a cluster, which this server joins afterwards", fmt::join(theirs, ", ")));
     }
     found.insert(report->self.address);
     for (const std::string& other : report->servers) {

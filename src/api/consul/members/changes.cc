@@ -46,10 +46,10 @@ void admit(const Request& request, Context& context, const std::vector<Contact>&
     const std::string listed = listed_address(old);
     if (listed != address && !absl::EqualsIgnoreCase(old.name, name)) continue;
     if (contact.silence < kFailureSilence) {
-      return respond(fail(Code::Refused, fmt::format("the member {} at {} has this name or address, and is replaced "
-                                                     "only after {} of silence",
-                                                     json_string(old.name), listed,
-                                                     wire::duration_text(kFailureSilence))));
+      return respond(
+          fail(Code::Refused, fmt::format("the member {} at {} has this name or address, and is replaced "
+                                          "only after {} of silence",
+                                          json_string(old.name), listed, wire::duration_text(kFailureSilence))));
     }
     context.log.warn("replacing the silent member {} at {} by the empty server at {}", old.name, listed, address);
     return roster.change(node::RemoveMember{old.id}, then_ask_again("the old member is removed", std::move(respond)));
@@ -75,7 +75,8 @@ void admit(const Request& request, Context& context, const std::vector<Contact>&
 
 // Also deletes the node of the member, because no check would show that its services are gone.
 void remove_server(Context& context, const node::MemberInfo& member, Respond respond) {
-  const bool has_node = member.id != context.member->member_id() && members_named(context.live.view(), member.name) == 1;
+  const bool has_node =
+      member.id != context.member->member_id() && members_named(context.live.view(), member.name) == 1;
   context.log.info("removing the member {} at {}", member.name, listed_address(member));
   auto removed = [&context, has_node, name = member.name,
                   done = then_empty_reply(std::move(respond))](const Result<>& result) mutable {
@@ -165,8 +166,8 @@ void remove_peer(const Request& request, Context& context, Respond respond) {
       if ((by_id ? server_id(context, member.id) : listed_address(member)) != wanted) continue;
       return remove_server(context, member, std::move(respond));
     }
-    respond(fail(Code::Refused,
-                 fmt::format("{} {} was not found in the Raft configuration", field, json_string(wanted))));
+    respond(
+        fail(Code::Refused, fmt::format("{} {} was not found in the Raft configuration", field, json_string(wanted))));
   };
   context.member->members(node::Consistency::Linearizable, context.guard.wrap(std::move(listed)));
 }

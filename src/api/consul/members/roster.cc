@@ -100,11 +100,11 @@ void Roster::change_until(Instant deadline, node::MemberChange change, Function<
 
 void Roster::call(const env::Address& address, const Blob& request, Duration timeout, MemberClient::Done done) {
   const auto call = calls_.emplace(calls_.end(), context_.loop, *seat_.peers, address);
-  call->operation =
-      call->client.call(request, timeout, [this, call, done = std::move(done)](Result<wire::Http1Answer> answer) mutable {
-        calls_.erase(call);
-        done(std::move(answer));
-      });
+  call->operation = call->client.call(request, timeout,
+                                      [this, call, done = std::move(done)](Result<wire::Http1Answer> answer) mutable {
+                                        calls_.erase(call);
+                                        done(std::move(answer));
+                                      });
 }
 
 // ---- The work of each second

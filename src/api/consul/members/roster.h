@@ -59,10 +59,10 @@ class Roster final : private ViewObserver {
   node::Client& member_;
   const Seat seat_;
   Contacts contacts_;
-  std::vector<node::MemberInfo> members_;   // of the last observation
-  std::set<std::string> failure_checks_;    // keys; may include deleted ones
-  bool ticking_ = false;                    // false while a single member has nothing to do
-  bool correcting_ = false;                 // the committer has the corrections
+  std::vector<node::MemberInfo> members_;  // of the last observation
+  std::set<std::string> failure_checks_;   // keys; may include deleted ones
+  bool ticking_ = false;                   // false while a single member has nothing to do
+  bool correcting_ = false;                // the committer has the corrections
   bool changing_own_record_ = false;
   bool address_is_listed_ = false;  // stays true, because an operator may list the next address before a restart
   std::string last_complaint_;

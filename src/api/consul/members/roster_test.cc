@@ -94,7 +94,8 @@ TEST(Roster, UnusedRegistryGetsNoKey) {
 
 TEST(Roster, HealthIs429WhileAMemberIsNotHeard) {
   LeaderOfThree leader;
-  EXPECT_TRUE(leader.call("GET operator/autopilot/health").body().starts_with(R"({"Healthy":true,"FailureTolerance":1)"));
+  EXPECT_TRUE(
+      leader.call("GET operator/autopilot/health").body().starts_with(R"({"Healthy":true,"FailureTolerance":1)"));
   leader.hear_n3(false);
   const testing::Exchange health = leader.call("GET operator/autopilot/health");
   EXPECT_EQ(health.status(), 429);
@@ -120,7 +121,8 @@ TEST(MemberChanges, EmptyServerReplacesOnlyASilentMember) {
 TEST(MemberChanges, SharedClusterRefusesThem) {
   LeaderOfThree leader(/*own_node=*/false);
   EXPECT_EQ(leader.join("n4", "127.0.0.4:1")->status, 403);
-  for (const char* request : {"DELETE operator/raft/peer?address=127.0.0.3:2380", "PUT agent/leave", "PUT agent/force-leave/n3"}) {
+  for (const char* request :
+       {"DELETE operator/raft/peer?address=127.0.0.3:2380", "PUT agent/leave", "PUT agent/force-leave/n3"}) {
     EXPECT_EQ(leader.call(request).status(), 403) << request;
   }
   EXPECT_TRUE(leader.client.calls.empty());

@@ -80,8 +80,9 @@ void transfer_at_leader(const Request& request, Context& context, const std::vec
     return one.member.id != context.member->member_id() && !one.member.is_learner && one.healthy();
   });
   if (target == contacts.end()) {
-    return respond(fail(Code::Refused, id.empty() ? "no other voter is healthy"
-                                                  : "id " + json_string(id) + " was not found in the Raft configuration"));
+    return respond(fail(Code::Refused, id.empty()
+                                           ? "no other voter is healthy"
+                                           : "id " + json_string(id) + " was not found in the Raft configuration"));
   }
   context.member->move_leader(target->member.id, [respond = std::move(respond)](const Result<>& moved) mutable {
     moved ? respond(json_reply(R"({"Success":true})")) : respond(fail(Code::Refused, moved.error().message));
