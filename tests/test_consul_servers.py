@@ -1,6 +1,7 @@
 """The life of servers under `consul agent -server`: founding, joining, replacing, moving and leaving."""
 
 import contextlib
+import json
 import os
 import shutil
 import socket
@@ -107,7 +108,8 @@ def test_wiped_seed_is_replaced_under_a_new_id(servers, tmp_path):
     eventually(lambda: b.passing() == ["b", "c"], 60)
     for server in (b, c):
         health = server.call("GET", "operator/autopilot/health")
-        assert (health.status, [one["Name"] for one in health.json["Servers"] if not one["Healthy"]]) == (429, ["a"])
+        assert health.status == 429
+        assert [one["Name"] for one in json.loads(health.body)["Servers"] if not one["Healthy"]] == ["a"]
     shutil.rmtree(a.data)
     a.start(a).ready().sees_voters(a, b, c)
     assert a.peers()["a"]["ID"] != old_id

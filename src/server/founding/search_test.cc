@@ -161,6 +161,19 @@ TEST(Founding, HalfOfALongListDoesNotFound) {
   EXPECT_EQ(servers.start({0, 1, 2}), 0);
 }
 
+TEST(Founding, SeedThatNamesThisServerIsNoOtherServer) {
+  const Knowledge known{.own = {.self = {"10.0.0.1:1", "a", "u"}, .expect = 1}, .seeds = {"10.0.0.1:1", "a:1"}};
+  EXPECT_EQ(judge(known, {{"a:1", known.own}}).step, Verdict::Step::Found);
+  EXPECT_EQ(judge(known, {{"a:1", Error{Code::Unavailable, "refused"}}}).step, Verdict::Step::Wait);
+}
+
+TEST(Founding, SeedWithoutAReportMayHaveData) {
+  const ServerReport other{.self = {"b:1", "b", "v"}, .expect = 2};
+  const Knowledge known{.own = {.self = {"a:1", "a", "u"}, .expect = 2}, .seeds = {"a:1", "b:1", "c:1"}};
+  EXPECT_EQ(judge(known, {{"b:1", other}, {"c:1", Error{Code::Unavailable, "refused"}}}).founders.size(), 2);
+  EXPECT_TRUE(judge(known, {{"b:1", other}, {"c:1", Error{Code::Unknown, "closed"}}}).founders.empty());
+}
+
 TEST(Founding, WipedFounderJoinsAndNeverFoundsAgain) {
   SearchingServers servers(3);
   ASSERT_EQ(servers.start({0, 1, 2}), 3);

@@ -59,6 +59,7 @@ std::string obstacle(const Knowledge& known, const Round& round) {
     return "a server with data does not answer now: " + silence_of(round, *known.had_data.begin());
   }
   Addresses silent;
+  size_t seeds = known.seeds.size();
   for (const auto& [address, report] : round) {
     if (!report && known.seeds.contains(address)) {
       if (report.error().code != Code::Unavailable) return "a seed may have data: " + report.error().message;
@@ -67,14 +68,13 @@ std::string obstacle(const Knowledge& known, const Round& round) {
     if (!report) continue;
     if (report->self.address == own.self.address) {
       if (report->self != own.self) return fmt::format("{} advertises the address of this server", address);
-      if (known.seeds.size() > own.expect) silent.push_back(address + " is this server");
+      seeds -= known.seeds.count(address);  // a second name of this server
     } else if (report->expect != 0 && (report->expect != own.expect || report->token != own.token)) {
       return fmt::format("{} expects {} servers with the token {}, and this server {} with {}: make them equal",
                          address, report->expect, json_string(report->token), own.expect, json_string(own.token));
     }
   }
   // Two halves of a list that is longer than expected must not found one cluster each.
-  const size_t seeds = known.seeds.size();
   const size_t needed = seeds == own.expect ? seeds : seeds > own.expect ? seeds / 2 + 1 : 0;
   if (seeds - silent.size() >= needed) return {};
   return fmt::format("{} of the {} listed servers must answer: {}", needed, seeds, fmt::join(silent, "; "));
