@@ -122,6 +122,16 @@ TEST(ClusterClock, StampsAdvanceAtHalfPaceWhileClocksAreBehind) {
   }
 }
 
+TEST(ClusterClock, MemberWithoutAClockIsReportedAsHeard) {
+  Bench one;
+  one.clock.heard(MemberId(2), WallTime{}, one.now(), one.own());
+  one.ms += 500;
+  const ClockReport report = one.clock.report(one.now(), one.own());
+  ASSERT_EQ(report.members.size(), 1);
+  EXPECT_EQ(report.members[0].heard_ago, milliseconds(500));
+  EXPECT_EQ(one.stamp(), 0);
+}
+
 TEST(ClusterClock, NewLeaderContinuesFromTheAppliedStamps) {
   Bench one;
   one.clock.applied(WallTime{kNoon + kHour}, one.now());

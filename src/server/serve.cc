@@ -205,7 +205,7 @@ Result<> MemberProcess::open_node() {
   TRY(prepare(*first));
   node::Options options = TRY(entrance_.settle(options_));
   node_ = TRY(node::Node::open(std::move(options), environment_));
-  return entrance_.check(*node_);
+  return {};
 }
 
 Result<> MemberProcess::prepare(const node::Options& options) {
@@ -380,6 +380,7 @@ Result<> MemberProcess::serve_dns() {
 }
 
 Result<> MemberProcess::start() {
+  TRY(entrance_.check(*node_));
   make_api_loops();
   // These connections do not wait until the member is ready, so that an agent can try another member at once.
   internal_port_.set_registry({&api_loops_.back()->loop(), [this](std::unique_ptr<env::Connection> connection) {

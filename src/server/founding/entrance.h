@@ -1,5 +1,5 @@
 // Entrance: the steps that the start of a server of `consul agent` has in addition to the start of any member. Without
-// Config::founding, no step changes anything. All methods run on the thread of the node's loop, while it is stopped.
+// Config::founding, no step changes anything. All methods run on the thread of the node's loop.
 #pragma once
 
 #include <optional>

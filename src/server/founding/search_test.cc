@@ -211,6 +211,16 @@ TEST(Founding, FounderThatStoppedAfterItsProposalFoundsLater) {
   EXPECT_EQ(servers.clusters(), 1);
 }
 
+TEST(Founding, PromiseSurvivesARestart) {
+  SearchingServers servers(5);
+  for (size_t i = 0; i < 3; ++i) servers.all[i].start();
+  ASSERT_TRUE(servers.loop.run_until([&] { return servers.clusters() == 1; }));
+  for (SearchingServer& server : servers.all) server.kill();
+  const size_t late = servers.all[1].has_data() ? 2 : 1;
+  for (SearchingServer& server : servers.all) server.seeds = {late};
+  EXPECT_EQ(servers.start({late, 3, 4}), 1);
+}
+
 // Any two groups of three among five servers overlap, so a second cluster needs a broken promise. Among three servers a
 // second cluster needs a server that has data and founds again.
 TEST(Founding, CrashesAndWipesNeverMakeTwoClusters) {
