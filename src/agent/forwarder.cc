@@ -66,7 +66,7 @@ int64_t index_of(const wire::Http1Answer& answer) {
 }  // namespace
 
 struct Forwarder::Exchange {
-  Exchange(env::Loop& loop, api::HttpServer& from, api::HttpKey request) : server(from), key(request), timer(loop) {}
+  Exchange(env::Loop& loop, api::HttpServer& from, api::HttpKey of) : server(from), key(of), timer(loop) {}
 
   api::HttpServer& server;
   const api::HttpKey key;

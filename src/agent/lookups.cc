@@ -121,7 +121,7 @@ const Lookups::Part* Lookups::find_part(const std::string& name) {
 // Returns null, and changes nothing, if the text is unreadable.
 const Lookups::Part* Lookups::set_part(const std::string& name, std::string_view json) {
   const wire::JsonDocument document(json);
-  Part part{.version = document.root()["version"].text(), .bytes = json.size(), .used = ++uses_};
+  Part part{registry::Catalog(), document.root()["version"].text(), json.size(), ++uses_};
   for (const wire::Json record : document.root()["records"].items()) {
     if (const wire::Texts pair = record.texts(); pair.size() == 2) part.catalog.put({pair[0]}, pair[1]);
   }

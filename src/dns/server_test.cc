@@ -66,6 +66,15 @@ class DnsTest : public ::testing::Test {
   DnsResolver resolver{options, Rng(2)};
 };
 
+TEST_F(DnsTest, NamesAboveAServiceExistWithoutRecords) {
+  for (const char* name : {"consul", "dc1.consul", "service.consul", "node.dc1.consul", "_tcp.service.consul"}) {
+    EXPECT_EQ(code(over_udp(query(Type::A, 0, name))), wire::DnsCode::NoError) << name;
+  }
+  for (const char* name : {"dc2.consul", "service.dc2.consul", "web.service.consul"}) {
+    EXPECT_EQ(code(over_udp(query(Type::A, 0, name))), wire::DnsCode::NxDomain) << name;
+  }
+}
+
 TEST_F(DnsTest, AnswerIsServfailBeforeTheFirstView) {
   EXPECT_EQ(code(over_tcp(query(Type::A))), wire::DnsCode::ServFail);
   loop.run();

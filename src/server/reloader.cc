@@ -1,6 +1,8 @@
 #include "server/reloader.h"
 
+#include <string>
 #include <utility>
+#include <vector>
 
 namespace witan::server {
 
@@ -9,7 +11,25 @@ bool Reloader::has_files(const config::Config& config) {
 }
 
 Reloader::Reloader(const config::Config& config, Reconfigure reconfigure, Logger log)
-    : config_(config), reconfigure_(std::move(reconfigure)), log_(std::move(log)) {}
+    : config_(config), reconfigure_(std::move(reconfigure)), log_(std::move(log)) {
+  if (std::optional<env::Address> http = config.consul.listen; http && http->port != 0) {
+    if (http->is_wildcard()) http->host = "127.0.0.1";
+    watches_.emplace(std::move(*http), log_.named("watch"));
+  }
+  set_watches(config);
+}
+
+// The reader of the configuration has checked each watch.
+void Reloader::set_watches(const config::Config& config) {
+  if (!watches_) {
+    if (!config.consul.watches.empty()) log_.warn("the watches do not run, because they need a fixed HTTP port");
+    return;
+  }
+  std::vector<cli::Watch> watches;
+  watches.reserve(config.consul.watches.size());
+  for (const std::string& json : config.consul.watches) watches.push_back(cli::parse_watch(json).value());
+  watches_->set(std::move(watches));
+}
 
 void Reloader::reload(Done done) {
   auto report = [log = log_, done = std::move(done)](Result<> result) mutable {
@@ -23,6 +43,7 @@ void Reloader::reload(Done done) {
   if (!has_files(config_)) return report(fail(Code::Refused, "this member has no --consul-definitions to read again"));
   const Result<config::Config> fresh = config_.reread();
   if (!fresh) return report(fail(fresh.error().code, fresh.error().message + "; nothing was changed"));
+  set_watches(*fresh);
   reconfigure_(fresh->consul.options.definitions, std::move(report));
 }
 

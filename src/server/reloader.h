@@ -1,8 +1,12 @@
 // Reloader: reads the configuration again, at SIGHUP and for /v1/agent/reload, and applies the parts that can change.
+// It also owns the watches of the configuration.
 #pragma once
+
+#include <optional>
 
 #include "base/function.h"
 #include "base/log.h"
+#include "cli/operators/watch_runner.h"
 #include "config/config.h"
 
 namespace witan::server {
@@ -16,16 +20,19 @@ class Reloader {
   // False if a reload could change nothing. SIGHUP then keeps its default action.
   static bool has_files(const config::Config& config);
 
-  // `config` must outlive the reloader.
+  // Starts the watches. `config` must outlive the reloader.
   Reloader(const config::Config& config, Reconfigure reconfigure, Logger log);
 
   // A configuration with an error changes nothing. The result is logged, too. `done` may be null.
   void reload(Done done);
 
  private:
+  void set_watches(const config::Config& config);
+
   const config::Config& config_;
   Reconfigure reconfigure_;
   const Logger log_;
+  std::optional<cli::WatchRunner> watches_;  // none without an HTTP port
 };
 
 }  // namespace witan::server

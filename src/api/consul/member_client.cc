@@ -87,7 +87,9 @@ class MemberClient::Call final : public env::Operation, private env::ConnectionH
 
   void on_bytes(std::string_view bytes) override {
     const Result<bool> complete = decoder_.feed(bytes);
-    if (!complete) return fail_with("the answer is not from the registry of a member of this release");
+    if (!complete)
+      return fail_with(
+          "this port does not serve agents; check the address, the release of the member, and the cluster key");
     if (!memory_.resize(decoder_.answer().body.size())) {
       return finish(fail(Code::Exhausted, "rate limit exceeded: large answers use too much memory; ask for less"));
     }

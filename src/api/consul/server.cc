@@ -58,8 +58,9 @@ class Server::Impl final : public HttpHandler {
                .max_body = 4 * kMaxBody,
                .max_input = std::min(HttpOptions().max_input, options_.answer_memory.limit() / 4)}),
         live_(loop, client, options_), encoder_(loop, options_.answer_memory),
-        committer_(loop, client, live_, rng_.fork("ids")), queries_(loop, live_, encoder_, http_, rng_.fork("jitter")),
-        reaper_(loop, live_, committer_, parts_.log), answerer_(loop, live_, rng_.fork("dns")), dns_(loop, answerer_),
+        committer_(loop, client, live_, rng_.fork("ids"), parts_.log),
+        queries_(loop, live_, encoder_, http_, rng_.fork("jitter")), reaper_(loop, live_, committer_, parts_.log),
+        answerer_(loop, live_, rng_.fork("dns")), dns_(loop, answerer_),
         configured_(
             loop, committer_,
             [this](auto scripts) {
