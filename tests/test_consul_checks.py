@@ -207,11 +207,13 @@ def test_certificates_are_judged_as_in_go(tmp_path):
     authority = "basicConstraints=critical,CA:TRUE"
     middle = issue("middle", authority, issue("root", authority))
     named = issue("leaf", "subjectAltName=DNS:a.test,DNS:*.b.test,IP:127.0.0.1", middle)
+    common_name = issue("a.test", "keyUsage=digitalSignature", middle)
     members = consul_server.cluster(1, tmp_path)
     members.options.env["SSL_CERT_FILE"] = str(middle.path)
-    with members, web_server(certificate=named) as web, web_server(certificate=issue("a.test", "keyUsage=digitalSignature", middle)) as old:
+    with members, web_server(certificate=named) as web, web_server(certificate=common_name) as old:
         def row(target, name, status):
-            return {"HTTP": f"https://{target.address}", "TLSServerName": name}, status, "mismatch" * (status == "critical")
+            fields = {"HTTP": f"https://{target.address}", "TLSServerName": name}
+            return fields, status, "mismatch" if status == "critical" else "200"
 
         expect(
             members[0],

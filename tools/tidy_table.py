@@ -114,11 +114,12 @@ LIBRARIES = {
     "pthread.h": "posix",
     "termios.h": "posix",
     "malloc.h": "posix",
+    "strings.h": "posix",
 }
 COMMON_LIBRARIES = ("fmt", "absl")
 
 # Libraries that are slow to compile or define macros: included only in .cc files.
-HEAVY = ("asio", "beast", "json", "protobuf", "nghttp2", "openssl", "spdlog")
+HEAVY = ("asio", "beast", "json", "url", "protobuf", "nghttp2", "openssl", "spdlog")
 
 # Names that cmake/precompiled.h provides, and their headers.
 PRECOMPILED = {

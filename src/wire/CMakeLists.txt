@@ -1,4 +1,4 @@
-# The client library reads no URLs, so a build of only the library needs no Boost.URL.
+# The client library reads no URLs, so a build of only the library needs no Boost's URL library.
 if(PROJECT_IS_TOP_LEVEL)
   set(url_reader url.cc)
   set(url_library witan::url)

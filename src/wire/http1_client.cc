@@ -187,7 +187,8 @@ class Http1AnswerDecoder::Impl {
       const std::optional<uint64_t> length = whole_number(value, 10);
       if (!length || head_.length.value_or(*length) != *length) return malformed_response("bad Content-Length");
       head_.length = length;
-    } else if (same_http_word(name, "transfer-encoding") && head_.has_encodings) {
+    } else if (same_http_word(name, "transfer-encoding") && head_.has_encodings && !same_http_word(value, "identity")) {
+      // Only newer versions of Go refuse "identity".
       if (std::exchange(head_.chunked, true) || !same_http_word(value, "chunked")) {
         return malformed_response("unsupported Transfer-Encoding");
       }

@@ -49,6 +49,7 @@ TEST(Http1Client, JudgesHeadersAsGoDoes) {
   const std::pair<std::string, const char*> rows[] = {
       {"Build Number: 7\r\nServer : a\r\nConnection: Keep Alive\r\nContent-Length: 2", "200 2\r."},
       {"Content-Length: 2\r\nTransfer-Encoding: Chunked", "200 ok."},
+      {"Transfer-Encoding: identity\r\nContent-Length: 1", "200 2."},
       {"Content-Length : 2", "200 2\r\no..."},
       {"Content-Length: 1\r\ncontent-length:\r\n\t1 ", "200 2."},
       {"A: \xe4\r\nCookie: " + std::string(100'000, 'a') + "\r\nContent-Length: 0", "200 ."},

@@ -19,7 +19,7 @@ bool begins_with_escape(std::string_view text) {
   return text.size() >= 3 && text[0] == '%' && absl::ascii_isxdigit(text[1]) && absl::ascii_isxdigit(text[2]);
 }
 
-// Escapes the bytes of a path and a query that Go accepts and Boost.URL refuses.
+// Escapes the bytes of a path and a query that Go accepts and Boost refuses.
 std::string strict_target(std::string_view text) {
   std::string out;
   out.reserve(text.size());
@@ -47,7 +47,7 @@ Result<> read_authority(std::string_view text, HttpUrl& url) {
     text.remove_prefix(at + 1);
   }
   url.authority = text;
-  // Boost.URL refuses brackets around a host that is not IPv6, and a name that begins like an IPv4 address, such as
+  // Boost refuses brackets around a host that is not IPv6, and a name that begins like an IPv4 address, such as
   // "10.0.0.1.example.test". So each such host is parsed without brackets, and after a letter.
   const size_t bracket = text.starts_with('[') ? text.find(']') : text.npos;
   const bool is_ipv6 = bracket != text.npos && text.find(':') < bracket;
@@ -133,7 +133,7 @@ Result<HttpUrl> resolve_http_url(const HttpUrl& base, std::string_view reference
   if (!parsed_from || !parsed_to || !urls::resolve(*parsed_from, *parsed_to, resolved)) {
     return fail(Code::Invalid, "invalid URL in the header Location");
   }
-  // Boost.URL keeps the segments ".." that lead above the root.
+  // Boost keeps the segments ".." that lead above the root.
   std::string_view merged = resolved.encoded_path();
   while (merged.starts_with("/../") || merged == "/..") merged.remove_prefix(3);
   HttpUrl url = base;

@@ -1,4 +1,4 @@
-// The escapes of url.h. The client library needs them for the names in keys, and does not link Boost.URL.
+// The escapes of url.h. The client library needs them for the names in keys, and does not link Boost's URL library.
 #include <charconv>
 
 #include <absl/strings/ascii.h>
