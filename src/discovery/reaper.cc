@@ -18,7 +18,7 @@ constexpr Duration kFailedAgentLifetime = seconds(72 * 3600);  // as in Consul
 // A check that has never passed may belong to a program that is still starting. Consul has this minimum for all checks.
 constexpr Duration kShortestStart = seconds(60);
 
-std::optional<Duty> duty_of_check(const View& view, const registry::Check& check, bool seen_passing) {
+std::optional<Duty> duty_of_check(const View& view, const registry::Check& check, bool has_passed) {
   if (check.id == registry::kMemberCheck && check.origin == registry::kOriginAgent) {
     if (check.status == registry::Status::Critical) {
       return Duty{Duty::Kind::DeleteNode, kFailedAgentLifetime, check.source.modified};
@@ -29,7 +29,7 @@ std::optional<Duty> duty_of_check(const View& view, const registry::Check& check
     if (check.probe.kind == registry::CheckKind::Ttl && !view.find(heartbeat_key(check)))
       return Duty{Duty::Kind::ExpireTtl};
   } else if (check.deregister_after > Duration::zero() && !check.service_id.empty()) {
-    const Duration least = check.has_passed || seen_passing ? Duration::zero() : kShortestStart;
+    const Duration least = has_passed ? Duration::zero() : kShortestStart;
     return Duty{Duty::Kind::Deregister, std::max(check.deregister_after, least), check.source.created};
   }
   return std::nullopt;
@@ -42,7 +42,7 @@ bool has_failed_check(const View& view, const Session& session) {
   });
 }
 
-std::optional<Duty> duty_of(const View& view, std::string_view key, bool seen_passing) {
+std::optional<Duty> duty_of(const View& view, std::string_view key, bool has_passed) {
   const Cell cell = cell_of(view.find(key));
   if (!cell) return std::nullopt;
   if (key.starts_with(kLockDelays)) {
@@ -57,7 +57,7 @@ std::optional<Duty> duty_of(const View& view, std::string_view key, bool seen_pa
     const SessionPtr session = view.session(key.substr(kSessions.size()));
     if (session && has_failed_check(view, *session)) return Duty{Duty::Kind::EndSession};
   } else if (const registry::CheckPtr check = view.catalog().check_at(key)) {
-    return duty_of_check(view, *check, seen_passing);
+    return duty_of_check(view, *check, has_passed);
   }
   return std::nullopt;
 }

@@ -61,7 +61,7 @@ class Reaper final : private ViewObserver {
   const Logger log_;
   registry::Catalog::Map<Scheduled> duties_;         // by key
   std::set<std::pair<Instant, std::string>> queue_;  // the duties that are not in progress
-  // The keys of checks that were seen passing, because an etcd client that sets a status does not store `has_passed`.
+  // The keys of checks that were seen with `has_passed`. An etcd client that sets a status does not store that field.
   std::set<std::string> passed_;
   size_t in_progress_ = 0;
   env::OncePerTurn run_later_{loop_, [this] { run(); }};
