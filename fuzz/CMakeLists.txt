@@ -19,6 +19,8 @@ witan_fuzzer(NAME zookeeper_sasl SOURCES zookeeper_sasl_fuzz.cc DEPS api/zookeep
 witan_fuzzer(NAME zookeeper_snapshot SOURCES zookeeper_snapshot_fuzz.cc ../src/migrate/zookeeper/testing/file_builders.cc DEPS migrate/zookeeper store LIBS witan::zlib witan::snappy)
 witan_fuzzer(NAME zookeeper_log SOURCES zookeeper_log_fuzz.cc ../src/migrate/zookeeper/testing/file_builders.cc DEPS migrate/zookeeper store LIBS witan::zlib witan::snappy)
 witan_fuzzer(NAME config_files SOURCES config_files_fuzz.cc DEPS config os)
+witan_fuzzer(NAME hcl SOURCES hcl_fuzz.cc DEPS config discovery os wire)
+witan_fuzzer(NAME address_template SOURCES address_template_fuzz.cc DEPS config os)
 witan_fuzzer(NAME configuration SOURCES configuration_fuzz.cc DEPS configuration env/testing)
 witan_fuzzer(NAME messaging SOURCES messaging_fuzz.cc DEPS messaging env/testing)
 witan_fuzzer(NAME placement SOURCES placement_fuzz.cc DEPS placement)

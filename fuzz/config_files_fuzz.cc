@@ -6,7 +6,6 @@
 #include <string_view>
 
 #include "base/check.h"
-#include "config/consul_settings.h"
 #include "config/definitions_file.h"
 #include "config/zoo_file.h"
 #include "os/cluster_key.h"
@@ -27,9 +26,8 @@ void parse_with_all(const std::string& text) {
   if (Config config; accepted(apply_file(config, kFile, text))) (void)check(config);
   accepted(parse_sasl_users(kFile, text));
   accepted(parse_jaas(kFile, text, "Server"));
-  AgentSettings agent;
-  accepted(read_definitions_file(kFile, text, agent.options));
-  (void)merge_agent_json(agent, text);
+  FileDefinitions definitions;
+  accepted(read_definitions_file(kFile, text, definitions));
   (void)os::parse_cluster_keys(text);
   Function<Result<std::string>(const std::string&)> read = [&](const std::string& path) -> Result<std::string> {
     return path.ends_with("/myid") ? "1" : text;

@@ -65,6 +65,12 @@ def test_settings_definitions_and_input_of_commands(save, make_consul):
     assert server.get("/v1/kv/raw?raw").body == pathlib.Path(entries).read_bytes()
 
 
+def test_hcl_with_comments_and_a_heredoc(save):
+    text = '/* a\n*/ data_dir = "d" // b\nbind_addr = "127.0.0.1"\nui_dir = <<-END\n  a\n  END\nserver = true\n'
+    done = witan("consul", "validate", save("a.hcl", text))
+    assert done.stdout == "Configuration is valid!\n", done
+
+
 def test_files_of_zookeeper_and_its_script(save):
     client, peer = harness.Port(), harness.Port()
     save("zoo.cfg", "dataDir=.\n# a\ninitLimit=5\nsyncLimit=2\nstandaloneEnabled=false\ndynamicConfigFile=servers\n")
@@ -155,9 +161,10 @@ def test_json_errors_name_file_and_line(command):
         assert "bad.json" in text and "line 3" in text
 
 
-@pytest.mark.parametrize("command", JSON_READERS[:2])
-def test_invalid_definition_names_its_file(command):
-    assert "bad.json: the definition" in refusal(*command.format(write("bad.json", '{"service": {"port": 1}}')).split())
+@pytest.mark.parametrize("command", JSON_READERS)
+def test_invalid_definition_names_its_file_and_line(command):
+    for name, contents in ("a.json", '{\r\n"service": {"port": 1}}'), ("a.hcl", "\ufeff# a\r\nservice { port = 1 }"):
+        assert f"{name}, line 2: Missing service name" in refusal(*command.format(write(name, contents)).split())
 
 
 DEEP = "a." * 100_000 + "a"

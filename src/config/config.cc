@@ -338,11 +338,13 @@ constexpr Setting kSettings[] = {
     {"consul-listen", "ADDRESS|off", "address for clients of Consul's HTTP API (default 127.0.0.1:8500, if it is free)",
      [](Config& c, std::string_view t) {
        c.consul.listen_required = true;
+       c.consul.more_listen.clear();
        return set_listen(c.consul.listen, t);
      }},
     {"consul-datacenter", "NAME", "name of the datacenter; set it on all members (default dc1)", set_datacenter},
     {"consul-definitions", "FILE",
-     "JSON file with this member's services and checks, which may run scripts (default: none)", set_consul_definitions},
+     "JSON or HCL file with this node's services, checks (also scripts), node_meta and watches (default: none)",
+     set_consul_definitions},
     {"consul-root", "PATH", "prefix of Consul's KV entries; stored for the whole cluster (default /consul)",
      set_consul_root},
     {"consul-min-session-ttl", "DURATION", "minimum TTL of a session of Consul (default 10s)",
@@ -358,6 +360,7 @@ constexpr Setting kSettings[] = {
     {"dns-listen", "ADDRESS|off", "address for DNS queries, over UDP and TCP (default 127.0.0.1:8600, if it is free)",
      [](Config& c, std::string_view t) {
        c.consul.dns_required = true;
+       c.consul.more_dns_listen.clear();
        return set_listen(c.consul.dns_listen, t);
      }},
     {"dns-domain", "NAME", "domain of the names in DNS (default consul)",
@@ -589,11 +592,14 @@ void warn_of_open_ports(Config& config) {
         "restrict the port to your own hosts",
         config.etcd_listen->text()));
   }
-  if (config.consul.listen && !is_loopback(*config.consul.listen)) {
+  std::vector<env::Address> consul_ports = config.consul.more_listen;
+  if (config.consul.listen) consul_ports.push_back(*config.consul.listen);
+  for (const env::Address& listen : consul_ports) {
+    if (is_loopback(listen)) continue;
     config.warnings.push_back(fmt::format(
         "any host that reaches Consul's port {} can change the registry, and make the members probe any address: "
         "restrict the port to your own hosts",
-        config.consul.listen->text()));
+        listen.text()));
   }
   // With a ZooKeeper configuration file there is no warning, because the replaced server was as open.
   if (config.zookeeper.listen && !config.zookeeper.file && !is_loopback(*config.zookeeper.listen)) {

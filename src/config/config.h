@@ -109,8 +109,8 @@ struct Config {
   // Reads all files and directories again, with the same flags. It blocks, has no side effects, and may run on any
   // thread. Null: the command has no such files.
   std::function<Result<Config>()> reread;
-  // Set for `consul agent -server` without WITAN_INITIAL_CLUSTER. If the seeds are all expected servers,
-  // `initial_cluster` has them; otherwise `initial_cluster` has only this member.
+  // Set for `consul agent -server`, unless WITAN_ variables name the members or the peer port of a single server. If
+  // the seeds are all expected servers, `initial_cluster` has them; otherwise `initial_cluster` has only this member.
   std::optional<Founding> founding;
   std::optional<ClientAgentConfig> client_agent;  // none: the process is a member
   std::string name = "n1";

@@ -7,12 +7,12 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "api/consul/server.h"
 #include "base/json.h"
 #include "config/address_template.h"
 #include "config/agent_config.h"
 #include "config/consul_settings.h"
 #include "config/definitions_file.h"
-#include "discovery/registration.h"
 
 namespace witan::config {
 namespace {
@@ -29,9 +29,12 @@ constexpr AgentFlag kAgentFlags[] = {
     {"dev", ""},
     {"config-file=FILE", ""},
     {"config-dir=DIRECTORY", ""},
-    {"config-format=json", ""},
+    {"config-format=json|hcl", ""},
+    {"hcl=TEXT", ""},
     {"data-dir=DIRECTORY", R"("data_dir":$)"},
     {"node=NAME", R"("node_name":$)"},
+    {"node-id=UUID", R"("node_id":$)"},
+    {"node-meta=KEY:VALUE", R"("node_meta":{$})"},
     {"datacenter=NAME", R"("datacenter":$)"},
     {"alt-domain=NAME", R"("alt_domain":$)"},
     {"domain=NAME", R"("domain":$)"},
@@ -58,35 +61,33 @@ constexpr AgentFlag kAgentFlags[] = {
 
 constexpr std::string_view kOtherAgentFlags =
     "advertise-wan= auto-reload-config disable-host-node-id disable-keyring-file grpc-port= grpc-tls-port= "
-    "hcl= https-port= join-wan= "
-    "log-file= log-rotate-bytes= log-rotate-duration= log-rotate-max-files= node-id= node-meta= protocol= "
+    "https-port= join-wan= "
+    "log-file= log-rotate-bytes= log-rotate-duration= log-rotate-max-files= protocol= "
     "raft-protocol= recursor= rejoin "
     "retry-interval= retry-interval-wan= retry-join-wan= retry-max= retry-max-wan= serf-wan-bind= serf-wan-port= "
     "syslog ui ui-content-path= ui-dir=";
 
-Result<> refuse_hcl(const std::string& where) {
-  return fail(Code::Invalid,
-              where + ": HCL is not supported; write the same keys as JSON, in a file that ends with .json");
-}
-
-Result<> merge_from(const std::string& where, AgentSettings& agent, std::string_view json) {
-  Result<> merged = merge_agent_json(agent, json);
-  if (!merged) merged.error().message.insert(0, where + ": ");
-  return merged;
-}
-
 Result<> merge_flag(AgentSettings& agent, const std::string& name, const std::string& value) {
-  if (name == "hcl" || (name == "config-format" && value != "json")) return refuse_hcl('-' + name);
   for (const AgentFlag& flag : kAgentFlags) {
     if (flag.declared.substr(0, flag.declared.find('=')) != name) continue;
     if (flag.json.empty()) return {};
     std::string json = fmt::format("{{{}}}", flag.json);
     const size_t at = json.find_first_of("$#");
     const bool plain = !flag.declared.contains('=') || value.find_first_not_of("-0123456789") == std::string::npos;
-    return merge_from('-' + name, agent, json.replace(at, 1, json[at] == '#' && plain ? value : json_string(value)));
+    std::string written = json[at] == '#' && plain ? value : json_string(value);
+    if (name == "node-meta") {
+      const size_t colon = std::min(value.find(':'), value.size());
+      written =
+          json_string(value.substr(0, colon)) + ':' + json_string(value.substr(std::min(colon + 1, value.size())));
+    }
+    return merge_agent_document(agent, TRY(Document::of_flag('-' + name, json.replace(at, 1, written))));
   }
   agent.without_effect.insert('-' + name);
   return {};
+}
+
+Result<> merge_agent_text(AgentSettings& agent, const std::string& source, std::string_view text, Syntax syntax) {
+  return merge_agent_document(agent, TRY(Document::parse(source, text, syntax)));
 }
 
 // As in Consul, both flags accept a file or a directory.
@@ -106,20 +107,20 @@ Result<AgentSettings> read_agent_settings(const cli::GoFlags& flags, const Confi
     agent.server = agent.options.pretty = true;
     agent.bind_addr = "127.0.0.1";
   }
+  const std::string format = flags.text("config-format");
+  if (!format.empty() && format != "json" && format != "hcl") {
+    return fail(Code::Invalid, "-config-format must be either 'hcl' or 'json'");
+  }
   for (const std::string& path : agent_files(flags, sources)) {
-    if (flags.text("config-format", path.ends_with(".hcl") ? "hcl" : "json") != "json") TRY(refuse_hcl(path));
     const std::string contents = TRY(sources.read_file(path));
-    if (contents.empty()) return fail(Code::Invalid, path + " is empty: expected a JSON object, at least {}");
-    AgentSettings alone;
-    TRY(merge_from(path, alone, contents));
-    TRY(check_file_definitions(path, alone.options));
-    TRY(merge_from(path, agent, contents));
+    const Syntax syntax = syntax_of_file(format.empty() ? path : '.' + format);
+    TRY(merge_agent_text(agent, path, contents, syntax));
   }
   for (const auto& [name, value] : flags.given) TRY(merge_flag(agent, name, value));
+  for (const std::string& text : flags.all("hcl")) TRY(merge_agent_text(agent, "-hcl", text, Syntax::Hcl));
   if (agent.node_name.empty()) agent.node_name = sources.host_name;
-  if (!agent.serf_addr.empty()) agent.bind_addr = agent.serf_addr;
   if (agent.bootstrap && agent.bootstrap_expect > 1) {
-    return fail(Code::Invalid, "-bootstrap and -bootstrap-expect exclude each other");
+    return fail(Code::Invalid, agent.where("bootstrap") + " and bootstrap_expect exclude each other");
   }
   if (agent.bootstrap_expect == 0 && (agent.bootstrap || flags.is_on("dev"))) agent.bootstrap_expect = 1;
   return agent;
@@ -127,15 +128,50 @@ Result<AgentSettings> read_agent_settings(const cli::GoFlags& flags, const Confi
 
 // ---- Addresses and members
 
+constexpr size_t kMaxAgentAddresses = 256;  // in one text
+
 // Parses "host", "host:port", "::1", "[::1]" or "[::1]:port".
 Result<env::Address> agent_address(const std::string& text, uint16_t default_port) {
   if (text.empty() || text.find_first_of("{=/ ") != std::string::npos) {
-    return fail(Code::Invalid, fmt::format("'{}' is not one IP address or host name; templates, cloud discovery, lists "
-                                           "and Unix sockets are not supported",
-                                           text));
+    return fail(
+        Code::Invalid,
+        fmt::format("'{}' is not an IP address or a host name; cloud discovery and Unix sockets are not supported",
+                    text));
   }
   if (text.contains("]:") || std::ranges::count(text, ':') == 1) return env::parse_address(text);
   return env::Address{text.starts_with('[') ? text.substr(1, text.size() - 2) : text, default_port};
+}
+
+// Expands the templates of a setting, and splits it at spaces. The result is not empty and has no duplicates.
+Result<std::vector<env::Address>> agent_addresses(const std::string& where, const std::string& text, uint16_t port,
+                                                  const ConfigSources& sources) {
+  const auto invalid = [&](std::string_view why) { return fail(Code::Invalid, fmt::format("{}: {}", where, why)); };
+  const Parsed<std::string> expanded = text.contains("{{") ? expand_addresses(text, sources.interfaces()) : text;
+  if (!expanded) return invalid("in the template, " + expanded.error());
+  std::vector<env::Address> out;
+  for (const std::string_view word : cli::words_in(trimmed(*expanded))) {
+    const Result<env::Address> address = agent_address(std::string(word), port);
+    if (!address) return invalid(address.error().message);
+    if (std::ranges::find(out, *address) == out.end()) out.push_back(*address);
+    if (out.size() > kMaxAgentAddresses)
+      return invalid(fmt::format("at most {} addresses are allowed", kMaxAgentAddresses));
+  }
+  if (out.empty())
+    return invalid(text.contains("{{") ? "the template finds no address on this machine" : "expected an address");
+  return out;
+}
+
+Result<env::Address> one_serf_address(const AgentSettings& agent, std::string_view key, const std::string& text,
+                                      const ConfigSources& sources) {
+  const std::vector<env::Address> all = TRY(agent_addresses(agent.where(key), text, agent.serf_port, sources));
+  if (all.size() == 1) return all[0];
+  return fail(Code::Invalid,
+              fmt::format("{}: expected one address, but found {} and {}", agent.where(key), all[0].host, all[1].host));
+}
+
+Result<env::Address> bound_agent_address(const AgentSettings& agent, const ConfigSources& sources) {
+  if (!agent.serf_addr.empty()) return one_serf_address(agent, "serf_lan", agent.serf_addr, sources);
+  return one_serf_address(agent, "bind_addr", agent.bind_addr, sources);
 }
 
 bool has_host_name(const env::Address& address) {
@@ -155,8 +191,8 @@ std::vector<std::string> external_addresses(const Interfaces& interfaces) {
 // Returns the address under which the other servers list this server.
 Result<env::Address> own_agent_address(const AgentSettings& agent, const AgentServers& listed,
                                        const ConfigSources& sources) {
-  if (!agent.advertise_addr.empty()) return agent_address(agent.advertise_addr, agent.serf_port);
-  const env::Address bound = TRY(agent_address(agent.bind_addr, agent.serf_port));
+  if (!agent.advertise_addr.empty()) return one_serf_address(agent, "advertise_addr", agent.advertise_addr, sources);
+  const env::Address bound = TRY(bound_agent_address(agent, sources));
   const Interfaces interfaces = sources.interfaces();
   std::vector<std::string> hosts = bound.is_wildcard() ? external_addresses(interfaces) : std::vector{bound.host};
   if (hosts.empty()) hosts = {"127.0.0.1"};
@@ -179,11 +215,11 @@ bool lists_all_servers(const AgentSettings& agent, AgentServers servers, const e
   return servers.size() == agent.bootstrap_expect && (is_listed || same_form);
 }
 
-Result<AgentServers> joined_servers(const AgentSettings& agent) {
+Result<AgentServers> joined_servers(const AgentSettings& agent, const ConfigSources& sources) {
   AgentServers servers;
-  for (const std::string& text : agent.join) {
-    const env::Address address = TRY(agent_address(text, agent.serf_port));
-    servers.emplace(address.text(), address);
+  for (const JoinAddress& join : agent.join) {
+    const std::vector<env::Address> all = TRY(agent_addresses(join.where, join.text, agent.serf_port, sources));
+    for (const env::Address& address : all) servers.emplace(address.text(), address);
   }
   return servers;
 }
@@ -199,11 +235,19 @@ std::vector<env::Address> addresses_of(const AgentServers& servers) {
 Result<> apply_agent_members(Config& config, const AgentSettings& agent, const ConfigSources& sources) {
   const bool members_given = sources.environment("WITAN_INITIAL_CLUSTER").has_value();
   AgentServers servers;
-  if (!members_given) servers = TRY(joined_servers(agent));
+  if (!members_given) servers = TRY(joined_servers(agent, sources));
   const env::Address own = TRY(own_agent_address(agent, servers, sources));
-  config.peer_listen = TRY(agent_address(agent.bind_addr, agent.serf_port));
+  config.peer_listen = TRY(bound_agent_address(agent, sources));
   config.peer_advertise = own;
   if (members_given) return {};
+  const bool has_own_peer_port =
+      sources.environment("WITAN_PEER_LISTEN") || sources.environment("WITAN_PEER_ADVERTISE");
+  if (has_own_peer_port && agent.bootstrap_expect == 1 && lists_all_servers(agent, servers, own)) {
+    // This server is managed as a member of `witan serve` is.
+    config.peer_listen.reset();
+    config.peer_advertise->port = agent.server_port;
+    return {};
+  }
   config.founding =
       Founding{.seeds = addresses_of(servers), .expect = agent.bootstrap_expect, .server_port = agent.server_port};
   if (agent.bootstrap_expect <= 1) return {};
@@ -217,8 +261,10 @@ Result<> apply_agent_members(Config& config, const AgentSettings& agent, const C
 }
 
 Result<> apply_client_agent(Config& config, const AgentSettings& agent, const ConfigSources& sources) {
-  if (agent.bootstrap_expect > 0) return fail(Code::Invalid, "-bootstrap and -bootstrap-expect need -server");
-  const AgentServers servers = TRY(joined_servers(agent));
+  if (agent.bootstrap_expect > 0)
+    return fail(Code::Invalid,
+                agent.where(agent.bootstrap ? "bootstrap" : "bootstrap_expect") + " is only for servers: add -server");
+  const AgentServers servers = TRY(joined_servers(agent, sources));
   if (servers.empty()) {
     return fail(Code::Invalid, "a client agent needs the address of a server: use -retry-join, or -server or -dev");
   }
@@ -231,9 +277,20 @@ Result<> apply_client_agent(Config& config, const AgentSettings& agent, const Co
   return {};
 }
 
-Result<std::optional<env::Address>> agent_listen(const AgentSettings& agent, const std::string& host, uint16_t port) {
-  if (port == 0) return std::nullopt;
-  return TRY(agent_address(host.empty() ? agent.client_addr : host, port));
+Result<> apply_agent_listen(ConsulConfig& consul, const AgentSettings& agent, const ConfigSources& sources) {
+  for (const bool is_http : {true, false}) {
+    std::optional<env::Address>& first = is_http ? consul.listen : consul.dns_listen;
+    const std::string& own = is_http ? agent.http_addr : agent.dns_addr;
+    const uint16_t port = is_http ? agent.http_port : agent.dns_port;
+    first.reset();
+    if (port == 0) continue;
+    const std::string where = agent.where(own.empty() ? "client_addr" : is_http ? "addresses.http" : "addresses.dns");
+    const std::vector<env::Address> all =
+        TRY(agent_addresses(where, own.empty() ? agent.client_addr : own, port, sources));
+    first = all[0];
+    (is_http ? consul.more_listen : consul.more_dns_listen).assign(all.begin() + 1, all.end());
+  }
+  return {};
 }
 
 // ---- Other settings
@@ -241,8 +298,6 @@ Result<std::optional<env::Address>> agent_listen(const AgentSettings& agent, con
 Result<> apply_agent_basics(Config& config, const AgentSettings& agent) {
   config.etcd_listen.reset();
   config.zookeeper.listen.reset();
-  config.consul.listen = TRY(agent_listen(agent, agent.http_addr, agent.http_port));
-  config.consul.dns_listen = TRY(agent_listen(agent, agent.dns_addr, agent.dns_port));
   config.consul.listen_required = config.consul.dns_required = true;
   config.consul.options = agent.options;
   config.consul.options.always_store_settings = true;
@@ -252,17 +307,23 @@ Result<> apply_agent_basics(Config& config, const AgentSettings& agent) {
     absl::AsciiStrToLower(domain);
     if (domain->ends_with('.')) domain->pop_back();
   }
-  if (dns.domain.empty()) return fail(Code::Invalid, "domain: expected a name such as consul");
+  if (dns.domain.empty()) return fail(Code::Invalid, agent.where("domain") + ": expected a name such as consul");
+  for (const std::string_view key : {"domain", "alt_domain"}) {
+    discovery::Options alone;
+    alone.dns.domain = key == "domain" ? dns.domain : dns.alt_domain;
+    const Result<> valid = alone.dns.domain.empty() ? Result<>() : api::consul::check_definitions(alone);
+    if (!valid) return fail(Code::Invalid, fmt::format("{}: {}", agent.where(key), valid.error().message));
+  }
   if (agent.log_json) config.log_format = os::LogFormat::Json;
   const std::string level = absl::AsciiStrToLower(agent.log_level);
   TRY(apply_setting(config, *find_setting("log-level"),
                     level == "trace" ? "debug"
                     : level == "err" ? "error"
                                      : level,
-                    "log_level"));
-  TRY(apply_setting(config, *find_setting("name"), agent.node_name, "node_name"));
+                    agent.where("log_level")));
+  TRY(apply_setting(config, *find_setting("name"), agent.node_name, agent.where("node_name")));
   return apply_setting(config, *find_setting("consul-datacenter"), absl::AsciiStrToLower(agent.options.datacenter),
-                       "datacenter");
+                       agent.where("datacenter"));
 }
 
 Result<> apply_agent_data_dir(Config& config, const AgentSettings& agent) {
@@ -272,25 +333,13 @@ Result<> apply_agent_data_dir(Config& config, const AgentSettings& agent) {
   return {};
 }
 
-Result<> refuse_scripts(const Result<discovery::Registration>& registration) {
-  if (!registration) return registration.error();
-  for (const discovery::CheckDefinition& one : registration->checks) {
-    if (one.command.empty()) continue;
-    return fail(Code::Invalid, fmt::format("the check {} has a script: set enable_local_script_checks", one.check.id));
-  }
-  return {};
-}
-
 Result<> check_agent_scripts(Config& config, const AgentSettings& agent) {
   if (agent.script_checks) {
     config.warnings.emplace_back("enable_script_checks allows only the scripts of this configuration, none over HTTP");
   }
-  if (agent.script_checks || agent.local_script_checks) return {};
-  for (const auto& text : agent.options.definitions.services)
-    TRY(refuse_scripts(discovery::parse_service_registration(text)));
-  for (const auto& text : agent.options.definitions.checks)
-    TRY(refuse_scripts(discovery::parse_check_registration(text)));
-  return {};
+  if (agent.script_checks || agent.local_script_checks || agent.definitions.first_script.empty()) return {};
+  return fail(Code::Invalid,
+              agent.definitions.first_script + ": the check has a script: set enable_local_script_checks");
 }
 
 // Returns why a single server, which works without its peer port, must leave that port closed; empty: no reason.
@@ -310,7 +359,8 @@ Result<> check_agent_exposure(Config& config, const AgentSettings& agent) {
   constexpr std::string_view kRemedy =
       "make a key with `witan key FILE`, copy it to all agents and start each with WITAN_CLUSTER_KEY_FILE=FILE";
   if (!agent.encrypt.empty() && (config.peer_listen || config.client_agent) && config.cluster_key_file.empty()) {
-    return fail(Code::Invalid, fmt::format("encrypt does not protect the connections of Witan's members: {}", kRemedy));
+    return fail(Code::Invalid, fmt::format("{} does not protect the connections of Witan's members: {}",
+                                           agent.where("encrypt"), kRemedy));
   }
   // An open peer port is only a warning, because the replaced server had no protection either.
   if (!check_exposure(config)) {
@@ -318,6 +368,36 @@ Result<> check_agent_exposure(Config& config, const AgentSettings& agent) {
                                           config.peer_listen->text(), kRemedy));
   }
   return {};
+}
+
+Result<Config> config_of_agent(AgentSettings agent, bool is_dev, const ConfigSources& sources) {
+  if (agent.serf_port == 0)
+    return fail(Code::Invalid, agent.where("ports.serf_lan") + " must be a port from 1 to 65535");
+  Config config;
+  TRY(apply_agent_basics(config, agent));
+  TRY(apply_agent_listen(config.consul, agent, sources));
+  TRY(add_definitions(config, agent.definitions));
+  TRY(agent.server ? apply_agent_members(config, agent, sources) : apply_client_agent(config, agent, sources));
+  config.data_dir.clear();
+  if (!is_dev) TRY(apply_agent_data_dir(config, agent));
+  TRY(apply_environment(config, sources));
+  TRY(read_named_files(config, sources));
+  if (const std::string_view obstacle = peer_port_obstacle(config, agent, sources); !obstacle.empty()) {
+    config.peer_listen.reset();
+    config.warnings.push_back(fmt::format("other agents cannot join this server, because {}", obstacle));
+  }
+  TRY(agent.server ? check(config) : check_client_agent(config));
+  TRY(check_agent_scripts(config, agent));
+  TRY(check_agent_exposure(config, agent));
+  if (is_dev && !agent.data_dir.empty()) agent.without_effect.insert("data_dir");
+  if (!agent.encrypt.empty()) agent.without_effect.insert("encrypt");
+  if (agent.server && agent.leave_on_terminate.value_or(false)) agent.without_effect.insert("leave_on_terminate");
+  if (agent.server && !agent.skip_leave_on_interrupt.value_or(true))
+    agent.without_effect.insert("skip_leave_on_interrupt");
+  if (!agent.without_effect.empty()) {
+    config.warnings.push_back(fmt::format("settings without effect here: {}", fmt::join(agent.without_effect, ", ")));
+  }
+  return config;
 }
 
 }  // namespace
@@ -333,32 +413,20 @@ Result<cli::GoFlags> parse_agent_flags(std::span<const std::string> words) {
 }
 
 Result<AgentConfig> read_agent_config(const cli::GoFlags& flags, const ConfigSources& sources) {
-  AgentSettings agent = TRY(read_agent_settings(flags, sources));
-  if (agent.serf_port == 0) return fail(Code::Invalid, "ports.serf_lan must be a port from 1 to 65535");
-  Config config;
-  TRY(apply_agent_basics(config, agent));
-  TRY(agent.server ? apply_agent_members(config, agent, sources) : apply_client_agent(config, agent, sources));
-  config.data_dir.clear();
-  if (!flags.is_on("dev")) TRY(apply_agent_data_dir(config, agent));
-  TRY(apply_environment(config, sources));
-  TRY(read_named_files(config, sources));
-  if (const std::string_view obstacle = peer_port_obstacle(config, agent, sources); !obstacle.empty()) {
-    config.peer_listen.reset();
-    config.warnings.push_back(fmt::format("other agents cannot join this server, because {}", obstacle));
-  }
-  TRY(agent.server ? check(config) : check_client_agent(config));
-  TRY(check_agent_scripts(config, agent));
-  TRY(check_agent_exposure(config, agent));
-  if (flags.is_on("dev") && !agent.data_dir.empty()) agent.without_effect.insert("data_dir");
-  if (!agent.encrypt.empty()) agent.without_effect.insert("encrypt");
-  if (agent.server && agent.leave_on_terminate.value_or(false)) agent.without_effect.insert("leave_on_terminate");
-  if (agent.server && !agent.skip_leave_on_interrupt.value_or(true))
-    agent.without_effect.insert("skip_leave_on_interrupt");
-  if (!agent.without_effect.empty()) {
-    config.warnings.push_back(fmt::format("settings without effect here: {}", fmt::join(agent.without_effect, ", ")));
-  }
+  const AgentSettings agent = TRY(read_agent_settings(flags, sources));
+  Config config = TRY(config_of_agent(agent, flags.is_on("dev"), sources));
   config.reread = [flags, sources]() -> Result<Config> { return TRY(read_agent_config(flags, sources)).member; };
   return AgentConfig{std::move(config), agent.pid_file};
+}
+
+Result<std::vector<std::string>> validate_agent_files(const cli::GoFlags& flags, const ConfigSources& sources) {
+  AgentSettings agent = TRY(read_agent_settings(flags, sources));
+  // The join addresses are often flags of the service's unit, which this command does not see.
+  const bool lacks_servers = !agent.server && agent.join.empty();
+  if (lacks_servers) agent.join.push_back({.text = "localhost"});
+  std::vector<std::string> warnings = TRY(config_of_agent(std::move(agent), false, sources)).warnings;
+  if (lacks_servers) warnings.emplace_back("the files have no retry_join, so this client agent needs -retry-join");
+  return warnings;
 }
 
 }  // namespace witan::config

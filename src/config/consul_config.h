@@ -3,6 +3,7 @@
 
 #include <span>
 #include <string>
+#include <vector>
 
 #include "base/result.h"
 #include "cli/go_flags.h"
@@ -21,10 +22,13 @@ std::string agent_flags();
 // Also accepts the flags without effect.
 Result<cli::GoFlags> parse_agent_flags(std::span<const std::string> words);
 
-// Later sources override earlier ones: files in the order of the flags, other flags, WITAN_ variables. The result has
-// passed check(), and its warnings name the settings without effect.
+// Later sources override earlier ones: files in the order of the flags, other flags, -hcl, WITAN_ variables. The result
+// has passed check(), and its warnings name the settings without effect.
 //
 // Errors: Invalid or Io, with the next step.
 Result<AgentConfig> read_agent_config(const cli::GoFlags& flags, const ConfigSources& sources);
+
+// Checks the files of `flags` as read_agent_config() does, and returns the warnings.
+Result<std::vector<std::string>> validate_agent_files(const cli::GoFlags& flags, const ConfigSources& sources);
 
 }  // namespace witan::config

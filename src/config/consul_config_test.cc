@@ -73,7 +73,7 @@ TEST_F(ConsulAgentConfig, MergesFilesInLexicalOrderAndThenFlags) {
 
 TEST_F(ConsulAgentConfig, RefusesUnknownKeysAndUnsupportedSecurity) {
   const std::pair<const char*, const char*> cases[] = {
-      {R"({"nodename2":"a"})", R"(f.json: json: unknown field "nodename2")"},
+      {R"({"nodename2":"a"})", R"(f.json, line 1: unknown field "nodename2")"},
       {R"({"ports":{"htp":1}})", "htp"},
       {R"({"ports":{"http":70000}})", "65535"},
       {R"({"acl":{"enabled":true}})", "acl.enabled is a security setting"},
@@ -82,14 +82,83 @@ TEST_F(ConsulAgentConfig, RefusesUnknownKeysAndUnsupportedSecurity) {
       {R"({"verify_outgoing":true})", "security"},
       {R"({"tls":{"https":{"verify_incoming":true}}})", "security"},
       {R"({"http_config":{"block_endpoints":["/v1/kv"]}})", "security"},
-      {R"({"bind_addr":"{{GetPrivateIP}}"})", "templates"},
+      {R"({"retry_join":["provider=aws secret_access_key=s"]})", "'provider=aws' is not an IP address"},
   };
   for (const auto& [json, expected] : cases) {
     files_["f.json"] = json;
     EXPECT_THAT(refusal("-dev -config-file f.json"), ::testing::HasSubstr(expected)) << json;
   }
-  files_["c/a.hcl"] = "server = true";
-  EXPECT_THAT(refusal("-dev -config-dir c"), ::testing::HasSubstr("c/a.hcl: HCL is not supported"));
+}
+
+TEST_F(ConsulAgentConfig, EveryErrorOfAFileNamesItsLine) {
+  const std::string_view lines[] = {"nodename2 = 1",
+                                    "server = \"true\"",
+                                    "ports { http = 70000 }",
+                                    "ports { serf_lan = -1 }",
+                                    "acl { enabled = true }",
+                                    "log_level = \"loud\"",
+                                    "node_name = \"a b\"",
+                                    "node_id = \"abc\"",
+                                    "node_meta { \"a b\" = \"c\" }",
+                                    "datacenter = \"a.b\"",
+                                    "domain = \"a..b\"",
+                                    "alt_domain = \"a..b\"",
+                                    "session_ttl_min = \"soon\"",
+                                    "bind_addr = \"10.0.0.1 10.0.0.2\"",
+                                    "advertise_addr = \"{{ GetPublicIP }}\"",
+                                    "client_addr = \"{{ Frobnicate }}\"",
+                                    "addresses { dns = \"unix:///a\" }",
+                                    "retry_join = [\"a:b\"]",
+                                    "check { id = \"a\" args = [\"true\"] interval = \"1s\" }"};
+  files_["c/b.hcl"] = "retry_join = [\"b\"]";
+  for (const std::string_view line : lines) {
+    files_["c/a.hcl"] = "ui = true\n\n" + std::string(line) + "\nlog_json = true\n";
+    EXPECT_THAT(refusal("-dev -config-dir c"), ::testing::StartsWith("c/a.hcl, line 3: ")) << line;
+  }
+}
+
+TEST_F(ConsulAgentConfig, FlagsChooseTheSyntaxAndAddHcl) {
+  files_["c/any"] = "datacenter = \"east\"\nports { http = 1 }\nports { dns = 2 }";
+  const Config config = *read("-dev -config-format hcl -config-dir c -hcl node_name=\"a\" -node b");
+  EXPECT_EQ(config.consul.options.datacenter + config.name, "easta");
+  EXPECT_TRUE(config.consul.listen->port == 1 && config.consul.dns_listen->port == 2);
+  EXPECT_THAT(refusal("-dev -config-format json -config-dir c"), ::testing::HasSubstr("c/any: invalid JSON"));
+  EXPECT_THAT(refusal("-dev -config-format yaml"), ::testing::HasSubstr("either 'hcl' or 'json'"));
+  EXPECT_THAT(refusal("-dev -http-port x"), ::testing::StartsWith("-http-port: "));
+}
+
+TEST_F(ConsulAgentConfig, TemplatesAndListsGiveAddresses) {
+  files_["f.hcl"] = R"(
+    bind_addr = "{{ GetInterfaceIP \"docker0\" }}"
+    advertise_addr = "{{ GetPrivateIP }}"
+    client_addr = "127.0.0.1 {{ GetPrivateIPs }} 127.0.0.1"
+    addresses { dns = "::1" }
+    retry_join = ["{{ GetPrivateIP }}:9"])";
+  const Config config = *read("-dev -config-file f.hcl");
+  EXPECT_EQ(config.peer_listen->text() + ' ' + config.peer_advertise->text(), "10.9.9.9:8301 10.0.0.2:8301");
+  EXPECT_EQ(config.consul.listen->text() + ' ' + config.consul.dns_listen->text(), "127.0.0.1:8500 [::1]:8600");
+  EXPECT_EQ(config.consul.more_listen, (std::vector<env::Address>{{"10.0.0.2", 8500}, {"10.9.9.9", 8500}}));
+  EXPECT_EQ(config.founding->seeds, (std::vector<env::Address>{{"10.0.0.2", 9}}));
+  EXPECT_THAT(config.warnings, ::testing::Contains(::testing::HasSubstr("Consul's port 10.9.9.9:8500")));
+  variables_["WITAN_CONSUL_LISTEN"] = "127.0.0.1:1";
+  EXPECT_TRUE(read("-dev -config-file f.hcl")->consul.more_listen.empty());
+}
+
+TEST_F(ConsulAgentConfig, OnlyPrivateAddressIsAdvertised) {
+  EXPECT_THAT(refusal(three_), ::testing::HasSubstr("several addresses"));
+  interfaces_[0].address = "8.8.8.8";
+  EXPECT_EQ(read(three_)->peer_advertise->host, "10.0.0.2");
+}
+
+TEST_F(ConsulAgentConfig, NodeAndWatchesHaveAnEffect) {
+  files_["f.hcl"] = R"(node_meta { a = "1" b = "2" } watches { type = "nodes" args = ["true"] })";
+  const Config config =
+      *read("-dev -config-file f.hcl -node-meta b:3:4 -node-meta c -node-id ADF4238A-882B-9DDC-4A9D-5B6758E4159E");
+  const discovery::Definitions& node = config.consul.options.definitions;
+  EXPECT_EQ(node.node_meta, (registry::TextMap{{"a", "1"}, {"b", "3:4"}, {"c", ""}}));
+  EXPECT_EQ(node.node_id, "adf4238a-882b-9ddc-4a9d-5b6758e4159e");
+  EXPECT_EQ(config.consul.watches, std::vector<std::string>{R"({"type":"nodes","args":["true"]})"});
+  EXPECT_THAT(config.warnings, ::testing::IsEmpty());
 }
 
 TEST_F(ConsulAgentConfig, ScriptsNeedPermission) {
@@ -116,6 +185,8 @@ TEST_F(ConsulAgentConfig, IncompleteListOfServersBecomesSeeds) {
   EXPECT_EQ(seeded.founding->expect, 3u);
   EXPECT_EQ(seeded.initial_cluster.size(), 1u);
   EXPECT_EQ(read("-server -data-dir d -bind 10.0.0.1 -join b")->founding->expect, 0u);
+  variables_["WITAN_PEER_LISTEN"] = "127.0.0.1:2380";
+  EXPECT_FALSE(read("-dev")->founding);
   variables_["WITAN_INITIAL_CLUSTER"] = "host=10.0.0.1:8301";
   EXPECT_FALSE(read(three_ + "-bind 10.0.0.1")->founding);
 }
@@ -132,7 +203,7 @@ TEST_F(ConsulAgentConfig, ClientAgentUsesThePeerPortsOfItsJoinAddresses) {
   const Config staying = *read(line + " -config-file f.json");
   EXPECT_FALSE(staying.client_agent->leave_on_terminate || staying.client_agent->leave_on_interrupt);
   EXPECT_THAT(refusal("-data-dir d"), ::testing::HasSubstr("needs the address of a server"));
-  EXPECT_THAT(refusal(line + " -bootstrap"), ::testing::HasSubstr("need -server"));
+  EXPECT_THAT(refusal(line + " -bootstrap"), ::testing::HasSubstr("only for servers"));
   EXPECT_THAT(refusal(line + " -encrypt k"), ::testing::HasSubstr("WITAN_CLUSTER_KEY_FILE"));
 }
 

@@ -1,5 +1,7 @@
 #include "config/consul_settings.h"
 
+#include <algorithm>
+
 #include <fmt/format.h>
 
 #include "cli/go_flags.h"
@@ -42,13 +44,13 @@ constexpr AgentKeys kAgentKeysWithoutEffect[] = {
      "discard_check_output discovery_max_stale enable_agent_tls_for_checks enable_central_service_config "
      "enable_debug enable_syslog encrypt_verify_incoming encrypt_verify_outgoing experiments gossip_lan gossip_wan "
      "license_path limits locality log_file log_rotate_bytes log_rotate_duration "
-     "log_rotate_max_files max_query_time node_id node_meta partition peering performance primary_datacenter "
+     "log_rotate_max_files max_query_time partition peering performance primary_datacenter "
      "primary_gateways protocol raft_boltdb raft_logstore raft_protocol raft_snapshot_interval "
      "raft_snapshot_threshold raft_trailing_logs reconnect_timeout reconnect_timeout_wan recursors "
      "rejoin_after_leave reporting retry_interval retry_interval_wan retry_join_wan retry_max retry_max_wan rpc "
      "segment segments serf_wan server_name server_rejoin_age_max start_join_wan "
      "syslog_facility tagged_addresses telemetry translate_wan_addrs ui ui_config ui_content_path ui_dir "
-     "unix_sockets use_streaming_backend version watches xds"},
+     "unix_sockets use_streaming_backend version xds"},
     {"", kTlsDetails},
     {"acl",
      "default_policy disabled_ttl down_policy enable_key_list_policy enable_token_persistence enable_token_replication "
@@ -97,16 +99,9 @@ void merge_port(uint16_t& into, const wire::Json& value) {
   into = value.encoded().starts_with('-') ? uint16_t{0} : value.number(into);
 }
 
-void merge_definitions(wire::Texts& into, const wire::Json& value) {
-  if (value.is_object()) return into.push_back(value.encoded());
-  for (const wire::Json item : value.items()) into.push_back(item.encoded());
-}
-
 void merge_registry_options(discovery::Options& options, const wire::Json& root) {
   merge_value(options.datacenter, root["datacenter"]);
   merge_value(options.min_session_ttl, root["session_ttl_min"]);
-  for (const std::string_view key : {"service", "services"}) merge_definitions(options.definitions.services, root[key]);
-  for (const std::string_view key : {"check", "checks"}) merge_definitions(options.definitions.checks, root[key]);
   const wire::Json dns = root["dns_config"];
   merge_value(options.dns.domain, root["domain"]);
   merge_value(options.dns.alt_domain, root["alt_domain"]);
@@ -132,20 +127,32 @@ void merge_addresses(AgentSettings& settings, const wire::Json& root) {
   merge_port(settings.serf_port, root["ports"]["serf_lan"]);
   merge_port(settings.server_port, root["ports"]["server"]);
   for (const std::string_view key : {"retry_join", "start_join"}) {
-    for (const std::string& address : root[key].texts()) settings.join.push_back(address);
+    for (const std::string& address : root[key].texts()) settings.join.push_back({address, settings.where(key)});
   }
 }
 
-}  // namespace
+// Settings have at most three parts: tls.https.cert_file.
+void note_places(AgentSettings& settings, const Document& document, const Value& value, const std::string& parent) {
+  const std::string path = parent + plain_key(value.name);
+  if (path.size() > 64 || std::ranges::count(path, '.') > 2 || value.is_null()) return;
+  settings.places[path] = document.place(value);
+  if (value.kind != Value::Kind::Object) return;
+  for (const Value& field : value.children) note_places(settings, document, field, path + '.');
+}
+
+Result<> refuse_security_keys(const AgentSettings& settings, std::string_view json) {
+  const wire::JsonDocument document(json);
+  const std::set<std::string> refused = keys_in_use(document.root(), kAgentSecurityKeys);
+  if (refused.empty()) return {};
+  return fail(Code::Invalid, settings.where(*refused.begin()) +
+                                 " is a security setting that Witan does not support: remove the setting, and "
+                                 "restrict the ports to trusted hosts");
+}
 
 Result<> merge_agent_json(AgentSettings& settings, std::string_view json) {
   const wire::JsonDocument document(json, wire::JsonDocument::UnknownFields::Refuse);
   const wire::Json root = document.root();
-  if (const std::set<std::string> refused = keys_in_use(root, kAgentSecurityKeys); !refused.empty()) {
-    return fail(Code::Invalid, *refused.begin() +
-                                   " is a security setting that Witan does not support: remove the setting, and "
-                                   "restrict the ports to trusted hosts");
-  }
+  keys_in_use(root, kAgentSecurityKeys);  // makes the keys known, because they may be present and false
   settings.without_effect.merge(keys_in_use(root, kAgentKeysWithoutEffect));
   merge_value(settings.node_name, root["node_name"]);
   merge_value(settings.data_dir, root["data_dir"]);
@@ -163,6 +170,24 @@ Result<> merge_agent_json(AgentSettings& settings, std::string_view json) {
   merge_addresses(settings, root);
   merge_registry_options(settings.options, root);
   return document.check();
+}
+
+}  // namespace
+
+std::string AgentSettings::where(std::string_view key) const {
+  const auto at = places.find(plain_key(key));
+  return at == places.end() ? std::string(key) : fmt::format("{}: {}", at->second, key);
+}
+
+Result<> merge_agent_document(AgentSettings& settings, const Document& document) {
+  for (const Value& entry : document.entries()) {
+    if (TRY(read_definition_entry(document, entry, settings.definitions))) continue;
+    note_places(settings, document, entry, "");
+    const Value object{.kind = Value::Kind::Object, .line = entry.line, .children = {entry}};
+    TRY(refuse_security_keys(settings, json_of(object)));
+    TRY(document.read(object, [&](std::string_view json) { return merge_agent_json(settings, json); }));
+  }
+  return {};
 }
 
 }  // namespace witan::config

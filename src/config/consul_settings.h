@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -9,11 +10,21 @@
 #include <vector>
 
 #include "base/result.h"
+#include "config/definitions_file.h"
+#include "config/document.h"
 #include "discovery/options.h"
 
 namespace witan::config {
 
+struct JoinAddress {
+  std::string text;
+  std::string where;  // as AgentSettings::where()
+};
+
 struct AgentSettings {
+  // Names the source of a setting for an error: "a.hcl, line 3: ports.http", "-http-port: ports.http", or only the key.
+  std::string where(std::string_view key) const;
+
   std::string node_name;
   std::string data_dir;
   std::string pid_file;
@@ -34,7 +45,7 @@ struct AgentSettings {
   bool server = false;
   bool bootstrap = false;
   uint8_t bootstrap_expect = 0;
-  std::vector<std::string> join;
+  std::vector<JoinAddress> join;
   std::string encrypt;
   std::optional<bool> leave_on_terminate;  // this and the next default depend on `server`
   std::optional<bool> skip_leave_on_interrupt;
@@ -42,11 +53,13 @@ struct AgentSettings {
   bool script_checks = false;
   bool local_script_checks = false;
   discovery::Options options;
-  std::set<std::string> without_effect;  // names of keys and flags
+  FileDefinitions definitions;
+  std::map<std::string, std::string> places;  // of the last value of a setting, by the plain_key() of its path
+  std::set<std::string> without_effect;       // names of keys and flags
 };
 
-// Merges one JSON text into `settings`: lists are appended, other values replaced. Error: Invalid, for an unknown key,
-// a value of the wrong type, or a security setting that is not supported.
-Result<> merge_agent_json(AgentSettings& settings, std::string_view json);
+// Merges a file or a flag into `settings`: lists are appended, other values replaced. Error: Invalid, with the place,
+// for an unknown key, a value of the wrong type, an invalid definition, or a security setting that is not supported.
+Result<> merge_agent_document(AgentSettings& settings, const Document& document);
 
 }  // namespace witan::config

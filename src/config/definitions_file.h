@@ -1,18 +1,36 @@
-// The file of --consul-definitions: services and checks that a member registers at its start.
+// The services, checks, watches and node of a configuration file. The forms and defaults of Consul's files are
+// converted to those of the HTTP API, so that discovery/definitions.h reads both.
 #pragma once
 
+#include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/result.h"
+#include "config/config.h"
+#include "config/document.h"
 #include "discovery/options.h"
 
 namespace witan::config {
 
-// Checks the services and checks of `options`, which come from the file `path`. Error: Invalid, naming `path`.
-Result<> check_file_definitions(std::string_view path, const discovery::Options& options);
+struct FileDefinitions {
+  discovery::Definitions node;
+  std::vector<std::string> watches;   // JSON objects
+  std::string first_script;           // the place of the first check that runs a script; empty: none
+  std::vector<std::string> warnings;  // complete sentences
+};
 
-// Appends the definitions under the keys "service", "services", "check" and "checks" of a JSON object to `options`.
-// Errors: Invalid, naming `path`, for bad syntax, another key or an invalid definition.
-Result<> read_definitions_file(std::string_view path, std::string_view contents, discovery::Options& options);
+// All errors of these functions are Invalid, and name the file and the line.
+
+// Reads the entry if its key is service, services, check, checks, node_meta, node_id or watches; false for other keys.
+Result<bool> read_definition_entry(const Document& document, const Value& entry, FileDefinitions& into);
+// Reads a file that has only these keys.
+Result<> read_definitions_file(const std::string& path, std::string_view contents, FileDefinitions& into);
+
+// Appends the definitions to `config`. The id and the metadata that `config` already has take precedence.
+Result<> add_definitions(Config& config, FileDefinitions definitions);
+
+// Returns {"services":[...]} for `consul services register`. Ignores the other keys of the file.
+Result<std::string> services_of_file(const std::string& path, std::string_view contents);
 
 }  // namespace witan::config

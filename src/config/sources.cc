@@ -9,15 +9,17 @@
 namespace witan::config {
 namespace {
 
-Result<> read_consul_definitions(ConsulConfig& consul, const ConfigSources& sources) {
+Result<> read_consul_definitions(Config& config, const ConfigSources& sources) {
+  const ConsulConfig& consul = config.consul;
   std::vector<std::string> paths;
   if (!consul.definitions_dir.empty()) paths = files_at(consul.definitions_dir, sources);
   if (!consul.definitions_file.empty()) paths.push_back(consul.definitions_file);
+  FileDefinitions definitions;
   for (const std::string& path : paths) {
     const std::string contents = TRY(sources.read_file(path));
-    TRY(read_definitions_file(path, contents, consul.options));
+    TRY(read_definitions_file(path, contents, definitions));
   }
-  return {};
+  return add_definitions(config, std::move(definitions));
 }
 
 }  // namespace
@@ -33,7 +35,7 @@ Result<> apply_environment(Config& config, const ConfigSources& sources, std::sp
 }
 
 Result<> read_named_files(Config& config, const ConfigSources& sources) {
-  TRY(read_consul_definitions(config.consul, sources));
+  TRY(read_consul_definitions(config, sources));
   if (config.zookeeper.sasl_file.empty()) return {};
   const std::string contents = TRY(sources.read_file(config.zookeeper.sasl_file));
   config.zookeeper.sasl_users = TRY(parse_sasl_users(config.zookeeper.sasl_file, contents));

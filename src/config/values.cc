@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "base/result.h"
+#include "wire/json.h"
 
 namespace witan::config {
 namespace {
@@ -61,11 +62,6 @@ const Unit* take_unit(std::string_view& rest, const Unit (&units)[N]) {
   return found;
 }
 
-constexpr Unit kTimes[] = {{"ms", 1'000'000},
-                           {"s", 1'000'000'000},
-                           {"m", 60'000'000'000},
-                           {"h", 3'600'000'000'000},
-                           {"d", 86'400'000'000'000}};
 constexpr Unit kSizes[] = {{"B", 1},
                            {"KB", 1'000},
                            {"MB", 1'000'000},
@@ -88,22 +84,19 @@ Parsed<uint64_t> parse_number(std::string_view text, uint64_t low, uint64_t high
 
 Parsed<uint16_t> parse_port(std::string_view text) { return static_cast<uint16_t>(TRY(parse_number(text, 1, 65535))); }
 
+// Go's syntax has no days. A day is read as one hour, and the other 23 hours are added.
 Parsed<Duration> parse_duration(std::string_view text) {
-  const auto bad = [] { return std::unexpected(std::string("expected a duration such as 1h, 90s or 250ms")); };
-  if (text == "0") return Duration(0);
-  constexpr uint64_t kLongest = 100ull * 365 * 86'400 * 1'000'000'000;  // a hundred years, which fit in 64 bits
-  uint64_t total = 0;
-  std::string_view rest = text;
-  if (rest.empty()) return bad();
-  while (!rest.empty()) {
-    const std::optional<Decimal> value = take_decimal(rest);
-    const Unit* unit = value ? take_unit(rest, kTimes) : nullptr;
-    if (unit == nullptr) return bad();
-    const std::optional<uint64_t> part = scaled(*value, unit->size, kLongest);
-    if (!part || total + *part > kLongest) return std::unexpected(std::string("the maximum is a hundred years"));
-    total += *part;
+  constexpr Duration kLongest = std::chrono::years(100);
+  std::string hours(text);
+  std::ranges::replace(hours, 'd', 'h');
+  std::optional<Duration> total = wire::parse_duration(hours);
+  for (size_t end = text.find('d'); total && end != std::string_view::npos; end = text.find('d', end + 1)) {
+    const size_t begin = text.find_last_not_of("0123456789.", end - 1) + 1;
+    const std::optional<Duration> part = wire::parse_duration(hours.substr(begin, end + 1 - begin));
+    total = part && *part <= (kLongest - *total) / 23 ? std::optional(*total + 23 * *part) : std::nullopt;
   }
-  return Duration(static_cast<int64_t>(total));
+  if (total) return *total;
+  return std::unexpected(std::string("expected a duration such as 1h, 90s or 250ms, of at most a hundred years"));
 }
 
 Parsed<uint64_t> parse_bytes(std::string_view text) {

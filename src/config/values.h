@@ -20,7 +20,7 @@ Parsed<uint64_t> parse_number(std::string_view text, uint64_t low, uint64_t high
 // A port of a network address, from 1 to 65535.
 Parsed<uint16_t> parse_port(std::string_view text);
 
-// A duration such as "1h", "90s", "1h30m" or "250ms", or "0".
+// A duration of wire::parse_duration(), such as "1h30m", "250ms" or "0". It may also have days: "7d".
 Parsed<Duration> parse_duration(std::string_view text);
 
 // A number of bytes such as "64MiB", "1.5 MiB", "10MB" or "4096"; at most 2^62.

@@ -23,9 +23,12 @@ TEST(ValuesTest, ParsesDurations) {
   EXPECT_EQ(parse_duration("250ms"), Duration(milliseconds(250)));
   EXPECT_EQ(parse_duration("1.5s"), Duration(milliseconds(1500)));
   EXPECT_EQ(parse_duration("7d"), Duration(seconds(7 * 86400)));
+  EXPECT_EQ(parse_duration("1m1.5d2d1s"), Duration(seconds(84 * 3600 + 61)));
+  EXPECT_EQ(parse_duration("36500d"), Duration(seconds(36500LL * 86400)));
+  EXPECT_EQ(parse_duration("500us"), Duration(500'000));
   EXPECT_EQ(parse_duration("0"), Duration(0));
-  for (const char* bad :
-       {"", "soon", "1", "h", "1x", "-1s", "1h ", "1.s", "99999999999999999999s", "9000000000h", "1h1"}) {
+  for (const char* bad : {"", "soon", "1", "h", "1x", "-1s", "1h ", "d", "1dd", "40000d", "99999999999999999999s",
+                          "9000000000h", "1h1"}) {
     EXPECT_FALSE(parse_duration(bad).has_value()) << bad;
   }
 }
@@ -84,17 +87,51 @@ class CommandLineTest : public ::testing::Test {
   }
 
   std::map<std::string, std::string> variables, files;
-  ConfigSources sources{.environment = [this](const std::string& name) -> std::optional<std::string> {
-                          const auto at = variables.find(name);
-                          return at == variables.end() ? std::nullopt : std::optional(at->second);
-                        },
-                        .read_file = [this](const std::string& path) -> Result<std::string> {
-                          const auto at = files.find(path);
-                          if (at == files.end())
-                            return fail(Code::Io, "the configuration file " + path + " cannot be read");
-                          return at->second;
-                        }};
+  ConfigSources sources{
+      .environment = [this](const std::string& name) -> std::optional<std::string> {
+        const auto at = variables.find(name);
+        return at == variables.end() ? std::nullopt : std::optional(at->second);
+      },
+      .read_file = [this](const std::string& path) -> Result<std::string> {
+        const auto at = files.find(path);
+        if (at == files.end()) return fail(Code::Io, "the configuration file " + path + " cannot be read");
+        return at->second;
+      },
+      .list = [](const std::string& path) -> Result<std::vector<std::string>> {
+        if (path != "d") return fail(Code::Io, path);
+        return std::vector<std::string>{"b.json", "notes.txt", "a.hcl"};
+      },
+      .interfaces = [] { return std::vector<os::InterfaceAddress>{{"eth0", "10.0.0.2", 24, {"up"}}}; },
+      .host_name = "host"};
 };
+
+TEST_F(CommandLineTest, AgentNeedsOnlyEndpoints) {
+  EXPECT_THAT(run({"agent"}).text, HasSubstr("--endpoints is required"));
+  variables = {{"WITAN_ENDPOINTS", "a:1,http://b:2"}, {"WITAN_PEER_LISTEN", "10.0.0.2:2380"}};
+  const Config c = run({"agent"}).serve.value();
+  EXPECT_EQ(c.client_agent->endpoints, (std::vector<env::Address>{{"a", 1}, {"b", 2}}));
+  EXPECT_EQ(c.name + ' ' + c.client_agent->address + ' ' + c.data_dir, "host 10.0.0.2 witan-agent-data");
+  EXPECT_TRUE(c.consul.options.own_node && c.consul.options.client_agent && c.consul.listen_required &&
+              c.consul.dns_required);
+  EXPECT_FALSE(c.client_agent->peer_ports || c.client_agent->leave_on_terminate || c.client_agent->leave_on_interrupt);
+  EXPECT_FALSE(c.peer_listen || c.etcd_listen || c.zookeeper.listen);
+  EXPECT_THAT(run({"agent", "--advertise", "a:1"}).text, HasSubstr("without a port"));
+  EXPECT_THAT(run({"agent", "--heartbeat-ms", "1"}).text, HasSubstr("unknown flag"));
+}
+
+TEST_F(CommandLineTest, AgentReadsItsDirectoryAgain) {
+  files = {{"a.toml", "endpoints = 'a:1'\nconfig-dir = 'd'"},
+           {"d/a.hcl", R"(node_meta { a = "file" c = "3" })"},
+           {"d/b.json", ""}};
+  const Config c = run({"agent", "--config", "a.toml", "--node-meta", "a=1", "--node-meta", "b=2"}).serve.value();
+  EXPECT_EQ(c.consul.options.definitions.node_meta, (registry::TextMap{{"a", "1"}, {"b", "2"}, {"c", "3"}}));
+  files["d/a.hcl"] = R"(service { name = "web" })";
+  const discovery::Definitions again = c.reread()->consul.options.definitions;
+  EXPECT_EQ(again.node_meta, (registry::TextMap{{"a", "1"}, {"b", "2"}}));
+  EXPECT_EQ(again.services.size(), 1u);
+  files["d/b.json"] = "{\n\"service\": {}}";
+  EXPECT_EQ(c.reread().error().message, "d/b.json, line 2: Missing service name");
+}
 
 TEST_F(CommandLineTest, WithoutFlagsItRunsASingleServer) {
   const Config c = config({});

@@ -7,12 +7,16 @@
 #include <cstring>
 #include <filesystem>
 #include <fstream>
+#include <utility>
+#include <vector>
 
 #include <fmt/format.h>
 
 #include "cli/consul_command.h"
 #include "cli/terminal.h"
 #include "config/consul_config.h"
+#include "config/definitions_file.h"
+#include "os/input_file.h"
 #include "server/serve.h"
 
 namespace witan::server {
@@ -20,16 +24,26 @@ namespace {
 
 constexpr char kAgentHelp[] = R"(Usage: consul agent [flags]
 
-Runs a member of Witan with Consul's flags and JSON files. Data is stored in DATA_DIR/witan. Settings without effect are
-logged. The variables of `witan serve` apply, too: WITAN_ETCD_LISTEN=127.0.0.1:2379 opens the port for etcd clients.
+Runs a member of Witan, or without -server a client agent, with Consul's flags and HCL or JSON files. Data is stored in
+DATA_DIR/witan. SIGHUP reads services, checks, node_meta and watches again. Settings without effect are logged. The
+variables of `witan serve` apply, too: WITAN_ETCD_LISTEN=127.0.0.1:2379 opens a server's port for etcd clients.
 
   consul agent -dev
       runs one server, and deletes its data at the end
-  consul agent -server -data-dir /var/lib/consul -bind 10.0.0.1 -bootstrap-expect 3 \
-      -retry-join 10.0.0.1 -retry-join 10.0.0.2 -retry-join 10.0.0.3
-      runs the first of three servers; all three need the same list
+  consul agent -server -data-dir /var/lib/consul -bind 10.0.0.2 -bootstrap-expect 3 -retry-join 10.0.0.1
+      runs one of three servers
+  consul agent -data-dir /var/lib/consul -config-dir /etc/consul.d -retry-join 10.0.0.1 -retry-join 10.0.0.2
+      runs a client agent, which registers the services of its files and runs their checks
 
 )";
+
+constexpr char kValidateHelp[] = R"(Usage: consul validate [flags] FILE_OR_DIRECTORY...
+
+Checks the complete configuration of an agent as `consul agent` does, and starts nothing. The exit code is 0 if the
+configuration is valid, and 1 if it is not. -quiet prints only errors.
+
+)";
+constexpr std::string_view kValidateFlags = "quiet config-format=json|hcl config-file=FILE config-dir=DIRECTORY";
 
 // Deletes a file or a directory in the destructor.
 struct TemporaryPath {
@@ -71,12 +85,41 @@ Result<int> run_agent(std::span<const std::string> words, config::ConfigSources&
   return serve(config);
 }
 
+Result<std::string> read_services(const std::string& path) {
+  const Result<std::string> text = os::read_text_file(path);
+  if (!text) return fail(text.error().code, fmt::format("{}: {}", path, text.error().message));
+  return config::services_of_file(path, *text);
+}
+
+Result<int> run_validate(std::span<const std::string> words, const config::ConfigSources& sources) {
+  cli::GoFlags flags = TRY(cli::GoFlags::parse(words, kValidateFlags));
+  if (flags.help) {
+    std::fputs((kValidateHelp + cli::GoFlags::describe(kValidateFlags)).c_str(), stdout);
+    return 0;
+  }
+  for (std::string& path : std::exchange(flags.arguments, {})) flags.given.emplace_back("config-file", std::move(path));
+  if (flags.all("config-file").empty() && flags.all("config-dir").empty()) {
+    return fail(Code::Invalid, "Must specify at least one config file or directory");
+  }
+  const bool quiet = flags.is_on("quiet");
+  std::erase_if(flags.given, [](const auto& flag) { return flag.first == "quiet"; });
+  const Result<std::vector<std::string>> warnings = validate_agent_files(flags, sources);
+  if (!warnings) return fail(Code::Invalid, "Config validation failed: " + warnings.error().message);
+  if (quiet) return 0;
+  for (const std::string& warning : *warnings) cli::print_error(warning);
+  cli::print_output("Configuration is valid!\n");
+  return 0;
+}
+
 }  // namespace
 
 int run_consul(std::span<const std::string> words, config::ConfigSources& sources) {
-  if (words.empty() || words[0] != "agent") return cli::run_consul_command(words);
-  const Result<int> code = run_agent(words.subspan(1), sources);
-  if (!code) cli::print_error("==> " + code.error().message);
+  if (words.empty() || (words[0] != "agent" && words[0] != "validate")) {
+    return cli::run_consul_command(words, read_services);
+  }
+  const bool is_agent = words[0] == "agent";
+  const Result<int> code = is_agent ? run_agent(words.subspan(1), sources) : run_validate(words.subspan(1), sources);
+  if (!code) cli::print_error((is_agent ? "==> " : "") + code.error().message);
   return code.value_or(1);
 }
 
