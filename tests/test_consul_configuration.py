@@ -1,6 +1,7 @@
 """Configurations as people write them for Consul: HCL, templates, `consul validate`, and the reload of definitions."""
 
 import contextlib
+import re
 import signal
 import subprocess
 
@@ -118,8 +119,7 @@ def test_validate_names_the_line_and_starts_nothing(process):
 def test_commented_settings_of_the_agent_package_are_valid(tmp_path):
     for name in ("agent.toml", "example.hcl"):
         text = (harness.REPOSITORY / "packaging" / name).read_text()
-        lines = [line if line.startswith("# ") else line.removeprefix("#") for line in text.splitlines()]
-        (tmp_path / name).write_text("\n".join(lines))
+        (tmp_path / name).write_text(re.sub(r"^#(?! \S)", "", text, flags=re.MULTILINE))
     # The last check of the settings fails, so that the agent does not start.
     argv = [harness.require_witan(), "agent", f"--config={tmp_path}/agent.toml", f"--config-dir={tmp_path}"]
     done = subprocess.run([*argv, "--consul-listen=off", "--dns-listen=off"], capture_output=True, text=True, env={})
