@@ -8,6 +8,25 @@ namespace {
 
 using Input = Http1Decoder::Input;
 
+TEST(Http1Test, LargerBodyIsAllowedForItsRequestOnly) {
+  const auto status_of_put = [](const std::string& path, size_t size, bool chunked) {
+    Http1Decoder decoder(2, [](const Http1Request& head) -> uint64_t { return head.target == "/big" ? 8 : 0; });
+    const std::string body(size, 'x');
+    decoder.feed("PUT /big HTTP/1.1\r\nContent-Length: 3\r\n\r\nabcPUT " + path + " HTTP/1.1\r\n");
+    decoder.feed(chunked ? "Transfer-Encoding: chunked\r\n\r\n" : "Content-Length: ");
+    decoder.feed(std::to_string(size) + (chunked ? "\r\n" + body + "\r\n0\r\n\r\n" : "\r\n\r\n" + body));
+    Http1Request request;
+    EXPECT_EQ(decoder.next(request), Input::Request);
+    return decoder.next(request) == Input::Request && request.body == body ? 200 : decoder.error_status();
+  };
+  for (const bool chunked : {false, true}) {
+    EXPECT_EQ(status_of_put("/big", 8, chunked), 200U);
+    EXPECT_EQ(status_of_put("/big", 9, chunked), 413U);
+    EXPECT_EQ(status_of_put("/other", 2, chunked), 200U);
+    EXPECT_EQ(status_of_put("/other", 3, chunked), 413U);
+  }
+}
+
 TEST(Http1Test, RequestsMayBeSplitAnywhere) {
   const std::string bytes =
       "GET /commands/ruok HTTP/1.1\r\nHost: a\r\n\r\n"

@@ -1,1 +1,3 @@
-witan_part(SOURCES routes.cc)
+witan_part(SOURCES archive.cc events.cc metrics.cc pool.cc restoration.cc routes.cc self.cc snapshots.cc
+           HEADERS archive.h endpoints.h pool.h restoration.h
+           TESTS archive_test.cc events_test.cc self_test.cc snapshots_test.cc)

@@ -3,6 +3,9 @@
 
 #include <utility>
 
+#include "api/consul/operators/archive.h"
+#include "api/consul/operators/endpoints.h"
+
 namespace witan::api::consul {
 namespace {
 
@@ -15,6 +18,19 @@ void reload(const Request& /*request*/, Context& context, Respond respond) {
 
 constexpr Route kOperatorRoutes[] = {
     {.method = "PUT", .path = "/v1/agent/reload", .call = reload, .local = true},
+    {.method = "GET", .path = "/v1/agent/self", .read = agent_self, .local = true},
+    {.method = "GET", .path = "/v1/agent/version", .read = agent_version, .local = true},
+    {.method = "GET", .path = "/v1/agent/metrics", .call = agent_metrics, .local = true},
+    {.method = "GET", .path = "/v1/agent/members", .read = agent_members},
+    {.method = "PUT", .path = "/v1/event/fire/", .write = fire_event, .missing = "Missing name"},
+    {.method = "GET",
+     .path = "/v1/event/list",
+     .read = list_events,
+     .scope = events_scope,
+     .by_caller = true,
+     .index = events_index},
+    {.method = "GET", .path = "/v1/snapshot", .call = save_snapshot},
+    {.method = "PUT", .path = "/v1/snapshot", .call = restore_snapshot, .max_body = kMaxArchiveBytes},
 };
 
 }  // namespace

@@ -1,0 +1,50 @@
+// Restoration: makes the data of Consul's API equal to the records of an archive, in transactions of bounded size.
+// docs/formats/consul-snapshot.md has the rules.
+#pragma once
+
+#include <cstddef>
+#include <span>
+#include <string>
+
+#include "api/consul/names.h"
+#include "api/consul/operators/archive.h"
+
+namespace witan::api::consul {
+
+// Exists from the first transaction of a restore to its last.
+inline constexpr std::string_view kRestoreMark = "/witan/restore";
+
+class Restoration {
+ public:
+  // `records` are those of an ArchiveReader, which must outlive this object.
+  explicit Restoration(std::span<const ArchiveRecord> records) : records_(records) {}
+
+  // Fills the draft of the next transaction. May run again after a conflict.
+  Result<> plan(Draft& draft);
+  // Continues after the last plan, whose draft was committed.
+  void advance() { at_ = planned_; }
+  bool started() const { return at_.phase != Phase::Mark; }
+  bool finished() const { return at_.phase == Phase::Done; }
+
+ private:
+  enum class Phase : uint8_t { Mark, Write, Delete, Unmark, Done };
+  struct Position {
+    Phase phase = Phase::Mark;
+    size_t record = 0;                                      // Write: the next record
+    ArchiveRecord::Kind kind = ArchiveRecord::Kind::Entry;  // Delete: the kinds descend
+    std::string key;                                        // Delete: the next key, after its prefix
+  };
+
+  Result<> plan_writes(Draft& draft);
+  void plan_deletions(Draft& draft);
+  void write_session(Draft& draft, const ArchiveRecord& record) const;
+  const ArchiveRecord* find(ArchiveRecord::Kind kind, std::string_view key) const;
+
+  const std::span<const ArchiveRecord> records_;
+  std::string mark_;
+  std::string kv_root_;
+  Position at_;
+  Position planned_;
+};
+
+}  // namespace witan::api::consul

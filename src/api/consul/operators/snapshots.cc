@@ -1,0 +1,134 @@
+// /v1/snapshot
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include "api/consul/operators/endpoints.h"
+#include "api/consul/operators/restoration.h"
+#include "api/consul/queries.h"
+
+namespace witan::api::consul {
+namespace {
+
+// Calls Job::step() once in each turn until it returns true, and then passes the job to `done`. Stops the job if its
+// memory is not available.
+template <class Job, class Done>
+void run_snapshot_job(Context& context, std::unique_ptr<Job> job, Done done) {
+  const Result<bool> finished = job->step();
+  if (!finished) return done(std::move(job), finished.error());
+  if (!job->share.resize(job->memory())) {
+    return done(std::move(job), fail(Code::Exhausted, "the member has too little free memory for this snapshot"));
+  }
+  if (*finished) return done(std::move(job), Result<>());
+  context.loop.post(context.guard.wrap([&context, job = std::move(job), done = std::move(done)]() mutable {
+    run_snapshot_job(context, std::move(job), std::move(done));
+  }));
+}
+
+// Selects the records from the keys at one revision.
+class SaveJob {
+ public:
+  explicit SaveJob(const View& view)
+      : share(view.options().answer_memory), keys_(view.keys()), kv_root_(view.kv_root()),
+        cursor_(keys_.below(prefix_of(kind_))) {}
+
+  Result<bool> step() {
+    for (size_t count = 0; count < 256 && cursor_.size() > 0; ++count) TRY(add(cursor_.take()));
+    if (cursor_.size() > 0) return false;
+    if (kind_ == ArchiveRecord::Kind::Entry) return true;
+    kind_ = static_cast<ArchiveRecord::Kind>(static_cast<int>(kind_) + 1);
+    cursor_ = keys_.below(prefix_of(kind_, kv_root_));
+    return false;
+  }
+  size_t memory() const { return writer.memory() + wire::Gzip::kMemory; }
+
+  AnswerShare share;
+  ArchiveWriter writer;  // refers to `keys_`
+
+ private:
+  Result<> add(const View::Keys::Item& item) {
+    const auto& [key, version] = item;
+    if (version->lease != store::LeaseId(0) && kind_ != ArchiveRecord::Kind::Session) return {};
+    ArchiveRecord record{kind_, key.view().substr(prefix_of(kind_, kv_root_).size()), version->value, {}};
+    if (kind_ == ArchiveRecord::Kind::Entry) {
+      const auto attributes = keys_.find(below(kAttributes, key));
+      if (attributes != keys_.end() && belongs_to(cell_of(attributes->second), cell_of(version))) {
+        record.attributes = attributes->second->value;
+      }
+    }
+    return record.is_valid() ? writer.add(record) : Result<>();
+  }
+
+  const View::Keys keys_;
+  const std::string kv_root_;
+  ArchiveRecord::Kind kind_ = ArchiveRecord::Kind::Node;
+  View::Keys::Cursor cursor_;
+};
+
+void save_view(Context& context, Respond respond) {
+  const View& view = context.live.view();
+  Reply reply{.content_type = "application/x-gzip", .slow_rows = true, .binary = true};
+  reply.headers = fmt::format("X-Consul-Index: {}\r\nX-Consul-Knownleader: {}\r\nX-Consul-Lastcontact: {}\r\n",
+                              view.revision().value, !view.membership().leader.empty(),
+                              context.live.leaderless() / milliseconds(1));
+  auto done = [&context, reply = std::move(reply), index = view.revision().value, respond = std::move(respond)](
+                  std::unique_ptr<SaveJob> job, const Result<>& selected) mutable {
+    if (!selected) return respond(selected.error());
+    reply.rows = job->writer.start(index, context.member->view().term, context.loop.wall());
+    reply.row = [job = std::move(job)](size_t) { return job->writer.next(); };
+    respond(std::move(reply));
+  };
+  run_snapshot_job(context, std::make_unique<SaveJob>(view), std::move(done));
+}
+
+struct RestoreJob {
+  RestoreJob(const Options& options, const std::string& archive) : share(options.answer_memory), reader(archive) {}
+  Result<bool> step() { return reader.step(); }
+  size_t memory() const { return reader.memory(); }
+
+  AnswerShare share;
+  ArchiveReader reader;
+  std::optional<Restoration> restoration;
+};
+
+void continue_restore(Context& context, const std::shared_ptr<RestoreJob>& job, Respond respond) {
+  auto done = [&context, job, respond = std::move(respond)](const Result<>& committed) mutable {
+    Restoration& restoration = *job->restoration;
+    if (!committed && !restoration.started()) return respond(committed.error());
+    if (!committed) {
+      const std::string message =
+          fmt::format("the restore stopped half-way, and the data is a mixture of both states; repeat the restore: {}",
+                      committed.error().message);
+      context.log.error("{}", message);
+      return respond(fail(Code::Unknown, message));
+    }
+    restoration.advance();
+    if (!restoration.finished()) return continue_restore(context, job, std::move(respond));
+    context.log.info("restored a snapshot of Consul's data with {} records", job->reader.records().size());
+    respond(empty_reply());
+  };
+  context.committer.run([job](Draft& draft) { return job->restoration->plan(draft); }, std::move(done));
+}
+
+}  // namespace
+
+void save_snapshot(const Request& request, Context& context, Respond respond) {
+  const Result<QueryOptions> options = parse_query_options(request.target);
+  if (!options) return respond(options.error());
+  if (options->stale() && context.live.view().ready()) return save_view(context, std::move(respond));
+  context.live.sync(context.guard.wrap([&context, respond = std::move(respond)](const Result<>& synced) mutable {
+    synced ? save_view(context, std::move(respond)) : respond(synced.error());
+  }));
+}
+
+void restore_snapshot(const Request& request, Context& context, Respond respond) {
+  auto done = [&context, respond = std::move(respond)](std::unique_ptr<RestoreJob> job,
+                                                       const Result<>& verified) mutable {
+    if (!verified) return respond(fail(verified.error().code, "nothing was restored: " + verified.error().message));
+    job->restoration.emplace(job->reader.records());
+    continue_restore(context, std::move(job), std::move(respond));
+  };
+  run_snapshot_job(context, std::make_unique<RestoreJob>(context.live.view().options(), request.body), std::move(done));
+}
+
+}  // namespace witan::api::consul
