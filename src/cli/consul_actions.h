@@ -7,6 +7,7 @@
 
 #include "base/result.h"
 #include "cli/consul_client.h"
+#include "cli/consul_command.h"
 #include "cli/go_flags.h"
 
 namespace witan::cli {
@@ -23,8 +24,8 @@ Result<int> consul_members(const ConsulClient& client, const GoFlags& flags);
 Result<int> consul_datacenters(const ConsulClient& client, const GoFlags& flags);
 Result<int> consul_nodes(const ConsulClient& client, const GoFlags& flags);
 Result<int> consul_services(const ConsulClient& client, const GoFlags& flags);
-Result<int> consul_register(const ConsulClient& client, const GoFlags& flags);
-Result<int> consul_deregister(const ConsulClient& client, const GoFlags& flags);
+Result<int> consul_register(const ConsulClient& client, const GoFlags& flags, HclReader read_services);
+Result<int> consul_deregister(const ConsulClient& client, const GoFlags& flags, HclReader read_services);
 Result<int> consul_lock(const ConsulClient& client, const GoFlags& flags);
 
 // Writes a line to standard output, and returns exit code 0.

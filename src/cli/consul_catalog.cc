@@ -78,14 +78,13 @@ struct ServiceToSend {
 };
 
 // Reads the services of configuration files. `flag` is the alternative to files.
-Result<std::vector<ServiceToSend>> services_in_files(const GoFlags& flags, std::string_view flag) {
+Result<std::vector<ServiceToSend>> services_in_files(const GoFlags& flags, std::string_view flag, HclReader read) {
   if (flags.arguments.empty() == flags.text(flag).empty()) {
     return fail(Code::Invalid, fmt::format("Error! Give either configuration files or -{}", flag));
   }
   std::vector<ServiceToSend> out;
   for (const std::string& path : flags.arguments) {
-    if (path.ends_with(".hcl")) return fail(Code::Invalid, path + ": HCL is not supported; write the file as JSON");
-    const std::string bytes = TRY(read_input(path, os::kMaxTextFileMiB));
+    const std::string bytes = TRY(read != nullptr && path != "-" ? read(path) : read_input(path, os::kMaxTextFileMiB));
     const wire::JsonDocument document(TRY(in_context(path, os::normalize_text(bytes))));
     std::vector<wire::Json> services = document.root()["services"].items();
     if (const wire::Json one = document.root()["service"]) services.push_back(one);
@@ -110,13 +109,16 @@ Result<int> consul_members(const ConsulClient& client, const GoFlags& flags) {
   std::vector<wire::Texts> rows = {
       {"Node", "Address", "Status", "Type", "Build", "Protocol", "DC", "Partition", "Segment"}};
   if (flags.is_on("detailed")) rows[0] = {"Node", "Address", "Status", "Tags"};
-  for (const wire::Json member : document.root().items()) {
+  std::vector<wire::Json> members = document.root().items();
+  std::ranges::sort(members, {}, [](const wire::Json& member) {  // the servers first
+    return std::pair(member["Tags"]["role"].text() != "consul", member["Name"].text());
+  });
+  for (const wire::Json member : members) {
     if (wanted.empty() || wanted.contains(member_status(member))) {
       rows.push_back(member_row(member, flags.is_on("detailed")));
     }
   }
   TRY(document.check());
-  std::sort(rows.begin() + 1, rows.end());
   return rows.size() == 1 ? 2 : print_columns(rows, 2);
 }
 
@@ -163,8 +165,8 @@ Result<int> consul_services(const ConsulClient& client, const GoFlags& flags) {
   return rows.empty() ? report_no_match("services") : print_columns(rows, 6);
 }
 
-Result<int> consul_register(const ConsulClient& client, const GoFlags& flags) {
-  std::vector<ServiceToSend> services = TRY(services_in_files(flags, "name"));
+Result<int> consul_register(const ConsulClient& client, const GoFlags& flags, HclReader read_services) {
+  std::vector<ServiceToSend> services = TRY(services_in_files(flags, "name", read_services));
   if (services.empty()) {
     wire::JsonWriter out;
     out.open('{').optional("port", flags.number("port")).optional("tags", flags.all("tag"));
@@ -180,8 +182,8 @@ Result<int> consul_register(const ConsulClient& client, const GoFlags& flags) {
   return 0;
 }
 
-Result<int> consul_deregister(const ConsulClient& client, const GoFlags& flags) {
-  std::vector<ServiceToSend> services = TRY(services_in_files(flags, "id"));
+Result<int> consul_deregister(const ConsulClient& client, const GoFlags& flags, HclReader read_services) {
+  std::vector<ServiceToSend> services = TRY(services_in_files(flags, "id", read_services));
   if (services.empty()) services.push_back({.id = flags.text("id")});
   for (const ServiceToSend& service : services) {
     TRY(in_context(fmt::format("Error deregistering service \"{}\"", service.id),

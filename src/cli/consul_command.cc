@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "cli/consul_actions.h"
+#include "cli/operators/actions.h"
 #include "cli/terminal.h"
 #include "discovery/options.h"
 #include "os/input_file.h"
@@ -39,6 +40,7 @@ struct ConsulCommand {
   std::string_view help;
   std::string_view flags;
   ConsulAction* action;
+  Result<int> (*with_files)(const ConsulClient&, const GoFlags&, HclReader) = nullptr;  // in place of `action`
 };
 
 constexpr ConsulCommand kConsulCommands[] = {
@@ -47,6 +49,10 @@ constexpr ConsulCommand kConsulCommands[] = {
      "detailed service=NAME filter=EXPRESSION near=NODE node-meta=KEY=VALUE", consul_nodes},
     {"catalog services", "", "List the services, or the services of one node.", "tags node=NAME node-meta=KEY=VALUE",
      consul_services},
+    {"event", "[PAYLOAD]", "Fire an event; the filters are regular expressions.",
+     "name=NAME node=PATTERN service=PATTERN tag=PATTERN", consul_event},
+    {"force-leave", "NODE", "Remove a failed node from the cluster.", "prune wan", consul_force_leave},
+    {"info", "", "Print statistics of the agent.", "", consul_info},
     {"kv delete", "KEY", "Delete an entry, or all entries with a prefix.", "recurse cas modify-index=N",
      consul_kv_delete},
     {"kv export", "[PREFIX]", "Print entries as JSON.", "", consul_kv_export},
@@ -55,19 +61,38 @@ constexpr ConsulCommand kConsulCommands[] = {
     {"kv import", "JSON|@FILE|-", "Write the entries that `kv export` printed.", "prefix=PREFIX", consul_kv_import},
     {"kv put", "KEY [VALUE|@FILE|-]", "Write an entry.", "base64 flags=N cas modify-index=N acquire release session=ID",
      consul_kv_put},
+    {"leave", "", "Remove the agent from the cluster, and end it.", "", consul_leave},
     {"lock", "PREFIX PROGRAM...", "Run a program while a lock is held; -n allows several holders.",
      "n=N name=TEXT timeout=DURATION try=DURATION monitor-retry=N child-exit-code pass-stdin shell verbose",
      consul_lock},
-    {"members", "", "List the members of the cluster.", "detailed wan status=NAME|NAME filter=EXPRESSION",
+    {"maint", "", "Begin or end the maintenance of the node or of a service; without flags, show it.",
+     "enable disable reason=TEXT service=ID", consul_maint},
+    {"members", "", "List the servers and the client agents.", "detailed wan status=NAME|NAME filter=EXPRESSION",
      consul_members},
-    {"services deregister", "[FILE...]", "Deregister services, by id or from JSON files.", "id=ID", consul_deregister},
-    {"services register", "[FILE...]", "Register services, from flags or from JSON files.",
-     "name=NAME id=ID address=HOST port=N tag=TAG meta=KEY=VALUE kind=KIND", consul_register},
+    {"operator autopilot get-config", "", "Print the rules for the replacement of servers.", "",
+     consul_autopilot_config},
+    {"operator raft list-peers", "", "List the servers with their roles.", "", consul_list_peers},
+    {"operator raft remove-peer", "", "Remove a server from the cluster.", "address=HOST:PORT id=ID",
+     consul_remove_peer},
+    {"operator raft transfer-leader", "", "Make another server the leader.", "id=ID", consul_transfer_leader},
+    {"reload", "", "Make the agent read its configuration files again.", "", consul_reload},
+    {"services deregister", "[FILE...]", "Deregister services, by id or from HCL or JSON files.", "id=ID", nullptr,
+     consul_deregister},
+    {"services register", "[FILE...]", "Register services, from flags or from HCL or JSON files.",
+     "name=NAME id=ID address=HOST port=N tag=TAG meta=KEY=VALUE kind=KIND", nullptr, consul_register},
+    {"snapshot inspect", "FILE", "Verify a snapshot, and describe it.", "format=pretty|json", consul_snapshot_inspect},
+    {"snapshot restore", "FILE", "Make the entries, the sessions and the catalog equal to a snapshot.", "",
+     consul_snapshot_restore},
+    {"snapshot save", "FILE", "Save the entries, the sessions and the catalog.", "", consul_snapshot_save},
     {"version", "", "Print the release of Consul that Witan follows.", "format=pretty|json", consul_version},
+    {"watch", "[PROGRAM...]", "Run a program after each change of some data; without a program, print the data.",
+     "type=key|keyprefix|services|nodes|service|checks|event key=KEY prefix=PREFIX service=NAME tag=TAG "
+     "passingonly=true|false state=STATE name=EVENT filter=EXPRESSION shell",
+     consul_watch},
 };
 
-Result<int> run_consul_action(const ConsulCommand& command, std::span<const std::string> words) {
-  const bool offline = command.action == consul_version;
+Result<int> run_consul_action(const ConsulCommand& command, std::span<const std::string> words, HclReader read) {
+  const bool offline = command.action == consul_version || command.action == consul_snapshot_inspect;
   const std::string known = fmt::format("{} {}", command.flags, offline ? "" : kConsulClientFlags);
   const GoFlags flags = TRY(GoFlags::parse(words, known));
   if (flags.help) {
@@ -79,15 +104,17 @@ Result<int> run_consul_action(const ConsulCommand& command, std::span<const std:
     return fail(Code::Invalid, fmt::format("Too many arguments (expected {}, got {})", most, flags.arguments.size()));
   }
   if (offline) return command.action({}, flags);
-  return command.action(TRY(in_context("Error connecting to Consul agent", ConsulClient::from(flags))), flags);
+  const ConsulClient client = TRY(in_context("Error connecting to Consul agent", ConsulClient::from(flags)));
+  return command.action != nullptr ? command.action(client, flags) : command.with_files(client, flags, read);
 }
 
 int print_consul_usage(std::span<const std::string> words) {
   std::string text = "Usage: consul COMMAND [-help] [flags] [arguments]\n\nWitan has these commands of Consul:\n";
-  text += fmt::format("  {:21}Run a server.\n", "agent");
+  text += fmt::format("  {:31}Run a server or a client agent.\n", "agent");
+  text += fmt::format("  {:31}Check configuration files.\n", "validate");
   bool is_group = false;
   for (const ConsulCommand& command : kConsulCommands) {
-    text += fmt::format("  {:21}{}\n", command.name, command.help);
+    text += fmt::format("  {:31}{}\n", command.name, command.help);
     is_group = is_group || (!words.empty() && command.name.starts_with(words[0] + ' '));
   }
   const bool asked = !words.empty() && (words.back() == "-h" || words.back().ends_with("-help"));
@@ -97,14 +124,14 @@ int print_consul_usage(std::span<const std::string> words) {
 
 }  // namespace
 
-int run_consul_command(std::span<const std::string> words) {
+int run_consul_command(std::span<const std::string> words, HclReader read_services) {
   if (words.size() == 1 && (words[0] == "-v" || words[0] == "-version" || words[0] == "--version")) {
     return *consul_version({}, {});
   }
   for (const ConsulCommand& command : kConsulCommands) {
     const std::vector<std::string_view> name = words_in(command.name);
     if (words.size() < name.size() || !std::equal(name.begin(), name.end(), words.begin())) continue;
-    Result<int> code = run_consul_action(command, words.subspan(name.size()));
+    Result<int> code = run_consul_action(command, words.subspan(name.size()), read_services);
     if (std::ferror(stdout) != 0) code = fail(Code::Io, "Error! The output could not be written");
     if (!code) print_error(code.error().message);
     return code.value_or(1);
