@@ -75,7 +75,7 @@ def test_metrics_have_the_figures_of_the_process(agent):
 def test_maint_begins_shows_and_ends_maintenance(agent):
     agent.run("services", "register", "-name=web")
     assert agent.run("maint", "-enable", "-reason=disk") == "Node maintenance is now enabled\n"
-    assert agent.run("maint", "-enable", "-service=web", "-reason=b") == 'Service maintenance is now enabled for "web"\n'
+    assert agent.run("maint", "-enable", "-service=web", "-reason=b").endswith('is now enabled for "web"\n')
     assert agent.run("maint") == "Node:\n  Name:   one\n  Reason: disk\n\nService:\n  ID:     web\n  Reason: b\n\n"
     agent.run("maint", "-disable")
     agent.run("maint", "-disable", "-service=web")

@@ -16,6 +16,8 @@ constexpr Duration kWatchWait = seconds(300);
 // Also limits the rate of requests to a server that does not block.
 constexpr Duration kPauseWithoutNews = milliseconds(100);
 constexpr Duration kPauseAfterFailure = milliseconds(500);
+// Single failures are normal while an agent starts or stops.
+constexpr size_t kFailuresOfOutage = 3;
 
 void pause_watch(Duration duration, const std::stop_token& stop) {
   std::mutex mutex;
@@ -89,14 +91,14 @@ Result<std::optional<WatchUpdate>> WatchQuery::take(const ConsulAnswer& answer) 
 void follow_watch(const Watch& watch, const ConsulClient& client, Function<bool(WatchUpdate)> on_update,
                   Function<void(const Error&)> on_outage) {
   WatchQuery query(watch);
-  bool failing = false;
+  size_t failures = 0;  // in a row
   while (!client.stop.stop_requested()) {
     Result<std::optional<WatchUpdate>> update = without_exception([&] { return query.next(client); });
     if (client.stop.stop_requested()) return;
-    if (!update && !failing) on_outage(update.error());
-    failing = !update;
-    if (failing || !update->has_value()) {
-      pause_watch(failing ? kPauseAfterFailure : kPauseWithoutNews, client.stop);
+    failures = update ? 0 : failures + 1;
+    if (failures == kFailuresOfOutage) on_outage(update.error());
+    if (!update || !update->has_value()) {
+      pause_watch(update ? kPauseWithoutNews : kPauseAfterFailure, client.stop);
     } else if (!on_update(std::move(**update))) {
       return;
     }

@@ -35,8 +35,8 @@ class WatchQuery {
   std::string last_event_;           // its id
 };
 
-// Repeats WatchQuery::next() until `on_update` returns false or ConsulClient::stop is requested. `on_outage` gets the
-// first error of a series.
+// Repeats WatchQuery::next() until `on_update` returns false or ConsulClient::stop is requested. `on_outage` gets
+// one error of each longer series.
 void follow_watch(const Watch& watch, const ConsulClient& client, Function<bool(WatchUpdate)> on_update,
                   Function<void(const Error&)> on_outage);
 
