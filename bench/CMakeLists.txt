@@ -11,6 +11,8 @@ witan_bench(NAME configuration_load SOURCES configuration_load.cc DEPS library c
 witan_bench(NAME messaging_load SOURCES messaging_load.cc DEPS library client os)
 witan_bench(NAME registry_load SOURCES registry_load.cc DEPS library client os)
 witan_bench(NAME tasks_load SOURCES tasks_load.cc DEPS library client os)
+# The client agents of registry.py
+witan_bench(NAME agents_load SOURCES agents_load.cc DEPS agent env/testing os)
 # The planner of `./dev bench placement`
 witan_bench(NAME planner_load SOURCES planner_load.cc DEPS placement)
 

@@ -11,6 +11,7 @@ import pytest
 
 import consul_server
 import harness
+import real_consul
 import zookeeper_server
 
 
@@ -92,6 +93,15 @@ def make_consul(tmp_path):
     for cluster in clusters:
         cluster.dispose()
         _delete_files(cluster.directory)
+
+
+@pytest.fixture(scope="session")
+def real_consul_program():
+    """The path of the real Consul. Skips the test on a machine that cannot get the program."""
+    try:
+        return real_consul.program()
+    except real_consul.Missing as missing:
+        pytest.skip(str(missing))
 
 
 def _maker(servers, tmp_path, prefix):

@@ -12,7 +12,12 @@ from project import ROOT, Failed, say
 RELEASES = json.loads((ROOT / "tests" / "released" / "levels.json").read_text())
 
 # The marks of the tests of each part.
-PARTS = {"upgrade": "accept and released", "install": "accept and not released", "soak": "soak"}
+PARTS = {
+    "upgrade": "accept and released",
+    "install": "accept and not released and not agent",
+    "agent": "accept and agent",
+    "soak": "soak",
+}
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:

@@ -30,6 +30,7 @@ examples:
   ./dev test Lease                every test whose name contains "Lease"
   ./dev test --all                everything: lint, sanitizers, fuzzers, deliberate bugs, long tests
   ./dev accept upgrade            build the releases, then upgrade and roll back their clusters under load
+  ./dev accept agent              Patroni behind client agents while members are killed; more seeds against Consul
   ./dev sim                       random simulated worlds for one minute
   ./dev sim 42                    repeat the world of seed 42
   ./dev bench etcd                compare the speed with Debian's etcd
@@ -38,6 +39,7 @@ examples:
 # The targets that a script of bench/ runs, besides the server.
 BENCH_PROGRAMS = {
     "library": ("library_load", "configuration_load", "messaging_load", "registry_load", "tasks_load", "grpc_echo"),
+    "registry": ("agents_load",),
     "placement": ("placement_load", "planner_load"),
 }
 

@@ -4,12 +4,13 @@
 # The installation must not start services (Debian's etcd-server would take port 2379) and must not stop running ones.
 # While apt runs, a policy-rc.d therefore answers 101, "action forbidden", to every service action. Installed packages
 # are not upgraded or removed. A service that is installed with a package is disabled, so that it does not start at next
-# boot.
+# boot. PostgreSQL's package creates no database cluster.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 
 policy=/usr/sbin/policy-rc.d
 saved=$policy.before-witan
+no_cluster=/etc/postgresql-common/createcluster.d/witan-packages.conf
 marker="# temporary, by witan's tools/packages.sh"
 
 # Prints the packages of the groups $@, one per line.
@@ -28,6 +29,7 @@ missing() {
 
 # Reverts forbid_service_actions, also after an earlier run that was killed.
 restore_policy() {
+  rm -f "$no_cluster"
   if [ -e "$saved" ] || [ -L "$saved" ]; then
     mv -f "$saved" "$policy"
   elif [ -f "$policy" ] && grep -qF "$marker" "$policy"; then
@@ -40,6 +42,10 @@ forbid_service_actions() {
   if [ -e "$policy" ] || [ -L "$policy" ]; then mv "$policy" "$saved"; fi
   printf '#!/bin/sh\n%s\nexit 101\n' "$marker" > "$policy"
   chmod 755 "$policy"
+  if [[ " ${wanted[*]} " == *" postgresql "* ]]; then
+    mkdir -p "${no_cluster%/*}"
+    printf '%s\ncreate_main_cluster = false\n' "$marker" > "$no_cluster"
+  fi
 }
 
 # Installs the packages $@. Waits if another apt is running, because a new machine upgrades itself. Shows progress in
@@ -95,9 +101,12 @@ if ! apt-cache show --no-all-versions "${wanted[@]}" > /dev/null 2>&1 || ! insta
     exit 1
   fi
 fi
-for pair in etcd-server=etcd.service haproxy=haproxy.service prometheus=prometheus.service; do
+for pair in etcd-server=etcd.service haproxy=haproxy.service prometheus=prometheus.service \
+  patroni=patroni.service postgresql=postgresql.service; do
   package=${pair%=*} service=${pair#*=}
   [[ " ${wanted[*]} " == *" $package "* ]] || continue
+  # An earlier PostgreSQL of another version shares the service.
+  [[ $package == postgresql && -n $(pg_lsclusters --no-header) ]] && continue
   # Without systemctl, use Debian's helper. It runs only for maintainer scripts, so the variable must be set.
   systemctl disable --no-reload --quiet "$service" 2> /dev/null ||
     DPKG_MAINTSCRIPT_PACKAGE=$package deb-systemd-helper disable "$service" || true
