@@ -159,6 +159,7 @@ void Queries::block_or_answer(Waiter& waiter) {
 bool Queries::has_news(const Query& query, store::Revision index) const {
   const View& view = live_.view();
   if (query.route.hash != nullptr) return query.route.hash(query.request, view) != query.request.target.get("hash");
+  if (query.route.index != nullptr) return query.route.index(query.request, view) != index;
   // An index above that of a current view comes from before a restore. The lower index makes the client start again.
   if (index == store::Revision(0) || index > view.revision()) return true;
   if (const store::VersionRef entry = view.find(query.scope.entry)) return entry->mod_revision > index;
@@ -212,7 +213,8 @@ void Queries::wake(uint32_t id, bool certainly_changed) {
   const std::shared_ptr<Query> query = it->second.lock();
   query->forget_answer();
   query->encoding = nullptr;
-  const bool all = certainly_changed && query->scope.entry.empty() && query->route.hash == nullptr;
+  const bool all =
+      certainly_changed && query->scope.entry.empty() && query->route.hash == nullptr && query->route.index == nullptr;
   for (const uint32_t connection : std::exchange(query->blocked, {})) {
     Waiter& waiter = *waiters_.at(connection);
     if (all || has_news(*query, waiter.options.index)) {
@@ -232,6 +234,7 @@ void Queries::answer(Waiter& waiter, bool news) {
     const View& view = live_.view();
     const store::VersionRef entry = query->scope.entry.empty() ? store::VersionRef() : view.find(query->scope.entry);
     waiter.options.index = entry ? entry->mod_revision : view.revision();
+    if (query->route.index != nullptr) waiter.options.index = query->route.index(query->request, view);
   }
   waiter.cache_hit = query->answer != nullptr;
   if (query->answer) return finish(waiter, query->answer);

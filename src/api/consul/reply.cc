@@ -96,7 +96,7 @@ class Encoder::Job {
     for (int left = reply_.slow_rows ? 8 : 256; left > 0 && next_ < reply_.rows && text_.size() < kPieceBytes; --left) {
       const std::string row = TRY(reply_.row(next_));
       ++next_;
-      if (!row.empty() && std::exchange(has_rows_, true)) text_ += ',';
+      if (!row.empty() && std::exchange(has_rows_, true) && !reply_.binary) text_ += ',';
       text_ += row;
     }
     if (next_ == reply_.rows) text_ += reply_.tail;
@@ -109,7 +109,7 @@ class Encoder::Job {
       piece = wire::indent_json(piece, depth_) + (last ? "\n" : "");
     }
     // Only the last piece can be short, so the first piece decides.
-    if (format_.gzip && !gzip_ && piece.size() >= kCompressFrom) gzip_.emplace();
+    if (format_.gzip && !reply_.binary && !gzip_ && piece.size() >= kCompressFrom) gzip_.emplace();
     if (gzip_) piece = gzip_->compress(piece, last);
     bytes_ += piece.size();
     if (!piece.empty()) out_->pieces.emplace_back(piece);

@@ -49,6 +49,7 @@ struct Reply {
   size_t rows = 0;
   Function<Result<std::string>(size_t&)> row;
   bool slow_rows = false;  // a row may take a millisecond
+  bool binary = false;     // the rows have no commas between them, and the body is not compressed
   std::string tail;
   bool after_write = false;  // the request was applied, so an error must not invite the client to repeat it
 };

@@ -73,7 +73,8 @@ Reply other_method(std::string_view method, std::span<const Route> routes) {
   return reply;
 }
 
-Result<> check_request(const wire::Http1Request& http, const wire::Target& target, const Options& options) {
+Result<> check_request(const wire::Http1Request& http, const wire::Target& target, const Options& options,
+                       size_t max_body) {
   const auto is_set = [](std::string_view value) { return !value.empty() && value != "default"; };
   const auto enterprise = [](std::string_view where, std::string_view feature) {
     return fail(Code::Invalid, fmt::format("Invalid {} - {} are a Consul Enterprise feature", where, feature));
@@ -87,9 +88,9 @@ Result<> check_request(const wire::Http1Request& http, const wire::Target& targe
   if (!dc.empty() && dc != options.datacenter && !target.path.starts_with("/v1/agent/")) {
     return fail(Code::Refused, "No path to datacenter");
   }
-  if (http.body.size() <= kMaxBody) return {};
+  if (http.body.size() <= max_body) return {};
   return fail(Code::OutOfRange,
-              fmt::format("Request body({} bytes) too large, max size: {} bytes.", http.body.size(), kMaxBody));
+              fmt::format("Request body({} bytes) too large, max size: {} bytes.", http.body.size(), max_body));
 }
 
 discovery::Caller caller_of(const wire::Http1Request& http, const env::PeerInfo& peer) {
@@ -100,6 +101,12 @@ discovery::Caller caller_of(const wire::Http1Request& http, const env::PeerInfo&
 }
 
 }  // namespace
+
+uint64_t max_body_of(const wire::Http1Request& head) {
+  const std::span<const Route> routes = routes_of(std::string_view(head.target).substr(0, head.target.find('?')));
+  const auto found = std::ranges::find(routes, head.method, &Route::method);
+  return found == routes.end() ? 0 : found->max_body;
+}
 
 std::expected<Routed, Reply> route(const wire::Http1Request& http, const env::PeerInfo& peer, const Options& options) {
   std::optional<wire::Target> target = wire::parse_target(http.target);
@@ -116,7 +123,7 @@ std::expected<Routed, Reply> route(const wire::Http1Request& http, const env::Pe
   const auto found =
       std::ranges::find_if(routes, [&](auto& one) { return one.method == http.method || one.method == "*"; });
   if (found == routes.end()) return std::unexpected(other_method(http.method, routes));
-  if (const Result<> valid = check_request(http, *target, options); !valid) {
+  if (const Result<> valid = check_request(http, *target, options, found->max_body); !valid) {
     return std::unexpected(error_reply(valid.error()));
   }
   if (path == found->path && !found->missing.empty())

@@ -18,4 +18,7 @@ struct Routed {
 // a wrong method, OPTIONS, another datacenter or namespace, or a body that is too large.
 std::expected<Routed, Reply> route(const wire::Http1Request& http, const env::PeerInfo& peer, const Options& options);
 
+// The limit of the body of the request's route; 0 without a route. For HttpOptions::larger_body.
+uint64_t max_body_of(const wire::Http1Request& head);
+
 }  // namespace witan::api::consul

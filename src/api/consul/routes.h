@@ -43,6 +43,9 @@ struct Route {
   bool repeatable = false;  // a client agent may send the request again after an unknown outcome, as it does with GET
   bool internal = false;    // only for connections of agents and members (member_client.h)
   bool by_caller = false;   // the answer of a blocking query depends on Request::caller
+  // The index of a blocking query, in place of the revision. The query blocks while the client has this index.
+  store::Revision (*index)(const Request&, const View&) = nullptr;
+  size_t max_body = kMaxBody;  // bytes
 };
 
 std::span<const Route> agent_routes();
