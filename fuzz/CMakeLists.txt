@@ -25,3 +25,4 @@ witan_fuzzer(NAME configuration SOURCES configuration_fuzz.cc DEPS configuration
 witan_fuzzer(NAME messaging SOURCES messaging_fuzz.cc DEPS messaging env/testing)
 witan_fuzzer(NAME placement SOURCES placement_fuzz.cc DEPS placement)
 witan_fuzzer(NAME tasks SOURCES tasks_fuzz.cc DEPS tasks env/testing)
+witan_fuzzer(NAME agent_files SOURCES agent_files_fuzz.cc DEPS agent env/testing LIBS witan_fake_client)
