@@ -98,6 +98,7 @@ LIBRARIES = {
     "gmock/": "test",
     "benchmark/": "test",
     "sys/": "posix",
+    "net/": "posix",
     "netinet/": "posix",
     "arpa/": "posix",
     "linux/": "posix",
