@@ -98,6 +98,7 @@ LIBRARIES = {
     "gmock/": "test",
     "benchmark/": "test",
     "sys/": "posix",
+    "net/": "posix",
     "netinet/": "posix",
     "arpa/": "posix",
     "linux/": "posix",
@@ -115,11 +116,12 @@ LIBRARIES = {
     "pthread.h": "posix",
     "termios.h": "posix",
     "malloc.h": "posix",
+    "strings.h": "posix",
 }
 COMMON_LIBRARIES = ("fmt", "absl")
 
 # Libraries that are slow to compile or define macros: included only in .cc files.
-HEAVY = ("asio", "beast", "json", "protobuf", "nghttp2", "openssl", "spdlog")
+HEAVY = ("asio", "beast", "json", "url", "protobuf", "nghttp2", "openssl", "spdlog")
 
 # Names that cmake/precompiled.h provides, and their headers.
 PRECOMPILED = {

@@ -57,10 +57,12 @@ class Server::Impl final : public HttpHandler {
               {.idle = seconds(120),
                .max_connections = options_.max_connections,
                .max_body = 4 * kMaxBody,
-               .max_input = std::min(HttpOptions().max_input, options_.answer_memory.limit() / 4)}),
+               .max_input = std::min(HttpOptions().max_input, options_.answer_memory.limit() / 4),
+               .larger_body = max_body_of}),
         live_(loop, client, options_), encoder_(loop, options_.answer_memory),
-        committer_(loop, client, live_, rng_.fork("ids")), queries_(loop, live_, encoder_, http_, rng_.fork("jitter")),
-        reaper_(loop, live_, committer_, parts_.log), answerer_(loop, live_, rng_.fork("dns")), dns_(loop, answerer_),
+        committer_(loop, client, live_, rng_.fork("ids"), parts_.log),
+        queries_(loop, live_, encoder_, http_, rng_.fork("jitter")), reaper_(loop, live_, committer_, parts_.log),
+        answerer_(loop, live_, rng_.fork("dns")), dns_(loop, answerer_),
         configured_(
             loop, committer_,
             [this](auto scripts) {
