@@ -10,7 +10,7 @@ witan_module(
           import_zookeeper.h node_options.h process.h recover.h reloader.h
           restore.h serve.h subcommands.h version.h zookeeper_info.h
   TESTS api_loop_test.cc client_commands_test.cc config_test.cc zoo_file_test.cc
-  DEPS base env raft node store wire migrate/zookeeper api/common api/etcd api/zookeeper api/consul agent os cli config
+  DEPS base env raft peer node store wire migrate/zookeeper api/common api/etcd api/zookeeper api/consul agent os cli config
   TEST_DEPS env/testing
   TEST_LIBS witan_fake_client
   LIBS CLI11::CLI11 Threads::Threads

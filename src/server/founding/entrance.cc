@@ -159,17 +159,17 @@ Result<std::optional<Verdict>> Entrance::search(Knowledge known) {
   options.name = config_.name;
   options.address = config_.peer_advertise->host;
   Lobby lobby(loop, search, std::move(options), {.name = config_.name, .address = *config_.peer_advertise});
-  parts_.port.set_registry(lobby.target());
+  parts_.port.set_registry(lobby.http_target());
   std::vector<std::unique_ptr<env::Listener>> listeners;
-  const auto listen = [&](env::Network& network, const env::Address& address) -> Result<> {
+  const auto listen = [&](env::Network& network, const env::Address& address, env::AcceptTarget target) -> Result<> {
     std::vector<env::AcceptTarget> targets;
-    targets.push_back(lobby.target());
+    targets.push_back(std::move(target));
     listeners.push_back(TRY(network.listen(address, std::move(targets))));
     return {};
   };
-  TRY(listen(environment.network, *config_.peer_listen));
-  if (config_.consul.listen) TRY(listen(parts_.clients, *config_.consul.listen));
-  for (const env::Address& more : config_.consul.more_listen) TRY(listen(parts_.clients, more));
+  TRY(listen(environment.network, *config_.peer_listen, lobby.peer_target()));
+  if (config_.consul.listen) TRY(listen(parts_.clients, *config_.consul.listen, lobby.http_target()));
+  for (const env::Address& more : config_.consul.more_listen) TRY(listen(parts_.clients, more, lobby.http_target()));
   env::Timer ready(loop);
   ready.start(kReadyWhileWaiting, [this] { parts_.supervisor.notify("READY=1\nSTATUS=waiting for other servers"); });
   loop.run();

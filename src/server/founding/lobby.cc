@@ -5,8 +5,29 @@
 #include <fmt/format.h>
 
 #include "api/consul/router.h"
+#include "peer/frame.h"
 
 namespace witan::server::founding {
+
+class Lobby::EarlyPeer final : private env::ConnectionHandler {
+ public:
+  static constexpr size_t kMost = 64;
+
+  explicit EarlyPeer(std::unique_ptr<env::Connection> connection) : connection_(std::move(connection)) {
+    connection_->start(*this);
+  }
+
+ private:
+  void on_bytes(std::string_view) override {
+    if (std::exchange(refused_, true)) return;
+    connection_->write(peer::make_frame(peer::FrameType::Refuse, "this server is still founding or joining a cluster"));
+    connection_->close_after_flush();
+  }
+  void on_closed(std::string_view) override {}
+
+  const std::unique_ptr<env::Connection> connection_;
+  bool refused_ = false;
+};
 
 Lobby::Lobby(env::Loop& loop, Search& search, discovery::Options options, const registry::Member& self)
     : loop_(loop), search_(search), options_(std::move(options)), view_(options_, {}),
@@ -15,7 +36,16 @@ Lobby::Lobby(env::Loop& loop, Search& search, discovery::Options options, const 
   view_.set_membership({.members = {self}});
 }
 
-env::AcceptTarget Lobby::target() {
+Lobby::~Lobby() { http_.close_all(); }
+
+env::AcceptTarget Lobby::peer_target() {
+  return {&loop_, guard_.wrap([this](std::unique_ptr<env::Connection> connection) {
+            if (early_peers_.size() == EarlyPeer::kMost) early_peers_.pop_front();
+            early_peers_.push_back(std::make_unique<EarlyPeer>(std::move(connection)));
+          })};
+}
+
+env::AcceptTarget Lobby::http_target() {
   return {&loop_, guard_.wrap([this](std::unique_ptr<env::Connection> one) { http_.accept(std::move(one)); })};
 }
 

@@ -2,6 +2,7 @@
 // and the endpoints that need no leader, such as /v1/status/leader. All other requests fail at once.
 #pragma once
 
+#include <deque>
 #include <memory>
 
 #include "api/consul/reply.h"
@@ -14,12 +15,16 @@ class Lobby final : private api::HttpHandler {
  public:
   // `loop` and `search` must outlive the lobby. `self` is the only member that the endpoints show.
   Lobby(env::Loop& loop, Search& search, discovery::Options options, const registry::Member& self);
-  ~Lobby() override { http_.close_all(); }
+  ~Lobby() override;
 
-  // The target closes its connections after the end of the lobby.
-  env::AcceptTarget target();
+  // Both targets close their connections after the end of the lobby.
+  env::AcceptTarget http_target();
+  // For the peer port: refuses the greeting of a member with the reason.
+  env::AcceptTarget peer_target();
 
  private:
+  class EarlyPeer;
+
   void on_request(api::HttpKey key, const wire::Http1Request& http) override;
   Result<api::consul::Reply> reply_to(const wire::Http1Request& http, const env::PeerInfo& peer);
 
@@ -29,6 +34,7 @@ class Lobby final : private api::HttpHandler {
   discovery::View view_;
   api::HttpServer http_;
   api::consul::Encoder encoder_;
+  std::deque<std::unique_ptr<EarlyPeer>> early_peers_;  // the newest connections, ended ones included
   Guard guard_;
 };
 
