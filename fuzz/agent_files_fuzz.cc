@@ -35,13 +35,13 @@ void start_from(std::string_view input) {
 
   testing::TestAgent world;
   world.agent.reset();
-  world.kill_port("m1");
+  world.kill_port("m.1");
   world.disk.put("/a/agent-state", bytes);
   world.disk.put("/a/agent-answers", bytes);
   CHECK(world.start().has_value());
   world.resolve("web.service.consul");
   CHECK(world.call("GET catalog/nodes?stale").status != 0);
-  world.open_port("m1");
+  world.open_port("m.1");
   CHECK(world.call("GET agent/checks").status == 200);
 }
 

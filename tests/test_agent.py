@@ -144,7 +144,7 @@ def test_reload_makes_the_catalog_equal_to_the_files(make_consul, run, tmp_path)
     eventually(lambda: passing(member, "old"))
     (agent.conf / "web.hcl").write_text('service {\n  name = "new"\n  prot = 80\n}\n')
     refused = agent.call("PUT", "/v1/agent/reload")
-    assert refused.status == 500 and "web.hcl:3" in refused.text
+    assert refused.status == 500 and "web.hcl, line 3" in refused.text
     assert passing(member, "old")
     (agent.conf / "web.hcl").write_text('service {\n  name = "new"\n}\nnode_meta {\n  rack = "r1"\n}\n')
     agent.process.send_signal(signal.SIGHUP)

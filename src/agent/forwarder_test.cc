@@ -34,7 +34,7 @@ TEST_F(Forwarding, BlockedQueryMovesToAMemberThatWasLearned) {
   const std::string index(call("GET kv/a").header("x-consul-index"));
   const auto blocked = send(*agent, "GET kv/a?raw&index=" + index);
   loop.run_for(seconds(30));
-  kill_port("m1");
+  kill_port("m.1");
   loop.run_for(seconds(30));
   EXPECT_EQ(blocked.answer().status, 0);
   call_member("PUT kv/a", "2");
@@ -46,7 +46,7 @@ TEST_F(Forwarding, MovedQueryKeepsItsDeadline) {
   const auto blocked =
       send(*agent, "GET kv/a?wait=20s&index=" + std::string(call("GET kv/a").header("x-consul-index")));
   loop.run_for(seconds(15));
-  kill_port("m1");
+  kill_port("m.1");
   loop.run_for(milliseconds(4900));
   EXPECT_EQ(blocked.answer().status, 0);
   loop.run_for(seconds(1));
@@ -56,7 +56,7 @@ TEST_F(Forwarding, MovedQueryKeepsItsDeadline) {
 TEST_F(Forwarding, WriteWithUnknownOutcomeIsNotRepeated) {
   const auto write = send(*agent, "PUT session/create");
   ASSERT_TRUE(loop.run_until([&] { return !member->live_view().view().sessions().empty(); }));
-  kill_port("m1");
+  kill_port("m.1");
   const wire::Http1Answer answer = await(write);
   EXPECT_EQ(answer.status, 500);
   EXPECT_TRUE(answer.body.contains("may have been applied"));
@@ -67,7 +67,7 @@ TEST_F(Forwarding, WriteWithUnknownOutcomeIsNotRepeated) {
 TEST_F(Forwarding, WriteThatWasNotAppliedIsSentAgain) {
   client.next_outcome = node::NotApplied{node::Refusal::NoLeader};
   EXPECT_EQ(call("PUT kv/a", "1").body, "true");
-  kill_port("m1");
+  kill_port("m.1");
   loop.run_for(milliseconds(10));
   EXPECT_EQ(call("PUT kv/a", "2").body, "true");
 }
@@ -75,7 +75,7 @@ TEST_F(Forwarding, WriteThatWasNotAppliedIsSentAgain) {
 TEST_F(Forwarding, RenewalOfASessionIsRepeated) {
   const std::string id = wire::JsonDocument(call("PUT session/create", R"({"TTL":"10s"})").body).root()["ID"].text();
   const auto renewal = send(*agent, "PUT session/renew/" + id);
-  kill_port("m1");
+  kill_port("m.1");
   EXPECT_EQ(await(renewal).status, 200);
 }
 
@@ -117,7 +117,7 @@ TEST_F(Forwarding, StaleBlockedQueryOutlastsAnOutage) {
   EXPECT_EQ(brief.answer().status, 0);
   EXPECT_EQ(await(brief).header("x-consul-index"), index);
   call_member("PUT kv/a", "2");
-  open_port("m2");
+  open_port("m.2");
   EXPECT_EQ(await(patient).body, "2");
 }
 

@@ -1,6 +1,7 @@
 #include <gtest/gtest.h>
 
 #include "agent/testing/test_agent.h"
+#include "store/feature_level.h"
 
 namespace witan::agent {
 namespace {
@@ -52,7 +53,7 @@ TEST_F(Publishing, InstanceNeverAppearsWithoutItsChecks) {
     call("PUT agent/service/register",
          fmt::format(R"({{"Name":"s","ID":"{}","Check":{{"TTL":"1h","Notes":"{}"}}}})", i, std::string(9000, 'x')));
   }
-  open_port("m2");
+  open_port("m.2");
   EXPECT_TRUE(loop.run_until([&] {
     const auto instances = catalog().instances("s");
     for (const auto& instance : instances) EXPECT_EQ(instance.status(), registry::Status::Critical);
@@ -100,7 +101,7 @@ TEST_F(Publishing, ChangesDuringAnOutageSurviveARestartAndArePublishedLater) {
   EXPECT_EQ(call("PUT agent/service/deregister/web").status, 200);
   ASSERT_TRUE(start());
   EXPECT_TRUE(call("GET agent/services").body.starts_with(R"({"db":)"));
-  open_port("m2");
+  open_port("m.2");
   loop.run_for(seconds(3));
   EXPECT_EQ(catalog().instances("db").size(), 1);
   EXPECT_TRUE(catalog().instances("web").empty());
@@ -191,7 +192,7 @@ TEST_F(Publishing, MovedAgentKeepsItsNodeAndItsServices) {
 TEST_F(Publishing, LeaveDeletesTheNodeAlsoThroughAnotherMember) {
   add_web();
   call("PUT session/create");
-  kill_port("m1");
+  kill_port("m.1");
   std::optional<Result<>> left;
   agent->leave([&](Result<> result) { left = std::move(result); });
   loop.run_for(seconds(10));

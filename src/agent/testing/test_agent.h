@@ -1,4 +1,4 @@
-// TestAgent: a client agent and a cluster on virtual time. The members m1 and m2 are two ports of one registry.
+// TestAgent: a client agent and a cluster on virtual time. The members m.1 and m.2 are two ports of one registry.
 #pragma once
 
 #include <map>
@@ -20,6 +20,7 @@
 #include "node/testing/fake_client.h"
 #include "wire/dns.h"
 #include "wire/http1_client.h"
+#include "wire/json.h"
 
 namespace witan::agent::testing {
 
@@ -34,11 +35,11 @@ struct Exchange {
 
 struct TestAgent {
   TestAgent() {
-    client.members_now.front().client_urls = {"http://m1:1", "http://m2:1"};
+    client.members_now.front().client_urls = {"http://m.1:1", "http://m.2:1"};
     member.emplace(loop, client, discovery::Options{.seed = 1}, api::consul::Server::Parts());
     port.set_registry({&loop, [this](auto connection) { member->accept(std::move(connection)); }});
-    open_port("m1");
-    open_port("m2");
+    open_port("m.1");
+    open_port("m.2");
     CHECK(start().has_value());
   }
 
@@ -55,8 +56,8 @@ struct TestAgent {
     network.cut_all();
   }
   void kill_members() {
-    kill_port("m1");
-    kill_port("m2");
+    kill_port("m.1");
+    kill_port("m.2");
     loop.run_for(seconds(4));
   }
   // Kills the agent if it runs.
@@ -131,7 +132,7 @@ struct TestAgent {
   std::map<std::string, std::unique_ptr<env::Listener>> ports;
   AgentOptions options{
       .registry = {.name = "a1", .address = "10.0.0.9", .own_node = true, .client_agent = true, .seed = 2},
-      .endpoints = {{"m1", 1}},
+      .endpoints = {{"m.1", 1}},
       .data_dir = "/a"};
   std::unique_ptr<Agent> agent;
 };
