@@ -51,7 +51,8 @@ class Agent(harness.Server):
             response = self.get(f"/v1/health/node/{self.name}")
         except OSError:
             return False
-        return response.status == 200 and ("serfHealth", "passing") in [(c["CheckID"], c["Status"]) for c in response.json]
+        checks = response.json if response.status == 200 else []
+        return any((check["CheckID"], check["Status"]) == ("serfHealth", "passing") for check in checks)
 
     def wait_ready(self, timeout_s=60):
         eventually(self.is_registered, timeout_s)

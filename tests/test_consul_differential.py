@@ -31,7 +31,8 @@ KNOWN = [
     Known(NEWER, "PUT txn", "body", ".*129 > 64.*", ".*129 > 128.*"),
     Known(NEWER, "PUT catalog/register", "body", '"Must provide service name.*', '"Must provide service name.*'),
     Known(NEWER, "PUT agent/service/register", "body", *['"Invalid check: Interval must be > 0.*'] * 2),
-    Known("Empty maps can be null", "", "(Node|Service)?Meta|TaggedAddresses|(Service)?Tags|Services", "null", r"\{\}|\[\]"),
+    Known("Empty maps can be null", "", "(Node|Service)?Meta|TaggedAddresses|(Service)?Tags|Services",
+          "null", r"\{\}|\[\]"),
     Known("The agent adds tagged addresses", "", "[lw]an_ipv4", ours=NONE),
     Known("The agent adds tagged addresses", "", "(Service)?TaggedAddresses", '{"lan_ipv4.*', NONE),
     Known("describe Consul's internals", "", INTERNAL_META, ours=NONE),
@@ -48,17 +49,20 @@ KNOWN = [
     Known("have no type and an empty definition", LOCAL_READ, r"Definition\.\w+|Type", '""|"0s"|null|false'),
     Known("`ContentHash`", "GET agent/service/", "ContentHash", '"[0-9a-f]+"', '"[0-9a-f]{16}"'),
     Known("A transaction that only reads", "PUT txn", "ConsistencyLevel|body.Index|KnownLeader|LastContact", ours=NONE),
-    Known("the text of `agent/health/service/id`", "GET agent/health/service/id/.*text", "Content-Type", '"application/json"'),
+    Known("the text of `agent/health/service/id`", "GET agent/health/service/id/.*text", "Content-Type",
+          '"application/json"'),
     Known("a session ID that is no UUID", r"\w+ session/\w+/odd", "status", "500", "200|404"),
     Known("a key of `Meta` that begins with `consul-`", "PUT agent/service/register.*consul-a", "status", "400", "200"),
-    Known("a check for an unknown service or node", "PUT", "body|What", '"failed inserting check: Missing.*', '"Missing.*'),
+    Known("a check for an unknown service or node", "PUT", "body|What",
+          '"failed inserting check: Missing.*', '"Missing.*'),
     Known("a redirect, or a path with a non-printable", r"GET kv(/a//b|/a/\.\./b|/a%00)?$", "body|Content-Type"),
     Known("an ID or a name with escaped slashes", "PUT agent/service/deregister/tcp%3A", "status", "301", "200"),
     Known("a bad escape in a parameter", "PUT agent/check/fail/.*%$", "status", "500", "200"),
     Known("no additional TXT records", "DNS", "ADDITIONAL TXT", ours=NONE),
     Known("only records of the requested type", "DNS .*service.* TXT", "ANSWER A", ours=NONE),
     Known("a missing node is NXDOMAIN for every type", r"DNS \w+\.node.* SRV", "status", '"NOERROR"', '"NXDOMAIN"'),
-    Known("another datacenter or domain", r"DNS \S+\.(other.consul|test) ", "status", '"SERVFAIL"', '"(NXDOMAIN|REFUSED)"'),
+    Known("another datacenter or domain", r"DNS \S+\.(other.consul|test) ", "status",
+          '"SERVFAIL"', '"(NXDOMAIN|REFUSED)"'),
 ]
 
 
@@ -82,7 +86,8 @@ SCRIPT = [
                "health/state/", "health/state/odd", "health/service/consul?passing=x", "health/connect/none",
                "session/info/", "session/node/", "session/info/odd", "agent/service/none", "agent/health/service/id/",
                "agent/health/service/name/", "catalog/nodes?filter=Node==", "catalog/nodes?filter=Odd==1",
-               "catalog/service/none?filter=Odd==1", "catalog/register", "txn", "catalog/service/consul", "acl/tokens"]),
+               "catalog/service/none?filter=Odd==1", "catalog/register", "txn", "catalog/service/consul",
+               "acl/tokens"]),
     *(Request(f"{method} {path}") for method in ("POST", "OPTIONS") for path in ("kv/a", "session/create")),
     *(put(f"kv/{rest}", "x") for rest in ["", "a?flags=x", "a?flags=-1", "a?cas=x", "a?cas=0&acquire=b", "a?acquire=",
                                           "a?release=", f"a?acquire={NO_SESSION}", f"a?release={NO_SESSION}"]),
@@ -98,7 +103,8 @@ SCRIPT = [
     *map(put, ["session/destroy/", "session/renew/", "session/renew/odd", "session/destroy/odd"]),
     put("kv/locked?acquire=$s0"), put("kv/locked", "plain"), get("kv/locked?raw"), get("kv/locked"),
     put("kv/delayed?acquire=$s0"), put("session/destroy/$s0"), put("kv/delayed?acquire=$s1"), get("kv/delayed"),
-    kv_txn(Verb="lock", Key="delayed", Session="$s1"), kv_txn(Verb="set", Key=""), kv_txn(Verb="set", Key="a", Value="!"),
+    kv_txn(Verb="lock", Key="delayed", Session="$s1"), kv_txn(Verb="set", Key=""),
+    kv_txn(Verb="set", Key="a", Value="!"),
     kv_txn(Verb="get-or-empty", Key="none"), kv_txn(Verb="check-index", Key="delayed", Index="@(kv/delayed)"),
     put("txn", []), put("txn", [{"KV": {"Verb": "get-tree", "Key": "none"}}] * 129),
     *(put("catalog/register", {"Node": "x", "Address": "10.0.0.1"} | fields) for fields in [
@@ -107,7 +113,8 @@ SCRIPT = [
         {"Check": {"CheckID": "c", "Node": "other"}}, {"Check": {"CheckID": "nameless", "Status": "passing"}},
         {"Check": {"Name": "no-status"}}, {"Service": {"Service": "Mixed", "Tags": ["Up"]}}]),
     *map(get, ["health/node/x", "catalog/node/X", "catalog/service/mixed?tag=up", "health/service/MIXED"]),
-    *(put("catalog/register", {"Node": "y", "Address": "10.0.0.1", "Service": {"Service": "tagged", "Tags": [tag]}} | more)
+    *(put("catalog/register", {"Node": "y", "Address": "10.0.0.1",
+                              "Service": {"Service": "tagged", "Tags": [tag]}} | more)
       for tag, more in [("old", {"Check": {"Name": "c", "ServiceID": "tagged"}}), ("new", {})]),
     get("health/checks/tagged"),
     *(put("txn", [{"Node": {"Verb": verb, "Node": {"Node": "x", "Address": "10.0.0.2", "ModifyIndex": index}}}])
@@ -119,7 +126,8 @@ SCRIPT = [
         {"Check": {"Args": ["true"], "Interval": "1h"}}, {"Check": {}}, {"ID": "tcp://shop"},
         {"Checks": [{"TTL": "1h"}, {"TTL": "1h", "Name": "second"}], "enable_tag_override": True}]),
     put("agent/service/deregister/tcp%3A%2F%2Fshop"), get("agent/checks"), get("agent/service/s"),
-    *(put("agent/check/register", body) for body in [{"TTL": "1h"}, {"Name": "c"}, {"Name": "c", "TTL": "1h", "ServiceID": "none"}]),
+    *(put("agent/check/register", body) for body in [
+        {"TTL": "1h"}, {"Name": "c"}, {"Name": "c", "TTL": "1h", "ServiceID": "none"}]),
     *map(put, ["agent/maintenance", "agent/maintenance?enable=x", "agent/service/maintenance/?enable=true",
                "agent/check/pass/service:s:1?note=first", "agent/check/pass/service:s:1?note=second"]),
     put("agent/check/update/service:s:1", {"Status": "odd"}), get("agent/checks"),

@@ -44,7 +44,8 @@ class Patroni(harness.Server):
             "postgresql": {
                 "listen": sql, "connect_address": sql, "data_dir": str(self.data_dir),
                 "bin_dir": max(glob.glob("/usr/lib/postgresql/*/bin")), "pgpass": str(self.directory / "pgpass"),
-                "authentication": {role: {"username": role, "password": "test"} for role in ("superuser", "replication")},
+                "authentication": {role: {"username": role, "password": "test"}
+                                   for role in ("superuser", "replication")},
                 "pg_hba": ["host all all 127.0.0.1/32 md5", "host replication all 127.0.0.1/32 md5"],
                 "parameters": {"unix_socket_directories": str(self.directory), "shared_buffers": "16MB",
                                "shared_memory_type": "mmap", "dynamic_shared_memory_type": "mmap"},
