@@ -57,7 +57,7 @@ class Server:
 
     def sees_voters(self, *servers):
         wanted = {server.name: server.serf.address for server in servers}
-        eventually(lambda: {name: peer["Address"] for name, peer in self.peers().items() if peer["Voter"]} == wanted, 60)
+        eventually(lambda: {name: one["Address"] for name, one in self.peers().items() if one["Voter"]} == wanted, 60)
 
     def passing(self):
         return [entry["Node"]["Node"] for entry in self.get("health/service/consul?passing") or []]

@@ -14,6 +14,8 @@
 namespace witan::api::consul {
 namespace {
 
+constexpr Duration kRemovalNotice = seconds(5);
+
 bool may_change_members(const Context& context) { return context.live.view().options().own_node; }
 
 Function<void(Result<>)> then_empty_reply(Respond respond) {
@@ -73,21 +75,50 @@ void admit(const Request& request, Context& context, const std::vector<Contact>&
 
 // ---- Removing
 
-// Also deletes the node of the member, because no check would show that its services are gone.
+void delete_own_node_and_remove(Context& context, discovery::Plan deletion, Function<void(Result<>)> done) {
+  context.committer.run(std::move(deletion), [&context, done = std::move(done)](const Result<>& deleted) mutable {
+    if (!deleted) return done(deleted);
+    context.roster->change(node::RemoveMember{context.member->member_id()}, std::move(done));
+  });
+}
+
+// Runs on the leader, because a follower may learn of its own removal only from a refused connection, and then never
+// gets the result. Also deletes the node of the member, because no check would show that its services are gone.
 void remove_server(Context& context, const node::MemberInfo& member, Respond respond) {
-  const bool has_node =
-      member.id != context.member->member_id() && members_named(context.live.view(), member.name) == 1;
   context.log.info("removing the member {} at {}", member.name, listed_address(member));
-  auto removed = [&context, has_node, name = member.name,
-                  done = then_empty_reply(std::move(respond))](const Result<>& result) mutable {
-    if (!result || !has_node) return done(result);
-    const auto plan = [name](Draft& draft) -> Result<> {
-      delete_node(draft, name);
-      return {};
-    };
-    context.committer.run(plan, std::move(done));
+  const bool has_node = members_named(context.live.view(), member.name) == 1;
+  const auto deletion = [has_node, name = member.name](Draft& draft) -> Result<> {
+    if (has_node) delete_node(draft, name);
+    return {};
   };
-  context.roster->change(node::RemoveMember{member.id}, std::move(removed));
+  auto done = then_empty_reply(std::move(respond));
+  // A removed member cannot write.
+  if (member.id == context.member->member_id()) return delete_own_node_and_remove(context, deletion, std::move(done));
+  context.roster->change(node::RemoveMember{member.id},
+                         [&context, deletion, done = std::move(done)](const Result<>& removed) mutable {
+                           removed ? context.committer.run(deletion, std::move(done)) : done(removed);
+                         });
+}
+
+void remove_named_peer(const Request& request, Context& context, const std::vector<Contact>& contacts,
+                       Respond respond) {
+  const bool by_id = request.target.has("id");
+  const std::string_view field = by_id ? "id" : "address";
+  const std::string_view wanted = request.target.get(field);
+  const auto found = std::ranges::find_if(contacts, [&](const Contact& one) {
+    return (by_id ? server_id(context, one.member.id) : listed_address(one.member)) == wanted;
+  });
+  if (found == contacts.end()) {
+    return respond(
+        fail(Code::Refused, fmt::format("{} {} was not found in the Raft configuration", field, json_string(wanted))));
+  }
+  // Checked before the node of the leader is deleted. The leader checks the majority again when it plans the change.
+  const auto stays = [&](const Contact& one) { return !one.member.is_learner && one.member.id != found->member.id; };
+  const auto live = std::ranges::count_if(contacts, [&](const Contact& one) { return stays(one) && one.healthy(); });
+  if (2 * live <= std::ranges::count_if(contacts, stays)) {
+    return respond(fail(Code::Refused, "the live voters would be no majority after the change"));
+  }
+  remove_server(context, found->member, std::move(respond));
 }
 
 // A server that has just died gets the time to become silent, because its operator does not wait.
@@ -121,19 +152,6 @@ Result<> delete_failed_agent(Draft& draft, const std::string& name) {
   return {};
 }
 
-// The node is deleted first, because a removed member cannot write.
-void remove_self(Context& context, Function<void(Result<>)> done) {
-  const auto plan = [](Draft& draft) -> Result<> {
-    const std::string& name = draft.view().options().name;
-    if (members_named(draft.view(), name) == 1) delete_node(draft, name);
-    return {};
-  };
-  context.committer.run(plan, [&context, done = std::move(done)](const Result<>& deleted) mutable {
-    if (!deleted) return done(deleted);
-    context.roster->change(node::RemoveMember{context.member->member_id()}, std::move(done));
-  });
-}
-
 }  // namespace
 
 Reply members_are_fixed() {
@@ -158,31 +176,31 @@ void remove_peer(const Request& request, Context& context, Respond respond) {
                                              : "Must specify either ?id with the server's ID or ?address with IP:port "
                                                "of peer to remove"));
   }
-  const std::string_view field = by_id ? "id" : "address";
-  auto listed = [&context, by_id, field, wanted = std::string(request.target.get(field)),
-                 respond = std::move(respond)](const node::Answer<std::vector<node::MemberInfo>>& members) mutable {
-    if (!members) return respond(discovery::error_of(members.error()));
-    for (const node::MemberInfo& member : *members) {
-      if ((by_id ? server_id(context, member.id) : listed_address(member)) != wanted) continue;
-      return remove_server(context, member, std::move(respond));
-    }
-    respond(
-        fail(Code::Refused, fmt::format("{} {} was not found in the Raft configuration", field, json_string(wanted))));
-  };
-  context.member->members(node::Consistency::Linearizable, context.guard.wrap(std::move(listed)));
+  at_leader("DELETE", request, context, remove_named_peer, std::move(respond));
 }
 
 void leave_cluster(const Request&, Context& context, Respond respond) {
   if (!may_change_members(context) || !context.process.leave) return respond(members_are_fixed());
-  auto end = [&context, respond = std::move(respond)](const Result<>& removed) mutable {
-    if (!removed) context.log.warn("this server ends, but may still be a member: {}", removed.error().message);
-    context.process.leave(then_empty_reply(std::move(respond)));
+  const auto has_other_voter = [&] {
+    const std::string own_id = server_id(context, context.member->member_id());
+    return std::ranges::any_of(context.live.view().membership().members,
+                               [&](const registry::Member& one) { return one.voter && one.id != own_id; });
   };
-  if (context.member == nullptr) return end(Result<>());
-  const std::string own_id = server_id(context, context.member->member_id());
-  const bool is_last = std::ranges::none_of(context.live.view().membership().members,
-                                            [&](const registry::Member& one) { return one.voter && one.id != own_id; });
-  is_last ? end(Result<>()) : remove_self(context, std::move(end));
+  if (context.member == nullptr || !has_other_voter())
+    return context.process.leave(then_empty_reply(std::move(respond)));
+  auto removed = [&context, respond = std::move(respond)](Result<Reply> result) mutable {
+    const Reply removal = result ? std::move(*result) : error_reply(result.error());
+    if (removal.status != 200) {
+      context.log.warn("this server ends, but may still be a member: {}", removal.head);
+      return context.process.leave(then_empty_reply(std::move(respond)));
+    }
+    // The member ends by itself when it learns of its removal, and marks its directory before (core M7).
+    context.loop.call_at(context.loop.now() + kRemovalNotice,
+                         context.guard.wrap([&context] { context.process.leave([](const Result<>&) {}); }));
+    respond(empty_reply());
+  };
+  const Request own{.target = {std::string(kPeerPath), {{"id", server_id(context, context.member->member_id())}}}};
+  remove_peer(own, context, std::move(removed));
 }
 
 void force_leave(const Request& request, Context& context, Respond respond) {

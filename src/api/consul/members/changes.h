@@ -2,9 +2,13 @@
 // change of the members, because any client of a shared cluster can call these endpoints.
 #pragma once
 
+#include <string_view>
+
 #include "api/consul/routes.h"
 
 namespace witan::api::consul {
+
+inline constexpr std::string_view kPeerPath = "/v1/operator/raft/peer";
 
 Reply members_are_fixed();
 

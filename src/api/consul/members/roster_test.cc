@@ -153,6 +153,15 @@ TEST(MemberChanges, ForceLeaveRemovesOnlyASilentServer) {
   }
 }
 
+TEST(MemberChanges, RefusedRemovalOfTheLeaderKeepsItsNode) {
+  LeaderOfThree leader;
+  leader.put("/witan/services/web/n1/web", "{}");
+  leader.hear_n3(false);
+  EXPECT_EQ(leader.call("DELETE operator/raft/peer?address=127.0.0.1:2380").status(), 500);
+  EXPECT_TRUE(leader.server.live_view().view().catalog().service("n1", "web"));
+  EXPECT_TRUE(leader.client.calls.empty());
+}
+
 TEST(MemberChanges, RemovalOfAPeerNeedsOneKnownIdOrAddress) {
   LeaderOfThree leader;
   EXPECT_EQ(leader.call("DELETE operator/raft/peer").status(), 400);

@@ -122,7 +122,7 @@ Result<Reply> no_gossip(const Request&, const View& view) {
 
 constexpr Route kMemberRoutes[] = {
     {"GET", "/v1/operator/raft/configuration", raft_configuration},
-    {.method = "DELETE", .path = "/v1/operator/raft/peer", .call = remove_peer},
+    {.method = "DELETE", .path = kPeerPath, .call = remove_peer},
     {.method = "POST", .path = "/v1/operator/raft/transfer-leader", .call = transfer_leader},
     {.method = "GET", .path = "/v1/operator/autopilot/health", .call = autopilot_health},
     {"GET", "/v1/operator/autopilot/configuration", autopilot_configuration},
