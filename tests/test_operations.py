@@ -1,4 +1,4 @@
-"""Runs every command of docs/operations.md and docs/registry.md in order, and compares the output with the page."""
+"""Runs every command of docs/operations.md, registry.md and agent.md, and compares the output with the page."""
 
 import dataclasses
 import os
@@ -144,7 +144,9 @@ def terminal(tmp_path):
     terminal.close()
 
 
-@pytest.mark.parametrize(("page", "members", "commands"), [("operations.md", 3, 40), ("registry.md", 1, 10)])
+@pytest.mark.parametrize(
+    ("page", "members", "commands"), [("operations.md", 3, 40), ("registry.md", 1, 10), ("agent.md", 2, 10)]
+)
 def test_commands_of_the_page(terminal, page, members, commands):
     files, steps = read_page((harness.REPOSITORY / "docs" / page).read_text("utf-8"))
     assert len(files) == members and len(steps) > commands

@@ -25,8 +25,8 @@ TEST_F(Forwarding, ClientCannotNameANodeOrCallAnInternalRoute) {
   ASSERT_EQ(call("PUT session/create", "", "X-Witan-Node: other\r\n").status, 200);
   EXPECT_EQ(call("GET session/node/other").body, "[]");
   EXPECT_NE(call("GET session/node/n1").body, "[]");
-  EXPECT_EQ(call_member("PUT internal/agent/leave").status, 404);
-  EXPECT_EQ(call("PUT internal/agent/leave").status, 404);
+  EXPECT_EQ(call_member("PUT internal/agent/leave").status, 403);
+  EXPECT_EQ(call("PUT internal/agent/leave").status, 403);
 }
 
 TEST_F(Forwarding, BlockedQueryMovesToAMemberThatWasLearned) {

@@ -12,11 +12,12 @@ namespace witan::api::consul {
 namespace {
 
 // The routes of the longest matching path. The routes of one path are adjacent in their table.
-std::span<const Route> routes_of(std::string_view path) {
+std::span<const Route> routes_of(std::string_view path, bool internal = false) {
   std::span<const Route> best;
   for (const auto table : {catalog_routes(), kv_routes(), agent_routes(), session_routes(), txn_routes(), link_routes(),
                            member_routes(), operator_routes(), cluster_routes()}) {
     for (const Route& route : table) {
+      if (route.internal && !internal) continue;
       if (!(route.path.ends_with('/') ? path.starts_with(route.path) : path == route.path)) continue;
       if (best.empty() || route.path.size() > best.front().path.size()) best = {&route, 1};
       if (route.path == best.front().path) best = {best.data(), &route + 1};
@@ -117,9 +118,8 @@ std::expected<Routed, Reply> route(const wire::Http1Request& http, const env::Pe
   if (const std::string clean = clean_path(path); clean != path && !has_escaped_name(path, http.target)) {
     return std::unexpected(redirect_to(clean, http.target));
   }
-  const std::span<const Route> routes = routes_of(path);
-  const bool internal = peer.alpn == kInternalProtocol;
-  if (routes.empty() || (routes.front().internal && !internal)) return std::unexpected(no_route(path, http.target));
+  const std::span<const Route> routes = routes_of(path, peer.alpn == kInternalProtocol);
+  if (routes.empty()) return std::unexpected(no_route(path, http.target));
   const auto found =
       std::ranges::find_if(routes, [&](auto& one) { return one.method == http.method || one.method == "*"; });
   if (found == routes.end()) return std::unexpected(other_method(http.method, routes));
