@@ -1,6 +1,7 @@
 # One libFuzzer target for each decoder. The corpus of each target is corpus/<name>/.
 witan_fuzzer(NAME consul_api SOURCES consul_api_fuzz.cc ../src/api/consul/testing/test_member.cc
              DEPS api/consul env/testing LIBS witan_fake_client)
+witan_fuzzer(NAME consul_snapshot SOURCES consul_snapshot_fuzz.cc DEPS api/consul)
 witan_fuzzer(NAME dns SOURCES dns_fuzz.cc DEPS dns LIBS witan::ldns)
 witan_fuzzer(NAME grpc_connection SOURCES grpc_connection_fuzz.cc DEPS wire)
 witan_fuzzer(NAME http1 SOURCES http1_fuzz.cc DEPS wire)

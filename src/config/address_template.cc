@@ -23,16 +23,17 @@ constexpr size_t kMaxTemplate = 4096;
 
 // ---- Properties of an address
 
-// Networks by the number of their RFC. RFC 6890 lists all networks with a special purpose.
+// The networks with a special purpose, which go-sockaddr calls private.
+constexpr std::string_view kSpecialNetworks =
+    "0.0.0.0/8|10.0.0.0/8|100.64.0.0/10|127.0.0.0/8|169.254.0.0/16|172.16.0.0/12|192.0.0.0/24|192.0.2.0/24|"
+    "192.88.99.0/24|192.168.0.0/16|198.18.0.0/15|198.51.100.0/24|203.0.113.0/24|240.0.0.0/4|::/127|64:ff9b::/96|"
+    "100::/64|2001::/23|2001:db8::/32|2002::/16|fc00::/7|fe80::/10";
 constexpr std::pair<std::string_view, std::string_view> kNetworksOfRfcs[] = {
     {"1918", "10.0.0.0/8|172.16.0.0/12|192.168.0.0/16"},
     {"3927", "169.254.0.0/16"},
     {"4193", "fc00::/7"},
     {"6598", "100.64.0.0/10"},
-    {"6890",
-     "0.0.0.0/8|10.0.0.0/8|100.64.0.0/10|127.0.0.0/8|169.254.0.0/16|172.16.0.0/12|192.0.0.0/24|192.0.2.0/24|"
-     "192.88.99.0/24|192.168.0.0/16|198.18.0.0/15|198.51.100.0/24|203.0.113.0/24|240.0.0.0/4|::/127|64:ff9b::/96|"
-     "100::/64|2001::/23|2001:db8::/32|2002::/16|fc00::/7|fe80::/10"},
+    {"6890", kSpecialNetworks},
 };
 
 // Returns nothing if `network` is not of the form address/bits or an address.
@@ -59,7 +60,7 @@ bool is_in_networks(const InterfaceAddress& one, std::string_view networks) {
                              [&](const std::string& network) { return is_in_network(one.address, network) == true; });
 }
 
-bool is_special_address(const InterfaceAddress& one) { return is_in_networks(one, kNetworksOfRfcs[4].second); }
+bool is_special_address(const InterfaceAddress& one) { return is_in_networks(one, kSpecialNetworks); }
 bool is_link_local(const InterfaceAddress& one) { return is_in_networks(one, "169.254.0.0/16|fe80::/10"); }
 bool is_forwardable(const InterfaceAddress& one) {
   return !is_link_local(one) && !is_in_networks(one, "0.0.0.0/8|127.0.0.0/8|::/127");
@@ -72,19 +73,30 @@ bool is_ipv6(const InterfaceAddress& one) { return one.address.contains(':'); }
 
 // ---- include and exclude
 
-Parsed<bool> matches_flag(const InterfaceAddress& one, const std::string& flag) {
-  if (flag == "down") return !has_interface_flag(one, "up");
-  if (flag == "forwardable" || flag == "global unicast") return is_forwardable(one);
-  if (flag == "link-local unicast") return is_link_local(one);
-  if (flag == "up" || flag == "broadcast" || flag == "loopback" || flag == "point-to-point" || flag == "multicast") {
-    return has_interface_flag(one, flag);
+// As in go-sockaddr, an address matches if its interface has all the named flags, or if it has one of the named
+// properties. "forwardable|up" therefore includes the loopback addresses.
+Parsed<bool> matches_flags(const InterfaceAddress& one, const TemplateWords& flags) {
+  std::optional<bool> has_all;
+  bool has_property = false;
+  for (const std::string& flag : flags) {
+    if (flag == "forwardable" || flag == "global unicast") {
+      has_property |= is_forwardable(one);
+    } else if (flag == "link-local unicast") {
+      has_property |= is_link_local(one);
+    } else if (flag == "down") {
+      has_property |= !has_interface_flag(one, "up");
+    } else if (flag == "up" || flag == "broadcast" || flag == "loopback" || flag == "point-to-point" ||
+               flag == "multicast") {
+      has_all = has_all.value_or(true) && has_interface_flag(one, flag);
+    } else {
+      return std::unexpected(fmt::format("the flag '{}' is not supported", flag));
+    }
   }
-  return std::unexpected(fmt::format("the flag '{}' is not supported", flag));
+  return has_property || has_all.value_or(false);
 }
 
 // `value` is one of the alternatives of a selector.
 Parsed<bool> matches_selector(const InterfaceAddress& one, const std::string& selector, const std::string& value) {
-  if (selector == "flag" || selector == "flags") return matches_flag(one, value);
   if (selector == "size") return value == std::to_string(one.prefix);
   if (selector == "type") {
     if (value == "ip" || value == "ipv4" || value == "ipv6") return value == "ip" || is_ipv6(one) == (value == "ipv6");
@@ -104,11 +116,11 @@ Parsed<bool> matches_selector(const InterfaceAddress& one, const std::string& se
       "the selector '{}' is not supported; use name, address, network, size, type, flags or rfc", selector));
 }
 
-// An address must have all the flags of a list, and one of the values of any other list.
 Parsed<bool> matches_list(const InterfaceAddress& one, const std::string& selector, const TemplateWords& values) {
-  size_t matches = 0;
-  for (const std::string& value : values) matches += TRY(matches_selector(one, selector, value)) ? 1 : 0;
-  return selector.starts_with("flag") ? matches == values.size() : matches > 0;
+  if (selector == "flag" || selector == "flags") return matches_flags(one, values);
+  bool matches = false;
+  for (const std::string& value : values) matches |= TRY(matches_selector(one, selector, value));
+  return matches;
 }
 
 Parsed<Interfaces> filter_interfaces(Interfaces all, const TemplateWords& step) {

@@ -37,7 +37,8 @@ TEST(AddressTemplate, StepsSelectAndOrder) {
   const std::pair<std::string, std::string> cases[] = {
       {R"(include "network" "172.16.0.0/12|fd00::/8")", "172.17.0.1,fd00::2"},
       {R"(include "name" "^(lo|eth1)$" | exclude "address" ":")", "127.0.0.1,8.8.8.8"},
-      {R"(include "rfc" "1918" | include "flags" "forwardable|up")", "172.17.0.1,10.0.0.2"},
+      {R"(include "rfc" "1918" | include "flags" "up")", "172.17.0.1,10.0.0.2"},
+      {R"(include "flags" "up|loopback|link-local unicast")", "127.0.0.1,::1,fe80::1"},
       {R"(include "flag" "down")", "192.168.0.9"},
       {R"(include "size" "24" | sort "address")", "8.8.8.8,10.0.0.2,192.168.0.9"},
       {R"(sort "-name,+type" | offset 1 | limit 2)", "127.0.0.1,::1"},
