@@ -131,12 +131,16 @@ def test_all_client_addresses_answer(process):
     assert "web" in call(f"127.0.0.2:{process.http.number}", "GET", "/v1/agent/services").json
 
 
-@pytest.mark.parametrize("command", ["consul agent", "serve"])
-def test_reload_follows_the_files_and_ignores_a_bad_file(process, command):
+@pytest.mark.parametrize("command", ["consul agent", "serve", "agent"])
+def test_reload_follows_the_files_and_ignores_a_bad_file(process, command, make_cluster):
     if command == "serve":
         closed = [f"--{port}-listen=off" for port in ("etcd", "peer", "zookeeper", "dns")]
         process.start("serve", "--name=one", f"--data-dir={process.directory}/data", *closed,
                       f"--consul-listen={process.http.address}", f"--consul-definitions={process.definitions}")
+    elif command == "agent":
+        process.start("agent", "--name=one", f"--data-dir={process.directory}/data", "--dns-listen=off",
+                      f"--endpoints={make_cluster(1)[0].client_port.address}", "--advertise=127.0.0.2",
+                      f"--consul-listen={process.http.address}", f"--config-dir={process.files}")
     else:
         process.start_consul_server()
 

@@ -39,7 +39,13 @@ def test_command_line_page_has_every_command():
     consul = re.findall(r"^  (\w+(?: \w+)?)", help_of("consul"), re.MULTILINE)
     assert "serve" in own and "kv get" in consul
     commands = [f"witan {name}" for name in own] + [f"consul {name}" for name in consul]
-    assert [command for command in commands if f"| `{command}" not in page] == []
+
+    def has_row(command):
+        """A row may list further commands of its family by their last word."""
+        family, _, last = command.rpartition(" ")
+        return f"| `{command}" in page or re.search(rf"^\| `{family} [^|]*, `{last}\b", page, re.MULTILINE)
+
+    assert [command for command in commands if not has_row(command)] == []
 
 
 if __name__ == "__main__":

@@ -72,9 +72,9 @@ overrides the file. Sizes may be written 64MiB, durations 1h30m, addresses with 
 )";
 
 constexpr std::string_view kAgentFooter =
-    R"(The agent stores no part of the cluster's data. It finds a live member by itself, so programs on this machine need only
-the agent's address. Settings can also be given in a TOML file (--config) and in the environment (WITAN_ENDPOINTS), as
-for witan serve. SIGHUP reads the definitions again. After a stop the node is failed; `witan consul leave` removes it.
+    R"(The agent is no member. It finds a live member by itself, so programs on this machine need only the agent's
+address. Settings can also be given in a TOML file (--config) and in the environment (WITAN_ENDPOINTS), as for witan
+serve. SIGHUP reads the definitions again. After a stop the node is failed; `witan consul leave` removes the node.
 
 Examples:
   witan agent --endpoints n1.example.net:2379,n2.example.net:2379,n3.example.net:2379
