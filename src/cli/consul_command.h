@@ -13,6 +13,6 @@ using HclReader = Result<std::string> (*)(const std::string& path);
 
 // `words` follow the name of the program. Returns the exit code. Output and exit codes are those of Consul, because
 // scripts read them.
-int run_consul_command(std::span<const std::string> words, HclReader read_services = nullptr);
+int run_consul_command(std::span<const std::string> words, HclReader read_services);
 
 }  // namespace witan::cli
