@@ -169,3 +169,26 @@ def test_handler_ends_with_its_agent(tmp_path, end):
         getattr(agent.server.process, end)()
         agent.server.wait(30)
         eventually(lambda: has_ended(pid))
+
+
+def test_commands_work_through_a_client_agent_until_it_leaves(tmp_path):
+    (tmp_path / "web.hcl").write_text('service {\n  name = "web"\n  port = 80\n}\n')
+    with Agent(tmp_path) as server, Agent(tmp_path) as client:
+        server.start("-server", "-bootstrap", "-node=s", "-bind=127.0.0.1", f"-serf-lan-port={server.serf.number}",
+                     f"-data-dir={tmp_path}/s").wait()
+        client.start("-node=c", "-bind=127.0.0.1", f"-retry-join={server.serf.address}", f"-data-dir={tmp_path}/c")
+
+        def members():
+            return [(row[0], row[2], row[3]) for row in map(str.split, server.run("members").splitlines()[1:])]
+
+        eventually(lambda: members() == [("s", "alive", "server"), ("c", "alive", "client")])
+        assert "\tserver = false\n" in client.run("info")
+        assert client.run("services", "register", tmp_path / "web.hcl") == "Registered service: web\n"
+        eventually(lambda: server.get("catalog/service/web").json)
+        server.run("event", "-name=deploy", "-service=web")
+        assert (len(client.get("event/list").json), len(server.get("event/list").json)) == (1, 0)
+        client.run("snapshot", "save", tmp_path / "backup.snap")
+        client.run("snapshot", "restore", tmp_path / "backup.snap")
+        assert client.run("leave") == "Graceful leave complete\n"
+        assert client.server.wait(30) == 0
+        assert members() == [("s", "alive", "server")]
