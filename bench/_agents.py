@@ -65,12 +65,17 @@ def latencies(client: consul_agents.Agent, count: int) -> dict[str, float]:
         return {"KV read, median, µs": median_us(read, count), "DNS lookup, median, µs": median_us(look_up, count)}
 
 
+def memory(client: consul_agents.Agent, state: str) -> dict[str, float]:
+    return {f"resident memory, {state}, MiB": _servers.resident_memory(client.pid) / 2**20,
+            f"the same without files, {state}, MiB": _servers.anonymous_memory(client.pid) / 2**20}
+
+
 def agent(program: pathlib.Path, directory: str, scale: float) -> dict[str, float]:
     """One client agent of one server. The memory is read before the latencies, whose requests would add to it."""
     with consul_agents.Datacenter(program, directory) as datacenter, healthy_url() as url:
         client = datacenter.client("c1")
         time.sleep(30 * scale)
-        found = {"resident memory, idle, MiB": _servers.resident_memory(client.pid) / 2**20}
+        found = memory(client, "idle")
         for number in range(SERVICES):
             check = {"HTTP": url, "Interval": "5s"}
             client.put("/v1/agent/service/register", {"Name": f"s{number}", "Port": 8080, "Check": check})
@@ -80,8 +85,7 @@ def agent(program: pathlib.Path, directory: str, scale: float) -> dict[str, floa
             waiting = datacenter.enter_context(contextlib.closing(http.client.HTTPConnection(client.consul_listen)))
             waiting.request("GET", f"{path}?index={client.get(path).index}&wait=10m")
         time.sleep(60 * scale)
-        found["resident memory, loaded, MiB"] = _servers.resident_memory(client.pid) / 2**20
-        return found | latencies(client, int(5000 * scale))
+        return found | memory(client, "loaded") | latencies(client, int(5000 * scale))
 
 
 def agents_at(port: str, directory: str, count: int, seconds: float) -> list[float]:

@@ -32,6 +32,11 @@ def resident_memory(pid):
     return _memory(pid, "VmRSS")
 
 
+def anonymous_memory(pid):
+    """The resident memory without the pages of files, such as the program and its libraries."""
+    return _memory(pid, "RssAnon")
+
+
 def on_disk(directory):
     """Returns the disk space of a directory in bytes, including preallocated space."""
     return sum(p.stat().st_blocks * 512 for p in pathlib.Path(directory).rglob("*") if p.is_file())

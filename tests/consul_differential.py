@@ -98,9 +98,10 @@ class Side:
             return [self.normal(inner) for inner in value]
         if name in ("CreateIndex", "ModifyIndex"):
             return self.write_of(value)
-        if name in ("Port", "ServicePort") and value in (self.agent.peer_port.number, self.agent.client_port.number):
-            return "<port of the process>"
+        if name in ("Port", "ServicePort") and value > 1023:  # requests have lower ports
+            return "<port of the server>"
         if isinstance(value, str):
+            value = value.removeprefix("rpc error making call: ")  # added by a client agent of Consul
             for number, session in enumerate(self.sessions):
                 value = value.replace(session, f"$s{number}")
             value = re.sub(r"(?<=current modify index )\d+", lambda found: self.write_of(int(found[0])), value)

@@ -439,7 +439,7 @@ AGENT = [
     get("agent/members?wan=1", each("Name", "n1.dc1")),
     filtered("agent/members", "Name != n1", []),
     get("agent/metrics", {"Timestamp": str, "Gauges": list, "Points": list, "Counters": list, "Samples": list}),
-    get("agent/metrics?format=prometheus", starts("Prometheus is not enabled"), 415),
+    get("agent/metrics?format=prometheus", starts("# HELP ")),
 ]
 
 CHECKS = [
@@ -573,9 +573,10 @@ BAD_FILTERS = [
 ]
 
 DIFFERENCES = [
-    *(get(path, BLOCKED, 403) for path in ("query", "event/list", "snapshot", "config/mesh", "operator/keyring",
-                                           "agent/monitor", "agent/host", "agent/version", "agent/metrics/stream")),
-    *(agent(path, None, BLOCKED, 403) for path in ("join/h", "leave", "force-leave/n1", "reload")),
+    *(get(path, BLOCKED, 403) for path in ("query", "config/mesh", "operator/keyring", "agent/monitor", "agent/host",
+                                           "agent/metrics/stream")),
+    *(agent(path, None, BLOCKED, 403) for path in ("join/h", "leave", "force-leave/n1")),
+    agent("reload", None, starts("this member has no --consul-definitions"), 500),
     get("coordinate/nodes", "Coordinate support disabled", 401),
     get("agent/connect/ca/leaf/web", NO_MESH, 500),
     get("health/service/web?peer=p", "peering must be enabled to use this endpoint", 500),
