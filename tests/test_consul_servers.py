@@ -1,6 +1,7 @@
 """The life of servers under `consul agent -server`: founding, joining, replacing, moving and leaving."""
 
 import contextlib
+import json
 import os
 import shutil
 import socket
@@ -88,7 +89,11 @@ def test_waiting_server_answers_clients_and_its_supervisor_and_ends_at_a_signal(
         assert b"READY=1" in supervisor.recv(999)
     assert a.get("status/leader") == ""
     assert a.get("agent/self")["Config"]["NodeName"] == "a"
+    assert [member["Name"] for member in a.get("agent/members")] == ["a"]
     assert a.call("PUT", "kv/a", "1").status == 500
+    with socket.create_connection(("127.0.0.1", a.serf.number), 30) as peer:
+        peer.sendall(b"the greeting of a member")
+        assert b"still founding or joining" in peer.makefile("rb").read()
     b.start(a, expect=2).logs("expects 3 servers")
     assert a.process.interrupt() == 0
     assert not (a.data / "witan" / "identity").exists()
@@ -107,7 +112,8 @@ def test_wiped_seed_is_replaced_under_a_new_id(servers, tmp_path):
     eventually(lambda: b.passing() == ["b", "c"], 60)
     for server in (b, c):
         health = server.call("GET", "operator/autopilot/health")
-        assert (health.status, [one["Name"] for one in health.json["Servers"] if not one["Healthy"]]) == (429, ["a"])
+        assert health.status == 429
+        assert [one["Name"] for one in json.loads(health.body)["Servers"] if not one["Healthy"]] == ["a"]
     shutil.rmtree(a.data)
     a.start(a).ready().sees_voters(a, b, c)
     assert a.peers()["a"]["ID"] != old_id

@@ -161,6 +161,19 @@ TEST(Founding, HalfOfALongListDoesNotFound) {
   EXPECT_EQ(servers.start({0, 1, 2}), 0);
 }
 
+TEST(Founding, SeedThatNamesThisServerIsNoOtherServer) {
+  const Knowledge known{.own = {.self = {"10.0.0.1:1", "a", "u"}, .expect = 1}, .seeds = {"10.0.0.1:1", "a:1"}};
+  EXPECT_EQ(judge(known, {{"a:1", known.own}}).step, Verdict::Step::Found);
+  EXPECT_EQ(judge(known, {{"a:1", Error{Code::Unavailable, "refused"}}}).step, Verdict::Step::Wait);
+}
+
+TEST(Founding, SeedWithoutAReportMayHaveData) {
+  const ServerReport other{.self = {"b:1", "b", "v"}, .expect = 2};
+  const Knowledge known{.own = {.self = {"a:1", "a", "u"}, .expect = 2}, .seeds = {"a:1", "b:1", "c:1"}};
+  EXPECT_EQ(judge(known, {{"b:1", other}, {"c:1", Error{Code::Unavailable, "refused"}}}).founders.size(), 2);
+  EXPECT_TRUE(judge(known, {{"b:1", other}, {"c:1", Error{Code::Unknown, "closed"}}}).founders.empty());
+}
+
 TEST(Founding, WipedFounderJoinsAndNeverFoundsAgain) {
   SearchingServers servers(3);
   ASSERT_EQ(servers.start({0, 1, 2}), 3);
@@ -196,6 +209,16 @@ TEST(Founding, FounderThatStoppedAfterItsProposalFoundsLater) {
   EXPECT_EQ(servers.start({}), 3);
   EXPECT_EQ(late->founders.size(), 3);
   EXPECT_EQ(servers.clusters(), 1);
+}
+
+TEST(Founding, PromiseSurvivesARestart) {
+  SearchingServers servers(5);
+  for (size_t i = 0; i < 3; ++i) servers.all[i].start();
+  ASSERT_TRUE(servers.loop.run_until([&] { return servers.clusters() == 1; }));
+  for (SearchingServer& server : servers.all) server.kill();
+  const size_t late = servers.all[1].has_data() ? 2 : 1;
+  for (SearchingServer& server : servers.all) server.seeds = {late};
+  EXPECT_EQ(servers.start({late, 3, 4}), 1);
 }
 
 // Any two groups of three among five servers overlap, so a second cluster needs a broken promise. Among three servers a
