@@ -29,7 +29,8 @@ class Agent(consul_server.ConsulServer):
     def argv(self):
         flags = ["--endpoints", self.endpoints, "--name", self.name, "--advertise", "127.0.0.9"]
         ports = ["--consul-listen", self.consul_listen, "--dns-listen", self.dns_listen]
-        return [harness.require_witan(), "agent", *flags, *ports, "--data-dir", self.data_dir, "--config-dir", self.conf]
+        folders = ["--data-dir", self.data_dir, "--config-dir", self.conf]
+        return [harness.require_witan(), "agent", *flags, *ports, *folders]
 
 
 class ConsulAgent(consul_server.ConsulServer):
@@ -43,7 +44,8 @@ class ConsulAgent(consul_server.ConsulServer):
         role = ["-retry-join", self.join] if self.join else ["-server", "-bootstrap"]
         ports = ["-http-port", self.consul_port.number, "-dns-port", self.dns_port.number]
         own = ["-node", self.name, "-bind", "127.0.0.1", "-serf-lan-port", self.peer_port.number]
-        return [harness.require_witan(), "consul", "agent", *map(str, [*role, *ports, *own, "-data-dir", self.data_dir])]
+        flags = [*role, *ports, *own, "-data-dir", self.data_dir]
+        return [harness.require_witan(), "consul", "agent", *map(str, flags)]
 
 
 @pytest.fixture

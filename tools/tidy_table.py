@@ -99,6 +99,7 @@ LIBRARIES = {
     "benchmark/": "test",
     "sys/": "posix",
     "net/": "posix",
+    "net/": "posix",
     "netinet/": "posix",
     "arpa/": "posix",
     "linux/": "posix",

@@ -11,9 +11,9 @@ using wire::DnsType;
 struct AgentDns : ::testing::Test, testing::TestAgent {
   void add(std::string_view service, std::string_view node, std::string_view address,
            std::string_view status = "passing") {
-    const std::string body = fmt::format(
-        R"({{"Node":"{}","Address":"{}","Service":{{"Service":"{}","Tags":["t"]}},"Check":{{"Name":"c","Status":"{}"}}}})",
-        node, address, service, status);
+    const std::string body = fmt::format(R"({{"Node":"{}","Address":"{}","Service":{{"Service":"{}","Tags":["t"]}},)"
+                                         R"("Check":{{"Name":"c","Status":"{}"}}}})",
+                                         node, address, service, status);
     ASSERT_EQ(call_member("PUT catalog/register", body).status, 200);
   }
   static std::pair<DnsCode, size_t> found(size_t records) { return {DnsCode::NoError, records}; }

@@ -38,6 +38,7 @@ Result<AgentReport> parse_report(const Request& request) {
   AgentReport report{.node = {.name = request.caller.agent,
                               .id = in["id"].text(),
                               .address = request.caller.address,
+                              .tagged_addresses = {{"lan", request.caller.address}, {"wan", request.caller.address}},
                               .meta = in["meta"].text_map(),
                               .origin = std::string(kOriginAgent)},
                      .datacenter = in["datacenter"].text(),
