@@ -16,8 +16,6 @@
 namespace witan::os {
 namespace {
 
-constexpr size_t kWaitingLines = 8192;
-
 spdlog::level::level_enum level_of(LogLevel level) {
   switch (level) {
     case LogLevel::Debug: return spdlog::level::debug;
@@ -76,7 +74,7 @@ class SpdlogSink final : public LogSink {
  public:
   explicit SpdlogSink(const LogOptions& options)
       : format_(options.format), level_(options.level),
-        pool_(std::make_shared<spdlog::details::thread_pool>(kWaitingLines, 1)),
+        pool_(std::make_shared<spdlog::details::thread_pool>(options.waiting_lines, 1)),
         logger_(std::make_shared<spdlog::async_logger>("witan", std::make_shared<FileSink>(options.to), pool_,
                                                        spdlog::async_overflow_policy::overrun_oldest)) {
     auto formatter = std::make_unique<spdlog::pattern_formatter>(spdlog::pattern_time_type::utc, "\n");

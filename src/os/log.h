@@ -21,6 +21,7 @@ struct LogOptions {
   LogFormat format = LogFormat::Text;
   LogLevel level = LogLevel::Info;  // lines below this level are dropped
   std::FILE* to = stderr;           // must stay open longer than the sink
+  size_t waiting_lines = 8192;      // each takes 400 bytes from the start
 };
 
 // The sink writes lines on its own thread. If the terminal or pipe stalls, the oldest waiting lines are dropped, so

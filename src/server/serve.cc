@@ -462,7 +462,9 @@ void MemberProcess::end(int exit_code) {
 }  // namespace
 
 int serve(const config::Config& config) {
-  const auto log = os::make_log_sink({.format = config.log_format, .level = config.log_level});
+  os::LogOptions log_options{.format = config.log_format, .level = config.log_level};
+  if (config.client_agent) log_options.waiting_lines /= 16;  // saves 3 MB on each machine
+  const auto log = os::make_log_sink(log_options);
   const Supervisor supervisor(Logger(log.get(), "server"));
   if (Reloader::has_files(config)) std::signal(SIGHUP, SIG_IGN);  // until the process can reload
   std::vector<os::ClusterKey> keys;
