@@ -99,7 +99,6 @@ LIBRARIES = {
     "benchmark/": "test",
     "sys/": "posix",
     "net/": "posix",
-    "net/": "posix",
     "netinet/": "posix",
     "arpa/": "posix",
     "linux/": "posix",
