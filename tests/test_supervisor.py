@@ -1,6 +1,7 @@
 """The server reports its state to a supervisor, as systemd's Type=notify expects."""
 
 import json
+import signal
 import socket
 import uuid
 
@@ -40,6 +41,16 @@ def test_ready_follows_the_listeners_and_stopping_the_signal(command, abstract, 
         while "STOPPING" not in (state := receive(supervisor)):
             pass
         assert state["STOPPING"] == "1"
+
+
+def test_reload_of_the_unit_does_not_end_a_member_without_definitions(make_cluster):
+    address = f"@{uuid.uuid4()}"
+    member = make_cluster(start=False)[0]
+    member.environment = lambda: {"NOTIFY_SOCKET": address}
+    with listen(address):
+        member.start().wait_ready().process.send_signal(signal.SIGHUP)
+        assert member.output.wait_for("reloaded", harness.READY_TIMEOUT_S)
+        assert member.running()
 
 
 def test_first_member_of_three_is_ready_without_a_quorum(make_cluster):

@@ -71,7 +71,7 @@ void Presence::on_reported(const Result<wire::Http1Answer>& answer, uint64_t act
   take_digests(answer->body, activity);
   if (asked_generation_ != parts_.link.generation() || reported_at_ >= ask_at_) ask_for_endpoints();
   // A failed node passes again only after a report that follows its statuses.
-  report_in(in_good_standing_ ? kReportInterval : milliseconds(250));
+  report_in(in_good_standing_ && parts_.publisher.knows_cluster() ? kReportInterval : milliseconds(250));
 }
 
 // A list that has crossed a request of the Publisher may or may not contain the records of that request.

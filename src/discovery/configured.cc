@@ -22,6 +22,11 @@ AgentNode node_of_files(const View& view) {
 // A node needs a key only for its id and its metadata.
 Result<> write_own_node(Draft& draft, const AgentNode& own, const Definitions& definitions) {
   const std::optional<registry::Node> stored = find_node(draft, own.name);
+  // The machine was a client agent before. Its serfHealth would fail, and would hide the services of the member.
+  if (stored && stored->origin == registry::kOriginAgent &&
+      absl::EqualsIgnoreCase(own.name, draft.view().options().name)) {
+    delete_node(draft, own.name);
+  }
   if (definitions.node_meta.empty() && definitions.node_id.empty()) {
     if (stored && stored->origin == own.origin) draft.erase(stored->source.key);
     return {};

@@ -59,6 +59,13 @@ TEST_F(ConfiguredFiles, DefinedServiceOnANodeNamedByAddressIsReplaced) {
   EXPECT_EQ(catalog().instances("web")[0].node->name, "n1");
 }
 
+TEST_F(ConfiguredFiles, MemberReplacesTheClientAgentThatHadItsName) {
+  put(registry::Node{.name = "n1", .origin = "agent"});
+  put(registry::Check{.node = "n1", .id = "serfHealth", .origin = "agent"});
+  ASSERT_TRUE(set({.services = {R"({"Name":"web"})"}}));
+  EXPECT_EQ(catalog().instances("web").at(0).status(), registry::Status::Passing);
+}
+
 TEST_F(ConfiguredFiles, RefusedDefinitionIsReportedAndStopsNoOther) {
   EXPECT_FALSE(set({.checks = {R"({"Name":"a","ServiceID":"none","TTL":"9s"})", R"({"Name":"b","TTL":"9s"})"}}));
   EXPECT_NE(check("n1", "b"), nullptr);

@@ -28,6 +28,7 @@ class Supervisor {
  public:
   // Removes the variable, so that the scripts of checks do not inherit it. Requires: the process has one thread.
   explicit Supervisor(Logger log);
+  bool exists() const { return !address_.empty(); }
   // `state` is lines such as "READY=1". A failure is logged.
   void notify(std::string_view state) const;
 

@@ -6,8 +6,8 @@
 
 namespace witan::server {
 
-bool Reloader::has_files(const config::Config& config) {
-  return config.reread && (config.consul.options.own_node || !config.consul.definitions_file.empty());
+bool Reloader::takes_hangup(const config::Config& config, const Supervisor& supervisor) {
+  return config.consul.options.own_node || !config.consul.definitions_file.empty() || supervisor.exists();
 }
 
 Reloader::Reloader(const config::Config& config, Reconfigure reconfigure, Logger log)
@@ -40,7 +40,6 @@ void Reloader::reload(Done done) {
     }
     if (done) done(std::move(result));
   };
-  if (!has_files(config_)) return report(fail(Code::Refused, "this member has no --consul-definitions to read again"));
   const Result<config::Config> fresh = config_.reread();
   if (!fresh) return report(fail(fresh.error().code, fresh.error().message + "; nothing was changed"));
   set_watches(*fresh);

@@ -8,6 +8,7 @@
 #include "base/log.h"
 #include "cli/operators/watch_runner.h"
 #include "config/config.h"
+#include "server/process.h"
 
 namespace witan::server {
 
@@ -17,8 +18,8 @@ class Reloader {
   using Done = Function<void(Result<>)>;
   using Reconfigure = Function<void(const discovery::Definitions&, Done)>;
 
-  // False if a reload could change nothing. SIGHUP then keeps its default action.
-  static bool has_files(const config::Config& config);
+  // False for a member without definitions and without a supervisor, which SIGHUP ends with its terminal.
+  static bool takes_hangup(const config::Config& config, const Supervisor& supervisor);
 
   // Starts the watches. `config` must outlive the reloader.
   Reloader(const config::Config& config, Reconfigure reconfigure, Logger log);

@@ -177,7 +177,7 @@ int MemberProcess::run() {
   }
   if (const auto opened = open_node(); !opened) return fail_with(opened.error());
   if (!node_) return 0;
-  signals_.emplace(loop_, [this](int number) { on_signal(number); }, Reloader::has_files(config_));
+  signals_.emplace(loop_, [this](int number) { on_signal(number); }, Reloader::takes_hangup(config_, supervisor_));
   loop_.post([this] {
     if (auto started = start(); !started) {
       fatal_ = std::move(started.error());
@@ -416,7 +416,7 @@ void MemberProcess::on_ready() {
 void MemberProcess::on_signal(int number) {
   if (number == SIGHUP) {
     return api_loops_.back()->loop().post([this] {
-      if (reloader_) reloader_->reload(nullptr);
+      reloader_ ? reloader_->reload(nullptr) : log_.warn("SIGHUP has no effect, because the registry is off");
     });
   }
   if (stopping_) std::_Exit(128 + number);
@@ -466,7 +466,7 @@ int serve(const config::Config& config) {
   if (config.client_agent) log_options.waiting_lines /= 16;  // saves 3 MB on each machine
   const auto log = os::make_log_sink(log_options);
   const Supervisor supervisor(Logger(log.get(), "server"));
-  if (Reloader::has_files(config)) std::signal(SIGHUP, SIG_IGN);  // until the process can reload
+  if (Reloader::takes_hangup(config, supervisor)) std::signal(SIGHUP, SIG_IGN);  // until the process can reload
   std::vector<os::ClusterKey> keys;
   if (!config.cluster_key_file.empty() &&
       (config.client_agent ? config.client_agent->peer_ports : config.peer_listen.has_value())) {
