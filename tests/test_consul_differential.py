@@ -125,6 +125,10 @@ SCRIPT = [
         {"Check": {"TCP": "127.0.0.1:0"}}, {"Check": {"DeregisterCriticalServiceAfter": "1m"}},
         {"Check": {"Args": ["true"], "Interval": "1h"}}, {"Check": {}}, {"ID": "tcp://shop"},
         {"Checks": [{"TTL": "1h"}, {"TTL": "1h", "Name": "second"}], "enable_tag_override": True}]),
+    # Patroni changes the tags of such a service at a failover.
+    *(request for tag in ("replica", "primary") for request in [
+        put("agent/service/register", {"Name": "pg", "Tags": [tag], "EnableTagOverride": True}),
+        get("catalog/service/pg")]),
     put("agent/service/deregister/tcp%3A%2F%2Fshop"), get("agent/checks"), get("agent/service/s"),
     *(put("agent/check/register", body) for body in [
         {"TTL": "1h"}, {"Name": "c"}, {"Name": "c", "TTL": "1h", "ServiceID": "none"}]),
