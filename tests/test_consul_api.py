@@ -576,7 +576,6 @@ DIFFERENCES = [
     *(get(path, BLOCKED, 403) for path in ("query", "config/mesh", "operator/keyring", "agent/monitor", "agent/host",
                                            "agent/metrics/stream")),
     *(agent(path, None, BLOCKED, 403) for path in ("join/h", "leave", "force-leave/n1")),
-    agent("reload", None, starts("this member has no --consul-definitions"), 500),
     get("coordinate/nodes", "Coordinate support disabled", 401),
     get("agent/connect/ca/leaf/web", NO_MESH, 500),
     get("health/service/web?peer=p", "peering must be enabled to use this endpoint", 500),

@@ -19,6 +19,7 @@ constexpr Duration kWaitForFiles = milliseconds(20);
 struct PublicRecord {
   std::string value;
   uint64_t digest = 0;
+  registry::Texts tags;
 };
 
 // The cluster does not learn how a check runs, because only the agent runs it, and because a target may hold a secret.
@@ -36,7 +37,7 @@ std::optional<PublicRecord> public_record(const discovery::View& view, const std
   Result<registry::Service> service = registry::decode_service({key}, version->value);
   if (!service) return std::nullopt;
   service->origin = registry::kOriginAgent;
-  return PublicRecord{encode(*service), api::consul::digest_of(*service)};
+  return PublicRecord{encode(*service), api::consul::digest_of(*service), service->tags};
 }
 
 }  // namespace
@@ -44,7 +45,9 @@ std::optional<PublicRecord> public_record(const discovery::View& view, const std
 struct Publisher::Batch {
   Group group = Group::Health;
   wire::TextMap puts;
-  api::consul::Digests digests;  // of `puts`
+  api::consul::Digests digests;                 // of `puts`
+  std::map<std::string, registry::Texts> tags;  // of `puts`
+  wire::Texts retagged;                         // the keys of `puts` whose tags have changed locally
   wire::Texts drops;
 };
 
@@ -77,7 +80,9 @@ void Publisher::on_key(std::string_view key) {
 void Publisher::examine(const std::string& key) {
   const std::optional<PublicRecord> record = public_record(live_.view(), key);
   const auto published = published_.find(key);
-  if (published == published_.end() ? !record : record && record->digest == published->second) {
+  const bool retagged = record && tags_.try_emplace(key, record->tags).first->second != record->tags;
+  if (!record && published == published_.end()) tags_.erase(key);
+  if (published == published_.end() ? !record : record && record->digest == published->second && !retagged) {
     differing_.erase(key);
   } else {
     differing_.insert(key);
@@ -112,6 +117,10 @@ Publisher::Batch Publisher::batch_of(Group group) const {
     }
     bytes += record->value.size();
     batch.digests.emplace(*key, record->digest);
+    if (const auto known = tags_.find(*key); known != tags_.end() && known->second != record->tags) {
+      batch.retagged.push_back(*key);
+    }
+    batch.tags.emplace(*key, std::move(record->tags));
     batch.puts.emplace(*key, std::move(record->value));
   }
   return batch;
@@ -127,8 +136,9 @@ void Publisher::publish() {
       publish_timer_.start(additions_at_ - loop_.now(), [this] { publish(); });
       break;
     }
-    const std::string body =
-        wire::JsonWriter().open('{').field("put", batch.puts).field("drop", batch.drops).close('}').take();
+    wire::JsonWriter out;
+    out.open('{').field("put", batch.puts).optional("retag", batch.retagged).field("drop", batch.drops);
+    const std::string body = out.close('}').take();
     const std::string id = wire::url_encode(live_.view().options().definitions.node_id);
     const Blob bytes = link_.encode("PUT", std::string(api::consul::kPublishPath) + "?id=" + id, body);
     ++activity_;
@@ -146,6 +156,7 @@ void Publisher::on_published(const Batch& batch, const Result<wire::Http1Answer>
   if (answer && answer->status == 200) {
     for (const auto& [key, digest] : batch.digests) {
       published_[key] = digest;
+      tags_[key] = batch.tags.at(key);
       examine(key);
     }
     for (const std::string& key : batch.drops) {
@@ -156,6 +167,7 @@ void Publisher::on_published(const Batch& batch, const Result<wire::Http1Answer>
   }
   // The outcome may be unknown, so the next report asks for the records of the cluster.
   knows_cluster_ = false;
+  for (const std::string& key : batch.retagged) tags_[key].reset();
   release_flushes();
   if (!answer) return;
   if (batch.group == Group::Additions) additions_at_ = loop_.now() + kPauseAfterRefusal;

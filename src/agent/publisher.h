@@ -5,7 +5,9 @@
 // also passes at the memory quota.
 #pragma once
 
+#include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -55,6 +57,9 @@ class Publisher final : private discovery::ViewObserver {
   Function<bool()> may_publish_;
   const Logger log_;
   api::consul::Digests published_;
+  // The local tags of each key at the start, or at its last publication; none: the outcome is unknown. A digest omits
+  // the tags that others may override, but a local change of these tags must be published.
+  std::map<std::string, std::optional<registry::Texts>> tags_;
   bool knows_cluster_ = false;
   std::set<std::string> differing_;  // keys
   uint64_t activity_ = 0;

@@ -92,6 +92,8 @@ TEST_F(Publishing, TagsOfTheCatalogStayOnlyWithTagOverride) {
   loop.run_for(seconds(5));
   EXPECT_EQ(catalog().service("a1", "true")->tags, wire::Texts{"new"});
   EXPECT_EQ(catalog().service("a1", "false")->tags, wire::Texts{"own"});
+  call("PUT agent/service/register", R"({"Name":"s","Tags":["later"],"ID":"true","EnableTagOverride":true})");
+  EXPECT_EQ(catalog().service("a1", "true")->tags, wire::Texts{"later"}) << "as Patroni does after a failover";
 }
 
 TEST_F(Publishing, ChangesDuringAnOutageSurviveARestartAndArePublishedLater) {

@@ -90,7 +90,8 @@ constexpr Route kClusterRoutes[] = {
     {"*", "/v1/agent/metrics/stream", blocked_endpoint},
     {"*", "/v1/config", blocked_endpoint},
     {"*", "/v1/config/", blocked_endpoint},
-    {"*", "/v1/internal/", blocked_endpoint},
+    // An agent answers itself, because its connection to a member reaches the internal routes.
+    {.method = "*", .path = "/v1/internal/", .read = blocked_endpoint, .local = true},
     {"*", "/v1/operator/", blocked_endpoint},
     {"*", "/v1/query", blocked_endpoint},
     {"*", "/v1/query/", blocked_endpoint},

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <set>
 #include <utility>
 
 #include <absl/strings/match.h>
@@ -154,7 +155,8 @@ Result<Record> own_record(Result<Record> record, const Request& request) {
 }
 
 // Returns true if the record is a check that exists already.
-Result<bool> publish_record(Draft& draft, const Request& request, const std::string& key, const std::string& value) {
+Result<bool> publish_record(Draft& draft, const Request& request, const std::string& key, const std::string& value,
+                            bool retagged) {
   if (key.starts_with(registry::kChecks)) {
     const registry::Check check = TRY(own_record(registry::decode_check({key}, value), request));
     const bool exists = find_check(draft, check.node, check.id).has_value();
@@ -163,7 +165,7 @@ Result<bool> publish_record(Draft& draft, const Request& request, const std::str
   }
   registry::Service service = TRY(own_record(registry::decode_service({key}, value), request));
   const auto before = find_service(draft, service.node, service.id);
-  if (before && service.enable_tag_override) service.tags = before->tags;
+  if (before && service.enable_tag_override && !retagged) service.tags = before->tags;
   TRY(put_service(draft, service));
   return false;
 }
@@ -181,11 +183,14 @@ void drop_record(Draft& draft, const Request& request, const std::string& key) {
 Result<Reply> agent_publish(const Request& request, Draft& draft) {
   const wire::JsonDocument document(request.body);
   const wire::TextMap puts = document.root()["put"].text_map();
+  const wire::Texts retagged = document.root()["retag"].texts();
+  const std::set<std::string> with_own_tags(retagged.begin(), retagged.end());
   const wire::Texts drops = document.root()["drop"].texts();
   TRY(document.check());
   if (!owns_node(draft, request)) return text_reply(kAgentRefused, "the node does not belong to this agent");
   bool adds = false;
-  for (const auto& [key, value] : puts) adds |= !TRY(publish_record(draft, request, key, value));
+  for (const auto& [key, value] : puts)
+    adds |= !TRY(publish_record(draft, request, key, value, with_own_tags.contains(key)));
   for (const std::string& key : drops) drop_record(draft, request, key);
   if (!adds) draft.keep_health();
   return empty_reply();
