@@ -75,7 +75,7 @@ void Lookups::wait_for(const std::string& name, Query query) {
   const Blob bytes = link_.encode("GET", fmt::format("{}?{}&since={}", api::consul::kExtractPath, name,
                                                      wire::url_encode(known ? known->version : "")));
   fetch.request = link_.send(
-      {.bytes = [bytes] { return bytes; }, .repeatable = true, .needs_leader = false, .patience = seconds(1)},
+      {.bytes = [bytes] { return Blob(bytes); }, .repeatable = true, .needs_leader = false, .patience = seconds(1)},
       [this, name](const auto& answer) { on_fetched(name, answer); });
   fetch.timer.start(known != nullptr ? kWaitWithKnownPart : kWaitWithoutPart, [this, name, &fetch] {
     fetch.overdue = true;

@@ -92,7 +92,7 @@ void Presence::ask_for_endpoints() {
   ask_at_ = parts_.loop.now() + kEndpointsInterval;
   const Blob bytes = parts_.link.encode("GET", std::string(api::consul::kEndpointsPath) + (peer_ports_ ? "?peer" : ""));
   endpoints_request_ =
-      parts_.link.send({.bytes = [bytes] { return bytes; }, .repeatable = true}, [this](const auto& answer) {
+      parts_.link.send({.bytes = [bytes] { return Blob(bytes); }, .repeatable = true}, [this](const auto& answer) {
         if (!answer || answer->status != 200) return;
         // The loopback address of a member is of use only on the machine of the member.
         const bool is_near = is_loopback_host(parts_.link.member_host());

@@ -143,7 +143,7 @@ void Publisher::publish() {
     const Blob bytes = link_.encode("PUT", std::string(api::consul::kPublishPath) + "?id=" + id, body);
     ++activity_;
     // The request does not wait for a member, because its statuses would become old.
-    request_ = link_.send({.bytes = [bytes] { return bytes; }, .repeatable = true, .patience = {}},
+    request_ = link_.send({.bytes = [bytes] { return Blob(bytes); }, .repeatable = true, .patience = {}},
                           [this, batch = std::move(batch)](const auto& answer) { on_published(batch, answer); });
     return;
   }

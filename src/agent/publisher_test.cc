@@ -26,6 +26,11 @@ TEST_F(Publishing, RegistrationIsInTheCatalogWhenItIsAnswered) {
   EXPECT_EQ(status("service:web"), "none");
 }
 
+TEST_F(Publishing, CheckCannotReplaceSerfHealth) {
+  EXPECT_EQ(call("PUT agent/check/register", R"({"ID":"serfHealth","Name":"x","TTL":"9s"})").status, 400);
+  EXPECT_EQ(status("serfHealth"), "passing");
+}
+
 TEST_F(Publishing, IdleAgentAndEqualReportsWriteNothing) {
   add_web();
   const store::Revision before = client.store().revision();

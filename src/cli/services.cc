@@ -46,6 +46,7 @@ std::string_view runner_of(const registry::Check& check, const RegistryCopy& cop
 
 std::string check_summary(const registry::Check& check, const RegistryCopy& copy) {
   const std::string_view status = status_name(check.status);
+  if (check.origin == registry::kOriginAgent) return fmt::format("{} ({} of the agent)", status, check.id);
   if (check.probe.kind == registry::CheckKind::Manual) return fmt::format("{} (set by a client)", status);
   if (check.probe.kind == registry::CheckKind::Ttl) return fmt::format("{} (ttl)", status);
   const std::string_view member = runner_of(check, copy);

@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "base/check.h"
+#include "base/json.h"
 
 namespace witan::discovery {
 namespace {
@@ -75,6 +76,11 @@ bool follow_address(Draft& draft, const AgentNode& own, const Record& record) {
   return true;
 }
 
+// True if another attempt would fail, too.
+bool is_final(const Error& error) {
+  return error.code == Code::NotFound || error.code == Code::OutOfRange || error.code == Code::Invalid;
+}
+
 // Returns true if work may be left.
 bool tidy_records(Draft& draft, const AgentNode& own, const DefinedIds& defined) {
   const View& view = draft.view();
@@ -113,6 +119,25 @@ Result<std::vector<Registration>> parse_definitions(const Definitions& definitio
     }
   }
   return all;
+}
+
+Result<> check_references(const View& view, const Definitions& definitions) {
+  const std::vector<Registration> registrations = TRY(parse_definitions(definitions));
+  const DefinedIds defined(registrations);
+  const AgentNode own = node_of_files(view);
+  const auto will_exist = [&](const std::string& id) {
+    const registry::ServicePtr stored = view.catalog().service(own.name, id);
+    return defined.services.contains(registry::segment(id)) || (stored && stored->origin != own.origin);
+  };
+  for (const Registration& registration : registrations) {
+    for (const CheckDefinition& one : registration.checks) {
+      TRY(check_id_is_free(view, one.check.id));
+      if (one.check.service_id.empty() || will_exist(one.check.service_id)) continue;
+      return fail(Code::Invalid, fmt::format("the check {} has the service_id {}, which does not exist",
+                                             json_string(one.check.id), json_string(one.check.service_id)));
+    }
+  }
+  return {};
 }
 
 Configured::Configured(env::Loop& loop, Committer& committer, Function<void(Scripts)> on_scripts, Logger log)
@@ -159,7 +184,7 @@ Result<> Configured::plan(Draft& draft) {
 void Configured::on_step(const Result<>& result) {
   running_ = false;
   if (std::exchange(replaced_, false)) return run_step();
-  if (!result && result.error().code != Code::NotFound && result.error().code != Code::OutOfRange) {
+  if (!result && !is_final(result.error())) {
     finish(fail(result.error().code, "the files were read, and are registered later: " + result.error().message));
     return retry_.start(seconds(1), [this] { run_step(); });
   }

@@ -19,6 +19,9 @@ namespace witan::discovery {
 // The services come first, because a check may name one. Error: Invalid, with the definition and the reason.
 Result<std::vector<Registration>> parse_definitions(const Definitions& definitions);
 
+// Error: Invalid, if the catalog would refuse a check of `definitions` because of its id or its service.
+Result<> check_references(const View& view, const Definitions& definitions);
+
 class Configured {
  public:
   using Scripts = registry::Catalog::Map<registry::Texts>;  // commands, by the key of their check

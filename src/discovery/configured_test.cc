@@ -36,6 +36,15 @@ TEST_F(ConfiguredFiles, CatalogBecomesEqualToTheFiles) {
   EXPECT_TRUE(scripts.empty());
 }
 
+TEST_F(ConfiguredFiles, CheckMayNameOnlyAServiceThatStays) {
+  const std::string of_web = R"({"Name":"k","ServiceID":"web","TTL":"9s"})";
+  ASSERT_TRUE(set({.services = {R"({"Name":"web"})"}}));
+  EXPECT_TRUE(check_references(view(), {.services = {R"({"Name":"web"})"}, .checks = {of_web}}));
+  EXPECT_FALSE(check_references(view(), {.checks = {of_web}}));
+  put(registry::Service{.name = "web", .node = "n1", .id = "web", .origin = "http"});
+  EXPECT_TRUE(check_references(view(), {.checks = {of_web}}));
+}
+
 TEST_F(ConfiguredFiles, EqualDefinitionsWriteNothing) {
   const Definitions files{.services = {R"({"Name":"web","Check":{"TTL":"9s"}})"}, .node_id = "id"};
   ASSERT_TRUE(set(files));

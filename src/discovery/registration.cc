@@ -207,6 +207,11 @@ void report(Draft& draft, registry::Check check, registry::Status status, std::s
   keep_heartbeat(draft, check);
 }
 
+Result<> check_id_is_free(const View& view, std::string_view id) {
+  if (!view.options().client_agent || registry::segment(id) != registry::segment(registry::kMemberCheck)) return {};
+  return fail(Code::Invalid, fmt::format("the check id {} belongs to the agent; choose another id", json_string(id)));
+}
+
 Result<> register_on(Draft& draft, const AgentNode& node, Registration registration) {
   if (auto& service = registration.service) {
     service->node = node.name;
@@ -216,6 +221,7 @@ Result<> register_on(Draft& draft, const AgentNode& node, Registration registrat
   }
   for (CheckDefinition& definition : registration.checks) {
     registry::Check& check = definition.check;
+    TRY(check_id_is_free(draft.view(), check.id));
     check.node = node.name;
     check.node_address = node.address;
     check.origin = node.origin;

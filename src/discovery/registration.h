@@ -40,7 +40,10 @@ bool is_worth_writing(const View& view, const registry::Check& check, registry::
 void report(Draft& draft, registry::Check check, registry::Status status, std::string_view output,
             std::string_view cause = "reported");
 
-// A check that exists keeps its status and its output. Errors: OutOfRange; NotFound, for the instance of a check.
+// Error: Invalid, for serfHealth in a client agent.
+Result<> check_id_is_free(const View& view, std::string_view id);
+// A check that exists keeps its status and its output. Errors: OutOfRange; Invalid; NotFound, for the instance of a
+// check.
 Result<> register_on(Draft& draft, const AgentNode& node, Registration registration);
 
 }  // namespace witan::discovery

@@ -94,7 +94,7 @@ Result<> check_owner(const Identity& identity, const std::string& directory, con
   if (identity.removed) return std::unexpected(removed_error(identity, directory));
   if (!identity.name.empty() && identity.name != name) {
     return fail(Code::Invalid, fmt::format("the data directory {} belongs to member {}, not to {}: start with --name "
-                                           "{}, or with another --data-dir",
+                                           "{} (consul agent: -node), or with another --data-dir",
                                            directory, identity.name, name, identity.name));
   }
   if (token && *token != identity.token) {

@@ -126,7 +126,7 @@ Result<Survivor> read_survivor(const std::string& data_dir, const DiskContext& c
   if (!identity) {
     return fail(Code::NotFound,
                 fmt::format("{} is not the data directory of a member: name the one that the member was "
-                            "started with (--data-dir)",
+                            "started with (--data-dir), or its folder 'witan' under `consul agent` or a zoo.cfg",
                             data_dir));
   }
   Survivor survivor;

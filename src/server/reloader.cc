@@ -1,5 +1,6 @@
 #include "server/reloader.h"
 
+#include <memory>
 #include <string>
 #include <utility>
 #include <vector>
@@ -40,10 +41,14 @@ void Reloader::reload(Done done) {
     }
     if (done) done(std::move(result));
   };
-  const Result<config::Config> fresh = config_.reread();
+  Result<config::Config> fresh = config_.reread();
   if (!fresh) return report(fail(fresh.error().code, fresh.error().message + "; nothing was changed"));
-  set_watches(*fresh);
-  reconfigure_(fresh->consul.options.definitions, std::move(report));
+  const auto read = std::make_shared<const config::Config>(std::move(*fresh));
+  reconfigure_(read->consul.options.definitions,
+               guard_.wrap([this, read, report = std::move(report)](Result<> result) mutable {
+                 if (result || result.error().code != Code::Invalid) set_watches(*read);
+                 report(std::move(result));
+               }));
 }
 
 }  // namespace witan::server

@@ -5,6 +5,7 @@
 #include <optional>
 
 #include "base/function.h"
+#include "base/guard.h"
 #include "base/log.h"
 #include "cli/operators/watch_runner.h"
 #include "config/config.h"
@@ -34,6 +35,7 @@ class Reloader {
   Reconfigure reconfigure_;
   const Logger log_;
   std::optional<cli::WatchRunner> watches_;  // none without an HTTP port
+  Guard guard_;
 };
 
 }  // namespace witan::server

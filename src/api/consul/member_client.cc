@@ -87,9 +87,14 @@ class MemberClient::Call final : public env::Operation, private env::ConnectionH
 
   void on_bytes(std::string_view bytes) override {
     const Result<bool> complete = decoder_.feed(bytes);
-    if (!complete)
-      return fail_with(
-          "this port does not serve agents; check the address, the release of the member, and the cluster key");
+    if (!complete && bytes.contains("cluster key")) {
+      return fail_with("the member has a cluster key; name its file in WITAN_CLUSTER_KEY_FILE");
+    }
+    // An HTTP port refuses the preface.
+    if (!complete || (*complete && decoder_.answer().body.starts_with("malformed HTTP request"))) {
+      return fail_with("this port does not serve agents; name the peer port (ports.serf_lan) or the etcd port of a "
+                       "member of this release");
+    }
     if (!memory_.resize(decoder_.answer().body.size())) {
       return finish(fail(Code::Exhausted, "rate limit exceeded: large answers use too much memory; ask for less"));
     }

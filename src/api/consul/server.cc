@@ -228,6 +228,10 @@ void Server::measure(env::MetricPage& page) {
 }
 
 void Server::reconfigure(const discovery::Definitions& definitions, Function<void(Result<>)> done) {
+  const View& view = impl_->context_.live.view();
+  if (const Result<> valid = view.ready() ? check_references(view, definitions) : Result<>(); !valid) {
+    return done(fail(Code::Invalid, valid.error().message + "; nothing was changed"));
+  }
   impl_->configured_.set(definitions, std::move(done));
 }
 

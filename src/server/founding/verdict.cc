@@ -29,6 +29,14 @@ std::string silence_of(const Round& round, const std::string& address) {
   return fmt::format("{} advertises {}", address, found->second->self.address);
 }
 
+std::string state_of_seeds(const Knowledge& known, const Round& round) {
+  std::string text = fmt::format("the seeds are {}", fmt::join(known.seeds, ", "));
+  for (const auto& [address, report] : round) {
+    if (!report && known.seeds.contains(address)) text += "; " + report.error().message;
+  }
+  return text;
+}
+
 // Returns nullopt if no member of a cluster has answered.
 std::optional<Verdict> judge_members(const Knowledge& known, const Round& round) {
   Verdict verdict{.step = Verdict::Step::Join};
@@ -107,8 +115,8 @@ Result<Addresses> choose_founders(const Knowledge& known, const Round& round) {
   }
   if (!unreached.empty()) return fail(Code::Refused, silence_of(round, unreached));
   if (found.size() == own.expect) return Addresses(found.begin(), found.end());
-  return fail(Code::Refused, fmt::format("{} of {} expected servers are found: {}; the seeds are {}", found.size(),
-                                         own.expect, fmt::join(found, ", "), fmt::join(known.seeds, ", ")));
+  return fail(Code::Refused, fmt::format("{} of {} expected servers are found: {}; {}", found.size(), own.expect,
+                                         fmt::join(found, ", "), state_of_seeds(known, round)));
 }
 
 Verdict judge_founders(const ServerReport& own, const Addresses& addresses, const Round& round) {
@@ -152,7 +160,7 @@ Verdict judge(const Knowledge& known, const Round& round) {
   }
   if (std::optional<Verdict> verdict = judge_members(known, round)) return std::move(*verdict);
   if (known.own.expect == 0) {
-    return wait_because(fmt::format("no member of a cluster answers; the seeds are {}", fmt::join(known.seeds, ", ")));
+    return wait_because("no member of a cluster answers; " + state_of_seeds(known, round));
   }
   if (std::string reason = obstacle(known, round); !reason.empty()) return wait_because(std::move(reason));
   const Result<Addresses> addresses = known.promised.empty() ? choose_founders(known, round) : known.promised;

@@ -56,6 +56,10 @@ void admit(const Request& request, Context& context, const std::vector<Contact>&
     context.log.warn("replacing the silent member {} at {} by the empty server at {}", old.name, listed, address);
     return roster.change(node::RemoveMember{old.id}, then_ask_again("the old member is removed", std::move(respond)));
   }
+  const registry::CheckPtr alive = context.live.view().catalog().check(name, registry::kMemberCheck);
+  if (alive && alive->origin == registry::kOriginAgent && alive->status != registry::Status::Critical) {
+    return respond(fail(Code::Refused, "a live client agent has this name; stop that agent, or choose another name"));
+  }
   for (const Contact& contact : contacts) {
     const std::string listed = listed_address(contact.member);
     if (contact.member.is_learner) {
@@ -191,8 +195,7 @@ void leave_cluster(const Request&, Context& context, Respond respond) {
   auto removed = [&context, respond = std::move(respond)](Result<Reply> result) mutable {
     const Reply removal = result ? std::move(*result) : error_reply(result.error());
     if (removal.status != 200) {
-      context.log.warn("this server ends, but may still be a member: {}", removal.head);
-      return context.process.leave(then_empty_reply(std::move(respond)));
+      return respond(fail(Code::Refused, "this server has not left, and ends only at a signal: " + removal.head));
     }
     // The member ends by itself when it learns of its removal, and marks its directory before (core M7).
     context.loop.call_at(context.loop.now() + kRemovalNotice,

@@ -128,6 +128,25 @@ TEST(MemberChanges, SharedClusterRefusesThem) {
   EXPECT_TRUE(leader.client.calls.empty());
 }
 
+TEST(MemberChanges, ServerCannotJoinWithTheNameOfALiveAgent) {
+  LeaderOfThree leader;
+  leader.put("/witan/checks/a/serfhealth", R"({"id":"serfHealth","origin":"agent","status":"passing"})");
+  EXPECT_FALSE(leader.join("a", "127.0.0.4:2380"));
+  EXPECT_TRUE(leader.client.calls.empty());
+  leader.put("/witan/checks/a/serfhealth", R"({"id":"serfHealth","origin":"agent","status":"critical"})");
+  EXPECT_TRUE(leader.join("a", "127.0.0.4:2380"));
+}
+
+TEST(MemberChanges, ServerStaysIfItsLeaveWouldCostTheMajority) {
+  LeaderOfThree leader;
+  bool ended = false;
+  leader.server.context().process.leave = [&](auto) { ended = true; };
+  leader.hear_n3(false);
+  EXPECT_TRUE(leader.call("PUT agent/leave").body().contains("has not left"));
+  leader.loop.run_for(seconds(10));
+  EXPECT_FALSE(ended);
+}
+
 TEST(MemberChanges, ForceLeaveDeletesOnlyAFailedAgent) {
   LeaderOfThree leader(/*own_node=*/false);
   leader.put("/witan/services/web/a/web", "{}");
