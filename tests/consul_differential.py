@@ -36,11 +36,13 @@ class Request:
 
 
 def ordered(target, body):
-    """Sorts the lists whose order is random in Consul."""
+    """Sorts the lists whose order is random in Consul, and the checks of a service, which Witan groups by instance."""
     if target.startswith("catalog/services"):
         return {name: sorted(tags) for name, tags in body.items()}
     if target.startswith("session/") and isinstance(body, list):
         return sorted(body, key=lambda session: session["ID"])
+    if target.startswith("health/checks/") and isinstance(body, list):
+        return sorted(body, key=lambda check: (check["Node"], check["CheckID"]))
     if target.endswith("?passing"):
         return sorted(body, key=lambda one: (one["Node"]["Node"], one["Service"]["ID"]))
     if target.startswith("agent/health/") and isinstance(body, list):
@@ -159,7 +161,7 @@ def compare(consul, witan, requests, known, used):
 # ------------------------------------------------------------------ random requests
 
 KEYS = ["k/a", "k/a/1", "k/a/2/x", "k/ab", "k/b/", "k/B", "k/%C3%A4%20x"]
-LOCKED_KEYS = KEYS[:4]  # the others get no lock
+LOCKED_KEYS = KEYS[:4]  # each write has a new value, because Consul resets the LockIndex at a plain write
 PREFIXES = ["k", "k/", "k/a", "k/a/", "k/none"]
 VALUES = ["", "1", "22", "<ä>"]
 NODES = ["ext1", "ext2", "ext3"]
@@ -212,10 +214,9 @@ class Generator:
     def any_index(self, path):
         return self.pick([0, 1, f"@({path})", f"@({path})"])
 
-    def value(self, key):
-        """Consul resets the LockIndex at a plain write. So the write of an equal value is a change only there."""
+    def new_value(self):
         self.values += 1
-        return str(self.values) if key in LOCKED_KEYS else self.pick(VALUES)
+        return str(100 + self.values)
 
     def kv_write(self):
         key = self.pick(KEYS)
@@ -225,7 +226,7 @@ class Generator:
         locking = [f"acquire={session}", f"acquire={session}", f"release={session}"] if key in LOCKED_KEYS else []
         condition = self.pick(["", f"cas={cas}", *locking])
         return Request(f"PUT kv/{key}?{condition}{self.pick(['', '', '&flags=7', f'&flags={2**64 - 1}'])}",
-                       self.value(key))
+                       self.new_value() if key in LOCKED_KEYS else self.pick(VALUES))
 
     def kv_read(self):
         key, prefix = self.pick(KEYS), self.pick(PREFIXES)
@@ -250,7 +251,8 @@ class Generator:
         key = self.pick(PREFIXES if verb.endswith("tree") else LOCKED_KEYS if verb.endswith("lock") else KEYS)
         operation = {"Verb": verb, "Key": urllib.parse.unquote(key), "Session": self.any_session(),
                      "Index": self.any_index(f"kv/{key}") if verb.endswith("cas") else 1}
-        return {"KV": operation | self.some(Flags=7) | {"Value": base64.b64encode(self.value(key).encode()).decode()}}
+        # The value is new, because Consul 1.7.3 reports a new index for a write that it has skipped.
+        return {"KV": operation | self.some(Flags=7) | {"Value": base64.b64encode(self.new_value().encode()).decode()}}
 
     def catalog_operations(self):
         node, verb = self.pick(NODES), self.pick(["set", "set", "get", "delete"])
