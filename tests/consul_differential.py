@@ -106,7 +106,7 @@ class Side:
             value = value.removeprefix("rpc error making call: ")  # added by a client agent of Consul
             for number, session in enumerate(self.sessions):
                 value = value.replace(session, f"$s{number}")
-            value = re.sub(r"(?<=current modify index )\d+", lambda found: self.write_of(int(found[0])), value)
+            value = re.sub(r"(?<=current modify index )\d+", "<index>", value)  # may be of a write that was undone
             value = re.sub(r"(?!0{8})[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}", "<uuid>", value)
         return value
 
