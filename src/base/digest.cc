@@ -1,15 +1,21 @@
 #include "base/digest.h"
 
 #include <openssl/evp.h>
+#include <openssl/sha.h>
 
 #include "base/check.h"
 
 namespace witan {
 
+// The first call of an EVP function loads OpenSSL's providers, which adds 2.5 MiB to the memory of a client agent.
 std::array<unsigned char, 20> sha1(std::string_view bytes) {
   std::array<unsigned char, 20> out{};
-  unsigned int size = 0;
-  CHECK(EVP_Digest(bytes.data(), bytes.size(), out.data(), &size, EVP_sha1(), nullptr) == 1 && size == out.size());
+  SHA_CTX context;
+#pragma GCC diagnostic push
+#pragma GCC diagnostic ignored "-Wdeprecated-declarations"
+  CHECK(SHA1_Init(&context) == 1 && SHA1_Update(&context, bytes.data(), bytes.size()) == 1 &&
+        SHA1_Final(out.data(), &context) == 1);
+#pragma GCC diagnostic pop
   return out;
 }
 

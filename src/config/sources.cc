@@ -53,7 +53,7 @@ std::vector<std::string> files_at(const std::string& path, const ConfigSources& 
   std::ranges::sort(*names);
   std::vector<std::string> files;
   for (const std::string& name : *names) {
-    const std::string file = path + (path.ends_with('/') ? "" : "/") + name;
+    const std::string file = fmt::format("{}{}{}", path, path.ends_with('/') ? "" : "/", name);
     if ((any_name || name.ends_with(".json") || name.ends_with(".hcl")) && !sources.list(file)) files.push_back(file);
   }
   return files;

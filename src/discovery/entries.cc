@@ -84,7 +84,8 @@ void end_session(Draft& draft, std::string_view id) {
   draft.erase_with_lease(session_key(id));
   size_t bytes = 0;
   for (const std::string& attributes : draft.view().dependents(session_key(id))) {
-    if ((bytes += attributes.size()) > kMaxKeyBytes) break;
+    bytes += attributes.size();
+    if (bytes > kMaxKeyBytes) break;
     const Entry entry = read_entry(draft, attributes.substr(kAttributes.size()));
     if (entry.attributes.session == id) break_lock(draft, entry);
   }

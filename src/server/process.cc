@@ -38,8 +38,10 @@ std::unique_ptr<os::TlsNetwork> secured(env::Network& network, std::vector<os::C
 }
 
 Supervisor::Supervisor(Logger log) : log_(std::move(log)) {
+  // NOLINTBEGIN(concurrency-mt-unsafe): no other thread reads the environment yet
   if (const char* const value = std::getenv("NOTIFY_SOCKET")) address_ = value;
   ::unsetenv("NOTIFY_SOCKET");
+  // NOLINTEND(concurrency-mt-unsafe)
 }
 
 void Supervisor::notify(std::string_view state) const {

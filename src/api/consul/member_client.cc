@@ -92,8 +92,9 @@ class MemberClient::Call final : public env::Operation, private env::ConnectionH
     }
     // An HTTP port refuses the preface.
     if (!complete || (*complete && decoder_.answer().body.starts_with("malformed HTTP request"))) {
-      return fail_with("this port does not serve agents; name the peer port (ports.serf_lan) or the etcd port of a "
-                       "member of this release");
+      return fail_with(
+          "this port does not serve agents; name the peer port (ports.serf_lan) or the etcd port of a "
+          "member of this release");
     }
     if (!memory_.resize(decoder_.answer().body.size())) {
       return finish(fail(Code::Exhausted, "rate limit exceeded: large answers use too much memory; ask for less"));

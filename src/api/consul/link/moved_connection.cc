@@ -126,7 +126,8 @@ class FarEnd final : public env::Connection {
       return;
     }
     const std::string bytes = std::exchange(input_, {});
-    if ((delivered_ += bytes.size()) >= kConfirmedAtOnce) {
+    delivered_ += bytes.size();
+    if (delivered_ >= kConfirmedAtOnce) {
       near_->loops.from->post([near = near_, size = std::exchange(delivered_, 0)] { near->confirm_input(size); });
     }
     deliver_later();
@@ -145,7 +146,8 @@ class FarEnd final : public env::Connection {
 };
 
 void NearEnd::on_bytes(std::string_view bytes) {
-  if ((unconfirmed_input_ += bytes.size()) > kMaxBetweenLoops) socket_->connection->pause_reading(true);
+  unconfirmed_input_ += bytes.size();
+  if (unconfirmed_input_ > kMaxBetweenLoops) socket_->connection->pause_reading(true);
   tell_far_end([bytes = std::string(bytes)](FarEnd& end) { end.receive(bytes); });
 }
 

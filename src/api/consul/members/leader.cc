@@ -42,14 +42,15 @@ void relay_to_leader(std::string_view method, const Request& request, Context& c
 }  // namespace
 
 void at_leader(std::string_view method, const Request& request, Context& context, LeaderWork work, Respond respond) {
-  context.live.sync([method, request, &context, work, respond = std::move(respond)](const Result<>& synced) mutable {
-    if (!synced) return respond(synced.error());
-    context.roster->observe([method, request = std::move(request), &context, work,
-                             respond = std::move(respond)](const std::vector<Contact>& contacts) mutable {
-      if (contacts.empty()) return relay_to_leader(method, request, context, std::move(respond));
-      work(request, context, contacts, std::move(respond));
-    });
-  });
+  context.live.sync(
+      [method, request = request, &context, work, respond = std::move(respond)](const Result<>& synced) mutable {
+        if (!synced) return respond(synced.error());
+        context.roster->observe([method, request = std::move(request), &context, work,
+                                 respond = std::move(respond)](const std::vector<Contact>& contacts) mutable {
+          if (contacts.empty()) return relay_to_leader(method, request, context, std::move(respond));
+          work(request, context, contacts, std::move(respond));
+        });
+      });
 }
 
 }  // namespace witan::api::consul
