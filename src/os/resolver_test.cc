@@ -13,7 +13,7 @@ namespace {
 // Names that begin with 's' get no answer until release().
 class Resolving : public ::testing::Test {
  protected:
-  ~Resolving() override { release(); }
+  void TearDown() override { release(); }
 
   void release() { gate_.reset(); }
   void start(const std::string& host) {
