@@ -8,6 +8,7 @@
 
 #include "agent/local_store.h"
 #include "agent/record_file.h"
+#include "base/rng.h"
 #include "discovery/live_view.h"
 #include "env/address.h"
 
