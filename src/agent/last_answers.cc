@@ -1,5 +1,6 @@
 #include "agent/last_answers.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "base/coding.h"
@@ -18,9 +19,12 @@ LastAnswers::LastAnswers(const Directory& directory, const Logger& log)
     ByteReader in(head);
     LastAnswer answer{
         .status = in.fixed32(), .index = static_cast<int64_t>(in.fixed64()), .body = (*records)[i + 1].second};
-    answer.confirmed.ms = static_cast<int64_t>(in.fixed64());
+    constexpr uint64_t kLatestMs = uint64_t{1} << 42;  // in the year 2109, so that an age fits into a Duration
+    answer.confirmed.ms = static_cast<int64_t>(std::min(in.fixed64(), kLatestMs));
     answer.content_type = in.rest();
-    if (in.ok() && !by_key_.contains(key)) add(key, std::move(answer), Worth::Full);
+    const bool fits_http = (answer.status == 200 || answer.status == 404) &&
+                           answer.content_type.find_first_of("\r\n") == std::string::npos;
+    if (in.ok() && fits_http && !by_key_.contains(key)) add(key, std::move(answer), Worth::Full);
   }
 }
 
