@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include <absl/strings/ascii.h>
+
 #include "base/coding.h"
 
 namespace witan::agent {
@@ -22,8 +24,8 @@ LastAnswers::LastAnswers(const Directory& directory, const Logger& log)
     constexpr uint64_t kLatestMs = uint64_t{1} << 42;  // in the year 2109, so that an age fits into a Duration
     answer.confirmed.ms = static_cast<int64_t>(std::min(in.fixed64(), kLatestMs));
     answer.content_type = in.rest();
-    const bool fits_http = (answer.status == 200 || answer.status == 404) &&
-                           answer.content_type.find_first_of("\r\n") == std::string::npos;
+    const bool fits_http =
+        (answer.status == 200 || answer.status == 404) && std::ranges::all_of(answer.content_type, absl::ascii_isprint);
     if (in.ok() && fits_http && !by_key_.contains(key)) add(key, std::move(answer), Worth::Full);
   }
 }

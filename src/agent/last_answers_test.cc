@@ -2,6 +2,7 @@
 
 #include <gtest/gtest.h>
 
+#include "base/coding.h"
 #include "env/testing/memory_disk.h"
 #include "env/testing/test_loop.h"
 
@@ -21,6 +22,17 @@ TEST_F(KeptAnswers, EmptyAnswersDisplaceNoOther) {
     answers.put(std::to_string(i), {}, LastAnswers::Worth::Empty);
   EXPECT_NE(answers.find("web"), nullptr);
   EXPECT_EQ(answers.size(), LastAnswers::kMaxAnswers);
+}
+
+TEST_F(KeptAnswers, StoredAnswerWhoseTypeFitsIntoNoHeaderIsIgnored) {
+  for (int byte = 0; byte < 256; ++byte) {
+    std::string head;
+    put_fixed32(head, 200);
+    head += std::string(16, '\0') + "text" + static_cast<char>(byte);
+    disk.put("/a/agent-answers", encode_records({{"key", Blob(head)}, {"", Blob("body")}}));
+    const LastAnswers loaded({loop, process.worker, disk, "/a"}, {});
+    EXPECT_EQ(loaded.size(), byte >= ' ' && byte <= '~' ? 1U : 0U) << byte;
+  }
 }
 
 TEST_F(KeptAnswers, LeastRecentlyUsedAnswerIsDroppedAtTheLimitOfBytes) {
