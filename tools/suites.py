@@ -165,7 +165,7 @@ def run_fuzzers(names, tally):
 
     def run(name):
         return name, subprocess.run(
-            fuzz.arguments(name, FUZZ_SECONDS), cwd=ROOT, env=environment, stdin=subprocess.DEVNULL,
+            fuzz.arguments(name, FUZZ_SECONDS, seeded=True), cwd=ROOT, env=environment, stdin=subprocess.DEVNULL,
             stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace",
         )
 
@@ -177,7 +177,7 @@ def run_fuzzers(names, tally):
             say(f"fuzz {name}: {last[0] if done.returncode == 0 and last else 'FAILED'}")
             if done.returncode != 0:
                 print(done.stdout[-20000:], flush=True)
-            tally.add(f"fuzz {name}", done.returncode == 0)
+            tally.add(f"fuzz {name}: {fuzz.finding(done.stdout)}", done.returncode == 0)
 
 
 def run_preset(preset, name, tally, *programs):
