@@ -160,9 +160,12 @@ def unexplained(directory, role, seed, used):
         return list(compare(*agents, requests, KNOWN, used))
 
 
+MANY = [pytest.param(range(first, first + 10), id=f"from{first}", marks=[pytest.mark.accept, pytest.mark.agent])
+        for first in (2, 12, 22, 32)]  # in parts, because one test may take 30 minutes
+
+
 @pytest.mark.long
-@pytest.mark.parametrize("seeds", [range(2), pytest.param(range(2, 40), marks=[pytest.mark.accept, pytest.mark.agent])],
-                         ids=["few", "many"])
+@pytest.mark.parametrize("seeds", [pytest.param(range(2), id="few"), *MANY])
 def test_answers_differ_from_consul_in_exactly_the_known_ways(real_consul_program, tmp_path, seeds):
     used = set()
     for role in ("server", "client"):
