@@ -49,7 +49,8 @@ void run(size_t step, std::string_view input) {
   const Stream cut = split(input, step);
   CHECK(whole.requests == cut.requests, "what comes out depends on how it was cut");
   // An error in an unfinished header may be detected early or late, even after the header has become too large.
-  if (whole.status == 400 && cut.status == 431) return;
+  const auto found_late = [](unsigned early, unsigned late) { return (early == 400 || early == 501) && late == 431; };
+  if (found_late(whole.status, cut.status) || found_late(cut.status, whole.status)) return;
   CHECK(whole.status == cut.status || whole.last == Input::More || cut.last == Input::More, "{} or {}", whole.status,
         cut.status);
 }
