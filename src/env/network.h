@@ -20,6 +20,9 @@ struct PeerInfo {
   std::string remote;                   // "127.0.0.1:4711"
   std::vector<std::string> identities;  // names in a verified TLS certificate; empty without one
   std::string alpn;                     // negotiated protocol; empty without TLS
+  std::string common_name{};            // in the subject of that certificate
+  std::string subject{};                // as in RFC 2253: "CN=alice,O=example"
+  bool encrypted = false;
 };
 
 // Callbacks of a connection. None of them runs inside a call to the connection.
