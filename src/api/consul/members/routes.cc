@@ -130,7 +130,7 @@ constexpr Route kMemberRoutes[] = {
     {"PUT", "/v1/agent/join/", no_gossip},
     {.method = "PUT", .path = "/v1/agent/leave", .call = leave_cluster, .local = true},
     {.method = "PUT", .path = "/v1/agent/force-leave/", .missing = "Missing node name", .call = force_leave},
-    {.method = "GET", .path = kReportPath, .call = server_report, .internal = true},
+    {.method = "GET", .path = kServerReportPath, .call = server_report, .internal = true},
     {.method = "PUT", .path = kJoinPath, .call = join_server, .internal = true},
 };
 
