@@ -16,7 +16,8 @@ Result<Address> parse_address(std::string_view text) {
                 fmt::format("'{}' is not an address: {}; write host:port, such as 127.0.0.1:2379", text, why));
   };
   std::string_view rest = text;
-  if (rest.starts_with("https://")) return bad("TLS is not available yet");
+  if (rest.starts_with("https://"))
+    return bad("https:// is not possible here, because the settings for certificates select TLS");
   if (rest.starts_with("http://")) rest.remove_prefix(7);
   if (rest.ends_with('/')) rest.remove_suffix(1);
   const size_t colon = rest.rfind(':');

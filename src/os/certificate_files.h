@@ -1,6 +1,7 @@
-// CertificateFiles: the files with which a client checks a server, and with which it proves who it is itself.
+// CertificateFiles: the files with which one end of a TLS connection checks the other end, and proves its own identity.
 #pragma once
 
+#include <cstdint>
 #include <string>
 
 #include "base/result.h"
@@ -9,14 +10,19 @@ struct ssl_ctx_st;
 
 namespace witan::os {
 
-// All files are in PEM format.
+// A file is in PEM or PKCS#12 format; its contents decide.
 struct CertificateFiles {
-  std::string authorities;  // certificates that sign those of servers; empty: the authorities of the system
-  std::string certificate;  // of the client, followed by its chain; empty: none
-  std::string key;          // the private key of `certificate`, without a pass phrase
+  std::string authorities;     // file or directory; empty: a client trusts the authorities of the system, a server none
+  std::string certificate;     // followed by its chain; empty: none
+  std::string key;             // the private key of `certificate`; may be the same file
+  std::string revocations{};   // revocation lists, in PEM or DER format; empty: none
+  std::string key_password{};  // of `certificate` and `key`
+  std::string authorities_password{};  // of a PKCS#12 file
 };
 
-// Loads the files into an SSL_CTX. Error: Invalid, with the file and the cause.
-Result<> load_certificate_files(ssl_ctx_st* context, const CertificateFiles& files);
+enum class TlsUse : uint8_t { Client, Server };  // a server may also connect to other servers
+
+// Loads all files but the revocation lists into an SSL_CTX. Error: Invalid, with the file and the cause.
+Result<> load_certificate_files(ssl_ctx_st* context, const CertificateFiles& files, TlsUse use);
 
 }  // namespace witan::os

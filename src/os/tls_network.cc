@@ -2,13 +2,12 @@
 
 #include <algorithm>
 #include <map>
-#include <optional>
 #include <utility>
-
-#include <fmt/format.h>
 
 #include "base/check.h"
 #include "base/guard.h"
+#include "os/refusal_log.h"
+#include "os/tls_connector.h"
 #include "os/tls_stream.h"
 
 namespace witan::os {
@@ -17,77 +16,6 @@ namespace {
 using Done = Function<void(Result<std::unique_ptr<env::Connection>>)>;
 
 constexpr Duration kRefusalLinger = seconds(1);  // a refused connection stays open so long, so that the refusal arrives
-constexpr Duration kWarningInterval = seconds(10);  // between two log lines about refused connections
-
-// One call of connect(). Its timer owns it, so it is destroyed with the loop at the latest.
-class TlsConnector {
- public:
-  TlsConnector(env::Network& below, const TlsContext& context, env::Loop& loop, env::Address address, Instant deadline,
-               Done done)
-      : below_(below), context_(context), loop_(loop), address_(std::move(address)), deadline_(deadline),
-        done_(std::move(done)) {}
-
-  static void begin(std::unique_ptr<TlsConnector> connector) {
-    TlsConnector& self = *connector;
-    self.timer_ = self.loop_.call_at(self.deadline_, [connector = std::move(connector)] {
-      connector->timer_ = 0;
-      const bool with_keys = !connector->context_.keys().empty();
-      connector->finish(fail(
-          Code::Timeout, fmt::format("cannot connect to {}: it did not {} in time", connector->address_.text(),
-                                     with_keys ? "prove that it knows the cluster key" : "finish the TLS handshake")));
-    });
-    self.connect();
-  }
-
- private:
-  void connect() {
-    const Duration left = std::max(deadline_ - loop_.now(), Duration(1));
-    below_.connect(loop_, address_, left, guard_.wrap([this](Result<std::unique_ptr<env::Connection>> connection) {
-      on_connected(std::move(connection));
-    }));
-  }
-
-  void on_connected(Result<std::unique_ptr<env::Connection>> connection) {
-    if (!connection) return finish(std::unexpected(std::move(connection.error())));
-    TlsStream::Role role{.context = context_, .is_client = true, .offered = offered_key_, .server_name = address_.host};
-    stream_ = std::make_unique<TlsStream>(loop_, std::move(*connection), std::move(role));
-    // The stream may call back after finish(), because finish() destroys it in a later turn.
-    stream_->start_handshake({}, guard_.wrap([this](Result<> result) { on_handshake_done(std::move(result)); }));
-  }
-
-  // Called by stream_, so stream_ must be destroyed in a later turn.
-  void on_handshake_done(Result<> result) {
-    if (result) return finish(std::unique_ptr<env::Connection>(std::move(stream_)));
-    if (result.error().code == Code::Refused && offered_key_ + 1 < context_.keys().size()) {
-      ++offered_key_;
-      loop_.post([gone = std::move(stream_)] {});
-      return connect();
-    }
-    // Refused would mean that no process listens at the address.
-    finish(fail(Code::Unavailable, fmt::format("{}: {}", address_.text(), result.error().message)));
-  }
-
-  // Destroys this object, because the timer owns it.
-  void finish(Result<std::unique_ptr<env::Connection>> result) {
-    loop_.post([done = std::move(done_), result = std::move(result), gone = std::move(stream_)]() mutable {
-      done(std::move(result));
-    });
-    loop_.cancel(std::exchange(timer_, 0));
-  }
-
-  env::Network& below_;
-  const TlsContext& context_;
-  env::Loop& loop_;
-  const env::Address address_;
-  const Instant deadline_;
-  Done done_;
-  env::TimerId timer_ = 0;
-  size_t offered_key_ = 0;  // index of the offered key
-  std::unique_ptr<TlsStream> stream_;
-  Guard guard_;
-};
-
-std::string host_of(const std::string& remote) { return remote.substr(0, remote.rfind(':')); }
 
 // Accepts connections and passes them on after they have proven that they know a key. Used on the target's loop only.
 class TlsListener final : public env::Listener {
@@ -122,7 +50,7 @@ class TlsListener final : public env::Listener {
     limit_handshakes();
     const uint64_t id = ++last_id_;
     Handshake& handshake = handshakes_[id];
-    handshake.host = host_of(connection->peer().remote);
+    handshake.host = RefusalLog::host_of(connection->peer().remote);
     handshake.stream = std::make_unique<TlsStream>(loop_, std::move(connection), TlsStream::Role{.context = context_});
     handshake.timer = loop_.call_at(loop_.now() + options_.handshake, [this, id] {
       warn_of_refusal(handshakes_.at(id).host, "it did not prove in time that it knows the cluster key");
@@ -160,17 +88,7 @@ class TlsListener final : public env::Listener {
     loop_.post(guard_.wrap([this, stream = std::move(stream)]() mutable { on_accept_(std::move(stream)); }));
   }
 
-  // Logs a refused connection, at most once in kWarningInterval, because any host can cause refusals.
-  void warn_of_refusal(std::string_view host, std::string_view why) {
-    if (last_warning_ && loop_.now() - *last_warning_ < kWarningInterval) {
-      ++unlogged_;
-      return;
-    }
-    options_.log.warn("refused a connection of {} to the peer port: {}{}", host, why,
-                      unlogged_ == 0 ? "" : fmt::format(" ({} more were refused since the last such line)", unlogged_));
-    last_warning_ = loop_.now();
-    unlogged_ = 0;
-  }
+  void warn_of_refusal(std::string_view host, std::string_view why) { refusals_.add(loop_.now(), host, why); }
 
   const TlsContext& context_;
   const TlsOptions& options_;
@@ -178,8 +96,7 @@ class TlsListener final : public env::Listener {
   Function<void(std::unique_ptr<env::Connection>)> on_accept_;
   std::map<uint64_t, Handshake> handshakes_;  // in the order of accepting
   uint64_t last_id_ = 0;
-  std::optional<Instant> last_warning_;
-  size_t unlogged_ = 0;  // refusals since the last warning
+  RefusalLog refusals_{options_.log, "the peer port"};
   Guard guard_;
   std::unique_ptr<env::Listener> below_;
 };
@@ -201,7 +118,7 @@ Result<std::unique_ptr<TlsNetwork>> TlsNetwork::with_certificates(env::Network& 
 
 Result<std::unique_ptr<env::Listener>> TlsNetwork::listen(const env::Address& address,
                                                           std::vector<env::AcceptTarget> targets) {
-  CHECK(!context_->keys().empty(), "only clients use certificates");
+  CHECK(!context_->keys().empty(), "servers with certificates use CertificateNetwork");
   CHECK(targets.size() == 1, "a TLS listener serves one loop");
   auto listener = std::make_unique<TlsListener>(*context_, options_, std::move(targets.front()));
   TRY(listener->listen(below_, address));
@@ -209,8 +126,8 @@ Result<std::unique_ptr<env::Listener>> TlsNetwork::listen(const env::Address& ad
 }
 
 void TlsNetwork::connect(env::Loop& loop, const env::Address& address, Duration timeout, Done done) {
-  const Instant deadline = loop.now() + timeout;
-  TlsConnector::begin(std::make_unique<TlsConnector>(below_, *context_, loop, address, deadline, std::move(done)));
+  connect_with_tls(below_, loop, address, timeout,
+                   {.context = *context_, .is_client = true, .server_name = address.host}, std::move(done));
 }
 
 }  // namespace witan::os

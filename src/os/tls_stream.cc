@@ -14,6 +14,7 @@
 #include <openssl/x509v3.h>
 
 #include "base/check.h"
+#include "os/tls_rules.h"
 
 namespace witan::os {
 namespace {
@@ -51,7 +52,8 @@ int find_key(SSL* ssl, const unsigned char* id, size_t size, SSL_SESSION** sessi
   *session = nullptr;
   role.unknown_key = key == role.context.keys().end();
   if (!role.unknown_key) *session = session_of(ssl, *key);
-  return 1;
+  // A server with a certificate would go on without the key, and the client would not offer its next key.
+  return role.unknown_key && role.uses_certificates() ? 0 : 1;
 }
 
 std::string openssl_error_text() {
@@ -125,6 +127,22 @@ void offer_protocol(SSL* ssl, const std::string& name) {
   CHECK(SSL_set_alpn_protos(ssl, bytes, static_cast<unsigned>(list.size())) == 0);
 }
 
+// Sessions are not resumed, so that each connection is checked against the current authorities and revocations.
+void prepare_server(SSL_CTX* context, bool accepts_keys) {
+  SSL_CTX_set_options(context, SSL_OP_NO_TICKET | SSL_OP_CIPHER_SERVER_PREFERENCE);
+  SSL_CTX_set_num_tickets(context, 0);
+  SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
+  SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS);                          // saves 34 KiB for each idle connection
+  CHECK(SSL_CTX_set_cipher_list(context, "ECDHE+AESGCM:ECDHE+CHACHA20") == 1);  // for TLS 1.2
+  CHECK(SSL_CTX_set_ciphersuites(context,
+                                 "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256") == 1);
+  enable_protocol_choice(context);
+  if (!accepts_keys) return;
+  SSL_CTX_set_psk_find_session_callback(context, find_key);
+  // OpenSSL needs this id for a pre-shared key on a server that verifies clients.
+  CHECK(SSL_CTX_set_session_id_context(context, kSuiteNumber.data(), kSuiteNumber.size()) == 1);
+}
+
 }  // namespace
 
 // OpenSSL's end of the connection. Received bytes are read in place; encrypted records are sent without joining them.
@@ -187,26 +205,32 @@ TlsContext::TlsContext(std::vector<ClusterKey> keys) : keys_(std::move(keys)), c
   SSL_CTX_set_psk_find_session_callback(context_, find_key);
 }
 
-Result<std::unique_ptr<const TlsContext>> TlsContext::with_certificates(const CertificateFiles& files) {
-  std::unique_ptr<const TlsContext> context(new TlsContext(SSL_CTX_new(TLS_client_method())));
+Result<std::unique_ptr<const TlsContext>> TlsContext::with_certificates(const CertificateFiles& files, TlsUse use,
+                                                                        std::vector<ClusterKey> keys) {
+  // The detached threads of a messenger may still close connections while the process exits.
+  OPENSSL_init_ssl(OPENSSL_INIT_NO_ATEXIT, nullptr);
+  std::unique_ptr<TlsContext> context(new TlsContext(SSL_CTX_new(TLS_method()), std::move(keys)));
   SSL_CTX* ssl = context->get();
   CHECK(ssl != nullptr && SSL_CTX_set_min_proto_version(ssl, TLS1_2_VERSION) == 1);
   SSL_CTX_set_options(ssl, SSL_OP_NO_RENEGOTIATION);
-  TRY(load_certificate_files(ssl, files));
-  return context;
+  if (use == TlsUse::Server) prepare_server(ssl, !context->keys_.empty());
+  TRY(load_certificate_files(ssl, files, use));
+  if (!files.revocations.empty()) context->revocations_ = TRY(Revocations::read(files.revocations));
+  return std::unique_ptr<const TlsContext>(std::move(context));
 }
 
 TlsContext::~TlsContext() { SSL_CTX_free(context_); }
 
 TlsStream::TlsStream(env::Loop& loop, std::unique_ptr<env::Connection> below, Role role)
-    : loop_(loop), role_(std::move(role)), below_(std::move(below)), ssl_(SSL_new(role_.context.get())) {
+    : loop_(loop), role_(std::move(role)), below_(std::move(below)), peer_(below_->peer()),
+      ssl_(SSL_new(role_.context.get())) {
   CHECK(ssl_ != nullptr);
   SSL_set_app_data(ssl_, &role_);
   BIO* pipe = TlsPipe::make(*this);
   SSL_set_bio(ssl_, pipe, pipe);
   if (role_.is_client) {
     SSL_set_verify(ssl_, role_.verify ? SSL_VERIFY_PEER : SSL_VERIFY_NONE, nullptr);
-    if (uses_certificates()) {
+    if (uses_certificates() && (role_.policy == nullptr || role_.policy->ends == TlsPolicy::Ends::ClientAndServer)) {
       role_.judges_as_go ? judge_as_go(ssl_, role_.server_name) : demand_name(ssl_, role_.server_name);
     }
     if (uses_certificates() && !role_.protocol.empty()) offer_protocol(ssl_, role_.protocol);
@@ -214,6 +238,7 @@ TlsStream::TlsStream(env::Loop& loop, std::unique_ptr<env::Connection> below, Ro
   } else {
     SSL_set_accept_state(ssl_);
   }
+  if (role_.policy != nullptr) apply_policy(ssl_);
 }
 
 TlsStream::~TlsStream() {
@@ -254,6 +279,15 @@ void TlsStream::advance_handshake() {
   if (!uses_certificates() && SSL_session_reused(ssl_) != 1) {
     return fail_handshake(Code::Refused, "it did not prove that it knows the key");
   }
+  peer_ = describe_peer(ssl_, std::move(peer_));
+  const bool has_certificate = SSL_session_reused(ssl_) != 1;
+  if (is_certified_server() && has_certificate && !has_certified_name(peer_, role_.policy->server_name)) {
+    missing_preface_ = role_.policy->guest_preface;
+  }
+  open();
+}
+
+void TlsStream::open() {
   state_ = State::Open;
   below_->pause_reading(true);
   unread_ = in_;
@@ -263,11 +297,17 @@ void TlsStream::advance_handshake() {
 
 std::string TlsStream::certificate_error() const {
   const long verdict = SSL_get_verify_result(ssl_);
+  if (verdict == X509_V_ERR_APPLICATION_VERIFICATION) return "its certificate has none of the allowed names";
+  if (!role_.is_client && verdict != X509_V_OK) {
+    return fmt::format("its certificate is not valid: {}", X509_verify_cert_error_string(verdict));
+  }
   if (role_.verify && verdict != X509_V_OK) {
     return fmt::format("its certificate is not valid for {}: {}", role_.server_name,
                        X509_verify_cert_error_string(verdict));
   }
-  return was_refused() ? fmt::format("it refused this client ({})", openssl_error_text()) : openssl_error_text();
+  return was_refused()
+             ? fmt::format("it refused this {} ({})", role_.is_client ? "client" : "server", openssl_error_text())
+             : openssl_error_text();
 }
 
 // TLS begins with a handshake record (0x16) or an alert (0x15), followed by 0x03. Members without TLS begin with the
@@ -289,43 +329,108 @@ void TlsStream::on_bytes(std::string_view bytes) {
   if (state_ == State::Ended) return;
   if (bytes.size() > role_.input_left) return on_closed("the peer sent too many bytes");
   role_.input_left -= bytes.size();
-  if (state_ == State::Handshake && !std::exchange(has_received_, true) && is_plain(bytes)) {
-    if (uses_certificates()) return fail_handshake(Code::Unavailable, "it speaks without TLS: use http://");
-    Chain answer;
-    answer.append(answer_to_plain_);
-    if (!answer.empty()) below_->write(std::move(answer));
-    return fail_handshake(Code::Unavailable,
-                          "it speaks without TLS: it has no cluster key; start it with the same "
-                          "--cluster-key-file");
-  }
+  has_received_ = true;
+  if (close_if_revoked()) return;
   const std::string before = std::exchange(unread_, {});
   const std::string joined = before.empty() ? std::string() : before + std::string(bytes);
   in_ = before.empty() ? bytes : std::string_view(joined);
-  state_ == State::Handshake ? advance_handshake() : deliver();
+  if (state_ != State::Handshake) return deliver();
+  speaks_tls_ ? advance_handshake() : on_first_bytes();
+}
+
+void TlsStream::on_first_bytes() {
+  const bool accepts_plain = is_certified_server() && role_.policy->accepts_plain;
+  if (!is_plain(in_)) {
+    speaks_tls_ = in_.size() > 1 || !accepts_plain;
+    if (speaks_tls_) return advance_handshake();
+    unread_ = std::exchange(in_, {});  // the second byte decides
+    return;
+  }
+  if (accepts_plain) {
+    SSL_free(std::exchange(ssl_, nullptr));
+    return open();
+  }
+  Chain answer;
+  answer.append(answer_to_plain_);
+  if (!answer.empty()) below_->write(std::move(answer));
+  const bool among_members = role_.policy != nullptr && role_.policy->ends == TlsPolicy::Ends::Members;
+  const std::string_view advice = !uses_certificates()
+                                      ? ": it has no cluster key; start it with the same --cluster-key-file"
+                                  : among_members   ? ": it has no certificate for members"
+                                  : role_.is_client ? ": use http://"
+                                                    : ", which this port requires";
+  fail_handshake(Code::Unavailable, fmt::format("it speaks without TLS{}", advice));
 }
 
 // May destroy this object, so callers must return right after the call.
 void TlsStream::deliver() {
   std::array<char, kRecord> plain;
-  bool destroyed = false;
-  destroyed_ = &destroyed;
   while (!paused_ && handler_ != nullptr && state_ == State::Open) {
+    if (ssl_ == nullptr) {
+      if (in_.empty()) break;
+      if (!deliver_plain(std::exchange(in_, {}))) return;
+      continue;
+    }
     size_t n = 0;
     ERR_clear_error();
     if (SSL_read_ex(ssl_, plain.data(), plain.size(), &n) != 1) {
       const int error = SSL_get_error(ssl_, 0);
+      input_ended_ = input_ended_ || (error == SSL_ERROR_ZERO_RETURN && is_certified_server());
       if (error == SSL_ERROR_WANT_READ || error == SSL_ERROR_ZERO_RETURN) break;  // on_closed follows
-      destroyed_ = nullptr;
       in_ = {};
       return end(openssl_error_text());
     }
-    handler_->on_bytes(std::string_view(plain.data(), n));
-    if (destroyed) return;
+    if (!deliver_plain({plain.data(), n})) return;
   }
-  destroyed_ = nullptr;
   if (paused_) unread_ = in_;
   in_ = {};
   flush();  // OpenSSL may have to answer a key update
+  report_input_end();
+}
+
+// Returns false if this object may have been destroyed.
+bool TlsStream::deliver_plain(std::string_view bytes) {
+  if (!missing_preface_.empty()) {
+    const std::string_view begin = bytes.substr(0, missing_preface_.size());
+    if (!missing_preface_.starts_with(begin)) {
+      in_ = {};
+      end(fmt::format("its certificate lacks the name {}, so it is no member", role_.policy->server_name));
+      return false;
+    }
+    missing_preface_.remove_prefix(begin.size());
+  }
+  bool destroyed = false;
+  destroyed_ = &destroyed;
+  handler_->on_bytes(bytes);
+  if (!destroyed) destroyed_ = nullptr;
+  return !destroyed;
+}
+
+// Only an accepted connection with certificates stays half open. Its handler first receives all earlier bytes.
+bool TlsStream::on_input_ended() {
+  if (!is_certified_server() || state_ != State::Open) return false;
+  input_ended_ = true;
+  report_input_end();
+  return true;
+}
+
+// May destroy this object, so callers must return right after the call.
+void TlsStream::report_input_end() {
+  if (!input_ended_ || !unread_.empty() || handler_ == nullptr || state_ != State::Open) return;
+  if (std::exchange(input_end_reported_, true)) return;
+  const auto alive = guard_.watch();
+  const bool continues = handler_->on_input_ended();
+  if (!alive.expired() && !continues) close_after_flush();
+}
+
+bool TlsStream::close_if_revoked() {
+  if (role_.credentials == nullptr || state_ != State::Open || ssl_ == nullptr) return false;
+  const uint64_t generation = role_.credentials->generation();
+  if (std::exchange(role_.generation, generation) == generation) return false;
+  if (!is_peer_revoked(ssl_, role_.credentials->context()->revocations())) return false;
+  role_.policy->log.warn("closed the connection with {}, because its certificate was revoked", peer_.remote);
+  close_after_flush();
+  return true;
 }
 
 void TlsStream::start(env::ConnectionHandler& handler) {
@@ -338,7 +443,7 @@ void TlsStream::pause_reading(bool paused) {
   paused_ = paused;
   if (paused) return below_->pause_reading(true);
   if (handler_ == nullptr) return;
-  if (state_ == State::Open && unread_.empty()) return below_->pause_reading(false);
+  if (state_ == State::Open && unread_.empty() && !input_ended_) return below_->pause_reading(false);
   // Bytes in unread_ are delivered first, but not within this call.
   loop_.post(guard_.wrap([this] { resume(); }));
 }
@@ -365,8 +470,9 @@ void TlsStream::encrypt(std::string_view bytes) {
 
 // Small pieces are copied into a common record; large pieces are encrypted in place.
 void TlsStream::write(Chain&& bytes) {
-  if (state_ != State::Open || bytes.empty()) return;
+  if (state_ != State::Open || bytes.empty() || close_if_revoked()) return;
   unsent_plain_ = (below_->unsent() == 0 ? 0 : unsent_plain_) + bytes.size();
+  if (ssl_ == nullptr) return below_->write(std::move(bytes));
   std::vector<std::string_view> pieces;
   bytes.peek(pieces, SIZE_MAX);
   std::array<char, kRecord> block;
@@ -406,7 +512,7 @@ void TlsStream::close_after_flush() {
   if (state_ != State::Open) return;
   state_ = State::Closing;
   ERR_clear_error();
-  SSL_shutdown(ssl_);
+  if (ssl_ != nullptr) SSL_shutdown(ssl_);
   flush();
   below_->close_after_flush();
 }

@@ -4,6 +4,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "base/guard.h"
@@ -11,6 +12,9 @@
 #include "env/network.h"
 #include "os/certificate_files.h"
 #include "os/cluster_key.h"
+#include "os/revocations.h"
+#include "os/tls_credentials.h"
+#include "os/tls_policy.h"
 
 struct ssl_st;
 struct ssl_ctx_st;
@@ -20,27 +24,30 @@ namespace witan::os {
 
 // The settings of connections. There are two kinds:
 //   - Between members: TLS 1.3 with an external pre-shared key and ephemeral Diffie-Hellman (RFC 8446, 2.2). An end
-//   that
-//     does not know a key cannot finish the handshake. A key that leaks later does not decrypt recorded connections.
-//   - From a client to a server with a certificate: TLS 1.2 or 1.3. The server must prove its name.
+//     without a key cannot finish the handshake. A key that leaks later does not decrypt recorded connections.
+//   - With certificates: TLS 1.2 or 1.3. Such a server may accept cluster keys, too.
 class TlsContext {
  public:
   // Requires: at least one key.
   explicit TlsContext(std::vector<ClusterKey> keys);
   // Errors: Invalid, naming the file that cannot be used.
-  static Result<std::unique_ptr<const TlsContext>> with_certificates(const CertificateFiles& files);
+  static Result<std::unique_ptr<const TlsContext>> with_certificates(const CertificateFiles& files,
+                                                                     TlsUse use = TlsUse::Client,
+                                                                     std::vector<ClusterKey> keys = {});
   ~TlsContext();
   TlsContext(const TlsContext&) = delete;
   TlsContext& operator=(const TlsContext&) = delete;
 
-  const std::vector<ClusterKey>& keys() const { return keys_; }  // none with certificates
+  const std::vector<ClusterKey>& keys() const { return keys_; }
+  const Revocations& revocations() const { return revocations_; }
   ssl_ctx_st* get() const { return context_; }
 
  private:
-  explicit TlsContext(ssl_ctx_st* context) : context_(context) {}
+  TlsContext(ssl_ctx_st* context, std::vector<ClusterKey> keys) : keys_(std::move(keys)), context_(context) {}
 
   const std::vector<ClusterKey> keys_;
   ssl_ctx_st* context_;
+  Revocations revocations_;
 };
 
 // A connection that encrypts its bytes and sends them through the connection `below`. All calls are made on the loop of
@@ -59,6 +66,13 @@ class TlsStream final : public env::Connection, private env::ConnectionHandler {
     std::string protocol = "h2";
     uint64_t input_left = UINT64_MAX;  // the connection ends if more encrypted bytes arrive
     bool judges_as_go = false;  // a client accepts the servers that Go's client accepts, as a probe of Consul does
+    // Set together, by a CertificateNetwork:
+    std::shared_ptr<const TlsPolicy> policy{};
+    std::shared_ptr<const TlsCredentials> credentials{};
+    std::shared_ptr<const TlsContext> owner{};  // of `context`
+    uint64_t generation = 0;                    // of the credentials whose revocations were last checked
+
+    bool uses_certificates() const { return policy != nullptr || context.keys().empty(); }
   };
 
   TlsStream(env::Loop& loop, std::unique_ptr<env::Connection> below, Role role);
@@ -78,7 +92,7 @@ class TlsStream final : public env::Connection, private env::ConnectionHandler {
   size_t unsent() const override;
   void pause_reading(bool paused) override;
   void close_after_flush() override;
-  const env::PeerInfo& peer() const override { return below_->peer(); }
+  const env::PeerInfo& peer() const override { return peer_; }
 
  private:
   friend struct TlsPipe;  // OpenSSL's end of the connection
@@ -86,10 +100,14 @@ class TlsStream final : public env::Connection, private env::ConnectionHandler {
 
   void on_bytes(std::string_view bytes) override;
   void on_drained() override;
+  bool on_input_ended() override;
   void on_closed(std::string_view reason) override;
 
   void advance_handshake();
-  bool uses_certificates() const { return role_.context.keys().empty(); }
+  bool uses_certificates() const { return role_.uses_certificates(); }
+  bool is_certified_server() const { return role_.policy != nullptr && !role_.is_client; }
+  void open();
+  void on_first_bytes();
   std::string certificate_error() const;
   bool is_plain(std::string_view bytes) const;
   void fail_handshake(Code code, std::string why);
@@ -97,16 +115,24 @@ class TlsStream final : public env::Connection, private env::ConnectionHandler {
   void flush();
   void resume();
   void deliver();
+  bool deliver_plain(std::string_view bytes);
+  void report_input_end();
+  bool close_if_revoked();
   void end(std::string_view reason);
 
   env::Loop& loop_;
   Role role_;
   std::unique_ptr<env::Connection> below_;
-  ssl_st* ssl_;
+  env::PeerInfo peer_;
+  ssl_st* ssl_;  // null after a client has chosen plain text
   State state_ = State::Handshake;
   std::string_view answer_to_plain_;
   Function<void(Result<>)> handshake_done_;
   bool has_received_ = false;
+  bool speaks_tls_ = false;           // the first bytes were those of TLS
+  std::string_view missing_preface_;  // the bytes that must follow, of TlsPolicy::guest_preface
+  bool input_ended_ = false;          // the other end sends no more
+  bool input_end_reported_ = false;
 
   env::ConnectionHandler* handler_ = nullptr;  // null before start() and after on_closed
   bool paused_ = true;                         // until start()

@@ -1,0 +1,20 @@
+// OpenSslPointer: owns an object of OpenSSL. Private to os.
+#pragma once
+
+#include <memory>
+
+namespace witan::os {
+
+template <auto kFree>
+struct OpenSslDeleter {
+  template <class T>
+  void operator()(T* object) const {
+    kFree(object);
+  }
+};
+
+// OpenSslPointer<X509, X509_free>
+template <class T, auto kFree>
+using OpenSslPointer = std::unique_ptr<T, OpenSslDeleter<kFree>>;
+
+}  // namespace witan::os

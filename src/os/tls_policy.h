@@ -1,0 +1,50 @@
+// TlsPolicy: the rules of a port with certificates, and of the connections to such a port.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "base/log.h"
+#include "base/time.h"
+
+namespace witan::os {
+
+enum class ClientCertificates : uint8_t {
+  Ignored,
+  Optional,  // a certificate that a client sends must be valid
+  Required,
+};
+
+struct TlsPolicy {
+  enum class Ends : uint8_t {
+    ClientAndServer,  // the server's certificate must have the host to which the client connects
+    Members,          // both certificates must be valid for servers; hosts are not compared
+    Group,            // every certificate of the authorities is valid for both ends; hosts are not compared
+  };
+
+  Ends ends = Ends::ClientAndServer;
+  ClientCertificates client_certificates = ClientCertificates::Ignored;
+  // The other end must have one of these names as its common name or as an alternative name; empty: any name.
+  std::vector<std::string> allowed_names{};
+  // The name that a server must have instead of its host; empty: none. Among members, an accepted connection without
+  // this name must begin with `guest_preface`.
+  std::string server_name{};
+  std::string guest_preface{};
+  bool verifies_server = true;
+  bool only_tls13 = false;
+  std::vector<std::string> protocols{};  // of ALPN; a server prefers the first, and a client offers only the first
+  bool accepts_plain = false;            // the first bytes of a connection select plain text or TLS
+  std::string answer_to_plain{};         // otherwise sent to a client without TLS
+  // Each new connection first checks the files for changes, for a process without a thread that does so.
+  bool reloads_on_use = false;
+
+  Duration handshake = seconds(10);  // an accepted connection is closed if its handshake takes longer
+  // For each loop of a listener. At the limit, the host with the most unfinished handshakes loses its oldest.
+  size_t max_handshakes = 1024;
+  std::string port_name{};  // for the log: "the etcd port"
+  Logger log{};
+};
+
+}  // namespace witan::os
