@@ -7,7 +7,7 @@
 //   auto all = node.gather("query", "cats", 100ms);       // the replies, and the members that gave none
 //   node.broadcast("flush", "index-7");                   // to every member, in one order
 //
-// Calls are gRPC without TLS or authentication: everyone who can reach the port of a member can call its methods.
+// Calls are gRPC. Without MessengerOptions::tls, everyone who can reach the port of a member can call its methods.
 #pragma once
 
 #include <chrono>
@@ -39,7 +39,16 @@ class ResponderState;
 inline constexpr size_t kMaxCallBody = 4'000'000;  // of a request or reply
 inline constexpr size_t kMaxBroadcastBody = size_t{256} << 10;
 
-// The fields matter for start() only.
+// Files for TLS between the programs of a group, in PEM format. Either all programs have them, or none. Both ends of
+// a connection must have a certificate of the authorities, with any name. New connections use changed files.
+struct MessengerTls {
+  std::string cacert = {};  // the authorities; this and the next two must be set together
+  std::string cert = {};
+  std::string key = {};
+  std::string crl = {};  // revocation lists; empty: none
+};
+
+// The fields matter for start() only, except for `tls`.
 struct MessengerOptions {
   std::string id = {};                 // stays the same when the program restarts
   std::string listen = "127.0.0.1:0";  // port 0: any free port
@@ -49,6 +58,7 @@ struct MessengerOptions {
   std::string data = {};                  // anything that others need to know; at most 64 KiB
   size_t concurrency = 8;                 // calls of one method that run at once, each on a thread
   size_t queue_bytes = size_t{16} << 20;  // of the unanswered calls of one method. Further calls are refused
+  MessengerTls tls = {};                  // with unusable files, all functions fail with Code::Invalid
 };
 
 // A member of the group.

@@ -44,6 +44,13 @@ Result<std::string> message_body(const Arguments& arguments, size_t most) {
   return fail(Code::Invalid, fmt::format("standard input has more than the limit of {} bytes", most));
 }
 
+MessengerTls group_tls_of(const Arguments& arguments) {
+  return {.cacert = arguments.text("--call-cacert"),
+          .cert = arguments.text("--call-cert"),
+          .key = arguments.text("--call-key"),
+          .crl = arguments.text("--call-crl")};
+}
+
 std::string json_of_peer(const Peer& peer) {
   return fmt::format(R"({{{},"incarnation":{},{},{}}})", json_field("id", peer.id), peer.incarnation,
                      json_field("address", peer.address), json_field("data", peer.data));
@@ -132,6 +139,7 @@ int join_group(const Client& client, const ClientCommand& command, const Argumen
   const std::string name = arguments.text("NAME");
   MessengerOptions options{.id = arguments.text("--id"), .advertise = arguments.text("--advertise")};
   options.listen = arguments.text("--listen", options.listen);
+  options.tls = group_tls_of(arguments);
   options.data = arguments.text("--data");
   options.concurrency = static_cast<size_t>(arguments.number("--concurrency", 8));
   if (const Result<> found = find_program(arguments.program[0]); !found) return fail_program(found.error());
@@ -166,7 +174,7 @@ int join_group(const Client& client, const ClientCommand& command, const Argumen
 
 // A program that is no member.
 Messenger group_visitor(const Client& client, const Arguments& arguments) {
-  return {Session(client), arguments.text("NAME")};
+  return {Session(client), arguments.text("NAME"), {.tls = group_tls_of(arguments)}};
 }
 
 std::string json_of_reply(const Reply& reply) {
@@ -238,6 +246,12 @@ int broadcast_to_group(const Client& client, const ClientCommand& command, const
 using GroupKind = Parameter::Kind;
 constexpr Parameter kGroupName{"NAME", GroupKind::Name, "the group", {}, true};
 constexpr Parameter kGroupBody{"BODY", GroupKind::Text, "the message (default: -, which reads standard input)"};
+constexpr Parameter kCallCacert{"--call-cacert", GroupKind::Name, "the authorities of the group, for calls with TLS",
+                                "FILE"};
+constexpr Parameter kCallCert{"--call-cert", GroupKind::Name, "the certificate of this program for calls", "FILE"};
+constexpr Parameter kCallKey{"--call-key", GroupKind::Name, "the private key of --call-cert", "FILE"};
+constexpr Parameter kCallCrl{"--call-crl", GroupKind::Name, "revocation lists for the certificates of the group",
+                             "FILE"};
 
 Subcommand join_subcommand() {
   return {"join",
@@ -248,14 +262,18 @@ Subcommand join_subcommand() {
           "Joins, leaves and broadcasts are printed. A signal ends the membership after the running calls.\n",
           {kGroupName,
            {"--id", GroupKind::Name, "the id of this member", "ID", true},
-           {"--listen", GroupKind::Name, "address for calls, which are not authenticated (default: 127.0.0.1:0)",
+           {"--listen", GroupKind::Name, "address for calls, which are open to all without TLS (default: 127.0.0.1:0)",
             "HOST:PORT"},
            {"--advertise", GroupKind::Name, "address by which others reach this member", "HOST[:PORT]"},
            {"--data", GroupKind::Text, "anything that others need to know", "TEXT"},
            {"--concurrency", GroupKind::Number, "commands that run at once (default: 8)", "N", false, 1, 1000},
            {"--ttl", GroupKind::Duration, "a silent member is removed after this time (default: 10s)", "DURATION",
             false, 1000},
-           {"--wait", GroupKind::Duration, "give up if the id is not free within this time", "DURATION", false, 1}},
+           {"--wait", GroupKind::Duration, "give up if the id is not free within this time", "DURATION", false, 1},
+           kCallCacert,
+           kCallCert,
+           kCallKey,
+           kCallCrl},
           Subcommand::Program::Required,
           join_group};
 }
@@ -271,7 +289,11 @@ Subcommand call_subcommand() {
            {"--to", GroupKind::Name, "call the member with this id", "ID"},
            {"--by-key", GroupKind::Text, "call the member for this key", "KEY"},
            {"--all", GroupKind::Switch, "call all members; the exit code is 1 if a reply is missing"},
-           {"--idempotent", GroupKind::Switch, "send the call again if its connection breaks"}},
+           {"--idempotent", GroupKind::Switch, "send the call again if its connection breaks"},
+           kCallCacert,
+           kCallCert,
+           kCallKey,
+           kCallCrl},
           Subcommand::Program::None,
           call_group};
 }

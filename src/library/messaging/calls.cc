@@ -11,9 +11,10 @@
 namespace witan::library {
 
 Result<std::shared_ptr<MessengerCalls>> MessengerCalls::start(std::shared_ptr<Engine> engine,
-                                                              messaging::Caller::Identity identity) {
+                                                              messaging::Caller::Identity identity,
+                                                              std::shared_ptr<os::TlsCredentials> credentials) {
   try {
-    auto calls = std::make_shared<MessengerCalls>(std::move(engine), std::move(identity));
+    auto calls = std::make_shared<MessengerCalls>(std::move(engine), std::move(identity), std::move(credentials));
     calls->self_ = calls;
     calls->loop_.start(calls);
     return calls;
@@ -24,10 +25,12 @@ Result<std::shared_ptr<MessengerCalls>> MessengerCalls::start(std::shared_ptr<En
   }
 }
 
-MessengerCalls::MessengerCalls(std::shared_ptr<Engine> engine, messaging::Caller::Identity identity)
+MessengerCalls::MessengerCalls(std::shared_ptr<Engine> engine, messaging::Caller::Identity identity,
+                               std::shared_ptr<os::TlsCredentials> credentials)
     : engine_(std::move(engine)),
       loop_({.name = "witan-calls", .idle = [this] { return caller_.idle() && completions_.empty(); }}),
-      caller_(loop_.loop(), loop_, std::move(identity), Rng(os::random_seed())),
+      credentials_(std::move(credentials)), tls_(group_network(loop_, credentials_)),
+      caller_(loop_.loop(), tls_ == nullptr ? loop_ : *tls_, std::move(identity), Rng(os::random_seed())),
       subscribers_(*engine_, caller_.directory()) {}
 
 std::function<void(Task)> MessengerCalls::poster() {

@@ -14,6 +14,7 @@
 #include "base/function.h"
 #include "base/result.h"
 #include "library/engine.h"
+#include "library/messaging/group_network.h"
 #include "library/messaging/shared_loop.h"
 #include "library/messaging/subscribers.h"
 #include "messaging/caller.h"
@@ -30,8 +31,13 @@ class MessengerCalls {
 
   // Errors: Exhausted without descriptors or threads.
   static Result<std::shared_ptr<MessengerCalls>> start(std::shared_ptr<Engine> engine,
-                                                       messaging::Caller::Identity identity);
-  MessengerCalls(std::shared_ptr<Engine> engine, messaging::Caller::Identity identity);
+                                                       messaging::Caller::Identity identity,
+                                                       std::shared_ptr<os::TlsCredentials> credentials);
+  MessengerCalls(std::shared_ptr<Engine> engine, messaging::Caller::Identity identity,
+                 std::shared_ptr<os::TlsCredentials> credentials);
+
+  // Null without TLS.
+  const std::shared_ptr<os::TlsCredentials>& credentials() const { return credentials_; }
 
   // Take the events and refusals of a messaging::Follower.
   void on_events(std::vector<messaging::Event> events);
@@ -100,6 +106,8 @@ class MessengerCalls {
   std::weak_ptr<MessengerCalls> self_;
   std::atomic<size_t> pending_ = 0;  // bytes of the operations of begin()
   SharedLoop loop_;
+  const std::shared_ptr<os::TlsCredentials> credentials_;
+  const std::unique_ptr<env::Network> tls_;  // null without TLS
   // Used on the loop only:
   messaging::Caller caller_;
   MessengerSubscribers subscribers_;

@@ -82,7 +82,8 @@ class MessengerState {
   void start(const Wait& wait, Done<Peer> done) {
     if (auto refused = refusal()) return done(*std::move(refused));
     if (started_->exchange(true)) return done(fail(Code::Refused, "the messenger is started already"));
-    auto service = MessengerService::start(session_->shared_engine(), methods_, group_, options_);
+    auto service =
+        MessengerService::start(session_->shared_engine(), methods_, group_, options_, (*calls_)->credentials());
     if (!service) {
       *started_ = false;
       return done(std::move(service).error());
@@ -125,7 +126,9 @@ class MessengerState {
     if (auto refused = engine().refusal()) return *std::move(refused);
     TRY(messaging::check_name("name of a group", group_));
     if (!options_.id.empty()) TRY(messaging::check_name("id of a member", options_.id));
-    return MessengerCalls::start(session_->shared_engine(), {.group = group_, .id = options_.id});
+    auto credentials = TRY(load_group_credentials(options_.tls));
+    return MessengerCalls::start(session_->shared_engine(), {.group = group_, .id = options_.id},
+                                 std::move(credentials));
   }
 
   template <class T>

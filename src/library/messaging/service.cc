@@ -112,12 +112,13 @@ class ResponderState {
 Result<std::shared_ptr<MessengerService>> MessengerService::start(std::shared_ptr<Engine> engine,
                                                                   std::shared_ptr<const MethodTable> methods,
                                                                   const std::string& group,
-                                                                  const MessengerOptions& options) {
+                                                                  const MessengerOptions& options,
+                                                                  std::shared_ptr<os::TlsCredentials> credentials) {
   TRY(check_service_options(options));
   try {
     auto service = std::make_shared<MessengerService>(std::move(engine), std::move(methods), group, options);
     service->self_ = service;
-    TRY(service->listen(options));
+    TRY(service->listen(options, std::move(credentials)));
     service->loop_.start(service);
     return service;
   } catch (const std::exception& error) {
@@ -135,12 +136,13 @@ MessengerService::MessengerService(std::shared_ptr<Engine> engine, std::shared_p
               {.queue_of = [this](std::string_view method) { return methods_->find(method); },
                .on_call = [this](const messaging::Server::Incoming& call) { return on_call(call); }}) {}
 
-Result<> MessengerService::listen(const MessengerOptions& options) {
+Result<> MessengerService::listen(const MessengerOptions& options, std::shared_ptr<os::TlsCredentials> credentials) {
   std::vector<env::AcceptTarget> targets;
   targets.push_back(
       {&loop_.loop(), [this](std::unique_ptr<env::Connection> connection) { server_.accept(std::move(connection)); }});
   const env::Address address = TRY(env::parse_address(options.listen));
-  listener_ = TRY(loop_.listen(address, std::move(targets)));
+  const std::unique_ptr<env::Network> tls = group_network(loop_, std::move(credentials));
+  listener_ = TRY((tls == nullptr ? loop_ : *tls).listen(address, std::move(targets)));
   address_ = TRY(advertised_address(options.advertise, listener_->local())).text();
   return {};
 }

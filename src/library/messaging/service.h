@@ -17,6 +17,7 @@
 #include "base/result.h"
 #include "env/network.h"
 #include "library/engine.h"
+#include "library/messaging/group_network.h"
 #include "library/messaging/shared_loop.h"
 #include "messaging/server.h"
 #include "witan/messenger.h"
@@ -47,7 +48,8 @@ class MessengerService {
   // Listens. Errors: Invalid for wrong options; Io if the port is taken; Exhausted without descriptors or threads.
   static Result<std::shared_ptr<MessengerService>> start(std::shared_ptr<Engine> engine,
                                                          std::shared_ptr<const MethodTable> methods,
-                                                         const std::string& group, const MessengerOptions& options);
+                                                         const std::string& group, const MessengerOptions& options,
+                                                         std::shared_ptr<os::TlsCredentials> credentials);
 
   MessengerService(std::shared_ptr<Engine> engine, std::shared_ptr<const MethodTable> methods, const std::string& group,
                    const MessengerOptions& options);
@@ -63,7 +65,7 @@ class MessengerService {
  private:
   friend class ResponderState;
 
-  Result<> listen(const MessengerOptions& options);
+  Result<> listen(const MessengerOptions& options, std::shared_ptr<os::TlsCredentials> credentials);
   Task on_call(const messaging::Server::Incoming& call);
   void run(uint64_t id, size_t method, const Request& request);
   Task answer(uint64_t id, messaging::Outcome outcome);
