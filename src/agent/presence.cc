@@ -98,7 +98,7 @@ void Presence::ask_for_endpoints() {
         const bool is_near = is_loopback_host(parts_.link.member_host());
         std::vector<env::Address> endpoints;
         for (const std::string& url : wire::JsonDocument(answer->body).root().texts()) {
-          const Result<env::Address> address = env::parse_address(url);
+          const Result<env::Address> address = env::parse_address(url.starts_with("https://") ? url.substr(8) : url);
           if (address && !address->is_wildcard() && (is_near || !is_loopback_host(address->host)))
             endpoints.push_back(*address);
         }

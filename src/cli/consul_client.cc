@@ -10,6 +10,7 @@
 #include <absl/strings/numbers.h>
 #include <fmt/format.h>
 
+#include "cli/consul_tls.h"
 #include "os/loop.h"
 #include "os/network.h"
 #include "wire/json.h"
@@ -26,7 +27,8 @@ class HttpExchange final : public env::ConnectionHandler {
   Result<std::string> run(const ConsulClient& client, std::string_view request) {
     request_.append(request);
     loop_.post([&] {
-      network_.connect(loop_, client.address, client.timeout, [this](auto made) { on_connected(std::move(made)); });
+      client.tls.connect(network_, loop_, client.address, client.timeout,
+                         [this](auto made) { on_connected(std::move(made)); });
     });
     loop_.call_at(loop_.now() + client.timeout, [this] { end("no answer in time"); });
     const std::stop_callback cancel(client.stop, [this] { loop_.post([this] { end("cancelled"); }); });
@@ -46,7 +48,10 @@ class HttpExchange final : public env::ConnectionHandler {
     if (received_.size() + bytes.size() > kMaxConsulAnswer) return end("the answer is larger than 1 GiB");
     received_ += bytes;
   }
-  void on_closed(std::string_view) override { loop_.stop(); }
+  // In TLS 1.3, a server refuses the certificate of a client after the client's handshake.
+  void on_closed(std::string_view reason) override {
+    received_.empty() && reason.starts_with("TLS") ? end(reason) : loop_.stop();
+  }
   void end(std::string_view error) {
     error_ = error;
     loop_.stop();
@@ -98,16 +103,13 @@ ConsulUrl& ConsulUrl::with(std::string_view name, std::string_view value) {
 
 Result<ConsulClient> ConsulClient::from(const GoFlags& flags) {
   const std::string where = flags.text("http-addr", variable_or("CONSUL_HTTP_ADDR", "127.0.0.1:8500"));
-  bool tls = false;
-  if (!absl::SimpleAtob(variable_or("CONSUL_HTTP_SSL", "false"), &tls) || tls || where.starts_with("https://") ||
-      where.starts_with("unix://")) {
-    return fail(Code::Invalid, "TLS and Unix sockets are not supported: use http://HOST:PORT, without CONSUL_HTTP_SSL");
-  }
+  if (where.starts_with("unix://")) return fail(Code::Invalid, "Unix sockets are not supported: use HOST:PORT");
   ConsulClient out{.datacenter = flags.text("datacenter"),
                    .token = flags.text("token", variable_or("CONSUL_HTTP_TOKEN", "")),
                    .stale = flags.is_on("stale")};
   if (out.token.find_first_of("\r\n") != std::string::npos) return fail(Code::Invalid, "the token has a line break");
-  out.address = TRY(env::parse_address(where));
+  out.address = TRY(env::parse_address(where.starts_with("https://") ? where.substr(8) : where));
+  out.tls = TRY(read_consul_tls(flags, where));
   return out;
 }
 

@@ -10,6 +10,7 @@
 
 #include "base/result.h"
 #include "base/time.h"
+#include "cli/client_tls.h"
 #include "cli/go_flags.h"
 #include "env/address.h"
 
@@ -58,8 +59,9 @@ struct ConsulClient {
   bool stale = false;
   Duration timeout = seconds(60);  // of one request
   std::stop_token stop;            // cancels a request
+  ClientTls tls{};
 
-  // Also reads CONSUL_HTTP_ADDR and CONSUL_HTTP_TOKEN. Error: Invalid, also if the user asks for TLS.
+  // Also reads CONSUL_HTTP_ADDR, CONSUL_HTTP_TOKEN and the settings of read_consul_tls(). Error: Invalid.
   static Result<ConsulClient> from(const GoFlags& flags);
 
   // Errors: NotFound for status 404, except in a read of KV entries; Refused for other statuses than 200; Unknown

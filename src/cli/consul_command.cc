@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "cli/consul_actions.h"
+#include "cli/consul_tls.h"
 #include "cli/operators/actions.h"
 #include "cli/terminal.h"
 #include "discovery/options.h"
@@ -93,7 +94,8 @@ constexpr ConsulCommand kConsulCommands[] = {
 
 Result<int> run_consul_action(const ConsulCommand& command, std::span<const std::string> words, HclReader read) {
   const bool offline = command.action == consul_version || command.action == consul_snapshot_inspect;
-  const std::string known = fmt::format("{} {}", command.flags, offline ? "" : kConsulClientFlags);
+  const std::string known =
+      fmt::format("{} {} {}", command.flags, offline ? "" : kConsulClientFlags, offline ? "" : kConsulTlsFlags);
   const GoFlags flags = TRY(GoFlags::parse(words, known));
   if (flags.help) {
     return print_text(fmt::format("Usage: consul {} [flags] {}\n\n{}\n\n{}", command.name, command.arguments,

@@ -81,6 +81,20 @@ void read_program(const Reply& reply, MemberStatus& status) {
   status.max_feature_level = metric<uint32_t>(reply, "witan_max_feature_level").value_or(0);
 }
 
+std::optional<int64_t> certificate_left_s(const Reply& reply) {
+  constexpr std::string_view kBegin = "\nwitan_certificate_expiry_seconds{";
+  const std::string_view page = reply.answers[kMetrics].body;
+  std::optional<int64_t> least;
+  for (size_t at = page.find(kBegin); at != std::string_view::npos; at = page.find(kBegin, at + 1)) {
+    const std::string_view text = between(page.substr(at), "} ", '\n');
+    double end_s = 0;
+    std::from_chars(text.data(), text.data() + text.size(), end_s);
+    if (!(end_s > 0 && end_s < 1e12)) continue;
+    least = std::min(least.value_or(INT64_MAX), static_cast<int64_t>(end_s) - reply.sent.ms / 1000);
+  }
+  return least;
+}
+
 template <class Message>
 bool parse(const wire::GrpcAnswer& answer, Message& message, std::string& error) {
   if (answer.status() != wire::GrpcStatus::Ok || answer.messages.empty()) {
@@ -120,13 +134,14 @@ Answer decode_reply(const env::Address& address, const Reply& reply) {
   status.quota = response.dbsizequota();
   status.clock_ms = clock_difference_ms(reply);
   read_program(reply, status);
+  status.certificate_left_s = certificate_left_s(reply);
   status.refusal = read_error(reply);
   status.errors.assign(response.errors().begin(), response.errors().end());
   return out;
 }
 
-std::vector<Answer> query(const std::vector<env::Address>& addresses) {
-  const std::vector<Reply> replies = send_requests(addresses, status_requests(), kRoundTimeout);
+std::vector<Answer> query(const std::vector<env::Address>& addresses, const ClientTls& tls) {
+  const std::vector<Reply> replies = send_requests(addresses, status_requests(), kRoundTimeout, tls);
   std::vector<Answer> out;
   for (size_t i = 0; i < replies.size(); ++i) out.push_back(decode_reply(addresses[i], replies[i]));
   return out;
@@ -134,7 +149,7 @@ std::vector<Answer> query(const std::vector<env::Address>& addresses) {
 
 bool listens_at(const etcdserverpb::Member& member, std::string_view address) {
   return std::ranges::any_of(member.clienturls(), [&](const std::string& url) {
-    const auto parsed = env::parse_address(url);
+    const auto parsed = parse_client_url(url);
     return parsed && parsed->text() == address;
   });
 }
@@ -151,7 +166,7 @@ std::vector<env::Address> missing_addresses(const std::vector<etcdserverpb::Memb
   for (const etcdserverpb::Member& member : members) {
     if (std::ranges::any_of(answers, [&](const Answer& answer) { return belongs_to(answer, member); })) continue;
     for (const std::string& url : member.clienturls()) {
-      if (const auto address = env::parse_address(url)) out.push_back(*address);
+      if (const auto address = parse_client_url(url)) out.push_back(*address);
     }
   }
   return out;
@@ -186,14 +201,19 @@ ClusterStatus status_of_endpoints(std::vector<Answer> answers) {
 
 }  // namespace
 
-ClusterStatus query_cluster(const std::vector<env::Address>& endpoints) {
-  std::vector<Answer> answers = query(endpoints);
+Result<env::Address> parse_client_url(std::string_view url) {
+  constexpr std::string_view kScheme = "https://";
+  return env::parse_address(url.substr(url.starts_with(kScheme) ? kScheme.size() : 0));
+}
+
+ClusterStatus query_cluster(const std::vector<env::Address>& endpoints, const ClientTls& tls) {
+  std::vector<Answer> answers = query(endpoints, tls);
   const auto with_members = std::ranges::find_if(answers, [](const Answer& answer) { return !answer.members.empty(); });
   if (with_members == answers.end()) return status_of_endpoints(std::move(answers));
   ClusterStatus out;
   out.id = with_members->cluster_id;
   const std::vector<etcdserverpb::Member> members = with_members->members;
-  for (Answer& answer : query(missing_addresses(members, answers))) answers.push_back(std::move(answer));
+  for (Answer& answer : query(missing_addresses(members, answers), tls)) answers.push_back(std::move(answer));
   // Members that were started with different lists of members can have the same id in different clusters.
   for (Answer& answer : answers) {
     if (!answer.status.answers() || answer.cluster_id == out.id) continue;

@@ -44,6 +44,9 @@ class ServerConnection final : private env::ConnectionHandler {
  private:
   void on_bytes(std::string_view bytes) override {
     if (done_) return;
+    if (bytes.starts_with("HTTP/1.0 400") && bytes.contains("needs TLS")) {
+      return end("the port needs TLS: use https://, and --cacert, --cert and --key");
+    }
     if (!client_.on_bytes(bytes)) return end("the server does not use gRPC");
     flush();
     bool complete = true;
@@ -83,7 +86,7 @@ class ServerConnection final : private env::ConnectionHandler {
 }  // namespace
 
 std::vector<Reply> send_requests(const std::vector<env::Address>& servers, const std::vector<Request>& requests,
-                                 Duration timeout) {
+                                 Duration timeout, const ClientTls& tls) {
   if (servers.empty()) return {};
   os::Network network;
   os::Loop loop("requests");
@@ -96,8 +99,8 @@ std::vector<Reply> send_requests(const std::vector<env::Address>& servers, const
   }
   loop.post([&] {
     for (size_t i = 0; i < servers.size(); ++i) {
-      network.connect(loop, servers[i], timeout,
-                      [connection = connections[i].get()](auto connected) { connection->start(std::move(connected)); });
+      tls.connect(network, loop, servers[i], timeout,
+                  [connection = connections[i].get()](auto connected) { connection->start(std::move(connected)); });
     }
     loop.call_at(loop.now() + timeout, [&] { loop.stop(); });
   });

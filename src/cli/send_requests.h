@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "base/time.h"
+#include "cli/client_tls.h"
 #include "env/address.h"
 #include "wire/grpc_client.h"
 
@@ -26,6 +27,6 @@ struct Reply {
 
 // Sends all requests to all servers at the same time and returns one reply per server. Blocks for at most `timeout`.
 std::vector<Reply> send_requests(const std::vector<env::Address>& servers, const std::vector<Request>& requests,
-                                 Duration timeout);
+                                 Duration timeout, const ClientTls& tls = {});
 
 }  // namespace witan::cli

@@ -14,6 +14,8 @@ namespace {
 
 // A larger difference has a visible effect on leases and time stamps.
 constexpr int64_t kClockTolerance_ms = 500;
+constexpr int64_t kDay_s = 86'400;
+constexpr int64_t kCertificateNotice_s = 30 * kDay_s;
 
 std::string hex(uint64_t id) { return fmt::format("{:x}", id); }
 
@@ -66,6 +68,7 @@ std::string member_json(const ClusterStatus& cluster, const MemberStatus& member
       json_string(member.version), json_string(hex(member.leader.value)), member.term, member.committed, member.applied,
       cluster.lag(member), member.revision, member.size, member.in_use, member.quota,
       clock ? fmt::format("{}", *clock) : "null");
+  if (member.certificate_left_s) out += fmt::format(R"(,"certificate_expires_in_s":{})", *member.certificate_left_s);
   if (member.feature_level == 0) return out + '}';
   return out + fmt::format(R"(,"witan_version":{},"commit":{},"feature_level":{},"max_feature_level":{}}})",
                            json_string(member.witan_version), json_string(member.commit), member.feature_level,
@@ -107,6 +110,7 @@ void add_member_problems(const ClusterStatus& cluster, std::vector<std::string>&
       out.push_back(fmt::format("the clock of {} differs from {} by {}", name,
                                 cluster.leader() != nullptr ? "the leader's" : "this machine's", clock_text(*clock)));
     }
+    if (member.certificate_left_s.value_or(0) < 0) out.push_back(fmt::format("a certificate of {} has expired", name));
     for (const std::string& error : member.errors) {
       if (member.leader != kNoMember) errors.insert(error_text(cluster, error));
     }
@@ -160,6 +164,18 @@ std::vector<std::string> problems_of(const ClusterStatus& cluster) {
   return out;
 }
 
+std::vector<std::string> warnings_of(const ClusterStatus& cluster) {
+  std::vector<std::string> out;
+  for (const MemberStatus& member : cluster.members) {
+    const int64_t left_s = member.certificate_left_s.value_or(INT64_MAX);
+    if (left_s < 0 || left_s >= kCertificateNotice_s) continue;
+    out.push_back(fmt::format(
+        "a certificate of {} expires in {}", name_of(member),
+        left_s < 2 * kDay_s ? fmt::format("{} minutes", left_s / 60) : fmt::format("{} days", left_s / kDay_s)));
+  }
+  return out;
+}
+
 Condition condition_of(const ClusterStatus& cluster) {
   if (problems_of(cluster).empty()) return Condition::Healthy;
   const auto has_alarm = [](const MemberStatus& member) {
@@ -200,6 +216,7 @@ std::string text_of(const ClusterStatus& cluster) {
     case Condition::Degraded: out += "DEGRADED: the cluster serves its clients, but\n"; break;
   }
   for (const std::string& problem : problems_of(cluster)) out += fmt::format("  {}\n", printable(problem));
+  for (const std::string& warning : warnings_of(cluster)) out += fmt::format("warning: {}\n", printable(warning));
   return out;
 }
 
@@ -218,6 +235,12 @@ std::string json_of(const ClusterStatus& cluster) {
   for (const std::string& problem : problems) {
     if (!out.ends_with('[')) out += ',';
     out += json_string(problem);
+  }
+  const std::vector<std::string> warnings = warnings_of(cluster);
+  if (!warnings.empty()) out += R"(],"warnings":[)";
+  for (const std::string& warning : warnings) {
+    if (!out.ends_with('[')) out += ',';
+    out += json_string(warning);
   }
   return out + "]}\n";
 }

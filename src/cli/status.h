@@ -4,10 +4,12 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/member_id.h"
 #include "base/time.h"
+#include "cli/client_tls.h"
 #include "env/address.h"
 
 namespace witan::cli {
@@ -37,6 +39,8 @@ struct MemberStatus {
   std::string commit = {};
   uint32_t feature_level = 0;
   uint32_t max_feature_level = 0;
+  // The time until the first of its certificates and authorities expires, by this machine's clock; none: no TLS.
+  std::optional<int64_t> certificate_left_s = {};
 
   bool answers() const { return error.empty(); }
   bool serves() const { return answers() && refusal.empty(); }
@@ -55,6 +59,8 @@ struct ClusterStatus {
 
 // Problems of the cluster, one sentence each; empty if the cluster is healthy.
 std::vector<std::string> problems_of(const ClusterStatus& cluster);
+// Future problems, which do not change the condition: certificates that expire within 30 days.
+std::vector<std::string> warnings_of(const ClusterStatus& cluster);
 
 // State of a cluster. The values are the exit codes of `witan status`; code 2 means wrong usage.
 enum class Condition : uint8_t {
@@ -70,7 +76,10 @@ std::string text_of(const ClusterStatus& cluster);
 std::string json_of(const ClusterStatus& cluster);
 
 // Queries the endpoints, and then all other members that they report. Blocks for a few seconds at most.
-ClusterStatus query_cluster(const std::vector<env::Address>& endpoints);
+ClusterStatus query_cluster(const std::vector<env::Address>& endpoints, const ClientTls& tls = {});
+
+// As env::parse_address(), but also accepts https://.
+Result<env::Address> parse_client_url(std::string_view url);
 
 // Returns one line for each row, with aligned columns. No row may be empty.
 std::string table(const std::vector<std::vector<std::string>>& rows);

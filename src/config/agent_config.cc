@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "config/address_template.h"
+#include "config/tls_settings.h"
 #include "discovery/definitions.h"
 
 namespace witan::config {
@@ -14,7 +15,12 @@ namespace {
 Parsed<void> set_agent_endpoints(Config& config, std::string_view text) {
   config.client_agent->endpoints.clear();
   for (const std::string& part : std::vector<std::string>(absl::StrSplit(std::string(text), ','))) {
-    const Result<env::Address> address = env::parse_address(trimmed(part));
+    std::string_view endpoint = trimmed(part);
+    if (endpoint.starts_with("https://")) {
+      endpoint.remove_prefix(std::string_view("https://").size());
+      if (!config.tls.upstream) config.tls.upstream.emplace();
+    }
+    const Result<env::Address> address = env::parse_address(endpoint);
     if (!address) return std::unexpected(address.error().message);
     config.client_agent->endpoints.push_back(*address);
   }
@@ -71,6 +77,7 @@ std::vector<Setting> make_agent_settings() {
       *find_setting("consul-definitions"),
       with_help("dns-listen", "address for DNS queries, over UDP and TCP (default 127.0.0.1:8600)"),
   };
+  out.insert(out.end(), agent_tls_settings().begin(), agent_tls_settings().end());
   for (const Setting& setting : settings()) {
     const bool is_shared = setting.name.starts_with("dns-") || setting.name.starts_with("log-");
     if (is_shared && setting.name != "dns-listen") out.push_back(setting);
@@ -99,6 +106,8 @@ Result<> check_client_agent(Config& config) {
     return fail(Code::Invalid, "--endpoints is required: name the members, such as 10.0.0.1:2379,10.0.0.2:2379");
   }
   ConsulConfig& consul = config.consul;
+  TRY(check_tls(config));
+  if (!consul.dns_required) close_dns_beside_client_certificates(config);
   if (!consul.listen && !consul.dns_listen) {
     return fail(Code::Invalid, "the ports for HTTP and DNS are both off: no client could connect");
   }

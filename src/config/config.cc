@@ -8,6 +8,7 @@
 #include "api/consul/server.h"
 #include "api/zookeeper/path.h"
 #include "base/digest.h"
+#include "config/tls_settings.h"
 
 namespace witan::config {
 namespace {
@@ -534,11 +535,19 @@ Result<> check_zookeeper(Config& config) {
 
 }  // namespace
 
-std::span<const Setting> settings() { return kSettings; }
+std::span<const Setting> settings() {
+  static const std::vector<Setting> all = [] {
+    std::vector<Setting> out(std::begin(kSettings), std::end(kSettings));
+    out.insert(std::ranges::find(out, "zookeeper-listen", &Setting::name), tls_settings().begin(),
+               tls_settings().end());
+    return out;
+  }();
+  return all;
+}
 
 const Setting* find_setting(std::string_view name) {
-  const auto at = std::ranges::find(kSettings, name, &Setting::name);
-  return at == std::end(kSettings) ? nullptr : &*at;
+  const auto at = std::ranges::find(settings(), name, &Setting::name);
+  return at == settings().end() ? nullptr : &*at;
 }
 
 std::string environment_name(std::string_view setting) {
@@ -557,9 +566,10 @@ Result<> apply_setting(Config& config, const Setting& setting, std::string_view 
 }
 
 Result<> check(Config& config) {
-  for (const auto check_part : {check_etcd, check_peers, check_zookeeper}) {
+  for (const auto check_part : {check_etcd, check_peers, check_zookeeper, check_tls}) {
     TRY(check_part(config));
   }
+  if (!config.consul.dns_required) close_dns_beside_client_certificates(config);
   TRY(check_ports(config));
   // No released program could open the data of one release at the level of the other.
   if (config.written_at != 0 && config.max_feature_level < store::kFeatureOfLevels &&
@@ -585,7 +595,10 @@ namespace {
 
 // Client ports have no authentication, so ports that other machines can reach cause a warning.
 void warn_of_open_ports(Config& config) {
-  if (config.etcd_listen && !is_loopback(*config.etcd_listen)) {
+  const auto is_open = [&](ClientPort port, const env::Address& listen) {
+    return !is_loopback(listen) && !config.tls.demands_certificates(port, listen);
+  };
+  if (config.etcd_listen && is_open(ClientPort::Etcd, *config.etcd_listen)) {
     config.warnings.push_back(fmt::format(
         "any host that reaches etcd's port {} can read and change all keys, also those that ZooKeeper's ACLs "
         "protect: "
@@ -595,14 +608,14 @@ void warn_of_open_ports(Config& config) {
   std::vector<env::Address> consul_ports = config.consul.more_listen;
   if (config.consul.listen) consul_ports.push_back(*config.consul.listen);
   for (const env::Address& listen : consul_ports) {
-    if (is_loopback(listen)) continue;
+    if (!is_open(ClientPort::Consul, listen)) continue;
     config.warnings.push_back(fmt::format(
         "any host that reaches Consul's port {} can change the registry, and make the members probe any address: "
         "restrict the port to your own hosts",
         listen.text()));
   }
   // With a ZooKeeper configuration file there is no warning, because the replaced server was as open.
-  if (config.zookeeper.listen && !config.zookeeper.file && !is_loopback(*config.zookeeper.listen)) {
+  if (config.zookeeper.listen && !config.zookeeper.file && is_open(ClientPort::ZooKeeper, *config.zookeeper.listen)) {
     config.warnings.push_back(fmt::format(
         "any host that reaches ZooKeeper's port {} can use all nodes without an ACL: restrict the port to your own "
         "hosts",
@@ -615,7 +628,7 @@ void warn_of_open_ports(Config& config) {
 Result<> check_exposure(Config& config) {
   warn_of_open_ports(config);
   if (!config.peer_listen || is_loopback(*config.peer_listen)) return {};
-  if (!config.cluster_key_file.empty() || config.insecure_peers) return {};
+  if (!config.cluster_key_file.empty() || config.tls.peers.is_required() || config.insecure_peers) return {};
   const std::string danger = fmt::format(
       "any host that reaches the peer port {} can act as a member and change all data: make a key with `witan key "
       "FILE`, "

@@ -15,6 +15,7 @@
 #include "base/result.h"
 #include "base/time.h"
 #include "config/sasl_users.h"
+#include "config/tls_config.h"
 #include "config/values.h"
 #include "discovery/options.h"
 #include "env/address.h"
@@ -124,6 +125,7 @@ struct Config {
   std::optional<env::Address> peer_advertise;  // none: check() sets it to peer_listen
   std::string cluster_key_file;                // empty: members do not authenticate each other
   bool insecure_peers = false;                 // allows a peer port without a key that other machines can reach
+  TlsConfig tls;
   ZooKeeperConfig zookeeper;
   ConsulConfig consul;
   std::vector<std::string> warnings;          // complete sentences for the log

@@ -40,6 +40,7 @@ constexpr AgentFlag kAgentFlags[] = {
     {"domain=NAME", R"("domain":$)"},
     {"client=HOST", R"("client_addr":$)"},
     {"http-port=PORT", R"("ports":{"http":#})"},
+    {"https-port=PORT", R"("ports":{"https":#})"},
     {"dns-port=PORT", R"("ports":{"dns":#})"},
     {"server", R"("server":#)"},
     {"bootstrap", R"("bootstrap":#)"},
@@ -61,7 +62,7 @@ constexpr AgentFlag kAgentFlags[] = {
 
 constexpr std::string_view kOtherAgentFlags =
     "advertise-wan= auto-reload-config disable-host-node-id disable-keyring-file grpc-port= grpc-tls-port= "
-    "https-port= join-wan= "
+    "join-wan= "
     "log-file= log-rotate-bytes= log-rotate-duration= log-rotate-max-files= protocol= "
     "raft-protocol= recursor= rejoin "
     "retry-interval= retry-interval-wan= retry-join-wan= retry-max= retry-max-wan= serf-wan-bind= serf-wan-port= "
@@ -293,6 +294,16 @@ Result<> apply_agent_listen(ConsulConfig& consul, const AgentSettings& agent, co
   return {};
 }
 
+Result<> apply_agent_tls(Config& config, AgentSettings& agent, const ConfigSources& sources) {
+  const bool has_own = !agent.tls.https_addr.empty();
+  std::vector<env::Address> https;
+  if (agent.tls.https_port != 0) {
+    https = TRY(agent_addresses(agent.where(has_own ? "addresses.https" : "client_addr"),
+                                has_own ? agent.tls.https_addr : agent.client_addr, agent.tls.https_port, sources));
+  }
+  return apply_consul_tls(config, agent, https, sources.environment);
+}
+
 // ---- Other settings
 
 Result<> apply_agent_basics(Config& config, const AgentSettings& agent) {
@@ -349,6 +360,7 @@ std::string_view peer_port_obstacle(const Config& config, const AgentSettings& a
        {config.consul.listen, config.consul.dns_listen, config.etcd_listen, config.zookeeper.listen}) {
     if (other && other->port == config.peer_listen->port) return "ports.serf_lan is also a port for clients";
   }
+  if (config.tls.peers.is_required()) return {};
   if (!config.cluster_key_file.empty()) {
     return sources.read_file(config.cluster_key_file) ? "" : "the cluster key file cannot be read";
   }
@@ -358,7 +370,8 @@ std::string_view peer_port_obstacle(const Config& config, const AgentSettings& a
 Result<> check_agent_exposure(Config& config, const AgentSettings& agent) {
   constexpr std::string_view kRemedy =
       "make a key with `witan key FILE`, copy it to all agents and start each with WITAN_CLUSTER_KEY_FILE=FILE";
-  if (!agent.encrypt.empty() && (config.peer_listen || config.client_agent) && config.cluster_key_file.empty()) {
+  const bool is_protected = !config.cluster_key_file.empty() || config.tls.peers.is_required();
+  if (!agent.encrypt.empty() && (config.peer_listen || config.client_agent) && !is_protected) {
     return fail(Code::Invalid, fmt::format("{} does not protect the connections of Witan's members: {}",
                                            agent.where("encrypt"), kRemedy));
   }
@@ -382,6 +395,7 @@ Result<Config> config_of_agent(AgentSettings agent, bool is_dev, const ConfigSou
   if (!is_dev) TRY(apply_agent_data_dir(config, agent));
   TRY(apply_environment(config, sources));
   TRY(read_named_files(config, sources));
+  TRY(apply_agent_tls(config, agent, sources));
   if (const std::string_view obstacle = peer_port_obstacle(config, agent, sources); !obstacle.empty()) {
     config.peer_listen.reset();
     config.warnings.push_back(fmt::format("other agents cannot join this server, because {}", obstacle));

@@ -16,22 +16,18 @@ struct AgentKeys {
   std::string_view names;
 };
 
-constexpr std::string_view kTlsKeys = "verify_incoming verify_outgoing verify_server_hostname cert_file key_file";
-constexpr std::string_view kTlsDetails = "ca_file ca_path tls_min_version tls_cipher_suites use_auto_cert";
+constexpr std::string_view kTlsKeys =
+    "verify_incoming verify_outgoing verify_server_hostname cert_file key_file ca_file ca_path tls_min_version";
+constexpr std::string_view kTlsDetails = "tls_cipher_suites use_auto_cert";
 
 // These keys promise a protection that Witan does not give.
 constexpr AgentKeys kAgentSecurityKeys[] = {
-    {"", "acl_datacenter acl_master_token verify_incoming_rpc verify_incoming_https"},
-    {"", kTlsKeys},
+    {"", "acl_datacenter acl_master_token"},
     {"acl", "enabled"},
     {"audit", "enabled"},
     {"auto_config", "enabled authorization"},
     {"auto_encrypt", "tls allow_tls"},
     {"http_config", "block_endpoints allow_write_http_from"},
-    {"tls.defaults", kTlsKeys},
-    {"tls.grpc", kTlsKeys},
-    {"tls.https", kTlsKeys},
-    {"tls.internal_rpc", kTlsKeys},
 };
 
 constexpr AgentKeys kAgentKeysWithoutEffect[] = {
@@ -55,16 +51,17 @@ constexpr AgentKeys kAgentKeysWithoutEffect[] = {
     {"acl",
      "default_policy disabled_ttl down_policy enable_key_list_policy enable_token_persistence enable_token_replication "
      "policy_ttl role_ttl token_ttl tokens"},
-    {"addresses", "https grpc grpc_tls"},
+    {"addresses", "grpc grpc_tls"},
     {"dns_config",
      "allow_stale cache_max_age disable_compression enable_additional_node_meta_txt max_stale "
      "prefer_namespace recursor_strategy recursor_timeout use_cache"},
     {"dns_config.soa", "expire refresh retry"},
     {"http_config", "max_header_bytes response_headers use_cache"},
     {"ports",
-     "https grpc grpc_tls serf_wan expose_min_port expose_max_port proxy_min_port proxy_max_port sidecar_min_port "
+     "grpc grpc_tls serf_wan expose_min_port expose_max_port proxy_min_port proxy_max_port sidecar_min_port "
      "sidecar_max_port"},
     {"tls.defaults", kTlsDetails},
+    {"tls.grpc", kTlsKeys},
     {"tls.grpc", kTlsDetails},
     {"tls.https", kTlsDetails},
     {"tls.internal_rpc", kTlsDetails},
@@ -168,6 +165,7 @@ Result<> merge_agent_json(AgentSettings& settings, std::string_view json) {
   merge_value(settings.leave_on_terminate, root["leave_on_terminate"]);
   merge_value(settings.skip_leave_on_interrupt, root["skip_leave_on_interrupt"]);
   merge_addresses(settings, root);
+  settings.tls.merge(root);
   merge_registry_options(settings.options, root);
   return document.check();
 }

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "base/result.h"
+#include "config/consul_tls.h"
 #include "config/definitions_file.h"
 #include "config/document.h"
 #include "discovery/options.h"
@@ -47,6 +48,7 @@ struct AgentSettings {
   uint8_t bootstrap_expect = 0;
   std::vector<JoinAddress> join;
   std::string encrypt;
+  ConsulTls tls;
   std::optional<bool> leave_on_terminate;  // this and the next default depend on `server`
   std::optional<bool> skip_leave_on_interrupt;
 

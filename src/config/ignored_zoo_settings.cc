@@ -13,11 +13,7 @@ struct IgnoredSetting {
 };
 constexpr IgnoredSetting kIgnored[] = {
     {"dataLogDir", "everything is kept in dataDir"},
-    {"secureClientPort", "TLS is not supported, and no port is opened for it"},
-    {"secureClientPortAddress", "TLS is not supported"},
-    {"ssl.", "TLS is not supported"},
-    {"client.portUnification", "TLS is not supported"},
-    {"portUnification", "TLS is not supported"},
+    {"ssl.", "of the settings for TLS, only the stores and ssl.clientAuth are used"},
     {"authProvider.", "the schemes digest, ip and sasl are supported"},
     {"allowSaslFailedClients", "a client that fails SASL is disconnected"},
     {"letAnySaslUserDoX", "a SASL user has only its own identity"},
@@ -78,7 +74,6 @@ constexpr std::string_view kWithoutEffect[] = {"autopurge.",
 // Security settings that are not supported. They are refused, because the user would not notice that the protection is
 // missing.
 constexpr IgnoredSetting kRefused[] = {
-    {"sslQuorum", "members would communicate without TLS"},
     {"sessionRequireClientSASLAuth", "clients without a password would be served"},
     {"enforce.auth.enabled", "clients would be served without authentication"},
     {"quorum.auth.enableSasl", "members would not authenticate each other with SASL"},

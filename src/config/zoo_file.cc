@@ -28,7 +28,8 @@ Result<> read_jvm_properties(ZooSettings& settings, std::span<const std::string>
     // In Java, -Dname without a value is an empty string.
     const std::string value = text.substr(std::min(equals + 1, text.size()));
     // The AdminServer shows the properties to everybody.
-    file.properties.emplace_back(name, name.ends_with(kSuperPassword) ? "***" : value);
+    const bool is_secret = name.ends_with(kSuperPassword) || name.ends_with("Store.password");
+    file.properties.emplace_back(name, is_secret ? "***" : value);
     const std::string where = "-D" + name;
     if (name.starts_with("zookeeper.")) name.erase(0, std::string_view("zookeeper.").size());
     TRY(apply_zoo_setting(settings, {.name = name, .value = trimmed(value), .where = where, .is_property = true}));
@@ -238,6 +239,11 @@ Result<> apply_zoo_file(Config& config, const std::string& path, std::span<const
   config.consul.listen.reset();
   config.consul.dns_listen.reset();
   const ZooServer* const self = TRY(find_own_server(settings, path, read_file));
+  const std::optional<env::Address> secure = settings.tls.secure_address();
+  if (secure && !settings.client_port && (self == nullptr || !self->client)) {
+    settings.client_host = secure->host;
+    settings.client_port = secure->port;
+  }
   if (is_single_server(settings)) {
     config.peer_listen.reset();
   } else {
@@ -246,6 +252,7 @@ Result<> apply_zoo_file(Config& config, const std::string& path, std::span<const
   TRY(apply_client_port(settings, self, path));
   TRY(apply_sasl(settings, read_file));
   apply_admin(settings);
+  TRY(settings.tls.apply(config, path, read_file));
   warn_of_settings_without_effect(settings, path);
   config.zookeeper.file = std::move(file);
   return {};

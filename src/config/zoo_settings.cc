@@ -258,6 +258,9 @@ Result<> apply_zoo_setting(ZooSettings& settings, const WrittenSetting& written)
     return refuse(fmt::format("this is not supported yet: {}", *danger));
   }
   if (read_sasl(settings.config.zookeeper, written)) return {};
+  const Parsed<bool> is_tls = settings.tls.read(written.name, written.value);
+  if (!is_tls) return refuse(is_tls.error());
+  if (*is_tls) return {};
   if (written.name == "dataLogDir") settings.config.replaced_dirs = {std::string(written.value)};
 
   Parsed<void> done;

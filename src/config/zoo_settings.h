@@ -11,6 +11,7 @@
 #include "base/result.h"
 #include "config/config.h"
 #include "config/zoo_server.h"
+#include "config/zoo_tls.h"
 
 namespace witan::config {
 
@@ -34,6 +35,8 @@ struct ZooSettings {
   std::optional<bool> admin;
   std::string admin_host = "0.0.0.0";
   std::optional<uint16_t> admin_port;
+
+  ZooTls tls;
 
   std::string jaas_file;
   std::string jaas_section = "Server";

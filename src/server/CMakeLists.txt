@@ -5,10 +5,12 @@ witan_module(
           import_zookeeper.cc node_options.cc process.cc recover.cc reloader.cc
           restore.cc serve.cc subcommands.cc version.cc
           zookeeper_info.cc
+          cert_arguments.cc cert_command.cc certificate_watcher.cc secure_networks.cc
   HEADERS accept_gate.h api_loop.h client_agent.h
           client_commands.h command_line.h completion.h consul_agent.h existing_data.h
           import_zookeeper.h node_options.h process.h recover.h reloader.h
           restore.h serve.h subcommands.h version.h zookeeper_info.h
+          cert_command.h certificate_watcher.h secure_networks.h
   TESTS api_loop_test.cc client_commands_test.cc config_test.cc zoo_file_test.cc
   DEPS base env raft peer node store wire migrate/zookeeper api/common api/etcd api/zookeeper api/consul agent os cli config
   TEST_DEPS env/testing

@@ -29,11 +29,9 @@ constexpr unsigned kForceAgentAfterS = 12;  // after the attempt to leave, and t
 // All methods run on the thread that calls run().
 class AgentProcess {
  public:
-  AgentProcess(const config::Config& config, std::vector<os::ClusterKey> keys, const Supervisor& supervisor,
-               LogSink& log)
-      : config_(config), supervisor_(supervisor), log_(&log, "agent"), network_(network_options(log, 2)),
-        client_network_(network_options(log, 1)), tls_(secured(network_, std::move(keys), Logger(&log, "net"))),
-        loop_("agent"), worker_(loop_, "files"), machine_(loop_, {}), metrics_(&machine_) {}
+  AgentProcess(const config::Config& config, SecureNetworks& networks, const Supervisor& supervisor, LogSink& log)
+      : config_(config), supervisor_(supervisor), log_(&log, "agent"), networks_(networks), loop_("agent"),
+        worker_(loop_, "files"), machine_(loop_, {}), metrics_(&machine_) {}
 
   int run() {
     log_.info("witan {} ({}): client agent {} in {}", kVersion, kCommit, config_.name, config_.data_dir);
@@ -64,10 +62,11 @@ class AgentProcess {
     parts.process.reload = [this](auto done) { reloader_->reload(std::move(done)); };
     parts.process.leave = [this](auto done) { begin_to_stop(true, std::move(done)); };
     parts.process.measure = [this](auto done) { metrics_.gather(loop_, std::move(done)); };
-    env::Network& members = tls_ == nullptr ? static_cast<env::Network&>(network_) : *tls_;
+    env::Network& members = networks_.members();
     agent_ = TRY(agent::Agent::open(std::move(options), {loop_, worker_, disk_, members, std::move(parts)}));
     metrics_.add(loop_, measure_version);
     metrics_.add(loop_, [this](env::MetricPage& page) { agent_->measure(page); });
+    metrics_.add(loop_, [this](env::MetricPage& page) { networks_.certificates().measure(page); });
     TRY(listen_everywhere());
     reloader_.emplace(config_, std::bind_front(&agent::Agent::reconfigure, agent_.get()), log_);
     signals_.emplace(loop_, [this](int number) { on_signal(number); }, true);
@@ -90,26 +89,31 @@ class AgentProcess {
   }
 
   Result<> listen_for_http(const env::Address& address) {
-    return listen("Consul", address, [this](auto connection) { agent_->accept(std::move(connection)); });
+    return listen("Consul", config::ClientPort::Consul, address,
+                  [this](auto connection) { agent_->accept(std::move(connection)); });
   }
 
   Result<> listen_for_dns(const env::Address& address) {
-    TRY(listen("DNS", address, [this](auto connection) { agent_->accept_dns(std::move(connection)); }));
+    TRY(listen("DNS", config::ClientPort::Dns, address,
+               [this](auto connection) { agent_->accept_dns(std::move(connection)); }));
     agent_->serve_dns(TRY(os::bind_udp(loop_, listeners_.back()->local())));
     return {};
   }
 
-  Result<> listen(std::string_view name, const env::Address& address,
+  Result<> listen(std::string_view name, config::ClientPort port, const env::Address& address,
                   Function<void(std::unique_ptr<env::Connection>)> accept) {
     std::vector<env::AcceptTarget> targets;
     targets.push_back({&loop_, std::move(accept)});
-    listeners_.push_back(TRY(client_network_.listen(address, std::move(targets))));
+    listeners_.push_back(TRY(networks_.clients(port).listen(address, std::move(targets))));
     served_.push_back(fmt::format("{} on {}", name, listeners_.back()->local().text()));
     return {};
   }
 
   void on_signal(int number) {
-    if (number == SIGHUP) return reloader_->reload(nullptr);
+    if (number == SIGHUP) {
+      networks_.certificates().reload();
+      return reloader_->reload(nullptr);
+    }
     if (stopping_) std::_Exit(128 + number);
     log_.info("signal {}: stopping (a second one ends the process at once)", number);
     const config::ClientAgentConfig& own = *config_.client_agent;
@@ -135,9 +139,7 @@ class AgentProcess {
   const Supervisor& supervisor_;
   const Logger log_;
   os::Disk disk_;
-  os::Network network_;
-  os::Network client_network_;
-  const std::unique_ptr<os::TlsNetwork> tls_;  // for the members, if the cluster has a key
+  SecureNetworks& networks_;
   os::Loop loop_;
   os::Worker worker_;
   os::Machine machine_;
@@ -152,9 +154,9 @@ class AgentProcess {
 
 }  // namespace
 
-int run_client_agent(const config::Config& config, std::vector<os::ClusterKey> keys, const Supervisor& supervisor,
+int run_client_agent(const config::Config& config, SecureNetworks& networks, const Supervisor& supervisor,
                      LogSink& log) {
-  return AgentProcess(config, std::move(keys), supervisor, log).run();
+  return AgentProcess(config, networks, supervisor, log).run();
 }
 
 }  // namespace witan::server

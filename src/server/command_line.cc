@@ -10,6 +10,7 @@
 #include <CLI/CLI.hpp>
 
 #include "base/printable.h"
+#include "cli/status.h"
 #include "config/agent_config.h"
 #include "config/zoo_file.h"
 #include "server/client_commands.h"
@@ -369,6 +370,7 @@ Invocation print_version(const CLI::App& command) {
 struct StatusArguments {
   std::string endpoints = "127.0.0.1:2379";
   bool json = false;
+  os::CertificateFiles files{};
 };
 
 CLI::App* declare_status(CLI::App& app, StatusArguments& arguments) {
@@ -381,6 +383,12 @@ CLI::App* declare_status(CLI::App& app, StatusArguments& arguments) {
       ->add_option("--endpoints", arguments.endpoints,
                    "etcd API addresses of some members, separated by commas (default 127.0.0.1:2379)")
       ->type_name("ADDRESSES");
+  status->add_option("--cacert", arguments.files.authorities, "the authorities of the servers' certificates (TLS)")
+      ->type_name("FILE");
+  CLI::Option* cert = status->add_option("--cert", arguments.files.certificate, "the certificate of this client (TLS)");
+  CLI::Option* key = status->add_option("--key", arguments.files.key, "the private key of --cert");
+  cert->type_name("FILE")->needs(key);
+  key->type_name("FILE")->needs(cert);
   status->add_flag("--json", arguments.json, "print one line of JSON");
   return status;
 }
@@ -391,7 +399,11 @@ Invocation show_status(const StatusArguments& arguments) {
   while (!rest.empty()) {
     const std::string_view item = rest.substr(0, rest.find(','));
     rest.remove_prefix(std::min(item.size() + 1, rest.size()));
-    const auto address = env::parse_address(item);
+    const bool is_https = item.starts_with("https://");
+    if (is_https || !arguments.files.authorities.empty() || !arguments.files.certificate.empty()) {
+      out.certificates = arguments.files;
+    }
+    const auto address = cli::parse_client_url(item);
     if (!address) return usage_error(fmt::format("--endpoints {}: {}", arguments.endpoints, address.error().message));
     out.endpoints.push_back(*address);
   }
@@ -502,6 +514,7 @@ Invocation read_command_line(std::vector<std::string> arguments, config::ConfigS
   RecoverArguments recovered;
   StatusArguments status;
   MakeKey key;
+  CertCommand cert;
   const auto run = [&](const CLI::App& command) { return serve_invocation(member, command, sources); };
   ClientCommands client;
   std::vector<Command> commands = {
@@ -516,6 +529,7 @@ Invocation read_command_line(std::vector<std::string> arguments, config::ConfigS
       {declare_recover(app, recovered), [&](const CLI::App& it) { return recover(recovered, it, sources); }},
       {declare_status(app, status), [&](const CLI::App&) { return show_status(status); }},
       {declare_key(app, key), [&](const CLI::App&) { return Invocation{.make_key = key}; }},
+      {declare_cert(app, cert), [&](const CLI::App&) { return Invocation{.cert = cert}; }},
       {declare_completion(app), [&](const CLI::App& it) { return print_completion(app, it); }},
       {declare_version(app), print_version},
   };

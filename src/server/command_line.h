@@ -11,6 +11,7 @@
 #include "cli/client_command.h"
 #include "config/config.h"
 #include "config/sources.h"
+#include "server/cert_command.h"
 
 namespace witan::server {
 
@@ -43,6 +44,7 @@ struct Recover {
 struct ShowStatus {
   std::vector<env::Address> endpoints;  // addresses of the etcd API
   bool json = false;
+  std::optional<os::CertificateFiles> certificates{};  // none: plain text
 };
 
 // `witan key [FILE]`.
@@ -59,6 +61,7 @@ struct Invocation {
   std::optional<Recover> recover;
   std::optional<ShowStatus> status;
   std::optional<MakeKey> make_key;
+  std::optional<CertCommand> cert;
   std::optional<cli::ClientCommand> client;
   std::string text;   // complete lines
   int exit_code = 0;  // 0: `text` goes to standard output; 2: wrong usage, and `text` is one line for standard error

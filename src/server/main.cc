@@ -16,6 +16,7 @@
 #include "os/input_file.h"
 #include "os/interfaces.h"
 #include "os/log.h"
+#include "os/loop.h"
 #include "os/machine.h"
 #include "server/command_line.h"
 #include "server/consul_agent.h"
@@ -72,8 +73,27 @@ int run_offline(const Invocation& invocation) {
   return std::fflush(stdout) == 0 && std::ferror(stdout) == 0 ? 0 : 1;
 }
 
+int print_failure(const Error& error) {
+  cli::print_error("witan: " + error.message);
+  return 1;
+}
+
+int make_certificates(CertCommand command) {
+  command.now = os::Loop("clock").wall();
+  const Result<std::string> report = run_cert(command);
+  if (!report) return print_failure(report.error());
+  cli::print_output(*report);
+  return std::fflush(stdout) == 0 ? 0 : 1;
+}
+
 int show_status(const ShowStatus& options) {
-  const cli::ClusterStatus cluster = cli::query_cluster(options.endpoints);
+  cli::ClientTls tls{.policy = {.protocols = {"h2"}}};
+  if (options.certificates) {
+    auto loaded = os::TlsCredentials::load(*options.certificates, os::TlsUse::Client);
+    if (!loaded) return print_failure(loaded.error());
+    tls.credentials = std::move(*loaded);
+  }
+  const cli::ClusterStatus cluster = cli::query_cluster(options.endpoints, tls);
   cli::print_output(options.json ? cli::json_of(cluster) : cli::text_of(cluster));
   return static_cast<int>(cli::condition_of(cluster));
 }
@@ -85,9 +105,7 @@ int make_key(const MakeKey& options) {
     return std::fflush(stdout) == 0 ? 0 : 1;
   }
   const Result<> done = os::write_cluster_key(options.path);
-  if (done) return 0;
-  cli::print_error("witan: " + done.error().message);
-  return 1;
+  return done ? 0 : print_failure(done.error());
 }
 
 int run(std::vector<std::string> words) {
@@ -102,6 +120,7 @@ int run(std::vector<std::string> words) {
   if (invocation.status) return show_status(*invocation.status);
   if (invocation.client) return cli::run(*invocation.client);
   if (invocation.make_key) return make_key(*invocation.make_key);
+  if (invocation.cert) return make_certificates(*invocation.cert);
   if (invocation.consul) return run_consul(*invocation.consul, sources);
   if (!invocation.serve) return invocation.exit_code;
   return serve(*invocation.serve);

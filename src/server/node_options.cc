@@ -10,9 +10,13 @@
 namespace witan::server {
 namespace {
 
-std::vector<std::string> urls(const std::vector<env::Address>& addresses) {
+std::vector<std::string> urls(const config::Config& config) {
+  // A port that also serves plain text keeps its old URL, because clients without TLS may follow the member list.
+  const config::ServerTls* const tls =
+      config.tls.of(config::ClientPort::Etcd, config.etcd_listen.value_or(env::Address()));
+  const std::string scheme = tls == nullptr || tls->accepts_plain ? "http://" : "https://";
   std::vector<std::string> out;
-  for (const env::Address& address : addresses) out.push_back(address.url());
+  for (const env::Address& address : config.etcd_advertise) out.push_back(scheme + address.text());
   return out;
 }
 
@@ -24,7 +28,7 @@ node::Options node_options(const config::Config& config) {
   out.data_dir = config.data_dir;
   out.peer_listen = config.peer_listen.value_or(env::Address());
   out.peer_url = config.peer_advertise->url();
-  out.client_urls = urls(config.etcd_advertise);
+  out.client_urls = urls(config);
   for (const config::NamedAddress& member : config.initial_cluster) {
     out.initial_cluster.push_back({.name = member.name,
                                    .peer_url = member.address.url(),

@@ -6,16 +6,30 @@
 #include <vector>
 
 namespace witan::server {
+namespace {
+
+// The watches are clients of this process, whose certificate need not have the host of the port. If the port demands
+// a certificate, the watches show the certificate of the port.
+cli::ClientTls tls_of_watches(const config::Config& config, const Logger& log) {
+  const config::ServerTls* const tls = config.tls.of(config::ClientPort::Consul, *config.consul.listen);
+  if (tls == nullptr || tls->accepts_plain) return {};
+  auto credentials = os::TlsCredentials::load(tls->files, os::TlsUse::Server);
+  if (!credentials) log.warn("the watches cannot use TLS: {}", credentials.error().message);
+  return {credentials.value_or(nullptr), {.verifies_server = false, .reloads_on_use = true}};
+}
+
+}  // namespace
 
 bool Reloader::takes_hangup(const config::Config& config, const Supervisor& supervisor) {
-  return config.consul.options.own_node || !config.consul.definitions_file.empty() || supervisor.exists();
+  return config.consul.options.own_node || !config.consul.definitions_file.empty() || supervisor.exists() ||
+         config.tls.is_used();
 }
 
 Reloader::Reloader(const config::Config& config, Reconfigure reconfigure, Logger log)
     : config_(config), reconfigure_(std::move(reconfigure)), log_(std::move(log)) {
   if (std::optional<env::Address> http = config.consul.listen; http && http->port != 0) {
     if (http->is_wildcard()) http->host = "127.0.0.1";
-    watches_.emplace(std::move(*http), log_.named("watch"));
+    watches_.emplace(std::move(*http), log_.named("watch"), tls_of_watches(config, log_));
   }
   set_watches(config);
 }

@@ -19,7 +19,7 @@ class Reloader {
   using Done = Function<void(Result<>)>;
   using Reconfigure = Function<void(const discovery::Definitions&, Done)>;
 
-  // False for a member without definitions and without a supervisor, which SIGHUP ends with its terminal.
+  // False for a member without definitions, certificates and a supervisor, which SIGHUP ends with its terminal.
   static bool takes_hangup(const config::Config& config, const Supervisor& supervisor);
 
   // Starts the watches. `config` must outlive the reloader.

@@ -28,7 +28,6 @@
 #include "os/memory.h"
 #include "os/network.h"
 #include "os/signals.h"
-#include "os/tls_network.h"
 #include "os/udp_socket.h"
 #include "os/worker.h"
 #include "server/api_loop.h"
@@ -39,6 +38,7 @@
 #include "server/node_options.h"
 #include "server/process.h"
 #include "server/reloader.h"
+#include "server/secure_networks.h"
 #include "server/version.h"
 #include "server/zookeeper_info.h"
 
@@ -63,14 +63,10 @@ api::etcd::Options etcd_options(const config::Config& config) {
 // thread that calls run().
 class MemberProcess {
  public:
-  // `keys` is empty if the cluster has no key.
-  MemberProcess(const config::Config& config, std::vector<os::ClusterKey> keys, const Supervisor& supervisor,
-                LogSink& log)
-      : config_(config), supervisor_(supervisor), log_(&log, "server"), seed_(os::random_seed()),
-        network_(network_options(log, 2)), client_network_(network_options(log, 1)),
-        tls_(secured(network_, std::move(keys), Logger(&log, "peers"))),
-        peer_network_(tls_ == nullptr ? static_cast<env::Network&>(network_) : *tls_, internal_port_), loop_("node"),
-        log_worker_(loop_, "log"), file_worker_(loop_, "files"), state_thread_("state"), options_(node_options(config)),
+  MemberProcess(const config::Config& config, SecureNetworks& networks, const Supervisor& supervisor, LogSink& log)
+      : config_(config), supervisor_(supervisor), log_(&log, "server"), seed_(os::random_seed()), networks_(networks),
+        peer_network_(networks.members(), internal_port_), loop_("node"), log_worker_(loop_, "log"),
+        file_worker_(loop_, "files"), state_thread_("state"), options_(node_options(config)),
         environment_{.disk = disk_,
                      .network = peer_network_,
                      .loop = loop_,
@@ -86,6 +82,7 @@ class MemberProcess {
   int run();
 
  private:
+  using ClientPort = config::ClientPort;
   using Targets = std::vector<env::AcceptTarget>;  // one for each API loop
 
   Result<> open_node();
@@ -93,9 +90,9 @@ class MemberProcess {
   Result<> start();
   void make_api_loops();
   Result<> serve_apis();
-  Result<> serve_api(std::string_view name, const std::optional<env::Address>& address,
+  Result<> serve_api(std::string_view name, ClientPort port, const std::optional<env::Address>& address,
                      Targets (MemberProcess::*add)());
-  Result<std::string> listen(const env::Address& address, Targets targets);
+  Result<std::string> listen(ClientPort port, const env::Address& address, Targets targets);
   Targets add_etcd();
   Targets add_zookeeper();
   void add_registry();
@@ -119,9 +116,7 @@ class MemberProcess {
   const uint64_t seed_;
   // The order is the order of destruction: members use those declared before them.
   os::Disk disk_;
-  os::Network network_;
-  os::Network client_network_;
-  const std::unique_ptr<os::TlsNetwork> tls_;  // for the other members, if the cluster has a key
+  SecureNetworks& networks_;
   api::consul::InternalPort internal_port_;
   api::consul::InternalPortNetwork peer_network_;
   os::Loop loop_;
@@ -130,7 +125,8 @@ class MemberProcess {
   os::LoopThread state_thread_;
   const node::Options options_;
   const node::Environment environment_;
-  founding::Entrance entrance_{config_, {loop_, environment_, internal_port_, client_network_, supervisor_}};
+  founding::Entrance entrance_{
+      config_, {loop_, environment_, internal_port_, networks_.clients(ClientPort::Consul), supervisor_}};
   std::unique_ptr<node::Node> node_;
   const api::AnswerMemory answer_memory_ =
       os::usable_memory() == 0 ? api::AnswerMemory() : api::AnswerMemory(os::usable_memory() / 4);
@@ -163,6 +159,7 @@ int MemberProcess::fail_with(const Error& error) {
 int MemberProcess::run() {
   log_.info("witan {} ({}): member {} in {}", kVersion, kCommit, config_.name, config_.data_dir);
   metrics_.add(loop_, measure_version);
+  metrics_.add(loop_, [this](env::MetricPage& page) { networks_.certificates().measure(page); });
   for (const std::string& warning : config_.warnings) log_.warn("{}", warning);
   if (!config_.memory_quota && options_.memory_quota > 0) {
     log_.info(
@@ -233,8 +230,8 @@ void MemberProcess::make_api_loops() {
 
 // Creates the front ends of all APIs, and listens for their clients. Must be called before the node starts.
 Result<> MemberProcess::serve_apis() {
-  TRY(serve_api("etcd", config_.etcd_listen, &MemberProcess::add_etcd));
-  TRY(serve_api("ZooKeeper", config_.zookeeper.listen, &MemberProcess::add_zookeeper));
+  TRY(serve_api("etcd", ClientPort::Etcd, config_.etcd_listen, &MemberProcess::add_etcd));
+  TRY(serve_api("ZooKeeper", ClientPort::ZooKeeper, config_.zookeeper.listen, &MemberProcess::add_zookeeper));
   const auto fail_if = [this](bool required, std::string_view flag, Result<> served) -> Result<> {
     if (served || required) return served;
     log_.warn("the default address of {} is not served: {}", flag, served.error().message);
@@ -247,23 +244,23 @@ Result<> MemberProcess::serve_apis() {
   // The AdminServer runs on one loop only.
   std::vector<env::AcceptTarget> admin;
   admin.push_back(api::zookeeper::admin_target(zookeeper_handles_.front()));
-  const std::string where = TRY(listen(*config_.zookeeper.admin_listen, std::move(admin)));
+  const std::string where = TRY(listen(ClientPort::AdminServer, *config_.zookeeper.admin_listen, std::move(admin)));
   log_.info("ZooKeeper's AdminServer answers on {}", where);
   return {};
 }
 
 // `add` creates a front end on each API loop. An API without an address is off.
-Result<> MemberProcess::serve_api(std::string_view name, const std::optional<env::Address>& address,
+Result<> MemberProcess::serve_api(std::string_view name, ClientPort port, const std::optional<env::Address>& address,
                                   Targets (MemberProcess::*add)()) {
   std::string where = "no port";
-  if (address) where = TRY(listen(*address, (this->*add)()));
+  if (address) where = TRY(listen(port, *address, (this->*add)()));
   served_.push_back(fmt::format("{} on {}", name, where));
   return {};
 }
 
 // Returns the listen address for the log.
-Result<std::string> MemberProcess::listen(const env::Address& address, Targets targets) {
-  auto listener = TRY(client_network_.listen(address, std::move(targets)));
+Result<std::string> MemberProcess::listen(ClientPort port, const env::Address& address, Targets targets) {
+  auto listener = TRY(networks_.clients(port).listen(address, std::move(targets)));
   listeners_.push_back(std::move(listener));
   return listeners_.back()->local().text();
 }
@@ -347,9 +344,9 @@ MemberProcess::Targets MemberProcess::add_consul() {
 }
 
 Result<> MemberProcess::serve_consul() {
-  TRY(serve_api("Consul", config_.consul.listen, &MemberProcess::add_consul));
+  TRY(serve_api("Consul", ClientPort::Consul, config_.consul.listen, &MemberProcess::add_consul));
   for (const env::Address& more : config_.consul.more_listen)
-    TRY(serve_api("Consul", more, &MemberProcess::add_consul));
+    TRY(serve_api("Consul", ClientPort::Consul, more, &MemberProcess::add_consul));
   return {};
 }
 
@@ -370,10 +367,10 @@ Result<> MemberProcess::serve_udp() {
 }
 
 Result<> MemberProcess::serve_dns() {
-  TRY(serve_api("DNS", config_.consul.dns_listen, &MemberProcess::add_dns));
+  TRY(serve_api("DNS", ClientPort::Dns, config_.consul.dns_listen, &MemberProcess::add_dns));
   if (config_.consul.dns_listen) TRY(serve_udp());
   for (const env::Address& more : config_.consul.more_dns_listen) {
-    TRY(serve_api("DNS", more, &MemberProcess::add_dns));
+    TRY(serve_api("DNS", ClientPort::Dns, more, &MemberProcess::add_dns));
     TRY(serve_udp());
   }
   return {};
@@ -415,8 +412,10 @@ void MemberProcess::on_ready() {
 
 void MemberProcess::on_signal(int number) {
   if (number == SIGHUP) {
+    networks_.certificates().reload();
     return api_loops_.back()->loop().post([this] {
-      reloader_ ? reloader_->reload(nullptr) : log_.warn("SIGHUP has no effect, because the registry is off");
+      if (reloader_) return reloader_->reload(nullptr);
+      if (!config_.tls.is_used()) log_.warn("SIGHUP has no effect, because the registry is off");
     });
   }
   if (stopping_) std::_Exit(128 + number);
@@ -467,19 +466,13 @@ int serve(const config::Config& config) {
   const auto log = os::make_log_sink(log_options);
   const Supervisor supervisor(Logger(log.get(), "server"));
   if (Reloader::takes_hangup(config, supervisor)) std::signal(SIGHUP, SIG_IGN);  // until the process can reload
-  std::vector<os::ClusterKey> keys;
-  if (!config.cluster_key_file.empty() &&
-      (config.client_agent ? config.client_agent->peer_ports : config.peer_listen.has_value())) {
-    const Logger logger(log.get(), "server");
-    auto read = os::read_cluster_keys(config.cluster_key_file, logger);
-    if (!read) {
-      logger.error("{}", read.error().message);
-      return 1;
-    }
-    keys = std::move(*read);
+  const auto networks = SecureNetworks::open(config, *log);
+  if (!networks) {
+    Logger(log.get(), "server").error("{}", networks.error().message);
+    return 1;
   }
-  if (config.client_agent) return run_client_agent(config, std::move(keys), supervisor, *log);
-  return MemberProcess(config, std::move(keys), supervisor, *log).run();
+  if (config.client_agent) return run_client_agent(config, **networks, supervisor, *log);
+  return MemberProcess(config, **networks, supervisor, *log).run();
 }
 
 }  // namespace witan::server

@@ -244,8 +244,7 @@ TEST_F(ZooFileTest, WarnsAboutSettingsWithoutEffect) {
               ElementsAre(AllOf(HasSubstr("zoo.cfg, line 3"), HasSubstr("tikTime"), HasSubstr("is tickTime meant?"))));
   EXPECT_THAT(warnings("frobnication=1\n"), ElementsAre(AllOf(HasSubstr("frobnication"), Not(HasSubstr("meant?")))));
   EXPECT_THAT(warnings("dataLogDir=/l\nsecureClientPort=2281\nssl.keyStore.password=secret\n"),
-              ElementsAre(HasSubstr("line 3: dataLogDir"), HasSubstr("line 4: secureClientPort"),
-                          AllOf(HasSubstr("line 5: ssl.keyStore.password"), Not(HasSubstr("secret")))));
+              ElementsAre(HasSubstr("line 3: dataLogDir"), AllOf(HasSubstr("TLS is off"), Not(HasSubstr("secret")))));
   EXPECT_THAT(warnings("preAllocSize=1\nautopurge.purgeInterval=1\nautopurge.snapRetainCount=3\n"),
               ElementsAre(HasSubstr("autopurge.purgeInterval, autopurge.snapRetainCount, preAllocSize")));
   EXPECT_THAT(warnings("clientPort=2182\n"), ElementsAre(AllOf(HasSubstr("line 3"), HasSubstr("line 2"))));
@@ -270,7 +269,7 @@ TEST_F(ZooFileTest, ErrorsNameFileAndLine) {
   }
   EXPECT_THAT(line("server.0=a:1:2\n"), HasSubstr("server.0"));
   EXPECT_THAT(line("server.255=a:1:2\n"), HasSubstr("254"));
-  EXPECT_THAT(line("sslQuorum=true\n"), HasSubstr("without TLS"));
+  EXPECT_THAT(line("sslQuorum=maybe\n"), HasSubstr("line 3: sslQuorum"));
   EXPECT_THAT(line("enforce.auth.enabled=true\n"), HasSubstr("without authentication"));
   EXPECT_THAT(line("server.1=a:1:2\nserver.2=b:1:2\n"), HasSubstr("initLimit"));
   EXPECT_THAT(line("server.1=a:1:2;5\n"), HasSubstr("clientPort"));

@@ -32,6 +32,7 @@ struct WatchRunner::Running {
     ConsulClient client;
     client.address = runner.http_;
     client.stop = stop;
+    client.tls = runner.tls_;
     const auto on_update = [&, first = true](WatchUpdate update) mutable {
       // The cluster keeps events, and a restart must not repeat their actions.
       if (std::exchange(first, false) && watch.type == "event") update.json = "[]";
@@ -51,7 +52,8 @@ struct WatchRunner::Running {
   std::jthread thread;
 };
 
-WatchRunner::WatchRunner(env::Address http, Logger log) : http_(std::move(http)), log_(std::move(log)) {}
+WatchRunner::WatchRunner(env::Address http, Logger log, ClientTls tls)
+    : http_(std::move(http)), log_(std::move(log)), tls_(std::move(tls)) {}
 
 WatchRunner::~WatchRunner() { set({}); }
 
