@@ -120,7 +120,7 @@ def test_usage_errors_have_the_exit_codes_of_consul(agent):
     assert "Usage" in agent.run("nonsense", code=127)
     assert agent.run("kv", "get", "-x", code=1).startswith("flag provided but not defined: -x\n")
     assert "Error querying" in agent.run("kv", "get", "-http-addr", agent.serf.address, "a", code=1)
-    assert "TLS" in agent.run("members", f"-http-addr=https://{agent.http.address}", code=1)
+    assert "Unix sockets" in agent.run("members", "-http-addr=unix:///nowhere", code=1)
     assert subprocess.check_output([harness.require_witan(), "consul", "version"]).startswith(b"Consul v1.")
 
 
