@@ -3,6 +3,7 @@
 import contextlib
 import dataclasses
 import json
+import socket
 import subprocess
 
 import pytest
@@ -72,6 +73,34 @@ def test_only_member_certificates_join(authority, tmp_path):
         first.start()
         restart(second, *authority.peer_flags("n2"))
         eventually(lambda: writes(first))
+
+
+def test_ssl_quorum_with_a_trust_store_of_keytool(authority, tmp_path):
+    trust = tmp_path / "trust.p12"
+    subprocess.run(["keytool", "-importcert", "-noprompt", "-file", authority.ca, "-keystore", trust, "-storepass",
+                    "trust-secret", "-storetype", "pkcs12"], check=True, capture_output=True, timeout=60)
+    with contextlib.ExitStack() as stack:
+        ports = [harness.Port() for _ in range(6)]
+        for port in ports:
+            stack.callback(port.release)
+        shared = ["initLimit=5", "syncLimit=5", "sslQuorum=true", f"ssl.quorum.trustStore.location={trust}",
+                  "ssl.quorum.trustStore.password=trust-secret", "ssl.quorum.keyStore.password=secret",
+                  *(f"server.{n}={ports[n - 1].address}:{ports[n + 1].number};{ports[n + 3].address}" for n in (1, 2))]
+        members = []
+        for number in (1, 2):
+            home = tmp_path / str(number)
+            home.mkdir()
+            (home / "myid").write_text(str(number))
+            own = [f"dataDir={home}", f"ssl.quorum.keyStore.location={authority.pkcs12(f'n{number}', 'secret')}"]
+            (home / "zoo.cfg").write_text("\n".join(shared + own))
+            command = [harness.require_witan(), "zookeeper", home / "zoo.cfg"]
+            members.append(stack.enter_context(harness.RunningProcess(command)))
+        for member in members:
+            while harness.WitanServer.ready_line not in member.line(WAIT_S):
+                pass
+        with socket.create_connection(("127.0.0.1", ports[0].number), WAIT_S) as stranger:
+            stranger.sendall(b"a greeting without TLS")
+            assert b"only connections with TLS" in stranger.recv(1000)
 
 
 class SecureAgent(consul_agents.WitanAgent):
