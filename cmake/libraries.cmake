@@ -3,7 +3,7 @@
 #
 #   fmt::fmt  absl::<name>  protobuf::libprotobuf  witan::nghttp2  witan::isal  witan::zstd  witan::zlib
 #   witan::snappy  witan::jemalloc  witan::json and witan::url (of Boost)  witan::re2  witan::ldns
-#   OpenSSL::SSL
+#   OpenSSL::SSL  witan::crypt
 #   Boost::headers (Asio, Beast; header only)  spdlog::spdlog  CLI11::CLI11  tomlplusplus::tomlplusplus
 #   GTest::gmock (tests have it already)  benchmark::benchmark
 
@@ -36,6 +36,7 @@ if(PROJECT_IS_TOP_LEVEL)
   target_link_libraries(witan::url INTERFACE $<LINK_ONLY:Boost::url>)
   find_package(CLI11 REQUIRED)
   find_package(tomlplusplus REQUIRED)
+  witan_pkg_config(crypt libcrypt)
   witan_pkg_config(zstd libzstd)
   witan_pkg_config(snappy snappy)
   witan_pkg_config(jemalloc jemalloc)

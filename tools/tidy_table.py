@@ -12,11 +12,11 @@ class Module:
     libraries: tuple = ()  # in addition to COMMON_LIBRARIES
 
 
-BELOW_API = ("base", "env", "wire")
+BELOW_API = ("base", "env", "auth", "wire")
 API_USES = (*BELOW_API, "proto", "api/common")
 # The client interface of node: client.h, and the headers of the types in it.
-NODE_CLIENT = ("client", "state_client", "outcome", "change_listener", "member_change", "member_status")
-API_SEES = (*(f"node/{name}.h" for name in NODE_CLIENT), "store/command.h", "store/types.h")
+NODE_CLIENT = ("client", "state_client", "caller", "outcome", "change_listener", "member_change", "member_status")
+API_SEES = (*(f"node/{name}.h" for name in NODE_CLIENT), "store/command.h", "store/types.h", "store/acl.h")
 STATE_SEES = tuple(name for name in API_SEES if name != "node/client.h")
 REGISTRY = ("registry", "discovery", "checks", "dns")
 RAFT_TYPES = ("raft/types.h", "raft/message.h")
@@ -30,7 +30,8 @@ MODULES = {
     "env/testing": Module(("base", "env")),
     "raft": Module(("base",)),
     "verify": Module(("base",)),
-    "store": Module(("base",), libraries=("protobuf", "zstd")),
+    "auth": Module(("base",), libraries=("openssl", "crypt")),
+    "store": Module(("base", "auth"), libraries=("protobuf", "zstd")),
     "wire": Module(("base",), libraries=("protobuf", "nghttp2", "beast", "json", "url", "ldns", "zlib")),
     "proto": Module(),
     "registry": Module(("base", "env", "wire")),
@@ -39,7 +40,7 @@ MODULES = {
     "placement": Module(("base", "env", "wire", "client", "messaging")),
     "wal": Module(("base", "env"), RAFT_TYPES, ("zstd",)),
     "peer": Module(("base", "env", "wire"), RAFT_TYPES, ("protobuf",)),
-    "node": Module(("base", "env", "raft", "store", "wal", "peer")),
+    "node": Module(("base", "env", "raft", "auth", "store", "wal", "peer")),
     "api/common": Module(BELOW_API, API_SEES),
     "discovery": Module(
         (*BELOW_API, "registry"), (*STATE_SEES, "api/common/answer_memory.h", "api/common/member_keys.h")
@@ -47,7 +48,7 @@ MODULES = {
     "checks": Module((*BELOW_API, "registry", "discovery"), STATE_SEES),
     "dns": Module((*BELOW_API, "registry", "discovery"), ("api/common/connection_table.h", "api/common/front_end.h")),
     "api/etcd": Module(API_USES, API_SEES, ("protobuf", "json")),
-    "api/zookeeper": Module(API_USES, (*API_SEES, "store/acl.h", "store/znode_events.h", "store/path.h"), ("json",)),
+    "api/zookeeper": Module(API_USES, (*API_SEES, "store/znode_events.h", "store/path.h"), ("json",)),
     "api/consul": Module((*API_USES, *REGISTRY), API_SEES, ("re2",)),
     "agent": Module((*BELOW_API, *REGISTRY, "api/common", "api/consul"), (*STATE_SEES, "store/store.h")),
     "migrate/zookeeper": Module(
@@ -79,6 +80,7 @@ LIBRARIES = {
     "isa-l": "isal",
     "zstd": "zstd",
     "zlib.h": "zlib",
+    "crypt.h": "crypt",
     "snappy": "snappy",
     "google/protobuf/": "protobuf",
     "nghttp2/": "nghttp2",

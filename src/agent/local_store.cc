@@ -41,11 +41,11 @@ void LocalStore::answer(Value value, Done done) {
   loop_.post(guard_.wrap([value = std::move(value), done = std::move(done)]() mutable { done(std::move(value)); }));
 }
 
-void LocalStore::propose(const store::Body& body, Function<void(node::Outcome)> done) {
+void LocalStore::propose(const node::Caller& /*caller*/, const store::Body& body, Function<void(node::Outcome)> done) {
   answer(node::Done{apply(body)}, std::move(done));
 }
 
-void LocalStore::read(const store::Body& body, node::Consistency /*consistency*/, node::LongRead /*options*/,
+void LocalStore::read(const node::Caller& /*caller*/, const store::Body& body, node::Consistency /*consistency*/, node::LongRead /*options*/,
                       Function<void(node::Answer<node::Done>)> done) {
   answer(node::Done{store_.read(std::get<store::Txn>(body))}, std::move(done));
 }
@@ -54,7 +54,7 @@ void LocalStore::sync(Function<void(node::Answer<store::Revision>)> done) {
   answer(store_.revision(), std::move(done));
 }
 
-void LocalStore::renew_lease(store::LeaseId id, store::LeaseKind /*kind*/,
+void LocalStore::renew_lease(const node::Caller& /*caller*/, store::LeaseId id, store::LeaseKind /*kind*/,
                              Function<void(node::Answer<node::LeaseRenewal>)> done) {
   answer(node::LeaseRenewal{restart_lease(id)}, std::move(done));
 }

@@ -24,12 +24,14 @@ class LocalStore final : public node::StateClient {
   uint64_t cluster_id() const override { return 0; }
   void listen(node::ChangeListener& listener) override { listener_ = &listener; }
   node::View view() const override { return {.is_leader = true}; }
-  void propose(const store::Body& body, Function<void(node::Outcome)> done) override;
+  // Access control is off in the private store. The agent asks a member for the rights of its callers.
+  const auth::Judge& judge() const override { return judge_; }
+  void propose(const node::Caller& caller, const store::Body& body, Function<void(node::Outcome)> done) override;
   // `body` must be a Txn.
-  void read(const store::Body& body, node::Consistency consistency, node::LongRead options,
+  void read(const node::Caller& caller, const store::Body& body, node::Consistency consistency, node::LongRead options,
             Function<void(node::Answer<node::Done>)> done) override;
   void sync(Function<void(node::Answer<store::Revision>)> done) override;
-  void renew_lease(store::LeaseId id, store::LeaseKind kind,
+  void renew_lease(const node::Caller& caller, store::LeaseId id, store::LeaseKind kind,
                    Function<void(node::Answer<node::LeaseRenewal>)> done) override;
   void settled_members(Function<void(node::Answer<std::vector<node::MemberInfo>>)> done) override;
 
@@ -42,6 +44,7 @@ class LocalStore final : public node::StateClient {
 
   env::Loop& loop_;
   store::Store store_;
+  const auth::Judge judge_;
   node::ChangeListener* listener_ = nullptr;
   std::map<store::LeaseId, env::Timer> lease_ends_;
   Guard guard_;

@@ -86,7 +86,7 @@ void Committer::proceed(WorkPtr work) {
 void Committer::renew(WorkPtr work) {
   const Lease lease = work->draft->leases().renewals.back();
   work->draft->leases().renewals.pop_back();
-  client_.renew_lease(lease.id, lease.kind, guard_.wrap([this, lease, work = std::move(work)](auto renewal) mutable {
+  client_.renew_lease(node::Caller::member(), lease.id, lease.kind, guard_.wrap([this, lease, work = std::move(work)](auto renewal) mutable {
     if (!renewal) return work->done(error_of(renewal.error()));
     if (renewal->ttl_ms > 0) return proceed(std::move(work));
     work->ended.push_back(lease.id);
@@ -128,11 +128,11 @@ void Committer::propose(WorkPtr work, const store::Body& body, Function<void(Wor
     if (!result) return work->done(result.error());
     *result ? applied(std::move(work), std::get<node::Done>(outcome).reply.revision) : sync(std::move(work));
   };
-  client_.propose(body, guard_.wrap(std::move(on_outcome)));
+  client_.propose(node::Caller::member(), body, guard_.wrap(std::move(on_outcome)));
 }
 
 void Committer::revoke(Lease lease) {
-  client_.propose(store::LeaseRevoke{lease.id, lease.kind}, [](const node::Outcome&) {});
+  client_.propose(node::Caller::member(), store::LeaseRevoke{lease.id, lease.kind}, [](const node::Outcome&) {});
 }
 
 }  // namespace witan::discovery

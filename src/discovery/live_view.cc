@@ -24,6 +24,7 @@ Error error_of(const node::NotApplied& refusal) {
     case node::Refusal::Timeout: return {Code::Unavailable, "No cluster leader"};
     case node::Refusal::TooManyRequests: return {Code::Exhausted, "RPC rate limit exceeded"};
     case node::Refusal::TooLarge: return {Code::OutOfRange, refusal.message};
+    case node::Refusal::Denied: return {Code::Refused, "Permission denied"};
     case node::Refusal::Stopping:
     case node::Refusal::Other: break;
   }
@@ -51,7 +52,7 @@ void LiveView::load(registry::Settings settings) {
   store::Txn read;
   for (const store::KeyRange& range : ranges) read.success.push_back({store::Range{.range = {range.begin, range.end}}});
   // The store of a member that has just joined is empty, so the first view needs the leader.
-  client_.read(read, view_->ready() ? node::Consistency::Local : node::Consistency::Linearizable,
+  client_.read(node::Caller::member(), read, view_->ready() ? node::Consistency::Local : node::Consistency::Linearizable,
                {.wanted = guard_.watch()},
                guard_.wrap([this, settings = std::move(settings)](node::Answer<node::Done> answer) mutable {
                  on_loaded(std::move(settings), std::move(answer));

@@ -12,7 +12,7 @@ witan_module(
           read_executor.cc read_queue.cc record_publisher.cc snapshot_transfer.cc snapshots.cc state_machine.cc
           state_machine_snapshots.cc state_rebuild.cc subscribers.cc survivor.cc upkeep.cc
           first_level.cc level_raiser.cc member_levels.cc replay_check.cc
-  HEADERS bootstrap.h calls.h change_listener.h change_requests.h client.h client_snapshots.h testing/fake_client.h
+  HEADERS asker.h bootstrap.h caller.h calls.h change_listener.h change_requests.h client.h client_snapshots.h testing/fake_client.h
           cluster_clock.h consensus.h data_directory.h digest_checker.h digests.h identity.h leader_stats.h
           leadership_transfer.h lease_deadlines.h lease_ends.h lessor.h local_client.h log_end_query.h log_writer.h
           long_work.h member_calls.h member_change.h member_status.h membership.h membership_server.h node.h observer.h
@@ -28,7 +28,7 @@ witan_module(
         raft_driver_test.cc testing/test_raft.cc record_publisher_test.cc session_test.cc state_counters_test.cc
         state_rebuild_test.cc subscribers_test.cc survivor_test.cc testing/cluster.cc upkeep_test.cc
         feature_level_test.cc first_level_test.cc
-  DEPS base env raft store wal peer
+  DEPS base env auth raft store wal peer
   TEST_DEPS env/testing
   TEST_LIBS witan_fake_client)
 

@@ -45,6 +45,8 @@ class ChangeListener {
   virtual void on_view(const View& view) = 0;
   // Delivered in the same sequence: after the changes of the same entry, and before the reply to its proposal.
   virtual void on_session(const SessionNews& /*news*/) {}
+  // StateClient::judge() has changed, at this place in the sequence. No gap hides it.
+  virtual void on_access() {}
   // The member is stopping: finish streams, and accept no new requests.
   virtual void on_stop() = 0;
 };

@@ -4,8 +4,12 @@
 // Order (core F1): a loop receives change batches and replies in one sequence in apply order, so it sees a change
 // before every reply that can reflect the change.
 //
+// Access (core C6): a call with a Caller fails as denied if the caller lacks the right. Membership and hashes need the
+// right to write Resource::Operator, and a snapshot needs root. The other calls show no keys.
+//
 // The types of its parameters and results are in this header and in
 //   state_client.h     the calls that need no cluster
+//   caller.h           on whose behalf a call is made
 //   outcome.h          results of proposals and reads
 //   change_listener.h  changes that the member delivers, and past changes
 //   member_change.h    changes of the membership
@@ -36,12 +40,6 @@
 
 namespace witan::node {
 
-// The identity behind a command of a ZooKeeper session. The views are not needed after the call.
-struct Caller {
-  store::LeaseId session;
-  uint64_t generation = 0;
-  std::vector<std::string_view> principals;
-};
 // Identifies a proposal of this loop, so that a read can wait for its outcome; 0: none.
 using ProposalTicket = uint64_t;
 
@@ -71,7 +69,7 @@ class Client : public StateClient {
   // The newest revision that was delivered to this loop.
   virtual store::Revision revision() const = 0;
   // Reads past changes for a watch that starts in the past, or finds the revision from which a watch is live (core F3).
-  virtual void history(HistoryRequest request, Function<void(Answer<History>)> done) = 0;
+  virtual void history(const Caller& caller, HistoryRequest request, Function<void(Answer<History>)> done) = 0;
 
   // ---- Sessions of ZooKeeper
   // Replicates a command of a session. Commands of a session keep their order: one that could overtake an earlier one
@@ -92,7 +90,7 @@ class Client : public StateClient {
                               Function<void(Answer<std::vector<store::LeaseId>>)> done) = 0;
 
   // ---- Leases
-  virtual void lease_time(store::LeaseId id, bool with_keys, Function<void(Answer<LeaseTime>)> done) = 0;
+  virtual void lease_time(const Caller& caller, store::LeaseId id, bool with_keys, Function<void(Answer<LeaseTime>)> done) = 0;
   virtual void leases(store::LeaseKind kind, Function<void(Answer<std::vector<store::LeaseId>>)> done) = 0;
 
   // ---- Members (member_change.h)
@@ -100,17 +98,18 @@ class Client : public StateClient {
   // added a member and got no answer finds the member there, even while the quorum waits for that member.
   // Linearizable: lists no change that waits for a quorum (core M5c).
   virtual void members(Consistency consistency, Function<void(Answer<std::vector<MemberInfo>>)> done) = 0;
-  virtual void change_members(MemberChange change,
+  virtual void change_members(const Caller& caller, MemberChange change,
                               Function<void(std::expected<MembersChanged, MemberFailure>)> done) = 0;
   // Errors: NotLeader: call it on the leader. Invalid: `to` is not a voter. Timeout: `to` did not become leader.
-  virtual void move_leader(MemberId to, Function<void(Result<>)> done) = 0;
+  // Refused: the caller lacks the right.
+  virtual void move_leader(const Caller& caller, MemberId to, Function<void(Result<>)> done) = 0;
 
   // ---- Maintenance (member_status.h)
   virtual void status(Function<void(Status)> done) = 0;
   virtual void state_stats(bool with_sessions, Function<void(StateStats)> done) = 0;
   virtual void clocks(Function<void(ClockReport)> done) = 0;
-  virtual void hash_kv(store::Revision revision, Function<void(std::expected<KvHash, HashFailure>)> done) = 0;
-  virtual void snapshot(Function<void(Answer<std::unique_ptr<SnapshotStream>>)> done) = 0;
+  virtual void hash_kv(const Caller& caller, store::Revision revision, Function<void(std::expected<KvHash, HashFailure>)> done) = 0;
+  virtual void snapshot(const Caller& caller, Function<void(Answer<std::unique_ptr<SnapshotStream>>)> done) = 0;
 };
 
 }  // namespace witan::node

@@ -4,10 +4,21 @@
 #include <optional>
 #include <utility>
 
+#include "node/asker.h"
 #include "node/consensus.h"
 #include "node/state_machine.h"
 
 namespace witan::node {
+namespace {
+
+const NotApplied kNoRight{Refusal::Denied, "permission denied"};
+
+template <class Callback, class Failure>
+void deny(env::Loop& loop, Callback done, Failure failure) {
+  loop.post([done = std::move(done), failure = std::move(failure)]() mutable { done(std::unexpected(std::move(failure))); });
+}
+
+}  // namespace
 
 LocalClient::LocalClient(ClientId id, env::Loop& loop, env::Loop& state_loop, StateMachine& state, uint64_t cluster_id,
                          MemberId member_id, size_t max_request_bytes)
@@ -59,7 +70,10 @@ void LocalClient::receive(std::vector<Delivery> deliveries) {
     } else if (auto* attached = std::get_if<Attached>(&delivery)) {
       revision_ = attached->revision;
       view_ = attached->view;
+      if (attached->access != nullptr) set_access(std::move(attached->access));
       if (listener_ != nullptr) listener_->on_view(view_);
+    } else if (auto* access = std::get_if<auth::TablesPtr>(&delivery)) {
+      set_access(std::move(*access));
     } else if (const auto* news = std::get_if<SessionNews>(&delivery)) {
       if (listener_ != nullptr) listener_->on_session(*news);
     } else if (listener_ != nullptr) {
@@ -69,13 +83,22 @@ void LocalClient::receive(std::vector<Delivery> deliveries) {
   end_run();
 }
 
+void LocalClient::set_access(auth::TablesPtr tables) {
+  judge_ = auth::Judge(std::move(tables));
+  if (listener_ != nullptr) listener_->on_access();
+}
+
+bool LocalClient::may_write(const Caller& caller, auth::Resource resource) const {
+  return judge_.standing(auth::subject_of(caller.principals), loop_.wall()).rights->allows(resource, auth::Verb::Write);
+}
+
 void LocalClient::listen(ChangeListener& listener) {
   listener_ = &listener;
   submit(StateMachineTask([id = id_](StateMachine& state) { state.attach(id); }));
 }
 
-void LocalClient::propose(const store::Body& body, Function<void(Outcome)> done) {
-  Blob command = store::encode(store::Command{.header = {}, .body = body});
+void LocalClient::propose(const Caller& caller, const store::Body& body, Function<void(Outcome)> done) {
+  Blob command = encode_for(caller, body);
   if (command.size() > max_request_bytes_) {
     return loop_.post([done = std::move(done)]() mutable {
       done(NotApplied{Refusal::TooLarge, "the command is larger than the request limit"});
@@ -92,19 +115,11 @@ std::unique_ptr<LongRead> unless_empty(LongRead options) {
   return options.wanted || options.placed ? std::make_unique<LongRead>(std::move(options)) : nullptr;
 }
 
-Blob encode_for(const Caller& caller, const store::Body& body) {
-  store::Command command{.header = {}, .body = body};
-  command.header.session = caller.session;
-  command.header.attach_generation = caller.generation;
-  command.header.principals = caller.principals;
-  return store::encode(command);
-}
-
 }  // namespace
 
-void LocalClient::read(const store::Body& body, Consistency consistency, LongRead options,
+void LocalClient::read(const Caller& caller, const store::Body& body, Consistency consistency, LongRead options,
                        Function<void(Answer<Done>)> done) {
-  submit(ReadRequest{.command = store::encode(store::Command{.header = {}, .body = body}),
+  submit(ReadRequest{.command = encode_for(caller, body),
                      .consistency = consistency,
                      .done = std::move(done),
                      .options = unless_empty(std::move(options))});
@@ -174,9 +189,12 @@ History read_history(StateMachine& state, const HistoryRequest& request) {
 
 }  // namespace
 
-void LocalClient::history(HistoryRequest request, Function<void(Answer<History>)> done) {
+void LocalClient::history(const Caller& caller, HistoryRequest request, Function<void(Answer<History>)> done) {
   submit(
-      StateMachineTask([id = id_, request = std::move(request), done = std::move(done)](StateMachine& state) mutable {
+      StateMachineTask([id = id_, asker = Asker(caller, loop_.wall()), request = std::move(request), done = std::move(done)](StateMachine& state) mutable {
+        if (!asker.may_read(state.store(), request.ranges)) {
+          return answer(state, id, std::move(done), Answer<History>(std::unexpected(kNoRight)));
+        }
         const bool waits = state.store().revision().value - request.from.value > kRecentRevisions;
         state.long_work().answer<History>(
             id, [&state, request = std::move(request)] { return std::optional(read_history(state, request)); },
@@ -213,24 +231,30 @@ void LocalClient::renew_sessions(std::vector<store::LeaseId> ids,
   }));
 }
 
-void LocalClient::renew_lease(store::LeaseId lease, store::LeaseKind kind, Function<void(Answer<LeaseRenewal>)> done) {
+void LocalClient::renew_lease(const Caller& caller, store::LeaseId lease, store::LeaseKind kind, Function<void(Answer<LeaseRenewal>)> done) {
   const LeaseName name{lease, kind};
-  submit(StateMachineTask([id = id_, name, done = std::move(done)](StateMachine& state) mutable {
+  submit(StateMachineTask([id = id_, asker = Asker(caller, loop_.wall()), name, done = std::move(done)](StateMachine& state) mutable {
+    if (!asker.may_renew(state.store(), name.id)) {
+      return answer(state, id, std::move(done), Answer<LeaseRenewal>(std::unexpected(kNoRight)));
+    }
     state.leases().renew(name, [&state, id, done = std::move(done)](Answer<LeaseRenewal> renewal) mutable {
       answer(state, id, std::move(done), std::move(renewal));
     });
   }));
 }
 
-void LocalClient::lease_time(store::LeaseId lease, bool with_keys, Function<void(Answer<LeaseTime>)> done) {
-  submit(StateMachineTask([id = id_, lease, with_keys, done = std::move(done)](StateMachine& state) mutable {
+void LocalClient::lease_time(const Caller& caller, store::LeaseId lease, bool with_keys, Function<void(Answer<LeaseTime>)> done) {
+  submit(StateMachineTask([id = id_, asker = Asker(caller, loop_.wall()), lease, with_keys, done = std::move(done)](StateMachine& state) mutable {
     const LeaseName name{lease, store::LeaseKind::Etcd};
-    state.leases().time(name, [&state, id, lease, with_keys, done = std::move(done)](Answer<LeaseTime> time) mutable {
+    state.leases().time(name, [&state, id, asker, lease, with_keys, done = std::move(done)](Answer<LeaseTime> time) mutable {
       if (!time || !time->found || !with_keys) return answer(state, id, std::move(done), std::move(time));
       // The leader returned the time. The keys come from a linearizable read on this member.
       state.reads().confirm(
-          [&state, id, lease, time = std::move(*time), done = std::move(done)](Answer<raft::Index> ready) mutable {
+          [&state, id, asker, lease, time = std::move(*time), done = std::move(done)](Answer<raft::Index> ready) mutable {
             if (!ready) return answer(state, id, std::move(done), Answer<LeaseTime>(std::unexpected(ready.error())));
+            if (!asker.may_list(state.store(), lease)) {
+              return answer(state, id, std::move(done), Answer<LeaseTime>(std::unexpected(kNoRight)));
+            }
             state.long_work().answer<LeaseTime>(
                 id,
                 [reader = state.store().start_lease_keys(lease),
@@ -280,7 +304,8 @@ void LocalClient::settled_members(Function<void(Answer<std::vector<MemberInfo>>)
   }));
 }
 
-void LocalClient::change_members(MemberChange change, Function<void(ChangeResult)> done) {
+void LocalClient::change_members(const Caller& caller, MemberChange change, Function<void(ChangeResult)> done) {
+  if (!may_write(caller, auth::Resource::Operator)) return deny(loop_, std::move(done), MemberFailure::Denied);
   submit(StateMachineTask([id = id_, change = std::move(change), done = std::move(done)](StateMachine& state) mutable {
     auto reply = [&state, id, done = std::move(done)](Result<ChangeResult> result) mutable {
       if (result) return answer(state, id, std::move(done), std::move(*result));
@@ -292,7 +317,8 @@ void LocalClient::change_members(MemberChange change, Function<void(ChangeResult
   }));
 }
 
-void LocalClient::move_leader(MemberId to, Function<void(Result<>)> done) {
+void LocalClient::move_leader(const Caller& caller, MemberId to, Function<void(Result<>)> done) {
+  if (!may_write(caller, auth::Resource::Operator)) return deny(loop_, std::move(done), Error{Code::Refused, kNoRight.message});
   submit(StateMachineTask([id = id_, to, done = std::move(done)](StateMachine& state) mutable {
     state.consensus().post(&Consensus::transfer_leadership, to,
                            [&state, id, done = std::move(done)](Result<> result) mutable {
@@ -395,18 +421,22 @@ void hash_in_slices(StateMachine& state, ClientId id, store::Revision revision,
 
 }  // namespace
 
-void LocalClient::hash_kv(store::Revision revision, Function<void(std::expected<KvHash, HashFailure>)> done) {
+void LocalClient::hash_kv(const Caller& caller, store::Revision revision, Function<void(std::expected<KvHash, HashFailure>)> done) {
+  if (!may_write(caller, auth::Resource::Operator)) return deny(loop_, std::move(done), HashFailure::Denied);
   submit(StateMachineTask([id = id_, revision, done = std::move(done)](StateMachine& state) mutable {
     hash_in_slices(state, id, revision, std::move(done));
   }));
 }
 
-void LocalClient::snapshot(Function<void(Answer<std::unique_ptr<SnapshotStream>>)> done) {
+void LocalClient::snapshot(const Caller& caller, Function<void(Answer<std::unique_ptr<SnapshotStream>>)> done) {
   auto opened = [self = self_, done = std::move(done)](Answer<OpenedSnapshot> snapshot) mutable {
     if (!snapshot) return done(std::unexpected(std::move(snapshot.error())));
     done(make_stream(std::move(self), *snapshot));
   };
-  submit(StateMachineTask([id = id_, opened = std::move(opened)](StateMachine& state) mutable {
+  submit(StateMachineTask([id = id_, asker = Asker(caller, loop_.wall()), opened = std::move(opened)](StateMachine& state) mutable {
+    if (!asker.is_root(state.store())) {
+      return answer(state, id, std::move(opened), Answer<OpenedSnapshot>(std::unexpected(kNoRight)));
+    }
     state.client_snapshots().open(state.store(), id, std::move(opened));
   }));
 }

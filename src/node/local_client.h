@@ -61,9 +61,10 @@ struct Gap {
 struct Attached {
   store::Revision revision;
   View view;
+  auth::TablesPtr access;
 };
 struct Stopping {};
-using Delivery = std::variant<News, ProposalReply, ReadReply, Gap, View, Attached, Stopping, Task, SessionNews>;
+using Delivery = std::variant<News, ProposalReply, ReadReply, Gap, View, Attached, Stopping, Task, SessionNews, auth::TablesPtr>;
 
 // Bytes of change batches that were posted to a loop and are not handled yet. Both loops write the counter.
 struct Backlog {
@@ -93,9 +94,10 @@ class LocalClient final : public Client {
   uint64_t cluster_id() const override { return cluster_id_; }
   MemberId member_id() const override { return member_id_; }
   View view() const override { return view_; }
+  const auth::Judge& judge() const override { return judge_; }
   store::Revision revision() const override { return revision_; }
   void listen(ChangeListener& listener) override;
-  void propose(const store::Body& body, Function<void(Outcome)> done) override;
+  void propose(const Caller& caller, const store::Body& body, Function<void(Outcome)> done) override;
   ProposalTicket propose_as(const Caller& caller, const store::Body& body, Function<void(Outcome)> done) override;
   using Client::read;
   using Client::read_as;
@@ -104,27 +106,29 @@ class LocalClient final : public Client {
   void sync(Function<void(Answer<store::Revision>)> done) override;
   void renew_sessions(std::vector<store::LeaseId> ids,
                       Function<void(Answer<std::vector<store::LeaseId>>)> done) override;
-  void read(const store::Body& body, Consistency consistency, LongRead options,
+  void read(const Caller& caller, const store::Body& body, Consistency consistency, LongRead options,
             Function<void(Answer<Done>)> done) override;
-  void history(HistoryRequest request, Function<void(Answer<History>)> done) override;
-  void renew_lease(store::LeaseId id, store::LeaseKind kind, Function<void(Answer<LeaseRenewal>)> done) override;
-  void lease_time(store::LeaseId id, bool with_keys, Function<void(Answer<LeaseTime>)> done) override;
+  void history(const Caller& caller, HistoryRequest request, Function<void(Answer<History>)> done) override;
+  void renew_lease(const Caller& caller, store::LeaseId id, store::LeaseKind kind, Function<void(Answer<LeaseRenewal>)> done) override;
+  void lease_time(const Caller& caller, store::LeaseId id, bool with_keys, Function<void(Answer<LeaseTime>)> done) override;
   void leases(store::LeaseKind kind, Function<void(Answer<std::vector<store::LeaseId>>)> done) override;
   void members(Consistency consistency, Function<void(Answer<std::vector<MemberInfo>>)> done) override;
   void settled_members(Function<void(Answer<std::vector<MemberInfo>>)> done) override;
-  void change_members(MemberChange change, Function<void(std::expected<MembersChanged, MemberFailure>)> done) override;
-  void move_leader(MemberId to, Function<void(Result<>)> done) override;
+  void change_members(const Caller& caller, MemberChange change, Function<void(std::expected<MembersChanged, MemberFailure>)> done) override;
+  void move_leader(const Caller& caller, MemberId to, Function<void(Result<>)> done) override;
   void status(Function<void(Status)> done) override;
   void state_stats(bool with_sessions, Function<void(StateStats)> done) override;
   void clocks(Function<void(ClockReport)> done) override;
-  void hash_kv(store::Revision revision, Function<void(std::expected<KvHash, HashFailure>)> done) override;
-  void snapshot(Function<void(Answer<std::unique_ptr<SnapshotStream>>)> done) override;
+  void hash_kv(const Caller& caller, store::Revision revision, Function<void(std::expected<KvHash, HashFailure>)> done) override;
+  void snapshot(const Caller& caller, Function<void(Answer<std::unique_ptr<SnapshotStream>>)> done) override;
 
   // Queues a request for the state machine. All requests of one turn are sent together.
   void submit(Submission submission);
 
  private:
   void send();
+  void set_access(auth::TablesPtr tables);
+  bool may_write(const Caller& caller, auth::Resource resource) const;
   void count_state(std::vector<StateStats::Session> sessions, Function<void(StateStats)> done);
 
   const ClientId id_;
@@ -141,6 +145,7 @@ class LocalClient final : public Client {
   ChangeListener* listener_ = nullptr;
   ProposalTicket last_ticket_ = 0;
   View view_;
+  auth::Judge judge_;
   store::Revision revision_{0};
   std::vector<Submission> outgoing_;  // of this turn
   env::OncePerTurn send_later_{loop_, [this] { send(); }};

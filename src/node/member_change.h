@@ -72,6 +72,7 @@ enum class MemberFailure : uint8_t {
   NoLeader,
   Timeout,
   Stopping,
+  Denied,  // the caller lacks the right; never sent between members
 };
 struct MembersChanged {
   std::vector<MemberInfo> members;  // after the change, with the version and time that the next View contains

@@ -81,6 +81,6 @@ struct KvHash {
   uint64_t term = 0;
 };
 
-enum class HashFailure : uint8_t { Compacted, Future };
+enum class HashFailure : uint8_t { Compacted, Future, Denied };
 
 }  // namespace witan::node

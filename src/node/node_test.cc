@@ -76,7 +76,7 @@ TEST(Members, LeaderWithAStalledDiskStepsDown) {
   ASSERT_NE(stalled, nullptr);
   stalled->stall_log(true);
   Member& other = stalled == &cluster[0] ? cluster[1] : cluster[0];
-  stalled->client().propose(store::Put{.key = "k", .value = "v"}, [](const Outcome&) {});
+  stalled->client().propose(Caller::member(), store::Put{.key = "k", .value = "v"}, [](const Outcome&) {});
   EXPECT_TRUE(cluster.run_until([&] {
     const MemberId leader = cluster.status(other).leader;
     return leader != kNoMember && leader != stalled->id();
@@ -96,7 +96,7 @@ TEST(Members, LeaderWithAWrongClockAcceptsWrites) {
     ASSERT_TRUE(is_done(cluster.put(*first, "k", "v")));
     Member& wrong = first == &cluster[0] ? cluster[1] : cluster[0];
     wrong.set_skew(skew);
-    first->client().move_leader(wrong.id(), [](const Result<>&) {});
+    first->client().move_leader(Caller::member(), wrong.id(), [](const Result<>&) {});
     ASSERT_TRUE(cluster.run_until([&] { return cluster.status(wrong).leader == wrong.id(); }));
     const uint64_t term = cluster.status(wrong).term;
     for (size_t i = 0; i < 3; ++i) EXPECT_TRUE(is_done(cluster.put(cluster[i], "k", "again")));
@@ -205,7 +205,7 @@ TEST(Members, ListNeverShowsAJointConfiguration) {
     demoted = {.number = member.number, .peer_urls = member.peer_urls, .zookeeper = "z:1", .learner = true};
   }
   std::optional<std::expected<MembersChanged, MemberFailure>> result;
-  follower.client().change_members(
+  follower.client().change_members(Caller::member(), 
       ReplaceMembers{.joining = {demoted}, .leaving = {others[0]}, .expected_version = before},
       [&](auto r) { result = std::move(r); });
   ASSERT_TRUE(cluster.run_until([&] { return result.has_value(); }));
@@ -283,7 +283,7 @@ TEST(Reads, LongTransactionReadsOneRevisionDuringWrites) {  // core P4a
   Member& member = cluster[0];
   ASSERT_NE(cluster.leader(), nullptr);
   for (int i = 0; i < 9000; ++i) {
-    member.client().propose(store::Put{.key = fmt::format("k{}", i), .value = "old"}, [](const Outcome&) {});
+    member.client().propose(Caller::member(), store::Put{.key = fmt::format("k{}", i), .value = "old"}, [](const Outcome&) {});
   }
   ASSERT_TRUE(is_done(cluster.put(member, "last", "old")));
   const store::Revision revision = cluster.status(member).revision;
@@ -297,12 +297,12 @@ TEST(Reads, LongTransactionReadsOneRevisionDuringWrites) {  // core P4a
   for (int i = 0; i < 30; ++i) txn.failure.push_back({all});
   std::optional<store::Reply> reply;
   bool written = false;
-  member.client().read(txn, Consistency::Local, [&](Answer<Done> answer) {
+  member.client().read(Caller::member(), txn, Consistency::Local, [&](Answer<Done> answer) {
     ASSERT_TRUE(answer.has_value());
     EXPECT_TRUE(written) << "the write waited for the whole transaction";
     reply = std::move(answer->reply);
   });
-  member.client().propose(store::Put{.key = "last", .value = "new"}, [&](const Outcome&) { written = true; });
+  member.client().propose(Caller::member(), store::Put{.key = "last", .value = "new"}, [&](const Outcome&) { written = true; });
   ASSERT_TRUE(cluster.run_until([&] { return reply.has_value(); }));
   const auto& result = std::get<store::TxnResult>(reply->result);
   EXPECT_FALSE(result.succeeded);
@@ -327,7 +327,7 @@ struct LongList {
                               order += "read ";
                               answer = std::move(reply);
                             });
-    member.client().propose(store::Put{.key = "/d/later", .value = "v"}, [this](const Outcome&) { order += "wrote "; });
+    member.client().propose(Caller::member(), store::Put{.key = "/d/later", .value = "v"}, [this](const Outcome&) { order += "wrote "; });
   }
   std::shared_ptr<int> life;
   std::string order;
@@ -336,7 +336,7 @@ struct LongList {
 
 void put_many(Cluster& cluster, Member& member, std::string_view prefix, int count) {
   for (int i = 0; i < count; ++i) {
-    member.client().propose(store::Put{.key = fmt::format("{}{}", prefix, i), .value = "v"}, [](const Outcome&) {});
+    member.client().propose(Caller::member(), store::Put{.key = fmt::format("{}{}", prefix, i), .value = "v"}, [](const Outcome&) {});
   }
   ASSERT_TRUE(is_done(cluster.put(member, "last", "v")));
 }
@@ -378,9 +378,9 @@ TEST(Reads, RangeOfDeletedKeysIsReadInSlices) {  // core P4a
   put_many(cluster, member, "k", 8'000);
   ASSERT_TRUE(is_done(cluster.erase(member)));
   std::string order;
-  member.client().read(store::Range{.range = {.begin = "k", .end = "l"}}, Consistency::Local,
+  member.client().read(Caller::member(), store::Range{.range = {.begin = "k", .end = "l"}}, Consistency::Local,
                        [&](const Answer<Done>&) { order += "read "; });
-  member.client().propose(store::Put{.key = "x", .value = "v"}, [&](const Outcome&) { order += "wrote "; });
+  member.client().propose(Caller::member(), store::Put{.key = "x", .value = "v"}, [&](const Outcome&) { order += "wrote "; });
   ASSERT_TRUE(cluster.run_until([&] { return order.size() == 11; }));
   EXPECT_EQ(order, "wrote read ");
 }
@@ -418,7 +418,7 @@ TEST(Upkeep, NoSpaceStaysCorrectAfterAChangeOfLeader) {  // core S3
   ASSERT_LT(written, 1000);
   // The data is now below the quota, but above the size at which the alarm is cleared.
   for (int i = 0; i < 10; ++i) {
-    leader->client().propose(store::DeleteRange{.range = {.begin = fmt::format("k{}", i), .single = true}},
+    leader->client().propose(Caller::member(), store::DeleteRange{.range = {.begin = fmt::format("k{}", i), .single = true}},
                              [](const Outcome&) {});
   }
   cluster.loop().run_for(seconds(5));
@@ -442,7 +442,7 @@ TEST(Upkeep, AlarmRaisedByAClientIsNotClearedByTheLeader) {
   Member& member = cluster[0];
   ASSERT_NE(cluster.leader(), nullptr);
   bool done = false;
-  member.client().propose(store::AlarmChange{.member = MemberId(5), .kind = store::AlarmKind::NoSpace, .active = true},
+  member.client().propose(Caller::member(), store::AlarmChange{.member = MemberId(5), .kind = store::AlarmKind::NoSpace, .active = true},
                           [&](const Outcome&) { done = true; });
   ASSERT_TRUE(cluster.run_until([&] { return done; }));
   cluster.loop().run_for(seconds(5));
@@ -558,9 +558,9 @@ TEST(Digests, RebuiltStateReportsMovedAndEndedSessions) {  // core L5e
   const auto note = [&](const Outcome& outcome) {
     moved = std::get<store::LeaseGrantResult>(std::get<Done>(outcome).reply.result).id;
   };
-  leader->client().propose(open, note);
+  leader->client().propose(Caller::member(), open, note);
   ASSERT_TRUE(cluster.run_until([&] { return moved != store::LeaseId(0); }));
-  leader->client().propose(store::SessionAttach{.id = moved}, note);
+  leader->client().propose(Caller::member(), store::SessionAttach{.id = moved}, note);
   ASSERT_NO_FATAL_FAILURE(fill(cluster));
   Member& wrong = leader == &cluster[0] ? cluster[1] : cluster[0];
   // The first session is the one that was moved. The others only exist in the wrong state.
@@ -585,7 +585,7 @@ TEST(Digests, LeaderWithWrongDataTransfersLeadership) {
   leader->start();
   Member* interim = cluster.leader();
   ASSERT_NE(interim, nullptr);
-  interim->client().move_leader(leader->id(), [](const Result<>&) {});
+  interim->client().move_leader(Caller::member(), leader->id(), [](const Result<>&) {});
   ASSERT_TRUE(cluster.run_until([&] { return leader->fatal().has_value(); }));
   leader->kill();
   Member* last = cluster.leader();
@@ -613,7 +613,7 @@ TEST(Digests, WithoutAMajorityRaiseCorruptForAllMembers) {
 
 std::unique_ptr<SnapshotStream> copy_of(Cluster& cluster, Member& member) {
   std::unique_ptr<SnapshotStream> copy;
-  member.client().snapshot([&](Answer<std::unique_ptr<SnapshotStream>> answer) { copy = std::move(*answer); });
+  member.client().snapshot(Caller::member(), [&](Answer<std::unique_ptr<SnapshotStream>> answer) { copy = std::move(*answer); });
   EXPECT_TRUE(is_done(cluster.put(member, "after its beginning", "v")));
   EXPECT_TRUE(cluster.run_until([&] { return copy != nullptr; }));
   return copy;
@@ -636,7 +636,7 @@ TEST(Copies, ShowOneRevisionAndKnowTheirSize) {
   for (int i = 0; i < 10'000; ++i) keys.push_back(fmt::format("k{}", i));
   store::Txn many;
   for (const std::string& key : keys) many.success.push_back({store::Put{.key = key}});
-  member.client().propose(many, [](const Outcome&) {});
+  member.client().propose(Caller::member(), many, [](const Outcome&) {});
   ASSERT_TRUE(is_done(cluster.put(member, "big", std::string(100'000, 'x'))));
 
   const std::unique_ptr<SnapshotStream> copy = copy_of(cluster, member);
@@ -665,7 +665,7 @@ TEST(Copies, EndWhenTheStateIsReplaced) {
   Member& wrong = cluster.leader() == &cluster[0] ? cluster[1] : cluster[0];
   ASSERT_NO_FATAL_FAILURE(restart_wrong_in_memory(wrong));
   std::unique_ptr<SnapshotStream> copy;
-  wrong.client().snapshot([&](Answer<std::unique_ptr<SnapshotStream>> answer) { copy = std::move(*answer); });
+  wrong.client().snapshot(Caller::member(), [&](Answer<std::unique_ptr<SnapshotStream>> answer) { copy = std::move(*answer); });
   ASSERT_TRUE(cluster.run_until([&] { return copy != nullptr; }));
   ASSERT_EQ(cluster.local(wrong, "false"), "v");
   ASSERT_TRUE(cluster.run_until([&] { return cluster.local(wrong, "false").empty(); }));

@@ -18,6 +18,7 @@ enum class Refusal : uint8_t {
   LeaderChanged,    // an entry of another term replaced the proposal in the log
   Timeout,          // a read or a query was not answered in time; it changed nothing
   Other,
+  Denied,  // the caller of a query lacks a right; commands and reads report that as their store::Failure
 };
 
 // The command was certainly not applied.

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/function.h"
+#include "node/caller.h"
 #include "node/change_listener.h"
 #include "node/member_change.h"
 #include "node/outcome.h"
@@ -45,22 +46,24 @@ class StateClient {
   virtual void listen(ChangeListener& listener) = 0;
   // The newest view that was delivered to this loop.
   virtual View view() const = 0;
+  // The newest users and rights that were delivered to this loop. Valid until the next delivery.
+  virtual const auth::Judge& judge() const = 0;
 
   // Replicates `body`. `done` runs after this member has applied the command. The views in the body are not needed
   // after the call. Without a leader the command waits for one. Only the creation or attachment of a session fails at
   // once, because the session's timeout runs and its client can connect to another member.
-  virtual void propose(const store::Body& body, Function<void(Outcome)> done) = 0;
+  virtual void propose(const Caller& caller, const store::Body& body, Function<void(Outcome)> done) = 0;
   // Evaluates `body`, a Range or a Txn that contains only ranges, without the log. Long ranges are read in slices at
   // one revision.
-  virtual void read(const store::Body& body, Consistency consistency, LongRead options,
+  virtual void read(const Caller& caller, const store::Body& body, Consistency consistency, LongRead options,
                     Function<void(Answer<Done>)> done) = 0;
-  void read(const store::Body& body, Consistency consistency, Function<void(Answer<Done>)> done) {
-    read(body, consistency, {}, std::move(done));
+  void read(const Caller& caller, const store::Body& body, Consistency consistency, Function<void(Answer<Done>)> done) {
+    read(caller, body, consistency, {}, std::move(done));
   }
   // Runs `done` after this member has applied all writes that were acknowledged anywhere before the call (ReadIndex).
   virtual void sync(Function<void(Answer<store::Revision>)> done) = 0;
 
-  virtual void renew_lease(store::LeaseId id, store::LeaseKind kind, Function<void(Answer<LeaseRenewal>)> done) = 0;
+  virtual void renew_lease(const Caller& caller, store::LeaseId id, store::LeaseKind kind, Function<void(Answer<LeaseRenewal>)> done) = 0;
   // Lists the members of the last committed configuration that is not a joint one, as applied on this member.
   virtual void settled_members(Function<void(Answer<std::vector<MemberInfo>>)> done) = 0;
 };

@@ -146,6 +146,9 @@ store::ChangeBatchPtr StateMachine::apply_command(const raft::Entry& entry) {
     counters_.add_changes(*applied.changes);
     subscribers_.deliver_changes(applied.changes);
   }
+  if (std::holds_alternative<store::AccessChange>(command->body) && !applied.reply.failure) {
+    subscribers_.deliver_to_all(store_->access());
+  }
   if (std::holds_alternative<store::Txn>(command->body)) ++counters_.txns;
   update_leases(*command, applied.reply, entry.term);
   if (std::holds_alternative<store::Compact>(command->body)) free_compacted();
@@ -267,7 +270,7 @@ void StateMachine::fatal(Error error) {
 
 // ---- Clients ------------------------------------------------------------------------------------
 
-void StateMachine::attach(ClientId client) { subscribers_.attach(client, Attached{store_->revision(), view()}); }
+void StateMachine::attach(ClientId client) { subscribers_.attach(client, Attached{store_->revision(), view(), store_->access()}); }
 
 View StateMachine::view() const {
   return View{.leader = raft_status_.leader,

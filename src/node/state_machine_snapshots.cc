@@ -102,6 +102,7 @@ void StateMachine::replace_state(std::unique_ptr<store::Store> store, raft::Snap
   std::erase_if(inbox_, [&](const raft::Entry& entry) { return entry.index <= applied_; });
   pending_.snapshot_installed(applied_, unknown);
   for (const uint64_t request : unknown) resolve(request, Unknown{Unknown::Why::LeaderLost});
+  subscribers_.deliver_to_all(store_->access());
   if (store_->revision() > before) subscribers_.skip_changes(before, store_->revision());
   announce_sessions_since(*old);
   absl::erase_if(broken_sessions_, [this](const auto& entry) { return !store_->lease(entry.first); });

@@ -36,6 +36,12 @@ void Subscribers::deliver_to_all(const SessionNews& news) {
   }
 }
 
+void Subscribers::deliver_to_all(const auth::TablesPtr& access) {
+  for (ClientId id = 0; id < subscribers_.size(); ++id) {
+    if (subscribers_[id].attached) deliver(id, access);
+  }
+}
+
 void Subscribers::deliver_stop() {
   for (ClientId id = 0; id < subscribers_.size(); ++id) deliver(id, Stopping{});
 }

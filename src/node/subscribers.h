@@ -37,6 +37,7 @@ class Subscribers {
 
   void deliver_to_all(const View& view);
   void deliver_to_all(const SessionNews& news);
+  void deliver_to_all(const auth::TablesPtr& access);
   // Also reaches clients that are not attached.
   void deliver_stop();
   // Appends the changes of the newest revision to all sequences. The caller calls flush() after a run of changes.

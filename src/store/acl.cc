@@ -8,7 +8,9 @@
 #include <utility>
 #include <vector>
 
+#include "auth/judge.h"
 #include "base/coding.h"
+#include "store/path.h"
 
 namespace witan::store {
 namespace {
@@ -93,7 +95,26 @@ bool matches_ip(std::string_view address, std::string_view pattern) {
   return true;
 }
 
+// RFC 2253 separates the parts of a name by commas, and writes a comma within a part as "\,".
+bool has_common_name(std::string_view subject, std::string_view name) {
+  std::string part;
+  for (size_t i = 0; i <= subject.size(); ++i) {
+    if (i < subject.size() && subject[i] != ',') {
+      part += subject[subject[i] == '\\' && i + 1 < subject.size() ? ++i : i];
+    } else if (std::exchange(part, {}) == std::string("CN=").append(name)) {
+      return true;
+    }
+  }
+  return false;
+}
+
+bool names_user(const AclEntry& entry, std::string_view user) {
+  if (entry.scheme == "digest") return entry.id.substr(0, entry.id.find(':')) == user;
+  return entry.scheme == "x509" ? has_common_name(entry.id, user) : entry.scheme == "sasl" && entry.id == user;
+}
+
 bool matches(std::string_view principal, const AclEntry& entry) {
+  if (const std::string_view user = auth::user_of(principal); !user.empty()) return names_user(entry, user);
   const size_t colon = principal.find(':');
   if (colon == std::string_view::npos || principal.substr(0, colon) != entry.scheme) return false;
   const std::string_view id = principal.substr(colon + 1);
@@ -157,6 +178,18 @@ bool allows(std::string_view acl, std::span<const std::string_view> principals, 
     }
   }
   return false;
+}
+
+bool may_see(const auth::Rights& rights, std::string_view path, ZnodePart part) {
+  using auth::Resource;
+  using auth::Verb;
+  if (path == kConfigZnode || (part != ZnodePart::Children && rights.allows(Resource::Key, Verb::Read, path))) return true;
+  if (part == ZnodePart::Data) return false;
+  const std::string begin = path == "/" ? "/" : std::string(path) + '/';
+  const std::string end = auth::end_of_prefix(begin);
+  if (part == ZnodePart::Children) return rights.allows(Resource::Key, Verb::Read, auth::Names{begin, end});
+  return rights.allows_some(Resource::Key, Verb::Read, {begin, end}) ||
+         rights.allows_some(Resource::Key, Verb::Write, {begin, end});
 }
 
 }  // namespace witan::store

@@ -7,6 +7,8 @@
 #include <string>
 #include <string_view>
 
+#include "auth/rights.h"
+
 namespace witan::store {
 
 // ZooKeeper's permission bits.
@@ -51,7 +53,17 @@ bool is_acl(std::string_view acl);
 inline constexpr std::string_view kSuperPrincipal = "super:";
 
 // Whether one of `principals` ("scheme:id") has any of the bits `permissions` under `acl`. Ids of scheme "ip" in a list
-// may end in "/bits". The principal "sasl:super" matches every entry of scheme "sasl".
+// may end in "/bits". The principal "sasl:super" matches every entry of scheme "sasl". The subject of a user
+// (auth/judge.h) matches the entries of the schemes "digest", "sasl" and "x509" that have the user's name.
 bool allows(std::string_view acl, std::span<const std::string_view> principals, uint32_t permissions);
+
+// The parts of a znode that rights protect differently.
+enum class ZnodePart : uint8_t {
+  Existence,  // and its Stat: needs the right to read its key, or any right below it, so that clients find parents
+  Data,       // and its ACL: needs the right to read its key
+  Children,   // needs the right to read all keys below it
+};
+// All callers may read /zookeeper/config, because clients follow the members by it.
+bool may_see(const auth::Rights& rights, std::string_view path, ZnodePart part);
 
 }  // namespace witan::store

@@ -1,6 +1,8 @@
 // Store::apply(): executes the command of one log entry. A change of any result needs a new level (feature_level.h).
 #include <algorithm>
 #include <cstdint>
+#include <span>
+#include <string_view>
 #include <utility>
 #include <variant>
 
@@ -17,15 +19,24 @@
 namespace witan::store {
 namespace {
 
+constexpr std::string_view kLeader[] = {auth::kMemberSubject};
+
+// Only a leader proposes commands without an origin: the ends of leases, compactions, alarms.
+std::span<const std::string_view> principals_of(const Header& header) {
+  return header.origin.member == kNoMember ? std::span<const std::string_view>(kLeader) : header.principals;
+}
+
 // Applies one command. Each body has an overload of run(), which checks for failures first, in the order of etcd.
 class Applier {
  public:
   Applier(State& state, const Header& header, bool want_reply)
-      : state_(state), header_(header), want_reply_(want_reply), writer_(state, header.stamp) {}
+      : state_(state), header_(header), want_reply_(want_reply), permit_(state, principals_of(header), header.stamp), writer_(state, header.stamp) {}
 
   Applied apply(const Body& body) {
     Applied out;
-    out.reply.failure = std::visit([&](const auto& b) { return run(b, out.reply); }, body);
+    out.reply.failure = permit_.allows(header_, body)
+                            ? std::visit([&](const auto& b) { return run(b, out.reply); }, body)
+                            : Failure{.reason = Reason::PermissionDenied};
     CHECK(!out.reply.failure || !writer_.changed(), "a failed command has changed the state");
     out.changes = writer_.commit();
     out.reply.revision = state_.revision;
@@ -55,15 +66,11 @@ class Applier {
                          planted(Bug::SessionMoveIgnored);
     return {.reason = current ? Reason::None : Reason::SessionMoved};
   }
-  Failure refuse_access(Access access, const KeyRangeView& range) const {
-    return {.reason = authorize(header_.principals, access, range) ? Reason::None : Reason::PermissionDenied};
-  }
 
   Failure run(const Nothing&, Reply&) { return {}; }
 
   Failure run(const Put& put, Reply& reply) {
     Failure failure = refuse_growth();
-    if (!failure) failure = refuse_access(Access::Write, {.begin = put.key, .single = true});
     if (!failure) failure = check_lease(state_, put);
     if (!failure) failure = check_put(state_, put);
     if (failure) return failure;
@@ -73,8 +80,7 @@ class Applier {
   }
 
   Failure run(const DeleteRange& del, Reply& reply) {
-    Failure failure = refuse_corrupt();
-    if (!failure) failure = refuse_access(Access::Write, del.range);
+    const Failure failure = refuse_corrupt();
     if (failure) return failure;
     DeleteResult result;
     result.deleted = writer_.delete_range(del.range, del.want_previous && want_reply_ ? &result.previous : nullptr);
@@ -84,8 +90,7 @@ class Applier {
 
   // Changes nothing. A Range is logged only to read at a defined position among the writes.
   Failure run(const Range& range, Reply& reply) {
-    Failure failure = refuse_access(Access::Read, range.range);
-    if (!failure) failure = state_.readable(range.revision);
+    const Failure failure = state_.readable(range.revision);
     if (failure || !want_reply_) return failure;
     Scan scan(state_, range, range.revision > Revision(0) ? range.revision : state_.revision, nullptr);
     scan.step(SIZE_MAX);
@@ -96,7 +101,7 @@ class Applier {
   Failure run(const Txn& txn, Reply& reply) {
     Failure failure = has_put(txn) ? refuse_growth(txn.despite_quota) : refuse_corrupt();
     if (failure) return failure;
-    const TxnRun run(state_, txn, header_.principals);
+    const TxnRun run(state_, txn);
     failure = run.check();
     if (failure) return failure;
     TxnResult result = run.run(writer_, want_reply_);
@@ -119,11 +124,13 @@ class Applier {
     if (failure) return failure;
     if (grant.ttl_ms > LeaseTable::kMaxTtlMs) return {.reason = Reason::LeaseTtlTooLarge};
     if (grant.id != LeaseId(0) && state_.leases.find(grant.id) != nullptr) return {.reason = Reason::LeaseExists};
+    const uint32_t owner = permit_.standing().owner;
+    if (grant.max_owned != 0 && state_.leases.owned_by(owner) >= grant.max_owned) return {.reason = Reason::QuotaExceeded};
     const LeaseId id = grant.id == LeaseId(0) ? state_.leases.allocate() : grant.id;
     const int64_t least = grant.kind == LeaseKind::Etcd ? state_.settings.min_lease_ttl_ms : 1;
     const int64_t ttl_ms = std::max(grant.ttl_ms, least);
     const uint64_t generation = grant.kind == LeaseKind::ZooKeeper ? 1 : 0;
-    state_.leases.insert(id, {.kind = grant.kind, .ttl_ms = ttl_ms, .generation = generation});
+    state_.leases.insert(id, {.kind = grant.kind, .owner = owner, .ttl_ms = ttl_ms, .generation = generation});
     // Set even without `want_reply`, because every member needs to know new leases.
     reply.result = LeaseGrantResult{.id = id, .ttl_ms = ttl_ms, .generation = generation};
     return {};
@@ -173,7 +180,7 @@ class Applier {
     if (failure) return failure;
     const LeaseId id = state_.leases.allocate_session(open.member_number, open.salt);
     const int64_t ttl_ms = std::clamp<int64_t>(open.ttl_ms, 1, LeaseTable::kMaxTtlMs);
-    state_.leases.insert(id, {.kind = LeaseKind::ZooKeeper, .ttl_ms = ttl_ms, .generation = 1});
+    state_.leases.insert(id, {.kind = LeaseKind::ZooKeeper, .owner = permit_.standing().owner, .ttl_ms = ttl_ms, .generation = 1});
     reply.result = LeaseGrantResult{.id = id, .ttl_ms = ttl_ms, .generation = 1};
     return {};
   }
@@ -182,6 +189,9 @@ class Applier {
     const Failure failure = refuse_corrupt();
     if (failure) return failure;
     if (!state_.leases.has(attach.id, LeaseKind::ZooKeeper)) return {.reason = Reason::SessionExpired};
+    if (permit_.rights() != nullptr && state_.leases.find(attach.id)->owner != 0 && !attach.proven) {
+      return {.reason = Reason::SessionExpired};
+    }
     const uint64_t generation = state_.leases.reattach(attach.id, attach.ttl_ms);
     reply.result =
         LeaseGrantResult{.id = attach.id, .ttl_ms = state_.leases.find(attach.id)->ttl_ms, .generation = generation};
@@ -193,7 +203,7 @@ class Applier {
     Failure failure = refuse_session();
     if (!failure) failure = grows(txn) ? refuse_growth() : refuse_corrupt();
     if (failure) return failure;
-    ZnodeTxnRun run(state_, txn, header_);
+    ZnodeTxnRun run(state_, txn, header_, permit_.rights());
     failure = run.plan();
     if (failure) return failure;
     ZnodeTxnResult result = run.run(writer_, want_reply_);
@@ -226,9 +236,15 @@ class Applier {
     return {};
   }
 
+  // Runs under all alarms, so that an operator can always take a right away.
+  Failure run(const AccessChange& change, Reply&) {
+    return {.reason = state_.level() >= kFeatureOfAccess ? state_.access.apply(change.change) : Reason::BadArguments};
+  }
+
   State& state_;
   const Header& header_;
   const bool want_reply_;
+  const Permit permit_;
   BatchWriter writer_;
 };
 

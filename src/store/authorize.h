@@ -1,28 +1,56 @@
-// authorize(): the access check of every API (core C6). It is called where a read runs, where a command applies and
-// where an event is delivered.
+// Permit: the access check of every API (core C6). A command is judged when it is applied, and a read where it runs.
 #pragma once
 
+#include <cstdint>
 #include <span>
 #include <string_view>
 
-#include "store/acl.h"
+#include "auth/judge.h"
+#include "store/command.h"
 #include "store/types.h"
 
 namespace witan::store {
 
-enum class Access : uint8_t { Read, Write };
+struct State;
 
-// Allows every access to keys, because access control for keys does not exist yet. `principals` are those in the header
-// of the command or request.
-inline bool authorize(std::span<const std::string_view> /*principals*/, Access /*access*/,
-                      const KeyRangeView& /*range*/) {
-  return true;
-}
+// The rights of one caller in one state. Both must outlive the permit, and no command may be applied meanwhile.
+class Permit {
+ public:
+  // `now` decides whether a token has expired.
+  Permit(const State& state, std::span<const std::string_view> principals, WallTime now);
 
-// Whether `principals` have any of the bits `permissions` on a znode of the ZooKeeper view with the access list `acl`
-// (store/acl.h).
-inline bool authorize(std::span<const std::string_view> principals, uint32_t permissions, std::string_view acl) {
-  return allows(acl, principals, permissions);
-}
+  // Judges everything except the operations on znodes, which fail one by one.
+  bool allows(const Header& header, const Body& body) const;
+  // Needs the right on all keys of the range, and the permission of all znodes in it that have an ACL.
+  bool allows(auth::Verb verb, const KeyRangeView& range) const;
+  // The same for all keys of a lease.
+  bool allows_keys_of(auth::Verb verb, LeaseId lease) const;
+  // True if the caller owns the lease, or may write its keys.
+  bool may_use(LeaseId lease) const;
+  // False for a stale login, and for a caller without credentials who has no right on any key.
+  bool is_user() const;
+
+  // Null while access control is off.
+  const auth::Rights* rights() const { return standing_.rights.get(); }
+  const auth::Standing& standing() const { return standing_; }
+
+ private:
+  bool allows(const Put& put) const;
+  bool allows(const DeleteRange& erase) const;
+  bool allows(const Range& range) const { return allows(auth::Verb::Read, range.range); }
+  bool allows(const Txn& txn) const;
+  bool meets(const auth::Need& need) const;
+  bool acls_allow(auth::Verb verb, const KeyRangeView& range) const;
+  bool parent_allows(std::string_view key, uint32_t permission) const;
+
+  const State& state_;
+  const std::span<const std::string_view> principals_;
+  const WallTime now_;
+  auth::Standing standing_;
+};
+
+// Whether `principals` have any of the bits `permissions` under the access list of a znode. `rights` may be null.
+bool acl_allows(const auth::Rights* rights, std::span<const std::string_view> principals, uint32_t permissions,
+                std::string_view acl);
 
 }  // namespace witan::store

@@ -71,6 +71,11 @@ void BatchWriter::write_znode_row(std::string_view path, ZnodeRow row) {
   state_.znode_rows.set(path, std::move(row));
 }
 
+void BatchWriter::announce_acl(std::string_view path) {
+  add_event(ZnodeEvent::Type::Changed, path, false);
+  batch_->znode_events->back().only_acl = true;
+}
+
 ChangeBatch& BatchWriter::batch() {
   changed_ = true;
   if (batch_ == nullptr) {

@@ -38,6 +38,8 @@ class BatchWriter {
   void delete_znode(std::string_view path);
   // Sets the access list, kind and TTL of a znode. Raises the revision but causes no event (core T4).
   void write_znode_row(std::string_view path, ZnodeRow row);
+  // Adds the new access list of a znode to the batch, for the view of the registry.
+  void announce_acl(std::string_view path);
 
   // Ends the batch and returns it; null without changes. The revision rises after any change, even if the operations
   // cancel each other out.

@@ -28,8 +28,18 @@ struct CommandFormat : MessageFormat {
     v.field(8, m.header.attach_generation);
     v.field(9, m.header.principals);
     v.field(10, m.header.auth_revision);
+    v.field(11, m.header.needs);
     v.one_of(kFirstBodyField, m.body);
   }
+  static void fields(auto& v, Is<auth::Need> auto& m) {
+    v.field(1, m.resource, auth::Resource::Acl);
+    v.field(2, m.verb, auth::Verb::Write);
+    v.field(3, m.name);
+    v.field(4, m.prefix);
+    v.field(5, m.root);
+    v.field(6, m.subject);
+  }
+  static void fields(auto& v, Is<AccessChange> auto& m) { v.field(1, m.change); }
 
   static void fields(auto&, Is<Nothing> auto&) {}
   static void fields(auto& v, Is<KeyRangeView> auto& m) {
@@ -62,6 +72,7 @@ struct CommandFormat : MessageFormat {
     v.field(9, m.max_mod);
     v.field(10, m.min_create);
     v.field(11, m.max_create);
+    v.field(12, m.with_acls);
   }
   static void fields(auto& v, Is<Compare> auto& m) {
     v.field(1, m.range);
@@ -84,6 +95,7 @@ struct CommandFormat : MessageFormat {
     v.field(2, m.kind, LeaseKind::Consul);
     v.field(3, m.ttl_ms);
     v.field(4, m.despite_quota);
+    v.field(5, m.max_owned);
   }
   static void fields(auto& v, Is<LeaseRevoke> auto& m) {
     v.field(1, m.id);
@@ -104,6 +116,7 @@ struct CommandFormat : MessageFormat {
   static void fields(auto& v, Is<SessionAttach> auto& m) {
     v.field(1, m.id);
     v.field(2, m.ttl_ms);
+    v.field(3, m.proven);
   }
 
   static void fields(auto& v, Is<AlarmChange> auto& m) {
@@ -200,8 +213,14 @@ bool names_quota(const Variant& what) {
 }
 
 // The feature level that a member needs to apply the command (core C5).
-uint32_t feature_level_of(const Body& body) {
+uint32_t feature_level_of(const Command& command) {
+  const Body& body = command.body;
   const auto* const grant = std::get_if<LeaseGrant>(&body);
+  const auto* const attach = std::get_if<SessionAttach>(&body);
+  if (!command.header.needs.empty() || std::holds_alternative<AccessChange>(body) ||
+      (grant != nullptr && grant->max_owned != 0) || (attach != nullptr && attach->proven)) {
+    return kFeatureOfAccess;
+  }
   if (names_quota(body) || (grant != nullptr && grant->despite_quota)) return kFeatureOfHealth;
   if (names_lease_kind(body) || (grant != nullptr && grant->kind == LeaseKind::Consul)) return kFeatureOfConsul;
   const auto* const revoke = std::get_if<LeaseRevoke>(&body);
@@ -222,7 +241,7 @@ uint32_t feature_level_of(const Body& body) {
 Blob encode(const Command& command) {
   Blob out = CommandCodec::encode(command, kFixedSize);
   write_fixed_part(out.mutable_data(), command.header,
-                   std::max(command.header.feature_level, feature_level_of(command.body)));
+                   std::max(command.header.feature_level, feature_level_of(command)));
   return out;
 }
 

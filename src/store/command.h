@@ -6,9 +6,11 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <utility>
 #include <variant>
 #include <vector>
 
+#include "auth/rights.h"
 #include "base/blob.h"
 #include "base/member_id.h"
 #include "base/result.h"
@@ -47,6 +49,7 @@ struct Range {
   bool keys_only = false;
   bool count_only = false;
   Revision min_mod, max_mod, min_create, max_create;  // 0: no filter
+  bool with_acls = false;                             // only in a transaction that is read without the log
 };
 
 enum class CompareTarget : uint8_t { Version = 0, CreateRevision = 1, ModRevision = 2, Value = 3, Lease = 4 };
@@ -162,6 +165,8 @@ struct SessionOpen {
 struct SessionAttach {
   LeaseId id;
   int64_t ttl_ms = 0;  // the newly negotiated timeout; 0: unchanged
+  // The client has the secret password. While access control is on, a session that was opened under it needs this.
+  bool proven = false;
 };
 
 struct LeaseGrant {
@@ -169,6 +174,7 @@ struct LeaseGrant {
   LeaseKind kind = LeaseKind::Etcd;
   int64_t ttl_ms = 0;
   bool despite_quota = false;  // as in Txn
+  uint32_t max_owned = 0;      // fails with QuotaExceeded if the caller owns this many leases; 0: no limit
 };
 
 // Ends a lease and deletes its keys in one revision. A lease with more keys than Settings::lease_keys_at_once becomes
@@ -211,11 +217,18 @@ struct SettingsChange {
   int64_t lease_keys_at_once = 0;
 };
 
+// Changes users, roles, policies and tokens. Fails with VersionMismatch if they have changed since it was planned, and
+// with QuotaExceeded above auth::kMaxTablesBytes.
+struct AccessChange {
+  std::string_view change;  // an encoded auth::Change
+};
+
 // Does nothing but append an entry to the log (for barriers and tests).
 struct Nothing {};
 
 using Body = std::variant<Nothing, Put, DeleteRange, Range, Txn, Compact, LeaseGrant, LeaseRevoke, LeaseCheckpoint,
-                          AlarmChange, SettingsChange, ZnodeTxn, ZnodeReads, SessionOpen, SessionAttach, LeaseCleanup>;
+                          AlarmChange, SettingsChange, ZnodeTxn, ZnodeReads, SessionOpen, SessionAttach, LeaseCleanup,
+ AccessChange>;
 
 // ---- The header (core C1) -----------------------------------------------------------------------
 
@@ -233,8 +246,11 @@ struct Header {
   Origin origin;
   LeaseId session;  // ZooKeeper: the session and the generation of its attach; 0 otherwise
   uint64_t attach_generation = 0;
-  std::vector<std::string_view> principals;  // identities of the client, "scheme:id" (store/acl.h); only for ZooKeeper
-  uint64_t auth_revision = 0;
+  // The identities of the client, "scheme:id": its subject (auth/judge.h) and those of ZooKeeper (store/acl.h).
+  std::vector<std::string_view> principals;
+  uint64_t auth_revision = 0;  // unused
+  // Set by the registry for a Txn or LeaseGrant. These rights are checked in place of those on the keys of the command.
+  std::vector<auth::Need> needs;
 };
 
 struct Command {
@@ -302,6 +318,7 @@ struct RangeResult {
   int64_t count = 0;              // all keys in the range at the read revision, ignoring limit and filters
   bool more = false;
   Revision revision;  // current revision at the time of the read, not the revision that was read
+  std::vector<std::pair<Blob, Blob>> acls;  // with with_acls: the paths in the range that have an ACL, with the ACL
 };
 struct OperationResult;
 struct TxnResult {

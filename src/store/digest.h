@@ -23,7 +23,8 @@ class RowHash {
     Settings = 5,
     Position = 6,
     Znode = 7,
-    Hidden = 8
+    Hidden = 8,
+    Access = 9
   };
 
   explicit RowHash(Kind kind) : a_(kA ^ static_cast<uint64_t>(kind)), b_(kB + static_cast<uint64_t>(kind)) {}

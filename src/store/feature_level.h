@@ -21,7 +21,8 @@ inline constexpr uint32_t kFeatureOfEnding = 3;
 inline constexpr uint32_t kFeatureOfConsul = 4;  // leases of Consul's sessions; the level of release 2e35ca0
 inline constexpr uint32_t kFeatureOfLevels = 5;  // the level is part of the digest
 inline constexpr uint32_t kFeatureOfHealth = 5;  // transactions and leases with `despite_quota`
-inline constexpr uint32_t kFeatureLevel = 5;     // the highest level that this program supports
+inline constexpr uint32_t kFeatureOfAccess = 6;  // users, roles and tokens; leases with owners
+inline constexpr uint32_t kFeatureLevel = 6;     // the highest level that this program supports
 
 // A mark is the entry that states a level: the command Nothing with that level in its header. So a program without
 // marks accepts the mark of a level that it supports, and stops at a higher one. The first mark of a log states the

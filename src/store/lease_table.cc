@@ -12,14 +12,22 @@ Digest digest_of_row(LeaseId id, const LeaseRow& row) {
   hash.number(id.value).number(static_cast<uint64_t>(row.kind)).number(row.ttl_ms).number(row.remaining_ms);
   if (row.generation != 0 || row.ending) hash.number(row.generation);  // only sessions have a generation
   if (row.ending) hash.number(uint64_t{1});
+  if (row.owner != 0) hash.number(uint64_t{2}).number(uint64_t{row.owner});
   return hash.value();
 }
+
+bool counts_for_owner(const LeaseRow& row) { return row.owner != 0 && row.kind != LeaseKind::ZooKeeper; }
 
 }  // namespace
 
 bool LeaseTable::has(LeaseId id, LeaseKind kind) const {
   const LeaseRow* const row = rows_.find(id);
   return row != nullptr && row->kind == kind && !row->ending;
+}
+
+size_t LeaseTable::owned_by(uint32_t owner) const {
+  const auto found = owned_.find(owner);
+  return found == owned_.end() ? 0 : found->second;
 }
 
 LeaseId LeaseTable::allocate() {
@@ -42,6 +50,7 @@ LeaseId LeaseTable::allocate_session(uint32_t member_number, uint32_t salt) {
 
 void LeaseTable::insert(LeaseId id, const LeaseRow& row) {
   rows_.insert(id, row);
+  if (counts_for_owner(row)) ++owned_[row.owner];
   if (row.ending) {
     ending_.insert(id);
   } else if (row.kind == LeaseKind::ZooKeeper) {
@@ -53,6 +62,7 @@ void LeaseTable::insert(LeaseId id, const LeaseRow& row) {
 void LeaseTable::erase(LeaseId id) {
   CHECK(!keys_.contains(id), "lease {} still owns keys", id.value);
   const LeaseRow& row = *rows_.find(id);
+  if (counts_for_owner(row) && --owned_[row.owner] == 0) owned_.erase(row.owner);
   if (row.ending) {
     ending_.erase(id);
   } else if (row.kind == LeaseKind::ZooKeeper) {

@@ -1,6 +1,7 @@
 // LeaseTable: leases of all kinds (core L1) and the keys that they own.
 #pragma once
 
+#include <algorithm>
 #include <map>
 #include <memory>
 #include <optional>
@@ -21,6 +22,7 @@ namespace witan::store {
 
 struct LeaseRow {
   LeaseKind kind = LeaseKind::Etcd;
+  uint32_t owner = 0;  // auth::Standing::owner of its creator; 0: a member, or access control was off
   int64_t ttl_ms = 0;
   int64_t remaining_ms = 0;  // 0: no checkpoint
   uint64_t generation = 0;   // of a session: raised by every attach (core L5)
@@ -66,6 +68,13 @@ class LeaseTable {
   // The first `limit` keys of the lease, sorted. Works for ending leases, too.
   std::vector<Blob> keys(LeaseId id, size_t limit = SIZE_MAX) const;
   bool owns_keys(LeaseId id) const { return keys_.contains(id); }
+  // True if `test` is true for all keys of the lease.
+  bool all_keys(LeaseId id, const auto& test) const {
+    const auto found = keys_.find(id);
+    return found == keys_.end() || std::all_of(found->second.begin(), found->second.end(), test);
+  }
+  // The number of leases with this owner, without ZooKeeper's sessions; 0 for the owner 0.
+  size_t owned_by(uint32_t owner) const;
   class KeyWalk;
 
   // info() and list() omit ending leases.
@@ -97,6 +106,7 @@ class LeaseTable {
   Rows rows_;
   absl::flat_hash_map<LeaseId, Keys> keys_;  // only leases with keys; never iterated
   std::set<LeaseId> ending_;
+  std::map<uint32_t, size_t> owned_;  // see owned_by()
   size_t attached_ = 0;
   size_t sessions_ = 0;
   size_t session_keys_ = 0;

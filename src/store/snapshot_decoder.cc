@@ -63,6 +63,7 @@ struct SnapshotDecoder::Progress {
   bool read_position(std::string_view body);
   bool set_levels(uint64_t first, uint64_t marked);
   bool read_alarm(std::string_view body);
+  bool read_access(std::string_view body);
   bool read_lease(std::string_view body);
   bool read_directory(std::string_view body);
   bool read_znode(std::string_view body);
@@ -178,6 +179,7 @@ bool SnapshotDecoder::Progress::read(RecordType type, std::string_view body) {
   switch (type) {
     case RecordType::Position: return read_position(body);
     case RecordType::Alarm: return read_alarm(body);
+    case RecordType::Access: return read_access(body);
     case RecordType::Lease: return read_lease(body);
     case RecordType::Directory: return read_directory(body);
     case RecordType::Znode: return read_znode(body);
@@ -255,6 +257,13 @@ bool SnapshotDecoder::Progress::read_alarm(std::string_view body) {
   return true;
 }
 
+bool SnapshotDecoder::Progress::read_access(std::string_view body) {
+  FieldReader r(body);
+  if (!state->access.encoded().is_null() || state->level() < kFeatureOfAccess || !r.next() || r.field() != 1) return false;
+  const std::string_view tables = r.bytes();
+  return r.ok() && state->access.restore(tables);
+}
+
 bool SnapshotDecoder::Progress::read_lease(std::string_view body) {
   FieldReader r(body);
   LeaseId id;
@@ -268,6 +277,7 @@ bool SnapshotDecoder::Progress::read_lease(std::string_view body) {
       case 4: row.remaining_ms = r.sint(); break;
       case 5: row.generation = r.uint(); break;
       case 6: row.ending = r.uint() != 0; break;
+      case 7: row.owner = static_cast<uint32_t>(r.uint()); break;
       default: break;
     }
   }

@@ -47,6 +47,9 @@ struct SnapshotEncoder::Progress {
         w.uint(2, static_cast<uint64_t>(alarm.kind));
       });
     }
+    if (const Blob& tables = s.access.encoded(); !tables.is_null()) {
+      record(head, RecordType::Access, [&](FieldWriter& w) { w.bytes(1, tables); });
+    }
   }
 
   void write_position() {
@@ -115,6 +118,7 @@ struct SnapshotEncoder::Progress {
       w.sint(4, row->second.remaining_ms);
       w.uint(5, row->second.generation);
       w.uint(6, row->second.ending ? 1 : 0);
+      w.uint(7, row->second.owner);
     });
     return true;
   }

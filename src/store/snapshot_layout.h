@@ -11,11 +11,12 @@
 namespace witan::store {
 
 inline constexpr std::string_view kSnapshotMagic = "WITANSTO";
-// Format 1 has no Znode and Hidden records, format 2 no ending leases, format 3 no level in its digest. The decoder
-// reads all of them.
-inline constexpr uint32_t kSnapshotFormat = 4;
+// Format 1 has no Znode and Hidden records, format 2 no ending leases, format 3 no level in its digest, format 4 no
+// Access record and no owners of leases. The decoder reads all of them.
+inline constexpr uint32_t kSnapshotFormat = 5;
 // A state is written in the format that the oldest program of its feature level reads.
 constexpr uint32_t snapshot_format_at(uint32_t level) {
+  if (level >= kFeatureOfAccess) return 5;
   return level >= kFeatureOfLevels ? 4 : level >= kFeatureOfEnding ? 3 : 2;
 }
 inline constexpr size_t kSnapshotPrologue = 12;  // magic and format
@@ -33,9 +34,10 @@ enum class RecordType : uint8_t {
   End = 8,      // exactly one, followed by the checksum
   Znode = 9,    // by path; access list, kind, time to live
   Hidden = 10,  // by path; a znode below /zookeeper
+  Access = 11,  // at most one; the encoded auth::Tables
 };
 constexpr int place_of(RecordType type) {
-  constexpr int kPlaces[] = {0, 1, 2, 3, 4, 7, 8, 9, 10, 5, 6};
+  constexpr int kPlaces[] = {0, 1, 2, 4, 5, 8, 9, 10, 11, 6, 7, 3};
   const auto index = static_cast<size_t>(type);
   return index < std::size(kPlaces) ? kPlaces[index] : 0;
 }

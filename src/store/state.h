@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <vector>
 
+#include "store/access_table.h"
 #include "store/alarm_table.h"
 #include "store/digest.h"
 #include "store/directory.h"
@@ -42,6 +43,7 @@ struct State {
   Quotas quotas;  // derived from the tables
   LeaseTable leases{digest};
   AlarmTable alarms{digest};
+  AccessTable access{digest};
   int64_t data_bytes = 0;  // sum of bytes_of_row() over the live keys
 
   // Local to this member.

@@ -18,6 +18,7 @@
 #include "base/blob.h"
 #include "base/result.h"
 #include "base/time.h"
+#include "store/authorize.h"
 #include "store/command.h"
 #include "store/readers.h"
 #include "store/types.h"
@@ -127,6 +128,12 @@ class Store {
   uint32_t first_level() const;
   // Has no effect after the first mark.
   void assume_first_level(uint32_t level);
+
+  // ---- Access control (core C6) -----------------------------------------------------------------
+  // Immutable; another object after each change.
+  const auth::TablesPtr& access() const;
+  // The functions below judge only the reads of znodes. The caller judges all other reads with a permit.
+  Permit permit(std::span<const std::string_view> principals, WallTime now) const { return {*state_, principals, now}; }
 
   // ---- Reading ----------------------------------------------------------------------------------
   VersionRef get(std::string_view key) const;

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "store/authorize.h"
 #include "store/scan.h"
 
 namespace witan::store {
@@ -29,17 +28,6 @@ bool holds_for(const Compare& c, const Version& v) {
     case CompareTarget::Lease: return related(c.relation, v.lease.value, c.number);
   }
   return false;
-}
-
-bool permits(std::span<const std::string_view> principals, const Operation& operation) {
-  struct Visitor {
-    std::span<const std::string_view> who;
-    bool operator()(const Put& put) const { return authorize(who, Access::Write, {.begin = put.key, .single = true}); }
-    bool operator()(const DeleteRange& d) const { return authorize(who, Access::Write, d.range); }
-    bool operator()(const Range& r) const { return authorize(who, Access::Read, r.range); }
-    bool operator()(const Txn&) const { return true; }  // the caller checks the nested operations
-  };
-  return std::visit(Visitor{principals}, operation.what);
 }
 
 }  // namespace
@@ -69,8 +57,7 @@ Failure check_lease(const State& state, const Put& put) {
   return {};
 }
 
-TxnRun::TxnRun(const State& state, const Txn& txn, std::span<const std::string_view> principals)
-    : state_(state), txn_(txn), principals_(principals) {
+TxnRun::TxnRun(const State& state, const Txn& txn) : state_(state), txn_(txn) {
   evaluate(txn);
 }
 
@@ -121,29 +108,10 @@ Failure TxnRun::check_each(const Txn& txn, At& at, Check&& check) const {
   return {};
 }
 
-// Checks both branches, because the choice of the branch reveals the state.
-Failure TxnRun::check_access(const Txn& txn) const {
-  for (const Compare& compare : txn.compares) {
-    if (!authorize(principals_, Access::Read, compare.range)) return {.reason = Reason::PermissionDenied};
-  }
-  for (const auto* branch : {&txn.success, &txn.failure}) {
-    for (const Operation& operation : *branch) {
-      if (!permits(principals_, operation)) return {.reason = Reason::PermissionDenied};
-      if (const auto* nested = std::get_if<Txn>(&operation.what)) {
-        const Failure failure = check_access(*nested);
-        if (failure) return failure;
-      }
-    }
-  }
-  return {};
-}
-
 // Checks all puts before all ranges, as in etcd. So if both fail, the failure of the put is returned.
 Failure TxnRun::check() const {
-  Failure failure = check_access(txn_);
-  if (failure) return failure;
   At at;
-  failure = check_each(txn_, at, [this](const Operation& operation) {
+  const Failure failure = check_each(txn_, at, [this](const Operation& operation) {
     const auto* const put = std::get_if<Put>(&operation.what);
     return put == nullptr ? Failure{} : check_put(state_, *put);
   });

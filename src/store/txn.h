@@ -4,7 +4,6 @@
 
 #include <cstdint>
 #include <optional>
-#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -35,7 +34,7 @@ class CompareWalk {
 // these branches, so run() cannot fail.
 class TxnRun {
  public:
-  TxnRun(const State& state, const Txn& txn, std::span<const std::string_view> principals);
+  TxnRun(const State& state, const Txn& txn);
   // Uses results of compares that were evaluated before; see succeeded_.
   TxnRun(const State& state, const Txn& txn, std::vector<bool> succeeded);
 
@@ -52,14 +51,12 @@ class TxnRun {
   void evaluate(const Txn& txn);
   template <class Check>
   Failure check_each(const Txn& txn, At& at, Check&& check) const;
-  Failure check_access(const Txn& txn) const;
   TxnResult run_branch(const Txn& txn, At& at, BatchWriter& writer, bool want_reply) const;
   OperationResult run_one(const Operation& operation, At& at, BatchWriter& writer, bool want_reply) const;
   RangeResult read(const Range& range, const BatchWriter& writer, bool want_reply) const;
 
   const State& state_;
   const Txn& txn_;
-  std::span<const std::string_view> principals_;
   // Whether the compares of each transaction on the selected branches hold, depth first.
   std::vector<bool> succeeded_;
 };

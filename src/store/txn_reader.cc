@@ -17,6 +17,11 @@ struct TxnReader::Progress {
   Progress(State& of, Txn asked) : state(of), txn(std::move(asked)), at(of.revision), pin(of.pins.hold(at)) {
     reply.revision = at;
     unevaluated.push_back(&txn);
+    for (const Operation& operation : txn.success) {
+      if (const auto* range = std::get_if<Range>(&operation.what); range != nullptr && range->with_acls) {
+        acls.emplace_back(range, state.znode_rows.acls_in(range->range));
+      }
+    }
   }
 
   bool advance(size_t& left);
@@ -39,6 +44,8 @@ struct TxnReader::Progress {
   std::vector<const Range*> ranges;
   std::optional<Scan> scan;
   std::vector<RangeResult> found;
+  // ACLs have no versions, so they are read at the start.
+  std::vector<std::pair<const Range*, decltype(RangeResult::acls)>> acls;
 };
 
 bool TxnReader::Progress::advance(size_t& left) {
@@ -61,6 +68,9 @@ bool TxnReader::Progress::advance(size_t& left) {
     if (!scan->advance(left)) return false;
     found.push_back(scan->finish());
     found.back().revision = at;
+    for (auto& [asked, listed] : acls) {
+      if (asked == &range) found.back().acls = std::move(listed);
+    }
     scan.reset();
     if (left == 0 && found.size() < ranges.size()) return false;
   }

@@ -126,6 +126,7 @@ struct ZnodeEvent {
   Blob path;
   Blob acl;         // access list for delivering the event (store/acl.h); null: open to everybody
   Blob parent_acl;  // access list for delivering it as an event of the parent's children
+  bool only_acl = false;  // the access list has changed, which fires no watch
 };
 
 // All changes of one revision, in the order of the operations (core F2). Immutable and shared.

@@ -12,7 +12,9 @@ namespace witan::store {
 template <class Visit>
 void for_each_znode_event(const ChangeBatch& batch, Visit&& visit) {
   if (batch.znode_events != nullptr) {
-    for (const ZnodeEvent& event : *batch.znode_events) visit(event);
+    for (const ZnodeEvent& event : *batch.znode_events) {
+      if (!event.only_acl) visit(event);
+    }
     return;
   }
   for (const Change& change : batch.changes) {

@@ -58,6 +58,11 @@ class PastTables {
   ZnodeTable::Rows::Past znode_rows_;
 };
 
+ZnodePart part_of(ZnodeQuery query) {
+  if (query == ZnodeQuery::Children || query == ZnodeQuery::Descendants) return ZnodePart::Children;
+  return query == ZnodeQuery::Exists ? ZnodePart::Existence : ZnodePart::Data;
+}
+
 std::string prefix_below(std::string_view path) { return path == "/" ? "/" : std::string(path) + '/'; }
 
 // Visits the rows of `table` below a path, starting above the key `from`. Sets `from` to the last visited key and
@@ -81,7 +86,8 @@ bool visit_below(const Table& table, std::string_view prefix, std::string& from,
 
 struct ZnodeReader::Progress {
   Progress(State& of, ZnodeReads asked, LeaseId by, std::vector<std::string_view> with)
-      : state(of), reads(std::move(asked)), session(by), principals(std::move(with)), tables(of) {
+      : state(of), reads(std::move(asked)), session(by), principals(std::move(with)),
+ rights(Permit(of, principals, of.largest_stamp).standing().rights), tables(of) {
     out.items.reserve(reads.reads.size());
   }
 
@@ -97,6 +103,7 @@ struct ZnodeReader::Progress {
   const ZnodeReads reads;
   const LeaseId session;
   const std::vector<std::string_view> principals;
+  const auth::RightsPtr rights;  // null while access control is off
   PastTables tables;
   ZnodeReadsResult out;
   Function<bool(size_t&)> more;  // continues the last item; returns true when the item is complete
@@ -132,9 +139,10 @@ void ZnodeReader::Progress::begin(const ZnodeRead& read) {
   if (read.query == ZnodeQuery::Ephemerals) return list_owned(read.path);
   const Znode znode = find_znode(tables, read.path);
   const uint32_t needed = read.query == ZnodeQuery::Acl ? perm::kRead | perm::kAdmin : perm::kRead;
-  if (!znode.exists) {
+  const bool has_right = rights == nullptr || may_see(*rights, read.path, part_of(read.query));
+  if (has_right && !znode.exists) {
     item().reason = Reason::ZnodeNotFound;
-  } else if (!authorize(principals, needed, znode.row.acl)) {
+  } else if (!has_right || !acl_allows(rights.get(), principals, needed, znode.row.acl)) {
     item().reason = Reason::PermissionDenied;
   } else {
     fill(read, znode);
@@ -156,7 +164,7 @@ void ZnodeReader::Progress::fill(const ZnodeRead& read, const Znode& znode) {
       break;
     case ZnodeQuery::Acl:
       item().acl = znode.row.acl;
-      item().is_admin = authorize(principals, perm::kAdmin, znode.row.acl);
+      item().is_admin = acl_allows(rights.get(), principals, perm::kAdmin, znode.row.acl);
       break;
     case ZnodeQuery::Children: return list_children(read.path);
     case ZnodeQuery::Descendants: return count_below(read.path);

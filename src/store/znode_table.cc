@@ -49,6 +49,17 @@ Blob ZnodeTable::acl_of(std::string_view path) const {
   return of(path).acl;
 }
 
+std::vector<std::pair<Blob, Blob>> ZnodeTable::acls_in(const KeyRangeView& range) const {
+  std::vector<std::pair<Blob, Blob>> out;
+  if (const ZnodeRow* const first = rows_.find(range.begin); first != nullptr && !first->acl.is_null()) {
+    out.emplace_back(Blob(range.begin), first->acl);
+  }
+  for (auto row = rows_.upper_bound(range.begin); row != rows_.end() && range.contains(row->first); ++row) {
+    if (!row->second.acl.is_null()) out.emplace_back(row->first, row->second.acl);
+  }
+  return out;
+}
+
 void ZnodeTable::set(std::string_view path, ZnodeRow row) {
   drop(path);
   if (row == row_without(path)) return;

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <map>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include <absl/container/btree_set.h>
@@ -40,6 +41,8 @@ class ZnodeTable {
   static ZnodeRow of(std::string_view path, const ZnodeRow* row);
   // The access list only; null if everybody may do everything.
   Blob acl_of(std::string_view path) const;
+  // The paths in `range` that have an access list, with the list.
+  std::vector<std::pair<Blob, Blob>> acls_in(const KeyRangeView& range) const;
   // Stores the row, or deletes it if it contains only defaults. Equal access lists share one buffer.
   void set(std::string_view path, ZnodeRow row);
   void drop(std::string_view path);

@@ -35,8 +35,8 @@ bool grows(const ZnodeTxn& txn) {
   });
 }
 
-ZnodeTxnRun::ZnodeTxnRun(const State& state, const ZnodeTxn& txn, const Header& header)
-    : state_(state), txn_(txn), header_(header), many_(txn.operations.size() > 1) {}
+ZnodeTxnRun::ZnodeTxnRun(const State& state, const ZnodeTxn& txn, const Header& header, const auth::Rights* rights)
+    : state_(state), txn_(txn), header_(header), rights_(rights), many_(txn.operations.size() > 1) {}
 
 ZnodeTxnRun::PlannedZnode ZnodeTxnRun::load(std::string_view path) const {
   if (many_) {
@@ -73,7 +73,17 @@ void ZnodeTxnRun::remove_child(std::string_view parent_path, PlannedZnode parent
 }
 
 bool ZnodeTxnRun::allowed(const PlannedZnode& znode, uint32_t permissions) const {
-  return authorize(header_.principals, permissions, znode.acl);
+  return acl_allows(rights_, header_.principals, permissions, znode.acl);
+}
+
+bool ZnodeTxnRun::has_right(auth::Verb verb, std::string_view path) const {
+  return rights_ == nullptr || rights_->allows(auth::Resource::Key, verb, path);
+}
+
+// Clients create all parents of their znodes, and expect to hear that the first ones exist.
+Reason ZnodeTxnRun::refuse_creation(std::string_view path) const {
+  const bool is_visible = may_see(*rights_, path, ZnodePart::Existence) && load(path).exists;
+  return is_visible ? Reason::ZnodeExists : Reason::PermissionDenied;
 }
 
 bool ZnodeTxnRun::fits(std::string_view path, int64_t znodes, int64_t bytes) {
@@ -104,9 +114,10 @@ Reason ZnodeTxnRun::plan_one(const CreateZnode& create, std::string& path) {
   const std::string_view parent_path = parent_asked_for(create.path);
   if (parent_path.empty()) return Reason::BadArguments;
   PlannedZnode parent = load(parent_path);
+  path = create.sequential ? sequential_name(create.path, parent.children_ever) : std::string(create.path);
+  if (!has_right(auth::Verb::Write, path)) return refuse_creation(path);
   if (!parent.exists) return Reason::ZnodeNotFound;
   if (!allowed(parent, perm::kCreate)) return Reason::PermissionDenied;
-  path = create.sequential ? sequential_name(create.path, parent.children_ever) : std::string(create.path);
   if (!is_path(path)) return Reason::BadArguments;
   if (load(path).exists) return Reason::ZnodeExists;
   if (parent.ephemeral) return Reason::ZnodeIsEphemeral;
@@ -128,6 +139,7 @@ Reason ZnodeTxnRun::plan_one(const CreateZnode& create, std::string& path) {
 Reason ZnodeTxnRun::plan_one(const DeleteZnode& del, std::string& /*path*/) {
   const std::string_view parent_path = parent_asked_for(del.path);
   if (parent_path.empty() || del.path == "/" || HiddenTable::is_base(del.path)) return Reason::BadArguments;
+  if (!has_right(auth::Verb::Write, del.path)) return Reason::PermissionDenied;
   PlannedZnode parent = load(parent_path);
   if (!parent.exists) return Reason::ZnodeNotFound;
   if (!del.only_if_idle && !allowed(parent, perm::kDelete)) return Reason::PermissionDenied;
@@ -152,6 +164,7 @@ Reason ZnodeTxnRun::plan_one(const DeleteZnode& del, std::string& /*path*/) {
 
 Reason ZnodeTxnRun::plan_one(const SetZnode& set, std::string& /*path*/) {
   if (!is_path(set.path)) return Reason::BadArguments;
+  if (!has_right(auth::Verb::Write, set.path)) return Reason::PermissionDenied;
   PlannedZnode znode = load(set.path);
   if (!znode.exists) return Reason::ZnodeNotFound;
   if (!allowed(znode, perm::kWrite)) return Reason::PermissionDenied;
@@ -169,6 +182,7 @@ Reason ZnodeTxnRun::plan_one(const SetZnode& set, std::string& /*path*/) {
 
 Reason ZnodeTxnRun::plan_one(const SetZnodeAcl& set, std::string& /*path*/) {
   if (!is_path(set.path)) return Reason::BadArguments;
+  if (!has_right(auth::Verb::Write, set.path)) return Reason::PermissionDenied;
   PlannedZnode znode = load(set.path);
   if (!znode.exists) return Reason::ZnodeNotFound;
   if (!allowed(znode, perm::kAdmin)) return Reason::PermissionDenied;
@@ -181,6 +195,7 @@ Reason ZnodeTxnRun::plan_one(const SetZnodeAcl& set, std::string& /*path*/) {
 
 Reason ZnodeTxnRun::plan_one(const CheckZnode& check, std::string& /*path*/) {
   if (!is_path(check.path)) return Reason::BadArguments;
+  if (!has_right(auth::Verb::Read, check.path)) return Reason::PermissionDenied;
   const PlannedZnode znode = load(check.path);
   if (!znode.exists) return Reason::ZnodeNotFound;
   if (!allowed(znode, perm::kRead)) return Reason::PermissionDenied;
@@ -228,6 +243,7 @@ void ZnodeTxnRun::run_one(const SetZnodeAcl& set, std::string_view /*path*/, Bat
   row.acl = set.acl.empty() ? Blob() : Blob(set.acl);
   ++row.acl_version;
   writer.write_znode_row(set.path, std::move(row));
+  writer.announce_acl(set.path);
 }
 
 }  // namespace witan::store

@@ -17,7 +17,8 @@ namespace witan::store {
 
 class ZnodeTxnRun {
  public:
-  ZnodeTxnRun(const State& state, const ZnodeTxn& txn, const Header& header);
+  // `rights` is null while access control is off.
+  ZnodeTxnRun(const State& state, const ZnodeTxn& txn, const Header& header, const auth::Rights* rights);
 
   // Returns the first failure, or Reason::None if the transaction can run. The checks run in ZooKeeper's order, because
   // the first failed check determines the error that the client gets.
@@ -55,6 +56,8 @@ class ZnodeTxnRun {
   Reason plan_one(const CheckZnode& check, std::string& path);
   Reason plan_one(const RefuseZnode& refuse, std::string& /*path*/) { return refuse.reason; }
   bool allowed(const PlannedZnode& znode, uint32_t permissions) const;
+  bool has_right(auth::Verb verb, std::string_view path) const;
+  Reason refuse_creation(std::string_view path) const;
   // Whether `znodes` and `bytes` more fit under the hard quota that covers `path`. Counts them for the later
   // operations.
   bool fits(std::string_view path, int64_t znodes, int64_t bytes);
@@ -71,6 +74,7 @@ class ZnodeTxnRun {
   const State& state_;
   const ZnodeTxn& txn_;
   const Header& header_;
+  const auth::Rights* const rights_;
   const bool many_;
   std::map<std::string, PlannedZnode, std::less<>> planned_;
   // Added znodes and bytes, by the quota's path.

@@ -4,7 +4,9 @@ witan_module(
   HEADERS answer_memory.h command_limits.h connection_table.h front_end.h http_server.h member_keys.h
           range_index.h watch_hub.h
   TESTS connection_table_test.cc http_server_test.cc range_index_test.cc watch_hub_test.cc
-  DEPS base env store wire
+  DEPS base env auth store wire
   TEST_DEPS env/testing
   TEST_LIBS witan_fake_client
-  PUBLIC_LIBS absl::flat_hash_map)
+  LIBS absl::strings absl::time
+  PUBLIC_LIBS absl::flat_hash_map
+  PARTS access)

@@ -110,14 +110,14 @@ std::optional<Outcome> Cluster::erase(Member& member) {
 
 std::optional<Outcome> Cluster::propose(Member& member, const store::Body& body, Duration patience) {
   auto outcome = std::make_shared<std::optional<Outcome>>();
-  member.client().propose(body, [outcome](Outcome o) { *outcome = std::move(o); });
+  member.client().propose(Caller::member(), body, [outcome](Outcome o) { *outcome = std::move(o); });
   run_until([&] { return outcome->has_value(); }, patience);
   return std::move(*outcome);
 }
 
 std::string Cluster::local(Member& member, std::string_view key) {
   auto value = std::make_shared<std::optional<std::string>>();
-  member.client().read(store::Range{.range = {.begin = key, .end = {}, .single = true}}, Consistency::Local,
+  member.client().read(Caller::member(), store::Range{.range = {.begin = key, .end = {}, .single = true}}, Consistency::Local,
                        [value](const Answer<Done>& done) {
                          const auto& items = std::get<store::RangeResult>(done->reply.result).items;
                          *value = items.empty() ? "" : std::string(items[0].version->value.view());

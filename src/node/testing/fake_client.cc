@@ -6,6 +6,8 @@
 #include <fmt/ranges.h>
 
 #include "base/check.h"
+#include "node/asker.h"
+#include "store/feature_level.h"
 
 namespace witan::node::testing {
 
@@ -55,22 +57,34 @@ void FakeClient::deliver(store::ChangeBatchPtr batch) {
 
 store::Reply FakeClient::apply(const store::Body& body, const Caller& caller) {
   // Encodes and decodes the command as on the wire, so that the store uses the bytes and not the views of the request.
-  const Blob bytes = store::encode(store::Command{.header = {.stamp = loop_.wall(),
-                                                             .session = caller.session,
-                                                             .attach_generation = caller.generation,
-                                                             .principals = caller.principals},
-                                                  .body = body});
+  Blob bytes = encode_for(caller, body);
+  store::set_stamp(bytes, loop_.wall());
+  store::set_origin(bytes, {.member = member_id()});
   auto command = store::decode(bytes.view());
   CHECK(command.has_value(), "{}", command.error().message);
   store::Applied applied = store_.apply(++index_, *command, true);
   deliver(applied.changes);
   tell_sessions(body, applied.reply);
+  if (std::holds_alternative<store::AccessChange>(body) && !applied.reply.failure) {
+    loop_.post([this, tables = store_.access()] {
+      judge_ = auth::Judge(tables);
+      if (listener_ != nullptr) listener_->on_access();
+    });
+  }
   while (const auto ending = store_.next_ending({})) {
     const store::Command cleanup{.header = {.stamp = loop_.wall()}, .body = store::LeaseCleanup{*ending}};
     deliver(store_.apply(++index_, cleanup, true).changes);
     applied.reply.revision = store_.revision();
   }
   return std::move(applied.reply);
+}
+
+void FakeClient::change_access(const std::function<void(auth::Change&)>& edit) {
+  store_.apply(++index_, {.header = {.feature_level = store::kFeatureOfAccess}}, false);
+  auth::Change change = auth::Change::of(*store_.access());
+  edit(change);
+  const Blob bytes = auth::encode(change);
+  CHECK(!apply(store::AccessChange{bytes}).failure);
 }
 
 void FakeClient::tell_sessions(const store::Body& body, const store::Reply& reply) {
@@ -87,12 +101,12 @@ void FakeClient::tell_sessions(const store::Body& body, const store::Reply& repl
   });
 }
 
-void FakeClient::propose(const store::Body& body, Function<void(Outcome)> done) {
+void FakeClient::propose(const Caller& caller, const store::Body& body, Function<void(Outcome)> done) {
   ++proposals;
   if (auto outcome = std::exchange(next_outcome, std::nullopt)) {
     return loop_.post([outcome = std::move(*outcome), done = std::move(done)]() mutable { done(std::move(outcome)); });
   }
-  store::Reply reply = apply(body);
+  store::Reply reply = apply(body, caller);
   settle_gap();
   loop_.post([reply = std::move(reply), done = std::move(done)]() mutable {
     done(Done{.reply = std::move(reply), .term = kTerm});
@@ -115,12 +129,7 @@ ProposalTicket FakeClient::propose_as(const Caller& caller, const store::Body& b
   ++proposals;
   const ProposalTicket ticket = ++last_ticket_;
   // The caller's views are invalid after the call, but the command's bytes are not.
-  const auto bytes =
-      std::make_shared<const Blob>(store::encode(store::Command{.header = {.stamp = loop_.wall(),
-                                                                           .session = caller.session,
-                                                                           .attach_generation = caller.generation,
-                                                                           .principals = caller.principals},
-                                                                .body = body}));
+  const auto bytes = std::make_shared<const Blob>(encode_for(caller, body));
   auto outcome = std::exchange(next_outcome, std::nullopt);
   in_order([this, bytes, outcome = std::move(outcome), done = std::move(done)]() mutable {
     if (!outcome) {
@@ -214,7 +223,7 @@ void FakeClient::answer_renewal(const std::vector<store::LeaseId>& ids, Renewed 
   loop_.post([answer = std::move(answer), done = std::move(done)]() mutable { done(std::move(answer)); });
 }
 
-void FakeClient::read(const store::Body& body, Consistency consistency, LongRead options,
+void FakeClient::read(const Caller& caller, const store::Body& body, Consistency consistency, LongRead options,
                       Function<void(Answer<Done>)> done) {
   ++(consistency == Consistency::Local ? reads_local : reads_linearizable);
   if (auto refused = refusal()) {
@@ -225,7 +234,9 @@ void FakeClient::read(const store::Body& body, Consistency consistency, LongRead
   settle_gap();
   store::Reply reply;
   reply.revision = store_.revision();
-  if (const auto* range = std::get_if<store::Range>(&body)) {
+  if (!store_.permit(caller.principals, loop_.wall()).allows({}, body)) {
+    reply.failure.reason = store::Reason::PermissionDenied;
+  } else if (const auto* range = std::get_if<store::Range>(&body)) {
     auto result = store_.range(*range);
     if (result) {
       reply.result = std::move(*result);
@@ -238,8 +249,8 @@ void FakeClient::read(const store::Body& body, Consistency consistency, LongRead
   answer_read(std::move(reply), std::move(options), std::move(done));
 }
 
-void FakeClient::history(HistoryRequest request, Function<void(Answer<History>)> done) {
-  if (auto refused = refusal()) {
+void FakeClient::history(const Caller& caller, HistoryRequest request, Function<void(Answer<History>)> done) {
+  if (auto refused = refusal(Asker(caller, loop_.wall()).may_read(store_, request.ranges))) {
     return loop_.post([refused = std::move(*refused), done = std::move(done)]() mutable {
       done(std::unexpected(std::move(refused)));
     });
@@ -259,8 +270,8 @@ void FakeClient::history(HistoryRequest request, Function<void(Answer<History>)>
   loop_.post([history = std::move(history), done = std::move(done)]() mutable { done(std::move(history)); });
 }
 
-void FakeClient::renew_lease(store::LeaseId id, store::LeaseKind kind, Function<void(Answer<LeaseRenewal>)> done) {
-  if (auto refused = refusal()) {
+void FakeClient::renew_lease(const Caller& caller, store::LeaseId id, store::LeaseKind kind, Function<void(Answer<LeaseRenewal>)> done) {
+  if (auto refused = refusal(Asker(caller, loop_.wall()).may_renew(store_, id))) {
     return loop_.post([refused = std::move(*refused), done = std::move(done)]() mutable {
       done(std::unexpected(std::move(refused)));
     });
@@ -270,7 +281,10 @@ void FakeClient::renew_lease(store::LeaseId id, store::LeaseKind kind, Function<
   loop_.post([ttl, done = std::move(done)]() mutable { done(LeaseRenewal{.ttl_ms = ttl}); });
 }
 
-void FakeClient::lease_time(store::LeaseId id, bool with_keys, Function<void(Answer<LeaseTime>)> done) {
+void FakeClient::lease_time(const Caller& caller, store::LeaseId id, bool with_keys, Function<void(Answer<LeaseTime>)> done) {
+  if (with_keys && !Asker(caller, loop_.wall()).may_list(store_, id)) {
+    return loop_.post([done = std::move(done)]() mutable { done(std::unexpected(NotApplied{Refusal::Denied})); });
+  }
   LeaseTime time;
   if (const auto lease = store_.lease(id)) {
     time = {.found = true, .granted_ms = lease->ttl_ms, .remaining_ms = lease->ttl_ms - 1};
@@ -296,7 +310,7 @@ void FakeClient::settled_members(Function<void(Answer<std::vector<MemberInfo>>)>
   loop_.post([members = members_now, done = std::move(done)]() mutable { done(std::move(members)); });
 }
 
-void FakeClient::change_members(MemberChange change,
+void FakeClient::change_members(const Caller& /*caller*/, MemberChange change,
                                 Function<void(std::expected<MembersChanged, MemberFailure>)> done) {
   if (auto failure = std::exchange(next_member_failure, std::nullopt)) {
     return loop_.post([failure = *failure, done = std::move(done)]() mutable { done(std::unexpected(failure)); });
@@ -360,7 +374,7 @@ std::expected<MembersChanged, MemberFailure> FakeClient::replace(const ReplaceMe
                         .term = kTerm};
 }
 
-void FakeClient::move_leader(MemberId to, Function<void(Result<>)> done) {
+void FakeClient::move_leader(const Caller& /*caller*/, MemberId to, Function<void(Result<>)> done) {
   calls.push_back("move " + std::to_string(to.value));
   Result<> result;
   if (const auto code = std::exchange(next_transfer_error, std::nullopt)) result = witan::fail(*code, "no");
@@ -406,7 +420,7 @@ void FakeClient::status(Function<void(Status)> done) {
   loop_.post([status = std::move(status), done = std::move(done)]() mutable { done(std::move(status)); });
 }
 
-void FakeClient::hash_kv(store::Revision revision, Function<void(std::expected<KvHash, HashFailure>)> done) {
+void FakeClient::hash_kv(const Caller& /*caller*/, store::Revision revision, Function<void(std::expected<KvHash, HashFailure>)> done) {
   std::expected<KvHash, HashFailure> result;
   if (auto reader = store_.start_hash(revision)) {
     while (!reader->step(1000)) {
@@ -444,7 +458,7 @@ class StringSnapshot final : public SnapshotStream {
 
 }  // namespace
 
-void FakeClient::snapshot(Function<void(Answer<std::unique_ptr<SnapshotStream>>)> done) {
+void FakeClient::snapshot(const Caller& /*caller*/, Function<void(Answer<std::unique_ptr<SnapshotStream>>)> done) {
   loop_.post(
       [this, done = std::move(done)]() mutable { done(std::make_unique<StringSnapshot>(loop_, snapshot_bytes)); });
 }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <deque>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
@@ -64,19 +65,22 @@ class FakeClient final : public Client {
   void finish_reads();
   std::vector<std::weak_ptr<const void>> wanted;      // `wanted` of every read that has it
   std::vector<std::vector<store::LeaseId>> renewals;  // every session report
+  // Raises the store to the level of access control, and applies a change to the present tables.
+  void change_access(const std::function<void(auth::Change&)>& edit);
   store::Store& store() { return store_; }
 
   // Applies a command as if a client on another loop had sent it.
-  store::Reply apply(const store::Body& body) { return apply(body, {}); }
+  store::Reply apply(const store::Body& body) { return apply(body, Caller::member()); }
   store::Reply apply(const store::Body& body, const Caller& caller);
 
   // ---- Client
   uint64_t cluster_id() const override { return 0xc1; }
   MemberId member_id() const override { return MemberId(7); }
   View view() const override { return view_; }
+  const auth::Judge& judge() const override { return judge_; }
   store::Revision revision() const override { return revision_; }
   void listen(ChangeListener& listener) override { listener_ = &listener; }
-  void propose(const store::Body& body, Function<void(Outcome)> done) override;
+  void propose(const Caller& caller, const store::Body& body, Function<void(Outcome)> done) override;
   ProposalTicket propose_as(const Caller& caller, const store::Body& body, Function<void(Outcome)> done) override;
   using Client::read;
   using Client::read_as;
@@ -85,21 +89,21 @@ class FakeClient final : public Client {
   void sync(Function<void(Answer<store::Revision>)> done) override;
   void renew_sessions(std::vector<store::LeaseId> ids,
                       Function<void(Answer<std::vector<store::LeaseId>>)> done) override;
-  void read(const store::Body& body, Consistency consistency, LongRead options,
+  void read(const Caller& caller, const store::Body& body, Consistency consistency, LongRead options,
             Function<void(Answer<Done>)> done) override;
-  void history(HistoryRequest request, Function<void(Answer<History>)> done) override;
-  void renew_lease(store::LeaseId id, store::LeaseKind kind, Function<void(Answer<LeaseRenewal>)> done) override;
-  void lease_time(store::LeaseId id, bool with_keys, Function<void(Answer<LeaseTime>)> done) override;
+  void history(const Caller& caller, HistoryRequest request, Function<void(Answer<History>)> done) override;
+  void renew_lease(const Caller& caller, store::LeaseId id, store::LeaseKind kind, Function<void(Answer<LeaseRenewal>)> done) override;
+  void lease_time(const Caller& caller, store::LeaseId id, bool with_keys, Function<void(Answer<LeaseTime>)> done) override;
   void leases(store::LeaseKind kind, Function<void(Answer<std::vector<store::LeaseId>>)> done) override;
   void members(Consistency consistency, Function<void(Answer<std::vector<MemberInfo>>)> done) override;
   void settled_members(Function<void(Answer<std::vector<MemberInfo>>)> done) override;
-  void change_members(MemberChange change, Function<void(std::expected<MembersChanged, MemberFailure>)> done) override;
-  void move_leader(MemberId to, Function<void(Result<>)> done) override;
+  void change_members(const Caller& caller, MemberChange change, Function<void(std::expected<MembersChanged, MemberFailure>)> done) override;
+  void move_leader(const Caller& caller, MemberId to, Function<void(Result<>)> done) override;
   void status(Function<void(Status)> done) override;
   void state_stats(bool with_sessions, Function<void(StateStats)> done) override;
   void clocks(Function<void(ClockReport)> done) override;
-  void hash_kv(store::Revision revision, Function<void(std::expected<KvHash, HashFailure>)> done) override;
-  void snapshot(Function<void(Answer<std::unique_ptr<SnapshotStream>>)> done) override;
+  void hash_kv(const Caller& caller, store::Revision revision, Function<void(std::expected<KvHash, HashFailure>)> done) override;
+  void snapshot(const Caller& caller, Function<void(Answer<std::unique_ptr<SnapshotStream>>)> done) override;
 
  private:
   static constexpr uint64_t kTerm = 3;
@@ -112,9 +116,11 @@ class FakeClient final : public Client {
   void settle_gap();
   void answer_read(store::Reply reply, LongRead options, Function<void(Answer<Done>)> done);
   std::optional<NotApplied> refusal() { return std::exchange(next_refusal, std::nullopt); }
+  std::optional<NotApplied> refusal(bool allowed) { return allowed ? refusal() : NotApplied{Refusal::Denied, "denied"}; }
 
   env::Loop& loop_;
   store::Store store_;
+  auth::Judge judge_;
   uint64_t index_ = 0;
   ChangeListener* listener_ = nullptr;
   View view_ = next_view;

@@ -32,6 +32,7 @@ Error error_of_change(node::MemberFailure failure) {
     case ChangeInProgress:
     case VersionMismatch: return {Code::Refused, "another change of the members is in progress; try again"};
     case Timeout: return {Code::Unknown, "the change of the members is not confirmed yet; look at the list of peers"};
+    case Denied: return {Code::Refused, "Permission denied"};
     case NoLeader:
     case Stopping: break;
   }
@@ -95,7 +96,7 @@ void Roster::change_until(Instant deadline, node::MemberChange change, Function<
       change_until(deadline, std::move(change), std::move(done));
     }));
   };
-  member_.change_members(std::move(change), guard_.wrap(std::move(changed)));
+  member_.change_members(node::Caller::member(), std::move(change), guard_.wrap(std::move(changed)));
 }
 
 void Roster::call(const env::Address& address, const Blob& request, Duration timeout, MemberClient::Done done) {

@@ -84,7 +84,7 @@ void transfer_at_leader(const Request& request, Context& context, const std::vec
                                            ? "no other voter is healthy"
                                            : "id " + json_string(id) + " was not found in the Raft configuration"));
   }
-  context.member->move_leader(target->member.id, [respond = std::move(respond)](const Result<>& moved) mutable {
+  context.member->move_leader(node::Caller::member(), target->member.id, [respond = std::move(respond)](const Result<>& moved) mutable {
     moved ? respond(json_reply(R"({"Success":true})")) : respond(fail(Code::Refused, moved.error().message));
   });
 }

@@ -1,0 +1,93 @@
+#include "api/common/access/access_control.h"
+
+#include <array>
+#include <utility>
+
+#include <absl/strings/escaping.h>
+#include <absl/time/time.h>
+
+#include "wire/json.h"
+
+namespace witan::api {
+namespace {
+
+constexpr size_t kSecretBytes = 32;
+
+}  // namespace
+
+AccessControl::AccessControl(env::Loop& loop, node::StateClient& client, const AccessOptions& options)
+    : loop_(loop), client_(client), options_(options), rng_(options.seed), tokens_(options_), changes_(loop, client) {}
+
+Passwords& AccessControl::passwords() {
+  return passwords_ ? *passwords_ : passwords_.emplace(loop_, options_, random(kSecretBytes));
+}
+
+// ---- Logins
+
+void AccessControl::log_in(Login login, Function<void(Result<std::string>)> done) {
+  if (login.may_be_stale && client_.view().leader == kNoMember) return verify(std::move(login), std::move(done));
+  client_.sync(guard_.wrap([this, login = std::move(login), done = std::move(done)](const auto& synced) mutable {
+    if (synced || login.may_be_stale) return verify(std::move(login), std::move(done));
+    done(fail(Code::Unavailable, synced.error().message));
+  }));
+}
+
+// The password may change while the old one is verified, so the user is looked up again.
+void AccessControl::verify(Login login, Function<void(Result<std::string>)> done) {
+  const auth::User* const user = judge().tables().user(login.user);
+  std::string subject = user == nullptr ? "" : auth::user_subject(user->name, user->credentials);
+  auto answer = [this, subject = std::move(subject), done = std::move(done)](const Result<bool>& matches) mutable {
+    if (!matches) return done(matches.error());
+    if (*matches && judge().standing_if_enabled(subject, loop_.wall()).known) return done(std::move(subject));
+    done(fail(Code::Refused, "the name or the password is wrong"));
+  };
+  passwords().verify(login.remote, std::move(login.password), user == nullptr ? "" : user->password, std::move(answer));
+}
+
+std::optional<std::string> AccessControl::issue_token(std::string_view user) const {
+  return tokens_.issue(judge().tables(), user, loop_.wall());
+}
+
+std::optional<std::string> AccessControl::subject_of_token(std::string_view token) {
+  return tokens_.verify(judge().tables(), token, loop_.wall());
+}
+
+// ---- Changes of the tables
+
+void AccessControl::hash_password(std::string_view remote, std::string password,
+                                  Function<void(Result<std::string>)> done) {
+  passwords().hash(remote, std::move(password), random(auth::kSaltBytes), std::move(done));
+}
+
+std::string AccessControl::random(size_t bytes) {
+  if (options_.random) return options_.random(bytes);
+  std::string out(bytes, '\0');
+  for (char& byte : out) byte = static_cast<char>(rng_.next());
+  return out;
+}
+
+std::string AccessControl::new_id() {
+  std::string id = absl::BytesToHexString(random(16));
+  for (const size_t dash : std::array<size_t, 4>{8, 13, 18, 23}) id.insert(dash, 1, '-');
+  return id;
+}
+
+void AccessControl::enable(auth::Change& change) {
+  change.put.settings.enabled = true;
+  if (change.put.settings.secret.empty()) change.put.settings.secret = random(kSecretBytes);
+}
+
+// ---- The audit log
+
+void AccessControl::audit(const AuditRecord& record) const {
+  if (!audits()) return;
+  constexpr std::array<std::string_view, 3> kOutcomes = {"done", "denied", "failed"};
+  wire::JsonWriter out;
+  out.open('{').field("time", absl::FormatTime("%Y-%m-%dT%H:%M:%E3SZ", absl::FromUnixMillis(loop_.wall().ms), absl::UTCTimeZone()));
+  out.field("api", record.api).field("operation", record.operation);
+  out.field("caller", auth::describe_subject(record.subject.substr(0, AuditRecord::kMaxTarget)));
+  out.field("remote", record.remote).field("target", record.target.substr(0, AuditRecord::kMaxTarget));
+  options_.audit(out.field("outcome", kOutcomes[static_cast<size_t>(record.outcome)]).close('}').take());
+}
+
+}  // namespace witan::api

@@ -1,0 +1,102 @@
+// AccessControl: what a front end needs to identify its callers, limit them, record their requests, and change the
+// tables. The decisions about keys are the store's (core C6). Each front end has one.
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "api/common/access/login_tokens.h"
+#include "api/common/access/options.h"
+#include "api/common/access/passwords.h"
+#include "api/common/access/table_changes.h"
+#include "auth/judge.h"
+#include "base/rng.h"
+#include "env/network.h"
+#include "node/state_client.h"
+
+namespace witan::api {
+
+// The subject of a client with a verified certificate; otherwise empty.
+inline std::string subject_of_certificate(const env::PeerInfo& peer) {
+  return peer.common_name.empty() ? std::string() : auth::user_subject(peer.common_name, 0);
+}
+
+// One request in the audit log. No field may contain a secret.
+struct AuditRecord {
+  enum class Outcome : uint8_t { Done, Denied, Failed };
+  std::string_view api;  // "etcd", "zookeeper" or "consul"
+  std::string_view operation;
+  std::string_view subject;
+  std::string_view remote;
+  std::string_view target;  // the key, path or name; cut at kMaxTarget bytes
+  Outcome outcome = Outcome::Done;
+
+  static constexpr size_t kMaxTarget = 512;
+};
+
+class AccessControl {
+ public:
+  // `loop` and `client` must outlive this object.
+  AccessControl(env::Loop& loop, node::StateClient& client, const AccessOptions& options);
+
+  const AccessOptions& options() const { return options_; }
+  const auth::Judge& judge() const { return client_.judge(); }
+  bool enabled() const { return judge().enabled(); }
+  auth::Standing standing(std::string_view subject) const { return judge().standing(subject, loop_.wall()); }
+
+  // ---- Logins
+  // Checks a password against current tables, or against this member's if there is no leader and `may_be_stale` is true.
+  // `done` gets the subject after the call has returned. Errors: Refused, for a wrong name or password; Exhausted;
+  // Unavailable.
+  struct Login {
+    std::string remote;
+    std::string user;
+    std::string password;
+    bool may_be_stale = false;
+  };
+  void log_in(Login login, Function<void(Result<std::string>)> done);
+  // See LoginTokens.
+  std::optional<std::string> issue_token(std::string_view user) const;
+  std::optional<std::string> subject_of_token(std::string_view token);
+
+  // ---- Changes of the tables
+  TableChanges& changes() { return changes_; }
+  // See Passwords::hash().
+  void hash_password(std::string_view remote, std::string password, Function<void(Result<std::string>)> done);
+  std::string random(size_t bytes);
+  // A random UUID.
+  std::string new_id();
+  // Makes the change switch access control on.
+  void enable(auth::Change& change);
+
+  // ---- Limits
+  // Counts a request. False: the caller exceeds its rate.
+  bool admit(std::string_view subject) {
+    return options_.limits == nullptr || options_.limits->admit(standing(subject), loop_.now());
+  }
+  // For store::LeaseGrant::max_owned.
+  uint32_t max_leases(std::string_view subject) const {
+    return options_.limits == nullptr ? 0 : options_.limits->leases_of(standing(subject));
+  }
+
+  // ---- The audit log. APIs record all requests that change something, logins, and denied requests.
+  bool audits() const { return options_.audit != nullptr; }
+  void audit(const AuditRecord& record) const;
+
+ private:
+  Passwords& passwords();
+  void verify(Login login, Function<void(Result<std::string>)> done);
+
+  env::Loop& loop_;
+  node::StateClient& client_;
+  const AccessOptions options_;
+  Rng rng_;
+  std::optional<Passwords> passwords_;  // made at the first use, because random bytes load a large part of OpenSSL
+  LoginTokens tokens_;
+  TableChanges changes_;
+  Guard guard_;
+};
+
+}  // namespace witan::api

@@ -1,0 +1,33 @@
+// AccessOptions: the settings of one member for logins, limits and the audit log. All its API loops share them.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "api/common/access/user_limits.h"
+#include "auth/password.h"
+#include "auth/signing.h"
+#include "base/time.h"
+#include "env/loop.h"
+
+namespace witan::api {
+
+// The functions are called on any thread.
+struct AccessOptions {
+  // Returns bytes for secrets. Null: they follow from `seed`, which is fit only for tests and the simulator.
+  std::function<std::string(size_t bytes)> random;
+  uint64_t seed = 0;
+  // Hashes passwords. Must stop before the API loops are destroyed. Null: the API's own loop does that.
+  env::Loop* hashing = nullptr;
+  unsigned hash_cost = auth::kDefaultCost;
+  Duration token_ttl = seconds(300);
+  std::shared_ptr<const auth::Signer> jwt;  // null: logins get simple tokens
+  std::shared_ptr<UserLimits> limits;       // null: none
+  // Takes one line of the audit log, without its end. Must not block. Null: there is no such log.
+  std::function<void(std::string line)> audit;
+};
+
+}  // namespace witan::api

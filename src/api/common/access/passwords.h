@@ -1,0 +1,58 @@
+// Passwords: hashes and verifies the passwords of one API loop, one at a time and on another thread. The addresses of
+// clients take turns, so that a flood of logins delays mainly its own sender.
+#pragma once
+
+#include <cstddef>
+#include <deque>
+#include <map>
+#include <set>
+#include <string>
+#include <string_view>
+
+#include "api/common/access/options.h"
+#include "base/function.h"
+#include "base/guard.h"
+#include "base/result.h"
+#include "env/loop.h"
+
+namespace witan::api {
+
+// Each `done` runs on the loop after its call has returned, unless this object is destroyed before. The error
+// Exhausted means that too many passwords wait. `remote` is the address of the client, with its port.
+class Passwords {
+ public:
+  static constexpr size_t kMaxWaitingOfAddress = 128;
+  static constexpr size_t kMaxWaiting = 4096;
+
+  // Both must outlive this object. `salt` is a secret of this process.
+  Passwords(env::Loop& loop, const AccessOptions& options, std::string salt)
+      : loop_(loop), options_(options), salt_(std::move(salt)) {}
+
+  // Error: also Invalid, see auth::check_password().
+  void hash(std::string_view remote, std::string password, std::string salt, Function<void(Result<std::string>)> done);
+  // An empty `hash` matches no password, but takes the usual time. A password that has matched before matches at once.
+  void verify(std::string_view remote, std::string password, std::string hash, Function<void(Result<bool>)> done);
+
+ private:
+  struct Job {
+    std::string proof;             // of a password that is verified; see verified_
+    Function<std::string()> work;  // returns a hash; empty: the password is wrong
+    Function<void(Result<std::string>)> done;
+  };
+
+  void enqueue(std::string_view remote, Job job);
+  void begin_next();
+  void finish(std::string hash);
+
+  env::Loop& loop_;
+  const AccessOptions& options_;
+  const std::string salt_;
+  std::map<std::string, std::deque<Job>> waiting_;  // by address; no queue is empty
+  std::string last_address_;
+  size_t count_ = 0;                // of all jobs in waiting_
+  Job running_;                     // `done` is null if no job runs
+  std::set<std::string> verified_;  // keyed digests of a password with the hash that it has matched
+  Guard guard_;
+};
+
+}  // namespace witan::api

@@ -1,0 +1,27 @@
+// Caller: on whose behalf an API uses its member. Each call that reads or changes protected data takes one.
+#pragma once
+
+#include <cstdint>
+#include <span>
+#include <string_view>
+#include <vector>
+
+#include "auth/judge.h"
+#include "store/types.h"
+
+namespace witan::node {
+
+// The views are not needed after the call. The default is a caller without credentials.
+struct Caller {
+  store::LeaseId session;  // of ZooKeeper, with the generation of its attach
+  uint64_t generation = 0;
+  std::vector<std::string_view> principals;  // see store::Header
+  std::span<const auth::Need> needs;         // likewise; requires that access control is on
+
+  // `subject` must outlive the result.
+  static Caller of(std::string_view subject) { return subject.empty() ? Caller() : Caller{.principals = {subject}}; }
+  // For the member's own work, which no client has asked for.
+  static Caller member() { return of(auth::kMemberSubject); }
+};
+
+}  // namespace witan::node

@@ -1,0 +1,149 @@
+#include "store/authorize.h"
+
+#include <algorithm>
+#include <string>
+#include <type_traits>
+#include <variant>
+
+#include "store/acl.h"
+#include "store/state.h"
+
+namespace witan::store {
+
+using auth::Resource;
+using auth::Verb;
+
+namespace {
+
+template <class T, class... Listed>
+constexpr bool is_one_of = (std::is_same_v<T, Listed> || ...);
+
+}  // namespace
+
+bool acl_allows(const auth::Rights* rights, std::span<const std::string_view> principals, uint32_t permissions,
+                std::string_view acl) {
+  return (rights != nullptr && rights->is_root()) || allows(acl, principals, permissions);
+}
+
+Permit::Permit(const State& state, std::span<const std::string_view> principals, WallTime now)
+    : state_(state), principals_(principals), now_(now) {
+  const auth::Judge& judge = state.access.judge();
+  if (judge.enabled()) standing_ = judge.standing(auth::subject_of(principals), now);
+}
+
+bool Permit::is_user() const {
+  if (rights() == nullptr || (standing_.known && standing_.owner != auth::kAnonymousOwner)) return true;
+  return rights()->allows_some(Resource::Key, Verb::Read, {}) || rights()->allows_some(Resource::Key, Verb::Write, {});
+}
+
+bool Permit::allows(const Header& header, const Body& body) const {
+  if (rights() == nullptr || rights()->is_root()) return true;
+  const bool of_registry = std::holds_alternative<Txn>(body) || std::holds_alternative<LeaseGrant>(body);
+  if (of_registry && !header.needs.empty()) {
+    return std::ranges::all_of(header.needs, [this](const auth::Need& need) { return meets(need); });
+  }
+  return std::visit(
+      [&]<class T>(const T& what) {
+        if constexpr (is_one_of<T, Put, DeleteRange, Range, Txn>) {
+          return allows(what);
+        } else if constexpr (std::is_same_v<T, LeaseGrant>) {
+          return what.kind == LeaseKind::Etcd && is_user();
+        } else if constexpr (std::is_same_v<T, LeaseRevoke>) {
+          if (what.kind == LeaseKind::ZooKeeper) return what.id == header.session;
+          return is_user() && allows_keys_of(Verb::Write, what.id);
+        } else {
+          // A ZooKeeper client needs a session before it can log in.
+          return is_one_of<T, ZnodeTxn, ZnodeReads, SessionOpen, SessionAttach>;
+        }
+      },
+      body);
+}
+
+// ---- Keys
+
+bool Permit::allows(Verb verb, const KeyRangeView& range) const {
+  if (rights() == nullptr || rights()->is_root()) return true;
+  return rights()->allows(Resource::Key, verb, auth::Names{range.begin, range.end, range.single}) &&
+         acls_allow(verb, range);
+}
+
+bool Permit::allows(const Put& put) const {
+  const KeyRangeView key{.begin = put.key, .single = true};
+  return allows(Verb::Write, key) && (!put.want_previous || allows(Verb::Read, key)) && may_use(put.lease);
+}
+
+bool Permit::allows(const DeleteRange& erase) const {
+  return allows(Verb::Write, erase.range) && (!erase.want_previous || allows(Verb::Read, erase.range));
+}
+
+// Checks both branches, because the choice of the branch reveals the state.
+bool Permit::allows(const Txn& txn) const {
+  const auto readable = [this](const Compare& compare) { return allows(Verb::Read, compare.range); };
+  const auto allowed = [this](const Operation& operation) {
+    return std::visit([this](const auto& what) { return allows(what); }, operation.what);
+  };
+  return std::ranges::all_of(txn.compares, readable) && std::ranges::all_of(txn.success, allowed) &&
+         std::ranges::all_of(txn.failure, allowed);
+}
+
+bool Permit::meets(const auth::Need& need) const {
+  const auth::RightsPtr held = need.subject.empty() ? standing_.rights : state_.access.judge().standing(need.subject, now_).rights;
+  if (!need.is_met_by(*held)) return false;
+  if (need.resource != Resource::Entry) return true;
+  const std::string key = need.root + need.name;
+  return acls_allow(need.verb, {key, need.prefix ? auth::end_of_prefix(key) : "", !need.prefix});
+}
+
+// ---- Leases
+
+bool Permit::allows_keys_of(Verb verb, LeaseId lease) const {
+  if (rights() == nullptr || rights()->is_root()) return true;
+  return state_.leases.all_keys(lease, [&](std::string_view key) { return allows(verb, {.begin = key, .single = true}); });
+}
+
+// The test of the owner comes first, so that the cost of a put does not grow with the keys of the caller's lease.
+bool Permit::may_use(LeaseId lease) const {
+  const LeaseRow* const row = rights() == nullptr || lease == LeaseId(0) ? nullptr : state_.leases.find(lease);
+  return row == nullptr || row->owner == standing_.owner || allows_keys_of(Verb::Write, lease);
+}
+
+// ---- The ACLs of znodes, for callers of other APIs
+
+// A write may create, change or delete a key, so it needs all that ZooKeeper demands for these.
+bool Permit::acls_allow(Verb verb, const KeyRangeView& range) const {
+  const ZnodeTable::Rows& rows = state_.znode_rows.rows();
+  if (rows.size() == 0) return true;
+  const auto permits = [&](std::string_view key, const ZnodeRow& row) {
+    if (is_hidden(key)) return true;
+    if (verb != Verb::Write) return store::allows(row.acl, principals_, perm::kRead);
+    return store::allows(row.acl, principals_, perm::kWrite) &&
+           (range.single || store::allows(row.acl, principals_, perm::kDelete));
+  };
+  if (const ZnodeRow* const first = rows.find(range.begin); first != nullptr && !permits(range.begin, *first)) {
+    return false;
+  }
+  for (auto row = rows.upper_bound(range.begin); row != rows.end() && range.contains(row->first); ++row) {
+    if (!permits(row->first, row->second)) return false;
+  }
+  if (verb != Verb::Write) return true;
+  if (range.single) return parent_allows(range.begin, state_.znodes().exists(range.begin) ? perm::kDelete : perm::kCreate);
+  // The parents of the other keys of a range are in the range, or are ancestors of its beginning.
+  for (size_t slash = range.begin.find('/'); slash != range.begin.npos; slash = range.begin.find('/', slash + 1)) {
+    const bool is_last = range.begin.find('/', slash + 1) == range.begin.npos;
+    const std::string child(range.begin.substr(0, range.begin.find('/', slash + 1)));
+    const bool leaves_child = range.end.empty() || range.end > auth::end_of_prefix(child + '/');
+    const Blob acl = state_.znode_rows.acl_of(slash == 0 ? "/" : range.begin.substr(0, slash));
+    if ((is_last || leaves_child) && !store::allows(acl, principals_, perm::kDelete)) return false;
+  }
+  return true;
+}
+
+// A missing parent would be implied, so the nearest existing ancestor decides.
+bool Permit::parent_allows(std::string_view key, uint32_t permission) const {
+  if (!is_znode(key) || key == "/") return true;
+  std::string_view parent = parent_of(key);
+  while (!state_.znodes().exists(parent)) parent = parent_of(parent);
+  return store::allows(state_.znode_rows.acl_of(parent), principals_, permission);
+}
+
+}  // namespace witan::store
