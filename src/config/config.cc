@@ -385,6 +385,36 @@ constexpr Setting kSettings[] = {
      [](Config& c, std::string_view t) {
        return store_parsed(parse_number(t, 0, 4096), c.consul.options.dns.a_record_limit);
      }},
+    {"dns-token", "SECRET", "token with which DNS reads while access control is on (default: --consul-default-token)",
+     [](Config& c, std::string_view t) { return set_filled_text(c.consul.options.acl.dns_token, t); }},
+    {"consul-default-token", "SECRET", "token for requests of Consul's clients that have none (default: none)",
+     [](Config& c, std::string_view t) { return set_filled_text(c.consul.options.acl.default_token, t); }},
+    {"consul-default-policy", "allow|deny",
+     "access to Consul's data where no rule matches; stored for the whole cluster (default: as stored, at first deny)",
+     [](Config& c, std::string_view t) { return set_default_policy(c.consul.options.acl.default_allow, t); }},
+    {"auth-token", "simple|jwt,...",
+     "kind of the tokens that users get for their passwords, as in etcd (default simple)",
+     [](Config& c, std::string_view t) { return set_auth_token(c.access, t); }},
+    {"auth-token-ttl", "SECONDS", "time after which an unused simple token ends (default 300)",
+     [](Config& c, std::string_view t) -> Parsed<void> {
+       c.access.token_ttl = seconds(TRY(parse_number(t, 1, 1'000'000'000)));
+       return {};
+     }},
+    {"bcrypt-cost", "COST", "cost of the hashes of new passwords, from 4 to 15 (default 10)",
+     [](Config& c, std::string_view t) {
+       return store_parsed(parse_number(t, auth::kMinCost, auth::kMaxCost), c.access.hash_cost);
+     }},
+    {"user-request-rate", "COUNT", "requests per second of one user or token on this member; 0: no limit (default 0)",
+     [](Config& c, std::string_view t) { return set_user_limit(c.access.limits.requests_per_second, t); }},
+    {"user-watchers", "COUNT",
+     "watches and blocked queries of one user or token on this member; 0: no limit (default 0)",
+     [](Config& c, std::string_view t) { return set_user_limit(c.access.limits.watchers, t); }},
+    {"user-leases", "COUNT", "leases of one user or token in the cluster; 0: no limit (default 0)",
+     [](Config& c, std::string_view t) { return set_user_limit(c.access.limits.leases, t); }},
+    {"audit-log", "FILE", "file that gets a JSON line for each change, login and denied request (default: none)",
+     [](Config& c, std::string_view t) { return set_filled_text(c.access.audit_file, t); }},
+    {"reset-root-password-file", "FILE", "at the start, give the user root the password in this file (default: none)",
+     [](Config& c, std::string_view t) { return set_filled_text(c.access.root_password_file, t); }},
     {"initial-cluster", "N1=ADDRESS,...", "members of a new cluster (default: only this member)", set_initial_cluster},
     {"initial-cluster-state", "new|existing", "create a cluster, or join one that has added this member (default new)",
      set_initial_cluster_state},

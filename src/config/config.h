@@ -14,6 +14,7 @@
 #include "base/log.h"
 #include "base/result.h"
 #include "base/time.h"
+#include "config/access_config.h"
 #include "config/sasl_users.h"
 #include "config/values.h"
 #include "discovery/options.h"
@@ -126,6 +127,7 @@ struct Config {
   bool insecure_peers = false;                 // allows a peer port without a key that other machines can reach
   ZooKeeperConfig zookeeper;
   ConsulConfig consul;
+  AccessConfig access;
   std::vector<std::string> warnings;          // complete sentences for the log
   std::vector<NamedAddress> initial_cluster;  // empty: check() sets it to this member
   bool join_existing = false;

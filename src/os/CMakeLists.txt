@@ -8,14 +8,16 @@ witan_module(
   NAME os
   SOURCES asio.cc certificate_files.cc cluster_key.cc connection_counts.cc dialer.cc disk.cc input_file.cc interfaces.cc
           launcher.cc listener.cc log.cc loop.cc machine.cc memory.cc names.cc network.cc resolver.cc signals.cc
+          line_file.cc
           stream.cc supervisor.cc tls_network.cc tls_stream.cc udp_socket.cc worker.cc
   HEADERS certificate_files.h cluster_key.h connection_counts.h descriptor.h dialer.h disk.h input_file.h interfaces.h
           launcher.h listener.h log.h loop.h loop_impl.h machine.h memory.h names.h network.h read_buffer_size.h
+          line_file.h
           resolver.h resources.h signals.h stream.h supervisor.h tls_network.h tls_stream.h udp_socket.h worker.h
   TESTS certificates_test.cc connection_counts_test.cc disk_test.cc log_test.cc loop_test.cc machine_test.cc
         memory_test.cc network_test.cc read_buffer_size_test.cc resolver_test.cc signals_test.cc tls_network_test.cc
         worker_test.cc
-  ALONE interfaces.cc log.cc
+  ALONE interfaces.cc line_file.cc log.cc
   DEPS env
   LIBS OpenSSL::SSL Boost::headers ${spdlog} absl::flat_hash_map Threads::Threads)
 

@@ -2,12 +2,14 @@ witan_module(
   NAME server
   SOURCES api_loop.cc client_agent.cc
           client_commands.cc command_line.cc completion.cc consul_agent.cc existing_data.cc
-          import_zookeeper.cc node_options.cc process.cc recover.cc reloader.cc
+          import_zookeeper.cc member_access.cc
+          node_options.cc process.cc recover.cc reloader.cc
           restore.cc serve.cc subcommands.cc version.cc
           zookeeper_info.cc
   HEADERS accept_gate.h api_loop.h client_agent.h
           client_commands.h command_line.h completion.h consul_agent.h existing_data.h
-          import_zookeeper.h node_options.h process.h recover.h reloader.h
+          import_zookeeper.h member_access.h
+          node_options.h process.h recover.h reloader.h
           restore.h serve.h subcommands.h version.h zookeeper_info.h
   TESTS api_loop_test.cc client_commands_test.cc config_test.cc zoo_file_test.cc
   DEPS base env raft peer node store wire migrate/zookeeper api/common api/etcd api/zookeeper api/consul agent os cli config

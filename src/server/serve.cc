@@ -36,6 +36,7 @@
 #include "server/command_line.h"
 #include "server/existing_data.h"
 #include "server/founding/entrance.h"
+#include "server/member_access.h"
 #include "server/node_options.h"
 #include "server/process.h"
 #include "server/reloader.h"
@@ -134,6 +135,7 @@ class MemberProcess {
   std::unique_ptr<node::Node> node_;
   const api::AnswerMemory answer_memory_ =
       os::usable_memory() == 0 ? api::AnswerMemory() : api::AnswerMemory(os::usable_memory() / 4);
+  MemberAccess access_;
   os::ConnectionCounts zookeeper_addresses_;  // connections per client address, over all API loops
   std::vector<std::shared_ptr<api::zookeeper::LoopHandle>> zookeeper_handles_;  // of each API loop
   std::vector<std::unique_ptr<ApiLoop>> api_loops_;
@@ -171,6 +173,7 @@ int MemberProcess::run() {
         options_.memory_quota >> 20);
   }
   if (const auto checked = check_existing_data(config_, disk_); !checked) return fail_with(checked.error());
+  if (const auto opened = access_.open(config_, log_); !opened) return fail_with(opened.error());
   for (const auto& listen : {config_.peer_listen, config_.etcd_listen, config_.zookeeper.listen,
                              config_.zookeeper.admin_listen, config_.consul.listen, config_.consul.dns_listen}) {
     if (listen) os::wait_for_own_name(*listen, log_);
@@ -187,6 +190,7 @@ int MemberProcess::run() {
   loop_.run();
   signals_.reset();
   listeners_.clear();
+  access_.stop();
   for (const auto& api : api_loops_) api->stop_thread();
   state_thread_.stop();
   state_thread_.loop().close();
@@ -272,6 +276,7 @@ MemberProcess::Targets MemberProcess::add_etcd() {
   Rng rng = Rng(seed_).fork("etcd");
   api::etcd::Options options = etcd_options(config_);
   options.metrics = &metrics_;
+  options.access = access_.options();
   options.answer_memory = answer_memory_;
   Targets targets;
   for (const auto& api_loop : api_loops_) {
@@ -298,6 +303,7 @@ MemberProcess::Targets MemberProcess::add_zookeeper() {
       .addresses = &zookeeper_addresses_,
       .admin = {.command_url = config_.zookeeper.admin_url, .idle = config_.zookeeper.admin_idle}};
   options.options.answer_memory = answer_memory_;
+  options.options.access = access_.options();
   Rng rng = Rng(seed_).fork("zookeeper");
   Targets targets;
   for (size_t i = 0; i < api_loops_.size(); ++i) {
@@ -319,8 +325,10 @@ void MemberProcess::add_registry() {
   options.answer_memory = answer_memory_;
   if (config_.peer_advertise->host != "localhost") options.address = config_.peer_advertise->host;
   options.seed = Rng(seed_).fork("consul").next();
+  options.acl.bootstrap_reset = bootstrap_reset_of(config_);
   auto make = [this, options, log = log_.named("registry")](env::Loop& loop, node::Client& client) {
     api::consul::Server::Parts parts{.prober = system_prober(loop, log), .log = log, .seat = entrance_.seat()};
+    parts.access = access_.options();
     parts.process.leave = [this, &loop](auto done) {
       loop.post([done = std::move(done)]() mutable { done(Result<>()); });
       loop_.post([this] {
@@ -393,6 +401,12 @@ Result<> MemberProcess::start() {
   });
   node_->on_removed([this](const Error& error) { on_removed(error); });
   TRY(serve_apis());
+  if (access_.wishes().any()) {
+    ApiLoop& api_loop = *api_loops_.front();
+    api_loop.add(node_->make_client(api_loop.loop()), [this](env::Loop& loop, node::Client& client) {
+      return std::make_unique<api::AccessSetup>(loop, client, access_.options(), access_.wishes(), log_);
+    });
+  }
   TRY(node_->start());
   loop_.call_at(loop_.now() + kElectionsBeforeServing * config_.election, [this] {
     if (ready_ || stopping_) return;

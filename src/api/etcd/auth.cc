@@ -1,35 +1,143 @@
-// Auth. Access control is not implemented yet. The answers are those of an etcd server with authentication disabled.
+// Auth: the switch of access control, logins, and the steps that auth_users.cc and auth_roles.cc share.
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "api/etcd/auth_calls.h"
 #include "api/etcd/handlers.h"
 #include "proto/etcd/rpc.pb.h"
 
 namespace witan::api::etcd {
 
+Result<> refuse_with(Error error) { return fail(Code::Invalid, std::string(text_of(error))); }
+
+Status status_of_access(const witan::Error& error) {
+  const auto row = std::ranges::find(error_table(), error.message, &ErrorRow::text);
+  if (row != error_table().end()) return status_of(row->error);
+  if (error.message == kPermissionDenied) return status_of(Error::PermissionDenied);
+  switch (error.code) {
+    case Code::Invalid: return {wire::GrpcStatus::InvalidArgument, "witan: " + error.message};
+    case Code::Exhausted: return {wire::GrpcStatus::ResourceExhausted, "witan: " + error.message};
+    case Code::Unavailable: return status_of(Error::NoLeader);
+    case Code::Unknown: return status_of(Error::TimeoutLeaderFailed);
+    default: return {wire::GrpcStatus::FailedPrecondition, "witan: " + error.message};
+  }
+}
+
+// Each command of a user contains its name.
+Result<> check_name(std::string_view name, Error empty) {
+  constexpr size_t kMaxNameBytes = 256;
+  if (name.size() > kMaxNameBytes)
+    return fail(Code::Invalid, fmt::format("a name has at most {} bytes", kMaxNameBytes));
+  return name.empty() ? refuse_with(empty) : Result<>();
+}
+
+void reply_with_header(Service& service, CallKey call) {
+  std::string response;
+  put_header(response, service.header());
+  service.transport().reply(call, response);
+}
+
+void change_tables(Service& service, CallKey call, TableChanges::Plan plan) {
+  service.access().changes().run(
+      std::string(service.transport().subject(call)), std::move(plan), [&service, call](const Result<>& changed) {
+        changed ? reply_with_header(service, call) : service.fail(call, status_of_access(changed.error()));
+      });
+}
+
+void read_tables(Service& service, CallKey call, Function<bool(const auth::User&)> is_own,
+                 Function<void(const auth::Tables&)> answer) {
+  service.client().sync(
+      [&service, call, is_own = std::move(is_own), answer = std::move(answer)](const auto& synced) mutable {
+        if (!synced) return service.fail(call, status_of(synced.error()));
+        const auth::Tables& tables = service.access().judge().tables();
+        const std::string_view subject = service.transport().subject(call);
+        const auth::Standing caller = service.access().standing(subject);
+        const auth::User* const user = caller.known ? tables.user(auth::user_of(subject)) : nullptr;
+        const bool allowed = caller.rights->is_root() || (is_own && user != nullptr && is_own(*user));
+        allowed ? answer(tables) : service.fail(call, Error::PermissionDenied);
+      });
+}
+
+// ---- The switch
+
+// A member without a leader answers from its own state, because clients ask this before anything else.
 void auth_status(Service& service, CallKey call, std::string_view message) {
   etcdserverpb::AuthStatusRequest request;
   if (!service.parse(call, message, request)) return;
-  etcdserverpb::AuthStatusResponse response;
-  fill(*response.mutable_header(), service.header());
-  response.set_enabled(false);
-  response.set_authrevision(1);
-  service.reply(call, response);
+  const auto answer = [&service, call](const auto&...) {
+    etcdserverpb::AuthStatusResponse response;
+    fill(*response.mutable_header(), service.header());
+    response.set_enabled(service.access().enabled());
+    response.set_authrevision(service.access().judge().tables().revision);
+    service.reply(call, response);
+  };
+  service.client().view().leader == kNoMember ? answer() : service.client().sync(answer);
 }
 
-void auth_authenticate(Service& service, CallKey call, std::string_view message) {
-  etcdserverpb::AuthenticateRequest request;
-  if (service.parse(call, message, request)) service.fail(call, Error::AuthNotEnabled);
+void auth_enable(Service& service, CallKey call, std::string_view message) {
+  etcdserverpb::AuthEnableRequest request;
+  if (!service.parse(call, message, request)) return;
+  change_tables(service, call, [&service](const auth::Tables& tables, auth::Change& change) -> Result<> {
+    if (tables.settings.enabled) return {};
+    const auth::User* const root = tables.user(auth::kRoot);
+    if (root == nullptr) return refuse_with(Error::RootUserMissing);
+    if (std::ranges::count(root->roles, auth::kRoot) == 0) return refuse_with(Error::RootRoleMissing);
+    service.access().enable(change);
+    return {};
+  });
 }
 
-// Succeeds, because authentication is always disabled.
 void auth_disable(Service& service, CallKey call, std::string_view message) {
   etcdserverpb::AuthDisableRequest request;
   if (!service.parse(call, message, request)) return;
-  etcdserverpb::AuthDisableResponse response;
+  change_tables(service, call, [](const auth::Tables& /*tables*/, auth::Change& change) {
+    change.put.settings.enabled = false;
+    return Result<>();
+  });
+}
+
+// ---- Logins
+
+namespace {
+
+void answer_login(Service& service, CallKey call, const std::string& name, const Result<std::string>& subject) {
+  if (!service.access().enabled()) return service.fail(call, Error::AuthNotEnabled);
+  if (!subject && subject.error().code != Code::Refused) return service.fail(call, status_of_access(subject.error()));
+  if (!subject) {
+    const auth::User* const user = service.access().judge().tables().user(name);
+    return service.fail(call, user != nullptr && user->password.empty() ? Error::NoPasswordUser : Error::AuthFailed);
+  }
+  const std::optional<std::string> token = service.access().issue_token(name);
+  if (!token) return service.fail(call, Error::VerifyOnly);
+  etcdserverpb::AuthenticateResponse response;
   fill(*response.mutable_header(), service.header());
+  response.set_token(*token);
   service.reply(call, response);
 }
 
-void auth_not_implemented(Service& service, CallKey call, std::string_view) {
-  service.fail(call, Error::AuthNotImplemented);
+}  // namespace
+
+// A login needs no leader, so that an operator can still ask a member for its status.
+void auth_authenticate(Service& service, CallKey call, std::string_view message) {
+  etcdserverpb::AuthenticateRequest request;
+  if (!service.parse(call, message, request)) return;
+  if (!check_name(request.name(), Error::AuthFailed) || !auth::check_password(request.password())) {
+    return service.fail(call, service.access().enabled() ? Error::AuthFailed : Error::AuthNotEnabled);
+  }
+  AccessControl::Login login{std::string(service.transport().remote(call)), request.name(), request.password(), true};
+  auto log_in = [&service, call, login = std::move(login)](const auto&...) mutable {
+    if (!service.access().enabled()) return service.fail(call, Error::AuthNotEnabled);
+    auto answer = [&service, call, name = login.user](const auto& subject) {
+      answer_login(service, call, name, subject);
+    };
+    service.access().log_in(std::move(login), std::move(answer));
+  };
+  // Another member may have switched access control on just now.
+  const bool may_lag = !service.access().enabled() && service.client().view().leader != kNoMember;
+  may_lag ? service.client().sync(std::move(log_in)) : log_in();
 }
 
 }  // namespace witan::api::etcd

@@ -56,6 +56,9 @@ class Transport {
   virtual void hold(CallKey /*call*/, AnswerShare& /*share*/) {}
   // Pauses or resumes on_message() of this call.
   virtual void pause_reading(CallKey call, bool paused) = 0;
+  // The caller (auth/judge.h) and its address. Valid until the next call of a function that is not const.
+  virtual std::string_view subject(CallKey /*call*/) const { return {}; }
+  virtual std::string_view remote(CallKey /*call*/) const { return {}; }
   // The stream handler of an open call, null otherwise. Its type is the one that the method's `open` function creates.
   virtual StreamHandler* handler(CallKey call) = 0;
 };
@@ -72,6 +75,8 @@ class StreamHandler {
   virtual void on_cancel() {}
   // pending() has fallen below the low-water mark.
   virtual void on_writable() {}
+  // Users or rights have changed. A handler that receives changes must stop that if its caller has lost the right.
+  virtual void on_access() {}
 };
 
 }  // namespace witan::api::etcd

@@ -28,7 +28,8 @@ Response response_of(const Service& service, const std::vector<node::MemberInfo>
 template <class Response>
 void change(Service& service, CallKey call, node::MemberChange what) {
   service.client().change_members(
-      std::move(what), [&service, call](const std::expected<node::MembersChanged, node::MemberFailure>& result) {
+      service.caller(call), std::move(what),
+      [&service, call](const std::expected<node::MembersChanged, node::MemberFailure>& result) {
         if (!result) return service.fail(call, status_of(result.error()));
         service.reply(call, response_of<Response>(service, result->members, result->term));
       });
@@ -42,7 +43,7 @@ void cluster_member_add(Service& service, CallKey call, std::string_view message
   auto urls = checked_member_urls({request.peerurls().begin(), request.peerurls().end()});
   if (!urls) return service.fail(call, Error::BadMemberUrls);
   service.client().change_members(
-      node::AddMember{.peer_urls = std::move(*urls), .learner = request.islearner()},
+      service.caller(call), node::AddMember{.peer_urls = std::move(*urls), .learner = request.islearner()},
       [&service, call](const std::expected<node::MembersChanged, node::MemberFailure>& result) {
         if (!result) return service.fail(call, status_of(result.error()));
         auto response = response_of<etcdserverpb::MemberAddResponse>(service, result->members, result->term);

@@ -149,6 +149,11 @@ void Connection::on_call(const wire::GrpcCall& call) {
     session_.finish(call.stream, status->code, status->text);
     return;
   }
+  if (const auto error = callers_.admit(call.stream, *method, call.metadata)) {
+    const Status status = callers_.end(call.stream, status_of(*error));
+    session_.finish(call.stream, status.code, status.text);
+    return;
+  }
   Call& entry = calls_[call.stream.value];
   entry.method = method;
   entry.require_leader = require_leader;
@@ -166,6 +171,7 @@ void Connection::on_message(wire::StreamId stream, std::string_view message) {
   service_.counts().bytes_received += message.size();
   const auto it = calls_.find(stream.value);
   if (it == calls_.end()) return;
+  callers_.on_request(stream, message);
   if (it->second.handler != nullptr) return it->second.handler->on_message(message);
   const Method* method = it->second.method;
   if (reads_many(*method, message)) return begin_or_wait(stream, message);
@@ -206,6 +212,7 @@ void Connection::on_half_close(wire::StreamId stream) {
 
 void Connection::on_cancel(wire::StreamId stream) {
   large_reads_.on_cancel(stream);
+  callers_.end(stream, {wire::GrpcStatus::Cancelled, {}});
   const auto it = calls_.find(stream.value);
   if (it == calls_.end()) return;
   if (it->second.handler != nullptr) it->second.handler->on_cancel();
@@ -229,14 +236,25 @@ void Connection::end(wire::StreamId stream) {
   touched();
 }
 
-void Connection::end_streams(const Status& status, bool leaderless_only) {
+// The calls with a handler, in order.
+std::vector<int32_t> Connection::streams(bool leaderless_only) const {
   std::vector<int32_t> streams;
   for (const auto& [stream, call] : calls_) {
     if (call.handler == nullptr) continue;
     if (!leaderless_only || (call.require_leader && call.method->streaming)) streams.push_back(stream);
   }
   std::ranges::sort(streams);
-  for (const int32_t stream : streams) {
+  return streams;
+}
+
+void Connection::on_access() {
+  for (const int32_t stream : streams(false)) {
+    if (StreamHandler* open = handler(wire::StreamId(stream))) open->on_access();
+  }
+}
+
+void Connection::end_streams(const Status& status, bool leaderless_only) {
+  for (const int32_t stream : streams(leaderless_only)) {
     if (StreamHandler* open = handler(wire::StreamId(stream))) open->on_cancel();
     finish(wire::StreamId(stream), status);
   }
@@ -276,7 +294,8 @@ void Connection::pause_reading(wire::StreamId stream, bool paused) {
 
 void Connection::finish(wire::StreamId stream, const Status& status) {
   large_reads_.on_answer(stream, 0);
-  session_.finish(stream, status.code, status.text);
+  const Status shown = callers_.end(stream, status);
+  session_.finish(stream, shown.code, shown.text);
   end(stream);
   touched();
 }
@@ -285,6 +304,7 @@ void Connection::reply(wire::StreamId stream, Chain&& message) {
   if (message.size() > kMaxAnswer) return finish(stream, above_max_answer(message));
   large_reads_.on_answer(stream, message.size());
   service_.counts().bytes_sent += message.size();
+  callers_.end(stream);
   session_.reply(stream, std::move(message));
   end(stream);
   touched();
@@ -293,6 +313,7 @@ void Connection::reply(wire::StreamId stream, Chain&& message) {
 void Connection::reply(wire::StreamId stream, std::string_view message) {
   large_reads_.on_answer(stream, message.size());
   service_.counts().bytes_sent += message.size();
+  callers_.end(stream);
   session_.reply(stream, message);
   end(stream);
   touched();

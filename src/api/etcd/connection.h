@@ -12,6 +12,7 @@
 #include <absl/container/flat_hash_map.h>
 
 #include "api/etcd/call.h"
+#include "api/etcd/callers.h"
 #include "api/etcd/large_reads.h"
 #include "api/etcd/service.h"
 #include "env/network.h"
@@ -47,11 +48,15 @@ class Connection final : private env::ConnectionHandler, private wire::GrpcHandl
   void hold(AnswerShare& share) { answers_.take(share); }
   void pause_reading(wire::StreamId stream, bool paused);
   StreamHandler* handler(wire::StreamId stream);
+  std::string_view subject(wire::StreamId stream) const { return callers_.subject(stream); }
+  std::string_view remote() const { return socket_->peer().remote; }
 
   // Writes the session's output to the socket.
   void flush();
   // Ends every stream whose client requested `hasleader`, because no leader is known.
   void cancel_leaderless();
+  // Calls StreamHandler::on_access() of all open calls.
+  void on_access();
   // Graceful stop: rejects new calls, ends streams and lets unary calls finish.
   void stop();
   // Bytes kept for this connection: output that was not taken, and requests that wait for that.
@@ -87,6 +92,7 @@ class Connection final : private env::ConnectionHandler, private wire::GrpcHandl
   void begin_read(wire::StreamId stream, std::string_view message);
   void begin_waiting();
   void end(wire::StreamId stream);
+  std::vector<int32_t> streams(bool leaderless_only) const;
   void end_streams(const Status& status, bool leaderless_only);
   void touched();
   void begin_close();
@@ -97,6 +103,7 @@ class Connection final : private env::ConnectionHandler, private wire::GrpcHandl
   ConnectionOwner& owner_;
   const uint32_t id_;
   std::unique_ptr<env::Connection> socket_;
+  Callers callers_{service_.access(), socket_->peer()};
   wire::GrpcServerConnection session_;
   absl::flat_hash_map<int32_t, Call> calls_;
   LargeReads large_reads_;

@@ -93,7 +93,8 @@ void propose_guarded(Service& service, CallKey call, store::Operation operation,
   }
   const store::Body body = std::visit([](auto& what) { return store::Body(std::move(what)); }, operation.what);
   service.client().propose(
-      body, [&service, call, guarded = guard.needed(), done = std::move(done)](node::Outcome outcome) mutable {
+      service.caller(call), body,
+      [&service, call, guarded = guard.needed(), done = std::move(done)](node::Outcome outcome) mutable {
         if (service.settle(call, outcome) == nullptr) return;
         auto& result = std::get<node::Done>(outcome);
         if (guarded && !unwrap_guard(result.reply)) return service.fail(call, Error::MemberKey);

@@ -59,7 +59,7 @@ class Campaign final : public QueueCall {
     store::Txn txn;
     txn.compares.push_back(created_at(key(), created().value));
     txn.success.push_back({store::Put{.key = key(), .value = request_.value(), .lease = store::LeaseId(lease())}});
-    service().client().propose(txn, then([](QueueCall& self, const node::Done& done) {
+    service().client().propose(service().caller(call()), txn, then([](QueueCall& self, const node::Done& done) {
                                  if (!std::get<store::TxnResult>(done.reply.result).succeeded) {
                                    return self.leave(status_of(Error::NotElected));
                                  }
@@ -94,7 +94,7 @@ void proclaim(Service& service, CallKey call, const v3electionpb::ProclaimReques
   store::Txn txn;
   txn.compares.push_back(created_at(leader.key(), leader.rev()));
   txn.success.push_back({store::Put{.key = leader.key(), .value = request.value(), .lease = store::LeaseId(lease)}});
-  service.client().propose(txn, [&service, call](const node::Outcome& outcome) {
+  service.client().propose(service.caller(call), txn, [&service, call](const node::Outcome& outcome) {
     const node::Done* done = settle_without_code(service, call, outcome);
     if (done == nullptr) return;
     if (!std::get<store::TxnResult>(done->reply.result).succeeded) return service.fail(call, Error::NotElected);
@@ -124,6 +124,10 @@ class Observe final : public StreamHandler, private ChangeSink {
   void on_writable() override {
     if (skipped_) read_leader(node::Consistency::Local);
   }
+  // The member judges the next read.
+  void on_access() override {
+    if (attachment_ != 0) read_leader(node::Consistency::Local);
+  }
 
  private:
   void detach() { service_.watches().detach(std::exchange(attachment_, 0)); }
@@ -133,7 +137,7 @@ class Observe final : public StreamHandler, private ChangeSink {
     if (reading_) return;
     reading_ = true;
     skipped_ = false;
-    service_.client().read(prefix_.first_created(), consistency,
+    service_.client().read(service_.caller(call_), prefix_.first_created(), consistency,
                            [&service = service_, call = call_](const auto& answer) {
                              auto* self = static_cast<Observe*>(service.transport().handler(call));
                              if (self != nullptr) self->on_leader(answer);
@@ -143,8 +147,11 @@ class Observe final : public StreamHandler, private ChangeSink {
   // Attaches in the turn of the answer, so that all later changes arrive as events (core F1).
   void on_leader(const node::Answer<node::Done>& answer) {
     reading_ = false;
-    // etcd returns the same error for every cause.
-    if (error_of(answer)) return service_.fail(call_, Error::ObservationEnded);
+    if (const std::optional<Status> error = error_of(answer)) {
+      // etcd returns the same error for every cause.
+      const bool denied = error->code == wire::GrpcStatus::PermissionDenied;
+      return service_.fail(call_, denied ? Error::PermissionDenied : Error::ObservationEnded);
+    }
     const node::Done* done = &*answer;
     const auto& result = std::get<store::RangeResult>(done->reply.result);
     store::KeyRange range = prefix_.range();
@@ -162,8 +169,9 @@ class Observe final : public StreamHandler, private ChangeSink {
     for (const EventRef& ref : events) {
       const store::Change& change = ref.get();
       // After a deletion, or for the first candidate, the leader must be read again. A new value of the leader is sent
-      // directly.
-      if (!change.after || !leader_) return read_leader(node::Consistency::Local);
+      // directly, unless the ACL of a znode may protect it.
+      const bool may_be_protected = ref.events->batch().znode_events != nullptr && service_.access().enabled();
+      if (!change.after || !leader_ || may_be_protected) return read_leader(node::Consistency::Local);
       if (congested()) {
         skipped_ = true;
         return detach();
@@ -205,7 +213,7 @@ void resign(Service& service, CallKey call, const LeaderKey& leader) {
   store::Txn txn;
   txn.compares.push_back(created_at(leader.key(), leader.rev()));
   txn.success.push_back({store::DeleteRange{.range = {.begin = leader.key(), .single = true}}});
-  service.client().propose(txn, [&service, call](const node::Outcome& outcome) {
+  service.client().propose(service.caller(call), txn, [&service, call](const node::Outcome& outcome) {
     const node::Done* done = settle_without_code(service, call, outcome);
     if (done == nullptr) return;
     v3electionpb::ResignResponse response;
@@ -226,7 +234,7 @@ void election_proclaim(Service& service, CallKey call, std::string_view message)
   if (!request.has_leader()) return service.fail(call, Error::MissingLeaderKey);
   if (!client_may_write(request.leader().key())) return service.fail(call, Error::MemberKey);
   const int64_t lease = request.leader().lease();
-  with_session(service, lease,
+  with_session(service, call, lease,
                [&service, call, request = std::move(request)](const std::expected<int64_t, Status>& session) {
                  if (!session) return service.fail(call, session.error());
                  if (request.leader().key().empty())
@@ -239,17 +247,19 @@ void election_leader(Service& service, CallKey call, std::string_view message) {
   v3electionpb::LeaderRequest request;
   if (!service.parse(call, message, request)) return;
   const Prefix prefix(queue_prefix(request.name()));
-  service.client().read(prefix.first_created(), node::Consistency::Linearizable, [&service, call](const auto& answer) {
-    const node::Done* done = settle_without_code(service, call, answer);
-    if (done == nullptr) return;
-    const auto& result = std::get<store::RangeResult>(done->reply.result);
-    if (result.items.empty()) return service.fail(call, Error::NoElectedLeader);
-    if (!service.reserve(call, result.items[0].key.size() + result.items[0].version->value.size())) return;
-    v3electionpb::LeaderResponse response;
-    fill(*response.mutable_header(), service.header(result.revision, done->term));
-    put_kv(result.items[0], *response.mutable_kv());
-    service.reply(call, response);
-  });
+  service.client().read(
+      service.caller(call), prefix.first_created(), node::Consistency::Linearizable,
+      [&service, call](const auto& answer) {
+        const node::Done* done = settle_without_code(service, call, answer);
+        if (done == nullptr) return;
+        const auto& result = std::get<store::RangeResult>(done->reply.result);
+        if (result.items.empty()) return service.fail(call, Error::NoElectedLeader);
+        if (!service.reserve(call, result.items[0].key.size() + result.items[0].version->value.size())) return;
+        v3electionpb::LeaderResponse response;
+        fill(*response.mutable_header(), service.header(result.revision, done->term));
+        put_kv(result.items[0], *response.mutable_kv());
+        service.reply(call, response);
+      });
 }
 
 std::unique_ptr<StreamHandler> election_observe(Service& service, CallKey call) {

@@ -65,7 +65,23 @@ constexpr ErrorRow kTable[] = {
     {Error::StreamSortOrder, Unimplemented, "RangeStream does not support custom sort orders"},
     {Error::StreamRevisionFilter, Unimplemented, "RangeStream does not support revision filters"},
     {Error::UnknownMethod, Unknown, "etcdserver: unknown method"},
-    {Error::AuthNotImplemented, Unimplemented, "etcdserver: authentication is not implemented by this server"},
+    // Users and roles.
+    {Error::RootUserMissing, FailedPrecondition, "etcdserver: root user does not exist"},
+    {Error::RootRoleMissing, FailedPrecondition, "etcdserver: root user does not have root role"},
+    {Error::UserExists, FailedPrecondition, "etcdserver: user name already exists"},
+    {Error::UserNotFound, FailedPrecondition, "etcdserver: user name not found"},
+    {Error::RoleExists, FailedPrecondition, "etcdserver: role name already exists"},
+    {Error::RoleNotFound, FailedPrecondition, "etcdserver: role name not found"},
+    {Error::RoleNotGranted, FailedPrecondition, "etcdserver: role is not granted to the user"},
+    {Error::PermissionNotGranted, FailedPrecondition, "etcdserver: permission is not granted to the role"},
+    {Error::UserEmpty, InvalidArgument, "etcdserver: user name is empty"},
+    {Error::RoleEmpty, InvalidArgument, "etcdserver: role name is empty"},
+    {Error::AuthFailed, InvalidArgument, "etcdserver: authentication failed, invalid user ID or password"},
+    {Error::PermissionNotGiven, InvalidArgument, "etcdserver: permission not given"},
+    {Error::InvalidAuthManagement, InvalidArgument, "etcdserver: invalid auth management"},
+    {Error::InvalidAuthToken, Unauthenticated, "etcdserver: invalid auth token"},
+    {Error::NoPasswordUser, Unknown, "auth: authentication failed, password was given for no password user"},
+    {Error::VerifyOnly, Unknown, "auth: token signing attempted with verify-only key"},
     // Texts of gRPC-Go, followed by that of Go's protobuf library.
     {Error::Unmarshal, Internal, "grpc: error unmarshalling request: proto: cannot parse invalid wire-format data"},
     {Error::UnmarshalStream, Internal,
@@ -76,6 +92,11 @@ constexpr ErrorRow kTable[] = {
     {Error::AppliedWithoutAnswer, Unknown, "witan: the transaction was applied, but its answer needs too much memory"},
     {Error::MemberKey, PermissionDenied,
      "witan: the request changes a key below /witan/ that only members write; use Consul's API"},
+    {Error::UserRate, ResourceExhausted,
+     "witan: this user sends too many requests (--user-request-rate); try again later"},
+    {Error::UserLeases, ResourceExhausted, "witan: this user has too many leases (--user-leases); revoke some first"},
+    {Error::UserWatchers, ResourceExhausted,
+     "witan: this user has too many watchers (--user-watchers); cancel some first"},
 };
 
 const ErrorRow& row_of(Error error) {
@@ -108,6 +129,7 @@ Status status_of(const store::Failure& failure) {
     case NoSpace: return status_of(Error::NoSpace);
     case CorruptCluster: return status_of(Error::Corrupt);
     case PermissionDenied: return status_of(Error::PermissionDenied);
+    case QuotaExceeded: return status_of(Error::UserLeases);
     // These reasons occur only for commands of ZooKeeper clients.
     case ZnodeNotFound:
     case ZnodeExists:
@@ -117,8 +139,7 @@ Status status_of(const store::Failure& failure) {
     case BadArguments:
     case InvalidAcl:
     case SessionExpired:
-    case SessionMoved:
-    case QuotaExceeded: break;
+    case SessionMoved: break;
   }
   return {Unknown, "etcdserver: unknown reason"};
 }
@@ -132,6 +153,7 @@ Status status_of(const node::NotApplied& refused) {
     case Stopping: return status_of(Error::Stopped);
     case LeaderChanged: return status_of(Error::LeaderChanged);
     case Timeout: return status_of(Error::Timeout);
+    case Denied: return status_of(Error::PermissionDenied);
     case Other: break;
   }
   return {Unknown, "etcdserver: " + (refused.message.empty() ? std::string("refused") : refused.message)};
@@ -158,6 +180,7 @@ Status status_of(node::MemberFailure failure) {
     case NotLearner: return status_of(Error::MemberNotLearner);
     case LearnerNotReady: return status_of(Error::LearnerNotReady);
     case TooManyLearners: return status_of(Error::TooManyLearners);
+    case Denied: return status_of(Error::PermissionDenied);
     case NumbersUsedUp: return status_of(Error::MemberNumbersUsedUp);
     case NotEnoughStarted: return status_of(Error::NotEnoughStarted);
     case Unhealthy: return status_of(Error::Unhealthy);
@@ -174,6 +197,7 @@ Status status_of(node::MemberFailure failure) {
 Status move_leader_status(const witan::Error& error) {
   switch (error.code) {
     case Code::NotLeader: return status_of(Error::NotLeader);
+    case Code::Refused: return status_of(Error::PermissionDenied);
     case Code::Invalid:
     case Code::NotFound: return status_of(Error::BadLeaderTransferee);
     default: return status_of(Error::LeaderTransferTimeout);

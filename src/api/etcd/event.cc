@@ -89,6 +89,18 @@ void EncodedEvent::append_to(Chain& out) const {
   if (!previous_.is_null()) out.append(previous_);
 }
 
+std::string_view BatchEvents::acl_of(std::string_view key) {
+  if (batch_->znode_events == nullptr) return {};
+  if (!acls_) {
+    acls_.emplace();
+    for (const store::ZnodeEvent& event : *batch_->znode_events) {
+      if (!event.acl.is_null()) (*acls_)[event.path] = event.acl;
+    }
+  }
+  const auto found = acls_->find(key);
+  return found == acls_->end() ? std::string_view() : found->second;
+}
+
 const EncodedEvent& BatchEvents::event(uint32_t change, bool with_previous) {
   std::vector<EncodedEvent>& events = encoded_[with_previous ? 1 : 0];
   if (events.empty()) events.resize(batch_->changes.size());

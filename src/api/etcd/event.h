@@ -2,6 +2,9 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
+#include <optional>
+#include <string_view>
 #include <vector>
 
 #include "base/blob.h"
@@ -32,9 +35,12 @@ class BatchEvents {
 
   const store::ChangeBatch& batch() const { return *batch_; }
   const EncodedEvent& event(uint32_t change, bool with_previous);
+  // The ACL that the znode of a changed key had at the change; empty: none.
+  std::string_view acl_of(std::string_view key);
 
  private:
   store::ChangeBatchPtr batch_;
+  std::optional<std::map<std::string_view, std::string_view>> acls_;  // made at the first use
   // Empty, or one event for each change. [0] is without and [1] with the previous value.
   std::vector<EncodedEvent> encoded_[2];
 };

@@ -44,11 +44,27 @@ std::unique_ptr<StreamHandler> maintenance_snapshot(Service& service, CallKey ca
 void maintenance_move_leader(Service& service, CallKey call, std::string_view message);
 void maintenance_downgrade(Service& service, CallKey call, std::string_view message);
 
-// Auth; reported as disabled
+// Auth
 void auth_status(Service& service, CallKey call, std::string_view message);
 void auth_authenticate(Service& service, CallKey call, std::string_view message);
 void auth_disable(Service& service, CallKey call, std::string_view message);
-void auth_not_implemented(Service& service, CallKey call, std::string_view message);
+void auth_enable(Service& service, CallKey call, std::string_view message);
+void auth_user_add(Service& service, CallKey call, std::string_view message);
+void auth_user_get(Service& service, CallKey call, std::string_view message);
+void auth_user_list(Service& service, CallKey call, std::string_view message);
+void auth_user_delete(Service& service, CallKey call, std::string_view message);
+void auth_user_change_password(Service& service, CallKey call, std::string_view message);
+void auth_user_grant_role(Service& service, CallKey call, std::string_view message);
+void auth_user_revoke_role(Service& service, CallKey call, std::string_view message);
+void auth_role_add(Service& service, CallKey call, std::string_view message);
+void auth_role_get(Service& service, CallKey call, std::string_view message);
+void auth_role_list(Service& service, CallKey call, std::string_view message);
+void auth_role_delete(Service& service, CallKey call, std::string_view message);
+void auth_role_grant_permission(Service& service, CallKey call, std::string_view message);
+void auth_role_revoke_permission(Service& service, CallKey call, std::string_view message);
+
+// witan.Access, which etcd does not have
+void access_check(Service& service, CallKey call, std::string_view message);
 
 // v3lockpb.Lock
 std::unique_ptr<StreamHandler> lock_lock(Service& service, CallKey call);

@@ -38,10 +38,11 @@ constexpr NamedCheck kReady[] = {{Check::DataCorruption, "data_corruption"},
 // Reads a key that cannot exist. `done` gets the error text, or nothing after success.
 void try_read(Service& service, node::Consistency consistency, Function<void(std::optional<std::string>)> done) {
   const store::Range nothing{.range = {.begin = std::string_view("\0", 1), .single = true}, .count_only = true};
-  service.client().read(nothing, consistency, [done = std::move(done)](const auto& answer) mutable {
-    const std::optional<Status> error = error_of(answer);
-    done(error ? std::optional(error->text) : std::nullopt);
-  });
+  service.client().read(node::Caller::member(), nothing, consistency,
+                        [done = std::move(done)](const auto& answer) mutable {
+                          const std::optional<Status> error = error_of(answer);
+                          done(error ? std::optional(error->text) : std::nullopt);
+                        });
 }
 
 // A request to /livez or /readyz. Its checks run one after the other.

@@ -51,7 +51,7 @@ void kv_range(Service& service, CallKey call, std::string_view message) {
     return service.fail(call, Error::NotSupportedForLearner);
   }
   if (const auto error = check(request)) return service.fail(call, *error);
-  service.client().read(lower(request), consistency_of(request.serializable),
+  service.client().read(service.caller(call), lower(request), consistency_of(request.serializable),
                         {.wanted = service.transport().wanted(call), .placed = {}},
                         [&service, call, keys_only = request.keys_only](node::Answer<node::Done> answer) {
                           if (service.settle(call, answer) == nullptr) return;
@@ -65,7 +65,7 @@ void kv_put(Service& service, CallKey call, std::string_view message) {
   PutRequest request;
   if (!accept(service, call, message, request) || too_large(service, call, message)) return;
   if (request.prev_kv) {
-    service.client().propose(lower(request),
+    service.client().propose(service.caller(call), lower(request),
                              [&service, call, key = std::string(request.key)](const node::Outcome& outcome) {
                                const node::Done* done = service.settle(call, outcome);
                                if (done == nullptr) return;
@@ -76,7 +76,7 @@ void kv_put(Service& service, CallKey call, std::string_view message) {
     return;
   }
   // The most frequent call: the captures fit into the callback without an allocation.
-  service.client().propose(lower(request), [&service, call](const node::Outcome& outcome) {
+  service.client().propose(service.caller(call), lower(request), [&service, call](const node::Outcome& outcome) {
     const node::Done* done = service.settle(call, outcome);
     if (done == nullptr) return;
     std::string response;
@@ -111,7 +111,7 @@ void kv_txn(Service& service, CallKey call, std::string_view message) {
               std::move(std::get<store::TxnResult>(done.reply.result)), std::move(shape), limits);
   };
   if (is_read_only(request)) {
-    service.client().read(std::move(txn), consistency_of(is_serializable(request)),
+    service.client().read(service.caller(call), std::move(txn), consistency_of(is_serializable(request)),
                           {.wanted = service.transport().wanted(call), .placed = {}},
                           [&service, call, reply, shape = shape_of(request)](node::Answer<node::Done> answer) mutable {
                             if (service.settle(call, answer) != nullptr) reply(*answer, std::move(shape));
@@ -129,7 +129,7 @@ void kv_compact(Service& service, CallKey call, std::string_view message) {
   // `physical` asks to wait until the space is freed. It is ignored, because readers see the compaction at once (core
   // S2) and no guarantee depends on when memory is freed.
   const store::Compact body{.revision = store::Revision(request.revision())};
-  service.client().propose(body, [&service, call](const node::Outcome& outcome) {
+  service.client().propose(service.caller(call), body, [&service, call](const node::Outcome& outcome) {
     const node::Done* done = service.settle(call, outcome);
     if (done == nullptr) return;
     std::string response;
@@ -178,10 +178,11 @@ class RangeStream final : public StreamHandler {
     request.range_end = single_ ? std::string_view() : std::string_view(range_end_);
     request.limit = request_.count_only ? 0 : std::min(chunk_, left_);
     request.sort_order = 0;
-    service_.client().read(lower(request), consistency, [&service = service_, call = call_](auto answer) {
-      auto* self = static_cast<RangeStream*>(service.transport().handler(call));
-      if (self != nullptr) self->on_chunk(answer);
-    });
+    service_.client().read(service_.caller(call_), lower(request), consistency,
+                           [&service = service_, call = call_](auto answer) {
+                             auto* self = static_cast<RangeStream*>(service.transport().handler(call));
+                             if (self != nullptr) self->on_chunk(answer);
+                           });
   }
 
   void on_chunk(const node::Answer<node::Done>& answer) {

@@ -31,7 +31,7 @@ class KeepAlive final : public StreamHandler {
     renewal.response.set_id(request.id());
     if (waiting_.size() == kMaxWaiting) service_.transport().pause_reading(call_, true);
     const uint64_t number = first_ + waiting_.size() - 1;
-    service_.client().renew_lease(store::LeaseId(request.id()), store::LeaseKind::Etcd,
+    service_.client().renew_lease(service_.caller(call_), store::LeaseId(request.id()), store::LeaseKind::Etcd,
                                   [&service = service_, call = call_, number](const auto& answer) {
                                     auto* self = static_cast<KeepAlive*>(service.transport().handler(call));
                                     if (self != nullptr) self->on_renewed(number, answer);
@@ -86,8 +86,10 @@ class KeepAlive final : public StreamHandler {
 void lease_grant(Service& service, CallKey call, std::string_view message) {
   etcdserverpb::LeaseGrantRequest request;
   if (!service.parse(call, message, request)) return;
-  const store::LeaseGrant body{.id = store::LeaseId(request.id()), .ttl_ms = ttl_ms(request.ttl())};
-  service.client().propose(body, [&service, call](const node::Outcome& outcome) {
+  const store::LeaseGrant body{.id = store::LeaseId(request.id()),
+                               .ttl_ms = ttl_ms(request.ttl()),
+                               .max_owned = service.access().max_leases(service.transport().subject(call))};
+  service.client().propose(service.caller(call), body, [&service, call](const node::Outcome& outcome) {
     const node::Done* done = service.settle(call, outcome);
     if (done == nullptr) return;
     const auto& result = std::get<store::LeaseGrantResult>(done->reply.result);
@@ -103,7 +105,7 @@ void lease_revoke(Service& service, CallKey call, std::string_view message) {
   etcdserverpb::LeaseRevokeRequest request;
   if (!service.parse(call, message, request)) return;
   const store::LeaseRevoke body{.id = store::LeaseId(request.id())};
-  service.client().propose(body, [&service, call](const node::Outcome& outcome) {
+  service.client().propose(service.caller(call), body, [&service, call](const node::Outcome& outcome) {
     const node::Done* done = service.settle(call, outcome);
     if (done == nullptr) return;
     etcdserverpb::LeaseRevokeResponse response;
@@ -115,7 +117,7 @@ void lease_revoke(Service& service, CallKey call, std::string_view message) {
 void lease_time_to_live(Service& service, CallKey call, std::string_view message) {
   etcdserverpb::LeaseTimeToLiveRequest request;
   if (!service.parse(call, message, request)) return;
-  service.client().lease_time(store::LeaseId(request.id()), request.keys(),
+  service.client().lease_time(service.caller(call), store::LeaseId(request.id()), request.keys(),
                               [&service, call, id = request.id()](const node::Answer<node::LeaseTime>& answer) {
                                 if (!answer) return service.fail(call, status_of(answer.error()));
                                 size_t bytes = 0;

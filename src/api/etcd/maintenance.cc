@@ -45,21 +45,22 @@ void reply_status(Service& service, CallKey call, const node::Status& status) {
 // Lists active alarms. A linearizable read comes first, so that alarms raised through other members are included.
 void list_alarms(Service& service, CallKey call, store::AlarmKind kind) {
   const store::Range barrier{.range = {.begin = std::string_view("\0", 1), .single = true}, .count_only = true};
-  service.client().read(barrier, node::Consistency::Linearizable, [&service, call, kind](const auto& answer) {
-    if (service.settle(call, answer) == nullptr) return;
-    service.client().status([&service, call, kind](const node::Status& status) {
-      etcdserverpb::AlarmResponse response;
-      fill(*response.mutable_header(), service.header(status.revision, status.term));
-      for (const store::AlarmChange& alarm : status.alarms) {
-        if (kind == store::AlarmKind::None || alarm.kind == kind) put_alarm(alarm, response);
-      }
-      service.reply(call, response);
-    });
-  });
+  service.client().read(node::Caller::member(), barrier, node::Consistency::Linearizable,
+                        [&service, call, kind](const auto& answer) {
+                          if (service.settle(call, answer) == nullptr) return;
+                          service.client().status([&service, call, kind](const node::Status& status) {
+                            etcdserverpb::AlarmResponse response;
+                            fill(*response.mutable_header(), service.header(status.revision, status.term));
+                            for (const store::AlarmChange& alarm : status.alarms) {
+                              if (kind == store::AlarmKind::None || alarm.kind == kind) put_alarm(alarm, response);
+                            }
+                            service.reply(call, response);
+                          });
+                        });
 }
 
 void change_alarm(Service& service, CallKey call, const store::AlarmChange& change) {
-  service.client().propose(change, [&service, call, change](const node::Outcome& outcome) {
+  service.client().propose(service.caller(call), change, [&service, call, change](const node::Outcome& outcome) {
     const node::Done* done = service.settle(call, outcome);
     if (done == nullptr) return;
     etcdserverpb::AlarmResponse response;
@@ -72,6 +73,11 @@ void change_alarm(Service& service, CallKey call, const store::AlarmChange& chan
     }
     service.reply(call, response);
   });
+}
+
+Error error_of_hash(node::HashFailure failure) {
+  if (failure == node::HashFailure::Denied) return Error::PermissionDenied;
+  return failure == node::HashFailure::Compacted ? Error::Compacted : Error::FutureRevision;
 }
 
 // Whether `text` is a version as etcd accepts it: "3.6" or "3.6.0".
@@ -128,8 +134,8 @@ void maintenance_defragment(Service& service, CallKey call, std::string_view mes
 void maintenance_hash(Service& service, CallKey call, std::string_view message) {
   etcdserverpb::HashRequest request;
   if (!service.parse(call, message, request)) return;
-  service.client().hash_kv(store::Revision(0), [&service, call](const auto& result) {
-    if (!result) return service.fail(call, Error::Compacted);
+  service.client().hash_kv(service.caller(call), store::Revision(0), [&service, call](const auto& result) {
+    if (!result) return service.fail(call, error_of_hash(result.error()));
     etcdserverpb::HashResponse response;
     fill(*response.mutable_header(), service.header(result->revision, result->term));
     response.set_hash(result->hash);
@@ -140,18 +146,16 @@ void maintenance_hash(Service& service, CallKey call, std::string_view message) 
 void maintenance_hash_kv(Service& service, CallKey call, std::string_view message) {
   etcdserverpb::HashKVRequest request;
   if (!service.parse(call, message, request)) return;
-  service.client().hash_kv(store::Revision(request.revision()), [&service, call](const auto& result) {
-    if (!result) {
-      const bool compacted = result.error() == node::HashFailure::Compacted;
-      return service.fail(call, compacted ? Error::Compacted : Error::FutureRevision);
-    }
-    etcdserverpb::HashKVResponse response;
-    fill(*response.mutable_header(), service.header(result->revision, result->term));
-    response.set_hash(result->hash);
-    response.set_compact_revision(result->compacted.value);
-    response.set_hash_revision(result->hash_revision.value);
-    service.reply(call, response);
-  });
+  service.client().hash_kv(service.caller(call), store::Revision(request.revision()),
+                           [&service, call](const auto& result) {
+                             if (!result) return service.fail(call, error_of_hash(result.error()));
+                             etcdserverpb::HashKVResponse response;
+                             fill(*response.mutable_header(), service.header(result->revision, result->term));
+                             response.set_hash(result->hash);
+                             response.set_compact_revision(result->compacted.value);
+                             response.set_hash_revision(result->hash_revision.value);
+                             service.reply(call, response);
+                           });
 }
 
 // As in etcd, the response has no header.
@@ -159,10 +163,11 @@ void maintenance_move_leader(Service& service, CallKey call, std::string_view me
   etcdserverpb::MoveLeaderRequest request;
   if (!service.parse(call, message, request)) return;
   if (!service.client().view().is_leader) return service.fail(call, Error::NotLeader);
-  service.client().move_leader(MemberId(request.targetid()), [&service, call](const Result<>& result) {
-    if (!result) return service.fail(call, move_leader_status(result.error()));
-    service.reply(call, etcdserverpb::MoveLeaderResponse());
-  });
+  service.client().move_leader(service.caller(call), MemberId(request.targetid()),
+                               [&service, call](const Result<>& result) {
+                                 if (!result) return service.fail(call, move_leader_status(result.error()));
+                                 service.reply(call, etcdserverpb::MoveLeaderResponse());
+                               });
 }
 
 // No target version is valid, because no older server can read this server's data. Cancelling succeeds although no

@@ -6,70 +6,76 @@
 namespace witan::api::etcd {
 namespace {
 
-constexpr Method unary(std::string_view path, UnaryHandler handler, bool for_learners = false) {
-  return {.path = path, .unary = handler, .for_learners = for_learners};
+constexpr Method unary(std::string_view path, Gate gate, UnaryHandler handler, bool for_learners = false) {
+  return {.path = path, .gate = gate, .unary = handler, .for_learners = for_learners};
 }
-constexpr Method stream(std::string_view path, StreamOpener opener, bool for_learners = false) {
-  return {.path = path, .open = opener, .streaming = true, .for_learners = for_learners};
+constexpr Method stream(std::string_view path, Gate gate, StreamOpener opener, bool for_learners = false) {
+  return {.path = path, .gate = gate, .open = opener, .streaming = true, .for_learners = for_learners};
 }
 // A unary call with a handler object, because it waits before it answers.
-constexpr Method waiting(std::string_view path, StreamOpener opener) { return {.path = path, .open = opener}; }
-constexpr Method no_auth(std::string_view path) { return unary(path, auth_not_implemented); }
+constexpr Method waiting(std::string_view path, Gate gate, StreamOpener opener) {
+  return {.path = path, .gate = gate, .open = opener};
+}
+constexpr Method audited(Method method) {
+  method.audited = true;
+  return method;
+}
 
 // Sorted by path at compile time, for find_method().
 constexpr auto kMethods = [] {
   std::array methods = {
-      unary("/etcdserverpb.KV/Range", kv_range, true),
-      stream("/etcdserverpb.KV/RangeStream", kv_range_stream),
-      unary("/etcdserverpb.KV/Put", kv_put),
-      unary("/etcdserverpb.KV/DeleteRange", kv_delete_range),
-      unary("/etcdserverpb.KV/Txn", kv_txn),
-      unary("/etcdserverpb.KV/Compact", kv_compact),
-      stream("/etcdserverpb.Watch/Watch", watch_watch),
-      unary("/etcdserverpb.Lease/LeaseGrant", lease_grant),
-      unary("/etcdserverpb.Lease/LeaseRevoke", lease_revoke),
-      stream("/etcdserverpb.Lease/LeaseKeepAlive", lease_keep_alive),
-      unary("/etcdserverpb.Lease/LeaseTimeToLive", lease_time_to_live),
-      unary("/etcdserverpb.Lease/LeaseLeases", lease_leases),
-      unary("/etcdserverpb.Cluster/MemberAdd", cluster_member_add),
-      unary("/etcdserverpb.Cluster/MemberRemove", cluster_member_remove),
-      unary("/etcdserverpb.Cluster/MemberUpdate", cluster_member_update),
-      unary("/etcdserverpb.Cluster/MemberList", cluster_member_list),
-      unary("/etcdserverpb.Cluster/MemberPromote", cluster_member_promote),
-      unary("/etcdserverpb.Maintenance/Alarm", maintenance_alarm),
-      unary("/etcdserverpb.Maintenance/Status", maintenance_status, true),
-      unary("/etcdserverpb.Maintenance/Defragment", maintenance_defragment),
-      unary("/etcdserverpb.Maintenance/Hash", maintenance_hash),
-      unary("/etcdserverpb.Maintenance/HashKV", maintenance_hash_kv),
-      stream("/etcdserverpb.Maintenance/Snapshot", maintenance_snapshot, true),
-      unary("/etcdserverpb.Maintenance/MoveLeader", maintenance_move_leader),
-      unary("/etcdserverpb.Maintenance/Downgrade", maintenance_downgrade),
-      unary("/etcdserverpb.Auth/AuthStatus", auth_status),
-      unary("/etcdserverpb.Auth/Authenticate", auth_authenticate),
-      unary("/etcdserverpb.Auth/AuthDisable", auth_disable),
-      no_auth("/etcdserverpb.Auth/AuthEnable"),
-      no_auth("/etcdserverpb.Auth/UserAdd"),
-      no_auth("/etcdserverpb.Auth/UserGet"),
-      no_auth("/etcdserverpb.Auth/UserList"),
-      no_auth("/etcdserverpb.Auth/UserDelete"),
-      no_auth("/etcdserverpb.Auth/UserChangePassword"),
-      no_auth("/etcdserverpb.Auth/UserGrantRole"),
-      no_auth("/etcdserverpb.Auth/UserRevokeRole"),
-      no_auth("/etcdserverpb.Auth/RoleAdd"),
-      no_auth("/etcdserverpb.Auth/RoleGet"),
-      no_auth("/etcdserverpb.Auth/RoleList"),
-      no_auth("/etcdserverpb.Auth/RoleDelete"),
-      no_auth("/etcdserverpb.Auth/RoleGrantPermission"),
-      no_auth("/etcdserverpb.Auth/RoleRevokePermission"),
-      waiting("/v3lockpb.Lock/Lock", lock_lock),
-      unary("/v3lockpb.Lock/Unlock", lock_unlock),
-      waiting("/v3electionpb.Election/Campaign", election_campaign),
-      unary("/v3electionpb.Election/Proclaim", election_proclaim),
-      unary("/v3electionpb.Election/Leader", election_leader),
-      stream("/v3electionpb.Election/Observe", election_observe),
-      unary("/v3electionpb.Election/Resign", election_resign),
-      unary("/grpc.health.v1.Health/Check", health_check),
-      stream("/grpc.health.v1.Health/Watch", health_watch),
+      unary("/etcdserverpb.KV/Range", Gate::Judged, kv_range, true),
+      stream("/etcdserverpb.KV/RangeStream", Gate::Judged, kv_range_stream),
+      audited(unary("/etcdserverpb.KV/Put", Gate::Judged, kv_put)),
+      audited(unary("/etcdserverpb.KV/DeleteRange", Gate::Judged, kv_delete_range)),
+      audited(unary("/etcdserverpb.KV/Txn", Gate::Judged, kv_txn)),
+      audited(unary("/etcdserverpb.KV/Compact", Gate::Root, kv_compact)),
+      stream("/etcdserverpb.Watch/Watch", Gate::Judged, watch_watch),
+      audited(unary("/etcdserverpb.Lease/LeaseGrant", Gate::Judged, lease_grant)),
+      audited(unary("/etcdserverpb.Lease/LeaseRevoke", Gate::Judged, lease_revoke)),
+      stream("/etcdserverpb.Lease/LeaseKeepAlive", Gate::Judged, lease_keep_alive),
+      unary("/etcdserverpb.Lease/LeaseTimeToLive", Gate::User, lease_time_to_live),
+      unary("/etcdserverpb.Lease/LeaseLeases", Gate::User, lease_leases),
+      audited(unary("/etcdserverpb.Cluster/MemberAdd", Gate::Operator, cluster_member_add)),
+      audited(unary("/etcdserverpb.Cluster/MemberRemove", Gate::Operator, cluster_member_remove)),
+      audited(unary("/etcdserverpb.Cluster/MemberUpdate", Gate::Operator, cluster_member_update)),
+      unary("/etcdserverpb.Cluster/MemberList", Gate::User, cluster_member_list),
+      audited(unary("/etcdserverpb.Cluster/MemberPromote", Gate::Operator, cluster_member_promote)),
+      audited(unary("/etcdserverpb.Maintenance/Alarm", Gate::User, maintenance_alarm)),
+      unary("/etcdserverpb.Maintenance/Status", Gate::User, maintenance_status, true),
+      audited(unary("/etcdserverpb.Maintenance/Defragment", Gate::Operator, maintenance_defragment)),
+      unary("/etcdserverpb.Maintenance/Hash", Gate::Operator, maintenance_hash),
+      unary("/etcdserverpb.Maintenance/HashKV", Gate::Operator, maintenance_hash_kv),
+      audited(stream("/etcdserverpb.Maintenance/Snapshot", Gate::Root, maintenance_snapshot, true)),
+      audited(unary("/etcdserverpb.Maintenance/MoveLeader", Gate::Operator, maintenance_move_leader)),
+      audited(unary("/etcdserverpb.Maintenance/Downgrade", Gate::Operator, maintenance_downgrade)),
+      unary("/etcdserverpb.Auth/AuthStatus", Gate::Open, auth_status),
+      audited(unary("/etcdserverpb.Auth/Authenticate", Gate::Open, auth_authenticate)),
+      audited(unary("/etcdserverpb.Auth/AuthDisable", Gate::Root, auth_disable)),
+      audited(unary("/etcdserverpb.Auth/AuthEnable", Gate::Root, auth_enable)),
+      audited(unary("/etcdserverpb.Auth/UserAdd", Gate::Root, auth_user_add)),
+      unary("/etcdserverpb.Auth/UserGet", Gate::User, auth_user_get),
+      unary("/etcdserverpb.Auth/UserList", Gate::Root, auth_user_list),
+      audited(unary("/etcdserverpb.Auth/UserDelete", Gate::Root, auth_user_delete)),
+      audited(unary("/etcdserverpb.Auth/UserChangePassword", Gate::Root, auth_user_change_password)),
+      audited(unary("/etcdserverpb.Auth/UserGrantRole", Gate::Root, auth_user_grant_role)),
+      audited(unary("/etcdserverpb.Auth/UserRevokeRole", Gate::Root, auth_user_revoke_role)),
+      audited(unary("/etcdserverpb.Auth/RoleAdd", Gate::Root, auth_role_add)),
+      unary("/etcdserverpb.Auth/RoleGet", Gate::User, auth_role_get),
+      unary("/etcdserverpb.Auth/RoleList", Gate::Root, auth_role_list),
+      audited(unary("/etcdserverpb.Auth/RoleDelete", Gate::Root, auth_role_delete)),
+      audited(unary("/etcdserverpb.Auth/RoleGrantPermission", Gate::Root, auth_role_grant_permission)),
+      audited(unary("/etcdserverpb.Auth/RoleRevokePermission", Gate::Root, auth_role_revoke_permission)),
+      unary("/witan.Access/Check", Gate::User, access_check),
+      audited(waiting("/v3lockpb.Lock/Lock", Gate::Judged, lock_lock)),
+      audited(unary("/v3lockpb.Lock/Unlock", Gate::Judged, lock_unlock)),
+      audited(waiting("/v3electionpb.Election/Campaign", Gate::Judged, election_campaign)),
+      audited(unary("/v3electionpb.Election/Proclaim", Gate::Judged, election_proclaim)),
+      unary("/v3electionpb.Election/Leader", Gate::Judged, election_leader),
+      stream("/v3electionpb.Election/Observe", Gate::Judged, election_observe),
+      audited(unary("/v3electionpb.Election/Resign", Gate::Judged, election_resign)),
+      unary("/grpc.health.v1.Health/Check", Gate::Open, health_check),
+      stream("/grpc.health.v1.Health/Watch", Gate::Open, health_watch),
   };
   std::ranges::sort(methods, {}, &Method::path);
   return methods;

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <string>
 
+#include "api/common/access/options.h"
 #include "api/common/answer_memory.h"
 #include "base/time.h"
 
@@ -38,6 +39,7 @@ struct Options {
   uint64_t seed = 1;  // for the random part of progress_interval
   // Metrics of the whole process, for /metrics. If null, /metrics does not exist. Must outlive the server.
   const env::Metrics* metrics = nullptr;
+  AccessOptions access;
 };
 
 }  // namespace witan::api::etcd

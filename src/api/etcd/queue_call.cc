@@ -35,9 +35,10 @@ store::Range Prefix::last_created_before(store::Revision revision) const {
 
 Status without_code(Status status) { return {wire::GrpcStatus::Unknown, std::move(status.text)}; }
 
-void with_session(Service& service, int64_t lease, Function<void(std::expected<int64_t, Status>)> then) {
+void with_session(Service& service, CallKey call, int64_t lease, Function<void(std::expected<int64_t, Status>)> then) {
   if (lease != 0) return then(lease);
-  service.client().propose(store::LeaseGrant{.ttl_ms = kSessionTtlMs},
+  const uint32_t max_owned = service.access().max_leases(service.transport().subject(call));
+  service.client().propose(service.caller(call), store::LeaseGrant{.ttl_ms = kSessionTtlMs, .max_owned = max_owned},
                            [then = std::move(then)](const node::Outcome& outcome) mutable {
                              if (auto error = error_of(outcome)) {
                                return then(std::unexpected(without_code(*std::move(error))));
@@ -55,7 +56,7 @@ void delete_created_at(Service& service, std::string_view key, store::Revision c
                           .relation = store::Relation::Equal,
                           .number = created.value});
   txn.success.push_back({store::DeleteRange{.range = range}});
-  service.client().propose(txn, [](const node::Outcome&) {});
+  service.client().propose(node::Caller::member(), txn, [](const node::Outcome&) {});
 }
 
 QueueCall::~QueueCall() { service_.watches().detach(attachment_); }
@@ -72,7 +73,7 @@ void QueueCall::leave(const Status& status) {
 void QueueCall::enter(std::string_view name, int64_t lease, std::string value) {
   prefix_ = Prefix(queue_prefix(name));
   if (!client_may_write(prefix_.text())) return service_.fail(call_, Error::MemberKey);
-  with_session(service_, lease,
+  with_session(service_, call_, lease,
                [&service = service_, call = call_, value = std::move(value)](std::expected<int64_t, Status> session) {
                  auto* self = static_cast<QueueCall*>(service.transport().handler(call));
                  if (self == nullptr) return;
@@ -91,14 +92,17 @@ void QueueCall::put(int64_t lease, std::string_view value) {
   txn.success.push_back({prefix_.first_created()});
   txn.failure.push_back({store::Range{.range = own}});
   txn.failure.push_back({prefix_.first_created()});
-  service_.client().propose(txn, [&service = service_, call = call_, key = key_](const node::Outcome& outcome) {
-    if (auto* self = static_cast<QueueCall*>(service.transport().handler(call))) return self->on_put(outcome);
-    // The call ended before its put was answered. Its key is deleted only if this put created it, because an existing
-    // key belongs to another call with the same lease.
-    const auto* done = std::get_if<node::Done>(&outcome);
-    if (done == nullptr || done->reply.failure) return;
-    if (std::get<store::TxnResult>(done->reply.result).succeeded) delete_created_at(service, key, done->reply.revision);
-  });
+  service_.client().propose(service_.caller(call_), txn,
+                            [&service = service_, call = call_, key = key_](const node::Outcome& outcome) {
+                              if (auto* self = static_cast<QueueCall*>(service.transport().handler(call)))
+                                return self->on_put(outcome);
+                              // The call ended before its put was answered. Its key is deleted only if this put created
+                              // it, because an existing key belongs to another call with the same lease.
+                              const auto* done = std::get_if<node::Done>(&outcome);
+                              if (done == nullptr || done->reply.failure) return;
+                              if (std::get<store::TxnResult>(done->reply.result).succeeded)
+                                delete_created_at(service, key, done->reply.revision);
+                            });
 }
 
 void QueueCall::on_put(const node::Outcome& outcome) {
@@ -117,7 +121,7 @@ void QueueCall::on_put(const node::Outcome& outcome) {
 
 // A local read is enough, because this member has applied the put of the call's key and therefore all earlier ones.
 void QueueCall::wait() {
-  service_.client().read(prefix_.last_created_before(created_), node::Consistency::Local,
+  service_.client().read(service_.caller(call_), prefix_.last_created_before(created_), node::Consistency::Local,
                          then([](QueueCall& self, const node::Done& done) { self.on_predecessor(done); }));
 }
 
@@ -140,9 +144,17 @@ void QueueCall::on_detached(uint64_t, store::Revision) {
   wait();
 }
 
+// The member judges the next read.
+void QueueCall::on_access() {
+  if (attachment_ == 0) return;
+  service_.watches().detach(std::exchange(attachment_, 0));
+  wait();
+}
+
 void QueueCall::confirm() {
   const store::Range own{.range = {.begin = key_, .single = true}};
-  service_.client().read(own, node::Consistency::Linearizable, then([](QueueCall& self, const node::Done& done) {
+  service_.client().read(service_.caller(call_), own, node::Consistency::Linearizable,
+                         then([](QueueCall& self, const node::Done& done) {
                            const auto& items = std::get<store::RangeResult>(done.reply.result).items;
                            if (!items.empty() && items[0].version->create_revision == self.created_) {
                              return self.on_turn(done);

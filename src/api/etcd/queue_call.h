@@ -57,9 +57,10 @@ const node::Done* settle_without_code(Service& service, CallKey call, const Outc
 
 // Calls `then` with `lease`, or with a new lease of kSessionTtlMs if `lease` is 0. If the grant fails, `then` gets the
 // status to answer with.
-void with_session(Service& service, int64_t lease, Function<void(std::expected<int64_t, Status>)> then);
+void with_session(Service& service, CallKey call, int64_t lease, Function<void(std::expected<int64_t, Status>)> then);
 
-// Deletes `key` if its create revision is `created`. The result is ignored.
+// Deletes `key` if its create revision is `created`. The result is ignored. The member itself deletes the key, so that
+// a caller who has lost its rights leaves the queue, too.
 void delete_created_at(Service& service, std::string_view key, store::Revision created);
 
 // The state of a queue just after a call has entered it.
@@ -76,6 +77,7 @@ class QueueCall : public StreamHandler, private ChangeSink {
   QueueCall(Service& service, CallKey call) : service_(service), call_(call) {}
   ~QueueCall() override;
   void on_cancel() override;
+  void on_access() override;
   // Deletes the call's key and fails the call, without the error's code.
   void leave(const Status& status);
 

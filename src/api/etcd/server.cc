@@ -66,6 +66,14 @@ void Server::hold(CallKey call, AnswerShare& share) {
 void Server::pause_reading(CallKey call, bool paused) {
   if (Connection* c = find(call)) c->pause_reading(call.stream, paused);
 }
+std::string_view Server::subject(CallKey call) const {
+  const Connection* c = find(call);
+  return c == nullptr ? std::string_view() : c->subject(call.stream);
+}
+std::string_view Server::remote(CallKey call) const {
+  const Connection* c = find(call);
+  return c == nullptr ? std::string_view() : c->remote();
+}
 StreamHandler* Server::handler(CallKey call) {
   Connection* c = find(call);
   return c == nullptr ? nullptr : c->handler(call.stream);
@@ -86,6 +94,10 @@ void Server::measure(env::MetricPage& page) {
 void Server::on_changes(std::span<const store::ChangeBatchPtr> batches) { service_.watches().on_changes(batches); }
 
 void Server::on_gap(store::Revision from, store::Revision to) { service_.watches().on_gap(from, to); }
+
+void Server::on_access() {
+  connections_.for_each([](Connection& connection) { connection.on_access(); });
+}
 
 // Streams with `hasleader` are cancelled only after three election timeouts without a leader, because reconnecting
 // costs far more than waiting (etcd, server/etcdserver/api/v3rpc/interceptor.go: monitorLeader).

@@ -49,12 +49,15 @@ class Server final : public FrontEnd, public Transport, public node::ChangeListe
   std::optional<std::weak_ptr<const void>> wanted(CallKey call) const override;
   void hold(CallKey call, AnswerShare& share) override;
   void pause_reading(CallKey call, bool paused) override;
+  std::string_view subject(CallKey call) const override;
+  std::string_view remote(CallKey call) const override;
   StreamHandler* handler(CallKey call) override;
 
   // node::ChangeListener
   void on_changes(std::span<const store::ChangeBatchPtr> batches) override;
   void on_gap(store::Revision from, store::Revision to) override;
   void on_view(const node::View& view) override;
+  void on_access() override;
   void on_stop() override {
     stop([] {});
   }

@@ -13,7 +13,7 @@ bool parse_into(std::string_view message, google::protobuf::MessageLite& out) {
 
 Service::Service(env::Loop& loop, node::Client& client, Transport& transport, const Options& options, Logger log)
     : loop_(loop), client_(client), transport_(transport), options_(options), log_(std::move(log)), rng_(options.seed),
-      watches_(client), turns_(loop) {}
+      access_(loop, client, options.access), watches_(client), turns_(loop) {}
 
 Service::~Service() = default;
 

@@ -5,6 +5,7 @@
 #include <span>
 #include <string_view>
 
+#include "api/common/access/access_control.h"
 #include "api/etcd/call.h"
 #include "api/etcd/counts.h"
 #include "api/etcd/errors.h"
@@ -36,6 +37,9 @@ class Service {
   env::Loop& loop() { return loop_; }
   node::Client& client() { return client_; }
   Transport& transport() { return transport_; }
+  AccessControl& access() { return access_; }
+  // Valid as long as Transport::subject().
+  node::Caller caller(CallKey call) const { return node::Caller::of(transport_.subject(call)); }
   WatchHub& watches() { return watches_; }
   const Options& options() const { return options_; }
   const Logger& log() const { return log_; }
@@ -75,6 +79,7 @@ class Service {
   Options options_;
   Logger log_;
   Rng rng_;
+  AccessControl access_;
   WatchHub watches_;
   Counts counts_;
   env::Turns turns_;
@@ -90,8 +95,19 @@ std::optional<Status> error_of(const node::Answer<node::Done>& answer);
 using UnaryHandler = void (*)(Service& service, CallKey call, std::string_view message);
 using StreamOpener = std::unique_ptr<StreamHandler> (*)(Service& service, CallKey call);
 
+// Who may call a method while access control is on.
+enum class Gate : uint8_t {
+  Open,      // everybody; a token is ignored
+  Judged,    // the member judges the keys and leases of the request, or the handler does
+  User,      // every user and token, and callers without credentials if their role has a right on keys
+  Operator,  // root, and Consul's `operator = "write"`
+  Root,
+};
+
 struct Method {
   std::string_view path;
+  Gate gate = Gate::Root;
+  bool audited = false;          // the audit log has all calls, and not only the denied ones
   UnaryHandler unary = nullptr;  // exactly one of `unary` and `open` is set
   StreamOpener open = nullptr;
   bool streaming = false;     // a stream in etcd's API; false for unary calls that wait

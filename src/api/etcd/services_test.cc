@@ -340,10 +340,11 @@ TEST_F(Services, InvalidSnapshotPaddingIsRejected) {
 
 // ---- Auth, health, methods ----------------------------------------------------------------------
 
-TEST_F(Services, AuthIsReportedAsDisabled) {
+TEST_F(Services, AuthIsOffInANewCluster) {
   EXPECT_FALSE(ok<AuthStatusResponse>("Auth/AuthStatus", AuthStatusRequest()).enabled());
   EXPECT_EQ(error("Auth/Authenticate", AuthenticateRequest()), status_of(Error::AuthNotEnabled));
-  EXPECT_EQ(error("Auth/UserAdd", AuthUserAddRequest()), status_of(Error::AuthNotImplemented));
+  EXPECT_EQ(error("Auth/UserAdd", AuthUserAddRequest()), status_of(Error::UserEmpty));
+  EXPECT_EQ(error("Auth/AuthEnable", AuthEnableRequest()), status_of(Error::RootUserMissing));
   ok<AuthDisableResponse>("Auth/AuthDisable", AuthDisableRequest());
 }
 

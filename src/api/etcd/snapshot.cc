@@ -26,7 +26,7 @@ class SnapshotCall final : public StreamHandler {
     etcdserverpb::SnapshotRequest request;
     if (started_ || !service_.parse_stream(call_, message, request)) return;
     started_ = true;
-    service_.client().snapshot([&service = service_, call = call_](auto answer) {
+    service_.client().snapshot(service_.caller(call_), [&service = service_, call = call_](auto answer) {
       auto* self = static_cast<SnapshotCall*>(service.transport().handler(call));
       if (self == nullptr) return;
       if (!answer) return service.fail(call, status_of(answer.error()));
@@ -38,6 +38,11 @@ class SnapshotCall final : public StreamHandler {
   }
 
   void on_writable() override { read(); }
+  void on_access() override {
+    if (!service_.access().standing(service_.transport().subject(call_)).rights->is_root()) {
+      service_.fail(call_, Error::PermissionDenied);
+    }
+  }
 
  private:
   void read() {

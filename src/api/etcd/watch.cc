@@ -2,12 +2,16 @@
 #include <memory>
 #include <utility>
 
+#include <fmt/format.h>
+
+#include "api/etcd/callers.h"
 #include "api/etcd/handlers.h"
 #include "api/etcd/lower.h"
 #include "api/etcd/watch_stream.h"
 #include "base/coding.h"
 #include "base/planted.h"
 #include "proto/etcd/rpc.pb.h"
+#include "store/acl.h"
 
 namespace witan::api::etcd {
 namespace {
@@ -18,6 +22,10 @@ constexpr Duration kRetryAfter = milliseconds(100);
 constexpr size_t kCatchUpBytes = size_t{1} << 20;
 // Revisions per read of history, as many as in etcd (watchBatchMaxRevs), because clients hold a response in memory.
 constexpr size_t kCatchUpRevisions = 1000;
+
+bool may_watch(const auth::Standing& caller, const store::KeyRange& range) {
+  return caller.rights->allows(auth::Resource::Key, auth::Verb::Read, auth::Names{range.begin, range.end});
+}
 
 size_t response_size(std::span<const EventRef> events, bool with_previous) {
   size_t size = 64;  // header and other fields
@@ -31,10 +39,15 @@ std::unique_ptr<StreamHandler> watch_watch(Service& service, CallKey call) {
   return std::make_unique<WatchStream>(service, call);
 }
 
-WatchStream::WatchStream(Service& service, CallKey call) : service_(service), call_(call) {
+WatchStream::WatchStream(Service& service, CallKey call)
+    : service_(service), call_(call), share_(service.options().access.limits), expiry_(service.loop()) {
   // As in etcd, each stream has a random interval, so that clients that connect together are not notified together.
   const Duration base = std::max<Duration>(service.options().progress_interval, milliseconds(100));
   progress_interval_ = base + Duration(service.rng().below(static_cast<uint64_t>(base.count() / 10 + 1)));
+  const auth::Token* const token = service.access().judge().tables().token(auth::accessor_of(subject()));
+  if (token != nullptr && token->expires_at_ms != 0) {
+    expiry_.start(milliseconds(token->expires_at_ms - service.loop().wall().ms + 1), [this] { on_access(); });
+  }
 }
 
 WatchStream::~WatchStream() {
@@ -67,9 +80,12 @@ void WatchStream::create(const etcdserverpb::WatchCreateRequest& request) {
   } else if (range.begin >= range.end) {
     return refuse("mvcc: watcher range is empty");
   }
+  const auth::Standing caller = standing();
+  if (!may_watch(caller, range)) return refuse(deny(range));
   const int64_t id = request.watch_id() != 0 ? request.watch_id() : pick_id();
   if (watchers_.contains(id)) return refuse("mvcc: duplicate watch ID provided on the WatchStream");
   if (watchers_.size() >= service_.options().max_watches_per_stream) return refuse("etcdserver: too many watches");
+  if (!share_.resize(caller, watchers_.size() + 1)) return refuse(text_of(Error::UserWatchers));
 
   Watcher& watcher = watchers_[id];
   watcher.id = id;
@@ -115,14 +131,32 @@ void WatchStream::refuse(std::string_view reason) {
   send_control(response);
 }
 
-void WatchStream::cancel(int64_t id) {
+std::string WatchStream::deny(const store::KeyRange& range) {
+  service_.access().audit(
+      {"etcd", "Watch", subject(), service_.transport().remote(call_), range.begin, AuditRecord::Outcome::Denied});
+  // etcd's clients compare the reason with the whole text of an error.
+  return fmt::format("rpc error: code = {} desc = {}", subject().empty() ? "InvalidArgument" : "PermissionDenied",
+                     text_of(denial_of(subject())));
+}
+
+void WatchStream::on_access() {
+  const auth::Standing caller = standing();
+  for (auto next = watchers_.begin(); next != watchers_.end();) {
+    const Watcher& watcher = (next++)->second;
+    if (!may_watch(caller, watcher.range)) cancel(watcher.id, deny(watcher.range));
+  }
+}
+
+void WatchStream::cancel(int64_t id, std::string_view reason) {
   const auto it = watchers_.find(id);
   if (it == watchers_.end()) return;
   service_.watches().detach(std::exchange(it->second.attachment, 0));
   serials_.erase(it->second.serial);
   watchers_.erase(it);
+  if (share_.counts()) share_.resize(standing(), watchers_.size());
   etcdserverpb::WatchResponse response = control(id);
   response.set_canceled(true);
+  response.set_cancel_reason(std::string(reason));
   send_control(response);
 }
 
@@ -169,7 +203,7 @@ void WatchStream::on_events(uint64_t serial, std::span<const EventRef> events) {
   if (congested()) return fall_behind(*watcher, events.front().revision());
   wanted_.clear();
   for (const EventRef& ref : events) {
-    if (wants(*watcher, ref.get())) wanted_.push_back(ref);
+    if (wants(*watcher, ref)) wanted_.push_back(ref);
   }
   if (wanted_.empty()) return;
   send_events(*watcher, wanted_, service_.header(wanted_.back().revision(), service_.client().view().term));
@@ -192,7 +226,7 @@ void WatchStream::catch_up() {
     watcher->state = State::Reading;
     reading_ = true;
     node::HistoryRequest request{.ranges = {watcher->range}, .from = watcher->next, .max_batches = kCatchUpRevisions};
-    service_.client().history(std::move(request),
+    service_.client().history(service_.caller(call_), std::move(request),
                               [&service = service_, call = call_, serial = watcher->serial](const auto& answer) {
                                 auto* self = static_cast<WatchStream*>(service.transport().handler(call));
                                 if (self != nullptr) self->on_history(serial, answer);
@@ -206,6 +240,10 @@ void WatchStream::on_history(uint64_t serial, const node::Answer<node::History>&
   if (watcher == nullptr || watcher->state != State::Reading) return catch_up();  // cancelled meanwhile
   if (!answer) {
     if (answer.error().refusal == node::Refusal::Stopping) return service_.fail(call_, Error::Stopped);
+    if (answer.error().refusal == node::Refusal::Denied) {
+      cancel(watcher->id, deny(watcher->range));
+      return catch_up();
+    }
     fall_behind(*watcher, watcher->next);
     return retry_later();
   }
@@ -248,7 +286,7 @@ void WatchStream::send_history(Watcher& watcher, const node::History& history) {
     }
     for (uint32_t i = 0; i < batch->changes.size(); ++i) {
       const store::Change& change = batch->changes[i];
-      if (!watcher.range.contains(change.key) || !wants(watcher, change)) continue;
+      if (!watcher.range.contains(change.key) || !wants(watcher, {&events, i})) continue;
       wanted_.push_back({&events, i});
       bytes += events.event(i, watcher.previous).size();
     }
@@ -268,8 +306,14 @@ void WatchStream::send_compacted(Watcher& watcher, const node::History& history)
 
 // ---- responses ----------------------------------------------------------------------------------
 
-bool WatchStream::wants(const Watcher& watcher, const store::Change& change) const {
-  return change.after ? !watcher.no_put : !watcher.no_delete;
+// The right on the range was checked before, but each event has the ACL of its znode.
+bool WatchStream::wants(const Watcher& watcher, const EventRef& event) const {
+  const store::Change& change = event.get();
+  if (change.after ? watcher.no_put : watcher.no_delete) return false;
+  if (event.events->batch().znode_events == nullptr || !service_.access().enabled()) return true;
+  const std::string_view caller = subject();
+  return store::allows(event.events->acl_of(change.key), {&caller, 1}, store::perm::kRead) ||
+         standing().rights->is_root();
 }
 
 void WatchStream::send_events(Watcher& watcher, std::span<const EventRef> events, const Header& header) {

@@ -12,6 +12,7 @@
 #include "api/etcd/call.h"
 #include "api/etcd/service.h"
 #include "api/etcd/watch_hub.h"
+#include "env/timer.h"
 
 namespace etcdserverpb {
 class WatchCreateRequest;
@@ -31,6 +32,7 @@ class WatchStream final : public StreamHandler, private ChangeSink {
 
   void on_message(std::string_view message) override;
   void on_writable() override { catch_up(); }
+  void on_access() override;
 
  private:
   enum class State : uint8_t { Live, Behind, Reading, Dead };
@@ -56,7 +58,7 @@ class WatchStream final : public StreamHandler, private ChangeSink {
 
   void create(const etcdserverpb::WatchCreateRequest& request);
   void refuse(std::string_view reason);
-  void cancel(int64_t id);
+  void cancel(int64_t id, std::string_view reason = {});
   void progress_all();
   int64_t pick_id();
   void start(Watcher& watcher, store::Revision start_revision);
@@ -69,7 +71,12 @@ class WatchStream final : public StreamHandler, private ChangeSink {
   void send_history(Watcher& watcher, const node::History& history);
   void send_compacted(Watcher& watcher, const node::History& history);
 
-  bool wants(const Watcher& watcher, const store::Change& change) const;
+  std::string_view subject() const { return service_.transport().subject(call_); }
+  auth::Standing standing() const { return service_.access().standing(subject()); }
+  // Records a denial, and returns the reason for the client.
+  std::string deny(const store::KeyRange& range);
+
+  bool wants(const Watcher& watcher, const EventRef& event) const;
   void send_events(Watcher& watcher, std::span<const EventRef> events, const Header& header);
   void send_response(const Watcher& watcher, std::span<const EventRef> events, const Header& header, bool more);
   void send_control(const etcdserverpb::WatchResponse& response);
@@ -93,6 +100,8 @@ class WatchStream final : public StreamHandler, private ChangeSink {
   env::TimerId retry_ = 0;
   env::TimerId progress_timer_ = 0;
   Duration progress_interval_;
+  WatcherShare share_;
+  env::Timer expiry_;             // of a token of Consul
   std::vector<EventRef> wanted_;  // scratch
 };
 

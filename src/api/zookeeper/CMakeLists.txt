@@ -16,7 +16,7 @@ witan_module(
         path_test.cc reconfig_test.cc reply_codec_test.cc reply_stream_test.cc request_codec_test.cc
         testing/client_codec.cc request_rules_test.cc results_test.cc root_znode_test.cc sasl_test.cc server_test.cc
         testing/test_client.cc watch_restore_test.cc watches_test.cc
-  DEPS base env store wire api/common
+  DEPS base env auth store wire api/common
   TEST_DEPS env/testing
   TEST_LIBS witan_fake_client
   LIBS absl::strings witan::json

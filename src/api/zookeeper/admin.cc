@@ -50,6 +50,17 @@ void AdminServer::run(HttpKey key, std::string_view name) {
   if (command == nullptr) {
     return http_.answer(key, {.body = admin_error(name, fmt::format("Unknown command: {}", name))});
   }
+  // The file and the properties of the member may contain passwords.
+  const bool is_private =
+      command->wanted.is_private() || command->name == "system_properties" || command->name == "initial_configuration";
+  if (is_private && !operators_.access().standing(subject_of_certificate(http_.peer(key))).rights->is_root()) {
+    operators_.access().audit({"zookeeper", command->name, subject_of_certificate(http_.peer(key)), http_.remote(key),
+                               "", AuditRecord::Outcome::Denied});
+    return http_.answer(
+        key,
+        {.status = 403,
+         .body = admin_error(command->name, "access control is on, so this command needs the certificate of root")});
+  }
   if (!command->when_not_serving && operators_.mode() == "null") {
     return http_.answer(
         key, {.body = admin_error(command->name, "This ZooKeeper instance is not currently serving requests")});

@@ -34,7 +34,7 @@ struct Slot {
   ErrorCode error = ErrorCode::Ok;
   uint32_t bytes = 0;  // of the request
   Instant began;
-  std::string path;             // path in the store, of a read that sets a watch
+  std::string path;             // path in the store, of a read that sets a watch; also for the audit log
   std::vector<size_t> configs;  // indices of the reads of /zookeeper/config
   // The reply. If `encoded` is empty, the reply is a header, which gets its zxid when it is sent, and `body`.
   Chain encoded;

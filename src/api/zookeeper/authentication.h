@@ -22,6 +22,7 @@ class Authentication {
       : options_(options), nonces_(nonces), identities_(remote, options.sasl_ids) {}
 
   const Identities& identities() const { return identities_; }
+  Identities& identities() { return identities_; }
 
   // Adds the identity of an auth packet. Returns Ok or AuthFailed.
   ErrorCode authenticate(const AuthRequest& request);

@@ -65,6 +65,7 @@ std::optional<ErrorCode> error_of(node::MemberFailure failure) {
   using node::MemberFailure;
   switch (failure) {
     case MemberFailure::VersionMismatch: return ErrorCode::BadVersion;
+    case MemberFailure::Denied: return ErrorCode::NoAuth;
     case MemberFailure::ChangeInProgress: return ErrorCode::ReconfigInProgress;
     case MemberFailure::NotEnoughStarted:
     case MemberFailure::Unhealthy:

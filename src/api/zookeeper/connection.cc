@@ -17,7 +17,8 @@ HandshakeState handshake_state(const ServerContext& context) {
           .read_only = context.read_only,
           .local_sessions = context.local_sessions,
           .shortest_timeout = context.options.shortest_session() / milliseconds(1),
-          .longest_timeout = context.options.longest_session() / milliseconds(1)};
+          .longest_timeout = context.options.longest_session() / milliseconds(1),
+          .secret = context.access.judge().tables().settings.secret};
 }
 
 }  // namespace
@@ -27,6 +28,7 @@ Connection::Connection(ServerContext& context, uint32_t id, std::unique_ptr<env:
       authentication_(socket_->peer().remote, context.options, context.nonces),
       replies_(context, id, *socket_, statistics_) {
   statistics_.established = context_.loop.wall();
+  authentication_.identities().use_access(context.access, socket_->peer());
 }
 
 Connection::~Connection() {
@@ -149,7 +151,10 @@ void Connection::on_connect(std::string_view packet) {
   const std::optional<ConnectRequest> request = decode_connect(packet);
   if (!request) return close("the connect request is malformed");
   with_read_only_ = request->has_read_only;
-  const HandshakeStep step = begin_handshake(*request, handshake_state(context_));
+  const HandshakeState state = handshake_state(context_);
+  is_new_session_ = request->session_id == 0;
+  has_secret_password_ = has_secret_password(*request, state.secret);
+  const HandshakeStep step = begin_handshake(*request, state);
   if (const auto* closed = std::get_if<CloseConnection>(&step)) {
     if (closed->stale) ++context_.counters.stale_closed;
     return close(closed->reason);
@@ -166,7 +171,8 @@ void Connection::on_connect(std::string_view packet) {
   stage_ = Stage::Opening;
   const auto* attach = std::get_if<store::SessionAttach>(&step);
   const store::Body body = attach != nullptr ? store::Body(*attach) : store::Body(std::get<store::SessionOpen>(step));
-  context_.client.propose(body, guard_.wrap([this](const node::Outcome& outcome) { on_session_outcome(outcome); }));
+  context_.client.propose(node::Caller(), body,
+                          guard_.wrap([this](const node::Outcome& outcome) { on_session_outcome(outcome); }));
 }
 
 void Connection::on_session_outcome(const node::Outcome& outcome) {
@@ -175,6 +181,8 @@ void Connection::on_session_outcome(const node::Outcome& outcome) {
   if (const auto* closed = std::get_if<CloseConnection>(&result)) return close(closed->reason);
   const auto* session = std::get_if<Session>(&result);
   if (session == nullptr) return refuse_session();
+  // The loop has the tables of the moment at which the session was opened (core F1).
+  if (is_new_session_) has_secret_password_ = context_.access.enabled();
   open(*session);
   context_.owner.session_opened(id_, session->id);
 }
@@ -184,7 +192,8 @@ void Connection::open(const Session& session) {
   stage_ = Stage::Open;
   session_ = session;
   requests_ = std::make_unique<Requests>(context_, id_, session, authentication_, replies_);
-  replies_.send_connect_response(connect_response(session, with_read_only_));
+  const std::string_view secret = context_.access.judge().tables().settings.secret;
+  replies_.send_connect_response(connect_response(session, with_read_only_, has_secret_password_ ? secret : ""));
 }
 
 void Connection::refuse_session() {
@@ -215,7 +224,8 @@ void Connection::begin_waiting() {
 
 // A client that may not read a znode gets no events of this znode (CVE-2024-23944).
 void Connection::on_event(const WatchEvent& event, std::string_view packet) {
-  if (gone_ || !authentication_.identities().may_read(event.acl)) return;
+  if (requests_ != nullptr) requests_->count_watches();
+  if (gone_ || !authentication_.identities().may_see(event.path, part_of(event.type), event.acl)) return;
   Chain bytes;
   bytes.append(packet);
   replies_.send_event(std::move(bytes), event.revision.value);
@@ -235,6 +245,11 @@ void Connection::on_session(uint64_t generation) {
 void Connection::on_gap() {
   const bool restores = requests_ != nullptr && requests_->restores_watches();
   if (restores || context_.watches.watching(id_)) close("events were lost");
+}
+
+// The session continues, and its client sends its credentials again on the next connection.
+void Connection::on_access() {
+  if (!authentication_.identities().review()) close("the client must authenticate again");
 }
 
 // ---- for operators ------------------------------------------------------------------------------

@@ -40,6 +40,7 @@ class Connection final : private env::ConnectionHandler {
   // The session has ended, or was attached to another connection.
   void on_session(uint64_t generation);
   void on_gap();
+  void on_access();
 
   const std::string& address() const { return authentication_.identities().address(); }
   store::LeaseId session() const { return session_.id; }
@@ -101,6 +102,8 @@ class Connection final : private env::ConnectionHandler {
   bool input_ended_ = false;     // the client has shut down its sending side
   bool paused_ = false;          // reading is paused
   bool with_read_only_ = false;  // the client's connect request had the read-only byte
+  bool is_new_session_ = false;
+  bool has_secret_password_ = false;  // see has_secret_password()
   env::TimerId timer_ = 0;
   Guard guard_;
 };

@@ -321,6 +321,9 @@ void FourLetterCommands::answer(std::string_view word, Function<void(std::option
   if (!info.allows(word)) {
     return done(fmt::format("{} is not executed because it is not in the whitelist.\n", word));
   }
+  if (known->wanted.is_private() && operators_.access().enabled()) {
+    return done(fmt::format("{} is not executed because access control is on.\n", word));
+  }
   if (!known->when_not_serving && operators_.mode() == "null") return done(std::string(kNotServing));
   operators_.survey(known->wanted, [known, &info, done = std::move(done)](const Report& report) mutable {
     done(known->text(info, report));

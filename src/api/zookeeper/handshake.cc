@@ -1,6 +1,9 @@
 #include "api/zookeeper/handshake.h"
 
 #include <algorithm>
+#include <string>
+
+#include "auth/signing.h"
 
 namespace witan::api::zookeeper {
 namespace {
@@ -22,7 +25,19 @@ bool has_ended(store::Reason reason) {
   return reason == store::Reason::SessionExpired || reason == store::Reason::LeaseNotFound;
 }
 
+std::array<char, kPasswordBytes> secret_password(int64_t session_id, std::string_view secret) {
+  std::array<char, kPasswordBytes> out{};
+  auth::keyed_digest(secret, "session " + std::to_string(session_id)).copy(out.data(), out.size());
+  return out;
+}
+
 }  // namespace
+
+bool has_secret_password(const ConnectRequest& request, std::string_view secret) {
+  if (secret.empty() || request.session_id == 0 || !request.password) return false;
+  const std::array<char, kPasswordBytes> right = secret_password(request.session_id, secret);
+  return auth::same_secret({right.data(), right.size()}, *request.password);
+}
 
 HandshakeStep begin_handshake(const ConnectRequest& request, const HandshakeState& state) {
   if (state.read_only && !request.read_only) {
@@ -34,7 +49,9 @@ HandshakeStep begin_handshake(const ConnectRequest& request, const HandshakeStat
   }
   const int64_t timeout_ms = std::clamp<int64_t>(request.timeout_ms, state.shortest_timeout, state.longest_timeout);
   // The password is checked before the attach, because the attach closes the session's other connection.
-  if (request.session_id != 0 && !is_session_password(request.session_id, request.password)) return RefuseSession{};
+  const bool proven = has_secret_password(request, state.secret);
+  if (request.session_id != 0 && !proven && !is_session_password(request.session_id, request.password))
+    return RefuseSession{};
   if (state.read_only) {
     // A client that already has a session keeps its id, so that its watches and reads continue until there is a leader.
     const int64_t id =
@@ -43,7 +60,7 @@ HandshakeStep begin_handshake(const ConnectRequest& request, const HandshakeStat
   }
   if (state.member == 0) return CloseConnection{.reason = "this member does not know its number yet"};
   if (request.session_id != 0) {
-    return store::SessionAttach{.id = store::LeaseId(request.session_id), .ttl_ms = timeout_ms};
+    return store::SessionAttach{.id = store::LeaseId(request.session_id), .ttl_ms = timeout_ms, .proven = proven};
   }
   return store::SessionOpen{.member_number = state.member, .salt = salt_of(state.cluster), .ttl_ms = timeout_ms};
 }
@@ -62,10 +79,11 @@ HandshakeResult finish_handshake(const node::Outcome& outcome) {
   return Session{.id = granted->id, .generation = granted->generation, .timeout_ms = granted->ttl_ms};
 }
 
-ConnectResponse connect_response(const Session& session, bool with_read_only) {
-  ConnectResponse response{.timeout_ms = static_cast<int32_t>(session.timeout_ms),
-                           .session_id = session.id.value,
-                           .password = session_password(session.id.value)};
+ConnectResponse connect_response(const Session& session, bool with_read_only, std::string_view secret) {
+  ConnectResponse response{
+      .timeout_ms = static_cast<int32_t>(session.timeout_ms),
+      .session_id = session.id.value,
+      .password = secret.empty() ? session_password(session.id.value) : secret_password(session.id.value, secret)};
   if (with_read_only) response.read_only = session.read_only;
   return response;
 }

@@ -33,6 +33,7 @@ struct HandshakeState {
   uint64_t local_sessions = 0;   // local sessions opened before
   int64_t shortest_timeout = 0;  // limits of the session timeout, in ms
   int64_t longest_timeout = 0;
+  std::string_view secret;  // auth::Settings::secret
 };
 
 // Close the connection without a response. `reason` is for the log.
@@ -50,13 +51,16 @@ HandshakeStep begin_handshake(const ConnectRequest& request, const HandshakeStat
 using HandshakeResult = std::variant<CloseConnection, RefuseSession, Session>;
 HandshakeResult finish_handshake(const node::Outcome& outcome);
 
-// `with_read_only`: ConnectRequest::has_read_only.
-ConnectResponse connect_response(const Session& session, bool with_read_only);
+// `with_read_only`: ConnectRequest::has_read_only. With a `secret`, the session gets its secret password.
+ConnectResponse connect_response(const Session& session, bool with_read_only, std::string_view secret = {});
 
 // Computes a session's password from the id alone, with ZooKeeper's algorithm, so that sessions imported from a
 // ZooKeeper cluster continue. It protects against mistakes, not against attackers.
 std::array<char, kPasswordBytes> session_password(int64_t session_id);
 // Returns false also if `shown` is null or has another length.
 bool is_session_password(int64_t session_id, JuteText shown);
+// A session that is opened while access control is on has a password that only the members can compute, so that no
+// other client can take the session over. False if `secret` is empty.
+bool has_secret_password(const ConnectRequest& request, std::string_view secret);
 
 }  // namespace witan::api::zookeeper

@@ -19,6 +19,7 @@ namespace {
 constexpr std::string_view kDigest = "digest";
 constexpr std::string_view kIp = "ip";
 constexpr std::string_view kSasl = "sasl";
+constexpr std::string_view kX509 = "x509";
 // Every command of a connection contains its identities.
 constexpr size_t kMaxDigestUser = 1024;
 
@@ -53,6 +54,40 @@ bool Identities::add_authenticated(std::string_view scheme, JuteText proof, std:
 void Identities::add_sasl_user(std::string_view user, bool is_super) {
   add(fmt::format("{}:{}", kSasl, user));
   if (is_super) add(std::string(store::kSuperPrincipal));
+  set_subject(auth::user_subject(user, 0));
+}
+
+void Identities::use_access(const AccessControl& access, const env::PeerInfo& peer) {
+  access_ = &access;
+  under_control_ = access.enabled();
+  x509_ids_ = peer.encrypted;
+  if (!peer.subject.empty()) add(fmt::format("{}:{}", kX509, peer.subject));
+  if (!peer.common_name.empty()) set_subject(subject_of_certificate(peer));
+}
+
+// The last subject among the principals is the caller.
+void Identities::set_subject(std::string subject) {
+  if (access_ == nullptr || !access_->enabled()) return;
+  add(subject);
+  const auto at = std::ranges::find(views_, subject);
+  std::rotate(at, at + 1, views_.end());
+}
+
+bool Identities::review() {
+  if (access_ == nullptr) return true;
+  const bool was_on = std::exchange(under_control_, access_->enabled());
+  if (!under_control_) return true;
+  if (!was_on) return views_.size() == 1;
+  return std::ranges::none_of(views_, [this](std::string_view principal) {
+    const std::string_view user = auth::user_of(principal);
+    return !user.empty() && principal != auth::user_subject(user, 0) && !access_->standing(principal).known;
+  });
+}
+
+bool Identities::may_see(std::string_view path, store::ZnodePart part, std::string_view acl) const {
+  if (access_ == nullptr || !access_->enabled()) return may_read(acl);
+  const auth::RightsPtr rights = access_->standing(subject()).rights;
+  return rights->is_root() || (store::may_see(*rights, path, part) && may_read(acl));
 }
 
 bool Identities::may_read(std::string_view acl) const {
@@ -63,6 +98,7 @@ std::vector<ClientInfo> Identities::list() const {
   std::vector<ClientInfo> out;
   for (const std::string_view principal : views_) {
     const auto [scheme, id] = split(principal);
+    if (!auth::user_of(principal).empty()) continue;
     out.push_back({.scheme = scheme, .user = scheme == kDigest ? id.substr(0, id.find(':')) : id});
   }
   return out;
@@ -73,6 +109,7 @@ bool Identities::may_name(const Acl& entry) const {
   if (entry.scheme == "world") return entry.id == "anyone";
   if (entry.scheme == kDigest) return is_digest_id(entry.id);
   if (entry.scheme == kIp) return is_ip_pattern(entry.id);
+  if (entry.scheme == kX509) return x509_ids_ && entry.id.contains('=');
   return entry.scheme == kSasl && sasl_ids_ && is_sasl_id(entry.id);
 }
 
@@ -87,7 +124,7 @@ std::optional<std::string> Identities::lower_acl(const AclList& acl, size_t& roo
       for (const std::string_view principal : views_) {
         const auto [scheme, id] = split(principal);
         // The principal of a superuser is not an identity that an ACL can contain.
-        const bool named = scheme == kDigest || (scheme == kSasl && sasl_ids_);
+        const bool named = scheme == kDigest || scheme == kX509 || (scheme == kSasl && sasl_ids_);
         if (!named) continue;
         if (principal.size() > room) return std::nullopt;
         room -= principal.size();

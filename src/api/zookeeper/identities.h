@@ -9,8 +9,11 @@
 #include <string_view>
 #include <vector>
 
+#include "api/common/access/access_control.h"
 #include "api/zookeeper/reply_codec.h"
 #include "api/zookeeper/request_codec.h"
+#include "env/network.h"
+#include "store/acl.h"
 
 namespace witan::api::zookeeper {
 
@@ -26,6 +29,19 @@ class Identities {
   // Adds the identity of a user that was authenticated by SASL.
   void add_sasl_user(std::string_view user, bool is_super);
 
+  // Adds the identity of a certificate, and lets rights count from now on. `access` must outlive this object.
+  void use_access(const AccessControl& access, const env::PeerInfo& peer);
+  // Makes a user of the tables the caller of all further requests. Has no effect while access control is off.
+  void set_subject(std::string subject);
+  std::string_view subject() const { return auth::subject_of(views_); }
+  // False while access control is off.
+  bool is_root() const {
+    return access_ != nullptr && access_->enabled() && access_->standing(subject()).rights->is_root();
+  }
+  // Must be called after each change of the tables. Returns false if the connection must authenticate again: its
+  // password has changed, or it has authenticated before access control was switched on.
+  bool review();
+
   // The identities in the store's format, "scheme:id". Valid until an identity is added.
   std::span<const std::string_view> principals() const { return views_; }
   // The identities as whoAmI returns them: only the user name of a digest.
@@ -35,6 +51,8 @@ class Identities {
   std::optional<std::string> lower_acl(const AclList& acl, size_t& room) const;
   // Whether the client may read a znode with this ACL (store/acl.h).
   bool may_read(std::string_view acl) const;
+  // The same, and whether the client has the right to see this part of the znode.
+  bool may_see(std::string_view path, store::ZnodePart part, std::string_view acl) const;
   const std::string& address() const { return address_; }
 
  private:
@@ -43,7 +61,10 @@ class Identities {
 
   std::string address_;
   bool sasl_ids_;
-  std::deque<std::string> principals_;  // a deque, because views_ points into the strings
+  bool x509_ids_ = false;                  // the connection uses TLS
+  const AccessControl* access_ = nullptr;  // null: access control counts as off
+  bool under_control_ = false;             // access control was on at the last review()
+  std::deque<std::string> principals_;     // a deque, because views_ points into the strings
   std::vector<std::string_view> views_;
 };
 

@@ -62,6 +62,9 @@ struct Wanted {
   bool metrics = false;            // of the whole process
   bool reset_server = false;       // resets the server's statistics after reading them
   bool reset_connections = false;  // resets the connections' statistics after reading them
+
+  // While access control is on, only root may ask for such a report.
+  bool is_private() const { return connections || watches || sessions || reset_server || reset_connections; }
 };
 
 struct Report {
@@ -100,6 +103,7 @@ class Operators {
   // Collects a report. Calls `done` later, on this loop, unless this object is destroyed first.
   void survey(const Wanted& wanted, Function<void(const Report&)> done);
   // The mode of this loop's server.
+  const AccessControl& access() const { return server_.access(); }
   std::string_view mode() const { return server_.mode(); }
   const ServerInfo& info() const { return *info_; }
 

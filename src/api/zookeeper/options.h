@@ -7,6 +7,7 @@
 #include <memory>
 #include <string>
 
+#include "api/common/access/options.h"
 #include "api/common/answer_memory.h"
 #include "api/zookeeper/digest_md5.h"
 #include "base/time.h"
@@ -57,6 +58,8 @@ struct Options {
   size_t max_identities = 64;            // of one connection; further authentications fail
   Duration stop_grace = seconds(2);      // time to send the remaining replies when the server stops
   AnswerMemory answer_memory;            // above its limit, a large reply closes its connection
+
+  AccessOptions access;
 
   Duration shortest_session() const { return min_session > Duration(0) ? min_session : 2 * tick; }
   Duration longest_session() const {

@@ -172,12 +172,14 @@ using ReconfigTaskPtr = std::unique_ptr<ReconfigTask>;
 
 void change_members(ReconfigTaskPtr task) {
   ReconfigTask& t = *task;
-  if (!store::allows(t.config.acl, t.caller.identities.principals(), store::perm::kWrite)) {
+  const std::string subject(t.caller.identities.subject());
+  if (!t.caller.identities.is_root() &&
+      !store::allows(t.config.acl, t.caller.identities.principals(), store::perm::kWrite)) {
     return t.fail(ErrorCode::NoAuth);
   }
   t.log.info("{} requested a membership change: {} join, {} leave{}", t.caller.remote, t.change->joining.size(),
              t.change->leaving.size(), t.change->whole ? ", all others leave" : "");
-  t.client.change_members(std::move(*t.change),
+  t.client.change_members(node::Caller::of(subject), std::move(*t.change),
                           [task = std::move(task)](std::expected<node::MembersChanged, node::MemberFailure> result) {
                             if (!result) return task->fail(error_of(result.error()));
                             task->done(Reconfigured{.members = std::move(*result), .config = std::move(task->config)});

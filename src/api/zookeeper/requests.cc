@@ -1,5 +1,6 @@
 #include "api/zookeeper/requests.h"
 
+#include <algorithm>
 #include <optional>
 #include <string>
 #include <type_traits>
@@ -34,6 +35,34 @@ WatchKinds kind_of_read(OpCode op) {
   return op == OpCode::GetChildren || op == OpCode::GetChildren2 ? kChildWatch : kDataWatch;
 }
 
+std::string_view audit_name(OpCode op) {
+  switch (op) {
+    case OpCode::Delete: return "delete";
+    case OpCode::SetData: return "setData";
+    case OpCode::SetAcl: return "setACL";
+    case OpCode::Multi: return "multi";
+    case OpCode::Create:
+    case OpCode::Create2:
+    case OpCode::CreateContainer:
+    case OpCode::CreateTtl: return "create";
+    default: return "read";
+  }
+}
+
+std::string paths_of(const store::ZnodeTxn& txn) {
+  std::string paths;
+  for (const store::ZnodeOperation& operation : txn.operations) {
+    if (paths.size() > AuditRecord::kMaxTarget) break;
+    std::visit(
+        [&](const auto& what) {
+          if constexpr (requires { what.path; })
+            paths.append(paths.empty() ? "" : " ").append(what.path.substr(0, AuditRecord::kMaxTarget));
+        },
+        operation.what);
+  }
+  return paths;
+}
+
 // Answers checkWatches and removeWatches.
 template <class Request>
 ErrorCode find_watches(const Request& request, uint32_t connection, const Root& root, Watches& watches) {
@@ -50,11 +79,13 @@ ErrorCode find_watches(const Request& request, uint32_t connection, const Root& 
 Requests::Requests(ServerContext& context, uint32_t connection, const Session& session, Authentication& authentication,
                    ReplyStream& replies)
     : context_(context), connection_(connection), session_(session), authentication_(authentication), replies_(replies),
-      budget_(context.options.socket_high), last_write_(context.root_znode.creation()) {}
+      budget_(context.options.socket_high), last_write_(context.root_znode.creation()),
+      watchers_(context.options.access.limits), throttle_(context.loop) {}
 
 Requests::~Requests() { context_.loop.cancel(refusal_timer_); }
 
 bool Requests::begin(std::string_view packet) {
+  if (logging_in_) return false;
   const Request request = decode_request(packet);
   if (request.verdict == Verdict::Close) {
     replies_.close("a packet without a header");
@@ -64,6 +95,7 @@ bool Requests::begin(std::string_view packet) {
   if (rules.needs_quiet && !replies_.all_answered()) return false;
   if (rules.reads_many && !budget_.allows(replies_.unsent())) return false;
   report_alive();
+  if (!admit(request.body)) return false;
   Slot slot{.xid = request.xid, .form = {.op = OpCode{request.type}}};
   slot.bytes = static_cast<uint32_t>(packet.size());
   slot.barrier = rules.is_barrier;
@@ -115,6 +147,29 @@ node::Caller Requests::caller() const {
       .session = session_.id, .generation = session_.generation, .principals = {principals.begin(), principals.end()}};
 }
 
+// ZooKeeper's older clients know no error for this, and requests must keep their order. So a request waits.
+bool Requests::admit(const RequestBody& body) {
+  if (context_.options.access.limits == nullptr) return true;
+  const bool is_free = std::holds_alternative<PingRequest>(body) || std::holds_alternative<AuthRequest>(body) ||
+                       std::holds_alternative<SaslRequest>(body) || std::holds_alternative<CloseSessionRequest>(body);
+  if (is_free || context_.access.admit(authentication_.identities().subject())) return true;
+  constexpr Duration kPause = milliseconds(10);
+  throttle_.start(kPause, [this] { context_.owner.flush_later(connection_); });
+  return false;
+}
+
+void Requests::audit(std::string_view operation, std::string_view target, ErrorCode error) const {
+  using Outcome = AuditRecord::Outcome;
+  const bool denied = error == ErrorCode::NoAuth || error == ErrorCode::AuthFailed;
+  const Outcome outcome = denied ? Outcome::Denied : error == ErrorCode::Ok ? Outcome::Done : Outcome::Failed;
+  context_.access.audit(
+      {"zookeeper", operation, authentication_.identities().subject(), replies_.remote(), target, outcome});
+}
+
+void Requests::audit(const Slot& slot, ErrorCode error) const {
+  if (context_.access.audits()) audit(audit_name(slot.form.op), slot.path, error);
+}
+
 // Fails a multi or multiRead that does not fit into one command, and then returns false.
 bool Requests::admit_parts(Number number, size_t parts) {
   if (parts + authentication_.identities().principals().size() <= kMaxCommandElements) return true;
@@ -147,6 +202,7 @@ void Requests::handle(Number number, const MultiRequest& request) {
 }
 
 void Requests::propose(Number number, const store::ZnodeTxn& txn) {
+  if (context_.access.audits()) replies_.waiting(number)->path = paths_of(txn);
   last_write_ = context_.client.propose_as(
       caller(), txn, callback([this, number](const node::Outcome& outcome) { on_written(number, outcome); }));
 }
@@ -155,6 +211,7 @@ void Requests::on_written(Number number, const node::Outcome& outcome) {
   const Slot* slot = replies_.waiting(number);
   if (slot == nullptr) return;
   const auto* done = std::get_if<node::Done>(&outcome);
+  audit(*slot, done == nullptr ? ErrorCode::ConnectionLoss : error_of(done->reply.failure.reason));
   if (done == nullptr) return replies_.cut(number);
   // If the session has ended or moved, its client must not get a reply on this connection.
   const ErrorCode error = error_of(done->reply.failure.reason);
@@ -198,6 +255,7 @@ void Requests::read_all(Number number, const store::ZnodeReads& reads) {
   for (size_t i = 0; i < reads.reads.size(); ++i) {
     if (reads.reads[i].path == store::kConfigZnode) slot->configs.push_back(i);
   }
+  if (context_.access.audits()) slot->path = reads.reads[0].path;
   node::LongRead how;
   if (slot->reads_many) {
     budget_.asked();
@@ -231,6 +289,8 @@ void Requests::on_read(Number number, node::Answer<node::Done> answer) {
     context_.log.warn("closing the connection of {}: the reply to a multiRead would be too large", replies_.remote());
     return replies_.cut(number);
   }
+  const auto is_denied = [](const auto& item) { return item.reason == store::Reason::PermissionDenied; };
+  if (context_.access.audits() && std::ranges::any_of(result->items, is_denied)) audit(*slot, ErrorCode::NoAuth);
   std::unique_ptr<AnswerShare> share;
   if (const size_t memory = memory_of_reply(*result); is_long || memory > AnswerMemory::kSmall) {
     share = std::make_unique<AnswerShare>(context_.options.answer_memory);
@@ -290,15 +350,46 @@ void Requests::handle(Number number, const PingRequest& /*request*/) {
 void Requests::handle(Number number, const AuthRequest& request) {
   replies_.waiting(number)->zxid = 0;
   const ErrorCode error = authentication_.authenticate(request);
-  if (error == ErrorCode::Ok) return replies_.fail(number, error);
+  if (error != ErrorCode::Ok) return refuse_login(number, "");
+  request.scheme == "digest" ? log_in(number, request.auth.value_or("")) : replies_.fail(number, error);
+}
+
+// The digest of a name that is no user stays an identity for ACLs, and the connection keeps its rights.
+void Requests::log_in(Number number, std::string_view proof) {
+  const std::string user(proof.substr(0, proof.find(':')));
+  if (!context_.access.enabled() || !proof.contains(':') ||
+      authentication_.identities().subject() == store::kSuperPrincipal) {
+    return replies_.fail(number, ErrorCode::Ok);
+  }
+  logging_in_ = true;
+  AccessControl::Login login{replies_.remote(), user, std::string(proof.substr(user.size() + 1)), true};
+  context_.access.log_in(std::move(login), callback([this, number, user](Result<std::string> subject) {
+                           logging_in_ = false;
+                           if (!subject && subject.error().code != Code::Refused) return replies_.cut(number);
+                           if (!subject && context_.access.judge().tables().user(user) != nullptr)
+                             return refuse_login(number, user);
+                           if (subject) authentication_.identities().set_subject(std::move(*subject));
+                           audit("auth", user, subject ? ErrorCode::Ok : ErrorCode::AuthFailed);
+                           replies_.fail(number, ErrorCode::Ok);
+                           context_.owner.flush_later(connection_);
+                         }));
+}
+
+void Requests::refuse_login(Number number, std::string_view user) {
+  audit("auth", user, ErrorCode::AuthFailed);
   ++context_.counters.authentications_failed;
-  replies_.fail_last(number, error);
+  replies_.fail_last(number, ErrorCode::AuthFailed);
 }
 
 // Answered like an auth packet, but a rejection is delayed (Options::sasl_refused_after).
 void Requests::handle(Number number, const SaslRequest& request) {
   replies_.waiting(number)->zxid = 0;
+  const size_t before = authentication_.identities().principals().size();
   auto answer = authentication_.answer_token(request.token, context_.loop.wall());
+  // Only the last step of the exchange adds an identity.
+  if (!answer || authentication_.identities().principals().size() > before) {
+    audit("sasl", "", answer ? ErrorCode::Ok : ErrorCode::AuthFailed);
+  }
   if (answer) return replies_.reply_stateless(number, std::move(*answer));
   ++context_.counters.authentications_failed;
   context_.log.info("the SASL authentication of {} failed", replies_.remote());
@@ -343,6 +434,7 @@ void Requests::handle(Number number, const ReconfigRequest& request) {
                      .identities = authentication_.identities(),
                      .connection = guard_.watch()};
   reconfigure(context_.client, context_.log, std::move(who), request, callback([this, number](ReconfigResult result) {
+                audit("reconfig", "", result ? ErrorCode::Ok : result.error().value_or(ErrorCode::ConnectionLoss));
                 if (!result) return result.error() ? replies_.fail(number, *result.error()) : replies_.cut(number);
                 node::View view = context_.client.view();
                 view.members_version = result->members.version;
@@ -362,9 +454,15 @@ void Requests::handle(Number number, const ReconfigRequest& request) {
 bool Requests::watch(std::string_view path, WatchKinds kinds) {
   if (path.size() > store::kMaxPathBytes) return true;  // no znode can have this path
   context_.watches.add(connection_, path, kinds);
-  if (context_.watches.paths_of(connection_) <= context_.options.max_watched_paths) return true;
+  if (context_.watches.paths_of(connection_) <= context_.options.max_watched_paths && count_watches()) return true;
+  context_.log.info("closing the connection of {}: it watches too many paths", replies_.remote());
   replies_.close("the client watches too many paths");
   return false;
+}
+
+bool Requests::count_watches() {
+  return !watchers_.counts() || watchers_.resize(context_.access.standing(authentication_.identities().subject()),
+                                                 context_.watches.paths_of(connection_));
 }
 
 void Requests::handle(Number number, const AddWatchRequest& request) {
@@ -397,10 +495,12 @@ void Requests::continue_restore() {
   if (restore_->needs_history()) {
     restore_paused_ = replies_.unsent() >= context_.options.socket_high;
     if (restore_paused_) return;
-    return context_.client.history(
-        restore_->history_request(), callback([this](const node::Answer<node::History>& answer) {
-          answer ? apply_restored(restore_->on_history(*answer)) : replies_.cut(restore_number_);
-        }));
+    // WatchRestore judges each event.
+    return context_.client.history(node::Caller::member(), restore_->history_request(),
+                                   callback([this](const node::Answer<node::History>& answer) {
+                                     answer ? apply_restored(restore_->on_history(*answer))
+                                            : replies_.cut(restore_number_);
+                                   }));
   }
   const store::ZnodeReads reads = restore_->next_reads();
   if (reads.reads.empty()) {

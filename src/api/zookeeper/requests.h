@@ -14,6 +14,7 @@
 #include "api/zookeeper/watch_restore.h"
 #include "base/guard.h"
 #include "env/loop.h"
+#include "env/timer.h"
 #include "node/client.h"
 #include "wire/limits.h"
 
@@ -34,6 +35,8 @@ class Requests {
   bool begin(std::string_view packet);
   // Continues a setWatches request that waits until the client has read the events sent so far.
   void resume();
+  // Updates the number of watches that counts against the limit of the user. Returns false above that limit.
+  bool count_watches();
   bool restores_watches() const { return restore_ != nullptr; }
   // The client has requested the end of its session.
   bool closes_session() const { return closes_session_; }
@@ -44,6 +47,10 @@ class Requests {
   void report_alive();
   void run(Number number, const RequestBody& body);
   node::Caller caller() const;
+  // False while the user exceeds its rate. The connection is flushed again a moment later.
+  bool admit(const RequestBody& body);
+  void audit(std::string_view operation, std::string_view target, ErrorCode error) const;
+  void audit(const Slot& slot, ErrorCode error) const;
   // Wraps a callback of the member, which is dropped when this object is destroyed.
   template <class Call>
   auto callback(Call call) const {
@@ -73,6 +80,8 @@ class Requests {
   void handle(Number number, const PingRequest& request);
   void handle(Number number, const AddWatchRequest& request);
   void handle(Number number, const AuthRequest& request);
+  void log_in(Number number, std::string_view proof);
+  void refuse_login(Number number, std::string_view user);
   void handle(Number number, const SaslRequest& request);
   void handle(Number number, const WhoAmIRequest& request);
   void handle(Number number, const CloseSessionRequest& request);
@@ -92,6 +101,7 @@ class Requests {
   wire::AnswerBudget budget_;  // limits the size of pending answers of reads that may be large
   node::ProposalTicket last_write_;
   bool closes_session_ = false;
+  bool logging_in_ = false;      // a password is being verified, and all later requests wait
   uint64_t last_round_ = 0;      // Liveness round of the last request
   uint64_t previous_round_ = 0;  // Liveness round of the last request in an earlier round
 
@@ -99,6 +109,8 @@ class Requests {
   Number restore_number_ = 0;              // its number
   bool restore_paused_ = false;
 
+  WatcherShare watchers_;
+  env::Timer throttle_;
   env::TimerId refusal_timer_ = 0;  // runs until a wrong SASL token is answered
   Guard guard_;
 };

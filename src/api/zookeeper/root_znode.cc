@@ -26,7 +26,7 @@ void RootZnode::create() {
   for (size_t end = path.find('/', 1);; end = path.find('/', end + 1)) {
     store::ZnodeTxn txn;
     txn.operations.push_back({store::CreateZnode{.path = path.substr(0, end)}});
-    creation_ = client_.propose_as({}, txn, [this](const node::Outcome& outcome) {
+    creation_ = client_.propose_as(node::Caller::member(), txn, [this](const node::Outcome& outcome) {
       if (!std::holds_alternative<node::Done>(outcome)) known_ = false;
     });
     if (end == std::string_view::npos) return;

@@ -84,6 +84,10 @@ void Server::on_gap(store::Revision /*from*/, store::Revision /*to*/) {
   connections_.for_each([](Connection& connection) { connection.on_gap(); });
 }
 
+void Server::on_access() {
+  connections_.for_each([](Connection& connection) { connection.on_access(); });
+}
+
 void Server::on_session(const node::SessionNews& news) {
   const auto it = sessions_.find(news.id);
   if (it == sessions_.end()) return;

@@ -45,6 +45,7 @@ class Server final : public node::ChangeListener, private ConnectionOwner, priva
   void share_addresses(env::ConnectionCounts& counts) { addresses_ = &counts; }
 
   // ---- for operators
+  const AccessControl& access() const { return context_.access; }
   // The largest number of unsent bytes of any connection.
   size_t largest_backlog() const;
   // "rw", "ro", or "null" if no client is served.
@@ -62,6 +63,7 @@ class Server final : public node::ChangeListener, private ConnectionOwner, priva
   void on_gap(store::Revision from, store::Revision to) override;
   void on_view(const node::View& view) override;
   void on_session(const node::SessionNews& news) override;
+  void on_access() override;
   void on_stop() override {
     stop([] {});
   }

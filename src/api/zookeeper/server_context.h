@@ -3,6 +3,7 @@
 
 #include <cstdint>
 
+#include "api/common/access/access_control.h"
 #include "api/zookeeper/config_updates.h"
 #include "api/zookeeper/digest_md5.h"
 #include "api/zookeeper/four_letter_handler.h"
@@ -59,6 +60,7 @@ struct ServerContext {
   const Options options;
   const Logger log;
   ConnectionOwner& owner;
+  AccessControl access{loop, client, options.access};
   FourLetterHandler* words = nullptr;  // null: four-letter words are disabled
 
   // ---- the tree as clients see it

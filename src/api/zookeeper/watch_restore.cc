@@ -91,12 +91,12 @@ bool WatchRestore::has_recursive(std::string_view path) const {
 void WatchRestore::add_missed(const store::ZnodeEvent& event, store::Revision revision, Output& out) {
   const std::string_view path = event.path;
   const EventType type = event_type(event.type);
-  if ((persistent_.contains(path) || has_recursive(path)) && identities_.may_read(event.acl)) {
+  if ((persistent_.contains(path) || has_recursive(path)) && identities_.may_see(path, part_of(type), event.acl)) {
     add_event(type, path, revision.value, out);
   }
   if (type == EventType::NodeDataChanged || path == "/") return;
   const std::string_view parent = store::parent_of(path);
-  if (persistent_.contains(parent) && identities_.may_read(event.parent_acl)) {
+  if (persistent_.contains(parent) && identities_.may_see(parent, store::ZnodePart::Children, event.parent_acl)) {
     add_event(EventType::NodeChildrenChanged, parent, revision.value, out);
   }
 }
@@ -147,6 +147,7 @@ void WatchRestore::restore_item(const Item& item, const store::ZnodeReadsResult:
   } else if (item.kind == Kind::Child && now.stat.children_changed > seen_) {
     missed = EventType::NodeChildrenChanged;
   }
+  if (missed && !identities_.may_see(item.path, part_of(*missed), {})) missed.reset();
   if (!missed || planted(Bug::RestoredWatchMissesChanges)) {
     out.watches.push_back({.path = item.path, .kinds = item.kind == Kind::Child ? kChildWatch : kDataWatch});
   } else if (!sent_.contains(std::pair(static_cast<int32_t>(*missed), item.path))) {

@@ -16,6 +16,7 @@
 #include "api/zookeeper/codes.h"
 #include "base/blob.h"
 #include "base/chain.h"
+#include "store/acl.h"
 #include "store/types.h"
 
 namespace witan::api::zookeeper {
@@ -43,6 +44,12 @@ struct WatchEvent {
   store::Revision revision;
   std::string_view acl;  // of the znode at `path` (store/acl.h)
 };
+
+// The part of the znode that an event shows.
+constexpr store::ZnodePart part_of(EventType type) {
+  if (type == EventType::NodeChildrenChanged) return store::ZnodePart::Children;
+  return type == EventType::NodeDataChanged ? store::ZnodePart::Data : store::ZnodePart::Existence;
+}
 
 class WatchSink {
  public:

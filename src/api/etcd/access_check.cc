@@ -1,0 +1,114 @@
+// witan.Access/Check: explains whether a user may read or write a key, for `witan auth check`. Root may ask about
+// everybody, and a user about itself. docs/formats/access.md has the messages.
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "api/etcd/auth_calls.h"
+#include "api/etcd/handlers.h"
+#include "base/coding.h"
+#include "base/json.h"
+
+namespace witan::api::etcd {
+namespace {
+
+struct Question {
+  std::string user;
+  std::string key;
+  auth::Verb verb = auth::Verb::Read;
+
+  std::string_view action() const { return verb == auth::Verb::Write ? "write" : "read"; }
+};
+
+struct Verdict {
+  bool allowed = false;
+  std::string explanation;
+  bool acls_count = false;  // the ACLs of znodes may still deny the access
+};
+
+std::string text_of_grant(const auth::Grant& grant) {
+  if (grant.end.empty()) return "the key " + json_string(grant.begin);
+  if (grant.end == std::string_view("\0", 1)) return "all keys from " + json_string(grant.begin);
+  if (grant.end == auth::end_of_prefix(grant.begin)) return "the prefix " + json_string(grant.begin);
+  return fmt::format("the keys from {} to before {}", json_string(grant.begin), json_string(grant.end));
+}
+
+Verdict judge_roles(const auth::Tables& tables, const std::vector<std::string>& roles, const Question& question) {
+  for (const std::string& name : roles) {
+    const auth::Role* const role = tables.role(name);
+    if (role == nullptr) continue;
+    for (const auth::Grant& grant : role->grants) {
+      if (!auth::Rights::compile({&grant, 1}, {}, false).allows(auth::Resource::Key, question.verb, question.key))
+        continue;
+      return {true, fmt::format("the role {} may {} {}", name, question.action(), text_of_grant(grant)), true};
+    }
+  }
+  if (roles.empty()) return {false, fmt::format("the user {} has no role", question.user)};
+  return {false, fmt::format("none of the roles of {} ({}) may {} this key", question.user, fmt::join(roles, ", "),
+                             question.action())};
+}
+
+Verdict judge_rights(const auth::Judge& judge, std::string_view subject, const Question& question, WallTime now) {
+  if (judge.standing_if_enabled(subject, now).rights->is_root()) {
+    return {true, fmt::format("{} has the rights of root", question.user)};
+  }
+  if (!subject.empty()) return judge_roles(judge.tables(), judge.tables().user(question.user)->roles, question);
+  const auth::Token* const token = judge.tables().token(auth::kAnonymousToken);
+  std::vector<std::string> roles = token == nullptr ? std::vector<std::string>() : token->roles;
+  roles.emplace_back(auth::kAnonymousRole);
+  return judge_roles(judge.tables(), roles, question);
+}
+
+void reply_verdict(Service& service, CallKey call, const Verdict& verdict) {
+  std::string response;
+  FieldWriter fields(response);
+  const bool enabled = service.access().enabled();
+  fields.uint(1, verdict.allowed || !enabled ? 1 : 0);
+  fields.bytes(2, enabled ? verdict.explanation
+                          : fmt::format("access control is off; once it is on, the access is {}, because {}",
+                                        verdict.allowed ? "allowed" : "denied", verdict.explanation));
+  service.transport().reply(call, response);
+}
+
+// The store judges an empty transaction that needs the right, so the answer is that for a real request.
+void judge_acls(Service& service, CallKey call, const std::string& subject, const Question& question, Verdict verdict) {
+  const auth::Need need{auth::Resource::Entry, question.verb, question.key};
+  node::Caller caller = node::Caller::of(subject);
+  caller.needs = {&need, 1};
+  service.client().read(
+      caller, store::Txn(), node::Consistency::Local,
+      [&service, call, verdict = std::move(verdict)](const node::Answer<node::Done>& answer) mutable {
+        if (!answer) return service.fail(call, status_of(answer.error()));
+        if (answer->reply.failure) {
+          verdict = {false, verdict.explanation + ", but the ACL of the znode or of its parent does not allow it"};
+        }
+        reply_verdict(service, call, verdict);
+      });
+}
+
+}  // namespace
+
+void access_check(Service& service, CallKey call, std::string_view message) {
+  Question question;
+  FieldReader fields(message);
+  while (fields.next()) {
+    if (fields.field() == 1) question.user = fields.bytes();
+    if (fields.field() == 2) question.key = fields.bytes();
+    if (fields.field() == 3 && fields.uint() != 0) question.verb = auth::Verb::Write;
+  }
+  if (!fields.ok()) return service.fail(call, Error::Unmarshal);
+  const auto is_own = [name = question.user](const auth::User& caller) { return caller.name == name; };
+  read_tables(service, call, is_own, [&service, call, question](const auth::Tables& tables) {
+    const bool exists = tables.user(question.user) != nullptr;
+    if (!exists && question.user != auth::kAnonymousRole) return service.fail(call, Error::UserNotFound);
+    const std::string subject = exists ? auth::user_subject(question.user, 0) : "";
+    Verdict verdict = judge_rights(service.access().judge(), subject, question, service.loop().wall());
+    verdict.acls_count ? judge_acls(service, call, subject, question, std::move(verdict))
+                       : reply_verdict(service, call, verdict);
+  });
+}
+
+}  // namespace witan::api::etcd

@@ -1,0 +1,28 @@
+// The steps that the calls of the service Auth share.
+#pragma once
+
+#include <string_view>
+
+#include "api/etcd/service.h"
+#include "auth/tables.h"
+#include "base/function.h"
+
+namespace witan::api::etcd {
+
+// The result of a plan that ends with one of etcd's errors.
+Result<> refuse_with(Error error);
+// The status for an error of TableChanges or Passwords.
+Status status_of_access(const witan::Error& error);
+// Errors: `empty`, or Invalid for a name that is too long.
+Result<> check_name(std::string_view name, Error empty);
+// Sends a response that has only a header, as all responses to changes do.
+void reply_with_header(Service& service, CallKey call);
+
+// Commits the plan as the caller of `call`, and answers the call.
+void change_tables(Service& service, CallKey call, TableChanges::Plan plan);
+// Calls `answer` with current tables. A caller without the rights of root gets an error if `is_own` is null or returns
+// false for the caller's record.
+void read_tables(Service& service, CallKey call, Function<bool(const auth::User&)> is_own,
+                 Function<void(const auth::Tables&)> answer);
+
+}  // namespace witan::api::etcd

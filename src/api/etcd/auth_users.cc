@@ -1,0 +1,133 @@
+// Auth: users.
+#include <algorithm>
+#include <string>
+#include <utility>
+
+#include <absl/strings/escaping.h>
+
+#include "api/etcd/auth_calls.h"
+#include "api/etcd/handlers.h"
+#include "proto/etcd/rpc.pb.h"
+
+namespace witan::api::etcd {
+namespace {
+
+// Calls `then` with the hash of the password, which a client may have computed itself.
+template <class Request>
+void with_hash(Service& service, CallKey call, const Request& request, Function<void(std::string)> then) {
+  if (request.password().empty() && !request.hashedpassword().empty()) {
+    std::string hash;
+    if (absl::Base64Unescape(request.hashedpassword(), &hash) && auth::is_password_hash(hash))
+      return then(std::move(hash));
+    return service.fail(
+        call, status_of_access({Code::Invalid, "hashedPassword is no bcrypt hash of cost 4 to 15 in base64"}));
+  }
+  service.access().hash_password(service.transport().remote(call), request.password(),
+                                 [&service, call, then = std::move(then)](Result<std::string> hash) mutable {
+                                   hash ? then(std::move(*hash)) : service.fail(call, status_of_access(hash.error()));
+                                 });
+}
+
+// `edit` changes a copy of the user.
+template <class Edit>
+void change_user(Service& service, CallKey call, std::string name, Edit edit) {
+  change_tables(service, call,
+                [name = std::move(name), edit = std::move(edit)](const auth::Tables& tables, auth::Change& change) {
+                  const auth::User* const user = tables.user(name);
+                  if (user == nullptr) return refuse_with(Error::UserNotFound);
+                  return edit(tables, change.put.users.emplace_back(*user));
+                });
+}
+
+}  // namespace
+
+void auth_user_add(Service& service, CallKey call, std::string_view message) {
+  etcdserverpb::AuthUserAddRequest request;
+  if (!service.parse(call, message, request)) return;
+  if (const Result<> valid = check_name(request.name(), Error::UserEmpty); !valid) {
+    return service.fail(call, status_of_access(valid.error()));
+  }
+  auto add = [&service, call, name = request.name()](std::string hash) {
+    change_tables(service, call,
+                  [name, hash = std::move(hash)](const auth::Tables& tables, auth::Change& change) -> Result<> {
+                    if (tables.user(name) != nullptr) return refuse_with(Error::UserExists);
+                    change.put.users.push_back({name, hash, {}, change.next_revision(), change.next_revision()});
+                    return {};
+                  });
+  };
+  request.options().no_password() ? add("") : with_hash(service, call, request, std::move(add));
+}
+
+// As in etcd, a user who was added without a password never gets one.
+void auth_user_change_password(Service& service, CallKey call, std::string_view message) {
+  etcdserverpb::AuthUserChangePasswordRequest request;
+  if (!service.parse(call, message, request)) return;
+  with_hash(service, call, request, [&service, call, name = request.name()](std::string hash) {
+    change_user(service, call, name, [hash = std::move(hash)](const auth::Tables& tables, auth::User& user) {
+      if (!user.password.empty()) user.password = hash;
+      user.credentials = tables.revision + 1;
+      return Result<>();
+    });
+  });
+}
+
+void auth_user_delete(Service& service, CallKey call, std::string_view message) {
+  etcdserverpb::AuthUserDeleteRequest request;
+  if (!service.parse(call, message, request)) return;
+  change_tables(service, call, [name = request.name()](const auth::Tables& tables, auth::Change& change) -> Result<> {
+    if (tables.settings.enabled && name == auth::kRoot) return refuse_with(Error::InvalidAuthManagement);
+    if (tables.user(name) == nullptr) return refuse_with(Error::UserNotFound);
+    change.removed_users.push_back(name);
+    return {};
+  });
+}
+
+void auth_user_grant_role(Service& service, CallKey call, std::string_view message) {
+  etcdserverpb::AuthUserGrantRoleRequest request;
+  if (!service.parse(call, message, request)) return;
+  change_user(service, call, request.user(),
+              [role = request.role()](const auth::Tables& tables, auth::User& user) -> Result<> {
+                if (role != auth::kRoot && tables.role(role) == nullptr) return refuse_with(Error::RoleNotFound);
+                if (std::ranges::count(user.roles, role) == 0) user.roles.push_back(role);
+                std::ranges::sort(user.roles);
+                return {};
+              });
+}
+
+void auth_user_revoke_role(Service& service, CallKey call, std::string_view message) {
+  etcdserverpb::AuthUserRevokeRoleRequest request;
+  if (!service.parse(call, message, request)) return;
+  change_user(service, call, request.name(), [role = request.role()](const auth::Tables& tables, auth::User& user) {
+    if (tables.settings.enabled && user.name == auth::kRoot && role == auth::kRoot) {
+      return refuse_with(Error::InvalidAuthManagement);
+    }
+    return std::erase(user.roles, role) == 0 ? refuse_with(Error::RoleNotGranted) : Result<>();
+  });
+}
+
+void auth_user_get(Service& service, CallKey call, std::string_view message) {
+  etcdserverpb::AuthUserGetRequest request;
+  if (!service.parse(call, message, request)) return;
+  const auto is_own = [name = request.name()](const auth::User& caller) { return caller.name == name; };
+  read_tables(service, call, is_own, [&service, call, name = request.name()](const auth::Tables& tables) {
+    const auth::User* const user = tables.user(name);
+    if (user == nullptr) return service.fail(call, Error::UserNotFound);
+    etcdserverpb::AuthUserGetResponse response;
+    fill(*response.mutable_header(), service.header());
+    for (const std::string& role : user->roles) response.add_roles(role);
+    service.reply(call, response);
+  });
+}
+
+void auth_user_list(Service& service, CallKey call, std::string_view message) {
+  etcdserverpb::AuthUserListRequest request;
+  if (!service.parse(call, message, request)) return;
+  read_tables(service, call, nullptr, [&service, call](const auth::Tables& tables) {
+    etcdserverpb::AuthUserListResponse response;
+    fill(*response.mutable_header(), service.header());
+    for (const auth::User& user : tables.users) response.add_users(user.name);
+    service.reply(call, response);
+  });
+}
+
+}  // namespace witan::api::etcd
