@@ -58,10 +58,10 @@ Result<api::consul::Reply> Lobby::reply_to(const wire::Http1Request& http, const
   auto routed = api::consul::route(http, peer, options_);
   if (!routed) return std::move(routed.error());
   const api::consul::Route& route = *routed->route;
-  if (route.path == api::consul::kReportPath) {
+  if (route.path == api::consul::kServerReportPath) {
     return api::consul::json_reply(encode_report(search_.report_to(routed->request.target.get("from"))));
   }
-  const bool is_internal = peer.alpn == api::consul::kInternalProtocol;
+  const bool is_internal = api::consul::is_internal(peer);
   if (route.read != nullptr && route.scope == nullptr && !is_internal) return route.read(routed->request, view_);
   api::consul::Reply refusal = api::consul::text_reply(500, "No cluster leader");
   if (is_internal) refusal.headers = fmt::format("{}: true\r\n", api::consul::kNotAppliedHeader);

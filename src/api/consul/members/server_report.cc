@@ -50,7 +50,7 @@ Result<ServerReport> decode_report(std::string_view json) {
 }
 
 std::string report_request(std::string_view from) {
-  return member_request("GET", fmt::format("{}?from={}", kReportPath, wire::url_encode(from)));
+  return member_request("GET", fmt::format("{}?from={}", kServerReportPath, wire::url_encode(from)));
 }
 
 std::string join_request(const Founder& server) {

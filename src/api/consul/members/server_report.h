@@ -13,7 +13,7 @@
 namespace witan::api::consul {
 
 // GET, with the caller's peer address in the parameter `from`. The answer is a ServerReport.
-inline constexpr std::string_view kReportPath = "/v1/internal/server/report";
+inline constexpr std::string_view kServerReportPath = "/v1/internal/server/report";
 // PUT, with the parameters `name` and `address`. After status 200 the cluster has a new learner with this address. Any
 // other answer says why the caller must ask again.
 inline constexpr std::string_view kJoinPath = "/v1/internal/server/join";
