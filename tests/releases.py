@@ -10,7 +10,7 @@ import harness
 
 FILES = harness.REPOSITORY / "tests" / "released"
 LEVELS = json.loads((FILES / "levels.json").read_text())  # the feature level of each released commit
-NEWEST_LEVEL = 5
+NEWEST_LEVEL = 6
 
 
 def program(release):

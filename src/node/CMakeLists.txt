@@ -21,7 +21,7 @@ witan_module(
           snapshot_transfer.h snapshot_trigger.h snapshots.h state_client.h state_counters.h state_machine.h state_rebuild.h
           subscribers.h testing/test_client.h survivor.h testing/cluster.h upkeep.h
           first_level.h level_raiser.h member_levels.h replay_check.h
-  TESTS calls_test.cc change_requests_test.cc change_test.cc cluster_clock_test.cc
+  TESTS access_test.cc calls_test.cc change_requests_test.cc change_test.cc cluster_clock_test.cc
         data_directory_test.cc digests_test.cc leader_stats_test.cc leadership_transfer_test.cc lease_deadlines_test.cc
         lease_end_test.cc lease_ends_test.cc log_end_query_test.cc long_work_test.cc membership_server_test.cc
         membership_test.cc node_test.cc pending_proposals_test.cc proposal_appender_test.cc proposal_sender_test.cc

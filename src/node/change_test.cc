@@ -18,7 +18,8 @@ using Changed = std::expected<MembersChanged, MemberFailure>;
 
 std::optional<Changed> change(Cluster& cluster, Member& by, MemberChange what, Duration patience = seconds(30)) {
   auto result = std::make_shared<std::optional<Changed>>();
-  by.client().change_members(Caller::member(), std::move(what), [result](Changed changed) { *result = std::move(changed); });
+  by.client().change_members(Caller::member(), std::move(what),
+                             [result](Changed changed) { *result = std::move(changed); });
   cluster.run_until([&] { return result->has_value(); }, patience);
   return std::move(*result);
 }

@@ -66,7 +66,8 @@ TEST(DataDirectory, MemberStartsFromExistingDataAndOthersCanJoin) {
   EXPECT_GT(std::get<Done>(*put).reply.revision, kRevision);
 
   std::optional<bool> added;
-  cluster[0].client().change_members(Caller::member(), AddMember{.peer_urls = {cluster[1].options().peer_url}, .learner = true},
+  cluster[0].client().change_members(Caller::member(),
+                                     AddMember{.peer_urls = {cluster[1].options().peer_url}, .learner = true},
                                      [&](const auto& result) { added = result.has_value(); });
   ASSERT_TRUE(cluster.run_until([&] { return added.has_value(); }));
   ASSERT_TRUE(*added);

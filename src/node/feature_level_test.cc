@@ -59,11 +59,11 @@ TEST(LevelRise, OneMemberHoldsTheLevelAndNewerFeaturesAreRefused) {
   let_run(cluster);
   restart(cluster, cluster[0], store::kFeatureLevel);
   restart(cluster, cluster[1], store::kFeatureLevel);
-  const auto refused = cluster.propose(Caller::member(), cluster[0], kOfConsul);
+  const auto refused = cluster.propose(cluster[0], kOfConsul);
   EXPECT_THAT(std::get<NotApplied>(refused.value()).message, HasSubstr("needs feature level 4"));
 
   restart(cluster, cluster[2], 4);
-  EXPECT_TRUE(is_done(cluster.propose(Caller::member(), cluster[0], kOfConsul)));
+  EXPECT_TRUE(is_done(cluster.propose(cluster[0], kOfConsul)));
   EXPECT_EQ(level_on_disk(cluster[0]), 4u);
   restart(cluster, cluster[2], store::kFeatureLevel);
   EXPECT_EQ(level_on_disk(cluster[0]), store::kFeatureLevel);

@@ -51,9 +51,9 @@ struct Ends : Cluster {
   }
   int64_t count(Member& member) {
     auto count = std::make_shared<std::optional<int64_t>>();
-    member.client().read(Caller::member(), store::Range{.count_only = true}, Consistency::Local, [count](const Answer<Done>& done) {
-      *count = std::get<store::RangeResult>(done->reply.result).count;
-    });
+    member.client().read(
+        Caller::member(), store::Range{.count_only = true}, Consistency::Local,
+        [count](const Answer<Done>& done) { *count = std::get<store::RangeResult>(done->reply.result).count; });
     CHECK(run_until([&] { return count->has_value(); }), "a local read does not end");
     return **count;
   }
@@ -63,8 +63,8 @@ TEST(LeaseEnds, WritesAreAppliedBetweenCleanupsAndTheReplyComesLast) {
   Ends cluster(1);
   Member& member = *cluster.leader();
   cluster.fill(member, 50);
-  const Waited end = cluster.propose(Caller::member(), member, store::LeaseRevoke{.id = kLease});
-  const Waited again = cluster.propose(Caller::member(), member, store::LeaseRevoke{.id = kLease});
+  const Waited end = cluster.propose(member, store::LeaseRevoke{.id = kLease});
+  const Waited again = cluster.propose(member, store::LeaseRevoke{.id = kLease});
   int between = 0;
   while (!end->has_value()) {
     ASSERT_TRUE(is_done(cluster.put(member, fmt::format("other{}", between), "v")));
@@ -83,7 +83,7 @@ TEST(LeaseEnds, NextLeaderContinuesTheCleanup) {
   ASSERT_NE(old, nullptr);
   Member& left = cluster.other_than(*old);
   cluster.fill(left, 60);
-  const Waited end = cluster.propose(Caller::member(), left, store::LeaseRevoke{.id = kLease});
+  const Waited end = cluster.propose(left, store::LeaseRevoke{.id = kLease});
   ASSERT_TRUE(cluster.run_until([&] { return cluster.count(left) < 50; }));
   EXPECT_GT(cluster.count(left), 0);
   old->kill();
@@ -97,7 +97,7 @@ TEST(LeaseEnds, ContinueAfterARestart) {
   Ends cluster(1);
   Member& member = *cluster.leader();
   cluster.fill(member, 60);
-  cluster.propose(Caller::member(), member, store::LeaseRevoke{.id = kLease});
+  cluster.propose(member, store::LeaseRevoke{.id = kLease});
   ASSERT_TRUE(cluster.run_until([&] { return cluster.count(member) < 50; }));
   member.kill();
   member.start();
@@ -144,7 +144,7 @@ TEST(LeaseEnds, ExpiriesAreProposedInGroupsOfFewKeys) {
 TEST(LeaseEnds, EndedSessionIsRefusedAfterItsNodesWereDeleted) {
   Ends cluster(1);
   Member& member = *cluster.leader();
-  const Waited opened = cluster.propose(Caller::member(), member, store::SessionOpen{.member_number = 1, .ttl_ms = 100'000});
+  const Waited opened = cluster.propose(member, store::SessionOpen{.member_number = 1, .ttl_ms = 100'000});
   ASSERT_EQ(cluster.outcome(opened), Reason::None);
   const LeaseId id = std::get<store::LeaseGrantResult>(std::get<Done>(**opened).reply.result).id;
   store::ZnodeTxn txn;
@@ -157,8 +157,8 @@ TEST(LeaseEnds, EndedSessionIsRefusedAfterItsNodesWereDeleted) {
   member.client().propose_as({.session = id, .generation = 1, .principals = {}}, txn,
                              [made](Outcome outcome) { *made = std::move(outcome); });
   ASSERT_EQ(cluster.outcome(made), Reason::None);
-  cluster.propose(Caller::member(), member, store::LeaseRevoke{.id = id, .kind = store::LeaseKind::ZooKeeper});
-  EXPECT_EQ(cluster.outcome(cluster.propose(Caller::member(), member, store::SessionAttach{.id = id})), Reason::SessionExpired);
+  cluster.propose(member, store::LeaseRevoke{.id = id, .kind = store::LeaseKind::ZooKeeper});
+  EXPECT_EQ(cluster.outcome(cluster.propose(member, store::SessionAttach{.id = id})), Reason::SessionExpired);
   EXPECT_EQ(cluster.count(member), 0);
 }
 

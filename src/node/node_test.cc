@@ -205,8 +205,8 @@ TEST(Members, ListNeverShowsAJointConfiguration) {
     demoted = {.number = member.number, .peer_urls = member.peer_urls, .zookeeper = "z:1", .learner = true};
   }
   std::optional<std::expected<MembersChanged, MemberFailure>> result;
-  follower.client().change_members(Caller::member(), 
-      ReplaceMembers{.joining = {demoted}, .leaving = {others[0]}, .expected_version = before},
+  follower.client().change_members(
+      Caller::member(), ReplaceMembers{.joining = {demoted}, .leaving = {others[0]}, .expected_version = before},
       [&](auto r) { result = std::move(r); });
   ASSERT_TRUE(cluster.run_until([&] { return result.has_value(); }));
   ASSERT_TRUE(result->has_value());
@@ -283,7 +283,8 @@ TEST(Reads, LongTransactionReadsOneRevisionDuringWrites) {  // core P4a
   Member& member = cluster[0];
   ASSERT_NE(cluster.leader(), nullptr);
   for (int i = 0; i < 9000; ++i) {
-    member.client().propose(Caller::member(), store::Put{.key = fmt::format("k{}", i), .value = "old"}, [](const Outcome&) {});
+    member.client().propose(Caller::member(), store::Put{.key = fmt::format("k{}", i), .value = "old"},
+                            [](const Outcome&) {});
   }
   ASSERT_TRUE(is_done(cluster.put(member, "last", "old")));
   const store::Revision revision = cluster.status(member).revision;
@@ -302,7 +303,8 @@ TEST(Reads, LongTransactionReadsOneRevisionDuringWrites) {  // core P4a
     EXPECT_TRUE(written) << "the write waited for the whole transaction";
     reply = std::move(answer->reply);
   });
-  member.client().propose(Caller::member(), store::Put{.key = "last", .value = "new"}, [&](const Outcome&) { written = true; });
+  member.client().propose(Caller::member(), store::Put{.key = "last", .value = "new"},
+                          [&](const Outcome&) { written = true; });
   ASSERT_TRUE(cluster.run_until([&] { return reply.has_value(); }));
   const auto& result = std::get<store::TxnResult>(reply->result);
   EXPECT_FALSE(result.succeeded);
@@ -327,7 +329,8 @@ struct LongList {
                               order += "read ";
                               answer = std::move(reply);
                             });
-    member.client().propose(Caller::member(), store::Put{.key = "/d/later", .value = "v"}, [this](const Outcome&) { order += "wrote "; });
+    member.client().propose(Caller::member(), store::Put{.key = "/d/later", .value = "v"},
+                            [this](const Outcome&) { order += "wrote "; });
   }
   std::shared_ptr<int> life;
   std::string order;
@@ -336,7 +339,8 @@ struct LongList {
 
 void put_many(Cluster& cluster, Member& member, std::string_view prefix, int count) {
   for (int i = 0; i < count; ++i) {
-    member.client().propose(Caller::member(), store::Put{.key = fmt::format("{}{}", prefix, i), .value = "v"}, [](const Outcome&) {});
+    member.client().propose(Caller::member(), store::Put{.key = fmt::format("{}{}", prefix, i), .value = "v"},
+                            [](const Outcome&) {});
   }
   ASSERT_TRUE(is_done(cluster.put(member, "last", "v")));
 }
@@ -380,7 +384,8 @@ TEST(Reads, RangeOfDeletedKeysIsReadInSlices) {  // core P4a
   std::string order;
   member.client().read(Caller::member(), store::Range{.range = {.begin = "k", .end = "l"}}, Consistency::Local,
                        [&](const Answer<Done>&) { order += "read "; });
-  member.client().propose(Caller::member(), store::Put{.key = "x", .value = "v"}, [&](const Outcome&) { order += "wrote "; });
+  member.client().propose(Caller::member(), store::Put{.key = "x", .value = "v"},
+                          [&](const Outcome&) { order += "wrote "; });
   ASSERT_TRUE(cluster.run_until([&] { return order.size() == 11; }));
   EXPECT_EQ(order, "wrote read ");
 }
@@ -418,7 +423,8 @@ TEST(Upkeep, NoSpaceStaysCorrectAfterAChangeOfLeader) {  // core S3
   ASSERT_LT(written, 1000);
   // The data is now below the quota, but above the size at which the alarm is cleared.
   for (int i = 0; i < 10; ++i) {
-    leader->client().propose(Caller::member(), store::DeleteRange{.range = {.begin = fmt::format("k{}", i), .single = true}},
+    leader->client().propose(Caller::member(),
+                             store::DeleteRange{.range = {.begin = fmt::format("k{}", i), .single = true}},
                              [](const Outcome&) {});
   }
   cluster.loop().run_for(seconds(5));
@@ -442,7 +448,8 @@ TEST(Upkeep, AlarmRaisedByAClientIsNotClearedByTheLeader) {
   Member& member = cluster[0];
   ASSERT_NE(cluster.leader(), nullptr);
   bool done = false;
-  member.client().propose(Caller::member(), store::AlarmChange{.member = MemberId(5), .kind = store::AlarmKind::NoSpace, .active = true},
+  member.client().propose(Caller::member(),
+                          store::AlarmChange{.member = MemberId(5), .kind = store::AlarmKind::NoSpace, .active = true},
                           [&](const Outcome&) { done = true; });
   ASSERT_TRUE(cluster.run_until([&] { return done; }));
   cluster.loop().run_for(seconds(5));
@@ -613,7 +620,8 @@ TEST(Digests, WithoutAMajorityRaiseCorruptForAllMembers) {
 
 std::unique_ptr<SnapshotStream> copy_of(Cluster& cluster, Member& member) {
   std::unique_ptr<SnapshotStream> copy;
-  member.client().snapshot(Caller::member(), [&](Answer<std::unique_ptr<SnapshotStream>> answer) { copy = std::move(*answer); });
+  member.client().snapshot(Caller::member(),
+                           [&](Answer<std::unique_ptr<SnapshotStream>> answer) { copy = std::move(*answer); });
   EXPECT_TRUE(is_done(cluster.put(member, "after its beginning", "v")));
   EXPECT_TRUE(cluster.run_until([&] { return copy != nullptr; }));
   return copy;
@@ -665,7 +673,8 @@ TEST(Copies, EndWhenTheStateIsReplaced) {
   Member& wrong = cluster.leader() == &cluster[0] ? cluster[1] : cluster[0];
   ASSERT_NO_FATAL_FAILURE(restart_wrong_in_memory(wrong));
   std::unique_ptr<SnapshotStream> copy;
-  wrong.client().snapshot(Caller::member(), [&](Answer<std::unique_ptr<SnapshotStream>> answer) { copy = std::move(*answer); });
+  wrong.client().snapshot(Caller::member(),
+                          [&](Answer<std::unique_ptr<SnapshotStream>> answer) { copy = std::move(*answer); });
   ASSERT_TRUE(cluster.run_until([&] { return copy != nullptr; }));
   ASSERT_EQ(cluster.local(wrong, "false"), "v");
   ASSERT_TRUE(cluster.run_until([&] { return cluster.local(wrong, "false").empty(); }));

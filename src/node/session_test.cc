@@ -186,13 +186,13 @@ TEST(SessionMembers, OpeningASessionFailsAtOnceWithoutALeader) {
   for (size_t i = 0; i < 3; ++i) {
     if (&cluster[i] != &left) cluster[i].kill();
   }
-  const Waited in_doubt = cluster.propose(Caller::member(), left, store::SessionAttach{.id = session.id});
+  const Waited in_doubt = cluster.propose(left, store::SessionAttach{.id = session.id});
   ASSERT_TRUE(cluster.run_until([&] { return in_doubt->has_value(); }, seconds(3)));
   EXPECT_FALSE(is_done(*in_doubt));
   ASSERT_TRUE(cluster.run_until([&] { return left.client().view().leader == kNoMember; }));
   for (const store::Body& body : {store::Body(store::SessionOpen{.member_number = 1, .salt = 7, .ttl_ms = 6000}),
                                   store::Body(store::SessionAttach{.id = session.id})}) {
-    const Waited refused = cluster.propose(Caller::member(), left, body);
+    const Waited refused = cluster.propose(left, body);
     ASSERT_TRUE(cluster.run_until([&] { return refused->has_value(); }, milliseconds(100)));
     EXPECT_TRUE(std::holds_alternative<NotApplied>(**refused));
   }
@@ -215,7 +215,7 @@ TEST(SessionMembers, EndIsReportedAfterItsDeletionsAndBeforeTheReply) {
   const Waited late = cluster.propose_as(member, session, Sessions::create("/late", true));
   EXPECT_EQ(cluster.outcome(late), Reason::SessionExpired) << "no node is created after the end";
   EXPECT_EQ(notes.notes, (std::vector<std::string>{"-/e", fmt::format("end of {:x}", session.id.value), "reply"}));
-  EXPECT_EQ(cluster.outcome(cluster.propose(Caller::member(), member, store::SessionAttach{.id = session.id})), Reason::SessionExpired);
+  EXPECT_EQ(cluster.outcome(cluster.propose(member, store::SessionAttach{.id = session.id})), Reason::SessionExpired);
 }
 
 // The session either continues with its full timeout, or its client gets an error. Both cases occur.
@@ -230,7 +230,7 @@ TEST(SessionMembers, AttachmentAtTheMomentOfExpiryEitherSucceedsOrFails) {
     const Session session = cluster.open(member, 2000);
     ASSERT_EQ(cluster.outcome(cluster.propose_as(member, session, Sessions::create("/e", true))), Reason::None);
     cluster.loop().run_for(milliseconds(1960 + ms));
-    const Waited attached = cluster.propose(Caller::member(), member, store::SessionAttach{.id = session.id});
+    const Waited attached = cluster.propose(member, store::SessionAttach{.id = session.id});
     const Reason reason = cluster.outcome(attached);
     cluster.loop().run_for(milliseconds(1500));
     const bool there = cluster.exists(member, "/e");
@@ -323,7 +323,7 @@ TEST(SessionTime, BurstOfExpiriesEndsNoHealthySession) {
   constexpr size_t kDying = 3'000;
   std::vector<Waited> opening;
   for (size_t i = 0; i < kHealthy + kDying; ++i) {
-    opening.push_back(cluster.propose(Caller::member(), i % 2 == 0 ? follower : *leader,
+    opening.push_back(cluster.propose(i % 2 == 0 ? follower : *leader,
                                       store::SessionOpen{.member_number = 2, .salt = 1, .ttl_ms = 4000}));
   }
   std::vector<LeaseId> healthy;
@@ -331,7 +331,7 @@ TEST(SessionTime, BurstOfExpiriesEndsNoHealthySession) {
     const Session session = cluster.granted(opening[i]);
     if (i < kHealthy) healthy.push_back(session.id);
   }
-  const Waited one = cluster.propose(Caller::member(), follower, Sessions::create("/before"));
+  const Waited one = cluster.propose(follower, Sessions::create("/before"));
   EXPECT_EQ(cluster.outcome(one), Reason::None);
   for (int i = 0; i < 10; ++i) {
     cluster.loop().run_for(milliseconds(1000));
@@ -353,7 +353,7 @@ TEST(SessionTime, FailedExpiryIsRetried) {
   const Session kept = cluster.open(member, 2000);
   const Session left = cluster.open(member, 2000);
   store::AlarmChange alarm{.member = MemberId(5), .kind = store::AlarmKind::Corrupt, .active = true};
-  ASSERT_EQ(cluster.outcome(cluster.propose(Caller::member(), member, alarm)), Reason::None);
+  ASSERT_EQ(cluster.outcome(cluster.propose(member, alarm)), Reason::None);
   cluster.loop().run_for(seconds(5));
   EXPECT_TRUE(cluster.keep(member, kept.id)) << "its revocation has failed, so the session exists";
   const uint64_t applied = cluster.status(member).applied_index;
@@ -361,7 +361,7 @@ TEST(SessionTime, FailedExpiryIsRetried) {
   EXPECT_LT(cluster.status(member).applied_index, applied + 10) << "the revocation is not retried continuously";
   EXPECT_TRUE(cluster.keep(member, kept.id));
   alarm.active = false;
-  ASSERT_EQ(cluster.outcome(cluster.propose(Caller::member(), member, alarm)), Reason::None);
+  ASSERT_EQ(cluster.outcome(cluster.propose(member, alarm)), Reason::None);
   for (int i = 0; i < 11; ++i) {
     cluster.loop().run_for(seconds(1));
     EXPECT_TRUE(cluster.keep(member, kept.id));
@@ -402,9 +402,10 @@ TEST(SessionTime, OneReportResetsMoreCheckpointsThanACommandHolds) {
   while (ids.size() < kSessions) {
     const size_t wanted = ids.size() + 1000;
     for (size_t i = ids.size(); i < wanted; ++i) {
-      member.client().propose(Caller::member(), store::SessionOpen{.member_number = 1, .ttl_ms = 60'000}, [&](Outcome outcome) {
-        ids.push_back(std::get<store::LeaseGrantResult>(std::get<Done>(outcome).reply.result).id);
-      });
+      member.client().propose(
+          Caller::member(), store::SessionOpen{.member_number = 1, .ttl_ms = 60'000}, [&](Outcome outcome) {
+            ids.push_back(std::get<store::LeaseGrantResult>(std::get<Done>(outcome).reply.result).id);
+          });
     }
     ASSERT_TRUE(cluster.run_until([&] { return ids.size() == wanted; }));
   }
@@ -483,7 +484,8 @@ TEST(SessionOrder, CommandsAfterOneThatExceededTheQueueAreRefused) {
   member.stall_log(true);
   size_t answered = 0;
   constexpr size_t kMany = 100'000;  // the limit of waiting proposals
-  for (size_t i = 0; i < kMany; ++i) member.client().propose(Caller::member(), store::Nothing{}, [&](const Outcome&) { ++answered; });
+  for (size_t i = 0; i < kMany; ++i)
+    member.client().propose(Caller::member(), store::Nothing{}, [&](const Outcome&) { ++answered; });
   const Waited refused = cluster.propose_as(member, session, Sessions::create("/refused"));
   ASSERT_TRUE(cluster.over(refused));
   EXPECT_EQ(std::get<NotApplied>(**refused).refusal, Refusal::TooManyRequests);
@@ -563,12 +565,12 @@ TEST(IdleNodes, AreDeletedThroughTheLogAfterAChangeOfLeader) {
   const auto make = [&](std::string_view path, store::ZnodeKind kind, int64_t ttl_ms) {
     store::ZnodeTxn txn;
     txn.operations.push_back({store::CreateZnode{.path = path, .kind = kind, .ttl_ms = ttl_ms}});
-    EXPECT_EQ(cluster.outcome(cluster.propose(Caller::member(), follower, txn)), Reason::None);
+    EXPECT_EQ(cluster.outcome(cluster.propose(follower, txn)), Reason::None);
   };
   const auto remove = [&](std::string_view path) {
     store::ZnodeTxn txn;
     txn.operations.push_back({store::DeleteZnode{.path = path}});
-    EXPECT_EQ(cluster.outcome(cluster.propose(Caller::member(), follower, txn)), Reason::None);
+    EXPECT_EQ(cluster.outcome(cluster.propose(follower, txn)), Reason::None);
   };
   make("/used", store::ZnodeKind::Container, 0);
   make("/used/child", store::ZnodeKind::Ordinary, 0);
@@ -602,7 +604,7 @@ TEST(IdleNodes, AreDeletedWithinTheScanInterval) {
   const auto run = [&](store::ZnodeOperation operation) {
     store::ZnodeTxn txn;
     txn.operations.push_back(std::move(operation));
-    EXPECT_EQ(cluster.outcome(cluster.propose(Caller::member(), member, txn)), Reason::None);
+    EXPECT_EQ(cluster.outcome(cluster.propose(member, txn)), Reason::None);
   };
   for (int i = 0; i < 10; ++i) {
     const std::string container = fmt::format("/c{}", i);
@@ -635,7 +637,7 @@ TEST(IdleNodes, AreDeletedInBatches) {
     store::ZnodeTxn txn;
     txn.operations.push_back(
         {store::CreateZnode{.path = path, .kind = store::ZnodeKind::Ttl, .ttl_ms = i % 2 == 0 ? 500 : 600'000}});
-    made.push_back(cluster.propose(Caller::member(), member, txn));
+    made.push_back(cluster.propose(member, txn));
   }
   for (const Waited& one : made) ASSERT_EQ(cluster.outcome(one), Reason::None);
   const auto left = [&] { return cluster.look(member, "/", store::ZnodeQuery::Children)->names.size() - 1; };

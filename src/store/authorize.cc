@@ -18,6 +18,15 @@ namespace {
 template <class T, class... Listed>
 constexpr bool is_one_of = (std::is_same_v<T, Listed> || ...);
 
+// True if `range` can contain a child of the znode whose path is the first `length` bytes of the range's beginning.
+// Requires that the next byte is at most '/': "/a-" is between "/a" and its children.
+bool reaches_children(const KeyRangeView& range, size_t length) {
+  if (range.end.empty()) return true;
+  if (range.begin[length] != '/') return range.end > std::string(range.begin.substr(0, length)) + '/';
+  const size_t slash = range.begin.find('/', length + 1);
+  return slash == std::string_view::npos || range.end > auth::end_of_prefix(range.begin.substr(0, slash + 1));
+}
+
 }  // namespace
 
 bool acl_allows(const auth::Rights* rights, std::span<const std::string_view> principals, uint32_t permissions,
@@ -87,7 +96,8 @@ bool Permit::allows(const Txn& txn) const {
 }
 
 bool Permit::meets(const auth::Need& need) const {
-  const auth::RightsPtr held = need.subject.empty() ? standing_.rights : state_.access.judge().standing(need.subject, now_).rights;
+  const auth::RightsPtr held =
+      need.subject.empty() ? standing_.rights : state_.access.judge().standing(need.subject, now_).rights;
   if (!need.is_met_by(*held)) return false;
   if (need.resource != Resource::Entry) return true;
   const std::string key = need.root + need.name;
@@ -98,7 +108,8 @@ bool Permit::meets(const auth::Need& need) const {
 
 bool Permit::allows_keys_of(Verb verb, LeaseId lease) const {
   if (rights() == nullptr || rights()->is_root()) return true;
-  return state_.leases.all_keys(lease, [&](std::string_view key) { return allows(verb, {.begin = key, .single = true}); });
+  return state_.leases.all_keys(lease,
+                                [&](std::string_view key) { return allows(verb, {.begin = key, .single = true}); });
 }
 
 // The test of the owner comes first, so that the cost of a put does not grow with the keys of the caller's lease.
@@ -126,14 +137,14 @@ bool Permit::acls_allow(Verb verb, const KeyRangeView& range) const {
     if (!permits(row->first, row->second)) return false;
   }
   if (verb != Verb::Write) return true;
-  if (range.single) return parent_allows(range.begin, state_.znodes().exists(range.begin) ? perm::kDelete : perm::kCreate);
-  // The parents of the other keys of a range are in the range, or are ancestors of its beginning.
-  for (size_t slash = range.begin.find('/'); slash != range.begin.npos; slash = range.begin.find('/', slash + 1)) {
-    const bool is_last = range.begin.find('/', slash + 1) == range.begin.npos;
-    const std::string child(range.begin.substr(0, range.begin.find('/', slash + 1)));
-    const bool leaves_child = range.end.empty() || range.end > auth::end_of_prefix(child + '/');
-    const Blob acl = state_.znode_rows.acl_of(slash == 0 ? "/" : range.begin.substr(0, slash));
-    if ((is_last || leaves_child) && !store::allows(acl, principals_, perm::kDelete)) return false;
+  if (range.single)
+    return parent_allows(range.begin, state_.znodes().exists(range.begin) ? perm::kDelete : perm::kCreate);
+  // The parents of the keys of a range are in the range, or are prefixes of its beginning.
+  for (size_t length = 0; length < range.begin.size(); ++length) {
+    const auto next = static_cast<unsigned char>(range.begin[length]);
+    if (next > '/' || (length == 0 && next != '/')) continue;
+    const Blob acl = state_.znode_rows.acl_of(length == 0 ? "/" : range.begin.substr(0, length));
+    if (!store::allows(acl, principals_, perm::kDelete) && reaches_children(range, length)) return false;
   }
   return true;
 }

@@ -117,8 +117,8 @@ std::optional<Outcome> Cluster::propose(Member& member, const store::Body& body,
 
 std::string Cluster::local(Member& member, std::string_view key) {
   auto value = std::make_shared<std::optional<std::string>>();
-  member.client().read(Caller::member(), store::Range{.range = {.begin = key, .end = {}, .single = true}}, Consistency::Local,
-                       [value](const Answer<Done>& done) {
+  member.client().read(Caller::member(), store::Range{.range = {.begin = key, .end = {}, .single = true}},
+                       Consistency::Local, [value](const Answer<Done>& done) {
                          const auto& items = std::get<store::RangeResult>(done->reply.result).items;
                          *value = items.empty() ? "" : std::string(items[0].version->value.view());
                        });

@@ -270,7 +270,8 @@ void FakeClient::history(const Caller& caller, HistoryRequest request, Function<
   loop_.post([history = std::move(history), done = std::move(done)]() mutable { done(std::move(history)); });
 }
 
-void FakeClient::renew_lease(const Caller& caller, store::LeaseId id, store::LeaseKind kind, Function<void(Answer<LeaseRenewal>)> done) {
+void FakeClient::renew_lease(const Caller& caller, store::LeaseId id, store::LeaseKind kind,
+                             Function<void(Answer<LeaseRenewal>)> done) {
   if (auto refused = refusal(Asker(caller, loop_.wall()).may_renew(store_, id))) {
     return loop_.post([refused = std::move(*refused), done = std::move(done)]() mutable {
       done(std::unexpected(std::move(refused)));
@@ -281,7 +282,8 @@ void FakeClient::renew_lease(const Caller& caller, store::LeaseId id, store::Lea
   loop_.post([ttl, done = std::move(done)]() mutable { done(LeaseRenewal{.ttl_ms = ttl}); });
 }
 
-void FakeClient::lease_time(const Caller& caller, store::LeaseId id, bool with_keys, Function<void(Answer<LeaseTime>)> done) {
+void FakeClient::lease_time(const Caller& caller, store::LeaseId id, bool with_keys,
+                            Function<void(Answer<LeaseTime>)> done) {
   if (with_keys && !Asker(caller, loop_.wall()).may_list(store_, id)) {
     return loop_.post([done = std::move(done)]() mutable { done(std::unexpected(NotApplied{Refusal::Denied})); });
   }
@@ -420,7 +422,8 @@ void FakeClient::status(Function<void(Status)> done) {
   loop_.post([status = std::move(status), done = std::move(done)]() mutable { done(std::move(status)); });
 }
 
-void FakeClient::hash_kv(const Caller& /*caller*/, store::Revision revision, Function<void(std::expected<KvHash, HashFailure>)> done) {
+void FakeClient::hash_kv(const Caller& /*caller*/, store::Revision revision,
+                         Function<void(std::expected<KvHash, HashFailure>)> done) {
   std::expected<KvHash, HashFailure> result;
   if (auto reader = store_.start_hash(revision)) {
     while (!reader->step(1000)) {
