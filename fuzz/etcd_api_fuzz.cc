@@ -21,6 +21,7 @@ class Program {
  public:
   explicit Program(std::string_view bytes) : input_(bytes), api_(small()) {
     api_.client.history_changes = 3;
+    api_.client.change_access([](auth::Change&) {});  // raises the feature level
     api_.transport.low_water = 200;
     for (const char* key : {"a", "b", "l/1", "e/1"}) api_.put(key, "value");
     api_.client.apply(store::LeaseGrant{.id = store::LeaseId(5), .ttl_ms = 60'000});
@@ -40,6 +41,7 @@ class Program {
     options.max_request_bytes = 4096;
     options.watch_buffer_bytes = 500;
     options.max_txn_operations = 8;
+    options.access.hash_cost = auth::kMinCost;
     return options;
   }
 

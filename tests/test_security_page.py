@@ -1,0 +1,59 @@
+"""The commands of docs/security.md give three secured members, and its table of recipes names sufficient rights."""
+
+import os
+import re
+import subprocess
+
+import pytest
+
+import harness
+
+PAGE = (harness.REPOSITORY / "docs" / "security.md").read_text()
+# The page has fixed ports, so it runs in a network of its own. The members end with the script.
+UNSHARE = ["unshare", "--net", "--pid", "--fork", "--kill-child"]
+
+CHECKS = r"""
+denied() { if "$@" > refusal 2>&1; then echo "not denied: $*"; exit 1; fi; grep -qi 'denied' refusal || ! cat refusal; }
+APP="--endpoints 127.0.0.1:2379 --cacert certs/ca.pem --cert certs/app.pem --key certs/app.key"
+witan put /app/a 1 $APP
+witan put /other secret $ROOT
+test "$(witan get /app/a $APP)" = 1
+denied witan get /other $APP
+denied witan put /other 2 $APP
+denied witan auth user list $APP
+denied witan auth check app read /other $ROOT
+until witan status $ROOT; do sleep 0.2; done
+https() { curl -s -o /dev/null -w '%{http_code}' --cacert certs/ca.pem "$@" https://127.0.0.1:8500/v1/kv/a || true; }
+test "$(https)" = 000
+test "$(https --cert certs/app.pem --key certs/app.key)" = 403
+test "$(https --cert certs/root.pem --key certs/root.key)" = 404
+grep -q '"caller":"user app".*"target":"/other","outcome":"denied"' n1-audit.log
+
+denied witan lock /recipe $APP -- true
+witan auth role grant app readwrite /recipe/ --prefix $ROOT
+witan lock /recipe $APP -- true
+witan elect /recipe me $APP -- true
+witan task submit /recipe work $APP
+witan config push /recipe /dev/null $APP
+echo all checks passed
+"""
+
+
+def commands():
+    return re.search(r"## Three secured members.*?```sh\n(.*?)```", PAGE, re.S)[1]
+
+
+def test_the_page_needs_at_most_ten_commands():
+    assert len(commands().replace("\\\n", "").splitlines()) <= 10
+
+
+def test_the_commands_of_the_page_secure_three_members(tmp_path):
+    if subprocess.run([*UNSHARE, "true"], check=False).returncode != 0:
+        pytest.skip("needs root, with the permission to create namespaces")
+    (tmp_path / "witan").symlink_to(harness.require_witan())
+    script = "ip link set lo up\n" + commands() + CHECKS
+    environment = {"PATH": f"{tmp_path}:{os.defpath}:/usr/sbin"}
+    done = subprocess.run([*UNSHARE, "bash", "-exc", script], cwd=tmp_path, env=environment, stdin=subprocess.DEVNULL,
+                          capture_output=True, text=True, timeout=120, check=False)
+    logs = "".join(path.read_text() for path in tmp_path.glob("n?.log"))
+    assert done.stdout.endswith("all checks passed\n"), done.stdout + done.stderr + logs
