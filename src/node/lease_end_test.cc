@@ -32,7 +32,7 @@ struct Ends : Cluster {
 
   Waited propose(Member& member, const store::Body& body) {
     auto out = std::make_shared<std::optional<Outcome>>();
-    member.client().propose(body, [out](Outcome outcome) { *out = std::move(outcome); });
+    member.client().propose(Caller::member(), body, [out](Outcome outcome) { *out = std::move(outcome); });
     return out;
   }
   Reason outcome(const Waited& waited) {
@@ -51,9 +51,9 @@ struct Ends : Cluster {
   }
   int64_t count(Member& member) {
     auto count = std::make_shared<std::optional<int64_t>>();
-    member.client().read(store::Range{.count_only = true}, Consistency::Local, [count](const Answer<Done>& done) {
-      *count = std::get<store::RangeResult>(done->reply.result).count;
-    });
+    member.client().read(
+        Caller::member(), store::Range{.count_only = true}, Consistency::Local,
+        [count](const Answer<Done>& done) { *count = std::get<store::RangeResult>(done->reply.result).count; });
     CHECK(run_until([&] { return count->has_value(); }), "a local read does not end");
     return **count;
   }
@@ -113,7 +113,7 @@ TEST(LeaseEnds, ExpiriesAreProposedInGroupsOfFewKeys) {
   int done = 0;
   const auto propose = [&](const store::Body& body) {
     const int before = done;
-    member.client().propose(body, [&done](const Outcome&) { ++done; });
+    member.client().propose(Caller::member(), body, [&done](const Outcome&) { ++done; });
     ASSERT_TRUE(cluster.run_until([&] { return done > before; }));
   };
   constexpr int kLeases = 12;

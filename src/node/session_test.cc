@@ -66,7 +66,7 @@ struct Sessions : Cluster {
 
   Waited propose(Member& member, const store::Body& body) {
     auto out = std::make_shared<std::optional<Outcome>>();
-    member.client().propose(body, [out](Outcome outcome) { *out = std::move(outcome); });
+    member.client().propose(Caller::member(), body, [out](Outcome outcome) { *out = std::move(outcome); });
     return out;
   }
   Waited propose_as(Member& member, const Session& session, const store::Body& body, ProposalTicket* ticket = nullptr) {
@@ -383,7 +383,7 @@ TEST(SessionTime, RenewalSucceedsAfterARefusedCheckpointReset) {
   const MemberId id = successor.id();
   successor.kill();
   std::optional<Result<>> moved;
-  member.client().move_leader(id, [&](Result<> result) { moved = std::move(result); });
+  member.client().move_leader(Caller::member(), id, [&](Result<> result) { moved = std::move(result); });
   EXPECT_FALSE(cluster.renew(member, {session.id}).has_value());
   ASSERT_TRUE(cluster.run_until([&] { return moved.has_value(); }));
   EXPECT_FALSE(moved->has_value());
@@ -402,9 +402,10 @@ TEST(SessionTime, OneReportResetsMoreCheckpointsThanACommandHolds) {
   while (ids.size() < kSessions) {
     const size_t wanted = ids.size() + 1000;
     for (size_t i = ids.size(); i < wanted; ++i) {
-      member.client().propose(store::SessionOpen{.member_number = 1, .ttl_ms = 60'000}, [&](Outcome outcome) {
-        ids.push_back(std::get<store::LeaseGrantResult>(std::get<Done>(outcome).reply.result).id);
-      });
+      member.client().propose(
+          Caller::member(), store::SessionOpen{.member_number = 1, .ttl_ms = 60'000}, [&](Outcome outcome) {
+            ids.push_back(std::get<store::LeaseGrantResult>(std::get<Done>(outcome).reply.result).id);
+          });
     }
     ASSERT_TRUE(cluster.run_until([&] { return ids.size() == wanted; }));
   }
@@ -483,7 +484,8 @@ TEST(SessionOrder, CommandsAfterOneThatExceededTheQueueAreRefused) {
   member.stall_log(true);
   size_t answered = 0;
   constexpr size_t kMany = 100'000;  // the limit of waiting proposals
-  for (size_t i = 0; i < kMany; ++i) member.client().propose(store::Nothing{}, [&](const Outcome&) { ++answered; });
+  for (size_t i = 0; i < kMany; ++i)
+    member.client().propose(Caller::member(), store::Nothing{}, [&](const Outcome&) { ++answered; });
   const Waited refused = cluster.propose_as(member, session, Sessions::create("/refused"));
   ASSERT_TRUE(cluster.over(refused));
   EXPECT_EQ(std::get<NotApplied>(**refused).refusal, Refusal::TooManyRequests);
@@ -524,7 +526,7 @@ TEST_P(SessionFaults, AppliedCommandsAreAPrefixOfTheSentOnes) {
       if (kind == 0) cluster.network().cut_all();
       if (kind == 1) cluster.network().cut(1 + rng.below(cluster.network().connections_made()));
       if (kind == 2 && lead != &member) (dead = lead)->kill();
-      if (kind > 2) lead->client().move_leader(cluster[rng.below(3)].id(), [](const Result<>&) {});
+      if (kind > 2) lead->client().move_leader(Caller::member(), cluster[rng.below(3)].id(), [](const Result<>&) {});
     }
     for (const Waited& write : writes) ASSERT_TRUE(cluster.over(write));
     if (dead != nullptr) std::exchange(dead, nullptr)->start();
