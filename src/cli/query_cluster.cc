@@ -12,7 +12,7 @@
 namespace witan::cli {
 namespace {
 
-// Timeout of one round of requests; there are at most two rounds.
+// Timeout of one round of requests; there are at most two rounds, and one for a login.
 constexpr Duration kRoundTimeout = seconds(2);
 
 // The decoded reply of one endpoint.
@@ -25,16 +25,16 @@ struct Answer {
 // Positions in status_requests() and in the answers to them.
 enum RequestIndex : uint8_t { kStatus, kMembers, kMetrics, kRead };
 
-std::vector<Request> status_requests() {
+std::vector<Request> status_requests(const std::string& token) {
   // A linearizable read is answered only if a majority of the voters confirms it. `etcdctl endpoint health` asks for
   // the same key.
   etcdserverpb::RangeRequest read;
   read.set_key("health");
   read.set_count_only(true);
-  return {{.path = "/etcdserverpb.Maintenance/Status", .message = {}},
-          {.path = "/etcdserverpb.Cluster/MemberList", .message = {}},
+  return {{.path = "/etcdserverpb.Maintenance/Status", .message = {}, .token = token},
+          {.path = "/etcdserverpb.Cluster/MemberList", .message = {}, .token = token},
           {.path = "/metrics", .message = {}, .http = true},
-          {.path = "/etcdserverpb.KV/Range", .message = read.SerializeAsString()}};
+          {.path = "/etcdserverpb.KV/Range", .message = read.SerializeAsString(), .token = token}};
 }
 
 // Returns the error of the linearizable read; empty after success. PermissionDenied counts as success, because the
@@ -116,7 +116,10 @@ Answer decode_reply(const env::Address& address, const Reply& reply) {
   }
   etcdserverpb::StatusResponse response;
   etcdserverpb::MemberListResponse list;
-  if (!parse(reply.answers[kStatus], response, status.error)) return out;
+  if (!parse(reply.answers[kStatus], response, status.error)) {
+    if (status.error == "etcdserver: user name is empty") status.error = "it needs a user: use --user, --token or --cert";
+    return out;
+  }
   // A learner refuses MemberList; other members answer it.
   std::string ignored;
   if (parse(reply.answers[kMembers], list, ignored)) out.members.assign(list.members().begin(), list.members().end());
@@ -140,8 +143,8 @@ Answer decode_reply(const env::Address& address, const Reply& reply) {
   return out;
 }
 
-std::vector<Answer> query(const std::vector<env::Address>& addresses, const ClientTls& tls) {
-  const std::vector<Reply> replies = send_requests(addresses, status_requests(), kRoundTimeout, tls);
+std::vector<Answer> query(const std::vector<env::Address>& addresses, const ClientTls& tls, const std::string& token) {
+  const std::vector<Reply> replies = send_requests(addresses, status_requests(token), kRoundTimeout, tls);
   std::vector<Answer> out;
   for (size_t i = 0; i < replies.size(); ++i) out.push_back(decode_reply(addresses[i], replies[i]));
   return out;
@@ -206,14 +209,33 @@ Result<env::Address> parse_client_url(std::string_view url) {
   return env::parse_address(url.substr(url.starts_with(kScheme) ? kScheme.size() : 0));
 }
 
-ClusterStatus query_cluster(const std::vector<env::Address>& endpoints, const ClientTls& tls) {
-  std::vector<Answer> answers = query(endpoints, tls);
+Result<std::string> token_for_status(const std::vector<env::Address>& endpoints, const ClientTls& tls,
+                                     std::string_view user) {
+  etcdserverpb::AuthenticateRequest login;
+  const size_t colon = user.find(':');
+  login.set_name(std::string(user.substr(0, colon)));
+  login.set_password(std::string(user.substr(colon + 1)));
+  const Request request{.path = "/etcdserverpb.Auth/Authenticate", .message = login.SerializeAsString()};
+  for (const Reply& reply : send_requests(endpoints, {request}, kRoundTimeout, tls)) {
+    if (reply.answers.empty() || !reply.answers.front().closed) continue;
+    const wire::GrpcAnswer& answer = reply.answers.front();
+    if (answer.status() == wire::GrpcStatus::InvalidArgument) return fail(Code::Invalid, answer.message());
+    etcdserverpb::AuthenticateResponse response;
+    std::string ignored;
+    if (parse(answer, response, ignored)) return response.token();
+  }
+  return "";
+}
+
+ClusterStatus query_cluster(const std::vector<env::Address>& endpoints, const ClientTls& tls,
+                            const std::string& token) {
+  std::vector<Answer> answers = query(endpoints, tls, token);
   const auto with_members = std::ranges::find_if(answers, [](const Answer& answer) { return !answer.members.empty(); });
   if (with_members == answers.end()) return status_of_endpoints(std::move(answers));
   ClusterStatus out;
   out.id = with_members->cluster_id;
   const std::vector<etcdserverpb::Member> members = with_members->members;
-  for (Answer& answer : query(missing_addresses(members, answers), tls)) answers.push_back(std::move(answer));
+  for (Answer& answer : query(missing_addresses(members, answers), tls, token)) answers.push_back(std::move(answer));
   // Members that were started with different lists of members can have the same id in different clusters.
   for (Answer& answer : answers) {
     if (!answer.status.answers() || answer.cluster_id == out.id) continue;

@@ -26,8 +26,10 @@ class ServerConnection final : private env::ConnectionHandler {
       if (request.http) {
         streams_.push_back(client_.start(request.path, {{":method", "GET"}, {"content-type", "text/plain"}}));
         client_.half_close(streams_.back());
-      } else {
+      } else if (request.token.empty()) {
         streams_.push_back(client_.call(request.path, request.message));
+      } else {
+        streams_.push_back(client_.call(request.path, request.message, {{"token", request.token}}));
       }
     }
     socket_->start(*this);

@@ -15,6 +15,7 @@ struct Request {
   std::string path;     // "/etcdserverpb.Maintenance/Status"
   std::string message;  // the encoded protobuf message
   bool http = false;    // a plain HTTP GET instead of a gRPC call
+  std::string token{};  // of a gRPC call; empty: none
 };
 
 // The answers of one server. Times are those of this machine's clock.

@@ -76,7 +76,13 @@ std::string text_of(const ClusterStatus& cluster);
 std::string json_of(const ClusterStatus& cluster);
 
 // Queries the endpoints, and then all other members that they report. Blocks for a few seconds at most.
-ClusterStatus query_cluster(const std::vector<env::Address>& endpoints, const ClientTls& tls = {});
+ClusterStatus query_cluster(const std::vector<env::Address>& endpoints, const ClientTls& tls = {},
+                            const std::string& token = {});
+
+// Returns a token for query_cluster(), or the refusal of a member. The token is empty if no member has judged the
+// password, also because access control is off. `user` is NAME:PASSWORD.
+Result<std::string> token_for_status(const std::vector<env::Address>& endpoints, const ClientTls& tls,
+                                     std::string_view user);
 
 // As env::parse_address(), but also accepts https://.
 Result<env::Address> parse_client_url(std::string_view url);

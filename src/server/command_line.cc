@@ -371,6 +371,8 @@ struct StatusArguments {
   std::string endpoints = "127.0.0.1:2379";
   bool json = false;
   os::CertificateFiles files{};
+  std::string user{};
+  std::string token{};
 };
 
 CLI::App* declare_status(CLI::App& app, StatusArguments& arguments) {
@@ -389,12 +391,20 @@ CLI::App* declare_status(CLI::App& app, StatusArguments& arguments) {
   CLI::Option* key = status->add_option("--key", arguments.files.key, "the private key of --cert");
   cert->type_name("FILE")->needs(key);
   key->type_name("FILE")->needs(cert);
+  status->add_option("--user", arguments.user, "the user of a cluster with passwords")->type_name("NAME:PASSWORD");
+  status->add_option("--token", arguments.token, "in place of --user: a token of `witan auth login` or of Consul")
+      ->type_name("TOKEN")
+      ->envname("WITAN_TOKEN");
   status->add_flag("--json", arguments.json, "print one line of JSON");
   return status;
 }
 
 Invocation show_status(const StatusArguments& arguments) {
-  ShowStatus out{.endpoints = {}, .json = arguments.json};
+  ShowStatus out{.endpoints = {}, .json = arguments.json, .user = arguments.user, .token = arguments.token};
+  if (!out.user.empty() && !out.user.contains(':')) return usage_error("--user: expected NAME:PASSWORD");
+  if (std::ranges::any_of(out.token, [](char c) { return c <= ' ' || c > '~'; })) {
+    return usage_error("the token of --token or WITAN_TOKEN has a space or a special character");
+  }
   std::string_view rest = arguments.endpoints;
   while (!rest.empty()) {
     const std::string_view item = rest.substr(0, rest.find(','));

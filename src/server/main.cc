@@ -93,7 +93,10 @@ int show_status(const ShowStatus& options) {
     if (!loaded) return print_failure(loaded.error());
     tls.credentials = std::move(*loaded);
   }
-  const cli::ClusterStatus cluster = cli::query_cluster(options.endpoints, tls);
+  const Result<std::string> token =
+      options.user.empty() ? options.token : cli::token_for_status(options.endpoints, tls, options.user);
+  if (!token) return print_failure(token.error());
+  const cli::ClusterStatus cluster = cli::query_cluster(options.endpoints, tls, *token);
   cli::print_output(options.json ? cli::json_of(cluster) : cli::text_of(cluster));
   return static_cast<int>(cli::condition_of(cluster));
 }
