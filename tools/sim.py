@@ -28,11 +28,11 @@ LIBRARY_LONG = (41, 200, 50)
 # The same for worlds whose clients use Consul's HTTP API.
 CONSUL_SHORT = (1, 20, 0)
 CONSUL_LONG = (21, 80, 20)
-# The same for the worlds of each recipe.
+# The same for the worlds of each recipe, and for those with access control.
 RECIPES = {"--messages": "messages", "--tasks": "tasks", "--config": "configuration", "--placement": "placement"}
 RECIPE_SHORT = (1, 15, 0)
 RECIPE_LONG = (16, 85, 20)
-KINDS = ("--library", "--consul", *RECIPES)
+KINDS = ("--library", "--consul", "--access", *RECIPES)
 MOST = 10_000_000  # maximum number of seeds in one run
 TWICE = 20  # every 20th world runs twice, and the results are compared
 # Deliberate bugs that random worlds must find, and the highest seed at which they must have found them. It is several
@@ -253,6 +253,7 @@ def add_arguments(command):
     kind = command.add_mutually_exclusive_group()
     kind.add_argument("--library", action="store_true", help="worlds whose clients use the C++ client library")
     kind.add_argument("--consul", action="store_true", help="worlds whose clients use Consul's HTTP API")
+    kind.add_argument("--access", action="store_true", help="worlds in which the rights of the clients change")
     for flag, recipe in RECIPES.items():
         kind.add_argument(flag, action="store_true", help=f"worlds whose clients use the library's {recipe}")
     command.add_argument("--trace", action="store_true", help="with one seed: also print the log lines of the members")
@@ -267,6 +268,7 @@ def test(tally, jobs, worlds, library, consul, recipes):
     test_seeds(tally, jobs, worlds, "simulator", [])
     test_seeds(tally, jobs, library, "simulator with the client library", ["--library"])
     test_seeds(tally, jobs, consul, "simulator with Consul's clients", ["--consul"])
+    test_seeds(tally, jobs, recipes, "simulator with access control", ["--access"])
     for flag, recipe in RECIPES.items():
         test_seeds(tally, jobs, recipes, f"simulator with {recipe}", [flag])
 

@@ -43,6 +43,7 @@ struct History {
   std::vector<Grant> grants;
   std::map<std::string, std::vector<Observation>> observations;  // by stream
   verify::ConsulHistory consul;
+  std::string root_token;  // only in worlds with access control
 
   // ---- Programs that use the client library
   std::map<std::string, verify::HoldingHistory> holdings;  // by lock or election
@@ -51,7 +52,7 @@ struct History {
   std::deque<verify::Feed> feeds;                          // deques, because programs hold references to the elements
   std::deque<verify::CacheHistory> caches;
   std::deque<verify::GroupHistory> groups;
-  std::unique_ptr<RecipeHistory> recipe;  // of Clients::recipe
+  std::unique_ptr<RecipeHistory> recipe;  // of Clients::recipe, or of access control
 
   // Requires that all calls in a world name the same type.
   template <class Recorded>

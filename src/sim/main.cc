@@ -31,6 +31,7 @@ constexpr const char* kUsage =
     "  runs the worlds of the seeds FIRST, FIRST + 1, ...\n"
     "  --library  runs worlds whose clients use the C++ client library\n"
     "  --consul   runs worlds whose clients use Consul's HTTP API\n"
+    "  --access   runs worlds in which an administrator changes the rights of the clients\n"
     "  --messages, --tasks, --config, --placement  run worlds whose clients use that recipe of the library\n"
     "  --twice N  runs every Nth world twice and compares the events of both runs\n"
     "  --trace    prints the log lines of all members\n"
@@ -50,6 +51,7 @@ struct Kind {
 constexpr Kind kKinds[] = {
     {" --library", draw_library_plan},
     {" --consul", draw_consul_plan},
+    {" --access", draw_access_plan},
     {" --messages", [](uint64_t seed) { return draw_recipe_plan(seed, Recipe::Messages); }},
     {" --tasks", [](uint64_t seed) { return draw_recipe_plan(seed, Recipe::Tasks); }},
     {" --config", [](uint64_t seed) { return draw_recipe_plan(seed, Recipe::Configuration); }},

@@ -145,6 +145,7 @@ void Observer::note_command(const raft::Entry& entry, const store::Store& store,
     findings_.add("twice", fmt::format("request {} of m{} is in the log twice, the second time at entry {}",
                                        origin.request, machines_.machine_of(origin.member.value), entry.index));
   }
+  note_access(*command, store, changes != nullptr);
   note_session(*command, store, changes != nullptr);
   if (const auto* grant = std::get_if<store::LeaseGrant>(&command->body)) {
     if (grant->id.value != 0) {
@@ -164,6 +165,16 @@ void Observer::note_command(const raft::Entry& entry, const store::Store& store,
         compact->revision.value <= truth_.revision()) {
       truth_.compact(compact->revision.value, scheduler_.now());
     }
+  }
+}
+
+void Observer::note_access(const store::Command& command, const store::Store& store, bool changed) {
+  const uint32_t known = access_log_.empty() ? 1 : access_log_.back().tables->revision;
+  if (store.access()->revision != known) access_log_.push_back({store.access(), truth_.revision(), scheduler_.now()});
+  if (!changed || access_log_.empty()) return;
+  std::string& writer = writers_[truth_.revision()];
+  for (const std::string_view principal : command.header.principals) {
+    if (principal.starts_with("user:")) writer = principal;
   }
 }
 

@@ -10,6 +10,7 @@
 #include <tuple>
 #include <vector>
 
+#include "auth/tables.h"
 #include "base/rng.h"
 #include "node/observer.h"
 #include "sim/disk.h"
@@ -25,6 +26,13 @@ struct LeaseEnd {
   Instant when;
   bool expired = false;                // true: ended by the leader, not by a client
   Instant emptied = Instant::never();  // when its last key was deleted
+};
+
+// The users and roles after an entry that changed them.
+struct AccessEntry {
+  auth::TablesPtr tables;
+  int64_t revision = 0;  // of the store
+  Instant when;
 };
 
 class Observer {
@@ -65,6 +73,10 @@ class Observer {
   const std::set<int64_t>& leases_ever() const { return leases_ever_; }
   // The log's entries about ZooKeeper sessions, in log order. The sessions are also in the lease tables above.
   const std::vector<verify::SessionEntry>& session_log() const { return session_log_; }
+  const std::vector<AccessEntry>& access_log() const { return access_log_; }
+  // By revision, from the first entry of access_log() on: the user among the principals of its command; empty if there
+  // is none.
+  const std::map<int64_t, std::string>& writers() const { return writers_; }
   // The index of the last entry in the machine's state; 0 if the machine has never run.
   uint64_t applied_by(MachineId machine) const;
   // The machine that became leader in the highest term so far; 0: none yet.
@@ -106,6 +118,7 @@ class Observer {
   void commit(const raft::Entry& entry, const store::Store& store, const store::ChangeBatchPtr& changes);
   void note_command(const raft::Entry& entry, const store::Store& store, const store::ChangeBatchPtr& changes);
   void note_lease_end(store::LeaseId id, bool expired, const store::Store& store, const store::ChangeBatchPtr& changes);
+  void note_access(const store::Command& command, const store::Store& store, bool changed);
   void note_session(const store::Command& command, const store::Store& store, bool changed);
   std::optional<verify::LogImage> image_of(MachineId machine, const Disk& disk);
   const std::optional<verify::LogImage>& known_image_of(MachineId machine, const Disk& disk);
@@ -127,6 +140,8 @@ class Observer {
   std::map<int64_t, LeaseEnd> lease_ends_;
   std::set<int64_t> leases_ever_;
   std::vector<verify::SessionEntry> session_log_;
+  std::vector<AccessEntry> access_log_;
+  std::map<int64_t, std::string> writers_;
   std::set<std::tuple<uint64_t, uint64_t, uint64_t>> origins_;  // member, incarnation, request
   std::vector<raft::Configuration> committed_configurations_;
   std::map<MachineId, raft::Configuration> in_force_;  // the last configuration in each machine's log

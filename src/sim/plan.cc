@@ -285,12 +285,22 @@ Plan draw_consul_plan(uint64_t seed) {
   return plan;
 }
 
+Plan draw_access_plan(uint64_t seed) {
+  Plan plan = draw_library_plan(seed);
+  plan.clients.library = 0;
+  plan.clients.guests = 4 + Rng(seed).fork("access").below(4);
+  plan.clients.think = std::max<Duration>(plan.clients.think, milliseconds(25));
+  plan.fault_period = seconds(20);
+  return plan;
+}
+
 std::string describe(const Plan& plan) {
-  return fmt::format("{}, {}, {}; clients: {}; {}; {} deaf clients, {} clients with the library{}{}",
+  return fmt::format("{}, {}, {}; clients: {}; {}; {} deaf clients, {} clients with the library{}{}{}",
                      describe_members(plan), describe_machines(plan.machines), describe_network(plan.network),
                      describe_clients(plan.clients, plan.settings.zookeeper_tick), describe_faults(plan.faults),
                      plan.clients.deaf, plan.clients.library + plan.clients.with_recipe,
-                     plan.cluster_key ? ", members with a key" : "", describe_consul(plan));
+                     plan.cluster_key ? ", members with a key" : "", describe_consul(plan),
+                     plan.clients.guests > 0 ? fmt::format("; {} guests", plan.clients.guests) : "");
 }
 
 }  // namespace witan::sim

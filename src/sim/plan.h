@@ -67,6 +67,7 @@ struct Clients {
   size_t consul_writers = 0;  // change KV entries and services
   size_t consul_readers = 0;  // send blocking queries
   size_t consul_lockers = 0;  // have sessions and compete for locks
+  size_t guests = 0;          // have rights that an administrator changes; above 0, access control is on
 
   Duration think = milliseconds(20);  // average time between two calls of a client
   size_t value_bytes = 16;            // maximum, without the part that makes the value unique
@@ -129,6 +130,8 @@ Plan draw_library_plan(uint64_t seed);
 Plan draw_consul_plan(uint64_t seed);
 // The same, but nearly all clients use one recipe of the library.
 Plan draw_recipe_plan(uint64_t seed, Recipe recipe);
+// The same, but access control is on, and nearly all clients are guests.
+Plan draw_access_plan(uint64_t seed);
 // Formats the plan as one line.
 std::string describe(const Plan& plan);
 

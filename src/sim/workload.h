@@ -20,6 +20,8 @@ inline constexpr std::string_view kLockPrefix = "lock/";
 inline constexpr std::string_view kElectionPrefix = "election/";
 // Keys that programs use through the client library. The rules of its recipes cover their changes.
 inline constexpr std::string_view kLibraryPrefix = "library/";
+// Keys of the guests in worlds with access control.
+inline constexpr std::string_view kGuestPrefix = "/g/";
 // The parent of all ZooKeeper nodes of a world. It exists before the first ZooKeeper client starts.
 inline constexpr std::string_view kZnodeRoot = "/n";
 // The keys of Consul's KV entries, and the keys of sessions, locks and services.

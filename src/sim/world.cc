@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "base/check.h"
+#include "sim/access/clients.h"
 #include "sim/nemesis.h"
 #include "sim/operator.h"
 #include "sim/zookeeper_client.h"
@@ -39,6 +40,7 @@ World::World(Plan plan)
 // Clients are destroyed before the members, and both before the objects that they refer to.
 World::~World() {
   workloads_.clear();
+  setup_channel_.reset();
   strangers_.reset();
   nemesis_.reset();
   operator_.reset();
@@ -137,6 +139,7 @@ std::unique_ptr<Channel> World::make_channel() {
   const MachineId machine = ++last_client_;
   auto channel = std::make_unique<Channel>(context(machine), machine, rng_.fork(fmt::format("client {}", machine)));
   channel->set_endpoints(endpoints());
+  if (!history_.root_token.empty()) channel->set_common_headers({{"token", history_.root_token}});
   return channel;
 }
 
@@ -170,6 +173,9 @@ void World::make_workloads() {
   make(plan_.clients.consul_writers, make_consul_writer);
   make(plan_.clients.consul_readers, make_consul_reader);
   make(plan_.clients.consul_lockers, make_consul_locker);
+  make(plan_.clients.guests, make_guest);
+  make(plan_.clients.guests / 3, make_zookeeper_guest);
+  make(plan_.clients.guests > 0 ? 1 : 0, make_administrator);
   update_endpoints();
 }
 
@@ -199,6 +205,10 @@ void World::start() {
 Verdict World::run() {
   Verdict verdict;
   start();
+  if (plan_.clients.guests > 0) {
+    setup_channel_ = make_channel();
+    history_.root_token = set_up_access(*this, *setup_channel_);
+  }
   make_workloads();
   for (const auto& workload : workloads_) workload->start();
   operator_ = std::make_unique<Operator>(*this, rng_.fork("operator"));

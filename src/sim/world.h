@@ -140,6 +140,7 @@ class World final : private Observer::Machines {
   MachineId last_machine_ = 0;
   MachineId last_client_ = 1000;
   std::vector<std::unique_ptr<Workload>> workloads_;
+  std::unique_ptr<Channel> setup_channel_;  // only in worlds with access control
   std::unique_ptr<Strangers> strangers_;
   std::unique_ptr<Operator> operator_;
   std::unique_ptr<Nemesis> nemesis_;

@@ -210,6 +210,18 @@ std::string encode(const Handshake& handshake) {
        .has_read_only = true}));
 }
 
+std::string encode_login(std::string_view proof) {
+  Chain chain;
+  wire::JuteWriter w(chain);
+  w.i32(zk::kAuthXid);
+  w.i32(static_cast<int32_t>(zk::OpCode::Auth));
+  w.i32(0);
+  w.text("digest");
+  w.text(proof);
+  w.flush();
+  return framed(chain.flatten());
+}
+
 int32_t xid_of(int32_t number, const ZnodeRequest& request) {
   if (request.kind == RequestKind::Ping) return zk::kPingXid;
   return request.kind == RequestKind::SetWatches ? zk::kSetWatchesXid : number;

@@ -21,6 +21,8 @@ struct Handshake {
 };
 std::string encode(const Handshake& handshake);
 std::string encode(int32_t xid, const verify::ZnodeRequest& request);
+// A login with the scheme "digest". `proof` is "user:password".
+std::string encode_login(std::string_view proof);
 // The xid of the client's nth request. Pings and SetWatches have fixed xids.
 int32_t xid_of(int32_t number, const verify::ZnodeRequest& request);
 
