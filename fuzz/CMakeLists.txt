@@ -11,6 +11,8 @@ witan_fuzzer(NAME snapshot_file SOURCES snapshot_file_fuzz.cc DEPS wal env/testi
 witan_fuzzer(NAME wal_recovery SOURCES wal_recovery_fuzz.cc ../src/wal/testing/model_log.cc DEPS wal env/testing)
 witan_fuzzer(NAME store_command SOURCES store_command_fuzz.cc DEPS store)
 witan_fuzzer(NAME store_snapshot SOURCES store_snapshot_fuzz.cc DEPS store)
+witan_fuzzer(NAME access SOURCES access_fuzz.cc DEPS auth store)
+witan_fuzzer(NAME login_token SOURCES login_token_fuzz.cc DEPS api/common auth LIBS absl::strings)
 witan_fuzzer(NAME etcd_api SOURCES etcd_api_fuzz.cc ../src/api/etcd/testing/test_api.cc
              DEPS api/etcd env/testing LIBS witan_fake_client)
 witan_fuzzer(NAME zookeeper_records SOURCES zookeeper_records_fuzz.cc ../src/api/zookeeper/testing/client_codec.cc DEPS api/zookeeper)
@@ -21,6 +23,7 @@ witan_fuzzer(NAME zookeeper_snapshot SOURCES zookeeper_snapshot_fuzz.cc ../src/m
 witan_fuzzer(NAME zookeeper_log SOURCES zookeeper_log_fuzz.cc ../src/migrate/zookeeper/testing/file_builders.cc DEPS migrate/zookeeper store LIBS witan::zlib witan::snappy)
 witan_fuzzer(NAME config_files SOURCES config_files_fuzz.cc DEPS config os)
 witan_fuzzer(NAME hcl SOURCES hcl_fuzz.cc DEPS config discovery os wire)
+witan_fuzzer(NAME consul_rules SOURCES consul_rules_fuzz.cc DEPS api/consul auth)
 witan_fuzzer(NAME address_template SOURCES address_template_fuzz.cc DEPS config os)
 witan_fuzzer(NAME configuration SOURCES configuration_fuzz.cc DEPS configuration env/testing)
 witan_fuzzer(NAME messaging SOURCES messaging_fuzz.cc DEPS messaging env/testing)
