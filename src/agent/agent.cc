@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "agent/access.h"
 #include "agent/forwarder.h"
 #include "agent/local_store.h"
 #include "agent/lookups.h"
@@ -37,12 +38,15 @@ class ClientAgent final : public Agent, private api::consul::Upstream {
                                                                    .memory = options_.registry.answer_memory,
                                                                    .seed = rng_.fork("link").next()},
                                                                   [this] { presence_->report_soon(); }, log_),
-        forwarder_(loop_, link_, answers_, options_.registry.answer_memory),
-        lookups_(loop_, link_, answers_, options_.registry, rng_.fork("dns")), dns_(loop_, lookups_) {}
+        access_(
+            directory_, link_, options_.registry, [this] { server_->review_access(); }, log_),
+        forwarder_(loop_, link_, answers_, access_, options_.registry.answer_memory),
+        lookups_(loop_, {link_, answers_, access_}, options_.registry, rng_.fork("dns")), dns_(loop_, lookups_) {}
 
   Result<> start(api::consul::Server::Parts parts) {
     Rng ids = rng_.fork("node id");
     TRY(saved_.load(store_, options_.registry, ids));
+    TRY(access_.load());
     std::string& id = options_.registry.definitions.node_id;
     if (id.empty()) id = saved_.node_id();
     link_.learn(saved_.endpoints());
@@ -50,8 +54,9 @@ class ClientAgent final : public Agent, private api::consul::Upstream {
     discovery::LiveView& live =
         server_.emplace(loop_, store_, upstream, options_.registry, std::move(parts)).live_view();
     saved_.follow(live);
-    publisher_.emplace(loop_, live, link_, [this] { return server_->is_configured(); }, log_);
-    presence_.emplace(Presence::Parts{loop_, live, link_, *publisher_, saved_}, options_.peer_ports, log_);
+    publisher_.emplace(
+        loop_, Publisher::Parts{live, link_, access_}, [this] { return server_->is_configured(); }, log_);
+    presence_.emplace(Presence::Parts{loop_, live, link_, *publisher_, saved_, access_}, options_.peer_ports, log_);
     return {};
   }
 
@@ -63,6 +68,7 @@ class ClientAgent final : public Agent, private api::consul::Upstream {
   void reconfigure(const discovery::Definitions& definitions, Function<void(Result<>)> done) override {
     discovery::Definitions with_id = definitions;
     with_id.node_id = options_.registry.definitions.node_id;
+    access_.set_definitions(definitions);
     server_->reconfigure(with_id, [this, done = std::move(done)](Result<> result) mutable {
       presence_->report_soon();  // with the metadata of the node
       result ? after_change(std::move(done)) : done(std::move(result));
@@ -70,12 +76,14 @@ class ClientAgent final : public Agent, private api::consul::Upstream {
   }
 
   void stop(Task done) override {
-    auto save = [this, done = std::move(done)]() mutable {
+    auto flush = [this, done = std::move(done)]() mutable {
       saved_.flush([this, done = std::move(done)](const Result<>&) mutable {
-        answers_.flush([done = std::move(done)](const Result<>&) mutable { done(); });
+        answers_.flush([this, done = std::move(done)](const Result<>&) mutable {
+          access_.flush([done = std::move(done)](const Result<>&) mutable { done(); });
+        });
       });
     };
-    server_->stop([this, save = std::move(save)]() mutable { dns_.stop(std::move(save)); });
+    server_->stop([this, flush = std::move(flush)]() mutable { dns_.stop(std::move(flush)); });
   }
 
   void measure(env::MetricPage& page) override {
@@ -91,16 +99,23 @@ class ClientAgent final : public Agent, private api::consul::Upstream {
                const api::consul::Routed& routed) override {
     forwarder_.forward(server, key, http, routed);
   }
+  api::consul::RemoteAccess& access() override { return access_; }
   void end_wait(api::HttpKey key) override { forwarder_.end_wait(key); }
   void end_all_waits() override { forwarder_.end_all_waits(); }
   void cancel(api::HttpKey key) override { forwarder_.cancel(key); }
 
   void after_change(Function<void(Result<>)> done) override {
     publisher_->flush([this, done = std::move(done)]() mutable {
-      saved_.flush([done = std::move(done)](Result<> saved) mutable {
+      save([done = std::move(done)](Result<> saved) mutable {
         if (!saved) saved.error().message.insert(0, "the change is made, but a restart of the agent would lose it: ");
         done(std::move(saved));
       });
+    });
+  }
+
+  void save(Function<void(Result<>)> done) {
+    access_.flush([this, done = std::move(done)](Result<> saved) mutable {
+      saved ? saved_.flush(std::move(done)) : done(std::move(saved));
     });
   }
 
@@ -114,6 +129,7 @@ class ClientAgent final : public Agent, private api::consul::Upstream {
   SavedState saved_;
   LastAnswers answers_;
   Link link_;
+  Access access_;
   Forwarder forwarder_;
   Lookups lookups_;
   dns::DnsServer dns_;

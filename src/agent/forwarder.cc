@@ -7,8 +7,10 @@
 
 #include <absl/strings/ascii.h>
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "api/consul/queries.h"
+#include "base/digest.h"
 #include "env/timer.h"
 #include "wire/json.h"
 
@@ -21,8 +23,8 @@ using api::consul::QueryOptions;
 constexpr Duration kStalePatience = seconds(1);
 constexpr Duration kLongestSnapshot = seconds(600);
 
-// Equal for requests with equal answers.
-std::string answer_key(const api::consul::Request& request) {
+// Equal for requests with equal answers. The key reaches the disk, so it has only a digest of the token.
+std::string answer_key(const api::consul::Request& request, std::string_view token) {
   std::string key = wire::url_encode(request.target.path, "/") + (request.format.pretty ? "?pretty" : "?");
   auto parameters = request.target.parameters;
   std::ranges::sort(parameters);
@@ -30,7 +32,7 @@ std::string answer_key(const api::consul::Request& request) {
     if (!api::consul::is_query_option(name))
       key += fmt::format("&{}={}", wire::url_encode(name), wire::url_encode(value));
   }
-  return key;
+  return token.empty() ? key : fmt::format("{}#{:02x}", key, fmt::join(sha1(token), ""));
 }
 
 std::optional<Duration> cache_directive(std::string_view header, std::string_view name) {
@@ -72,7 +74,8 @@ struct Forwarder::Exchange {
   const api::HttpKey key;
   const api::consul::Route* route = nullptr;
   std::string target;  // of a blocking query
-  Blob bytes;          // of any other request
+  std::string token;
+  Blob bytes;  // of any other request
   bool reads = false;
   QueryOptions options;  // the defaults, unless the route is a blocking query
   Instant wait_until;
@@ -83,8 +86,8 @@ struct Forwarder::Exchange {
   env::Timer timer;  // gives the last known answer
 };
 
-Forwarder::Forwarder(env::Loop& loop, Link& link, LastAnswers& answers, api::AnswerMemory memory)
-    : loop_(loop), link_(link), answers_(answers), memory_(std::move(memory)) {}
+Forwarder::Forwarder(env::Loop& loop, Link& link, LastAnswers& answers, const Access& access, api::AnswerMemory memory)
+    : loop_(loop), link_(link), answers_(answers), access_(access), memory_(std::move(memory)) {}
 
 Forwarder::~Forwarder() = default;
 
@@ -93,13 +96,14 @@ void Forwarder::forward(api::HttpServer& server, api::HttpKey key, const wire::H
                         const api::consul::Routed& routed) {
   Exchange& exchange = *(exchanges_[key.connection] = std::make_unique<Exchange>(loop_, server, key));
   exchange.route = routed.route;
+  exchange.token = access_.or_default(routed.request.credentials.token);
   exchange.reads = http.method == "GET" || http.method == "HEAD";
   exchange.wait_until = loop_.now();
   // The member reports invalid options.
   if (const auto options = api::consul::parse_query_options(routed.request.target); options && routed.route->scope) {
     const std::string_view path = routed.route->path;
     exchange.options = *options;
-    exchange.answer_key = answer_key(routed.request);
+    exchange.answer_key = answer_key(routed.request, exchange.token);
     exchange.keeps_answer = options->stale() || path.starts_with("/v1/health/") || path.starts_with("/v1/catalog/");
     exchange.oldest_usable = oldest_usable(*options, http.header("cache-control"));
   }
@@ -107,7 +111,7 @@ void Forwarder::forward(api::HttpServer& server, api::HttpKey key, const wire::H
     exchange.target = http.target;
     exchange.wait_until = loop_.now() + exchange.options.wait;
   } else {
-    exchange.bytes = link_.encode(exchange.reads ? "GET" : http.method, http.target, http.body);
+    exchange.bytes = link_.encode(exchange.reads ? "GET" : http.method, http.target, http.body, exchange.token);
   }
   send(exchange);
 }
@@ -125,7 +129,8 @@ void Forwarder::send(Exchange& exchange) {
     if (exchange.target.empty()) return exchange.bytes;
     const Duration left = std::max<Duration>(exchange.wait_until - loop_.now(), milliseconds(1));
     std::string target = exchange.target;
-    return link_.encode("GET", target.insert(target.find('?') + 1, fmt::format("wait={}ns&", left.count())));
+    return link_.encode("GET", target.insert(target.find('?') + 1, fmt::format("wait={}ns&", left.count())), {},
+                        exchange.token);
   };
   exchange.request =
       link_.send(std::move(request), [this, &exchange](auto answer) { on_answer(exchange, std::move(answer)); });
@@ -164,6 +169,7 @@ void Forwarder::on_answer(Exchange& exchange, Result<wire::Http1Answer> answer) 
     return send(exchange);
   }
   const Blob body(std::exchange(answer->body, {}));
+  if (answer->status == 403) answers_.drop(exchange.answer_key);
   const bool is_data = !exchange.answer_key.empty() && (answer->status == 200 || answer->status == 404);
   if (is_data && (exchange.keeps_answer || answers_.find(exchange.answer_key) != nullptr)) {
     answers_.put(exchange.answer_key,

@@ -8,6 +8,7 @@
 #include <map>
 #include <memory>
 
+#include "agent/access.h"
 #include "agent/last_answers.h"
 #include "agent/link.h"
 #include "api/consul/router.h"
@@ -17,7 +18,7 @@ namespace witan::agent {
 class Forwarder {
  public:
   // All references must outlive the forwarder.
-  Forwarder(env::Loop& loop, Link& link, LastAnswers& answers, api::AnswerMemory memory);
+  Forwarder(env::Loop& loop, Link& link, LastAnswers& answers, const Access& access, api::AnswerMemory memory);
   ~Forwarder();
 
   // See api::consul::Upstream.
@@ -43,6 +44,7 @@ class Forwarder {
   env::Loop& loop_;
   Link& link_;
   LastAnswers& answers_;
+  const Access& access_;
   const api::AnswerMemory memory_;
   std::map<uint32_t, std::unique_ptr<Exchange>> exchanges_;  // by connection
   uint64_t last_answers_given_ = 0;

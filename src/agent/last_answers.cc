@@ -61,6 +61,13 @@ void LastAnswers::put(const std::string& key, LastAnswer answer, Worth worth) {
   add(key, std::move(answer), worth);
 }
 
+void LastAnswers::drop(std::string_view key) {
+  const auto known = by_key_.find(key);
+  if (known == by_key_.end()) return;
+  erase(known->second);
+  file_.changed();
+}
+
 void LastAnswers::add(const std::string& key, LastAnswer answer, Worth worth) {
   const size_t bytes = key.size() + answer.body.size();
   if (bytes > kMaxBytesOfOne) return;

@@ -36,6 +36,7 @@ class LastAnswers {
   // An answer that says that nothing exists is dropped first, so that lookups of random names displace no other.
   enum class Worth : uint8_t { Full, Empty };
   void put(const std::string& key, LastAnswer answer, Worth worth);
+  void drop(std::string_view key);
   // See RecordFile::flush().
   void flush(Function<void(Result<>)> done) { file_.flush(std::move(done)); }
   size_t size() const { return by_use_.size(); }

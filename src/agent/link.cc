@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include <absl/strings/ascii.h>
 #include <fmt/format.h>
 
 #include "api/consul/link/protocol.h"
@@ -112,8 +113,14 @@ Link::Link(env::Loop& loop, env::Network& network, Options options, Task on_doub
 
 Link::~Link() = default;
 
-Blob Link::encode(std::string_view method, std::string_view target, std::string_view body) const {
-  return Blob(api::consul::member_request(method, target, headers_, body));
+Blob Link::encode(std::string_view method, std::string_view target, std::string_view body,
+                  std::string_view token) const {
+  if (token.empty()) return Blob(api::consul::member_request(method, target, headers_, body));
+  // A token from a URL may contain a line break.
+  const std::string text =
+      std::ranges::all_of(token, absl::ascii_isprint) ? std::string(token) : wire::url_encode(token);
+  return Blob(
+      api::consul::member_request(method, target, fmt::format("{}x-consul-token: {}\r\n", headers_, text), body));
 }
 
 std::unique_ptr<env::Operation> Link::send(Request request, Done done) {
@@ -159,7 +166,9 @@ Duration Link::search_pause() {
 }
 
 void Link::judge(const Client& client, const Result<wire::Http1Answer>& answer) {
-  const bool accepted = answer && (answer->status == 200 || answer->status == 429 || answer->status == 500);
+  // An agent without the right on its node still serves clients that have rights.
+  const bool accepted =
+      answer && (answer->status == 200 || answer->status == 403 || answer->status == 429 || answer->status == 500);
   if (accepted && !was_not_applied(*answer)) {
     failed_probes_ = refused_at_probe_ = 0;
     return use(client, true);

@@ -44,7 +44,8 @@ class Link {
   ~Link();
 
   // Returns the bytes of a request of this agent.
-  Blob encode(std::string_view method, std::string_view target, std::string_view body = {}) const;
+  Blob encode(std::string_view method, std::string_view target, std::string_view body = {},
+              std::string_view token = {}) const;
   // `done` runs after this call has returned.
   [[nodiscard]] std::unique_ptr<env::Operation> send(Request request, Done done);
   // Sends a report to the present member if it has a leader, or else to the next member, which replaces the present

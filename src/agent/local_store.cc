@@ -45,8 +45,8 @@ void LocalStore::propose(const node::Caller& /*caller*/, const store::Body& body
   answer(node::Done{apply(body)}, std::move(done));
 }
 
-void LocalStore::read(const node::Caller& /*caller*/, const store::Body& body, node::Consistency /*consistency*/, node::LongRead /*options*/,
-                      Function<void(node::Answer<node::Done>)> done) {
+void LocalStore::read(const node::Caller& /*caller*/, const store::Body& body, node::Consistency /*consistency*/,
+                      node::LongRead /*options*/, Function<void(node::Answer<node::Done>)> done) {
   answer(node::Done{store_.read(std::get<store::Txn>(body))}, std::move(done));
 }
 

@@ -30,8 +30,8 @@ std::string part_name(const dns::DnsNeed& need) {
 
 }  // namespace
 
-Lookups::Lookups(env::Loop& loop, Link& link, LastAnswers& answers, const discovery::Options& options, Rng rng)
-    : loop_(loop), link_(link), answers_(answers), resolver_(options, rng) {}
+Lookups::Lookups(env::Loop& loop, const Parts& parts, const discovery::Options& options, Rng rng)
+    : loop_(loop), link_(parts.link), answers_(parts.answers), access_(parts.access), resolver_(options, rng) {}
 
 std::string Lookups::answer(std::string_view message, dns::DnsTransport transport, Function<Deferred()> defer) {
   Query query{std::string(message), transport};
@@ -72,8 +72,10 @@ void Lookups::wait_for(const std::string& name, Query query) {
   ++waiting_;
   if (!is_new) return;
   const Part* const known = find_part(name);
-  const Blob bytes = link_.encode("GET", fmt::format("{}?{}&since={}", api::consul::kExtractPath, name,
-                                                     wire::url_encode(known ? known->version : "")));
+  const Blob bytes = link_.encode(
+      "GET",
+      fmt::format("{}?{}&since={}", api::consul::kExtractPath, name, wire::url_encode(known ? known->version : "")), {},
+      access_.dns_token());
   fetch.request = link_.send(
       {.bytes = [bytes] { return Blob(bytes); }, .repeatable = true, .needs_leader = false, .patience = seconds(1)},
       [this, name](const auto& answer) { on_fetched(name, answer); });
@@ -95,6 +97,10 @@ void Lookups::on_fetched(const std::string& name, const Result<wire::Http1Answer
       answers_.put(name, {.body = Blob(answer->body), .confirmed = loop_.wall()},
                    is_empty ? LastAnswers::Worth::Empty : LastAnswers::Worth::Full);
     }
+  }
+  if (answer && answer->status == 403) {
+    answers_.drop(name);
+    drop_part(name);
   }
   const auto fetch = fetches_.extract(name);
   resume(fetch.key(), std::move(fetch.mapped().queries));

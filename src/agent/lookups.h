@@ -11,6 +11,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/access.h"
 #include "agent/last_answers.h"
 #include "agent/link.h"
 #include "dns/server.h"
@@ -25,7 +26,12 @@ class Lookups final : public dns::Answerer {
   static constexpr size_t kMaxFetches = 256;
 
   // All references must outlive this object.
-  Lookups(env::Loop& loop, Link& link, LastAnswers& answers, const discovery::Options& options, Rng rng);
+  struct Parts {
+    Link& link;
+    LastAnswers& answers;
+    const Access& access;
+  };
+  Lookups(env::Loop& loop, const Parts& parts, const discovery::Options& options, Rng rng);
 
   std::string answer(std::string_view message, dns::DnsTransport transport, Function<Deferred()> defer) override;
 
@@ -65,6 +71,7 @@ class Lookups final : public dns::Answerer {
   env::Loop& loop_;
   Link& link_;
   LastAnswers& answers_;
+  const Access& access_;
   dns::DnsResolver resolver_;
   std::map<std::string, Part> parts_;  // the recently used ones, parsed
   size_t part_bytes_ = 0;

@@ -53,7 +53,7 @@ void Presence::report() {
   in_good_standing_ = published;
   reporting_ = true;
   parts_.link.probe(
-      parts_.link.encode("PUT", api::consul::kReportPath, out.close('}').take()),
+      parts_.link.encode("PUT", api::consul::kReportPath, out.close('}').take(), parts_.access.agent_token()),
       [this, activity = parts_.publisher.activity()](const auto& answer) { on_reported(answer, activity); });
 }
 
@@ -61,12 +61,13 @@ void Presence::on_reported(const Result<wire::Http1Answer>& answer, uint64_t act
   reporting_ = false;
   reported_at_ = parts_.loop.now();
   if (leaving_) return send_leave();
+  if (answer) parts_.access.on_reported(*answer);
   searching_ = !parts_.link.has_leader();
   if (!answer || answer->status != 200) {
     in_good_standing_ = false;
     if (searching_) return report_in(parts_.link.search_pause());
     if (answer && std::exchange(refusal_, answer->body) != answer->body) log_.warn("a report has failed: {}", refusal_);
-    return report_in(milliseconds(500));
+    return report_in(answer && answer->status == 403 ? kReportInterval : milliseconds(500));
   }
   take_digests(answer->body, activity);
   if (asked_generation_ != parts_.link.generation() || reported_at_ >= ask_at_) ask_for_endpoints();
@@ -122,21 +123,22 @@ void Presence::send_leave() {
   if (give_up_at_ == Instant::never()) give_up_at_ = parts_.loop.now() + kLeavePatience;
   const std::string id = wire::url_encode(parts_.live.view().options().definitions.node_id);
   reporting_ = true;
-  parts_.link.probe(parts_.link.encode("PUT", std::string(api::consul::kLeavePath) + "?id=" + id),
-                    [this](const auto& answer) {
-                      const bool left = answer && answer->status == 200;
-                      if (!left && parts_.loop.now() < give_up_at_) {
-                        return timer_.start(std::max<Duration>(parts_.link.search_pause(), milliseconds(20)),
-                                            [this] { send_leave(); });
-                      }
-                      reporting_ = false;
-                      const Result<> result = left ? Result<>()
-                                                   : fail(Code::Unavailable,
-                                                          "no member has deleted the node of this agent, "
-                                                          "which therefore shows as failed: " +
-                                                              (answer ? answer->body : answer.error().message));
-                      for (auto& done : std::exchange(after_leave_, {})) done(result);
-                    });
+  parts_.link.probe(
+      parts_.link.encode("PUT", std::string(api::consul::kLeavePath) + "?id=" + id, {}, parts_.access.agent_token()),
+      [this](const auto& answer) {
+        const bool left = answer && answer->status == 200;
+        if (!left && parts_.loop.now() < give_up_at_) {
+          return timer_.start(std::max<Duration>(parts_.link.search_pause(), milliseconds(20)),
+                              [this] { send_leave(); });
+        }
+        reporting_ = false;
+        const Result<> result = left ? Result<>()
+                                     : fail(Code::Unavailable,
+                                            "no member has deleted the node of this agent, "
+                                            "which therefore shows as failed: " +
+                                                (answer ? answer->body : answer.error().message));
+        for (auto& done : std::exchange(after_leave_, {})) done(result);
+      });
 }
 
 }  // namespace witan::agent

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/access.h"
 #include "agent/link.h"
 #include "agent/publisher.h"
 #include "agent/saved_state.h"
@@ -22,6 +23,7 @@ class Presence {
     Link& link;
     Publisher& publisher;
     SavedState& saved;
+    Access& access;
   };
 
   // With `peer_ports`, the agent reaches the members at their peer ports.

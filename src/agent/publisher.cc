@@ -51,9 +51,10 @@ struct Publisher::Batch {
   wire::Texts drops;
 };
 
-Publisher::Publisher(env::Loop& loop, discovery::LiveView& live, Link& link, Function<bool()> may_publish, Logger log)
-    : loop_(loop), live_(live), link_(link), may_publish_(std::move(may_publish)), log_(std::move(log)) {
-  live.add(*this);
+Publisher::Publisher(env::Loop& loop, const Parts& parts, Function<bool()> may_publish, Logger log)
+    : loop_(loop), live_(parts.live), link_(parts.link), access_(parts.access), may_publish_(std::move(may_publish)),
+      log_(std::move(log)) {
+  live_.add(*this);
 }
 
 void Publisher::compare(api::consul::Digests published) {
@@ -108,7 +109,7 @@ Publisher::Batch Publisher::batch_of(Group group) const {
   Batch batch{group};
   size_t bytes = 0;
   for (auto key = differing_.begin(); key != differing_.end() && bytes < kBatchBytes; ++key) {
-    if (group_of(*key) != group) continue;
+    if (group_of(*key) != group || (group == Group::Additions && denied_.contains(*key))) continue;
     bytes += key->size();
     std::optional<PublicRecord> record = public_record(live_.view(), *key);
     if (!record) {
@@ -138,9 +139,11 @@ void Publisher::publish() {
     }
     wire::JsonWriter out;
     out.open('{').field("put", batch.puts).optional("retag", batch.retagged).field("drop", batch.drops);
+    if (group == Group::Additions) out.optional("tokens", access_.registrars());
     const std::string body = out.close('}').take();
     const std::string id = wire::url_encode(live_.view().options().definitions.node_id);
-    const Blob bytes = link_.encode("PUT", std::string(api::consul::kPublishPath) + "?id=" + id, body);
+    const Blob bytes =
+        link_.encode("PUT", std::string(api::consul::kPublishPath) + "?id=" + id, body, access_.agent_token());
     ++activity_;
     // The request does not wait for a member, because its statuses would become old.
     request_ = link_.send({.bytes = [bytes] { return Blob(bytes); }, .repeatable = true, .patience = {}},
@@ -154,7 +157,11 @@ void Publisher::on_published(const Batch& batch, const Result<wire::Http1Answer>
   ++activity_;
   request_.reset();
   if (answer && answer->status == 200) {
+    const wire::Texts denied =
+        answer->body.empty() ? wire::Texts() : wire::JsonDocument(answer->body).root()["denied"].texts();
+    if (!denied.empty()) postpone(denied);
     for (const auto& [key, digest] : batch.digests) {
+      if (std::ranges::binary_search(denied, key)) continue;
       published_[key] = digest;
       tags_[key] = batch.tags.at(key);
       examine(key);
@@ -176,7 +183,21 @@ void Publisher::on_published(const Batch& batch, const Result<wire::Http1Answer>
   }
 }
 
+void Publisher::postpone(const wire::Texts& denied) {
+  if (denied_.empty()) {
+    denial_timer_.start(kPauseAfterRefusal, [this] {
+      denied_.clear();
+      publish();
+    });
+  }
+  denied_.insert(denied.begin(), denied.end());
+  if (std::exchange(refusal_, denied.front()) == denied.front()) return;
+  log_.warn("the cluster has not taken {}, because no token of this agent has the right service:write", refusal_);
+}
+
+// A registration may have brought a token with the missing right.
 void Publisher::flush(Task done) {
+  denied_.clear();
   if (stopped_ || link_.is_down() || (differing_.empty() && !request_)) return done();
   if (flushes_.empty()) flush_timer_.start(kLongestFlush, [this] { release_flushes(); });
   flushes_.push_back(std::move(done));

@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "agent/access.h"
 #include "agent/link.h"
 #include "api/consul/link/protocol.h"
 #include "discovery/live_view.h"
@@ -22,7 +23,12 @@ namespace witan::agent {
 class Publisher final : private discovery::ViewObserver {
  public:
   // All references must outlive the publisher. Nothing is published while `may_publish` returns false.
-  Publisher(env::Loop& loop, discovery::LiveView& live, Link& link, Function<bool()> may_publish, Logger log);
+  struct Parts {
+    discovery::LiveView& live;
+    Link& link;
+    const Access& access;
+  };
+  Publisher(env::Loop& loop, const Parts& parts, Function<bool()> may_publish, Logger log);
 
   // Takes the records that the cluster has. Requires that activity() is the same as when they were requested.
   void compare(api::consul::Digests published);
@@ -49,11 +55,13 @@ class Publisher final : private discovery::ViewObserver {
   Batch batch_of(Group group) const;
   void publish();
   void on_published(const Batch& batch, const Result<wire::Http1Answer>& answer);
+  void postpone(const wire::Texts& denied);
   void release_flushes();
 
   env::Loop& loop_;
   discovery::LiveView& live_;
   Link& link_;
+  const Access& access_;
   Function<bool()> may_publish_;
   const Logger log_;
   api::consul::Digests published_;
@@ -62,6 +70,7 @@ class Publisher final : private discovery::ViewObserver {
   std::map<std::string, std::optional<registry::Texts>> tags_;
   bool knows_cluster_ = false;
   std::set<std::string> differing_;  // keys
+  std::set<std::string> denied_;     // keys of services without a right, which wait for `denial_timer_`
   uint64_t activity_ = 0;
   bool stopped_ = false;
   Instant additions_at_;  // the earliest time of the next additions, after the cluster has refused some
@@ -70,6 +79,7 @@ class Publisher final : private discovery::ViewObserver {
   std::unique_ptr<env::Operation> request_;
   env::Timer publish_timer_{loop_};
   env::Timer flush_timer_{loop_};
+  env::Timer denial_timer_{loop_};
 };
 
 }  // namespace witan::agent

@@ -1,12 +1,12 @@
 witan_module(
   NAME config
   SOURCES access_config.cc
-          address_template.cc agent_config.cc config.cc config_file.cc consul_config.cc consul_settings.cc
-          definitions_file.cc document.cc hcl.cc ignored_zoo_settings.cc properties.cc sasl_users.cc sources.cc
+          address_template.cc agent_config.cc config.cc config_file.cc consul_acl.cc consul_config.cc consul_settings.cc
+          definitions_file.cc document.cc ignored_zoo_settings.cc properties.cc sasl_users.cc sources.cc
           values.cc zoo_file.cc zoo_server.cc zoo_settings.cc
   HEADERS access_config.h
-          address_template.h agent_config.h config.h consul_config.h consul_settings.h definitions_file.h document.h
-          hcl.h ignored_zoo_settings.h properties.h sasl_users.h sources.h values.h zoo_file.h zoo_server.h
+          address_template.h agent_config.h config.h consul_acl.h consul_config.h consul_settings.h definitions_file.h document.h
+          ignored_zoo_settings.h properties.h sasl_users.h sources.h values.h zoo_file.h zoo_server.h
           zoo_settings.h
   TESTS address_template_test.cc consul_config_test.cc definitions_file_test.cc document_test.cc sasl_users_test.cc
         zoo_server_test.cc

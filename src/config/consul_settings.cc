@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 
 #include "cli/go_flags.h"
+#include "config/consul_acl.h"
 #include "wire/json.h"
 
 namespace witan::config {
@@ -21,9 +22,8 @@ constexpr std::string_view kTlsDetails = "ca_file ca_path tls_min_version tls_ci
 
 // These keys promise a protection that Witan does not give.
 constexpr AgentKeys kAgentSecurityKeys[] = {
-    {"", "acl_datacenter acl_master_token verify_incoming_rpc verify_incoming_https"},
+    {"", "verify_incoming_rpc verify_incoming_https"},
     {"", kTlsKeys},
-    {"acl", "enabled"},
     {"audit", "enabled"},
     {"auto_config", "enabled authorization"},
     {"auto_encrypt", "tls allow_tls"},
@@ -36,7 +36,7 @@ constexpr AgentKeys kAgentSecurityKeys[] = {
 
 constexpr AgentKeys kAgentKeysWithoutEffect[] = {
     {"",
-     "acl_agent_master_token acl_agent_token acl_default_policy acl_down_policy acl_enforce_version_8 acl_token "
+     "acl_agent_master_token acl_down_policy acl_enforce_version_8 "
      "acl_ttl advertise_addr_ipv4 advertise_addr_ipv6 advertise_addr_wan advertise_reconnect_timeout "
      "auto_reload_config autopilot cache check_output_max_size check_update_interval config_entries connect "
      "default_query_time disable_anonymous_signature disable_coordinates disable_host_node_id "
@@ -52,9 +52,8 @@ constexpr AgentKeys kAgentKeysWithoutEffect[] = {
      "syslog_facility tagged_addresses telemetry translate_wan_addrs ui ui_config ui_content_path ui_dir "
      "unix_sockets use_streaming_backend version xds"},
     {"", kTlsDetails},
-    {"acl",
-     "default_policy disabled_ttl down_policy enable_key_list_policy enable_token_persistence enable_token_replication "
-     "policy_ttl role_ttl token_ttl tokens"},
+    {"acl", "disabled_ttl down_policy enable_token_persistence enable_token_replication policy_ttl role_ttl token_ttl"},
+    {"acl.tokens", "agent_master agent_recovery managed_service_provider replication"},
     {"addresses", "https grpc grpc_tls"},
     {"dns_config",
      "allow_stale cache_max_age disable_compression enable_additional_node_meta_txt max_stale "
@@ -169,6 +168,7 @@ Result<> merge_agent_json(AgentSettings& settings, std::string_view json) {
   merge_value(settings.skip_leave_on_interrupt, root["skip_leave_on_interrupt"]);
   merge_addresses(settings, root);
   merge_registry_options(settings.options, root);
+  TRY(merge_acl_options(settings.options.acl, root));
   return document.check();
 }
 

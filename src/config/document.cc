@@ -9,7 +9,7 @@
 #include <fmt/format.h>
 
 #include "base/json.h"
-#include "config/hcl.h"
+#include "config/values.h"
 #include "wire/json.h"
 
 namespace witan::config {
@@ -106,31 +106,16 @@ std::string_view without_go_prefixes(std::string_view message) {
 
 }  // namespace
 
-bool Value::has_name(std::string_view key) const { return plain_key(name) == key; }
-
-std::span<const Value> Value::items() const {
-  if (kind == Kind::List) return children;
-  return {this, is_null() ? size_t{0} : size_t{1}};
-}
-
-std::string plain_key(std::string_view key) {
-  std::string out;
-  for (const char c : key) {
-    if (c != '_') out += absl::ascii_tolower(c);
-  }
-  return out;
-}
-
 Syntax syntax_of_file(std::string_view path) { return path.ends_with(".json") ? Syntax::Json : Syntax::Hcl; }
 
 Result<Document> Document::parse(std::string source, std::string_view text, Syntax syntax) {
-  const std::string_view content = skip_hcl_comments(text);
+  const std::string_view content = wire::hcl::skip_hcl_comments(text);
   if (content.empty()) syntax = Syntax::Hcl;
   if (content.starts_with('{')) syntax = Syntax::Json;
   if (const Result<> valid = syntax == Syntax::Json ? wire::JsonDocument(text).check() : Result<>(); !valid) {
     return fail(Code::Invalid, fmt::format("{}: {}", source, valid.error().message));
   }
-  Parsed<Value> root = parse_values(text, syntax);
+  Parsed<Value> root = wire::hcl::parse_values(text, syntax);
   if (!root) return fail(Code::Invalid, fmt::format("{}, {}", source, root.error()));
   Document document;
   document.source_ = std::move(source);

@@ -10,32 +10,14 @@
 #include <vector>
 
 #include "base/result.h"
+#include "wire/hcl.h"
 
 namespace witan::config {
 
-struct Value {
-  enum class Kind : uint8_t { Scalar, List, Object };
+using wire::hcl::plain_key;
+using wire::hcl::Syntax;
+using wire::hcl::Value;
 
-  bool is_null() const { return kind == Kind::Scalar && json == "null"; }
-  // Compares the name as wire::Json does. `key` is in lower case and has no underscores.
-  bool has_name(std::string_view key) const;
-  // The items of a list, nothing for null, and otherwise this value.
-  std::span<const Value> items() const;
-
-  Kind kind = Kind::Scalar;
-  size_t line = 1;
-  std::string name;  // in its object
-  std::string json;  // of a scalar
-  std::vector<Value> children;
-};
-
-// Returns the key in lower case and without underscores.
-std::string plain_key(std::string_view key);
-
-enum class Syntax : uint8_t {
-  Json,
-  Hcl,  // a text that starts with '{' is JSON, as in Consul
-};
 // Json for a name that ends with .json.
 Syntax syntax_of_file(std::string_view path);
 
@@ -46,7 +28,7 @@ class Document {
   // A list of one object becomes that object. In HCL, repeated blocks of services, checks and watches become a list,
   // and other repeated blocks and lists are joined. Any other repeated key has its last value.
   //
-  // Errors: Invalid, with `source` and the line; also above the limits of config/hcl.h.
+  // Errors: Invalid, with `source` and the line; also above the limits of wire/hcl.h.
   static Result<Document> parse(std::string source, std::string_view text, Syntax syntax);
   // The places of this document have no line.
   static Result<Document> of_flag(std::string flag, std::string_view json);

@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "config/hcl.h"
+#include "wire/hcl.h"
 
 namespace witan::config {
 namespace {
@@ -87,7 +87,7 @@ TEST(Document, LabelsAndValuesAreLimited) {
   for (int i = 0; i < 100'000; ++i) labels += "a ";
   EXPECT_THAT(converted(labels + "{}"), ::testing::HasSubstr("deeper than 32"));
   std::string list = "a = [";
-  for (size_t i = 0; i < kMaxValues; ++i) list += "1,";
+  for (size_t i = 0; i < wire::hcl::kMaxValues; ++i) list += "1,";
   EXPECT_THAT(converted(list + "]"), ::testing::HasSubstr("at most 1000000 values"));
 }
 

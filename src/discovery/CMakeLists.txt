@@ -1,12 +1,12 @@
 witan_module(
   NAME discovery
-  SOURCES committer.cc configured.cc definitions.cc draft.cc entries.cc identity.cc live_view.cc reaper.cc
+  SOURCES clearance.cc committer.cc configured.cc definitions.cc draft.cc entries.cc identity.cc live_view.cc reaper.cc
           registration.cc rows.cc view.cc
-  HEADERS committer.h configured.h definitions.h draft.h entries.h identity.h live_view.h options.h reaper.h
+  HEADERS clearance.h committer.h configured.h definitions.h draft.h entries.h identity.h live_view.h options.h reaper.h
           registration.h rows.h view.h testing/test_registry.h
   TESTS configured_test.cc identity_test.cc
         committer_test.cc entries_test.cc reaper_test.cc registration_test.cc view_test.cc
-  DEPS base env store wire registry api/common
+  DEPS base env auth store wire registry api/common
   TEST_DEPS env/testing
   TEST_LIBS witan_fake_client
   LIBS absl::strings)

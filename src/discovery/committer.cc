@@ -13,9 +13,9 @@ constexpr size_t kMaxDraftOperations = 50'000;  // below the limit of the store'
 constexpr std::string_view kQuotaExceeded =
     "raft apply failed: the memory quota is exceeded; delete keys or raise --memory-quota";
 
-bool exceeded_quota(const node::Outcome& outcome) {
+bool failed_with(const node::Outcome& outcome, store::Reason reason) {
   const auto* const done = std::get_if<node::Done>(&outcome);
-  return done != nullptr && done->reply.failure.reason == store::Reason::NoSpace;
+  return done != nullptr && done->reply.failure.reason == reason;
 }
 
 // True: applied. False: certainly not applied, and a new attempt can succeed.
@@ -31,6 +31,10 @@ Result<bool> was_applied(const node::Outcome& outcome, bool despite_quota) {
   if (done == nullptr) return fail(Code::Unknown, "raft apply failed: leadership lost while committing log");
   const store::Reason reason = done->reply.failure.reason;
   if (reason == store::Reason::NoSpace) return fail(Code::Refused, std::string(kQuotaExceeded));
+  if (reason == store::Reason::PermissionDenied) return fail(Code::Refused, std::string(kDenied));
+  if (reason == store::Reason::QuotaExceeded) {
+    return fail(Code::Exhausted, "this token has too many sessions and leases; destroy some first");
+  }
   if (reason == store::Reason::CorruptCluster) {
     return fail(Code::Refused, "raft apply failed: the cluster has the alarm CORRUPT; see `witan status`");
   }
@@ -48,6 +52,7 @@ struct Committer::Work {
   std::vector<Lease> granted;         // in this attempt
   std::optional<Draft> draft;
   bool at_quota = false;
+  bool was_denied = false;  // an earlier attempt, at apply
 
   bool despite_quota() const { return at_quota && draft->keeps_health(); }
 };
@@ -73,6 +78,9 @@ void Committer::sync(WorkPtr work) {
 
 void Committer::attempt(WorkPtr work) {
   Result<> planned = work->plan(work->draft.emplace(live_.view(), rng_, loop_.wall(), work->ended, work->at_quota));
+  const Author& author = work->draft->author();
+  const bool acts = work->draft->has_writes() || !work->draft->leases().renewals.empty();
+  if (planned && acts && author.limited && author.needs.empty()) planned = fail(Code::Refused, std::string(kDenied));
   planned ? proceed(std::move(work)) : work->done(std::move(planned));
 }
 
@@ -86,18 +94,20 @@ void Committer::proceed(WorkPtr work) {
 void Committer::renew(WorkPtr work) {
   const Lease lease = work->draft->leases().renewals.back();
   work->draft->leases().renewals.pop_back();
-  client_.renew_lease(node::Caller::member(), lease.id, lease.kind, guard_.wrap([this, lease, work = std::move(work)](auto renewal) mutable {
-    if (!renewal) return work->done(error_of(renewal.error()));
-    if (renewal->ttl_ms > 0) return proceed(std::move(work));
-    work->ended.push_back(lease.id);
-    sync(std::move(work));
-  }));
+  client_.renew_lease(node::Caller::member(), lease.id, lease.kind,
+                      guard_.wrap([this, lease, work = std::move(work)](auto renewal) mutable {
+                        if (!renewal) return work->done(error_of(renewal.error()));
+                        if (renewal->ttl_ms > 0) return proceed(std::move(work));
+                        work->ended.push_back(lease.id);
+                        sync(std::move(work));
+                      }));
 }
 
 // A lease that is left behind by an error owns no key, and expires.
 void Committer::grant(WorkPtr work) {
   store::LeaseGrant lease = work->draft->leases().grants[work->granted.size()];
   lease.despite_quota = work->despite_quota();
+  lease.max_owned = work->draft->author().max_leases;
   propose(std::move(work), lease, [this, lease](WorkPtr granted, store::Revision) {
     granted->granted.push_back({lease.id, lease.kind});
     proceed(std::move(granted));
@@ -120,15 +130,23 @@ void Committer::commit(WorkPtr work) {
 
 // Calls `applied`, starts a new attempt, or ends the work with an error.
 void Committer::propose(WorkPtr work, const store::Body& body, Function<void(WorkPtr, store::Revision)> applied) {
+  const Author& author = work->draft->author();
+  node::Caller caller = node::Caller::of(author.subject);
+  if (client_.judge().enabled()) caller.needs = author.needs;
   auto on_outcome = [this, work = std::move(work), applied = std::move(applied)](const node::Outcome& outcome) mutable {
-    if (exceeded_quota(outcome) && work->draft->keeps_health() && !std::exchange(work->at_quota, true)) {
+    if (failed_with(outcome, store::Reason::NoSpace) && work->draft->keeps_health() &&
+        !std::exchange(work->at_quota, true)) {
+      return sync(std::move(work));
+    }
+    // The next plan sees the new rights, and names the right that is missing.
+    if (failed_with(outcome, store::Reason::PermissionDenied) && !std::exchange(work->was_denied, true)) {
       return sync(std::move(work));
     }
     const Result<bool> result = was_applied(outcome, work->despite_quota());
     if (!result) return work->done(result.error());
     *result ? applied(std::move(work), std::get<node::Done>(outcome).reply.revision) : sync(std::move(work));
   };
-  client_.propose(node::Caller::member(), body, guard_.wrap(std::move(on_outcome)));
+  client_.propose(caller, body, guard_.wrap(std::move(on_outcome)));
 }
 
 void Committer::revoke(Lease lease) {

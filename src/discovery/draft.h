@@ -13,6 +13,7 @@
 #include <vector>
 
 #include "base/rng.h"
+#include "discovery/clearance.h"
 #include "discovery/view.h"
 #include "store/command.h"
 
@@ -58,6 +59,9 @@ class Draft {
   const View& view() const { return view_; }
   Rng& rng() { return rng_; }
   WallTime now() const { return now_; }
+
+  // The caller whose rights are checked when the draft is applied.
+  Author& author() { return author_; }
 
   // ---- Reads, which see the earlier writes of this draft
   Cell get(std::string_view key);
@@ -127,6 +131,7 @@ class Draft {
   const store::Revision read_at_;
   const std::vector<store::LeaseId> ended_;
   const bool at_quota_;
+  Author author_;
   bool keeps_health_ = false;
   bool in_health_write_ = false;
   bool has_other_put_ = false;  // was added outside of keep_health()

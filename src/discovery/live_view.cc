@@ -9,6 +9,7 @@ namespace {
 
 constexpr size_t kKeysInSlice = 256;
 constexpr size_t kMaxWaitingBatches = 100'000;  // more are dropped, like a gap
+constexpr size_t kEntriesRange = 2;             // among the ranges of load()
 constexpr Duration kLoadRetry = milliseconds(100);
 
 registry::Settings settings_in(const store::VersionRef& version) {
@@ -51,9 +52,10 @@ void LiveView::load(registry::Settings settings) {
   std::ranges::transform(settings.endpoints, std::back_inserter(ranges), prefix_range);
   store::Txn read;
   for (const store::KeyRange& range : ranges) read.success.push_back({store::Range{.range = {range.begin, range.end}}});
+  std::get<store::Range>(read.success[kEntriesRange].what).with_acls = true;
   // The store of a member that has just joined is empty, so the first view needs the leader.
-  client_.read(node::Caller::member(), read, view_->ready() ? node::Consistency::Local : node::Consistency::Linearizable,
-               {.wanted = guard_.watch()},
+  client_.read(node::Caller::member(), read,
+               view_->ready() ? node::Consistency::Local : node::Consistency::Linearizable, {.wanted = guard_.watch()},
                guard_.wrap([this, settings = std::move(settings)](node::Answer<node::Done> answer) mutable {
                  on_loaded(std::move(settings), std::move(answer));
                }));
@@ -65,6 +67,7 @@ void LiveView::on_loaded(registry::Settings settings, node::Answer<node::Done> a
   const auto& stored = std::get<store::RangeResult>(results.front().what).items;
   registry::Settings actual = settings_in(stored.empty() ? store::VersionRef() : stored.front().version);
   if (actual != settings) return load(std::move(actual));
+  loaded_acls_ = std::move(std::get<store::RangeResult>(results[kEntriesRange].what).acls);
   for (store::OperationResult& result : results) {
     std::ranges::move(std::get<store::RangeResult>(result.what).items, std::back_inserter(loaded_));
   }
@@ -79,7 +82,11 @@ void LiveView::build_slice() {
   for (size_t n = 0; n < kKeysInSlice && !loaded_.empty(); ++n, loaded_.pop_back()) {
     next_->set(loaded_.back().key, std::move(loaded_.back().version));
   }
-  if (!loaded_.empty()) return build_later_.schedule();
+  for (size_t n = 0; n < kKeysInSlice && !loaded_acls_.empty(); ++n, loaded_acls_.pop_back()) {
+    next_->set_acl(loaded_acls_.back().first, loaded_acls_.back().second);
+  }
+  if (!loaded_.empty() || !loaded_acls_.empty()) return build_later_.schedule();
+  loaded_acls_.shrink_to_fit();
   loaded_.shrink_to_fit();
   next_->set_membership(view_->membership());
   next_->advance(loaded_revision_);
@@ -127,10 +134,19 @@ void LiveView::apply(const store::ChangeBatch& batch) {
   // One revision cannot be applied in slices, but a new view can be built in slices.
   if (covered.size() > 40 * kKeysInSlice) return load(view_->catalog().settings());
   for (const store::Change* change : covered) view_->set(change->key, change->after);
+  if (batch.znode_events != nullptr) {
+    for (const store::ZnodeEvent& event : *batch.znode_events) {
+      view_->set_acl(event.path, event.type == store::ZnodeEvent::Type::Deleted ? Blob() : event.acl);
+    }
+  }
   view_->advance(batch.revision);
   for (const store::Change* change : covered) {
     for (ViewObserver* observer : observers_) observer->on_key(change->key);
   }
+}
+
+void LiveView::on_access() {
+  for (ViewObserver* observer : observers_) observer->on_access();
 }
 
 void LiveView::announce_topics() {

@@ -31,6 +31,8 @@ class ViewObserver {
   virtual void on_replaced() {}
   // The members or the leader may have changed.
   virtual void on_membership() {}
+  // Tokens or rights may have changed.
+  virtual void on_access() {}
 };
 
 // The error that Consul has for a refusal of the member.
@@ -66,6 +68,7 @@ class LiveView final : private node::ChangeListener {
   void on_changes(std::span<const store::ChangeBatchPtr> batches) override;
   void on_gap(store::Revision from, store::Revision to) override;
   void on_view(const node::View& view) override;
+  void on_access() override;
   void on_stop() override { stopped_ = true; }
 
   void load(registry::Settings settings);
@@ -90,6 +93,7 @@ class LiveView final : private node::ChangeListener {
   bool loading_ = false;  // from load() until `next_` replaces `view_`
   std::unique_ptr<View> next_;
   std::vector<store::KeyVersion> loaded_;  // keys that are not in `next_` yet
+  std::vector<std::pair<Blob, Blob>> loaded_acls_;
   store::Revision loaded_revision_;
   std::deque<store::ChangeBatchPtr> batches_;  // not applied yet
   store::Revision gap_end_;                    // the last revision whose batch is missing

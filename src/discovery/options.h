@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -42,11 +43,26 @@ struct Definitions {
   std::string node_id;  // empty: derived
 };
 
+// Consul's settings for access control. A token is a secret of Consul; empty: none.
+struct AclOptions {
+  bool enabled = false;  // requests are refused until the cluster has switched access control on
+  std::optional<bool> default_allow;
+  bool key_list_policy = false;  // lists of KV entries need the right `list` on their prefix
+  std::string initial_management;
+  std::string agent_token;         // of a client agent's own requests; empty: the default token
+  std::string default_token;       // of requests without a token
+  std::string dns_token;           // empty: the default token
+  std::string registration_token;  // of the services in the files of a client agent
+  // Returns the index that an operator has written to allow another bootstrap. May be null.
+  std::function<std::optional<uint64_t>()> bootstrap_reset;
+};
+
 struct Options {
   std::string name = "n1";            // of this member
   std::string address = "127.0.0.1";  // at which other members reach this machine; stands for a caller on loopback
   std::string datacenter = "dc1";
   DnsOptions dns;
+  AclOptions acl;
   Duration min_session_ttl = seconds(10);
   bool pretty = false;               // all JSON is indented, as with `consul agent -dev`
   size_t max_connections = 100'000;  // further HTTP connections are closed at once

@@ -48,6 +48,14 @@ void View::set(const Blob& key, store::VersionRef version) {
   if (name.starts_with(kEvents)) touch(topic_of(kEvents));
 }
 
+void View::set_acl(const Blob& key, const Blob& acl) {
+  if (!key.view().starts_with(kv_root())) return;
+  const auto before = acls_.find(key);
+  if (acl.view() == (before == acls_.end() ? std::string_view() : before->second.view())) return;
+  acl.view().empty() ? acls_.erase(key) : acls_.insert_or_assign(key, acl);
+  touch(topic_of(key.view()));
+}
+
 void View::index(std::string_view key, const store::Version& version, bool present) {
   const auto depend_on = [&](std::string other) {
     const std::pair link(std::move(other), std::string(key));

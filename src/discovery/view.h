@@ -35,6 +35,7 @@ struct Membership {
 class View {
  public:
   using Keys = registry::SharedMap<Blob, store::VersionRef>;
+  using Acls = registry::SharedMap<Blob, Blob>;
   using Sessions = registry::Catalog::Index<SessionPtr>;
 
   // `options` must outlive the view.
@@ -47,6 +48,8 @@ class View {
   bool covers(std::string_view key) const;
   // Sets a key; a null version deletes the key.
   void set(const Blob& key, store::VersionRef version);
+  // Sets the access list of a znode (store/acl.h); an empty list is open. Only those of KV entries are kept.
+  void set_acl(const Blob& key, const Blob& acl);
   void set_membership(Membership membership);
   // Declares the view complete up to `revision`. After the first call, changes count as those of the next revision.
   void advance(store::Revision revision);
@@ -70,6 +73,7 @@ class View {
   std::ranges::subrange<Keys::Iterator> keys_in(const store::KeyRange& range) const;
   // A copy takes constant time, and later changes do not affect the copy.
   const Keys& keys() const { return keys_; }
+  const Acls& acls() const { return acls_; }
 
   SessionPtr session(std::string_view id) const;  // null: none
   std::vector<SessionPtr> sessions() const;
@@ -86,6 +90,7 @@ class View {
   Membership membership_;
   registry::Catalog catalog_;
   Keys keys_;
+  Acls acls_;
   Sessions sessions_;                                         // by key
   std::set<std::pair<std::string, std::string>> dependents_;  // (key, key of a dependent)
 

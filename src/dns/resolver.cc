@@ -138,7 +138,7 @@ class DnsResolver::Lookup {
   bool find_node(const DnsZone& zone, std::string_view name) {
     const registry::Catalog* const catalog = part(DnsSubject::Kind::Node, name);
     const registry::NodePtr node = catalog == nullptr ? nullptr : catalog->node(name);
-    if (!node) return false;
+    if (!node || !zone.reader().sees(*node)) return false;
     if (const std::string ip = wire::parse_ip(node->address); !ip.empty()) {
       add_address(zone.node_ttl_s(), ip);
     } else if (const auto alias = DnsName::parse(node->address); alias && wants_host()) {
@@ -249,6 +249,10 @@ void DnsResolver::invalidate(const std::string& topic) {
 
 void DnsResolver::forget_addresses() {
   for (DnsZone& zone : zones_) zone.forget_addresses();
+}
+
+void DnsResolver::set_reader(const discovery::Clearance& reader) {
+  for (DnsZone& zone : zones_) zone.set_reader(reader);
 }
 
 void DnsResolver::clear() {

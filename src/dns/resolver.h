@@ -38,6 +38,8 @@ class DnsResolver {
   void invalidate(const std::string& topic);
   // Must be called when another catalog replaces the catalog.
   void clear();
+  // Limits all later answers to the nodes and services that `reader` may see.
+  void set_reader(const discovery::Clearance& reader);
 
  private:
   class Lookup;

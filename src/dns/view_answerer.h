@@ -4,6 +4,7 @@
 
 #include <set>
 #include <string>
+#include <utility>
 
 #include "discovery/live_view.h"
 #include "dns/resolver.h"
@@ -14,13 +15,15 @@ namespace witan::dns {
 class ViewAnswerer final : public Answerer, private discovery::ViewObserver {
  public:
   // `loop` and `live` must outlive the answerer. The loop must not run between the ends of the answerer and of `live`.
-  ViewAnswerer(env::Loop& loop, discovery::LiveView& live, Rng rng)
-      : loop_(loop), live_(live), resolver_(live.view().options(), rng) {
+  // `reader` returns the present rights of DNS; null: all rights.
+  ViewAnswerer(env::Loop& loop, discovery::LiveView& live, Rng rng, Function<discovery::Clearance()> reader = nullptr)
+      : loop_(loop), live_(live), reader_(std::move(reader)), resolver_(live.view().options(), rng) {
     live.add(*this);
   }
 
   std::string answer(std::string_view message, DnsTransport transport, Function<Deferred()> /*defer*/) override {
     const discovery::View& view = live_.view();
+    if (reader_) resolver_.set_reader(reader_());
     return resolver_.answer(message, transport, view.ready() ? &view.catalog() : nullptr, loop_.wall());
   }
 
@@ -32,6 +35,7 @@ class ViewAnswerer final : public Answerer, private discovery::ViewObserver {
 
   env::Loop& loop_;
   discovery::LiveView& live_;
+  Function<discovery::Clearance()> reader_;
   DnsResolver resolver_;
 };
 

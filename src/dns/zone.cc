@@ -158,7 +158,8 @@ uint32_t DnsZone::node_ttl_s() const { return dns_seconds(options_.dns.node_ttl)
 DnsService* DnsZone::service(const registry::Catalog& catalog, std::string_view name) {
   std::string topic = discovery::topic_of(registry::Subject::Health, name);
   if (const auto it = services_.find(topic); it != services_.end()) return &it->second;
-  const std::vector<registry::Instance> instances = catalog.instances(name);
+  std::vector<registry::Instance> instances = catalog.instances(name);
+  std::erase_if(instances, [this](const registry::Instance& one) { return !reader_.sees(*one.service); });
   if (instances.empty()) return nullptr;
   return &(services_[std::move(topic)] = build(instances, dns_seconds(service_ttl(options_.dns, name))));
 }
@@ -214,8 +215,11 @@ void DnsZone::index_node(const registry::Catalog& catalog, std::string_view name
     std::string ip = wire::parse_ip(address);
     if (!ip.empty()) reverse_->by_node.emplace(segment, reverse_->owners.emplace(std::move(ip), kind, owner));
   };
-  if (const registry::NodePtr node = catalog.node(name)) add(node->address, "node", node->name);
-  for (const registry::ServicePtr& one : catalog.services_on(name)) add(one->address, "service", one->name);
+  if (const registry::NodePtr node = catalog.node(name); node && reader_.sees(*node))
+    add(node->address, "node", node->name);
+  for (const registry::ServicePtr& one : catalog.services_on(name)) {
+    if (reader_.sees(*one)) add(one->address, "service", one->name);
+  }
 }
 
 std::optional<wire::DnsName> DnsZone::name_at(const registry::Catalog& catalog, const std::string& ip) {
@@ -239,6 +243,12 @@ void DnsZone::invalidate(const std::string& topic) {
   const std::string nodes = discovery::topic_of(registry::Subject::Node);
   if (topic.starts_with(nodes)) reverse_->changed.insert(topic.substr(nodes.size()));
   if (reverse_->changed.size() > kMaxOutdatedNodes) reverse_.reset();
+}
+
+void DnsZone::set_reader(const discovery::Clearance& reader) {
+  if (reader.sees_the_same(reader_)) return;
+  reader_ = reader;
+  clear();
 }
 
 void DnsZone::clear() {

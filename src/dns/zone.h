@@ -12,6 +12,7 @@
 #include <tuple>
 #include <vector>
 
+#include "discovery/clearance.h"
 #include "discovery/options.h"
 #include "registry/catalog.h"
 #include "wire/dns.h"
@@ -84,6 +85,9 @@ class DnsZone {
   void invalidate(const std::string& topic);
   void forget_addresses() { reverse_.reset(); }
   void clear();
+  // Limits all later records to those that `reader` may see.
+  void set_reader(const discovery::Clearance& reader);
+  const discovery::Clearance& reader() const { return reader_; }
 
  private:
   using Owners = std::multiset<std::tuple<std::string, std::string_view, std::string>>;  // (IP address, kind, name)
@@ -98,6 +102,7 @@ class DnsZone {
   void index_node(const registry::Catalog& catalog, std::string_view name);
 
   const discovery::Options& options_;
+  discovery::Clearance reader_;
   std::string domain_;
   wire::DnsName name_;
   std::vector<std::string> labels_;

@@ -5,8 +5,8 @@ witan_module(
   HEADERS codec.h context.h filter.h member_client.h names.h queries.h reply.h router.h routes.h server.h upstream.h
           testing/test_member.h
   TESTS committer_test.cc filter_test.cc queries_test.cc reaper_test.cc testing/test_member.cc
-  DEPS base env store wire registry api/common discovery checks dns
+  DEPS base env auth store wire registry api/common discovery checks dns
   TEST_DEPS env/testing
   TEST_LIBS witan_fake_client
   LIBS absl::strings absl::time witan::re2
-  PARTS link members operators)
+  PARTS acl link members operators)

@@ -50,13 +50,6 @@ constexpr std::array<Route, kSize> as_local(std::array<Route, kSize> routes) {
 
 // ---- Registration
 
-AgentNode node_for(const View& view, const Request& request, const Registration& registration) {
-  if (registration.service) return node_of_service(view, request.caller, registration.service->id);
-  const registry::Check& check = registration.checks.front().check;
-  if (!check.service_id.empty()) return node_of_service(view, request.caller, check.service_id);
-  return node_of_check(view, request.caller, check.id);
-}
-
 Result<Reply> register_for_caller(const Request& request, Draft& draft, Registration registration) {
   if (std::ranges::any_of(registration.checks, [](const auto& check) { return !check.command.empty(); })) {
     return fail(Code::Refused,
@@ -157,7 +150,9 @@ Result<Reply> update_check(const Request& request, Draft& draft) {
 
 Result<Reply> agent_services(const Request& request, Draft& draft) {
   const View& view = draft.view();
-  const auto services = services_of(view, request.caller);
+  auto services = services_of(view, request.caller);
+  std::erase_if(services,
+                [&](const auto& one) { return !request.clearance.may_read(auth::Resource::Service, one->name); });
   return collection_reply(
       services.size(), request.target.get("filter"),
       [services, dc = view.options().datacenter](size_t i) { return agent_service_json(*services[i], dc); },
@@ -166,7 +161,13 @@ Result<Reply> agent_services(const Request& request, Draft& draft) {
 
 Result<Reply> agent_checks(const Request& request, Draft& draft) {
   const registry::Catalog& catalog = draft.view().catalog();
-  const auto checks = checks_of(draft.view(), request.caller);
+  auto checks = checks_of(draft.view(), request.caller);
+  std::erase_if(checks, [&](const registry::CheckPtr& check) {
+    if (!request.clearance.limited()) return false;
+    const registry::ServicePtr service = catalog.service(check->node, check->service_id);
+    return service ? !request.clearance.may_read(auth::Resource::Service, service->name)
+                   : !request.clearance.sees(*check, nullptr);
+  });
   std::vector<registry::ServicePtr> services;
   for (const registry::CheckPtr& check : checks) services.push_back(catalog.service(check->node, check->service_id));
   return collection_reply(
@@ -261,6 +262,13 @@ constexpr auto kAgentRoutes = as_local(std::to_array<Route>({
 }));
 
 }  // namespace
+
+AgentNode node_for(const View& view, const Request& request, const Registration& registration) {
+  if (registration.service) return node_of_service(view, request.caller, registration.service->id);
+  const registry::Check& check = registration.checks.front().check;
+  if (!check.service_id.empty()) return node_of_service(view, request.caller, check.service_id);
+  return node_of_check(view, request.caller, check.id);
+}
 
 std::span<const Route> agent_routes() { return kAgentRoutes; }
 

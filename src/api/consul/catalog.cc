@@ -15,22 +15,24 @@ namespace {
 
 using registry::Subject;
 
-// The parameters `node-meta` and `tag`. All of them must match.
+// The parameters `node-meta` and `tag`, which must all match, and the rights of the caller.
 class Selection {
  public:
-  explicit Selection(const wire::Target& target) : meta_(target.all("node-meta")), tags_(target.all("tag")) {}
+  explicit Selection(const Request& request)
+      : meta_(request.target.all("node-meta")), tags_(request.target.all("tag")), clearance_(request.clearance) {}
   bool needs_node() const { return !meta_.empty(); }
+  const Clearance& clearance() const { return clearance_; }
 
   bool matches(const registry::Node& node) const {
-    return std::ranges::all_of(meta_, [&](const std::string& pair) {
-      const size_t colon = pair.find(':');
-      const auto found = node.meta.find(pair.substr(0, colon));
-      return found != node.meta.end() && found->second == (colon == pair.npos ? "" : pair.substr(colon + 1));
-    });
+    return clearance_.sees(node) && std::ranges::all_of(meta_, [&](const std::string& pair) {
+             const size_t colon = pair.find(':');
+             const auto found = node.meta.find(pair.substr(0, colon));
+             return found != node.meta.end() && found->second == (colon == pair.npos ? "" : pair.substr(colon + 1));
+           });
   }
 
   bool matches(const registry::Node& node, const registry::Service& service) const {
-    return matches(node) && has_tags(service);
+    return matches(node) && clearance_.sees(service) && has_tags(service);
   }
 
  private:
@@ -42,6 +44,7 @@ class Selection {
 
   wire::Texts meta_;
   wire::Texts tags_;
+  Clearance clearance_;
 };
 
 // Completes the instances of one snapshot. Adjacent instances on one node share the lookup of the node's checks.
@@ -76,7 +79,8 @@ Result<Reply> catalog_register(const Request& request, Draft& draft) {
   ServiceDefinition definition = read_service(in["Service"], "Service");
   std::vector<wire::Json> listed = in["Checks"].items();
   if (in["Check"]) listed.push_back(in["Check"]);
-  if (listed.size() > 1000) return fail(Code::OutOfRange, "Registration contains more than 1000 checks");
+  if (listed.size() > kMaxRegisteredChecks)
+    return fail(Code::OutOfRange, "Registration contains more than 1000 checks");
   std::vector<CheckDefinition> checks;
   for (const wire::Json check : listed) checks.push_back(read_catalog_check(check));
   const bool keeps_node = in["SkipNodeUpdate"].flag();
@@ -134,7 +138,7 @@ Result<Reply> catalog_datacenters(const Request&, const View& view) {
 
 Result<Reply> catalog_nodes(const Request& request, const View& view) {
   return cursor_reply(view.catalog().node_cursor(), request.target.get("filter"),
-                      [selection = Selection(request.target), dc = view.options().datacenter](const auto& node) {
+                      [selection = Selection(request), dc = view.options().datacenter](const auto& node) {
                         return selection.matches(*node) ? node_json(*node, dc) : "";
                       });
 }
@@ -152,6 +156,7 @@ struct ServiceSummary {
   }
 
   Result<bool> matches(const registry::Service& service) const {
+    if (!selection.clearance().may_read(auth::Resource::Service, service.name)) return false;
     if (!selection.needs_node() && filter.empty()) return true;
     const registry::NodePtr node = catalog->node(service.node);
     if (!selection.matches(*node)) return false;
@@ -168,7 +173,7 @@ struct ServiceSummary {
 
 Result<Reply> catalog_services(const Request& request, const View& view) {
   const Filter filter = TRY(Filter::parse(request.target.get("filter")));
-  ServiceSummary summary{Selection(request.target), filter, view.options().datacenter, view.catalog().snapshot(),
+  ServiceSummary summary{Selection(request), filter, view.options().datacenter, view.catalog().snapshot(),
                          view.catalog().service_cursor("")};
   const size_t rows = summary.services.size();
   return Reply{.head = "{", .rows = rows, .row = std::move(summary), .slow_rows = !filter.empty(), .tail = "}"};
@@ -176,7 +181,7 @@ Result<Reply> catalog_services(const Request& request, const View& view) {
 
 Result<Reply> catalog_service(const Request& request, const View& view) {
   return cursor_reply(view.catalog().service_cursor(request.argument), request.target.get("filter"),
-                      [catalog = view.catalog().snapshot(), selection = Selection(request.target),
+                      [catalog = view.catalog().snapshot(), selection = Selection(request),
                        dc = view.options().datacenter](const auto& service) {
                         const registry::NodePtr node = catalog->node(service->node);
                         return selection.matches(*node, *service) ? flat_instance_json(*node, *service, dc) : "";
@@ -187,14 +192,14 @@ Result<Reply> catalog_service(const Request& request, const View& view) {
 Result<Reply> catalog_node(const Request& request, const View& view) {
   const bool by_id = request.target.path.starts_with("/v1/catalog/node/");
   const registry::NodePtr node = view.catalog().node(request.argument);
-  if (!node) return json_reply(by_id ? "null" : R"({"Node":null,"Services":null})");
+  if (!node || !request.clearance.sees(*node)) return json_reply(by_id ? "null" : R"({"Node":null,"Services":null})");
   const auto last_id = std::make_shared<std::string>();
   auto services = view.catalog().service_cursor_on(node->name);
   const size_t rows = services.size();
-  auto json = [services = std::move(services), last_id](size_t) mutable {
+  auto json = [services = std::move(services), last_id, clearance = request.clearance](size_t) mutable {
     const registry::Service& service = *services.take().second;
     *last_id = service.id;
-    return service_json(service);
+    return clearance.sees(service) ? service_json(service) : "";
   };
   Function<std::string(size_t)> id;
   if (by_id) id = [last_id](size_t) { return *last_id; };
@@ -213,7 +218,7 @@ Result<Reply> health_service(const Request& request, const View& view) {
   const wire::Target& target = request.target;
   const std::string_view flag = target.get("passing");
   const bool passing = flag.empty() ? target.has("passing") : TRY(parse_flag(flag, "Invalid value for ?passing"));
-  auto json = [reader = InstanceReader(view), selection = Selection(target), passing, dc = view.options().datacenter,
+  auto json = [reader = InstanceReader(view), selection = Selection(request), passing, dc = view.options().datacenter,
                most = view.options().answer_memory.step_limit()](const auto& service) mutable -> Result<std::string> {
     const registry::Instance& instance = reader.read(service);
     if (passing && instance.status() != registry::Status::Passing) return "";
@@ -224,11 +229,12 @@ Result<Reply> health_service(const Request& request, const View& view) {
 
 // The checks on `node`, or on all nodes if the name is empty. `state` is a status or "any".
 Result<Reply> checks_reply(const Request& request, const View& view, std::string_view node, std::string state) {
-  auto json = [catalog = view.catalog().snapshot(), selection = Selection(request.target),
+  auto json = [catalog = view.catalog().snapshot(), selection = Selection(request),
                state = std::move(state)](const registry::CheckPtr& check) -> std::string {
     if (state != "any" && status_name(check->status) != state) return "";
     if (selection.needs_node() && !selection.matches(*catalog->node(check->node))) return "";
-    return check_json(*check, catalog->service(check->node, check->service_id).get());
+    const registry::ServicePtr service = catalog->service(check->node, check->service_id);
+    return selection.clearance().sees(*check, service.get()) ? check_json(*check, service.get()) : "";
   };
   return cursor_reply(view.catalog().check_cursor_on(node), request.target.get("filter"), std::move(json));
 }
@@ -248,6 +254,7 @@ struct ServiceChecks {
       service = services.take().second;
       checks = catalog->checks_of(service->node, service->id);
       if (selection.needs_node() && !selection.matches(*catalog->node(service->node))) checks.clear();
+      if (!selection.clearance().sees(*service)) checks.clear();
       next = 0;
     }
     if (checks.empty()) return "";
@@ -267,7 +274,7 @@ struct ServiceChecks {
 
 Result<Reply> health_checks(const Request& request, const View& view) {
   const Filter filter = TRY(Filter::parse(request.target.get("filter")));
-  ServiceChecks checks{Selection(request.target), filter, view.catalog().snapshot(),
+  ServiceChecks checks{Selection(request), filter, view.catalog().snapshot(),
                        view.catalog().service_cursor(request.argument)};
   const size_t rows = checks.services.size();
   return Reply{.head = "[", .rows = rows, .row = std::move(checks), .slow_rows = !filter.empty(), .tail = "]"};

@@ -60,7 +60,6 @@ Scope ca_scope(const Request&, const View&) {
 
 // ---- Features that are switched off
 
-Result<Reply> no_acl(const Request&, const View&) { return text_reply(401, "ACL support disabled"); }
 Result<Reply> no_coordinates(const Request&, const View&) { return text_reply(401, "Coordinate support disabled"); }
 Result<Reply> no_mesh(const Request&, const View&) {
   return text_reply(500, "Connect must be enabled in order to use this endpoint");
@@ -77,8 +76,6 @@ constexpr Route kClusterRoutes[] = {
     {"GET", "/v1/status/peers", status_peers},
     {"GET", "/v1/connect/ca/roots", ca_roots, ca_scope, create_ca_root},
     {"GET", "/v1/agent/connect/ca/roots", ca_roots, ca_scope, create_ca_root},
-    {"*", "/v1/acl/", no_acl},
-    {"PUT", "/v1/agent/token/", no_acl},
     {"*", "/v1/coordinate/", no_coordinates},
     {"*", "/v1/connect/", no_mesh},
     {"*", "/v1/agent/connect/", no_mesh},

@@ -10,6 +10,7 @@
 
 namespace witan::api::consul {
 
+class Gate;
 class Roster;
 
 // Actions of the whole process. All are called on the loop of the registry, and call `done` on that loop. A null
@@ -26,6 +27,7 @@ struct Context {
   env::Loop& loop;
   LiveView& live;
   Committer& committer;
+  Gate& gate;
   node::Client* member;  // null in a client agent, which calls only routes with Route::local
   Process& process;
   Logger log;

@@ -24,11 +24,17 @@ Result<Reply> list_keys(const Request& request, const View& view, const std::str
   // Consul accepts the misspelling, too.
   std::string separator(request.target.get(request.target.has("separator") ? "separator" : "seperator"));
   View::Keys::Cursor keys = view.keys().below(prefix);
+  EntryFilter filter(request.clearance, view);
+  filter.skip_hidden(keys, prefix);
   const size_t rows = keys.size();
   if (rows == 0 && !request.argument.empty()) return empty_reply(404);
-  auto row = [keys = std::move(keys), separator = std::move(separator), rows, from = prefix.size(),
-              root = view.kv_root().size()](size_t& i) mutable {
+  auto row = [keys = std::move(keys), filter = std::move(filter), separator = std::move(separator), rows,
+              from = prefix.size(), root = view.kv_root().size()](size_t& i) mutable {
     std::string_view name = keys.front().first;
+    if (!filter.shows(name)) {
+      keys.take();
+      return std::string();
+    }
     if (const size_t at = separator.empty() ? name.npos : name.find(separator, from); at != name.npos) {
       name = name.substr(0, at + separator.size());
       keys.skip(name);
@@ -47,20 +53,24 @@ std::string stored_entry_json(const View::Keys& keys, const View::Keys::Item& it
   return entry_json(make_entry(std::string(item.first.view()), cell_of(item.second), attributes), root);
 }
 
-Result<Reply> list_entries(const View& view, const std::string& prefix) {
+Result<Reply> list_entries(const Request& request, const View& view, const std::string& prefix) {
   View::Keys::Cursor entries = view.keys().below(prefix);
+  EntryFilter filter(request.clearance, view);
+  filter.skip_hidden(entries, prefix);
   const size_t rows = entries.size();
   if (rows == 0) return empty_reply(404);
-  return collection_reply(
-      rows, "", [keys = view.keys(), entries = std::move(entries), root = view.kv_root().size()](size_t) mutable {
-        return stored_entry_json(keys, entries.take(), root);
-      });
+  return collection_reply(rows, "",
+                          [keys = view.keys(), entries = std::move(entries), filter = std::move(filter),
+                           root = view.kv_root().size()](size_t) mutable {
+                            const View::Keys::Item& item = entries.take();
+                            return filter.shows(item.first) ? stored_entry_json(keys, item, root) : "";
+                          });
 }
 
 Result<Reply> get_kv(const Request& request, const View& view) {
   const std::string key = view.kv_root() + request.argument;
   if (request.target.has("keys")) return list_keys(request, view, key);
-  if (request.target.has("recurse")) return list_entries(view, key);
+  if (request.target.has("recurse")) return list_entries(request, view, key);
   if (request.argument.empty()) return fail(Code::Invalid, "Missing key name");
   const auto found = view.keys().find(key);
   if (found == view.keys().end()) return empty_reply(404);

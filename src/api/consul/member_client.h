@@ -24,6 +24,13 @@ namespace witan::api::consul {
 inline constexpr std::string_view kInternalPreface = "\xffwitan-registry/1\r\n\r\n";
 // The value of PeerInfo::alpn for a connection that began with the preface.
 inline constexpr std::string_view kInternalProtocol = "witan-registry/1";
+// The value instead, if the connection came through the peer port. Such a caller is trusted like a member.
+inline constexpr std::string_view kPeerProtocol = "witan-registry/1 peer";
+inline bool is_internal(const env::PeerInfo& peer) {
+  return peer.alpn == kInternalProtocol || peer.alpn == kPeerProtocol;
+}
+// The subject of a request that a member relays: "=" and the percent-encoded subject. Only the peer port accepts it.
+inline constexpr std::string_view kSubjectHeader = "x-witan-subject";
 // Headers of a client agent: its name, percent-encoded, and its address.
 inline constexpr std::string_view kNodeHeader = "x-witan-node";
 inline constexpr std::string_view kAddressHeader = "x-witan-address";

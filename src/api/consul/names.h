@@ -10,14 +10,17 @@ namespace witan::api::consul {
 using discovery::Acquired;
 using discovery::AgentNode;
 using discovery::Attributes;
+using discovery::Author;
 using discovery::below;
 using discovery::Cell;
 using discovery::cell_of;
 using discovery::CheckDefinition;
+using discovery::Clearance;
 using discovery::Committer;
 using discovery::Content;
 using discovery::Draft;
 using discovery::Entry;
+using discovery::EntryFilter;
 using discovery::kConsulVersion;
 using discovery::kMaxBody;
 using discovery::kMaxLockDelay;

@@ -22,6 +22,7 @@ std::string text_of(const Request& request) {
   add(request.target.path);
   add(request.caller.address);
   add(request.caller.agent);
+  if (request.clearance.enforced()) add(request.clearance.digest());
   for (const auto& [name, value] : request.target.parameters) {
     add(name);
     add(value);
@@ -90,13 +91,16 @@ struct Queries::Waiter {
   const HttpKey key;
   QueryOptions options;  // `wait` is zero after a timeout; answer() replaces `index` by the index of the answer
   std::shared_ptr<Query> query;
+  Credentials credentials;
+  std::unique_ptr<WatcherShare> share;  // null unless the watchers of the caller are limited
   env::Timer timeout;
   bool cache_hit = false;
 };
 
-Queries::Queries(env::Loop& loop, LiveView& live, Encoder& encoder, HttpServer& http, Rng rng)
-    : loop_(loop), live_(live), encoder_(encoder), http_(http), rng_(rng) {
-  live.add(*this);
+Queries::Queries(env::Loop& loop, const Parts& parts, Rng rng)
+    : loop_(loop), live_(parts.live), gate_(parts.gate), mode_(gate_.mode()), encoder_(parts.encoder),
+      http_(parts.http), rng_(rng) {
+  live_.add(*this);
 }
 
 Queries::~Queries() = default;
@@ -104,6 +108,15 @@ Queries::~Queries() = default;
 Result<> Queries::serve(HttpKey key, const Route& route, Request request) {
   auto waiter = std::make_unique<Waiter>(loop_, key);
   waiter->options = TRY(parse_query_options(request.target));
+  waiter->credentials = std::exchange(request.credentials, {});
+  const AccessControl& access = gate_.access();
+  if (request.clearance.limited() && access.options().limits != nullptr && waiter->options.index > store::Revision(0)) {
+    waiter->share = std::make_unique<WatcherShare>(access.options().limits);
+    if (!waiter->share->resize(access.standing(request.clearance.subject), 1)) {
+      return fail(Code::Exhausted, "this token has too many blocking queries and watches; end some first");
+    }
+  }
+  request.author = {};
   waiter->query = TRY(share(route, std::move(request)));
   start(*(waiters_[key.connection] = std::move(waiter)));
   return {};
@@ -128,6 +141,38 @@ Result<std::shared_ptr<Queries::Query>> Queries::share(const Route& route, Reque
 Queries::Waiter* Queries::find(HttpKey key) {
   const auto it = waiters_.find(key.connection);
   return it != waiters_.end() && it->second->key == key ? it->second.get() : nullptr;
+}
+
+// After Changed, the waiter has another query and is not blocked. After Refused, the waiter is destroyed.
+Queries::Review Queries::review(Waiter& waiter) {
+  const std::shared_ptr<Query> query = waiter.query;
+  if (!gate_.enforces() && !query->request.clearance.enforced()) return Review::Same;
+  const HttpKey key = waiter.key;
+  Result<Clearance> clearance = gate_.clear(query->route, query->request, waiter.credentials);
+  if (!clearance) {
+    gate_.audit(query->route, query->request.argument, waiter.credentials, clearance.error());
+    cancel(key);
+    encoder_.encode(clearance.error(), {}, [this, key](const EncodedPtr& error) { send(http_, key, error); });
+    return Review::Refused;
+  }
+  if (clearance->sees_the_same(query->request.clearance)) return Review::Same;
+  Request request = query->request;
+  request.clearance = std::move(*clearance);
+  query->blocked.erase(key.connection);
+  waiter.query = share(query->route, std::move(request)).value();
+  return Review::Changed;
+}
+
+void Queries::review_access() {
+  // A header of each answer names the default policy.
+  if (std::exchange(mode_, gate_.mode()) != gate_.mode()) {
+    for (const std::shared_ptr<Query>& query : cache_) query->forget_answer();
+  }
+  for (auto it = waiters_.begin(); it != waiters_.end();) {
+    Waiter& waiter = *(it++)->second;
+    const bool was_blocked = waiter.query->blocked.contains(waiter.key.connection);
+    if (review(waiter) == Review::Changed && was_blocked) answer(waiter, true);
+  }
 }
 
 void Queries::start(Waiter& waiter) {
@@ -226,6 +271,10 @@ void Queries::wake(uint32_t id, bool certainly_changed) {
 }
 
 void Queries::answer(Waiter& waiter, bool news) {
+  // A token may have expired, and the ACL of a znode or the name of an instance may have changed.
+  const Review reviewed = review(waiter);
+  if (reviewed == Review::Refused) return;
+  news |= reviewed == Review::Changed;
   const std::shared_ptr<Query> query = waiter.query;
   if (!query->answer && !query->encoding && rows_of_turn_ > kRowsInTurn) {
     return postponed_.push_back({waiter.key, news});

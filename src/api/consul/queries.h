@@ -1,5 +1,6 @@
-// Queries: serves blocking queries. Equal requests share one Query, with one encoded answer and one entry in the index
-// of topics. So a change costs one encoding however many clients wait, and a change of other data costs nothing.
+// Queries: serves blocking queries. Equal requests with equal rights share one Query, with one encoded answer and one
+// entry in the index of topics. So a change costs one encoding however many clients wait, and a change of other data
+// costs nothing.
 //
 // The index of an answer is the revision through which the answer is complete. `index=N` waits for a change after N. A
 // timeout answers N again, because clients take any other index for a change. docs/guarantees/consul.md has the rules.
@@ -13,6 +14,7 @@
 #include <string>
 
 #include "api/common/range_index.h"
+#include "api/consul/acl/gate.h"
 #include "api/consul/routes.h"
 #include "discovery/live_view.h"
 
@@ -36,7 +38,13 @@ Result<QueryOptions> parse_query_options(const wire::Target& target);
 class Queries final : private ViewObserver {
  public:
   // All references must outlive this object.
-  Queries(env::Loop& loop, LiveView& live, Encoder& encoder, HttpServer& http, Rng rng);
+  struct Parts {
+    LiveView& live;
+    Gate& gate;
+    Encoder& encoder;
+    HttpServer& http;
+  };
+  Queries(env::Loop& loop, const Parts& parts, Rng rng);
   ~Queries() override;
 
   // Answers the request now or later. Error: a parameter is invalid, and the caller must answer.
@@ -45,6 +53,8 @@ class Queries final : private ViewObserver {
   void end_wait(HttpKey key);
   void end_all_waits();
   void cancel(HttpKey key);
+  // Refuses the requests that have lost their rights, and answers the blocked requests whose rights have changed.
+  void review_access();
   size_t size() const { return waiters_.size(); }
 
  private:
@@ -53,9 +63,12 @@ class Queries final : private ViewObserver {
 
   void on_topics(const std::set<std::string>& changed) override;
   void on_replaced() override;
+  void on_access() override { review_access(); }
 
   Result<std::shared_ptr<Query>> share(const Route& route, Request request);
   Waiter* find(HttpKey key);
+  enum class Review : uint8_t { Same, Changed, Refused };
+  Review review(Waiter& waiter);
   void start(Waiter& waiter);
   void block_or_answer(Waiter& waiter);
   bool has_news(const Query& query, store::Revision index) const;
@@ -68,6 +81,8 @@ class Queries final : private ViewObserver {
 
   env::Loop& loop_;
   LiveView& live_;
+  Gate& gate_;
+  AccessMode mode_;  // of the cached answers
   Encoder& encoder_;
   HttpServer& http_;
   Rng rng_;

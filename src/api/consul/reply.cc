@@ -26,6 +26,7 @@ Result<bool> parse_flag(std::string_view text, std::string_view message) {
 }
 
 Reply error_reply(const Error& error) {
+  if (discovery::is_denial(error)) return text_reply(403, error.message);
   switch (error.code) {
     case Code::Invalid: return text_reply(400, error.message);
     case Code::NotFound: return text_reply(404, error.message);
@@ -79,7 +80,8 @@ class Encoder::Job {
     if (!*last) return nullptr;
     out_->status = reply_.status;
     out_->content_type = reply_.content_type;
-    out_->headers = reply_.headers + "Vary: Accept-Encoding\r\nX-Consul-Default-Acl-Policy: allow\r\n";
+    out_->headers = reply_.headers + "Vary: Accept-Encoding\r\nX-Consul-Default-Acl-Policy: ";
+    out_->headers += encoder_.denies_ && encoder_.denies_() ? "deny\r\n" : "allow\r\n";
     if (gzip_) out_->headers += "Content-Encoding: gzip\r\n";
     return out_;
   }

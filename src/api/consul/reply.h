@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -26,12 +27,24 @@ struct Format {
   bool pretty = false;
 };
 
+struct Credentials {
+  std::string token;  // a secret of Consul or a login token; empty: none
+  // Counts without a token. It is proven by a certificate or by the peer port. None: the default token counts.
+  std::optional<std::string> subject;
+  // Only for the audit log: the address of the client, and the subject that the token had at the start.
+  std::string remote;
+  std::string known_as;
+};
+
 struct Request {
   wire::Target target;
   std::string argument;  // the path after the fixed part of the route
   std::string body;
   discovery::Caller caller;  // only for endpoints that act on the caller's node
   Format format;
+  Credentials credentials;
+  Clearance clearance;  // the Gate sets this field and the next
+  Author author;
 };
 
 // Both parse a parameter as Go does. The error is Invalid, with `message`.
@@ -52,6 +65,7 @@ struct Reply {
   bool binary = false;     // the rows have no commas between them, and the body is not compressed
   std::string tail;
   bool after_write = false;  // the request was applied, so an error must not invite the client to repeat it
+  bool has_denials = false;  // of the operations of a transaction
 };
 
 inline Reply json_reply(std::string json) { return {.head = std::move(json)}; }
@@ -60,7 +74,7 @@ inline Reply empty_reply(unsigned status = 200) { return {.status = status, .con
 inline Reply text_reply(unsigned status, std::string text) {
   return {.status = status, .content_type = kPlainText, .head = std::move(text)};
 }
-// Invalid is 400, NotFound 404, OutOfRange 413, Exhausted 429, and every other code 500.
+// Invalid is 400, NotFound 404, OutOfRange 413, Exhausted 429, a denial 403, and every other code 500.
 Reply error_reply(const Error& error);
 
 // A JSON list of the `count` values of `json` that match `filter`. With `name`, an object with these values.
@@ -102,7 +116,9 @@ void send(HttpServer& http, HttpKey key, const EncodedPtr& reply, std::string he
 // Encodes replies in slices (core P4c), and bounds their memory (core P5).
 class Encoder {
  public:
-  Encoder(env::Loop& loop, AnswerMemory memory) : turns_(loop), memory_(std::move(memory)) {}
+  // `denies` returns true while the default policy of access control is deny; null: never.
+  Encoder(env::Loop& loop, AnswerMemory memory, Function<bool()> denies = nullptr)
+      : turns_(loop), memory_(std::move(memory)), denies_(std::move(denies)) {}
 
   // `done` runs within this call if the reply is short. A long reply becomes status 429 if the replies in memory exceed
   // the limit. If `wanted` returns false between two slices, the work is dropped and `done` does not run.
@@ -113,6 +129,7 @@ class Encoder {
 
   env::Turns turns_;
   const AnswerMemory memory_;
+  Function<bool()> denies_;
 };
 
 }  // namespace witan::api::consul

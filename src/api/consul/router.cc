@@ -4,7 +4,9 @@
 #include <utility>
 
 #include <absl/strings/ascii.h>
+#include <absl/strings/match.h>
 
+#include "api/common/access/access_control.h"
 #include "api/consul/member_client.h"
 #include "wire/gzip.h"
 
@@ -14,8 +16,7 @@ namespace {
 // The routes of the longest matching path. The routes of one path are adjacent in their table.
 std::span<const Route> routes_of(std::string_view path, bool internal = false) {
   std::span<const Route> best;
-  for (const auto table : {catalog_routes(), kv_routes(), agent_routes(), session_routes(), txn_routes(), link_routes(),
-                           member_routes(), operator_routes(), cluster_routes()}) {
+  for (const auto table : route_tables()) {
     for (const Route& route : table) {
       if (route.internal && !internal) continue;
       if (!(route.path.ends_with('/') ? path.starts_with(route.path) : path == route.path)) continue;
@@ -95,13 +96,47 @@ Result<> check_request(const wire::Http1Request& http, const wire::Target& targe
 }
 
 discovery::Caller caller_of(const wire::Http1Request& http, const env::PeerInfo& peer) {
-  if (const std::string_view agent = http.header(kNodeHeader); peer.alpn == kInternalProtocol && !agent.empty()) {
+  if (const std::string_view agent = http.header(kNodeHeader); is_internal(peer) && !agent.empty()) {
     return {std::string(http.header(kAddressHeader)), wire::url_decode(agent).value_or("")};
   }
   return {env::parse_address(peer.remote).value_or(env::Address{peer.remote}).host};
 }
 
+// The order is Consul's.
+std::string_view token_in(const wire::Http1Request& http, const wire::Target& target) {
+  if (const std::string_view token = target.get("token"); !token.empty()) return token;
+  if (const std::string_view token = http.header("x-consul-token"); !token.empty()) return token;
+  constexpr std::string_view kScheme = "bearer ";
+  const std::string_view header = http.header("authorization");
+  if (!absl::EqualsIgnoreCase(std::string(header.substr(0, kScheme.size())), std::string(kScheme))) return {};
+  return header.substr(std::min(header.size(), header.find_first_not_of(' ', kScheme.size())));
+}
+
+// The certificate and the port of an agent prove nothing about the clients whose requests the agent forwards.
+Credentials credentials_of(const wire::Http1Request& http, const env::PeerInfo& peer, const Route& route,
+                           const wire::Target& target) {
+  const bool of_process = route.internal && !route.for_client;
+  if (peer.alpn == kPeerProtocol) {
+    if (const std::string_view relayed = http.header(kSubjectHeader); !relayed.empty()) {
+      return {.subject = wire::url_decode(relayed.substr(1)).value_or("")};
+    }
+    if (of_process) return {.subject = std::string(auth::kMemberSubject)};
+  }
+  Credentials credentials{.token = std::string(token_in(http, target))};
+  if (is_internal(peer)) {
+    credentials.subject = of_process ? subject_of_certificate(peer) : "";
+  } else if (!peer.common_name.empty()) {
+    credentials.subject = subject_of_certificate(peer);
+  }
+  return credentials;
+}
+
 }  // namespace
+
+std::array<std::span<const Route>, 10> route_tables() {
+  return {catalog_routes(), kv_routes(),     agent_routes(),    session_routes(), txn_routes(),
+          link_routes(),    member_routes(), operator_routes(), acl_routes(),     cluster_routes()};
+}
 
 uint64_t max_body_of(const wire::Http1Request& head) {
   const std::span<const Route> routes = routes_of(std::string_view(head.target).substr(0, head.target.find('?')));
@@ -118,7 +153,7 @@ std::expected<Routed, Reply> route(const wire::Http1Request& http, const env::Pe
   if (const std::string clean = clean_path(path); clean != path && !has_escaped_name(path, http.target)) {
     return std::unexpected(redirect_to(clean, http.target));
   }
-  const std::span<const Route> routes = routes_of(path, peer.alpn == kInternalProtocol);
+  const std::span<const Route> routes = routes_of(path, is_internal(peer));
   if (routes.empty()) return std::unexpected(no_route(path, http.target));
   const auto found =
       std::ranges::find_if(routes, [&](auto& one) { return one.method == http.method || one.method == "*"; });
@@ -130,6 +165,10 @@ std::expected<Routed, Reply> route(const wire::Http1Request& http, const env::Pe
     return std::unexpected(text_reply(400, std::string(found->missing)));
   const Format format{wire::accepts_gzip(http.header("accept-encoding")), options.pretty || target->has("pretty")};
   Request request{.target = std::move(*target), .argument = path.substr(found->path.size()), .format = format};
+  request.credentials = credentials_of(http, peer, *found, request.target);
+  // This member may be behind, and access control may be on when the request is applied.
+  if (request.credentials.subject != auth::kMemberSubject) request.author.subject.clear();
+  std::erase_if(request.target.parameters, [](const auto& parameter) { return parameter.first == "token"; });
   if (found->scope == nullptr) request.body = http.body;
   // Blocking queries without a caller are shared by all clients.
   if (found->scope == nullptr || found->hash != nullptr || found->by_caller) request.caller = caller_of(http, peer);

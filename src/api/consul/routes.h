@@ -42,12 +42,20 @@ struct Route {
   bool local = false;       // a client agent answers from its own view; it forwards all other requests to a member
   bool repeatable = false;  // a client agent may send the request again after an unknown outcome, as it does with GET
   bool internal = false;    // only for connections of agents and members (member_client.h)
+  bool for_client = false;  // an internal route that is judged only by the token of the request
   bool by_caller = false;   // the answer of a blocking query depends on Request::caller
   // The index of a blocking query, in place of the revision. The query blocks while the client has this index.
   store::Revision (*index)(const Request&, const View&) = nullptr;
   size_t max_body = kMaxBody;  // bytes
 };
 
+inline constexpr size_t kMaxRegisteredChecks = 1000;  // in one request to /v1/catalog/register
+
+// The nodes on which two endpoints act, for their guards.
+AgentNode node_for(const View& view, const Request& request, const Registration& registration);
+Result<std::string> node_of_new_session(const Request& request, const View& view);
+
+std::span<const Route> acl_routes();
 std::span<const Route> agent_routes();
 std::span<const Route> catalog_routes();  // with /v1/health
 std::span<const Route> cluster_routes();

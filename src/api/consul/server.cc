@@ -1,10 +1,12 @@
 #include "api/consul/server.h"
 
 #include <algorithm>
+#include <map>
 #include <optional>
 #include <utility>
 #include <vector>
 
+#include "api/consul/acl/gate.h"
 #include "api/consul/members/roster.h"
 #include "api/consul/queries.h"
 #include "api/consul/router.h"
@@ -59,17 +61,20 @@ class Server::Impl final : public HttpHandler {
                .max_body = 4 * kMaxBody,
                .max_input = std::min(HttpOptions().max_input, options_.answer_memory.limit() / 4),
                .larger_body = max_body_of}),
-        live_(loop, client, options_), encoder_(loop, options_.answer_memory),
+        live_(loop, client, options_),
+        gate_(loop, client, live_, parts_.access, upstream_ == nullptr ? nullptr : &upstream_->access()),
+        encoder_(loop, options_.answer_memory, [this] { return gate_.mode() == AccessMode::Deny; }),
         committer_(loop, client, live_, rng_.fork("ids"), parts_.log),
-        queries_(loop, live_, encoder_, http_, rng_.fork("jitter")), reaper_(loop, live_, committer_, parts_.log),
-        answerer_(loop, live_, rng_.fork("dns")), dns_(loop, answerer_),
+        queries_(loop, {live_, gate_, encoder_, http_}, rng_.fork("jitter")),
+        reaper_(loop, live_, committer_, parts_.log),
+        answerer_(loop, live_, rng_.fork("dns"), [this] { return gate_.dns_clearance(); }), dns_(loop, answerer_),
         configured_(
             loop, committer_,
             [this](auto scripts) {
               if (runner_) runner_->set_scripts(std::move(scripts));
             },
             parts_.log),
-        context_{loop, live_, committer_, role.member, parts_.process, parts_.log}, settings_timer_(loop) {
+        context_{loop, live_, committer_, gate_, role.member, parts_.process, parts_.log}, settings_timer_(loop) {
     if (parts_.prober) runner_.emplace(loop, live_, committer_, *parts_.prober, rng_.fork("probes"));
     if (role.member != nullptr) {
       context_.roster = &roster_.emplace(context_, std::move(parts_.seat));
@@ -85,14 +90,39 @@ class Server::Impl final : public HttpHandler {
   void on_request(HttpKey key, const wire::Http1Request& http) override {
     ++requests_;
     auto routed = route(http, http_.peer(key), options_);
+    const bool is_known = routed || routed.error().status == 405;
+    const std::string_view path = routed ? routed->route->path : std::string_view(http.target);
+    const bool is_for_acls = is_known && (path.starts_with("/v1/acl/") || path.starts_with("/v1/agent/token/"));
+    const bool is_forwarded = upstream_ != nullptr && routed && !routed->route->local;
+    if (is_for_acls && !is_forwarded && !gate_.enforces()) return reply(key, text_reply(401, "ACL support disabled"));
     if (!routed) return reply(key, std::move(routed.error()));
     const Route& route = *routed->route;
     Request& request = routed->request;
-    if (upstream_ != nullptr && !route.local) return upstream_->forward(http_, key, http, *routed);
+    if (gate_.access().audits()) request.credentials.remote = http_.remote(key);
+    if (const Result<> allowed = is_for_acls ? check_origin(http, http_.peer(key)) : Result<>(); !allowed) {
+      return conclude(key, route, request, allowed.error());
+    }
+    if (is_forwarded) return upstream_->forward(http_, key, http, *routed);
+    gate_.enforces() ? admit(key, route, std::move(request)) : serve(key, route, std::move(request));
+  }
+
+  void admit(HttpKey key, const Route& route, Request request) {
+    at_gate_[key.connection] = key;
+    gate_.admit(route, std::move(request), [this, key, &route](Request judged, const Result<>& verdict) {
+      const auto waiting = at_gate_.find(key.connection);
+      if (waiting == at_gate_.end() || waiting->second != key) return;
+      at_gate_.erase(waiting);
+      if (gate_.access().audits()) judged.credentials.known_as = judged.clearance.subject;
+      verdict ? serve(key, route, std::move(judged)) : conclude(key, route, judged, verdict.error());
+    });
+  }
+
+  void serve(HttpKey key, const Route& route, Request request) {
     if (route.call != nullptr) {
+      Request rest{.argument = request.argument, .format = request.format, .credentials = request.credentials};
       return route.call(request, context_,
-                        context_.guard.wrap([this, key, format = request.format](Result<Reply> result) {
-                          reply(key, std::move(result), format);
+                        context_.guard.wrap([this, key, &route, rest = std::move(rest)](Result<Reply> result) {
+                          conclude(key, route, rest, std::move(result));
                         }));
     }
     const View& view = live_.view();
@@ -106,6 +136,7 @@ class Server::Impl final : public HttpHandler {
     if (upstream_ != nullptr) upstream_->end_wait(key);
   }
   void on_cancel(HttpKey key) override {
+    at_gate_.erase(key.connection);
     queries_.cancel(key);
     if (upstream_ != nullptr) upstream_->cancel(key);
   }
@@ -120,8 +151,13 @@ class Server::Impl final : public HttpHandler {
     encoder_.encode(std::move(reply), format, [this, key](const EncodedPtr& encoded) { send(http_, key, encoded); });
   }
 
+  void conclude(HttpKey key, const Route& route, const Request& request, Result<Reply> result) {
+    gate_.audit(route, request.argument, request.credentials, result);
+    reply(key, std::move(result), request.format);
+  }
+
   void read(HttpKey key, const Route& route, Request request) {
-    if (route.scope == nullptr) return reply(key, route.read(request, live_.view()), request.format);
+    if (route.scope == nullptr) return conclude(key, route, request, route.read(request, live_.view()));
     if (const Result<> served = queries_.serve(key, route, std::move(request)); !served) reply(key, served.error());
   }
 
@@ -136,15 +172,17 @@ class Server::Impl final : public HttpHandler {
       // No entry must be written below a root that is about to change, or that has changed.
       draft.get(registry::kSettings);
       if (!settings_stored_) TRY(check_root(draft.view()));
+      call->reply = {};
+      TRY(gate_.clear(route, call->request, draft));
       call->reply = TRY(route.write(call->request, draft));
       if (call->reply.status != 200) return fail(Code::Refused, "the reply describes the failure");
       return {};
     };
     const auto done = [this, key, &route, call](const Result<>& committed) {
-      if (!committed && call->reply.status == 200) return reply(key, committed.error());
+      if (!committed && call->reply.status == 200) return conclude(key, route, call->request, committed.error());
       if (route.read != nullptr) return read(key, route, std::move(call->request));
-      auto answer = [this, key, call](const Result<>& saved) {
-        saved ? reply(key, std::move(call->reply), call->request.format) : reply(key, saved.error());
+      auto answer = [this, key, &route, call](const Result<>& saved) {
+        conclude(key, route, call->request, saved ? Result<Reply>(std::move(call->reply)) : saved.error());
       };
       if (upstream_ == nullptr || route.method == "GET") return answer({});
       upstream_->after_change(context_.guard.wrap(std::move(answer)));
@@ -178,6 +216,7 @@ class Server::Impl final : public HttpHandler {
   Rng rng_;
   HttpServer http_;
   LiveView live_;
+  Gate gate_;
   Encoder encoder_;
   Committer committer_;
   Queries queries_;
@@ -189,6 +228,7 @@ class Server::Impl final : public HttpHandler {
   Context context_;
   std::optional<Roster> roster_;  // of a member
   env::Timer settings_timer_;
+  std::map<uint32_t, HttpKey> at_gate_;  // by connection; the requests that wait for Gate::admit()
   bool settings_stored_ = false;
   uint64_t requests_ = 0;
 };
@@ -236,6 +276,7 @@ void Server::reconfigure(const discovery::Definitions& definitions, Function<voi
 }
 
 bool Server::is_configured() const { return impl_->configured_.settled(); }
+void Server::review_access() { impl_->queries_.review_access(); }
 Context& Server::context() { return impl_->context_; }
 
 }  // namespace witan::api::consul

@@ -7,6 +7,7 @@
 
 #include <memory>
 
+#include "api/common/access/options.h"
 #include "api/common/front_end.h"
 #include "api/consul/context.h"
 #include "api/consul/members/seat.h"
@@ -29,6 +30,7 @@ class Server final : public FrontEnd {
     Logger log;
     Process process;
     Seat seat;
+    AccessOptions access;
   };
 
   // The registry of a member. `loop` and `client` must outlive the server. Requires that check_definitions() accepts
@@ -51,6 +53,8 @@ class Server final : public FrontEnd {
   void reconfigure(const discovery::Definitions& definitions, Function<void(Result<>)> done);
   // True if the catalog is equal to the definitions.
   bool is_configured() const;
+  // Judges the blocked queries again. A client agent calls this when rights may have changed.
+  void review_access();
   Context& context();
   LiveView& live_view() { return context().live; }
 

@@ -71,15 +71,19 @@ Result<Duration> session_ttl(std::string_view text, Duration least) {
                                          wire::duration_text(least), wire::duration_text(kMaxSessionTtl)));
 }
 
+std::string node_of_session(const Session& session, const Request& request, const View& view) {
+  if (!session.node.empty()) return session.node;
+  const registry::Texts checks = session.checks();
+  const auto named = std::ranges::find_if(checks, [](const auto& id) { return id != registry::kMemberCheck; });
+  return (named == checks.end() ? agent_node(view, request.caller) : node_of_check(view, request.caller, *named)).name;
+}
+
 Result<Reply> create_session(const Request& request, Draft& draft) {
   Session session = TRY(parse_session(request.body));
   const Duration ttl = TRY(session_ttl(session.ttl, draft.view().options().min_session_ttl));
   const std::string own_node = agent_node(draft.view(), request.caller).name;
   const registry::Texts checks = session.checks();
-  const auto named = std::ranges::find_if(checks, [](const auto& id) { return id != registry::kMemberCheck; });
-  if (session.node.empty()) {
-    session.node = named == checks.end() ? own_node : node_of_check(draft.view(), request.caller, *named).name;
-  }
+  session.node = node_of_session(session, request, draft.view());
   do {
     const uint64_t high = draft.rng().next();
     session.id = uuid_text(high, draft.rng().next());
@@ -105,13 +109,15 @@ Result<Reply> create_session(const Request& request, Draft& draft) {
 }
 
 Result<Reply> destroy_session(const Request& request, Draft& draft) {
-  end_session(draft, request.argument);
+  // An unknown session has no node on which the caller could have a right.
+  if (!request.clearance.limited() || draft.view().session(request.argument)) end_session(draft, request.argument);
   return flag_reply(true);
 }
 
 Result<Reply> session_info(const Request& request, const View& view) {
   const SessionPtr session = view.session(request.argument);
-  return json_reply(fmt::format("[{}]", session ? session_json(session) : ""));
+  const bool shown = session && request.clearance.may_read(auth::Resource::Session, session->node);
+  return json_reply(fmt::format("[{}]", shown ? session_json(session) : ""));
 }
 
 Result<Reply> renew_session(const Request& request, Draft& draft) {
@@ -124,9 +130,11 @@ Result<Reply> renew_session(const Request& request, Draft& draft) {
 
 // Lists all sessions, or those of the node in the argument.
 Result<Reply> list_sessions(const Request& request, const View& view) {
-  return cursor_reply(view.session_cursor(), "", [node = request.argument](const SessionPtr& session) {
-    return node.empty() || absl::EqualsIgnoreCase(session->node, node) ? session_json(session) : "";
-  });
+  return cursor_reply(view.session_cursor(), "",
+                      [node = request.argument, clearance = request.clearance](const SessionPtr& session) {
+                        if (!clearance.may_read(auth::Resource::Session, session->node)) return std::string();
+                        return node.empty() || absl::EqualsIgnoreCase(session->node, node) ? session_json(session) : "";
+                      });
 }
 
 Scope one_session(const Request& request, const View&) { return scope_of(topic_of(session_key(request.argument))); }
@@ -146,6 +154,11 @@ constexpr Route kSessionRoutes[] = {
 };
 
 }  // namespace
+
+Result<std::string> node_of_new_session(const Request& request, const View& view) {
+  const Session session = TRY(parse_session(request.body));
+  return node_of_session(session, request, view);
+}
 
 std::span<const Route> session_routes() { return kSessionRoutes; }
 

@@ -7,6 +7,7 @@
 
 #include <absl/strings/escaping.h>
 
+#include "api/consul/acl/guards.h"
 #include "api/consul/codec.h"
 #include "api/consul/queries.h"
 #include "api/consul/routes.h"
@@ -85,7 +86,8 @@ struct RecordAccess {
 
 class TxnPlan {
  public:
-  explicit TxnPlan(Draft& draft) : draft_(draft), root_(draft.view().kv_root()) {}
+  TxnPlan(Draft& draft, const Clearance& clearance)
+      : draft_(draft), root_(draft.view().kv_root()), filter_(clearance, draft.view()) {}
   std::vector<ResultRow> take_results() { return std::move(results_); }
 
   Result<> run(std::string_view verb, const KvOperation& operation) {
@@ -160,7 +162,9 @@ class TxnPlan {
     if (const size_t most = draft_.view().options().answer_memory.step_limit(); listed_bytes_ > most) {
       return refuse("the names of the keys that the transaction reads exceed {} bytes; use ?recurse", most);
     }
-    for (const std::string& key : draft_.list(prefix)) add_entry(key, true);
+    for (const std::string& key : draft_.list(prefix)) {
+      if (filter_.shows(key)) add_entry(key, true);
+    }
     return {};
   }
 
@@ -240,10 +244,78 @@ class TxnPlan {
 
   Draft& draft_;
   const std::string root_;
+  const EntryFilter filter_;
   std::vector<ResultRow> results_;
   size_t listed_ = 0;        // keys of all get-tree operations
   size_t listed_bytes_ = 0;  // of their names
 };
+
+// ---- Rights
+
+void demand_for(Demand& demand, std::string_view verb, const KvOperation& operation) {
+  using auth::Verb;
+  if (verb == "get-tree") {
+    if (demand.view.options().acl.key_list_policy) demand.add(auth::Resource::Entry, Verb::List, operation.key);
+    return;
+  }
+  demand.add(auth::Resource::Entry, is_reading_verb(verb) ? Verb::Read : Verb::Write, operation.key);
+  demand.needs.front().prefix = verb == "delete-tree";
+  // The other verbs return the entry, or depend on its state.
+  if (verb != "delete" && verb != "delete-tree") demand.add(auth::Resource::Entry, Verb::Read, operation.key);
+}
+
+void demand_for(Demand& demand, std::string_view verb, const registry::Node& node) {
+  const auth::Verb needed = verb == "get" ? auth::Verb::Read : auth::Verb::Write;
+  if (!node.name.empty()) demand.add(auth::Resource::Node, needed, node.name);
+  const registry::Catalog& catalog = demand.view.catalog();
+  if (const registry::NodePtr stored = catalog.node(node.name)) demand.add(auth::Resource::Node, needed, stored->name);
+  if (!node.name.empty() || node.id.empty()) return;
+  for (const registry::NodePtr& one : catalog.nodes()) {
+    if (one->id == node.id) demand.add(auth::Resource::Node, needed, one->name);
+  }
+}
+
+void demand_for(Demand& demand, std::string_view verb, const ServiceDefinition& definition) {
+  const registry::Service& service = definition.service;
+  if (verb != "get") return demand.write_service(service.node, service);
+  demand.add(auth::Resource::Node, auth::Verb::Read, service.node);
+  if (const registry::ServicePtr stored = demand.view.catalog().service(service.node, service.id)) {
+    demand.add(auth::Resource::Service, auth::Verb::Read, stored->name);
+  }
+}
+
+// The instance of a check may be one that an earlier operation has set.
+void demand_for(Demand& demand, std::string_view verb, const CheckDefinition& definition, Draft& draft) {
+  const registry::Check& check = definition.check;
+  const bool sets = verb == "set" || verb == "cas";
+  const registry::Check shown = sets ? check : find_check(draft, check.node, check.id).value_or(check);
+  const auto service = find_service(draft, check.node, shown.service_id);
+  if (verb != "get") return demand.write_check(check.node, shown, service ? &*service : nullptr);
+  demand.add(auth::Resource::Node, auth::Verb::Read, check.node);
+  if (service) demand.add(auth::Resource::Service, auth::Verb::Read, service->name);
+}
+
+// Checks the rights of an operation, and adds them to the needs of the draft.
+Result<> clear_operation(const TxnOperation& operation, const Request& request, Draft& draft) {
+  if (!request.clearance.limited()) return {};
+  Demand demand{request, draft.view(), request.clearance, {}};
+  std::visit(
+      [&]<class Subject>(const Subject& subject) {
+        if constexpr (std::is_same_v<Subject, CheckDefinition>) {
+          demand_for(demand, operation.verb, subject, draft);
+        } else {
+          demand_for(demand, operation.verb, subject);
+        }
+      },
+      operation.subject);
+  for (auth::Need& need : demand.needs) {
+    TRY(request.clearance.check(need, draft.view()));
+    draft.author().needs.push_back(std::move(need));
+  }
+  return {};
+}
+
+// ---- The endpoint
 
 Result<std::vector<TxnOperation>> parse_txn(std::string_view json) {
   const RequestBody body(json);
@@ -261,15 +333,16 @@ Result<std::vector<TxnOperation>> parse_txn(std::string_view json) {
 Result<Reply> run_txn(const Request& request, Draft& draft) {
   const std::vector<TxnOperation> operations = TRY(parse_txn(request.body));
   TRY(parse_query_options(request.target));
-  TxnPlan plan(draft);
+  TxnPlan plan(draft, request.clearance);
+  Reply reply;
   wire::JsonWriter errors;
   for (size_t i = 0; i < operations.size(); ++i) {
     const TxnOperation& operation = operations[i];
-    const Result<> done =
-        std::visit([&](auto& subject) { return plan.run(operation.verb, subject); }, operation.subject);
+    Result<> done = clear_operation(operation, request, draft);
+    reply.has_denials |= !done;
+    if (done) done = std::visit([&](auto& subject) { return plan.run(operation.verb, subject); }, operation.subject);
     if (!done) errors.open('{').field("OpIndex", i).field("What", done.error().message).close('}');
   }
-  Reply reply;
   if (std::ranges::all_of(operations, is_reading_verb, &TxnOperation::verb)) {
     const bool known = !draft.view().membership().leader.empty();
     reply.headers = fmt::format("X-Consul-Knownleader: {}\r\nX-Consul-Lastcontact: 0\r\n", known);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include "api/common/http_server.h"
+#include "api/consul/acl/remote_access.h"
 #include "api/consul/router.h"
 
 namespace witan::api::consul {
@@ -9,6 +10,7 @@ namespace witan::api::consul {
 class Upstream {
  public:
   virtual ~Upstream() = default;
+  virtual RemoteAccess& access() = 0;
   // Answers a request whose route is not local. `server` outlives the work.
   virtual void forward(HttpServer& server, HttpKey key, const wire::Http1Request& http, const Routed& routed) = 0;
   // As in Queries. Unknown keys are ignored.

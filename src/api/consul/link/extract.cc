@@ -37,13 +37,13 @@ std::string instance_rows(const registry::Instance& instance, size_t number) {
 }
 
 // DNS names the first node with the address, or else the first service.
-std::string owner_row(const registry::Catalog& catalog, const std::string& ip) {
+std::string owner_row(const registry::Catalog& catalog, const std::string& ip, const Clearance& clearance) {
   for (const registry::NodePtr& node : catalog.nodes()) {
-    if (wire::parse_ip(node->address) == ip)
+    if (wire::parse_ip(node->address) == ip && clearance.sees(*node))
       return extract_row(registry::Node{.name = node->name, .address = node->address});
   }
   for (const registry::ServicePtr& one : catalog.services()) {
-    if (one->address.empty() || wire::parse_ip(one->address) != ip) continue;
+    if (one->address.empty() || wire::parse_ip(one->address) != ip || !clearance.sees(*one)) continue;
     // The address of the node is a name, so that the node does not own the address.
     return extract_row(registry::Service{
         .name = one->name, .node = one->node, .id = "0", .node_address = "unknown", .address = one->address});
@@ -68,22 +68,28 @@ bool changed_since(const View& view, const std::string& topic, std::string_view 
 Result<Reply> extract(const Request& request, const View& view) {
   if (!view.ready()) return fail(Code::Unavailable, "No cluster leader");
   const wire::Target& target = request.target;
-  Reply reply{.head = fmt::format(R"({{"version":"{}","records":[)", version_of(view)), .tail = "]}"};
+  const Clearance& clearance = request.clearance;
+  const std::string rights = clearance.enforced() ? '/' + clearance.rights->digest() : "";
+  Reply reply{.head = fmt::format(R"({{"version":"{}{}","records":[)", version_of(view), rights), .tail = "]}"};
   if (target.has("node")) {
-    if (const registry::NodePtr node = view.catalog().node(target.get("node"))) reply.head += extract_row(*node);
+    if (const registry::NodePtr node = view.catalog().node(target.get("node")); node && clearance.sees(*node))
+      reply.head += extract_row(*node);
     return reply;
   }
   if (target.has("address")) {
-    if (const std::string ip(target.get("address")); !ip.empty()) reply.head += owner_row(view.catalog(), ip);
+    if (const std::string ip(target.get("address")); !ip.empty())
+      reply.head += owner_row(view.catalog(), ip, clearance);
     return reply;
   }
   // A change of the members has no revision.
   const std::string_view name = target.get("service");
-  if (name != registry::kMemberService &&
-      !changed_since(view, topic_of(registry::Subject::Health, name), target.get("since"))) {
+  const std::string_view since = target.get("since");
+  if (name != registry::kMemberService && since.ends_with(rights) &&
+      !changed_since(view, topic_of(registry::Subject::Health, name), since.substr(0, since.size() - rights.size()))) {
     return empty_reply(204);
   }
   std::vector<registry::Instance> instances = view.catalog().instances(name);
+  std::erase_if(instances, [&](const registry::Instance& one) { return !clearance.sees(*one.service); });
   reply.rows = instances.size();
   reply.row = [instances = std::move(instances)](size_t i) -> Result<std::string> {
     return instance_rows(instances[i], i);

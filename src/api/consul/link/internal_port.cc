@@ -12,8 +12,9 @@ namespace witan::api::consul {
 // A connection as its owner sees it. The first bytes are held until they differ from the preface.
 class InternalPort::Sorter final : public env::Connection, private env::ConnectionHandler {
  public:
-  Sorter(InternalPort& port, env::Loop& loop, std::unique_ptr<env::Connection> socket)
-      : port_(port), loop_(loop), peer_(socket->peer()), socket_(std::make_unique<TappedSocket>(std::move(socket))) {}
+  Sorter(InternalPort& port, Kind kind, env::Loop& loop, std::unique_ptr<env::Connection> socket)
+      : port_(port), kind_(kind), loop_(loop), peer_(socket->peer()),
+        socket_(std::make_unique<TappedSocket>(std::move(socket))) {}
 
   void start(env::ConnectionHandler& handler) override {
     owner_ = &handler;
@@ -49,13 +50,14 @@ class InternalPort::Sorter final : public env::Connection, private env::Connecti
     env::AcceptTarget& registry = port_.registry_;
     if (registry.loop == nullptr) return owner_->on_closed("this member has no registry");
     env::PeerInfo peer = peer_;
-    peer.alpn = kInternalProtocol;
+    peer.alpn = kind_ == Kind::Peer ? kPeerProtocol : kInternalProtocol;
     auto moved = move_connection(std::move(socket_), {.from = &loop_, .to = registry.loop}, std::move(peer), rest);
     registry.loop->post([&registry, moved = std::move(moved)]() mutable { registry.on_accept(std::move(moved)); });
     owner_->on_closed("the connection is for the registry");
   }
 
   InternalPort& port_;
+  const Kind kind_;
   env::Loop& loop_;
   const env::PeerInfo peer_;
   std::unique_ptr<TappedSocket> socket_;  // null after the hand-over
@@ -63,11 +65,11 @@ class InternalPort::Sorter final : public env::Connection, private env::Connecti
   std::string first_;
 };
 
-std::vector<env::AcceptTarget> InternalPort::in_front_of(std::vector<env::AcceptTarget> owners) {
+std::vector<env::AcceptTarget> InternalPort::in_front_of(std::vector<env::AcceptTarget> owners, Kind kind) {
   for (env::AcceptTarget& target : owners) {
-    target.on_accept = [this, loop = target.loop,
+    target.on_accept = [this, kind, loop = target.loop,
                         accept = std::move(target.on_accept)](std::unique_ptr<env::Connection> socket) mutable {
-      accept(std::make_unique<Sorter>(*this, *loop, std::move(socket)));
+      accept(std::make_unique<Sorter>(*this, kind, *loop, std::move(socket)));
     };
   }
   return owners;

@@ -4,6 +4,7 @@
 // owner, a connection with the preface ends before its first byte.
 #pragma once
 
+#include <cstdint>
 #include <memory>
 #include <vector>
 
@@ -19,7 +20,8 @@ class InternalPort {
   // destroyed before the connections that the registry has received.
   void set_registry(env::AcceptTarget registry) { registry_ = std::move(registry); }
   // Returns targets for Network::listen() that pass all other connections to `owners`.
-  std::vector<env::AcceptTarget> in_front_of(std::vector<env::AcceptTarget> owners);
+  enum class Kind : uint8_t { Client, Peer };
+  std::vector<env::AcceptTarget> in_front_of(std::vector<env::AcceptTarget> owners, Kind kind = Kind::Client);
 
  private:
   class Sorter;
@@ -27,7 +29,7 @@ class InternalPort {
   env::AcceptTarget registry_;
 };
 
-// A network whose listeners have an InternalPort in front of their targets.
+// The network of the members, whose listeners have an InternalPort in front of their targets.
 class InternalPortNetwork final : public env::Network {
  public:
   // Both must outlive this object.
@@ -35,7 +37,7 @@ class InternalPortNetwork final : public env::Network {
 
   Result<std::unique_ptr<env::Listener>> listen(const env::Address& address,
                                                 std::vector<env::AcceptTarget> targets) override {
-    return network_.listen(address, port_.in_front_of(std::move(targets)));
+    return network_.listen(address, port_.in_front_of(std::move(targets), InternalPort::Kind::Peer));
   }
   void connect(env::Loop& loop, const env::Address& address, Duration timeout,
                Function<void(Result<std::unique_ptr<env::Connection>>)> done) override {

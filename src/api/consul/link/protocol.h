@@ -16,6 +16,10 @@ inline constexpr std::string_view kPublishPath = "/v1/internal/agent/publish";
 inline constexpr std::string_view kLeavePath = "/v1/internal/agent/leave";
 inline constexpr std::string_view kEndpointsPath = "/v1/internal/agent/endpoints";
 inline constexpr std::string_view kExtractPath = "/v1/internal/agent/extract";
+inline constexpr std::string_view kRightsPath = "/v1/internal/agent/rights";
+
+// The tokens of a publication, of which one must have the right on each new service.
+inline constexpr size_t kMaxRegistrars = 512;
 
 // A report renews the lease of the agent. The lease outlasts one pause, the timeout at a member that hangs, and the
 // report to the next member.

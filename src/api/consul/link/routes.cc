@@ -6,9 +6,11 @@
 #include <set>
 #include <utility>
 
+#include <absl/strings/escaping.h>
 #include <absl/strings/match.h>
 #include <fmt/format.h>
 
+#include "api/consul/acl/gate.h"
 #include "api/consul/link/extract.h"
 #include "api/consul/link/protocol.h"
 #include "base/json.h"
@@ -31,6 +33,7 @@ struct AgentReport {
   std::string since;       // the version of the view at which the agent knew the digests of its records
   bool published = false;  // the statuses in the catalog are those of the agent
   bool routine = false;
+  Author author;
 };
 
 Result<AgentReport> parse_report(const Request& request) {
@@ -45,7 +48,8 @@ Result<AgentReport> parse_report(const Request& request) {
                      .datacenter = in["datacenter"].text(),
                      .since = in["since"].text(),
                      .published = in["published"].flag(),
-                     .routine = in["routine"].flag()};
+                     .routine = in["routine"].flag(),
+                     .author = request.author};
   TRY(document.check());
   if (report.node.name.empty() || report.node.id.empty()) return fail(Code::Invalid, "the agent has no name or no id");
   return report;
@@ -92,10 +96,11 @@ Result<> keep_agent_alive(Draft& draft, const AgentReport& report) {
                            .origin = std::string(kOriginAgent)});
 }
 
-std::string report_answer(const View& view, const AgentReport& report) {
+std::string report_answer(const View& view, const AgentReport& report, AccessMode mode) {
   const std::string& node = report.node.name;
   wire::JsonWriter out;
   out.open('{').field("version", version_of(view));
+  if (mode != AccessMode::Off) out.field("access", mode == AccessMode::Allow ? "allow" : "deny");
   if (changed_since(view, topic_of(registry::Subject::Node, node), report.since)) {
     out.key("digests").open('{');
     for (const registry::ServicePtr& service : view.catalog().services_on(node)) {
@@ -114,9 +119,10 @@ std::string report_answer(const View& view, const AgentReport& report) {
 void commit_report(Context& context, AgentReport report, Respond respond) {
   const bool stale = report.routine && report.published && context.live.view().ready();
   const auto answer = std::make_shared<std::string>();
-  auto plan = [report = std::move(report), answer](Draft& draft) -> Result<> {
+  auto plan = [&context, report = std::move(report), answer](Draft& draft) -> Result<> {
+    draft.author() = report.author;
     TRY(admit_agent(draft, report));
-    *answer = report_answer(draft.view(), report);
+    *answer = report_answer(draft.view(), report, context.gate.mode());
     return keep_agent_alive(draft, report);
   };
   auto done = [answer, respond = std::move(respond)](const Result<>& committed) mutable {
@@ -180,20 +186,71 @@ void drop_record(Draft& draft, const Request& request, const std::string& key) {
   if (own_record(registry::decode_service({key}, cell.value), request)) draft.erase(key);
 }
 
-Result<Reply> agent_publish(const Request& request, Draft& draft) {
+// The callers whose rights count for the new services of a publication.
+std::vector<Clearance> registrars_of(const Request& request, const wire::Json& tokens, Gate& gate) {
+  std::vector<Clearance> registrars = {request.clearance};
+  wire::Texts secrets = tokens.texts();
+  secrets.resize(std::min(secrets.size(), kMaxRegistrars));
+  secrets.emplace_back();
+  for (const std::string& secret : secrets) {
+    Result<Clearance> clearance = gate.identify({.token = secret, .subject = ""});
+    if (clearance) registrars.push_back(std::move(*clearance));
+  }
+  return registrars;
+}
+
+// Adds the need of a new service to the draft. Returns false if no registrar meets that need.
+bool clear_record(Draft& draft, std::span<const Clearance> registrars, const std::string& key,
+                  const std::string& value) {
+  const Result<registry::Service> service = registry::decode_service({key}, value);
+  if (!service || draft.get(key_of(*service))) return true;
+  auth::Need need{.resource = auth::Resource::Service, .verb = auth::Verb::Write, .name = service->name};
+  const auto meets = [&](const Clearance& one) { return one.check(need, draft.view()).has_value(); };
+  const auto found = std::ranges::find_if(registrars, meets);
+  if (found == registrars.end()) return false;
+  need.subject = found->subject.empty() ? auth::token_subject(auth::kAnonymousToken) : found->subject;
+  draft.author().needs.push_back(std::move(need));
+  return true;
+}
+
+// The answer lists the keys that were denied, if there are any.
+Result<std::string> plan_publication(const Request& request, Draft& draft, Gate& gate) {
   const wire::JsonDocument document(request.body);
   const wire::TextMap puts = document.root()["put"].text_map();
   const wire::Texts retagged = document.root()["retag"].texts();
   const std::set<std::string> with_own_tags(retagged.begin(), retagged.end());
   const wire::Texts drops = document.root()["drop"].texts();
   TRY(document.check());
-  if (!owns_node(draft, request)) return text_reply(kAgentRefused, "the node does not belong to this agent");
+  if (!owns_node(draft, request)) return fail(Code::Exists, "the node does not belong to this agent");
+  draft.author() = request.author;
+  std::vector<Clearance> registrars;
+  if (request.clearance.limited()) registrars = registrars_of(request, document.root()["tokens"], gate);
+  wire::Texts denied;
   bool adds = false;
-  for (const auto& [key, value] : puts)
+  for (const auto& [key, value] : puts) {
+    if (!registrars.empty() && !clear_record(draft, registrars, key, value)) {
+      denied.push_back(key);
+      continue;
+    }
     adds |= !TRY(publish_record(draft, request, key, value, with_own_tags.contains(key)));
+  }
   for (const std::string& key : drops) drop_record(draft, request, key);
   if (!adds) draft.keep_health();
-  return empty_reply();
+  return denied.empty() ? "" : wire::JsonWriter().open('{').field("denied", denied).close('}').take();
+}
+
+void agent_publish(const Request& request, Context& context, Respond respond) {
+  const auto answer = std::make_shared<std::string>();
+  auto plan = [&context, request, answer](Draft& draft) -> Result<> {
+    *answer = TRY(plan_publication(request, draft, context.gate));
+    return {};
+  };
+  context.committer.run(std::move(plan), [answer, respond = std::move(respond)](const Result<>& committed) mutable {
+    if (committed && answer->empty()) return respond(empty_reply());
+    if (committed) return respond(Reply{.head = std::move(*answer), .has_denials = true});
+    if (committed.error().code == Code::Exists) return respond(text_reply(kAgentRefused, committed.error().message));
+    respond(committed.error());
+  });
 }
 
 Result<Reply> agent_leave(const Request& request, Draft& draft) {
@@ -215,12 +272,27 @@ void agent_endpoints(const Request& request, Context& context, Respond respond) 
   context.member->settled_members(std::move(done));
 }
 
+// Returns the rights of the request's token; an empty object while access control is off.
+void agent_rights(const Request& request, Context& context, Respond respond) {
+  if (!context.live.view().ready()) return respond(fail(Code::Unavailable, "No cluster leader"));
+  const Clearance& clearance = request.clearance;
+  wire::JsonWriter out;
+  out.open('{');
+  if (clearance.enforced()) {
+    out.field("subject", clearance.subject).field("rights", absl::Base64Escape(clearance.rights->encode()));
+    const auth::Token* const token = context.gate.access().judge().tables().token(auth::accessor_of(clearance.subject));
+    if (token != nullptr) out.optional("expires_at_ms", token->expires_at_ms);
+  }
+  respond(json_reply(out.close('}').take()));
+}
+
 constexpr Route kLinkRoutes[] = {
     {.method = "PUT", .path = kReportPath, .call = agent_report, .internal = true},
-    {.method = "PUT", .path = kPublishPath, .write = agent_publish, .internal = true},
+    {.method = "PUT", .path = kPublishPath, .call = agent_publish, .internal = true},
     {.method = "PUT", .path = kLeavePath, .write = agent_leave, .internal = true},
     {.method = "GET", .path = kEndpointsPath, .call = agent_endpoints, .internal = true},
-    {.method = "GET", .path = kExtractPath, .read = extract, .internal = true},
+    {.method = "GET", .path = kExtractPath, .read = extract, .internal = true, .for_client = true},
+    {.method = "GET", .path = kRightsPath, .call = agent_rights, .internal = true, .for_client = true},
 };
 
 }  // namespace

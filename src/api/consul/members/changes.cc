@@ -54,7 +54,8 @@ void admit(const Request& request, Context& context, const std::vector<Contact>&
                                           json_string(old.name), listed, wire::duration_text(kFailureSilence))));
     }
     context.log.warn("replacing the silent member {} at {} by the empty server at {}", old.name, listed, address);
-    return roster.change(node::RemoveMember{old.id}, then_ask_again("the old member is removed", std::move(respond)));
+    return roster.change(node::RemoveMember{old.id}, then_ask_again("the old member is removed", std::move(respond)),
+                         request.author.subject);
   }
   const registry::CheckPtr alive = context.live.view().catalog().check(name, registry::kMemberCheck);
   if (alive && alive->origin == registry::kOriginAgent && alive->status != registry::Status::Critical) {
@@ -70,38 +71,46 @@ void admit(const Request& request, Context& context, const std::vector<Contact>&
     // A single server is listed at a port that is not its peer port.
     if (contacts.size() == 1 && own && listed != own->text()) {
       return roster.change(node::UpdateMember{contact.member.id, {own->url()}},
-                           then_ask_again("the single server prepares for a second member", std::move(respond)));
+                           then_ask_again("the single server prepares for a second member", std::move(respond)),
+                           request.author.subject);
     }
   }
   context.log.info("adding the server {} at {} as a learner", name, address);
-  roster.change(node::AddMember{.peer_urls = {address}, .learner = true}, then_empty_reply(std::move(respond)));
+  roster.change(node::AddMember{.peer_urls = {address}, .learner = true}, then_empty_reply(std::move(respond)),
+                request.author.subject);
 }
 
 // ---- Removing
 
-void delete_own_node_and_remove(Context& context, discovery::Plan deletion, Function<void(Result<>)> done) {
-  context.committer.run(std::move(deletion), [&context, done = std::move(done)](const Result<>& deleted) mutable {
-    if (!deleted) return done(deleted);
-    context.roster->change(node::RemoveMember{context.member->member_id()}, std::move(done));
-  });
+void delete_own_node_and_remove(Context& context, const Author& author, discovery::Plan deletion,
+                                Function<void(Result<>)> done) {
+  context.committer.run(
+      std::move(deletion), [&context, author, done = std::move(done)](const Result<>& deleted) mutable {
+        if (!deleted) return done(deleted);
+        context.roster->change(node::RemoveMember{context.member->member_id()}, std::move(done), author.subject);
+      });
 }
 
 // Runs on the leader, because a follower may learn of its own removal only from a refused connection, and then never
 // gets the result. Also deletes the node of the member, because no check would show that its services are gone.
-void remove_server(Context& context, const node::MemberInfo& member, Respond respond) {
+void remove_server(Context& context, const Author& author, const node::MemberInfo& member, Respond respond) {
   context.log.info("removing the member {} at {}", member.name, listed_address(member));
   const bool has_node = members_named(context.live.view(), member.name) == 1;
-  const auto deletion = [has_node, name = member.name](Draft& draft) -> Result<> {
+  const auto deletion = [has_node, author, name = member.name](Draft& draft) -> Result<> {
+    draft.author() = author;
     if (has_node) delete_node(draft, name);
     return {};
   };
   auto done = then_empty_reply(std::move(respond));
   // A removed member cannot write.
-  if (member.id == context.member->member_id()) return delete_own_node_and_remove(context, deletion, std::move(done));
-  context.roster->change(node::RemoveMember{member.id},
-                         [&context, deletion, done = std::move(done)](const Result<>& removed) mutable {
-                           removed ? context.committer.run(deletion, std::move(done)) : done(removed);
-                         });
+  if (member.id == context.member->member_id())
+    return delete_own_node_and_remove(context, author, deletion, std::move(done));
+  context.roster->change(
+      node::RemoveMember{member.id},
+      [&context, deletion, done = std::move(done)](const Result<>& removed) mutable {
+        removed ? context.committer.run(deletion, std::move(done)) : done(removed);
+      },
+      author.subject);
 }
 
 void remove_named_peer(const Request& request, Context& context, const std::vector<Contact>& contacts,
@@ -122,29 +131,30 @@ void remove_named_peer(const Request& request, Context& context, const std::vect
   if (2 * live <= std::ranges::count_if(contacts, stays)) {
     return respond(fail(Code::Refused, "the live voters would be no majority after the change"));
   }
-  remove_server(context, found->member, std::move(respond));
+  remove_server(context, request.author, found->member, std::move(respond));
 }
 
 // A server that has just died gets the time to become silent, because its operator does not wait.
-void remove_when_silent(Context& context, std::string name, Instant deadline, Respond respond) {
-  context.roster->observe([&context, name = std::move(name), deadline,
+void remove_when_silent(Context& context, const Author& author, std::string name, Instant deadline, Respond respond) {
+  context.roster->observe([&context, author, name = std::move(name), deadline,
                            respond = std::move(respond)](const std::vector<Contact>& contacts) mutable {
     if (contacts.empty()) return respond(fail(Code::Unavailable, "No cluster leader"));
     for (const Contact& contact : contacts) {
       if (!absl::EqualsIgnoreCase(contact.member.name, name) || contact.silence < kContactLimit) continue;
-      return remove_server(context, contact.member, std::move(respond));
+      return remove_server(context, author, contact.member, std::move(respond));
     }
     const Instant now = context.loop.now();
     if (now >= deadline) return respond(empty_reply());  // as in Consul, a live server stays
     context.loop.call_at(now + milliseconds(250),
-                         context.guard.wrap([&context, name, deadline, respond = std::move(respond)]() mutable {
-                           remove_when_silent(context, name, deadline, std::move(respond));
+                         context.guard.wrap([&context, author, name, deadline, respond = std::move(respond)]() mutable {
+                           remove_when_silent(context, author, name, deadline, std::move(respond));
                          }));
   });
 }
 
 void force_leave_server(const Request& request, Context& context, const std::vector<Contact>&, Respond respond) {
-  remove_when_silent(context, request.argument, context.loop.now() + kContactLimit + seconds(1), std::move(respond));
+  remove_when_silent(context, request.author, request.argument, context.loop.now() + kContactLimit + seconds(1),
+                     std::move(respond));
 }
 
 Result<> delete_failed_agent(Draft& draft, const std::string& name) {
@@ -202,14 +212,19 @@ void leave_cluster(const Request&, Context& context, Respond respond) {
                          context.guard.wrap([&context] { context.process.leave([](const Result<>&) {}); }));
     respond(empty_reply());
   };
+  // The right on this agent is sufficient, so the member itself asks for its removal.
   const Request own{.target = {std::string(kPeerPath), {{"id", server_id(context, context.member->member_id())}}}};
   remove_peer(own, context, std::move(removed));
 }
 
 void force_leave(const Request& request, Context& context, Respond respond) {
   if (members_named(context.live.view(), request.argument) == 0) {
-    return context.committer.run([name = request.argument](Draft& draft) { return delete_failed_agent(draft, name); },
-                                 then_empty_reply(std::move(respond)));
+    return context.committer.run(
+        [name = request.argument, author = request.author](Draft& draft) {
+          draft.author() = author;
+          return delete_failed_agent(draft, name);
+        },
+        then_empty_reply(std::move(respond)));
   }
   if (!may_change_members(context)) return respond(members_are_fixed());
   at_leader("PUT", request, context, force_leave_server, std::move(respond));

@@ -26,8 +26,9 @@ void relay_to_leader(std::string_view method, const Request& request, Context& c
   const auto leader = std::ranges::find(membership.members, membership.leader, &registry::Member::name);
   const bool possible = context.roster->seat().peers != nullptr && !request.target.has(kRelayedParameter);
   if (leader == membership.members.end() || !possible) return respond(fail(Code::Unavailable, "No cluster leader"));
-  context.roster->call(leader->address, Blob(member_request(method, relayed_target(request.target))), kRelayTimeout,
-                       [respond = std::move(respond)](Result<wire::Http1Answer> answer) mutable {
+  const std::string subject = fmt::format("{}: ={}\r\n", kSubjectHeader, wire::url_encode(request.author.subject));
+  context.roster->call(leader->address, Blob(member_request(method, relayed_target(request.target), subject)),
+                       kRelayTimeout, [respond = std::move(respond)](Result<wire::Http1Answer> answer) mutable {
                          if (!answer) {
                            answer.error().message.insert(0, "the registry of the leader has not answered: ");
                            return respond(std::move(answer.error()));

@@ -84,9 +84,11 @@ void transfer_at_leader(const Request& request, Context& context, const std::vec
                                            ? "no other voter is healthy"
                                            : "id " + json_string(id) + " was not found in the Raft configuration"));
   }
-  context.member->move_leader(node::Caller::member(), target->member.id, [respond = std::move(respond)](const Result<>& moved) mutable {
-    moved ? respond(json_reply(R"({"Success":true})")) : respond(fail(Code::Refused, moved.error().message));
-  });
+  context.member->move_leader(node::Caller::of(request.author.subject), target->member.id,
+                              [respond = std::move(respond)](const Result<>& moved) mutable {
+                                moved ? respond(json_reply(R"({"Success":true})"))
+                                      : respond(fail(Code::Refused, moved.error().message));
+                              });
 }
 
 void transfer_leader(const Request& request, Context& context, Respond respond) {
@@ -130,7 +132,7 @@ constexpr Route kMemberRoutes[] = {
     {"PUT", "/v1/agent/join/", no_gossip},
     {.method = "PUT", .path = "/v1/agent/leave", .call = leave_cluster, .local = true},
     {.method = "PUT", .path = "/v1/agent/force-leave/", .missing = "Missing node name", .call = force_leave},
-    {.method = "GET", .path = kReportPath, .call = server_report, .internal = true},
+    {.method = "GET", .path = kServerReportPath, .call = server_report, .internal = true},
     {.method = "PUT", .path = kJoinPath, .call = join_server, .internal = true},
 };
 

@@ -82,7 +82,8 @@ std::vector<UserEvent> events_for(const Request& request, const View& view, size
   for (const auto* item : stored_events(view)) {
     const std::string_view value = item->second->value;
     if (!value.starts_with(start) || (value.contains('\n') && !value.contains(recipient))) continue;
-    if (std::optional<UserEvent> event = decode_event(*item)) events.push_back(std::move(*event));
+    std::optional<UserEvent> event = decode_event(*item);
+    if (event && request.clearance.may_read(auth::Resource::Event, event->name)) events.push_back(std::move(*event));
     if (events.size() == most) break;
   }
   return events;

@@ -14,7 +14,7 @@ namespace {
 constexpr std::string_view kBuildDate = "1970-01-01T00:00:01Z";
 
 // The protocol numbers are those of kConsulVersion. Status 1 means alive, and 4 failed.
-std::string pool_member_json(const PoolMember& member, const std::string& dc) {
+std::string pool_member_json(const PoolMember& member, const std::string& dc, bool acls) {
   wire::TextMap tags = {{"build", std::string(kConsulVersion) + ":witan"},
                         {"dc", dc},
                         {"id", member.id},
@@ -23,7 +23,8 @@ std::string pool_member_json(const PoolMember& member, const std::string& dc) {
                         {"vsn", "2"},
                         {"vsn_min", "2"},
                         {"vsn_max", "3"}};
-  if (member.server) tags.insert({{"acls", "0"}, {"port", std::to_string(member.address.port)}, {"raft_vsn", "3"}});
+  if (member.server)
+    tags.insert({{"acls", acls ? "1" : "0"}, {"port", std::to_string(member.address.port)}, {"raft_vsn", "3"}});
   wire::JsonWriter out;
   out.open('{').field("Name", member.name).field("Addr", member.address.host).field("Port", member.address.port);
   out.field("Tags", tags).field("Status", member.failed ? 4 : 1);
@@ -55,7 +56,8 @@ void add_server_stats(const View& view, Stats& stats) {
                        {"members", std::to_string(pool.size())}};
 }
 
-Stats stats_of(const View& view, const discovery::Caller& caller) {
+Stats stats_of(const View& view, const Request& request) {
+  const discovery::Caller& caller = request.caller;
   std::vector<registry::CheckPtr> checks = checks_of(view, caller);
   std::erase_if(checks, [](const registry::CheckPtr& check) { return check->id == registry::kMemberCheck; });
   const auto count = [&](registry::CheckKind kind) {
@@ -67,7 +69,8 @@ Stats stats_of(const View& view, const discovery::Caller& caller) {
                     {"checks", std::to_string(checks.size())},
                     {"services", std::to_string(services_of(view, caller).size())}};
   stats["build"] = {{"prerelease", ""}, {"revision", "witan"}, {"version", std::string(kConsulVersion)}};
-  stats["consul"] = {{"acl", "disabled"}, {"server", view.options().client_agent ? "false" : "true"}};
+  stats["consul"] = {{"acl", request.clearance.enforced() ? "enabled" : "disabled"},
+                     {"server", view.options().client_agent ? "false" : "true"}};
   if (!view.options().client_agent) add_server_stats(view, stats);
   return stats;
 }
@@ -77,11 +80,13 @@ Stats stats_of(const View& view, const discovery::Caller& caller) {
 Result<Reply> agent_members(const Request& request, const View& view) {
   const bool wan = !request.target.get("wan").empty();
   std::vector<PoolMember> pool = pool_of(view);
-  std::erase_if(pool, [&](const PoolMember& member) { return wan && !member.server; });
+  std::erase_if(pool, [&](const PoolMember& member) {
+    return (wan && !member.server) || !request.clearance.may_read(auth::Resource::Node, member.name);
+  });
   return list_reply(std::move(pool), request.target.get("filter"),
-                    [wan, dc = view.options().datacenter](PoolMember member) {
+                    [wan, acls = request.clearance.enforced(), dc = view.options().datacenter](PoolMember member) {
                       if (wan) member.name += '.' + dc;
-                      return pool_member_json(member, dc);
+                      return pool_member_json(member, dc, acls);
                     });
 }
 
@@ -102,10 +107,17 @@ Result<Reply> agent_self(const Request& request, const View& view) {
   out.field("Revision", "witan").field("Server", self.server).field("Version", kConsulVersion);
   out.field("BuildDate", kBuildDate).close('}');
   out.key("DebugConfig").open('{').field("Datacenter", options.datacenter).field("NodeName", self.name);
-  out.field("SessionTTLMin", options.min_session_ttl).field("ACLsEnabled", false).field("ConnectEnabled", false);
+  out.field("SessionTTLMin", options.min_session_ttl)
+      .field("ACLsEnabled", request.clearance.enforced())
+      .field("ConnectEnabled", false);
   out.field("AdvertiseAddrLAN", node.address).field("GRPCPort", -1).field("GRPCTLSPort", -1).close('}');
-  out.key("Coord").raw("null").key("Member").raw(pool_member_json(self, options.datacenter)).key("Stats").open('{');
-  for (const auto& [section, values] : stats_of(view, request.caller)) out.field(section, values);
+  out.key("Coord")
+      .raw("null")
+      .key("Member")
+      .raw(pool_member_json(self, options.datacenter, request.clearance.enforced()))
+      .key("Stats")
+      .open('{');
+  for (const auto& [section, values] : stats_of(view, request)) out.field(section, values);
   return json_reply(out.close('}').field("Meta", has_key ? stored->meta : wire::TextMap()).close('}').take());
 }
 

@@ -3,6 +3,7 @@
 #include <optional>
 #include <utility>
 
+#include "api/consul/acl/gate.h"
 #include "api/consul/operators/endpoints.h"
 #include "api/consul/operators/restoration.h"
 #include "api/consul/queries.h"
@@ -89,6 +90,7 @@ struct RestoreJob {
   AnswerShare share;
   ArchiveReader reader;
   std::optional<Restoration> restoration;
+  Author author;
 };
 
 void continue_restore(Context& context, const std::shared_ptr<RestoreJob>& job, Respond respond) {
@@ -107,7 +109,12 @@ void continue_restore(Context& context, const std::shared_ptr<RestoreJob>& job, 
     context.log.info("restored a snapshot of Consul's data with {} records", job->reader.records().size());
     respond(empty_reply());
   };
-  context.committer.run([job](Draft& draft) { return job->restoration->plan(draft); }, std::move(done));
+  context.committer.run(
+      [job](Draft& draft) {
+        draft.author() = job->author;
+        return job->restoration->plan(draft);
+      },
+      std::move(done));
 }
 
 }  // namespace
@@ -116,15 +123,22 @@ void save_snapshot(const Request& request, Context& context, Respond respond) {
   const Result<QueryOptions> options = parse_query_options(request.target);
   if (!options) return respond(options.error());
   if (options->stale() && context.live.view().ready()) return save_view(context, std::move(respond));
-  context.live.sync(context.guard.wrap([&context, respond = std::move(respond)](const Result<>& synced) mutable {
-    synced ? save_view(context, std::move(respond)) : respond(synced.error());
-  }));
+  // The member may learn only now that access control is on.
+  context.live.sync(context.guard.wrap(
+      [&context, credentials = request.credentials, respond = std::move(respond)](const Result<>& synced) mutable {
+        if (!synced) return respond(synced.error());
+        const Result<Clearance> clearance = context.gate.identify(credentials);
+        if (!clearance) return respond(clearance.error());
+        const Result<> allowed = clearance->check({auth::Resource::Acl, auth::Verb::Write}, context.live.view());
+        allowed ? save_view(context, std::move(respond)) : respond(allowed.error());
+      }));
 }
 
 void restore_snapshot(const Request& request, Context& context, Respond respond) {
-  auto done = [&context, respond = std::move(respond)](std::unique_ptr<RestoreJob> job,
-                                                       const Result<>& verified) mutable {
+  auto done = [&context, author = request.author, respond = std::move(respond)](std::unique_ptr<RestoreJob> job,
+                                                                                const Result<>& verified) mutable {
     if (!verified) return respond(fail(verified.error().code, "nothing was restored: " + verified.error().message));
+    job->author = std::move(author);
     job->restoration.emplace(job->reader.records());
     continue_restore(context, std::move(job), std::move(respond));
   };

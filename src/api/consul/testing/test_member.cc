@@ -21,8 +21,9 @@ Exchange TestMember::send(std::string_view request, std::string_view body) {
   const Exchange exchange{std::make_shared<env::testing::Wire>()};
   server.accept(std::make_unique<env::testing::FakeSocket>(exchange.wire, "127.0.0.1:9"));
   const size_t space = request.find(' ');
-  exchange.wire->handler->on_bytes(fmt::format("{} /v1/{} HTTP/1.1\r\nContent-Length: {}\r\n\r\n{}",
-                                               request.substr(0, space), request.substr(space + 1), body.size(), body));
+  exchange.wire->handler->on_bytes(fmt::format("{} /v1/{} HTTP/1.1\r\n{}Content-Length: {}\r\n\r\n{}",
+                                               request.substr(0, space), request.substr(space + 1), headers,
+                                               body.size(), body));
   return exchange;
 }
 

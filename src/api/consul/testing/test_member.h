@@ -22,7 +22,8 @@ struct Exchange {
 };
 
 struct TestMember {
-  explicit TestMember(Options options = {}) : server(loop, client, std::move(options), {}) {}
+  explicit TestMember(Options options = {}, AccessOptions access = {})
+      : server(loop, client, std::move(options), {.access = std::move(access)}) {}
 
   // `request` is the method and the target after /v1/: "GET kv/a".
   Exchange send(std::string_view request, std::string_view body = {});
@@ -36,6 +37,7 @@ struct TestMember {
   // Returns the id of a new session.
   std::string session(std::string_view json);
 
+  std::string headers;  // of all later requests; lines, each with "\r\n"
   env::testing::TestLoop loop;
   node::testing::FakeClient client{loop};
   Server server;

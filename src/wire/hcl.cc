@@ -1,4 +1,4 @@
-#include "config/hcl.h"
+#include "wire/hcl.h"
 
 #include <algorithm>
 #include <charconv>
@@ -16,10 +16,21 @@
 #include "base/result.h"
 #include "wire/json.h"
 
-namespace witan::config {
+namespace witan::wire::hcl {
 namespace {
 
+template <class T>
+using Parsed = std::expected<T, std::string>;
+
 // ---- Tokens
+
+// Removes spaces and control characters at both ends.
+std::string_view trimmed(std::string_view text) {
+  const auto is_blank = [](char c) { return static_cast<unsigned char>(c) <= ' '; };
+  while (!text.empty() && is_blank(text.front())) text.remove_prefix(1);
+  while (!text.empty() && is_blank(text.back())) text.remove_suffix(1);
+  return text;
+}
 
 // Names and numbers consist of these characters.
 bool is_hcl_word_character(char c) {
@@ -248,6 +259,21 @@ class HclParser {
 
 }  // namespace
 
+bool Value::has_name(std::string_view key) const { return plain_key(name) == key; }
+
+std::span<const Value> Value::items() const {
+  if (kind == Kind::List) return children;
+  return {this, is_null() ? size_t{0} : size_t{1}};
+}
+
+std::string plain_key(std::string_view key) {
+  std::string out;
+  for (const char c : key) {
+    if (c != '_') out += absl::ascii_tolower(c);
+  }
+  return out;
+}
+
 Parsed<Value> parse_values(std::string_view text, Syntax syntax) { return HclParser(text, syntax).root(); }
 
 std::string_view skip_hcl_comments(std::string_view text) {
@@ -266,4 +292,4 @@ std::string_view skip_hcl_comments(std::string_view text) {
   return text;
 }
 
-}  // namespace witan::config
+}  // namespace witan::wire::hcl

@@ -1,0 +1,40 @@
+// The endpoints behind acl_routes(). A reader is a function of the tables, and an editor is a plan of their change.
+#pragma once
+
+#include "api/common/access/access_control.h"
+#include "api/consul/reply.h"
+
+namespace witan::api::consul {
+
+struct AclCall {
+  const Request& request;
+  const auth::Tables& tables;
+  const Options& options;
+  AccessControl& access;
+  WallTime now;
+};
+
+using AclReader = Result<Reply> (*)(const AclCall&);
+using AclEditor = Result<Reply> (*)(const AclCall&, auth::Change&);
+
+// Each put_ function creates a record, or replaces the record whose id is the argument of the request.
+Result<Reply> bootstrap_acls(const AclCall& call, auth::Change& change);
+Result<Reply> list_tokens(const AclCall& call);
+Result<Reply> get_token(const AclCall& call);
+Result<Reply> get_own_token(const AclCall& call);
+Result<Reply> put_token(const AclCall& call, auth::Change& change);  // also "<id>/clone"
+Result<Reply> delete_token(const AclCall& call, auth::Change& change);
+// Adds the removal of some expired tokens to a change.
+void purge_expired_tokens(const AclCall& call, auth::Change& change);
+
+Result<Reply> list_policies(const AclCall& call);
+Result<Reply> get_policy(const AclCall& call);  // by id or by name
+Result<Reply> put_policy(const AclCall& call, auth::Change& change);
+Result<Reply> delete_policy(const AclCall& call, auth::Change& change);
+
+Result<Reply> list_roles(const AclCall& call);
+Result<Reply> get_role(const AclCall& call);  // by id or by name
+Result<Reply> put_role(const AclCall& call, auth::Change& change);
+Result<Reply> delete_role(const AclCall& call, auth::Change& change);
+
+}  // namespace witan::api::consul

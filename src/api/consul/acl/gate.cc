@@ -1,0 +1,205 @@
+#include "api/consul/acl/gate.h"
+
+#include <utility>
+
+#include <absl/strings/ascii.h>
+
+#include "api/consul/acl/guards.h"
+#include "api/consul/link/protocol.h"
+#include "api/consul/member_client.h"
+#include "wire/dns.h"
+
+namespace witan::api::consul {
+namespace {
+
+constexpr Duration kSetupPoll = milliseconds(50);
+
+Error not_enabled_yet() {
+  return {Code::Unavailable, "No cluster leader has switched the ACL system on yet; try again"};
+}
+
+// Returns the needs, which the caller meets.
+Result<Needs> apply_guard(RouteGuard guard, const Request& request, const Clearance& clearance, const View& view) {
+  if (guard == nullptr) return fail(Code::Refused, fmt::format("{}: the endpoint has no guard", discovery::kDenied));
+  Demand demand{request, view, clearance, {}};
+  if (clearance.limited()) guard(demand);
+  for (const auth::Need& need : demand.needs) TRY(clearance.check(need, view));
+  return std::move(demand.needs);
+}
+
+// "[::1]:80" has the host "::1".
+std::string host_of_authority(std::string_view authority) {
+  if (authority.starts_with('[')) return std::string(authority.substr(1, authority.find(']') - 1));
+  return absl::AsciiStrToLower(std::string(authority.substr(0, authority.find(':'))));
+}
+
+}  // namespace
+
+Gate::Gate(env::Loop& loop, node::StateClient& client, LiveView& live, const AccessOptions& options,
+           RemoteAccess* remote)
+    : loop_(loop), live_(live), remote_(remote), access_(loop, client, options), settings_(live.view().options().acl) {}
+
+AccessMode Gate::mode() const {
+  if (remote_ != nullptr) return remote_->mode();
+  if (!access_.enabled()) return settings_.enabled ? AccessMode::Deny : AccessMode::Off;
+  return access_.judge().tables().settings.default_allow ? AccessMode::Allow : AccessMode::Deny;
+}
+
+// ---- Identities
+
+const std::string& Gate::token_of(const Credentials& credentials) {
+  const bool has_other = !credentials.token.empty() || (credentials.subject && remote_ == nullptr);
+  return has_other ? credentials.token : settings().default_token;
+}
+
+Result<std::string> Gate::subject_of(const Credentials& credentials) {
+  const std::string& token = token_of(credentials);
+  if (token.empty()) return credentials.subject.value_or("");
+  if (token == kAnonymousSecret) return "";
+  std::optional<std::string> subject;
+  if (const auth::Token* const stored = access_.judge().token_with_secret(token)) {
+    subject = auth::token_subject(stored->accessor);
+  } else if (access_.enabled()) {
+    subject = access_.subject_of_token(token);
+  }
+  if (subject && access_.standing(*subject).known) return std::move(*subject);
+  return fail(Code::Refused, std::string(discovery::kUnknownToken));
+}
+
+Result<Clearance> Gate::identify(const Credentials& credentials) {
+  if (!enforces()) return Clearance();
+  if (remote_ != nullptr) return remote_->last_known(token_of(credentials));
+  if (is_pending() && credentials.subject != auth::kMemberSubject) return not_enabled_yet();
+  std::string subject = TRY(subject_of(credentials));
+  return Clearance{access_.standing(subject).rights, std::move(subject)};
+}
+
+Clearance Gate::dns_clearance() {
+  if (!enforces()) return {};
+  Result<Clearance> clearance = identify({.token = settings().dns_token});
+  return clearance ? std::move(*clearance) : Clearance::none();
+}
+
+// ---- Guards
+
+Result<> Gate::judge(const Route& route, Request& request) {
+  const RouteGuard guard = guard_of(route);
+  if (guard == for_everybody) {
+    request.author = {};
+    return is_pending() && route.path.starts_with("/v1/acl/") ? not_enabled_yet() : Result<>();
+  }
+  request.clearance = TRY(identify(request.credentials));
+  const Clearance& clearance = request.clearance;
+  if (!clearance.enforced()) {
+    request.author = {.subject = request.author.subject};
+    return {};
+  }
+  request.author = {clearance.limited(), clearance.subject, TRY(apply_guard(guard, request, clearance, live_.view())),
+                    route.path == "/v1/session/create" ? access_.max_leases(clearance.subject) : 0};
+  return {};
+}
+
+Result<> Gate::clear(const Route& route, Request& request, Draft& draft) {
+  if (enforces() || request.clearance.enforced()) TRY(judge(route, request));
+  draft.author() = request.author;
+  if (remote_ != nullptr && enforces() && route.path == "/v1/agent/service/register") {
+    remote_->keep_registrar(token_of(request.credentials));
+  }
+  return {};
+}
+
+Result<Clearance> Gate::clear(const Route& route, const Request& request, const Credentials& credentials) {
+  const RouteGuard guard = guard_of(route);
+  if (guard == for_everybody) return Clearance();
+  Clearance clearance = TRY(identify(credentials));
+  TRY(apply_guard(guard, request, clearance, live_.view()));
+  return clearance;
+}
+
+// ---- New requests
+
+void Gate::admit(const Route& route, Request request, Admitted done) {
+  Admission admission{route, std::move(request), std::move(done), loop_.now() + discovery::kRequestTimeout};
+  const bool is_stale = route.method == "GET" && admission.request.target.has("stale");
+  if (route.call != nullptr && !route.local && !route.internal && !is_stale) return confirm(std::move(admission), true);
+  Result<> verdict = judge(route, admission.request);
+  if (remote_ == nullptr) {
+    // The token or the right may be newer than this member's tables.
+    const bool is_final = verdict || (live_.leaderless() > Duration::zero() && !is_pending());
+    return is_final ? conclude(std::move(admission), std::move(verdict)) : confirm(std::move(admission), false);
+  }
+  const std::string token = token_of(admission.request.credentials);
+  if (verdict && (!admission.request.clearance.enforced() || remote_->is_fresh(token))) {
+    return conclude(std::move(admission), {});
+  }
+  remote_->refresh(token, guard_.wrap([this, admission = std::move(admission)]() mutable {
+    Result<> again = judge(admission.route, admission.request);
+    conclude(std::move(admission), std::move(again));
+  }));
+}
+
+void Gate::confirm(Admission admission, bool needs_leader) {
+  live_.sync(guard_.wrap([this, needs_leader, admission = std::move(admission)](const Result<>& synced) mutable {
+    if (!synced && needs_leader) return conclude(std::move(admission), synced);
+    if (synced && is_pending() && loop_.now() < admission.deadline) {
+      loop_.call_at(loop_.now() + kSetupPoll,
+                    guard_.wrap([this, needs_leader, waiting = std::move(admission)]() mutable {
+                      confirm(std::move(waiting), needs_leader);
+                    }));
+      return;
+    }
+    Result<> verdict = judge(admission.route, admission.request);
+    conclude(std::move(admission), std::move(verdict));
+  }));
+}
+
+// The requests of an agent for itself are not counted, so that a busy token cannot make a node fail.
+void Gate::conclude(Admission admission, Result<> verdict) {
+  const Clearance& clearance = admission.request.clearance;
+  if (verdict && clearance.limited() && !admission.route.internal && !access_.admit(clearance.subject)) {
+    verdict = fail(Code::Exhausted, "rate limit exceeded for this token; try again later");
+  }
+  admission.done(std::move(admission.request), std::move(verdict));
+}
+
+// ---- The audit log
+
+void Gate::audit(const Route& route, std::string_view argument, const Credentials& caller, const Result<Reply>& reply) {
+  using Outcome = AuditRecord::Outcome;
+  if (!access_.audits()) return;
+  const bool denied = reply ? reply->status == 403 || reply->has_denials : discovery::is_denial(reply.error());
+  // A report only renews the lease of an agent.
+  if (!denied && (route.method == "GET" || route.method == "*" || route.path == kReportPath)) return;
+  // A client may put a secret in the place of an id.
+  const bool may_be_secret = route.path.starts_with("/v1/acl/") && !route.path.starts_with("/v1/acl/policy/") &&
+                             !route.path.starts_with("/v1/acl/role/") && (!reply || reply->status != 200);
+  const Outcome other = reply && reply->status < 400 ? Outcome::Done : Outcome::Failed;
+  access_.audit({.api = "consul",
+                 .operation = fmt::format("{} {}", route.method, route.path),
+                 .subject = caller.known_as.empty() ? subject_of(caller).value_or("") : caller.known_as,
+                 .remote = caller.remote,
+                 .target = may_be_secret ? std::string_view() : argument,
+                 .outcome = denied ? Outcome::Denied : other});
+}
+
+// ---- Browsers
+
+Result<> check_origin(const wire::Http1Request& http, const env::PeerInfo& peer) {
+  const std::string_view authority = http.header("host");
+  const std::string_view origin = http.header("origin");
+  if (!origin.empty() && origin != fmt::format("{}://{}", peer.encrypted ? "https" : "http", authority)) {
+    return fail(Code::Refused, fmt::format("{}: the request comes from a foreign web page", discovery::kDenied));
+  }
+  // A page can point its own name at the loopback address (DNS rebinding).
+  const std::string client = host_of_authority(peer.remote);
+  const bool is_loopback = client.starts_with("127.") || client.starts_with("::ffff:127.") || client == "::1";
+  const std::string host = host_of_authority(authority);
+  if (!is_loopback || peer.encrypted || is_internal(peer) || host.empty() || host == "localhost" ||
+      !wire::parse_ip(host).empty()) {
+    return {};
+  }
+  return fail(Code::Refused,
+              fmt::format("{}: use an IP address or localhost as the host of a loopback port", discovery::kDenied));
+}
+
+}  // namespace witan::api::consul

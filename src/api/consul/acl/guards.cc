@@ -1,0 +1,299 @@
+#include "api/consul/acl/guards.h"
+
+#include <algorithm>
+#include <string>
+
+#include <absl/strings/match.h>
+
+#include "base/check.h"
+
+namespace witan::api::consul {
+
+using auth::Resource;
+using auth::Verb;
+
+void Demand::add(Resource resource, Verb verb, std::string_view name) {
+  const auto same = [&](const auth::Need& one) {
+    return one.resource == resource && one.verb == verb && one.name == name;
+  };
+  if (std::ranges::any_of(needs, same)) return;
+  needs.push_back({resource, verb, std::string(name), false, resource == Resource::Entry ? view.kv_root() : "", ""});
+}
+
+void Demand::write_service(std::string_view node, const registry::Service& service) {
+  const registry::ServicePtr before = view.catalog().service(node, service.id);
+  if (before) add(Resource::Service, Verb::Write, before->name);
+  if (!before || !service.name.empty()) add(Resource::Service, Verb::Write, service.name);
+}
+
+void Demand::write_check(std::string_view node, const registry::Check& check, const registry::Service* new_service) {
+  const auto write_owner = [&](const std::string& id) {
+    if (new_service != nullptr && !id.empty() && absl::EqualsIgnoreCase(id, new_service->id)) {
+      return write_service(node, *new_service);
+    }
+    const registry::ServicePtr service = id.empty() ? nullptr : view.catalog().service(node, id);
+    service ? add(Resource::Service, Verb::Write, service->name) : add(Resource::Node, Verb::Write, node);
+  };
+  if (const registry::CheckPtr before = view.catalog().check(node, check.id)) write_owner(before->service_id);
+  write_owner(check.service_id);
+}
+
+// The body differs from those of all guards, so that no linker merges the functions.
+void for_everybody(Demand& demand) { CHECK(false, "{} has no guard to run", demand.request.target.path); }
+
+namespace {
+
+// ---- Simple guards
+
+// The token must be valid. The endpoint filters its answer, or judges each of its operations.
+void by_endpoint(Demand& /*demand*/) {}
+
+void acl_read(Demand& demand) { demand.add(Resource::Acl, Verb::Read); }
+void acl_write(Demand& demand) { demand.add(Resource::Acl, Verb::Write); }
+void operator_read(Demand& demand) { demand.add(Resource::Operator, Verb::Read); }
+void operator_write(Demand& demand) { demand.add(Resource::Operator, Verb::Write); }
+void agent_read(Demand& demand) { demand.add(Resource::Agent, Verb::Read, demand.view.options().name); }
+void agent_write(Demand& demand) { demand.add(Resource::Agent, Verb::Write, demand.view.options().name); }
+void event_write(Demand& demand) { demand.add(Resource::Event, Verb::Write, demand.request.argument); }
+void service_read(Demand& demand) { demand.add(Resource::Service, Verb::Read, demand.request.argument); }
+void agent_node_write(Demand& demand) { demand.add(Resource::Node, Verb::Write, demand.request.caller.agent); }
+
+// ---- KV entries and sessions
+
+void key_read(Demand& demand) {
+  const Request& request = demand.request;
+  if (!request.target.has("recurse") && !request.target.has("keys")) {
+    demand.add(Resource::Entry, Verb::Read, request.argument);
+  } else if (demand.view.options().acl.key_list_policy) {
+    demand.add(Resource::Entry, Verb::List, request.argument);
+  }
+}
+
+// A grant of etcd may allow writing without reading, and the answer to a condition shows the state of the entry.
+void key_write(Demand& demand) {
+  const wire::Target& target = demand.request.target;
+  demand.add(Resource::Entry, Verb::Write, demand.request.argument);
+  if (target.has("cas") || target.has("acquire") || target.has("release")) {
+    demand.add(Resource::Entry, Verb::Read, demand.request.argument);
+  }
+}
+
+void key_delete(Demand& demand) {
+  key_write(demand);
+  demand.needs.front().prefix = demand.request.target.has("recurse");
+}
+
+void new_session_write(Demand& demand) {
+  if (const Result<std::string> node = node_of_new_session(demand.request, demand.view)) {
+    demand.add(Resource::Session, Verb::Write, *node);
+  }
+}
+
+void session_write(Demand& demand) {
+  if (const SessionPtr session = demand.view.session(demand.request.argument)) {
+    demand.add(Resource::Session, Verb::Write, session->node);
+  }
+}
+
+// ---- The catalog
+
+void catalog_write(Demand& demand) {
+  const RequestBody body(demand.request.body);
+  const wire::Json in = body.root();
+  const registry::Node node = read_node(in, "NodeMeta");
+  const registry::NodePtr before = demand.view.catalog().node(node.name);
+  std::vector<wire::Json> checks = in["Checks"].items();
+  if (in["Check"]) checks.push_back(in["Check"]);
+  if (checks.size() > kMaxRegisteredChecks) return;
+  const bool keeps_node = before && (in["SkipNodeUpdate"].flag() || encode(*before) == encode(node));
+  if (!keeps_node || (!in["Service"] && checks.empty())) {
+    demand.add(Resource::Node, Verb::Write, node.name);
+    if (before) demand.add(Resource::Node, Verb::Write, before->name);
+  }
+  const registry::Service service = read_service(in["Service"], "Service").service;
+  if (in["Service"]) demand.write_service(node.name, service);
+  for (const wire::Json check : checks) {
+    demand.write_check(before ? before->name : node.name, read_catalog_check(check).check,
+                       in["Service"] ? &service : nullptr);
+  }
+}
+
+// The right on a node includes the deletion of its services and checks.
+void catalog_delete(Demand& demand) {
+  const RequestBody body(demand.request.body);
+  const wire::Json in = body.root();
+  const registry::Catalog& catalog = demand.view.catalog();
+  std::string node = read_node(in, "NodeMeta").name;
+  if (const registry::NodePtr stored = catalog.node(node)) node = stored->name;
+  std::string id = in["ServiceID"].text();
+  if (const registry::CheckPtr check = catalog.check(node, in["CheckID"].text()); check && id.empty()) {
+    id = check->service_id;
+  }
+  const registry::ServicePtr service = id.empty() ? nullptr : catalog.service(node, id);
+  if (service && !demand.clearance.rights->allows(Resource::Node, Verb::Write, node)) {
+    return demand.add(Resource::Service, Verb::Write, service->name);
+  }
+  demand.add(Resource::Node, Verb::Write, node);
+}
+
+// ---- The services and checks of an agent
+
+void registration_write(Demand& demand, const Registration& registration) {
+  const std::string node = node_for(demand.view, demand.request, registration).name;
+  const registry::Service* const service = registration.service ? &*registration.service : nullptr;
+  if (service != nullptr) demand.write_service(node, *service);
+  for (const CheckDefinition& one : registration.checks) demand.write_check(node, one.check, service);
+}
+
+void new_service_write(Demand& demand) {
+  if (const auto parsed = parse_service_registration(demand.request.body)) registration_write(demand, *parsed);
+}
+
+void new_check_write(Demand& demand) {
+  if (const auto parsed = parse_check_registration(demand.request.body)) registration_write(demand, *parsed);
+}
+
+template <Verb kVerb>
+void own_service_use(Demand& demand) {
+  const Request& request = demand.request;
+  const std::string node = node_of_service(demand.view, request.caller, request.argument).name;
+  if (const registry::ServicePtr service = demand.view.catalog().service(node, request.argument)) {
+    demand.add(Resource::Service, kVerb, service->name);
+  }
+}
+
+void own_check_write(Demand& demand) {
+  const std::string node = node_of_check(demand.view, demand.request.caller, demand.request.argument).name;
+  if (const registry::CheckPtr check = demand.view.catalog().check(node, demand.request.argument)) {
+    demand.write_check(node, *check);
+  }
+}
+
+void own_node_write(Demand& demand) {
+  demand.add(Resource::Node, Verb::Write, node_of_check(demand.view, demand.request.caller, "_node_maintenance").name);
+}
+
+// One row for each route, on one line.
+constexpr GuardRow kGuardRows[] = {
+    {"GET", "/v1/kv/", key_read},
+    {"PUT", "/v1/kv/", key_write},
+    {"DELETE", "/v1/kv/", key_delete},
+    {"PUT", "/v1/txn", by_endpoint},
+    {"GET", "/v1/health/service/", by_endpoint},
+    {"GET", "/v1/health/checks/", by_endpoint},
+    {"GET", "/v1/health/node/", by_endpoint},
+    {"GET", "/v1/health/state/", by_endpoint},
+    {"GET", "/v1/health/connect/", by_endpoint},
+    {"GET", "/v1/health/ingress/", by_endpoint},
+    {"GET", "/v1/catalog/datacenters", for_everybody},
+    {"GET", "/v1/catalog/nodes", by_endpoint},
+    {"GET", "/v1/catalog/services", by_endpoint},
+    {"GET", "/v1/catalog/service/", by_endpoint},
+    {"GET", "/v1/catalog/connect/", by_endpoint},
+    {"GET", "/v1/catalog/gateway-services/", by_endpoint},
+    {"GET", "/v1/catalog/node/", by_endpoint},
+    {"GET", "/v1/catalog/node-services/", by_endpoint},
+    {"PUT", "/v1/catalog/register", catalog_write},
+    {"PUT", "/v1/catalog/deregister", catalog_delete},
+    {"PUT", "/v1/session/create", new_session_write},
+    {"PUT", "/v1/session/destroy/", session_write},
+    {"PUT", "/v1/session/renew/", session_write},
+    {"GET", "/v1/session/info/", by_endpoint},
+    {"GET", "/v1/session/node/", by_endpoint},
+    {"GET", "/v1/session/list", by_endpoint},
+    {"PUT", "/v1/agent/service/register", new_service_write},
+    {"PUT", "/v1/agent/service/deregister/", own_service_use<Verb::Write>},
+    {"PUT", "/v1/agent/service/maintenance/", own_service_use<Verb::Write>},
+    {"PUT", "/v1/agent/maintenance", own_node_write},
+    {"PUT", "/v1/agent/check/register", new_check_write},
+    {"PUT", "/v1/agent/check/deregister/", own_check_write},
+    {"PUT", "/v1/agent/check/pass/", own_check_write},
+    {"PUT", "/v1/agent/check/warn/", own_check_write},
+    {"PUT", "/v1/agent/check/fail/", own_check_write},
+    {"PUT", "/v1/agent/check/update/", own_check_write},
+    {"GET", "/v1/agent/services", by_endpoint},
+    {"GET", "/v1/agent/checks", by_endpoint},
+    {"GET", "/v1/agent/members", by_endpoint},
+    {"GET", "/v1/agent/health/service/id/", own_service_use<Verb::Read>},
+    {"GET", "/v1/agent/service/", own_service_use<Verb::Read>},
+    {"GET", "/v1/agent/health/service/name/", service_read},
+    {"GET", "/v1/agent/self", agent_read},
+    {"GET", "/v1/agent/metrics", agent_read},
+    {"GET", "/v1/agent/version", for_everybody},
+    {"PUT", "/v1/agent/reload", agent_write},
+    {"PUT", "/v1/agent/leave", agent_write},
+    {"PUT", "/v1/agent/join/", agent_write},
+    {"PUT", "/v1/agent/token/", agent_write},
+    {"PUT", "/v1/agent/force-leave/", operator_write},
+    {"PUT", "/v1/event/fire/", event_write},
+    {"GET", "/v1/event/list", by_endpoint},
+    {"GET", "/v1/snapshot", acl_write},
+    {"PUT", "/v1/snapshot", acl_write},
+    {"GET", "/v1/operator/raft/configuration", operator_read},
+    {"GET", "/v1/operator/autopilot/health", operator_read},
+    {"GET", "/v1/operator/autopilot/configuration", operator_read},
+    {"DELETE", "/v1/operator/raft/peer", operator_write},
+    {"POST", "/v1/operator/raft/transfer-leader", operator_write},
+    {"PUT", "/v1/operator/autopilot/configuration", operator_write},
+    {"GET", "/v1/status/leader", for_everybody},
+    {"GET", "/v1/status/peers", for_everybody},
+    {"GET", "/v1/connect/ca/roots", for_everybody},
+    {"GET", "/v1/agent/connect/ca/roots", for_everybody},
+    {"PUT", "/v1/acl/bootstrap", for_everybody},
+    {"GET", "/v1/acl/replication", for_everybody},
+    {"GET", "/v1/acl/token/self", by_endpoint},
+    {"GET", "/v1/acl/tokens", acl_read},
+    {"GET", "/v1/acl/token/", acl_read},
+    {"GET", "/v1/acl/policies", acl_read},
+    {"GET", "/v1/acl/policy/", acl_read},
+    {"GET", "/v1/acl/policy/name/", acl_read},
+    {"GET", "/v1/acl/roles", acl_read},
+    {"GET", "/v1/acl/role/", acl_read},
+    {"GET", "/v1/acl/role/name/", acl_read},
+    {"PUT", "/v1/acl/token", acl_write},
+    {"PUT", "/v1/acl/token/", acl_write},
+    {"PUT", "/v1/acl/policy", acl_write},
+    {"PUT", "/v1/acl/policy/", acl_write},
+    {"PUT", "/v1/acl/role", acl_write},
+    {"PUT", "/v1/acl/role/", acl_write},
+    {"DELETE", "/v1/acl/token/", acl_write},
+    {"DELETE", "/v1/acl/policy/", acl_write},
+    {"DELETE", "/v1/acl/role/", acl_write},
+    {"PUT", "/v1/internal/agent/report", agent_node_write},
+    {"PUT", "/v1/internal/agent/publish", agent_node_write},
+    {"PUT", "/v1/internal/agent/leave", agent_node_write},
+    {"GET", "/v1/internal/agent/endpoints", for_everybody},
+    {"GET", "/v1/internal/agent/extract", by_endpoint},
+    {"GET", "/v1/internal/agent/rights", by_endpoint},
+    {"GET", "/v1/internal/server/report", for_everybody},
+    {"PUT", "/v1/internal/server/join", acl_write},
+    {"*", "/v1/acl/", for_everybody},
+    {"*", "/v1/coordinate/", for_everybody},
+    {"*", "/v1/connect/", for_everybody},
+    {"*", "/v1/agent/connect/", for_everybody},
+    {"*", "/v1/discovery-chain/", for_everybody},
+    {"*", "/v1/peering/", for_everybody},
+    {"*", "/v1/peerings", for_everybody},
+    {"*", "/v1/agent/monitor", for_everybody},
+    {"*", "/v1/agent/host", for_everybody},
+    {"*", "/v1/agent/metrics/stream", for_everybody},
+    {"*", "/v1/config", for_everybody},
+    {"*", "/v1/config/", for_everybody},
+    {"*", "/v1/internal/", for_everybody},
+    {"*", "/v1/operator/", for_everybody},
+    {"*", "/v1/query", for_everybody},
+    {"*", "/v1/query/", for_everybody},
+};
+
+}  // namespace
+
+std::span<const GuardRow> guard_rows() { return kGuardRows; }
+
+RouteGuard guard_of(const Route& route) {
+  for (const GuardRow& row : kGuardRows) {
+    if (row.path == route.path && row.method == route.method) return row.guard;
+  }
+  return nullptr;
+}
+
+}  // namespace witan::api::consul

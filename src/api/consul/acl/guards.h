@@ -1,0 +1,45 @@
+// The guards of all routes. A guard lists the rights that a request needs. Endpoints filter their lists themselves.
+#pragma once
+
+#include <span>
+#include <string_view>
+#include <vector>
+
+#include "api/consul/routes.h"
+
+namespace witan::api::consul {
+
+// The secret of the anonymous token.
+inline constexpr std::string_view kAnonymousSecret = "anonymous";
+
+using Needs = std::vector<auth::Need>;
+
+// The input and the output of a guard. A guard adds no need for a request that its endpoint will reject; a write
+// without a need is never committed.
+struct Demand {
+  void add(auth::Resource resource, auth::Verb verb, std::string_view name = {});
+  // The rights to create, replace or delete a record. A record that has the same id counts, too.
+  void write_service(std::string_view node, const registry::Service& service);
+  void write_check(std::string_view node, const registry::Check& check, const registry::Service* new_service = nullptr);
+
+  const Request& request;
+  const View& view;
+  const Clearance& clearance;  // is limited
+  Needs needs;
+};
+
+using RouteGuard = void (*)(Demand&);
+
+// Marks a route that ignores the credentials.
+void for_everybody(Demand& demand);
+
+struct GuardRow {
+  std::string_view method;
+  std::string_view path;
+  RouteGuard guard;
+};
+std::span<const GuardRow> guard_rows();
+// Null for a route without a row, which is denied.
+RouteGuard guard_of(const Route& route);
+
+}  // namespace witan::api::consul

@@ -1,0 +1,120 @@
+// /v1/acl and /v1/agent/token. The Server answers these paths with status 401 while access control is off.
+#include "api/consul/routes.h"
+
+#include <memory>
+#include <utility>
+
+#include "api/consul/acl/endpoints.h"
+#include "api/consul/acl/gate.h"
+
+namespace witan::api::consul {
+namespace {
+
+Reply acls_are_off() { return text_reply(401, "ACL support disabled"); }
+
+AclCall acl_call(const Request& request, Context& context) {
+  AccessControl& access = context.gate.access();
+  return {request, access.judge().tables(), context.live.view().options(), access, context.loop.wall()};
+}
+
+// The Gate has made the tables current, and access control may have ended meanwhile.
+template <AclReader kReader>
+void read_acls(const Request& request, Context& context, Respond respond) {
+  const AclCall call = acl_call(request, context);
+  if (!call.access.enabled()) return respond(acls_are_off());
+  Result<Reply> reply = kReader(call);
+  if (reply) {
+    reply->headers = fmt::format("X-Consul-Index: {}\r\nX-Consul-Knownleader: {}\r\nX-Consul-Lastcontact: 0\r\n",
+                                 call.tables.revision, !context.live.view().membership().leader.empty());
+  }
+  respond(std::move(reply));
+}
+
+void run_acl_editor(AclEditor editor, const Request& request, Context& context, Respond respond) {
+  const auto reply = std::make_shared<Reply>();
+  auto plan = [editor, request, &context, reply](const auth::Tables& tables, auth::Change& change) -> Result<> {
+    const AclCall call = acl_call(request, context);
+    *reply = TRY(tables.settings.enabled ? editor(call, change) : acls_are_off());
+    if (reply->status == 200) purge_expired_tokens(call, change);
+    return {};
+  };
+  context.gate.access().changes().run(request.author.subject, std::move(plan),
+                                      [reply, respond = std::move(respond)](const Result<>& changed) mutable {
+                                        changed ? respond(std::move(*reply)) : respond(changed.error());
+                                      });
+}
+
+// The author of a bootstrap is the member, because its guard ignores the caller.
+template <AclEditor kEditor>
+void edit_acls(const Request& request, Context& context, Respond respond) {
+  run_acl_editor(kEditor, request, context, std::move(respond));
+}
+
+// A cluster is one datacenter.
+Result<Reply> acl_replication(const Request& /*request*/, const View& /*view*/) {
+  constexpr std::string_view kNever = "0001-01-01T00:00:00Z";
+  wire::JsonWriter out;
+  out.open('{').field("Enabled", false).field("Running", false).field("SourceDatacenter", "");
+  out.field("ReplicationType", "").field("ReplicatedIndex", 0).field("ReplicatedRoleIndex", 0);
+  out.field("ReplicatedTokenIndex", 0).field("LastSuccess", kNever).field("LastError", kNever);
+  return json_reply(out.field("LastErrorMessage", "").close('}').take());
+}
+
+Result<Reply> unsupported_acl_feature(const Request& /*request*/, const View& /*view*/) {
+  return fail(Code::Invalid,
+              "Witan does not support this ACL endpoint: it has tokens, policies and roles, but no auth methods, "
+              "binding rules, login or templated policies");
+}
+
+void set_agent_token(const Request& request, Context& context, Respond respond) {
+  const wire::JsonDocument document(request.body);
+  std::string token = document.root()["Token"].text();
+  if (const Result<> read = document.check(); !read) return respond(read.error());
+  discovery::AclOptions& settings = context.gate.settings();
+  const std::string& kind = request.argument;
+  if (kind == "default" || kind == "acl_token") {
+    settings.default_token = std::move(token);
+  } else if (kind == "agent" || kind == "acl_agent_token") {
+    settings.agent_token = std::move(token);
+  } else if (kind == "dns") {
+    settings.dns_token = std::move(token);
+  } else if (kind == "config_file_service_registration") {
+    settings.registration_token = std::move(token);
+  } else {
+    return respond(fail(Code::NotFound,
+                        "Token is unknown: Witan has the tokens default, agent, dns and "
+                        "config_file_service_registration"));
+  }
+  respond(empty_reply());
+}
+
+constexpr Route kAclRoutes[] = {
+    {.method = "PUT", .path = "/v1/acl/bootstrap", .call = edit_acls<bootstrap_acls>},
+    {.method = "GET", .path = "/v1/acl/replication", .read = acl_replication},
+    {.method = "GET", .path = "/v1/acl/tokens", .call = read_acls<list_tokens>},
+    {.method = "PUT", .path = "/v1/acl/token", .call = edit_acls<put_token>},
+    {.method = "GET", .path = "/v1/acl/token/self", .call = read_acls<get_own_token>},
+    {.method = "GET", .path = "/v1/acl/token/", .missing = "Missing token ID", .call = read_acls<get_token>},
+    {.method = "PUT", .path = "/v1/acl/token/", .call = edit_acls<put_token>},
+    {.method = "DELETE", .path = "/v1/acl/token/", .missing = "Missing token ID", .call = edit_acls<delete_token>},
+    {.method = "GET", .path = "/v1/acl/policies", .call = read_acls<list_policies>},
+    {.method = "PUT", .path = "/v1/acl/policy", .call = edit_acls<put_policy>},
+    {.method = "GET", .path = "/v1/acl/policy/name/", .missing = "Missing policy Name", .call = read_acls<get_policy>},
+    {.method = "GET", .path = "/v1/acl/policy/", .missing = "Missing policy ID", .call = read_acls<get_policy>},
+    {.method = "PUT", .path = "/v1/acl/policy/", .call = edit_acls<put_policy>},
+    {.method = "DELETE", .path = "/v1/acl/policy/", .missing = "Missing policy ID", .call = edit_acls<delete_policy>},
+    {.method = "GET", .path = "/v1/acl/roles", .call = read_acls<list_roles>},
+    {.method = "PUT", .path = "/v1/acl/role", .call = edit_acls<put_role>},
+    {.method = "GET", .path = "/v1/acl/role/name/", .missing = "Missing role Name", .call = read_acls<get_role>},
+    {.method = "GET", .path = "/v1/acl/role/", .missing = "Missing role ID", .call = read_acls<get_role>},
+    {.method = "PUT", .path = "/v1/acl/role/", .call = edit_acls<put_role>},
+    {.method = "DELETE", .path = "/v1/acl/role/", .missing = "Missing role ID", .call = edit_acls<delete_role>},
+    {.method = "*", .path = "/v1/acl/", .read = unsupported_acl_feature},
+    {.method = "PUT", .path = "/v1/agent/token/", .call = set_agent_token, .local = true},
+};
+
+}  // namespace
+
+std::span<const Route> acl_routes() { return kAclRoutes; }
+
+}  // namespace witan::api::consul

@@ -1,0 +1,256 @@
+// /v1/acl/token and /v1/acl/bootstrap
+#include <algorithm>
+#include <utility>
+
+#include <absl/strings/ascii.h>
+#include <absl/time/time.h>
+#include <fmt/format.h>
+
+#include "api/consul/acl/guards.h"
+#include "api/consul/acl/records.h"
+#include "base/json.h"
+
+namespace witan::api::consul {
+namespace {
+
+constexpr std::string_view kCloneSuffix = "/clone";
+constexpr std::string_view kReservedIds = "00000000-0000-0000-0000-0000000000";  // a prefix
+constexpr size_t kMaxPurgedTokens = 1024;                                        // in one change
+
+bool has_expired(const auth::Token& token, WallTime now) {
+  return token.expires_at_ms != 0 && token.expires_at_ms <= now.ms;
+}
+
+// The anonymous token has a record only after a change.
+Result<auth::Token> token_with_accessor(const AclCall& call, std::string_view accessor) {
+  const auth::Token* const token = call.tables.token(accessor);
+  if (token != nullptr && !has_expired(*token, call.now)) return *token;
+  if (accessor != auth::kAnonymousToken) {
+    return fail(Code::Refused, fmt::format("{}: token does not exist", discovery::kUnknownToken));
+  }
+  return auth::Token{.accessor = std::string(accessor),
+                     .secret = std::string(kAnonymousSecret),
+                     .description = "Anonymous Token",
+                     .created = 1,
+                     .modified = 1};
+}
+
+std::string token_time(int64_t ms) {
+  return absl::FormatTime("%Y-%m-%dT%H:%M:%E3SZ", absl::FromUnixMillis(ms), absl::UTCTimeZone());
+}
+
+std::string token_json(const auth::Tables& tables, const auth::Token& token, bool with_secret) {
+  wire::JsonWriter out;
+  out.open('{').field("AccessorID", token.accessor).field("SecretID", with_secret ? token.secret : "<hidden>");
+  write_links(out.field("Description", token.description), tables, token.links);
+  if (!token.roles.empty()) {
+    out.key("Roles").open('[');
+    for (const std::string& name : token.roles) {
+      const auth::Role* const role = tables.role(name);
+      out.open('{').field("ID", role != nullptr ? role->id : "").field("Name", name).close('}');
+    }
+    out.close(']');
+  }
+  out.field("Local", token.local).field("CreateTime", token_time(token.created_at_ms));
+  if (token.expires_at_ms != 0) out.field("ExpirationTime", token_time(token.expires_at_ms));
+  return finish_record(out, token.created, token.modified);
+}
+
+bool is_uuid(std::string_view text) {
+  for (size_t i = 0; i < text.size(); ++i) {
+    const bool is_dash = i == 8 || i == 13 || i == 18 || i == 23;
+    if (is_dash ? text[i] != '-' : !absl::ascii_isxdigit(text[i])) return false;
+  }
+  return text.size() == 36;
+}
+
+// An id is never both an accessor and a secret, because accessors are not secret.
+Result<std::string> free_token_id(const AclCall& call, std::string_view field, std::string wanted) {
+  if (wanted.empty()) return call.access.new_id();
+  if (!is_uuid(wanted) || wanted.starts_with(kReservedIds)) {
+    return fail(Code::Invalid, fmt::format("Invalid Token: {} is not a valid UUID, or is reserved", field));
+  }
+  if (call.tables.token(wanted) != nullptr || call.access.judge().token_with_secret(wanted) != nullptr) {
+    return fail(Code::Invalid, fmt::format("Invalid Token: {} is already in use", field));
+  }
+  return wanted;
+}
+
+// 0: the request names no end.
+Result<int64_t> token_expiry(const AclCall& call, const wire::Json& in) {
+  const Duration ttl = in["ExpirationTTL"].duration();
+  const std::string text = in["ExpirationTime"].text();
+  if (text.empty()) return ttl == Duration::zero() ? 0 : call.now.ms + std::chrono::ceil<milliseconds>(ttl).count();
+  if (ttl != Duration::zero())
+    return fail(Code::Invalid, "Token Expiration TTL and Expiration Time cannot both be set");
+  absl::Time time;
+  if (!absl::ParseTime(absl::RFC3339_full, text, &time, nullptr) || absl::ToUnixSeconds(time) > int64_t{1} << 37) {
+    return fail(Code::Invalid, "ExpirationTime is not a time of RFC 3339");
+  }
+  return std::max<int64_t>(absl::ToUnixMillis(time), 1);
+}
+
+Result<auth::Token> new_token(const AclCall& call, const wire::Json& in, uint32_t revision) {
+  auth::Token token{.local = in["Local"].flag(), .created_at_ms = call.now.ms, .created = revision};
+  token.accessor = TRY(free_token_id(call, "AccessorID", in["AccessorID"].text()));
+  token.secret = TRY(free_token_id(call, "SecretID", in["SecretID"].text()));
+  token.expires_at_ms = TRY(token_expiry(call, in));
+  if (token.accessor == token.secret) return fail(Code::Invalid, "Invalid Token: SecretID is already in use");
+  if (has_expired(token, call.now)) return fail(Code::Invalid, "ExpirationTime cannot be before CreateTime");
+  return token;
+}
+
+Result<auth::Token> existing_token(const AclCall& call, const wire::Json& in) {
+  Result<auth::Token> token = token_with_accessor(call, call.request.argument);
+  if (!token) return fail(Code::NotFound, "Cannot find token to update");
+  TRY(check_record_id(call, in, "AccessorID"));
+  if (in["SecretID"].text(token->secret) != token->secret && !in["SecretID"].text().empty()) {
+    return fail(Code::Invalid, "Changing a tokens SecretID is not permitted");
+  }
+  if (in["Local"].flag(token->local) != token->local) return fail(Code::Invalid, "Cannot toggle local mode of a token");
+  const int64_t end = TRY(token_expiry(call, in));
+  if (end != 0 && end != token->expires_at_ms) return fail(Code::Invalid, "Cannot change expiration time of a token");
+  return token;
+}
+
+Result<std::vector<std::string>> roles_of_token(const AclCall& call, const wire::Json& in) {
+  std::vector<std::string> names;
+  for (const wire::Json link : in["Roles"].items()) {
+    const std::string id = link["ID"].text();
+    const std::string name = link["Name"].text();
+    const auth::Role* const role = id.empty() ? call.tables.role(name) : role_with_id(call.tables, id);
+    if (role == nullptr) {
+      return fail(Code::Invalid, fmt::format("No such ACL role with {} {:.200}", id.empty() ? "name" : "ID",
+                                             json_string(id.empty() ? name : id)));
+    }
+    if (std::ranges::count(names, role->name) == 0) names.push_back(role->name);
+  }
+  std::ranges::sort(names);
+  return names;
+}
+
+Result<auth::Token> cloned_token(const AclCall& call, const wire::Json& in, uint32_t revision) {
+  const std::string& argument = call.request.argument;
+  auth::Token token = TRY(token_with_accessor(call, argument.substr(0, argument.size() - kCloneSuffix.size())));
+  token.accessor = call.access.new_id();
+  token.secret = call.access.new_id();
+  token.created_at_ms = call.now.ms;
+  token.created = revision;
+  if (std::string description = in["Description"].text(); !description.empty())
+    token.description = std::move(description);
+  return token;
+}
+
+// The index that the reset file must have; 0 if the cluster has no administrator yet.
+uint32_t bootstrap_index(const auth::Tables& tables) {
+  if (tables.settings.bootstrapped_at != 0) return tables.settings.bootstrapped_at;
+  const auto is_root = [](const auth::User& user) { return std::ranges::count(user.roles, auth::kRoot) > 0; };
+  const auto root = std::ranges::find_if(tables.users, is_root);
+  return root == tables.users.end() ? 0 : std::max<uint32_t>(root->created, 1);
+}
+
+}  // namespace
+
+Result<Reply> bootstrap_acls(const AclCall& call, auth::Change& change) {
+  const auto& reset = call.options.acl.bootstrap_reset;
+  if (const uint32_t index = bootstrap_index(call.tables); index != 0 && (!reset || reset() != uint64_t{index})) {
+    return fail(Code::Refused,
+                fmt::format("{}: ACL bootstrap no longer allowed (reset index: {})", discovery::kDenied, index));
+  }
+  const wire::JsonDocument document(call.request.body.empty() ? std::string_view("{}") : call.request.body);
+  auth::Token token{.accessor = call.access.new_id(),
+                    .description = "Bootstrap Token (Global Management)",
+                    .links = {.policies = {std::string(auth::kManagementPolicy)}},
+                    .created_at_ms = call.now.ms,
+                    .created = change.next_revision(),
+                    .modified = change.next_revision()};
+  token.secret = TRY(free_token_id(call, "BootstrapSecret", document.root()["BootstrapSecret"].text()));
+  TRY(document.check());
+  change.put.settings.bootstrapped_at = change.next_revision();
+  std::string json = token_json(call.tables, token, true);
+  json.insert(1, fmt::format(R"("ID":{},)", json_string(token.secret)));  // for old clients
+  change.put.tokens.push_back(std::move(token));
+  return json_reply(std::move(json));
+}
+
+// The rows are made from the tables of this moment, in slices.
+Result<Reply> list_tokens(const AclCall& call) {
+  const wire::Target& target = call.request.target;
+  const auth::Role* const role = role_with_id(call.tables, target.get("role"));
+  const auto is_wanted = [&](const auth::Token& token) {
+    const auto lacks = [&](std::string_view parameter, auto count) {
+      return !target.get(parameter).empty() && count == 0;
+    };
+    return !has_expired(token, call.now) && target.get("authmethod").empty() &&
+           !lacks("policy", std::ranges::count(token.links.policies, target.get("policy"))) &&
+           !lacks("role", role == nullptr ? 0 : std::ranges::count(token.roles, role->name)) &&
+           !lacks("servicename",
+                  std::ranges::count(token.links.services, target.get("servicename"), &auth::Identity::name));
+  };
+  std::vector<std::shared_ptr<const auth::Token>> tokens;
+  const auth::TablesPtr tables = call.access.judge().shared_tables();
+  if (tables->token(auth::kAnonymousToken) == nullptr) {
+    tokens.push_back(std::make_shared<const auth::Token>(*token_with_accessor(call, auth::kAnonymousToken)));
+    if (!is_wanted(*tokens.back())) tokens.clear();
+  }
+  for (const auth::Token& token : tables->tokens) {
+    if (is_wanted(token)) tokens.emplace_back(tables, &token);
+  }
+  return list_reply(std::move(tokens), "",
+                    [tables, with_secret = !call.request.clearance.limited()](const auto& token) {
+                      return token_json(*tables, *token, with_secret);
+                    });
+}
+
+Result<Reply> get_token(const AclCall& call) {
+  if (call.request.target.get("expanded") == "true") return fail(Code::Invalid, "Witan does not support ?expanded");
+  const auth::Token token = TRY(token_with_accessor(call, call.request.argument));
+  return json_reply(token_json(call.tables, token, !call.request.clearance.limited()));
+}
+
+// The secret of the default token is not the caller's to know.
+Result<Reply> get_own_token(const AclCall& call) {
+  const std::string& subject = call.request.clearance.subject;
+  const auth::Token token =
+      TRY(token_with_accessor(call, subject.empty() ? auth::kAnonymousToken : auth::accessor_of(subject)));
+  return json_reply(token_json(call.tables, token, subject.empty() || !call.request.credentials.token.empty()));
+}
+
+Result<Reply> put_token(const AclCall& call, auth::Change& change) {
+  const Request& request = call.request;
+  const wire::JsonDocument document(request.body.empty() ? std::string_view("{}") : request.body);
+  const wire::Json in = document.root();
+  auth::Token token;
+  if (request.argument.ends_with(kCloneSuffix)) {
+    token = TRY(cloned_token(call, in, change.next_revision()));
+  } else {
+    token = TRY(request.argument.empty() ? new_token(call, in, change.next_revision()) : existing_token(call, in));
+    token.description = in["Description"].text();
+    token.links = TRY(read_links(call, in));
+    token.roles = TRY(roles_of_token(call, in));
+  }
+  TRY(document.check());
+  token.modified = change.next_revision();
+  return json_reply(token_json(call.tables, change.put.tokens.emplace_back(std::move(token)), true));
+}
+
+Result<Reply> delete_token(const AclCall& call, auth::Change& change) {
+  const std::string& accessor = call.request.argument;
+  if (accessor == auth::kAnonymousToken)
+    return fail(Code::Invalid, "Delete operation not permitted on the anonymous token");
+  if (auth::accessor_of(call.request.clearance.subject) == accessor) {
+    return fail(Code::Invalid, "Deletion of the request's authorization token is not permitted");
+  }
+  if (!token_with_accessor(call, accessor)) return fail(Code::NotFound, "Cannot find token to delete");
+  change.removed_tokens.push_back(accessor);
+  return flag_reply(true);
+}
+
+void purge_expired_tokens(const AclCall& call, auth::Change& change) {
+  for (const auth::Token& token : call.tables.tokens) {
+    if (change.removed_tokens.size() >= kMaxPurgedTokens) return;
+    if (has_expired(token, call.now)) change.removed_tokens.push_back(token.accessor);
+  }
+}
+
+}  // namespace witan::api::consul
