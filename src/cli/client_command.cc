@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 
 #include "base/printable.h"
+#include "cli/access/auth_calls.h"
 #include "cli/actions.h"
 #include "cli/terminal.h"
 
@@ -25,7 +26,11 @@ std::string how_to_connect(const Connection& connection) {
                              : " (https://HOST:PORT with TLS), and `witan status` shows their state.");
 }
 
+constexpr const char* kHowToLogIn = "\n--user NAME:PASSWORD names a user of the cluster.";
+
 std::string advice_for(const Connection& connection, const Error& error) {
+  if (error.message.ends_with("user name is empty")) return kHowToLogIn;
+  if (error.message.ends_with("invalid auth token")) return "\n`witan auth login` prints a new token.";
   switch (error.code) {
     case Code::Unavailable:
       return how_to_connect(connection) + "\nMembers also cannot answer while most of the cluster is down.";
@@ -35,9 +40,7 @@ std::string advice_for(const Connection& connection, const Error& error) {
       return "\nThe servers limit each request (--max-request-bytes) and all data (--memory-quota)."
              " `witan status` shows sizes, quotas and alarms.";
     case Code::Refused:
-      return connection.options.user.empty() && error.message.ends_with("permission denied")
-                 ? "\n--user NAME:PASSWORD names a user of the cluster."
-                 : "";
+      return connection.options.user.empty() && error.message.ends_with("permission denied") ? kHowToLogIn : "";
     default: return {};
   }
 }
@@ -71,6 +74,8 @@ int print_now(std::string_view text) {
 
 int run(const ClientCommand& command) {
   const Client client(command.connection.endpoints, command.connection.options);
+  const std::string& token = command.connection.token;
+  if (!token.empty() && command.connection.options.user.empty()) use_token(client, token);
   return std::visit([&](const auto& action) { return act(client, command, action); }, command.action);
 }
 

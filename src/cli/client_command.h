@@ -30,6 +30,7 @@ enum ExitCode : int {
 struct Connection {
   std::string endpoints = "127.0.0.1:2379";
   ClientOptions options{};
+  std::string token{};  // a login token or the secret of a Consul token; unused if `options` has a user
 };
 
 struct Get {

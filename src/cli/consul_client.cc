@@ -10,6 +10,7 @@
 #include <absl/strings/numbers.h>
 #include <fmt/format.h>
 
+#include "os/input_file.h"
 #include "os/loop.h"
 #include "os/network.h"
 #include "wire/json.h"
@@ -87,6 +88,16 @@ std::string variable_or(const char* name, const char* fallback) {
   return value == nullptr || *value == '\0' ? fallback : value;
 }
 
+// The order of Consul 1.21: flags before variables, and a file before a value.
+Result<std::string> read_consul_token(const GoFlags& flags) {
+  const bool has_flag = !flags.text("token").empty();
+  const std::string file = flags.text("token-file", has_flag ? "" : variable_or("CONSUL_HTTP_TOKEN_FILE", ""));
+  if (file.empty()) return has_flag ? flags.text("token") : variable_or("CONSUL_HTTP_TOKEN", "");
+  const Result<std::string> text = os::read_whole_file(file, 1);
+  if (!text) return fail(Code::Invalid, fmt::format("Error loading token file {}: {}", file, text.error().message));
+  return std::string(absl::StripAsciiWhitespace(*text));
+}
+
 }  // namespace
 
 ConsulUrl::ConsulUrl(std::string_view path) : text_("/v1/" + wire::url_encode(path, "/")) {}
@@ -97,15 +108,14 @@ ConsulUrl& ConsulUrl::with(std::string_view name, std::string_view value) {
 }
 
 Result<ConsulClient> ConsulClient::from(const GoFlags& flags) {
+  std::string token = TRY(read_consul_token(flags));
   const std::string where = flags.text("http-addr", variable_or("CONSUL_HTTP_ADDR", "127.0.0.1:8500"));
   bool tls = false;
   if (!absl::SimpleAtob(variable_or("CONSUL_HTTP_SSL", "false"), &tls) || tls || where.starts_with("https://") ||
       where.starts_with("unix://")) {
     return fail(Code::Invalid, "TLS and Unix sockets are not supported: use http://HOST:PORT, without CONSUL_HTTP_SSL");
   }
-  ConsulClient out{.datacenter = flags.text("datacenter"),
-                   .token = flags.text("token", variable_or("CONSUL_HTTP_TOKEN", "")),
-                   .stale = flags.is_on("stale")};
+  ConsulClient out{.datacenter = flags.text("datacenter"), .token = std::move(token), .stale = flags.is_on("stale")};
   if (out.token.find_first_of("\r\n") != std::string::npos) return fail(Code::Invalid, "the token has a line break");
   out.address = TRY(env::parse_address(where));
   return out;

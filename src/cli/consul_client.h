@@ -16,7 +16,8 @@
 namespace witan::cli {
 
 // The flags that ConsulClient::from() reads.
-inline constexpr std::string_view kConsulClientFlags = "http-addr=ADDRESS datacenter=NAME stale token=TOKEN";
+inline constexpr std::string_view kConsulClientFlags =
+    "http-addr=ADDRESS datacenter=NAME stale token=TOKEN token-file=FILE";
 
 struct ConsulAnswer {
   unsigned status = 0;

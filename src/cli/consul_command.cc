@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "cli/access/acl_commands.h"
 #include "cli/consul_actions.h"
 #include "cli/operators/actions.h"
 #include "cli/terminal.h"
@@ -44,6 +45,47 @@ struct ConsulCommand {
 };
 
 constexpr ConsulCommand kConsulCommands[] = {
+    {"acl bootstrap", "[FILE|-]", "Create the first management token, with a random secret or that of FILE.",
+     "format=pretty|json", consul_acl_bootstrap},
+    {"acl policy create", "", "Create a policy.",
+     "name=NAME description=TEXT rules=RULES|@FILE|- valid-datacenter=NAME meta format=pretty|json",
+     consul_acl<acl_create, AclKind::Policy>},
+    {"acl policy delete", "", "Delete a policy.", "id=ID name=NAME", consul_acl<acl_delete, AclKind::Policy>},
+    {"acl policy list", "", "List the policies.", "meta format=pretty|json", consul_acl<acl_list, AclKind::Policy>},
+    {"acl policy read", "", "Print a policy.", "id=ID name=NAME meta format=pretty|json",
+     consul_acl<acl_read, AclKind::Policy>},
+    {"acl policy update", "", "Change a policy.",
+     "id=ID name=NAME description=TEXT rules=RULES|@FILE|- valid-datacenter=NAME no-merge meta format=pretty|json",
+     consul_acl<acl_update, AclKind::Policy>},
+    {"acl role create", "", "Create a role.",
+     "name=NAME description=TEXT policy-id=ID policy-name=NAME service-identity=NAME[:DC] node-identity=NAME:DC meta "
+     "format=pretty|json",
+     consul_acl<acl_create, AclKind::Role>},
+    {"acl role delete", "", "Delete a role.", "id=ID name=NAME", consul_acl<acl_delete, AclKind::Role>},
+    {"acl role list", "", "List the roles.", "meta format=pretty|json", consul_acl<acl_list, AclKind::Role>},
+    {"acl role read", "", "Print a role.", "id=ID name=NAME meta format=pretty|json",
+     consul_acl<acl_read, AclKind::Role>},
+    {"acl role update", "", "Change a role.",
+     "id=ID name=NAME description=TEXT no-merge policy-id=ID policy-name=NAME service-identity=NAME[:DC] "
+     "node-identity=NAME:DC meta format=pretty|json",
+     consul_acl<acl_update, AclKind::Role>},
+    {"acl set-agent-token", "TYPE TOKEN|@FILE|-", "Replace a token of the agent: default, agent, dns.", "",
+     consul_set_agent_token},
+    {"acl token clone", "", "Create a token with the rights of another token.",
+     "id=ID accessor-id=ID description=TEXT format=pretty|json", consul_acl_clone},
+    {"acl token create", "", "Create a token.",
+     "accessor=ID secret=ID description=TEXT expires-ttl=DURATION local policy-id=ID policy-name=NAME "
+     "service-identity=NAME[:DC] node-identity=NAME:DC role-id=ID role-name=NAME meta format=pretty|json",
+     consul_acl<acl_create, AclKind::Token>},
+    {"acl token delete", "", "Delete a token.", "id=ID accessor-id=ID", consul_acl<acl_delete, AclKind::Token>},
+    {"acl token list", "", "List the tokens.", "meta format=pretty|json", consul_acl<acl_list, AclKind::Token>},
+    {"acl token read", "", "Print a token.", "id=ID accessor-id=ID self meta format=pretty|json",
+     consul_acl<acl_read, AclKind::Token>},
+    {"acl token update", "", "Change a token.",
+     "id=ID accessor-id=ID description=TEXT policy-id=ID policy-name=NAME service-identity=NAME[:DC] "
+     "node-identity=NAME:DC role-id=ID role-name=NAME merge-policies merge-roles merge-service-identities "
+     "merge-node-identities meta format=pretty|json",
+     consul_acl<acl_update, AclKind::Token>},
     {"catalog datacenters", "", "Print the name of the datacenter.", "", consul_datacenters},
     {"catalog nodes", "", "List the nodes, or the nodes of one service.",
      "detailed service=NAME filter=EXPRESSION near=NODE node-meta=KEY=VALUE", consul_nodes},

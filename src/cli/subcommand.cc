@@ -24,7 +24,7 @@ Duration Arguments::duration(std::string_view name, Duration fallback) const {
 }
 
 std::vector<CommandFamily> command_families() {
-  return {group_commands(), task_commands(), config_commands(), placement_commands()};
+  return {group_commands(), task_commands(), config_commands(), placement_commands(), auth_commands()};
 }
 
 int act(const Client& client, const ClientCommand& command, const RunSubcommand& subcommand) {

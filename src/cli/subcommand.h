@@ -56,7 +56,7 @@ struct Subcommand {
   // Returns the exit code.
   using Run = int (*)(const Client& client, const ClientCommand& command, const Arguments& arguments);
 
-  std::string_view name;
+  std::string_view name;     // one word, or a group and a word: "user add"
   std::string_view summary;  // one sentence
   std::string_view help;     // examples and explanations, in complete lines
   std::vector<Parameter> parameters;
@@ -70,6 +70,7 @@ struct CommandFamily {
   std::vector<Subcommand> subcommands;
 };
 
+CommandFamily auth_commands();
 CommandFamily group_commands();
 CommandFamily task_commands();
 CommandFamily config_commands();

@@ -18,7 +18,7 @@ constexpr std::string_view kExitCodesHelp = R"(Exit codes:
   3    status: the cluster serves its clients, but has a problem; services --problems: a key is unreadable;
        config: a follower does not use the active version, or a key is unreadable
   4    get, delete, task, config: the key, task or version does not exist; services: the service has no instance;
-       placement: the placement or the participant does not exist
+       placement: the placement or the participant does not exist; auth: the user or role does not exist
   124  lock, elect, group join, task wait, placement show, placement drain: the time of --wait has passed
   125  lock, elect: the lock or the leadership was lost, and the program was stopped
   126  lock, elect, task work, group join, placement join: the program cannot be executed
@@ -110,6 +110,13 @@ Result<Duration> read_duration(std::string_view flag, const std::string& text, D
   return *duration;
 }
 
+// Returns a group such as `witan auth user`, which is added at its first use.
+CLI::App& command_group(CLI::App& family, const std::string& name) {
+  const auto found = family.get_subcommands([&](const CLI::App* part) { return part->get_name() == name; });
+  if (!found.empty()) return *found.front();
+  return *family.add_subcommand(name, fmt::format("Add, show, change and delete {}s", name))->require_subcommand(1);
+}
+
 }  // namespace
 
 std::string misplaced_program(const CLI::App& command) {
@@ -135,6 +142,9 @@ void ClientCommands::add_connection(CLI::App& command) {
   command.add_option("--cert", options.cert, "the certificate of this client (TLS)")->type_name("FILE");
   command.add_option("--key", options.key, "the private key of --cert")->type_name("FILE");
   command.add_option("--user", options.user, "the user of a cluster with passwords")->type_name("NAME:PASSWORD");
+  command.add_option("--token", connection_.token, "in place of --user: a token of `witan auth login` or of Consul")
+      ->type_name("TOKEN")
+      ->envname("WITAN_TOKEN");
 }
 
 CLI::App* ClientCommands::add(CLI::App& app, std::string name, std::string description, std::string_view examples) {
@@ -203,8 +213,11 @@ CLI::App* ClientCommands::add_family(CLI::App& app, const cli::CommandFamily& fa
   parent->require_subcommand(1);
   parent->footer(fmt::format("\nwitan {} COMMAND --help shows the arguments and examples.", family.name));
   for (const cli::Subcommand& subcommand : family.subcommands) {
-    declare_parameters(*add(*parent, std::string(subcommand.name), std::string(subcommand.summary), subcommand.help),
-                       subcommand);
+    const size_t space = subcommand.name.find(' ');
+    const bool has_group = space != std::string_view::npos;
+    CLI::App& group = has_group ? command_group(*parent, std::string(subcommand.name.substr(0, space))) : *parent;
+    const std::string name(subcommand.name.substr(has_group ? space + 1 : 0));
+    declare_parameters(*add(group, name, std::string(subcommand.summary), subcommand.help), subcommand);
   }
   return parent;
 }
@@ -217,8 +230,10 @@ const cli::Subcommand* ClientCommands::find_subcommand(std::string_view family, 
 }
 
 Result<cli::RunSubcommand> ClientCommands::read_subcommand(const CLI::App& family) const {
-  const CLI::App& command = *family.get_subcommands().front();
-  const cli::Subcommand& subcommand = *find_subcommand(family.get_name(), command.get_name());
+  const CLI::App& part = *family.get_subcommands().front();
+  const CLI::App& command = part.get_subcommands().empty() ? part : *part.get_subcommands().front();
+  const std::string name = &command == &part ? part.get_name() : part.get_name() + ' ' + command.get_name();
+  const cli::Subcommand& subcommand = *find_subcommand(family.get_name(), name);
   cli::Arguments arguments = TRY(read_arguments(command, subcommand));
   if (program_) arguments.program = *program_;
   if (arguments.program.empty() && (program_ || subcommand.program == cli::Subcommand::Program::Required)) {
@@ -257,6 +272,9 @@ Result<cli::ClientCommand> ClientCommands::read(const CLI::App& command) const {
   const std::string name = command.get_name();
   cli::ClientCommand out{.connection = connection_, .json = json_};
   out.connection.options.timeout = TRY(read_duration("--timeout", timeout_, milliseconds(1)));
+  if (std::ranges::any_of(connection_.token, [](char c) { return c <= ' ' || c > '~'; })) {
+    return fail(Code::Invalid, "the token of --token or WITAN_TOKEN has a space or a special character");
+  }
   if (!command.get_subcommands().empty()) {
     out.action = TRY(read_subcommand(command));
     return out;

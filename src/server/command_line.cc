@@ -148,10 +148,17 @@ CLI::App* declare_zookeeper(CLI::App& app, Arguments& arguments) {
   return zookeeper;
 }
 
+// Returns the parsed command of a family, or `command` itself. Appends the further words to `name`.
+const CLI::App& innermost_command(const CLI::App& command, std::string& name) {
+  if (command.get_subcommands(nullptr).size() <= 1 || command.get_subcommands().empty()) return command;
+  const CLI::App& part = *command.get_subcommands().front();
+  name += ' ' + part.get_name();
+  return innermost_command(part, name);
+}
+
 std::string unknown_argument(const std::string& word, const CLI::App& first) {
-  const bool is_family = first.get_subcommands(nullptr).size() > 1 && !first.get_subcommands().empty();
-  const CLI::App& command = is_family ? *first.get_subcommands().front() : first;
-  const std::string name = is_family ? first.get_name() + ' ' + command.get_name() : first.get_name();
+  std::string name = first.get_name();
+  const CLI::App& command = innermost_command(first, name);
   if (const std::string program = misplaced_program(command); !program.empty()) return program;
   const size_t begin = word.find_first_not_of('-');
   if (begin == 0 || begin == std::string::npos) {
@@ -453,7 +460,9 @@ std::string explain(const CLI::ParseError& error, const CLI::App& command, const
 std::string help_of(const CLI::App& command) {
   const bool has_one_part = command.get_subcommands(nullptr).size() == 1;
   if (!has_one_part && !command.get_subcommands().empty()) {
-    return command.get_subcommands().front()->help("witan " + command.get_name());
+    std::string name = "witan " + command.get_name();
+    const CLI::App& part = innermost_command(command, name);
+    return part.help(name.substr(0, name.rfind(' ')));
   }
   return command.help("witan", has_one_part ? CLI::AppFormatMode::All : CLI::AppFormatMode::Normal);
 }

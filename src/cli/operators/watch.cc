@@ -72,7 +72,8 @@ Result<Watch> read_watch_query(const wire::Json& in) {
   }
   if (in["stale"].flag()) watch.parameters.emplace_back("stale", "");
   if (std::string dc = in["datacenter"].text(); !dc.empty()) watch.parameters.emplace_back("dc", std::move(dc));
-  in.ignore({"token"});
+  watch.token = in["token"].text();
+  if (watch.token.find_first_of("\r\n") != std::string::npos) return fail(Code::Invalid, "the token has a line break");
   return watch;
 }
 

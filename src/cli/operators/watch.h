@@ -27,6 +27,7 @@ struct Watch {
   std::string type;
   std::string path;  // after "/v1/", without escapes
   Pairs parameters;
+  std::string token;  // empty: the default token of the agent
   // At most one handler is set.
   std::string script;             // for the shell
   std::vector<std::string> args;  // a program and its arguments

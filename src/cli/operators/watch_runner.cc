@@ -32,6 +32,7 @@ struct WatchRunner::Running {
     ConsulClient client;
     client.address = runner.http_;
     client.stop = stop;
+    client.token = watch.token;
     const auto on_update = [&, first = true](WatchUpdate update) mutable {
       // The cluster keeps events, and a restart must not repeat their actions.
       if (std::exchange(first, false) && watch.type == "event") update.json = "[]";

@@ -1,0 +1,168 @@
+#include "cli/access/auth_calls.h"
+
+#include <utility>
+
+#include "base/message_codec.h"
+#include "client/api.h"
+#include "client/login.h"
+#include "library/access.h"
+#include "library/engine.h"
+
+namespace witan::cli {
+namespace {
+
+constexpr Duration kAuthRetryPause = milliseconds(100);
+
+struct AuthTexts {
+  std::vector<std::string> texts;
+};
+struct NewUser {
+  struct Options {
+    bool no_password = false;
+  };
+  std::string name;
+  std::string password;
+  Options options;
+};
+struct NewGrant {
+  std::string role;
+  KeyGrant right;
+};
+struct RoleGrants {
+  std::vector<KeyGrant> rights;
+};
+struct AccessQuestion {
+  std::string user;
+  std::string key;
+  bool write = false;
+};
+
+struct AuthFormat : MessageFormat {
+  static void fields(auto& v, Is<AuthFields> auto& m) {
+    v.field(1, m.first);
+    v.field(2, m.second);
+    v.field(3, m.third);
+  }
+  static void fields(auto& v, Is<AuthTexts> auto& m) { v.field(2, m.texts); }
+  static void fields(auto& v, Is<NewUser::Options> auto& m) { v.field(1, m.no_password); }
+  static void fields(auto& v, Is<NewUser> auto& m) {
+    v.field(1, m.name);
+    v.field(2, m.password);
+    v.field(3, m.options);
+  }
+  static void fields(auto& v, Is<KeyGrant> auto& m) {
+    v.field(1, m.kind, KeyGrant::Kind::ReadWrite);
+    v.field(2, m.key);
+    v.field(3, m.end);
+  }
+  static void fields(auto& v, Is<NewGrant> auto& m) {
+    v.field(1, m.role);
+    v.field(2, m.right);
+  }
+  static void fields(auto& v, Is<RoleGrants> auto& m) { v.field(2, m.rights); }
+  static void fields(auto& v, Is<AccessState> auto& m) {
+    v.field(2, m.enabled);
+    v.field(3, m.revision);
+  }
+  static void fields(auto& v, Is<AccessQuestion> auto& m) {
+    v.field(1, m.user);
+    v.field(2, m.key);
+    v.field(3, m.write);
+  }
+  static void fields(auto& v, Is<AccessVerdict> auto& m) {
+    v.field(1, m.allowed);
+    v.field(2, m.explanation);
+  }
+};
+
+struct AuthAttempt {
+  std::string path;
+  std::string request;
+  Instant deadline;
+  library::Done<std::string> done;
+};
+
+void begin_attempt(client::Api& api, AuthAttempt attempt);
+
+void fail_attempt(client::Api& api, AuthAttempt attempt, Error error) {
+  const Instant next = api.loop().now() + kAuthRetryPause;
+  if (error.code != Code::Unavailable || next >= attempt.deadline) return attempt.done(std::move(error));
+  if (api.channel().connected()) api.change_member();
+  api.loop().call_at(next, [&api, attempt = std::move(attempt)]() mutable { begin_attempt(api, std::move(attempt)); });
+}
+
+void send_attempt(client::Api& api, AuthAttempt attempt) {
+  std::string path = attempt.path;
+  std::string request = attempt.request;
+  const Duration rest = attempt.deadline - api.loop().now();
+  api.channel().call(std::move(path), std::move(request), rest,
+                     [&api, attempt = std::move(attempt)](client::RpcResult result) mutable {
+                       if (result.ok()) return attempt.done(std::move(result.message));
+                       fail_attempt(api, std::move(attempt), client::error_of(result));
+                     });
+}
+
+void begin_attempt(client::Api& api, AuthAttempt attempt) {
+  if (api.login() == nullptr || api.login()->ready()) return send_attempt(api, std::move(attempt));
+  const Duration rest = attempt.deadline - api.loop().now();
+  api.login()->wait(rest, [&api, attempt = std::move(attempt)](Result<> result) mutable {
+    if (result) return send_attempt(api, std::move(attempt));
+    fail_attempt(api, std::move(attempt), std::move(result).error());
+  });
+}
+
+template <class Response, class Request>
+Result<Response> exchange_with(const Client& client, const std::string& path, const Request& request) {
+  library::Engine& engine = *library::Access::engine(client);
+  const Blob bytes = MessageCodec<AuthFormat>::encode(request);
+  const auto begin = [&](client::Api& api, library::Done<std::string> done) {
+    begin_attempt(api, {.path = path,
+                        .request = std::string(std::string_view(bytes)),
+                        .deadline = api.loop().now() + engine.timeout(),
+                        .done = std::move(done)});
+  };
+  const std::string answer = TRY(engine.wait<std::string>(begin));
+  Response response;
+  if (MessageCodec<AuthFormat>::decode(answer, response)) return response;
+  return fail(Code::Unknown, "the server sent an invalid response");
+}
+
+std::string auth_path(std::string_view method) { return "/etcdserverpb.Auth/" + std::string(method); }
+
+}  // namespace
+
+Result<std::vector<std::string>> AuthCalls::call(std::string_view method, const AuthFields& fields) const {
+  return TRY(exchange_with<AuthTexts>(client_, auth_path(method), fields)).texts;
+}
+
+Result<> AuthCalls::add_user(const std::string& name, const std::string& password) const {
+  const NewUser user{.name = name, .password = password, .options = {.no_password = password.empty()}};
+  TRY(exchange_with<AuthTexts>(client_, auth_path("UserAdd"), user));
+  return {};
+}
+
+Result<> AuthCalls::grant(const std::string& role, const KeyGrant& right) const {
+  const NewGrant request{.role = role, .right = right};
+  TRY(exchange_with<AuthTexts>(client_, auth_path("RoleGrantPermission"), request));
+  return {};
+}
+
+Result<std::vector<KeyGrant>> AuthCalls::rights_of(const std::string& role) const {
+  return TRY(exchange_with<RoleGrants>(client_, auth_path("RoleGet"), AuthFields{.first = role})).rights;
+}
+
+Result<AccessState> AuthCalls::state() const {
+  return exchange_with<AccessState>(client_, auth_path("AuthStatus"), AuthFields{});
+}
+
+Result<AccessVerdict> AuthCalls::check(const std::string& user, const KeyGrant& right) const {
+  const AccessQuestion question{.user = user, .key = right.key, .write = right.kind != KeyGrant::Kind::Read};
+  return exchange_with<AccessVerdict>(client_, "/witan.Access/Check", question);
+}
+
+void use_token(const Client& client, std::string token) {
+  library::Access::engine(client)->post(
+      [token = std::move(token)](client::Api& api) { api.channel().set_common_headers({{"token", token}}); });
+}
+
+}  // namespace witan::cli
