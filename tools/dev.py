@@ -34,6 +34,7 @@ examples:
   ./dev sim                       random simulated worlds for one minute
   ./dev sim 42                    repeat the world of seed 42
   ./dev bench etcd                compare the speed with Debian's etcd
+  ./dev bench access              measure the cost of access control and of TLS
 """
 
 # The targets that a script of bench/ runs, besides the server.
