@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 
 #include "cli/consul_tls.h"
+#include "os/input_file.h"
 #include "os/loop.h"
 #include "os/network.h"
 #include "wire/json.h"
@@ -92,6 +93,16 @@ std::string variable_or(const char* name, const char* fallback) {
   return value == nullptr || *value == '\0' ? fallback : value;
 }
 
+// The order of Consul 1.21: flags before variables, and a file before a value.
+Result<std::string> read_consul_token(const GoFlags& flags) {
+  const bool has_flag = !flags.text("token").empty();
+  const std::string file = flags.text("token-file", has_flag ? "" : variable_or("CONSUL_HTTP_TOKEN_FILE", ""));
+  if (file.empty()) return has_flag ? flags.text("token") : variable_or("CONSUL_HTTP_TOKEN", "");
+  const Result<std::string> text = os::read_whole_file(file, 1);
+  if (!text) return fail(Code::Invalid, fmt::format("Error loading token file {}: {}", file, text.error().message));
+  return std::string(absl::StripAsciiWhitespace(*text));
+}
+
 }  // namespace
 
 ConsulUrl::ConsulUrl(std::string_view path) : text_("/v1/" + wire::url_encode(path, "/")) {}
@@ -102,11 +113,10 @@ ConsulUrl& ConsulUrl::with(std::string_view name, std::string_view value) {
 }
 
 Result<ConsulClient> ConsulClient::from(const GoFlags& flags) {
+  std::string token = TRY(read_consul_token(flags));
   const std::string where = flags.text("http-addr", variable_or("CONSUL_HTTP_ADDR", "127.0.0.1:8500"));
   if (where.starts_with("unix://")) return fail(Code::Invalid, "Unix sockets are not supported: use HOST:PORT");
-  ConsulClient out{.datacenter = flags.text("datacenter"),
-                   .token = flags.text("token", variable_or("CONSUL_HTTP_TOKEN", "")),
-                   .stale = flags.is_on("stale")};
+  ConsulClient out{.datacenter = flags.text("datacenter"), .token = std::move(token), .stale = flags.is_on("stale")};
   if (out.token.find_first_of("\r\n") != std::string::npos) return fail(Code::Invalid, "the token has a line break");
   out.address = TRY(env::parse_address(where.starts_with("https://") ? where.substr(8) : where));
   out.tls = TRY(read_consul_tls(flags, where));

@@ -33,6 +33,7 @@ struct WatchRunner::Running {
     client.address = runner.http_;
     client.stop = stop;
     client.tls = runner.tls_;
+    client.token = watch.token;
     const auto on_update = [&, first = true](WatchUpdate update) mutable {
       // The cluster keeps events, and a restart must not repeat their actions.
       if (std::exchange(first, false) && watch.type == "event") update.json = "[]";
