@@ -45,7 +45,8 @@ bool is_password_hash(std::string_view hash) {
 }
 
 bool is_password(std::string_view password, std::string_view hash) {
-  return check_password(password) && is_password_hash(hash) && same_secret(bcrypt_of(password, std::string(hash)), hash);
+  return check_password(password) && is_password_hash(hash) &&
+         same_secret(bcrypt_of(password, std::string(hash)), hash);
 }
 
 }  // namespace witan::auth

@@ -82,7 +82,8 @@ class OpenSslSigner final : public Signer {
   Result<> set_up(std::string_view algorithm, const Keys& keys) {
     algorithm_ = algorithm;
     const std::string_view bits = algorithm.substr(std::min<size_t>(2, algorithm.size()));
-    if (bits == "256" || bits == "384" || bits == "512") hash_ = EVP_get_digestbyname(fmt::format("SHA{}", bits).c_str());
+    if (bits == "256" || bits == "384" || bits == "512")
+      hash_ = EVP_get_digestbyname(fmt::format("SHA{}", bits).c_str());
     if (algorithm != "EdDSA" && (hash_ == nullptr || !(is("HS") || is("RS") || is("PS") || is("ES")))) {
       return fail(Code::Invalid, "the sign-method must be HS, RS, PS or ES with 256, 384 or 512, or EdDSA");
     }
@@ -112,8 +113,8 @@ class OpenSslSigner final : public Signer {
     if (is("HS")) return same_secret(hmac_of(hash_, secret_, message), signature);
     const std::string given = is("ES") ? der_of_numbers(signature, number_bytes()) : std::string(signature);
     const auto context = begin(EVP_DigestVerifyInit, verifying_key());
-    const bool valid =
-        context && EVP_DigestVerify(context.get(), bytes_of(given), given.size(), bytes_of(message), message.size()) == 1;
+    const bool valid = context && EVP_DigestVerify(context.get(), bytes_of(given), given.size(), bytes_of(message),
+                                                   message.size()) == 1;
     ERR_clear_error();
     return valid;
   }

@@ -102,18 +102,19 @@ struct TablesFormat : MessageFormat {
 using TablesCodec = MessageCodec<TablesFormat>;
 
 template <class Row>
-const Row* find_row(const std::vector<Row>& rows, std::string Row::*key, std::string_view wanted) {
+const Row* find_row(const std::vector<Row>& rows, std::string Row::* key, std::string_view wanted) {
   const auto at = std::ranges::lower_bound(rows, wanted, std::less<>(), key);
   return at != rows.end() && (*at).*key == wanted ? &*at : nullptr;
 }
 
 template <class Row>
-bool is_ordered(const std::vector<Row>& rows, std::string Row::*key) {
+bool is_ordered(const std::vector<Row>& rows, std::string Row::* key) {
   return std::ranges::adjacent_find(rows, std::greater_equal<>(), key) == rows.end();
 }
 
 template <class Row>
-void change_rows(std::vector<Row>& rows, std::string Row::*key, std::vector<std::string> removed, std::vector<Row> put) {
+void change_rows(std::vector<Row>& rows, std::string Row::* key, std::vector<std::string> removed,
+                 std::vector<Row> put) {
   std::ranges::sort(removed);
   std::erase_if(rows, [&](const Row& row) { return std::ranges::binary_search(removed, row.*key); });
   for (Row& row : put) {

@@ -117,7 +117,8 @@ Answer decode_reply(const env::Address& address, const Reply& reply) {
   etcdserverpb::StatusResponse response;
   etcdserverpb::MemberListResponse list;
   if (!parse(reply.answers[kStatus], response, status.error)) {
-    if (status.error == "etcdserver: user name is empty") status.error = "it needs a user: use --user, --token or --cert";
+    if (status.error == "etcdserver: user name is empty")
+      status.error = "it needs a user: use --user, --token or --cert";
     return out;
   }
   // A learner refuses MemberList; other members answer it.

@@ -90,7 +90,8 @@ class Client : public StateClient {
                               Function<void(Answer<std::vector<store::LeaseId>>)> done) = 0;
 
   // ---- Leases
-  virtual void lease_time(const Caller& caller, store::LeaseId id, bool with_keys, Function<void(Answer<LeaseTime>)> done) = 0;
+  virtual void lease_time(const Caller& caller, store::LeaseId id, bool with_keys,
+                          Function<void(Answer<LeaseTime>)> done) = 0;
   virtual void leases(store::LeaseKind kind, Function<void(Answer<std::vector<store::LeaseId>>)> done) = 0;
 
   // ---- Members (member_change.h)
@@ -108,7 +109,8 @@ class Client : public StateClient {
   virtual void status(Function<void(Status)> done) = 0;
   virtual void state_stats(bool with_sessions, Function<void(StateStats)> done) = 0;
   virtual void clocks(Function<void(ClockReport)> done) = 0;
-  virtual void hash_kv(const Caller& caller, store::Revision revision, Function<void(std::expected<KvHash, HashFailure>)> done) = 0;
+  virtual void hash_kv(const Caller& caller, store::Revision revision,
+                       Function<void(std::expected<KvHash, HashFailure>)> done) = 0;
   virtual void snapshot(const Caller& caller, Function<void(Answer<std::unique_ptr<SnapshotStream>>)> done) = 0;
 };
 

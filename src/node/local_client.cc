@@ -15,7 +15,8 @@ const NotApplied kNoRight{Refusal::Denied, "permission denied"};
 
 template <class Callback, class Failure>
 void deny(env::Loop& loop, Callback done, Failure failure) {
-  loop.post([done = std::move(done), failure = std::move(failure)]() mutable { done(std::unexpected(std::move(failure))); });
+  loop.post(
+      [done = std::move(done), failure = std::move(failure)]() mutable { done(std::unexpected(std::move(failure))); });
 }
 
 }  // namespace
@@ -190,16 +191,16 @@ History read_history(StateMachine& state, const HistoryRequest& request) {
 }  // namespace
 
 void LocalClient::history(const Caller& caller, HistoryRequest request, Function<void(Answer<History>)> done) {
-  submit(
-      StateMachineTask([id = id_, asker = Asker(caller, loop_.wall()), request = std::move(request), done = std::move(done)](StateMachine& state) mutable {
-        if (!asker.may_read(state.store(), request.ranges)) {
-          return answer(state, id, std::move(done), Answer<History>(std::unexpected(kNoRight)));
-        }
-        const bool waits = state.store().revision().value - request.from.value > kRecentRevisions;
-        state.long_work().answer<History>(
-            id, [&state, request = std::move(request)] { return std::optional(read_history(state, request)); },
-            std::move(done), waits);
-      }));
+  submit(StateMachineTask([id = id_, asker = Asker(caller, loop_.wall()), request = std::move(request),
+                           done = std::move(done)](StateMachine& state) mutable {
+    if (!asker.may_read(state.store(), request.ranges)) {
+      return answer(state, id, std::move(done), Answer<History>(std::unexpected(kNoRight)));
+    }
+    const bool waits = state.store().revision().value - request.from.value > kRecentRevisions;
+    state.long_work().answer<History>(
+        id, [&state, request = std::move(request)] { return std::optional(read_history(state, request)); },
+        std::move(done), waits);
+  }));
 }
 
 void LocalClient::sync(Function<void(Answer<store::Revision>)> done) {
@@ -231,26 +232,31 @@ void LocalClient::renew_sessions(std::vector<store::LeaseId> ids,
   }));
 }
 
-void LocalClient::renew_lease(const Caller& caller, store::LeaseId lease, store::LeaseKind kind, Function<void(Answer<LeaseRenewal>)> done) {
+void LocalClient::renew_lease(const Caller& caller, store::LeaseId lease, store::LeaseKind kind,
+                              Function<void(Answer<LeaseRenewal>)> done) {
   const LeaseName name{lease, kind};
-  submit(StateMachineTask([id = id_, asker = Asker(caller, loop_.wall()), name, done = std::move(done)](StateMachine& state) mutable {
-    if (!asker.may_renew(state.store(), name.id)) {
-      return answer(state, id, std::move(done), Answer<LeaseRenewal>(std::unexpected(kNoRight)));
-    }
-    state.leases().renew(name, [&state, id, done = std::move(done)](Answer<LeaseRenewal> renewal) mutable {
-      answer(state, id, std::move(done), std::move(renewal));
-    });
-  }));
+  submit(StateMachineTask(
+      [id = id_, asker = Asker(caller, loop_.wall()), name, done = std::move(done)](StateMachine& state) mutable {
+        if (!asker.may_renew(state.store(), name.id)) {
+          return answer(state, id, std::move(done), Answer<LeaseRenewal>(std::unexpected(kNoRight)));
+        }
+        state.leases().renew(name, [&state, id, done = std::move(done)](Answer<LeaseRenewal> renewal) mutable {
+          answer(state, id, std::move(done), std::move(renewal));
+        });
+      }));
 }
 
-void LocalClient::lease_time(const Caller& caller, store::LeaseId lease, bool with_keys, Function<void(Answer<LeaseTime>)> done) {
-  submit(StateMachineTask([id = id_, asker = Asker(caller, loop_.wall()), lease, with_keys, done = std::move(done)](StateMachine& state) mutable {
+void LocalClient::lease_time(const Caller& caller, store::LeaseId lease, bool with_keys,
+                             Function<void(Answer<LeaseTime>)> done) {
+  submit(StateMachineTask([id = id_, asker = Asker(caller, loop_.wall()), lease, with_keys,
+                           done = std::move(done)](StateMachine& state) mutable {
     const LeaseName name{lease, store::LeaseKind::Etcd};
-    state.leases().time(name, [&state, id, asker, lease, with_keys, done = std::move(done)](Answer<LeaseTime> time) mutable {
-      if (!time || !time->found || !with_keys) return answer(state, id, std::move(done), std::move(time));
-      // The leader returned the time. The keys come from a linearizable read on this member.
-      state.reads().confirm(
-          [&state, id, asker, lease, time = std::move(*time), done = std::move(done)](Answer<raft::Index> ready) mutable {
+    state.leases().time(
+        name, [&state, id, asker, lease, with_keys, done = std::move(done)](Answer<LeaseTime> time) mutable {
+          if (!time || !time->found || !with_keys) return answer(state, id, std::move(done), std::move(time));
+          // The leader returned the time. The keys come from a linearizable read on this member.
+          state.reads().confirm([&state, id, asker, lease, time = std::move(*time),
+                                 done = std::move(done)](Answer<raft::Index> ready) mutable {
             if (!ready) return answer(state, id, std::move(done), Answer<LeaseTime>(std::unexpected(ready.error())));
             if (!asker.may_list(state.store(), lease)) {
               return answer(state, id, std::move(done), Answer<LeaseTime>(std::unexpected(kNoRight)));
@@ -265,7 +271,7 @@ void LocalClient::lease_time(const Caller& caller, store::LeaseId lease, bool wi
                 },
                 std::move(done));
           });
-    });
+        });
   }));
 }
 
@@ -318,7 +324,8 @@ void LocalClient::change_members(const Caller& caller, MemberChange change, Func
 }
 
 void LocalClient::move_leader(const Caller& caller, MemberId to, Function<void(Result<>)> done) {
-  if (!may_write(caller, auth::Resource::Operator)) return deny(loop_, std::move(done), Error{Code::Refused, kNoRight.message});
+  if (!may_write(caller, auth::Resource::Operator))
+    return deny(loop_, std::move(done), Error{Code::Refused, kNoRight.message});
   submit(StateMachineTask([id = id_, to, done = std::move(done)](StateMachine& state) mutable {
     state.consensus().post(&Consensus::transfer_leadership, to,
                            [&state, id, done = std::move(done)](Result<> result) mutable {
@@ -421,7 +428,8 @@ void hash_in_slices(StateMachine& state, ClientId id, store::Revision revision,
 
 }  // namespace
 
-void LocalClient::hash_kv(const Caller& caller, store::Revision revision, Function<void(std::expected<KvHash, HashFailure>)> done) {
+void LocalClient::hash_kv(const Caller& caller, store::Revision revision,
+                          Function<void(std::expected<KvHash, HashFailure>)> done) {
   if (!may_write(caller, auth::Resource::Operator)) return deny(loop_, std::move(done), HashFailure::Denied);
   submit(StateMachineTask([id = id_, revision, done = std::move(done)](StateMachine& state) mutable {
     hash_in_slices(state, id, revision, std::move(done));
@@ -433,12 +441,13 @@ void LocalClient::snapshot(const Caller& caller, Function<void(Answer<std::uniqu
     if (!snapshot) return done(std::unexpected(std::move(snapshot.error())));
     done(make_stream(std::move(self), *snapshot));
   };
-  submit(StateMachineTask([id = id_, asker = Asker(caller, loop_.wall()), opened = std::move(opened)](StateMachine& state) mutable {
-    if (!asker.is_root(state.store())) {
-      return answer(state, id, std::move(opened), Answer<OpenedSnapshot>(std::unexpected(kNoRight)));
-    }
-    state.client_snapshots().open(state.store(), id, std::move(opened));
-  }));
+  submit(StateMachineTask(
+      [id = id_, asker = Asker(caller, loop_.wall()), opened = std::move(opened)](StateMachine& state) mutable {
+        if (!asker.is_root(state.store())) {
+          return answer(state, id, std::move(opened), Answer<OpenedSnapshot>(std::unexpected(kNoRight)));
+        }
+        state.client_snapshots().open(state.store(), id, std::move(opened));
+      }));
 }
 
 }  // namespace witan::node

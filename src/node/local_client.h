@@ -64,7 +64,8 @@ struct Attached {
   auth::TablesPtr access;
 };
 struct Stopping {};
-using Delivery = std::variant<News, ProposalReply, ReadReply, Gap, View, Attached, Stopping, Task, SessionNews, auth::TablesPtr>;
+using Delivery =
+    std::variant<News, ProposalReply, ReadReply, Gap, View, Attached, Stopping, Task, SessionNews, auth::TablesPtr>;
 
 // Bytes of change batches that were posted to a loop and are not handled yet. Both loops write the counter.
 struct Backlog {
@@ -109,17 +110,21 @@ class LocalClient final : public Client {
   void read(const Caller& caller, const store::Body& body, Consistency consistency, LongRead options,
             Function<void(Answer<Done>)> done) override;
   void history(const Caller& caller, HistoryRequest request, Function<void(Answer<History>)> done) override;
-  void renew_lease(const Caller& caller, store::LeaseId id, store::LeaseKind kind, Function<void(Answer<LeaseRenewal>)> done) override;
-  void lease_time(const Caller& caller, store::LeaseId id, bool with_keys, Function<void(Answer<LeaseTime>)> done) override;
+  void renew_lease(const Caller& caller, store::LeaseId id, store::LeaseKind kind,
+                   Function<void(Answer<LeaseRenewal>)> done) override;
+  void lease_time(const Caller& caller, store::LeaseId id, bool with_keys,
+                  Function<void(Answer<LeaseTime>)> done) override;
   void leases(store::LeaseKind kind, Function<void(Answer<std::vector<store::LeaseId>>)> done) override;
   void members(Consistency consistency, Function<void(Answer<std::vector<MemberInfo>>)> done) override;
   void settled_members(Function<void(Answer<std::vector<MemberInfo>>)> done) override;
-  void change_members(const Caller& caller, MemberChange change, Function<void(std::expected<MembersChanged, MemberFailure>)> done) override;
+  void change_members(const Caller& caller, MemberChange change,
+                      Function<void(std::expected<MembersChanged, MemberFailure>)> done) override;
   void move_leader(const Caller& caller, MemberId to, Function<void(Result<>)> done) override;
   void status(Function<void(Status)> done) override;
   void state_stats(bool with_sessions, Function<void(StateStats)> done) override;
   void clocks(Function<void(ClockReport)> done) override;
-  void hash_kv(const Caller& caller, store::Revision revision, Function<void(std::expected<KvHash, HashFailure>)> done) override;
+  void hash_kv(const Caller& caller, store::Revision revision,
+               Function<void(std::expected<KvHash, HashFailure>)> done) override;
   void snapshot(const Caller& caller, Function<void(Answer<std::unique_ptr<SnapshotStream>>)> done) override;
 
   // Queues a request for the state machine. All requests of one turn are sent together.

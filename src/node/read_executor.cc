@@ -27,8 +27,10 @@ void ReadExecutor::execute(const store::Store& store, ClientId client, ReadReque
   if (!has_reader(request)) return refuse(client, std::move(request), no_longer_needed());
   auto command = store::decode(request.command.view());
   CHECK(command.has_value(), "a read of this member cannot be decoded: {}", command.error().message);
-  if (store.access()->settings.enabled && !store.permit(command->header.principals, loop_.wall()).allows(command->header, command->body)) {
-    return answer(client, std::move(request), {.revision = store.revision(), .failure = {.reason = store::Reason::PermissionDenied}});
+  if (store.access()->settings.enabled &&
+      !store.permit(command->header.principals, loop_.wall()).allows(command->header, command->body)) {
+    return answer(client, std::move(request),
+                  {.revision = store.revision(), .failure = {.reason = store::Reason::PermissionDenied}});
   }
   if (const auto* range = std::get_if<store::Range>(&command->body)) {
     return read_range(store, client, std::move(request), *range);

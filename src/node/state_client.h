@@ -63,7 +63,8 @@ class StateClient {
   // Runs `done` after this member has applied all writes that were acknowledged anywhere before the call (ReadIndex).
   virtual void sync(Function<void(Answer<store::Revision>)> done) = 0;
 
-  virtual void renew_lease(const Caller& caller, store::LeaseId id, store::LeaseKind kind, Function<void(Answer<LeaseRenewal>)> done) = 0;
+  virtual void renew_lease(const Caller& caller, store::LeaseId id, store::LeaseKind kind,
+                           Function<void(Answer<LeaseRenewal>)> done) = 0;
   // Lists the members of the last committed configuration that is not a joint one, as applied on this member.
   virtual void settled_members(Function<void(Answer<std::vector<MemberInfo>>)> done) = 0;
 };

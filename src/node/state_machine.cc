@@ -270,7 +270,9 @@ void StateMachine::fatal(Error error) {
 
 // ---- Clients ------------------------------------------------------------------------------------
 
-void StateMachine::attach(ClientId client) { subscribers_.attach(client, Attached{store_->revision(), view(), store_->access()}); }
+void StateMachine::attach(ClientId client) {
+  subscribers_.attach(client, Attached{store_->revision(), view(), store_->access()});
+}
 
 View StateMachine::view() const {
   return View{.leader = raft_status_.leader,

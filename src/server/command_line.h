@@ -45,7 +45,7 @@ struct ShowStatus {
   std::vector<env::Address> endpoints;  // addresses of the etcd API
   bool json = false;
   std::optional<os::CertificateFiles> certificates{};  // none: plain text
-  std::string user{};  // NAME:PASSWORD; empty: none
+  std::string user{};                                  // NAME:PASSWORD; empty: none
   std::string token{};
 };
 

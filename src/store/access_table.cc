@@ -17,7 +17,8 @@ Reason AccessTable::apply(std::string_view change) {
 }
 
 bool AccessTable::restore(std::string_view tables) {
-  std::optional<auth::Tables> decoded = tables.size() > auth::kMaxTablesBytes ? std::nullopt : auth::decode_tables(tables);
+  std::optional<auth::Tables> decoded =
+      tables.size() > auth::kMaxTablesBytes ? std::nullopt : auth::decode_tables(tables);
   if (decoded) replace(std::move(*decoded), Blob(tables));
   return decoded.has_value();
 }

@@ -183,7 +183,8 @@ bool allows(std::string_view acl, std::span<const std::string_view> principals, 
 bool may_see(const auth::Rights& rights, std::string_view path, ZnodePart part) {
   using auth::Resource;
   using auth::Verb;
-  if (path == kConfigZnode || (part != ZnodePart::Children && rights.allows(Resource::Key, Verb::Read, path))) return true;
+  if (path == kConfigZnode || (part != ZnodePart::Children && rights.allows(Resource::Key, Verb::Read, path)))
+    return true;
   if (part == ZnodePart::Data) return false;
   const std::string begin = path == "/" ? "/" : std::string(path) + '/';
   const std::string end = auth::end_of_prefix(begin);

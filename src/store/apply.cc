@@ -30,7 +30,8 @@ std::span<const std::string_view> principals_of(const Header& header) {
 class Applier {
  public:
   Applier(State& state, const Header& header, bool want_reply)
-      : state_(state), header_(header), want_reply_(want_reply), permit_(state, principals_of(header), header.stamp), writer_(state, header.stamp) {}
+      : state_(state), header_(header), want_reply_(want_reply), permit_(state, principals_of(header), header.stamp),
+        writer_(state, header.stamp) {}
 
   Applied apply(const Body& body) {
     Applied out;
@@ -125,7 +126,8 @@ class Applier {
     if (grant.ttl_ms > LeaseTable::kMaxTtlMs) return {.reason = Reason::LeaseTtlTooLarge};
     if (grant.id != LeaseId(0) && state_.leases.find(grant.id) != nullptr) return {.reason = Reason::LeaseExists};
     const uint32_t owner = permit_.standing().owner;
-    if (grant.max_owned != 0 && state_.leases.owned_by(owner) >= grant.max_owned) return {.reason = Reason::QuotaExceeded};
+    if (grant.max_owned != 0 && state_.leases.owned_by(owner) >= grant.max_owned)
+      return {.reason = Reason::QuotaExceeded};
     const LeaseId id = grant.id == LeaseId(0) ? state_.leases.allocate() : grant.id;
     const int64_t least = grant.kind == LeaseKind::Etcd ? state_.settings.min_lease_ttl_ms : 1;
     const int64_t ttl_ms = std::max(grant.ttl_ms, least);
@@ -180,7 +182,8 @@ class Applier {
     if (failure) return failure;
     const LeaseId id = state_.leases.allocate_session(open.member_number, open.salt);
     const int64_t ttl_ms = std::clamp<int64_t>(open.ttl_ms, 1, LeaseTable::kMaxTtlMs);
-    state_.leases.insert(id, {.kind = LeaseKind::ZooKeeper, .owner = permit_.standing().owner, .ttl_ms = ttl_ms, .generation = 1});
+    state_.leases.insert(
+        id, {.kind = LeaseKind::ZooKeeper, .owner = permit_.standing().owner, .ttl_ms = ttl_ms, .generation = 1});
     reply.result = LeaseGrantResult{.id = id, .ttl_ms = ttl_ms, .generation = 1};
     return {};
   }

@@ -226,9 +226,9 @@ struct AccessChange {
 // Does nothing but append an entry to the log (for barriers and tests).
 struct Nothing {};
 
-using Body = std::variant<Nothing, Put, DeleteRange, Range, Txn, Compact, LeaseGrant, LeaseRevoke, LeaseCheckpoint,
-                          AlarmChange, SettingsChange, ZnodeTxn, ZnodeReads, SessionOpen, SessionAttach, LeaseCleanup,
- AccessChange>;
+using Body =
+    std::variant<Nothing, Put, DeleteRange, Range, Txn, Compact, LeaseGrant, LeaseRevoke, LeaseCheckpoint, AlarmChange,
+                 SettingsChange, ZnodeTxn, ZnodeReads, SessionOpen, SessionAttach, LeaseCleanup, AccessChange>;
 
 // ---- The header (core C1) -----------------------------------------------------------------------
 
@@ -317,7 +317,7 @@ struct RangeResult {
   std::vector<KeyVersion> items;  // includes values even with keys_only; the encoder omits them
   int64_t count = 0;              // all keys in the range at the read revision, ignoring limit and filters
   bool more = false;
-  Revision revision;  // current revision at the time of the read, not the revision that was read
+  Revision revision;                        // current revision at the time of the read, not the revision that was read
   std::vector<std::pair<Blob, Blob>> acls;  // with with_acls: the paths in the range that have an ACL, with the ACL
 };
 struct OperationResult;

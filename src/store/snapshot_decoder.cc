@@ -259,7 +259,8 @@ bool SnapshotDecoder::Progress::read_alarm(std::string_view body) {
 
 bool SnapshotDecoder::Progress::read_access(std::string_view body) {
   FieldReader r(body);
-  if (!state->access.encoded().is_null() || state->level() < kFeatureOfAccess || !r.next() || r.field() != 1) return false;
+  if (!state->access.encoded().is_null() || state->level() < kFeatureOfAccess || !r.next() || r.field() != 1)
+    return false;
   const std::string_view tables = r.bytes();
   return r.ok() && state->access.restore(tables);
 }

@@ -57,9 +57,7 @@ Failure check_lease(const State& state, const Put& put) {
   return {};
 }
 
-TxnRun::TxnRun(const State& state, const Txn& txn) : state_(state), txn_(txn) {
-  evaluate(txn);
-}
+TxnRun::TxnRun(const State& state, const Txn& txn) : state_(state), txn_(txn) { evaluate(txn); }
 
 TxnRun::TxnRun(const State& state, const Txn& txn, std::vector<bool> succeeded)
     : state_(state), txn_(txn), succeeded_(std::move(succeeded)) {}

@@ -124,8 +124,8 @@ struct Change {
 struct ZnodeEvent {
   enum class Type : uint8_t { Created, Deleted, Changed } type = Type::Created;
   Blob path;
-  Blob acl;         // access list for delivering the event (store/acl.h); null: open to everybody
-  Blob parent_acl;  // access list for delivering it as an event of the parent's children
+  Blob acl;               // access list for delivering the event (store/acl.h); null: open to everybody
+  Blob parent_acl;        // access list for delivering it as an event of the parent's children
   bool only_acl = false;  // the access list has changed, which fires no watch
 };
 

@@ -87,7 +87,7 @@ bool visit_below(const Table& table, std::string_view prefix, std::string& from,
 struct ZnodeReader::Progress {
   Progress(State& of, ZnodeReads asked, LeaseId by, std::vector<std::string_view> with)
       : state(of), reads(std::move(asked)), session(by), principals(std::move(with)),
- rights(Permit(of, principals, of.largest_stamp).standing().rights), tables(of) {
+        rights(Permit(of, principals, of.largest_stamp).standing().rights), tables(of) {
     out.items.reserve(reads.reads.size());
   }
 

@@ -47,9 +47,9 @@ class AccessControl {
   auth::Standing standing(std::string_view subject) const { return judge().standing(subject, loop_.wall()); }
 
   // ---- Logins
-  // Checks a password against current tables, or against this member's if there is no leader and `may_be_stale` is true.
-  // `done` gets the subject after the call has returned. Errors: Refused, for a wrong name or password; Exhausted;
-  // Unavailable.
+  // Checks a password against current tables, or against this member's if there is no leader and `may_be_stale` is
+  // true. `done` gets the subject after the call has returned. Errors: Refused, for a wrong name or password;
+  // Exhausted; Unavailable.
   struct Login {
     std::string remote;
     std::string user;

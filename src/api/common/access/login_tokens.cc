@@ -27,10 +27,12 @@ std::optional<std::string> LoginTokens::issue(const auth::Tables& tables, std::s
   wire::JsonWriter out;
   std::string token(kSimpleHead);
   if (options_.jwt != nullptr) {
-    token = absl::WebSafeBase64Escape(out.open('{').field("alg", options_.jwt->algorithm()).field("typ", "JWT").close('}').take());
+    token = absl::WebSafeBase64Escape(
+        out.open('{').field("alg", options_.jwt->algorithm()).field("typ", "JWT").close('}').take());
   }
   out.open('{').field("exp", (now.ms + options_.token_ttl / milliseconds(1) + 999) / 1000);
-  token += '.' + absl::WebSafeBase64Escape(out.field("revision", tables.revision).field("username", user).close('}').take());
+  token +=
+      '.' + absl::WebSafeBase64Escape(out.field("revision", tables.revision).field("username", user).close('}').take());
   const std::optional<std::string> signature =
       options_.jwt != nullptr ? options_.jwt->sign(token) : auth::keyed_digest(tables.settings.secret, token);
   if (!signature) return std::nullopt;
@@ -42,9 +44,10 @@ std::optional<LoginTokens::Claims> LoginTokens::read(const auth::Tables& tables,
   if (token.size() > kMaxTokenBytes || std::ranges::count(token, '.') != 2) return std::nullopt;
   const std::string_view text = token.substr(0, token.rfind('.'));
   const std::string signature = decoded_part(token.substr(text.size() + 1));
-  const bool is_signed = options_.jwt != nullptr ? options_.jwt->verifies(text, signature)
-                                                 : text.starts_with(kSimpleHead) && !tables.settings.secret.empty() &&
-                                                       auth::same_secret(auth::keyed_digest(tables.settings.secret, text), signature);
+  const bool is_signed = options_.jwt != nullptr
+                             ? options_.jwt->verifies(text, signature)
+                             : text.starts_with(kSimpleHead) && !tables.settings.secret.empty() &&
+                                   auth::same_secret(auth::keyed_digest(tables.settings.secret, text), signature);
   if (!is_signed) return std::nullopt;
   const wire::JsonDocument document(decoded_part(text.substr(text.find('.') + 1)));
   const wire::Json in = document.root();

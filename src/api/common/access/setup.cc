@@ -31,7 +31,8 @@ void AccessSetup::run() {
     plan(tables, change);
     return Result<>();
   };
-  access_.changes().run(std::string(auth::kMemberSubject), planner, [this](const Result<>& changed) { on_changed(changed); });
+  access_.changes().run(std::string(auth::kMemberSubject), planner,
+                        [this](const Result<>& changed) { on_changed(changed); });
 }
 
 // A change creates at most one user or token, so the password comes first and alone.

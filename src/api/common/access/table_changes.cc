@@ -31,7 +31,8 @@ void TableChanges::run(std::string subject, Plan plan, Function<void(Result<>)> 
 // The tables must be current, because no commit checks the refusal of a plan.
 void TableChanges::sync() {
   if (loop_.now() > queue_.front().deadline) {
-    return loop_.post(guard_.wrap([this] { finish(fail(Code::Unavailable, "the change has waited too long; try again")); }));
+    return loop_.post(
+        guard_.wrap([this] { finish(fail(Code::Unavailable, "the change has waited too long; try again")); }));
   }
   client_.sync(guard_.wrap([this](const node::Answer<store::Revision>& synced) {
     synced ? attempt() : finish(error_of_refusal(synced.error()));

@@ -27,8 +27,8 @@ class TableChanges {
   TableChanges(env::Loop& loop, node::StateClient& client) : loop_(loop), client_(client) {}
 
   // `done` runs after the call has returned, and on success after the client's judge has the change. Errors: that of
-  // the plan; Refused; Unavailable, without a leader; Exhausted, for full tables or a full queue; Unknown, if the change
-  // may have been made.
+  // the plan; Refused; Unavailable, without a leader; Exhausted, for full tables or a full queue; Unknown, if the
+  // change may have been made.
   void run(std::string subject, Plan plan, Function<void(Result<>)> done);
 
  private:

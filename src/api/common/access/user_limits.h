@@ -83,7 +83,8 @@ class WatcherShare {
   int64_t add(int64_t watchers) {
     if (watchers == 0) return 0;
     held_ += watchers;
-    return limits_->counts_[owner_ % UserLimits::kSlots].watchers.fetch_add(watchers, std::memory_order_relaxed) + watchers;
+    return limits_->counts_[owner_ % UserLimits::kSlots].watchers.fetch_add(watchers, std::memory_order_relaxed) +
+           watchers;
   }
 
   const std::shared_ptr<UserLimits> limits_;
