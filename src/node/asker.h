@@ -23,11 +23,10 @@ class Asker {
  public:
   Asker(const Caller& caller, WallTime now) : subject_(auth::subject_of(caller.principals)), now_(now) {}
 
-  bool may_read(const store::Store& store, std::span<const store::KeyRange> ranges) const {
+  bool may_read(const store::Store& store, std::span<const store::KeyRange> ranges, store::Revision since) const {
     return test(store, [&](const store::Permit& permit) {
-      return std::ranges::all_of(ranges, [&](const store::KeyRange& range) {
-        return permit.allows(auth::Verb::Read, {range.begin, range.end});
-      });
+      return std::ranges::all_of(
+          ranges, [&](const store::KeyRange& range) { return permit.allows_past({range.begin, range.end}, since); });
     });
   }
   bool may_renew(const store::Store& store, store::LeaseId lease) const {

@@ -193,7 +193,7 @@ History read_history(StateMachine& state, const HistoryRequest& request) {
 void LocalClient::history(const Caller& caller, HistoryRequest request, Function<void(Answer<History>)> done) {
   submit(StateMachineTask([id = id_, asker = Asker(caller, loop_.wall()), request = std::move(request),
                            done = std::move(done)](StateMachine& state) mutable {
-    if (!asker.may_read(state.store(), request.ranges)) {
+    if (!asker.may_read(state.store(), request.ranges, request.from)) {
       return answer(state, id, std::move(done), Answer<History>(std::unexpected(kNoRight)));
     }
     const bool waits = state.store().revision().value - request.from.value > kRecentRevisions;

@@ -66,8 +66,8 @@ class MemberProcess {
  public:
   MemberProcess(const config::Config& config, SecureNetworks& networks, const Supervisor& supervisor, LogSink& log)
       : config_(config), supervisor_(supervisor), log_(&log, "server"), seed_(os::random_seed()), networks_(networks),
-        peer_network_(networks.members(), internal_port_), loop_("node"), log_worker_(loop_, "log"),
-        file_worker_(loop_, "files"), state_thread_("state"), options_(node_options(config)),
+        internal_port_(config.tls.peers.member_name), peer_network_(networks.members(), internal_port_), loop_("node"),
+        log_worker_(loop_, "log"), file_worker_(loop_, "files"), state_thread_("state"), options_(node_options(config)),
         environment_{.disk = disk_,
                      .network = peer_network_,
                      .loop = loop_,

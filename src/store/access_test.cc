@@ -238,6 +238,38 @@ TEST_F(StoreAccess, TheAclOfAZnodeBindsOtherApisExceptRoot) {
   EXPECT_FALSE(denied(kBob, Put{"/app/a"}));
 }
 
+TEST_F(StoreAccess, TheAclOfADeletedZnodeProtectsItsPastUntilCompaction) {
+  put("/app");
+  const std::string acl = acl_for("alice", perm::kAll);
+  znode(kAlice, CreateZnode{.path = "/app/a", .acl = acl});
+  const Range past{.range = {"/app", "/app0"}, .revision = store.revision()};
+  EXPECT_FALSE(denied(kAdmin, DeleteRange{key("/app/a")}));
+  const Revision deleted = store.revision();
+  put("/app/a");
+  EXPECT_TRUE(denied(kBob, past));
+  EXPECT_TRUE(denied(kBob, Txn{.success = {{past}}}));
+  EXPECT_FALSE(denied(kAlice, past));
+  EXPECT_FALSE(denied(kBob, Range{.range = past.range, .revision = deleted}));
+  const auto replays = [&](const Store& from, Revision since) {
+    return from.permit({&kBob, 1}, {}).allows_past(past.range, since);
+  };
+  EXPECT_FALSE(replays(store, deleted));
+  EXPECT_TRUE(replays(store, deleted + 1));
+  EXPECT_FALSE(replays(*restore(snapshot_of(store)).value(), deleted));
+
+  EXPECT_FALSE(denied(kAdmin, DeleteRange{key("/app/a")}));
+  const std::string other = acl_for("bob", perm::kAll);
+  znode(kBob, CreateZnode{.path = "/app/a", .acl = other});
+  EXPECT_FALSE(denied(kBob, DeleteRange{key("/app/a")}));
+  EXPECT_TRUE(denied(kBob, past));
+  EXPECT_EQ(as(kAdmin, Compact{store.revision()}), Reason::None);
+  EXPECT_FALSE(replays(store, store.revision()));
+  put("/app/b");
+  EXPECT_EQ(as(kAdmin, Compact{store.revision()}), Reason::None);
+  EXPECT_TRUE(replays(store, deleted));
+  EXPECT_EQ(restore(snapshot_of(store)).value()->digest(), store.digest());
+}
+
 TEST_F(StoreAccess, ARangeThatBeginsBetweenAZnodeAndItsChildrenNeedsItsAcl) {
   put("/app");
   const std::string acl = acl_for("alice", perm::kAll);

@@ -117,6 +117,7 @@ class Applier {
       return {.reason = Reason::RevisionCompacted, .compacted = state_.compacted};
     if (compact.revision > state_.revision) return {.reason = Reason::RevisionInFuture};
     state_.compacted = compact.revision;
+    state_.former_acls.compact(compact.revision);
     return {};
   }
 

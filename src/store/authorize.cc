@@ -76,6 +76,16 @@ bool Permit::allows(Verb verb, const KeyRangeView& range) const {
          acls_allow(verb, range);
 }
 
+bool Permit::allows_past(const KeyRangeView& range, Revision since) const {
+  if (rights() == nullptr || rights()->is_root()) return true;
+  return allows(Verb::Read, range) && state_.former_acls.are_readable(range, since, principals_);
+}
+
+bool Permit::allows(const Range& range) const {
+  const bool is_past = range.revision > Revision(0) && range.revision < state_.revision;
+  return is_past ? allows_past(range.range, range.revision + 1) : allows(Verb::Read, range.range);
+}
+
 bool Permit::allows(const Put& put) const {
   const KeyRangeView key{.begin = put.key, .single = true};
   return allows(Verb::Write, key) && (!put.want_previous || allows(Verb::Read, key)) && may_use(put.lease);

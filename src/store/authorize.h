@@ -23,7 +23,9 @@ class Permit {
   bool allows(const Header& header, const Body& body) const;
   // Needs the right on all keys of the range, and the permission of all znodes in it that have an ACL.
   bool allows(auth::Verb verb, const KeyRangeView& range) const;
-  // The same for all keys of a lease.
+  // The right to read the range, and the permission of the znodes in it that were deleted at `since` or later.
+  bool allows_past(const KeyRangeView& range, Revision since) const;
+  // The right on all keys of a lease.
   bool allows_keys_of(auth::Verb verb, LeaseId lease) const;
   // True if the caller owns the lease, or may write its keys.
   bool may_use(LeaseId lease) const;
@@ -37,7 +39,7 @@ class Permit {
  private:
   bool allows(const Put& put) const;
   bool allows(const DeleteRange& erase) const;
-  bool allows(const Range& range) const { return allows(auth::Verb::Read, range.range); }
+  bool allows(const Range& range) const;
   bool allows(const Txn& txn) const;
   bool meets(const auth::Need& need) const;
   bool acls_allow(auth::Verb verb, const KeyRangeView& range) const;

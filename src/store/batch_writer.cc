@@ -4,6 +4,7 @@
 
 #include "base/check.h"
 #include "store/accounting.h"
+#include "store/acl.h"
 
 namespace witan::store {
 
@@ -123,11 +124,19 @@ void BatchWriter::update_directories(const Blob& key, bool created, bool again) 
     row.ttl_ms = 0;
     return state_.znode_rows.set(key, std::move(row));
   }
-  state_.znode_rows.drop(key);
+  retire_row(key);
   for (const std::string_view parent : effect->implied) {
     add_event(ZnodeEvent::Type::Deleted, parent, false);
-    state_.znode_rows.drop(parent);
+    retire_row(parent);
   }
+}
+
+void BatchWriter::retire_row(std::string_view path) {
+  if (state_.access.judge().enabled()) {
+    Blob acl = state_.znode_rows.acl_of(path);
+    if (!allows(acl, {}, perm::kRead)) state_.former_acls.add(path, {std::move(acl), at_});
+  }
+  state_.znode_rows.drop(path);
 }
 
 int64_t BatchWriter::delete_range(const KeyRangeView& range, std::vector<KeyVersion>* previous) {

@@ -51,6 +51,7 @@ class BatchWriter {
   Version* next_version(const Version* before, bool was_implied, Blob value, LeaseId owner) const;
   ChangeBatch& batch();
   void update_directories(const Blob& key, bool created, bool again);
+  void retire_row(std::string_view path);
   void add_event(ZnodeEvent::Type type, std::string_view path, bool follows);
   void move_lease(const Blob& key, const Version* before, const Version* after);
   void drop_transient_keys();

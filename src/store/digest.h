@@ -24,7 +24,8 @@ class RowHash {
     Position = 6,
     Znode = 7,
     Hidden = 8,
-    Access = 9
+    Access = 9,
+    FormerAcl = 10
   };
 
   explicit RowHash(Kind kind) : a_(kA ^ static_cast<uint64_t>(kind)), b_(kB + static_cast<uint64_t>(kind)) {}

@@ -64,6 +64,7 @@ struct SnapshotDecoder::Progress {
   bool set_levels(uint64_t first, uint64_t marked);
   bool read_alarm(std::string_view body);
   bool read_access(std::string_view body);
+  bool read_former_acl(std::string_view body);
   bool read_lease(std::string_view body);
   bool read_directory(std::string_view body);
   bool read_znode(std::string_view body);
@@ -180,6 +181,7 @@ bool SnapshotDecoder::Progress::read(RecordType type, std::string_view body) {
     case RecordType::Position: return read_position(body);
     case RecordType::Alarm: return read_alarm(body);
     case RecordType::Access: return read_access(body);
+    case RecordType::FormerAcl: return read_former_acl(body);
     case RecordType::Lease: return read_lease(body);
     case RecordType::Directory: return read_directory(body);
     case RecordType::Znode: return read_znode(body);
@@ -263,6 +265,23 @@ bool SnapshotDecoder::Progress::read_access(std::string_view body) {
     return false;
   const std::string_view tables = r.bytes();
   return r.ok() && state->access.restore(tables);
+}
+
+bool SnapshotDecoder::Progress::read_former_acl(std::string_view body) {
+  FieldReader r(body);
+  std::string_view path;
+  FormerAcl row;
+  while (r.next()) {
+    switch (r.field()) {
+      case 1: path = r.bytes(); break;
+      case 2: row.acl = Blob(r.bytes()); break;
+      case 3: row.deleted = Revision(r.sint()); break;
+      default: break;
+    }
+  }
+  if (!r.ok() || state->level() < kFeatureOfAccess || !is_acl(row.acl) || row.deleted > state->revision) return false;
+  state->former_acls.add(path, std::move(row));
+  return true;
 }
 
 bool SnapshotDecoder::Progress::read_lease(std::string_view body) {

@@ -37,7 +37,8 @@ struct SnapshotEncoder::Progress {
       : state(s), pin(s.pins.hold(s.compacted)), applied_index(s.applied_index), revision(s.revision),
         compacted(s.compacted), digest(d), measuring(only_measured), leases(std::in_place, s.leases.rows()),
         directories(std::in_place, s.directories.rows()), znodes(std::in_place, s.znode_rows.rows()),
-        hidden(std::in_place, s.hidden.rows()), next_batch(std::max(s.compacted, Revision(2))) {
+        hidden(std::in_place, s.hidden.rows()), former(std::in_place, s.former_acls.rows()),
+        next_batch(std::max(s.compacted, Revision(2))) {
     head.append(kSnapshotMagic);
     put_fixed32(head, snapshot_format_at(s.level()));
     write_position();
@@ -151,6 +152,19 @@ struct SnapshotEncoder::Progress {
     });
     return true;
   }
+  bool write_former(std::string& out) {
+    const auto row = former->next();
+    if (!row) {
+      former.reset();
+      return false;
+    }
+    record(out, RecordType::FormerAcl, [&](FieldWriter& w) {
+      w.bytes(1, row->first);
+      w.bytes(2, row->second.acl);
+      w.sint(3, row->second.deleted.value);
+    });
+    return true;
+  }
   bool write_hidden(std::string& out) {
     const auto row = hidden->next();
     if (!row) {
@@ -220,9 +234,10 @@ struct SnapshotEncoder::Progress {
   }
 
   using Stage = bool (Progress::*)(std::string&);
-  static constexpr std::array<Stage, 8> kStages = {
-      &Progress::write_head,   &Progress::write_lease, &Progress::write_directory, &Progress::write_znode,
-      &Progress::write_hidden, &Progress::write_keys,  &Progress::write_change,    &Progress::write_end};
+  static constexpr std::array<Stage, 9> kStages = {
+      &Progress::write_head,  &Progress::write_lease,  &Progress::write_directory,
+      &Progress::write_znode, &Progress::write_hidden, &Progress::write_former,
+      &Progress::write_keys,  &Progress::write_change, &Progress::write_end};
 
   State& state;
   Pin pin;
@@ -235,6 +250,7 @@ struct SnapshotEncoder::Progress {
   std::optional<Directories::Rows::Walk> directories;
   std::optional<ZnodeTable::Rows::Walk> znodes;
   std::optional<HiddenTable::Rows::Walk> hidden;
+  std::optional<FormerAcls::Rows::Walk> former;
   std::string next_key;
   Revision next_batch;
   size_t next_change = 0;

@@ -12,7 +12,7 @@ namespace witan::store {
 
 inline constexpr std::string_view kSnapshotMagic = "WITANSTO";
 // Format 1 has no Znode and Hidden records, format 2 no ending leases, format 3 no level in its digest, format 4 no
-// Access record and no owners of leases. The decoder reads all of them.
+// Access and FormerAcl records and no owners of leases. The decoder reads all of them.
 inline constexpr uint32_t kSnapshotFormat = 5;
 // A state is written in the format that the oldest program of its feature level reads.
 constexpr uint32_t snapshot_format_at(uint32_t level) {
@@ -31,13 +31,14 @@ enum class RecordType : uint8_t {
   Key = 5,        // by key; the version at the compacted revision, if it was written before that revision
   Batch = 6,      // a revision, starting with the compacted one; its Change records follow
   Change = 7,
-  End = 8,      // exactly one, followed by the checksum
-  Znode = 9,    // by path; access list, kind, time to live
-  Hidden = 10,  // by path; a znode below /zookeeper
-  Access = 11,  // at most one; the encoded auth::Tables
+  End = 8,         // exactly one, followed by the checksum
+  Znode = 9,       // by path; access list, kind, time to live
+  Hidden = 10,     // by path; a znode below /zookeeper
+  Access = 11,     // at most one; the encoded auth::Tables
+  FormerAcl = 12,  // by path; the access list of a deleted znode
 };
 constexpr int place_of(RecordType type) {
-  constexpr int kPlaces[] = {0, 1, 2, 4, 5, 8, 9, 10, 11, 6, 7, 3};
+  constexpr int kPlaces[] = {0, 1, 2, 4, 5, 9, 10, 11, 12, 6, 7, 3, 8};
   const auto index = static_cast<size_t>(type);
   return index < std::size(kPlaces) ? kPlaces[index] : 0;
 }

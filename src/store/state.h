@@ -9,6 +9,7 @@
 #include "store/digest.h"
 #include "store/directory.h"
 #include "store/feature_level.h"
+#include "store/former_acls.h"
 #include "store/hidden_table.h"
 #include "store/history.h"
 #include "store/index.h"
@@ -44,6 +45,7 @@ struct State {
   LeaseTable leases{digest};
   AlarmTable alarms{digest};
   AccessTable access{digest};
+  FormerAcls former_acls{digest};
   int64_t data_bytes = 0;  // sum of bytes_of_row() over the live keys
 
   // Local to this member.

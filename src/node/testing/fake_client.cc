@@ -250,7 +250,7 @@ void FakeClient::read(const Caller& caller, const store::Body& body, Consistency
 }
 
 void FakeClient::history(const Caller& caller, HistoryRequest request, Function<void(Answer<History>)> done) {
-  if (auto refused = refusal(Asker(caller, loop_.wall()).may_read(store_, request.ranges))) {
+  if (auto refused = refusal(Asker(caller, loop_.wall()).may_read(store_, request.ranges, request.from))) {
     return loop_.post([refused = std::move(*refused), done = std::move(done)]() mutable {
       done(std::unexpected(std::move(refused)));
     });

@@ -1,5 +1,6 @@
 #include "api/consul/link/internal_port.h"
 
+#include <algorithm>
 #include <string>
 #include <string_view>
 #include <utility>

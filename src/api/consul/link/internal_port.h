@@ -6,6 +6,8 @@
 
 #include <cstdint>
 #include <memory>
+#include <string>
+#include <utility>
 #include <vector>
 
 #include "env/loop.h"
@@ -16,16 +18,23 @@ namespace witan::api::consul {
 // Must outlive all connections of its targets.
 class InternalPort {
  public:
+  enum class Kind : uint8_t { Client, Peer };
+
+  // A certificate on the peer port that lacks `member_name` is an agent's. Empty: every caller there is a member.
+  explicit InternalPort(std::string member_name = {}) : member_name_(std::move(member_name)) {}
+
   // Must be called before the first connection with the preface, which is closed otherwise. No loop of a target may be
   // destroyed before the connections that the registry has received.
   void set_registry(env::AcceptTarget registry) { registry_ = std::move(registry); }
   // Returns targets for Network::listen() that pass all other connections to `owners`.
-  enum class Kind : uint8_t { Client, Peer };
   std::vector<env::AcceptTarget> in_front_of(std::vector<env::AcceptTarget> owners, Kind kind = Kind::Client);
 
  private:
   class Sorter;
 
+  bool is_member(const env::PeerInfo& peer) const;
+
+  const std::string member_name_;
   env::AcceptTarget registry_;
 };
 
