@@ -1,0 +1,216 @@
+"""`witan auth`, `consul acl`, and the other commands with credentials."""
+
+import json
+import os
+import re
+import subprocess
+import termios
+
+import pytest
+
+import access
+import access_consul
+import consul_agents
+import harness
+from consul_server import eventually
+
+ROOT = "--user=root:" + access.password_of("root")
+
+
+@pytest.fixture(scope="module")
+def callers(tmp_path_factory):
+    with access.secured(tmp_path_factory.mktemp("commands")) as made:
+        yield made
+
+
+def witan(server, *words, code=0, **named):
+    """Returns the standard output, or the standard error if the exit code is not 0."""
+    at = words.index("--") if "--" in words else len(words)
+    done = access.run(harness.require_witan(), *words[:at], "--endpoints", server.endpoint, *words[at:], **named)
+    assert done.returncode == code, (words, done.stdout, done.stderr)
+    return done.stdout if code == 0 else done.stderr + done.stdout
+
+
+def consul(server, token, *words, code=0, program=None, **named):
+    done = access.run(program or consul_agents.witan_as_consul(), *words, CONSUL_HTTP_ADDR=server.consul_listen,
+                      CONSUL_HTTP_TOKEN=token, **named)
+    assert done.returncode == code, (words, done.stdout, done.stderr)
+    return done.stdout if code == 0 else done.stderr
+
+
+def test_first_steps_are_explained_by_the_errors(make_consul):
+    server = make_consul(1, "--bcrypt-cost=4")[0]
+    assert witan(server, "auth", "status") == "access control is off\n"
+    assert "witan auth user add root" in witan(server, "auth", "enable", code=1)
+    assert "--password-file" in witan(server, "auth", "user", "add", "root", code=1)
+    assert witan(server, "auth", "user", "add", "root", stdin="r\n") == "user root: added\n"
+    assert "witan auth enable" in witan(server, "auth", "login", "root", stdin="r", code=1)
+    assert witan(server, "auth", "enable") == "access control is on\n"
+    assert json.loads(witan(server, "auth", "status", "--json"))["enabled"] is True
+    for words in (["get", "/a"], ["auth", "user", "list"]):
+        assert "--user NAME:PASSWORD" in witan(server, *words, code=1)
+    assert "authentication failed" in witan(server, "auth", "disable", "--user=root:wrong", code=1)
+    assert "witan auth login" in witan(server, "get", "/a", WITAN_TOKEN="old", code=1)
+    token = witan(server, "auth", "login", "root", stdin="r").strip()
+    assert consul(server, token, "kv", "put", "a", "1") == "Success! Data written to: a\n"
+    assert witan(server, "auth", "disable", WITAN_TOKEN=token) == "access control is off\n"
+    assert witan(server, "get", "/consul/a") == "1"
+
+
+def test_users_and_roles_are_managed(callers, tmp_path):
+    def auth(line, *more, **named):
+        return witan(callers.server, "auth", *line.split(), *more, ROOT, **named)
+
+    (tmp_path / "password").write_text("first\n")
+    assert "role list" in auth("user add web --role site", stdin="p", code=4)
+    assert "web" not in auth("user list")
+    assert auth("role grant site readwrite /site/ --prefix") == "role site: added, and right granted\n"
+    auth("role grant site read /a --end /c")
+    auth("role grant site write", "/one\x1b")
+    auth("role add all")
+    auth("role grant all read --prefix", "")
+    auth(f"user add web --role site --password-file {tmp_path}/password")
+    auth("user add machine --no-password")
+    assert auth("role show all") == "all\tread\tall keys\n"
+    assert auth("user show web") == ("site\tread\tfrom /a before /c\nsite\twrite\tkey /one\\x1b\n"
+                                     "site\treadwrite\tprefix /site/\n")
+    assert json.loads(auth("user show web --json")) == {"user": "web", "roles": ["site"]}
+    assert json.loads(auth("role show all --json")) == {"role": "all", "right": "read", "key": "", "prefix": True}
+    assert auth("check web write /site/x") == 'allowed: the role site may write the prefix "/site/"\n'
+    assert auth("check web write /b", code=1).startswith("denied: ")
+    assert json.loads(auth("check anonymous read /b --json", code=1))["allowed"] is False
+    witan(callers.server, "put", "/site/x", "1", "--user=web:first")
+    auth("user passwd web", stdin="second")
+    auth("role revoke site /site/ --prefix")
+    assert "permission denied" in witan(callers.server, "get", "/site/x", "--user=web:second", code=1)
+    auth("user grant web all")
+    assert witan(callers.server, "get", "/site/x", "--user=web:second") == "1"
+    assert "role root" in witan(callers.server, "auth", "user", "list", "--user=web:second", code=1)
+    auth("user revoke web all")
+    auth("role revoke all --prefix", "")
+    auth("role delete site")
+    assert auth("user show web") == "" and "site" not in auth("role list")
+    auth("user delete web")
+    assert "user list" in auth("user show web", code=4)
+    assert "must exist" in auth("user delete root", code=1)
+
+
+def test_usage_errors_name_the_whole_command(callers):
+    assert "witan auth user add --help" in witan(callers.server, "auth", "user", "add", "a", "b", code=2)
+    assert "read|write" in witan(callers.server, "auth", "check", "a", "list", "/k", code=2)
+    assert "add, list" in access.run(harness.require_witan(), "auth", "role").stderr
+    assert "Usage: witan auth role grant" in witan(callers.server, "auth", "role", "grant", "--help")
+
+
+@pytest.mark.parametrize("typed, code", [(b"hidden\nhidden\n", 0), (b"hidden\nother\n", 1), (b"hid\x03", -2)])
+def test_prompt_hides_the_password_and_restores_the_echo(callers, typed, code):
+    screen, terminal = os.openpty()
+    words = [harness.require_witan(), "auth", "user", "add", f"typed{code}", ROOT, "--endpoints",
+             callers.server.endpoint]
+    shown = b""
+    with subprocess.Popen(words, stdin=terminal, stdout=terminal, stderr=terminal) as process:
+        for prompt, line in zip((b"New password: ", b"Repeat it: "), typed.splitlines(True), strict=False):
+            while prompt not in shown:
+                shown += os.read(screen, 1000)
+            os.write(screen, line)
+        assert process.wait(30) == code
+    assert b"hid" not in shown + os.read(screen, 1000)
+    assert termios.tcgetattr(terminal)[3] & termios.ECHO
+    os.close(screen)
+    os.close(terminal)
+    login = access.outcome(lambda: callers.nobody.call("Authenticate", name=f"typed{code}", password="hidden"))
+    assert (login == "OK") == (code == 0)
+
+
+@pytest.mark.parametrize("by_token", [False, True])
+def test_commands_need_only_the_prefix_of_their_name(callers, by_token):
+    name = f"app{by_token}"
+    user = callers.new(name, f"/{name}/".encode())
+    login = f"--token={user.token}" if by_token else f"--user={name}:{access.password_of(name)}"
+    for line in ("put @/a 1", "get @/a", "get @/ --prefix", "delete @/a", "lock @/lock -- true",
+                 "elect @/leader -- true", "config push @/config -", "config get @/config", "task submit @/tasks x",
+                 "task list @/tasks", "group members @/group"):
+        before, _, program = line.replace("@", f"/{name}").partition(" -- ")
+        witan(callers.server, *before.split(), login, *(["--", program] if program else []), stdin="1")
+    words = [harness.require_witan(), "watch", f"/{name}/a", "--from=1", login, "--endpoints", callers.server.endpoint]
+    with harness.RunningProcess(words, env=access.clean_environment()) as watch:
+        assert watch.line() == f"put\t/{name}/a\t1"
+        callers.root.revoke(name)
+        assert watch.wait() == 1
+    assert "permission denied" in witan(callers.server, "lock", f"/{name}/lock", login, "--", "true", code=1)
+
+
+def test_consul_commands_send_the_token_of_each_source(callers, tmp_path):
+    server, secret = callers.server, callers.root.token
+    (tmp_path / "token").write_text(secret + "\n")
+    assert "403" in consul(server, "", "kv", "put", "a", "1", code=1)
+    consul(server, "wrong", "kv", "put", f"-token={secret}", "a", "1", CONSUL_HTTP_TOKEN_FILE=str(tmp_path / "none"))
+    consul(server, "wrong", "kv", "get", f"-token-file={tmp_path}/token", "a")
+    consul(server, "wrong", "kv", "get", "a", CONSUL_HTTP_TOKEN_FILE=str(tmp_path / "token"))
+    assert json.loads(consul(server, secret, "watch", "-type=key", "-key=a"))["Value"] == "MQ=="
+    for line in ("lock locks/a true", "services register -name=web", "services deregister -id=web", "info", "members",
+                 "event -name=e", "operator raft list-peers", f"snapshot save {tmp_path}/snapshot"):
+        consul(server, secret, *line.split())
+
+
+def test_configured_watch_uses_its_token(tmp_path):
+    secret = "12345678-1234-4234-8234-123456789012"
+    watch = {"type": "key", "key": "a", "token": secret, "args": ["sh", "-c", f"cat >> {tmp_path}/seen"]}
+    with access_consul.running(consul_agents.witan_as_consul(), tmp_path, secret, watches=[watch]) as agent:
+        consul(agent, secret, "kv", "put", "a", "1")
+        eventually(lambda: (tmp_path / "seen").exists() and "MQ==" in (tmp_path / "seen").read_text())
+
+
+def test_bootstrap_works_once(tmp_path):
+    with access_consul.running(consul_agents.witan_as_consul(), tmp_path, None) as agent:
+        assert "Unknown format" in consul(agent, "", "acl", "bootstrap", "-format=xml", code=1)
+        secret = json.loads(consul(agent, "", "acl", "bootstrap", "-format=json"))["SecretID"]
+        assert "global-management" in consul(agent, secret, "acl", "token", "read", "-self")
+        assert "no longer allowed" in consul(agent, "", "acl", "bootstrap", code=1)
+        consul(agent, secret, "acl", "set-agent-token", "default", "-", stdin=secret)
+        consul(agent, "", "kv", "put", "a", "1")
+
+
+ACL_COMMANDS = """
+policy create -name=p -description=d -rules=- -meta
+policy create -name=q -valid-datacenter=dc1 -valid-datacenter=dc2
+policy update -name=p -description=e
+policy read -name=p
+policy read -name=none
+policy update -name=q -no-merge -rules=-
+role create -name=r -policy-name=p -service-identity=web:dc1 -meta
+role update -id=$role -description=more -policy-name=q -service-identity=web
+role list
+role update -id=$role -name=r -no-merge -policy-name=q
+role read -name=r
+token create -accessor=11111111-1111-4111-8111-111111111111 -policy-name=p -role-name=r -expires-ttl=1h -meta
+token update -id=11111111 -description=x -service-identity=db -merge-policies
+token clone -id=11111111 -description=copy
+token read -id=11111111-1111-4111-8111-111111111111
+token delete -id=11111111
+token read
+role delete -name=r
+policy delete -name=p
+set-agent-token odd x
+"""
+
+
+def test_acl_commands_print_what_consuls_print(real_consul_program, tmp_path):
+    secret = "12345678-1234-4234-8234-123456789012"
+
+    def transcript(program, directory):
+        lines, role = [], ""
+        with access_consul.running(program, directory, secret) as agent:
+            for line in ACL_COMMANDS.strip().splitlines():
+                done = access.run(program, "acl", *line.replace("$role", role).split(), CONSUL_HTTP_TOKEN=secret,
+                                  stdin='key "a" { policy = "read" }', CONSUL_HTTP_ADDR=agent.consul_listen)
+                role = done.stdout.split()[1] if line.startswith("role create") else role
+                text = re.sub(r"(Time|Hash|Index):( +)\S.*", r"\1:\2", done.stdout + done.stderr)
+                text = re.sub(r"\w{8}(-\w{4}){3}-\w{12}", "ID", text)
+                lines.append((line, done.returncode, sorted(text.splitlines())))  # Consul lists links in any order
+            assert "copy" in consul(agent, secret, "acl", "token", "list", program=program)
+            assert "q:\n   ID:  " in consul(agent, secret, "acl", "policy", "list", program=program)
+        return lines
+
+    ours = transcript(consul_agents.witan_as_consul(), tmp_path / "witan")
+    assert ours == transcript(real_consul_program, tmp_path / "consul")
