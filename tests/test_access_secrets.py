@@ -123,6 +123,12 @@ def test_acl_of_a_znode_binds_callers_with_a_right_on_its_key(callers):
         callers.root.delete(key)
         callers.root.delete(b"/consul/marker")
         assert live.events(1)[0].kv.key == b"/consul/marker"
+    assert callers.neighbour.refusal("Range", key=key, revision=start) == DENIED
+    assert callers.owner.call("Range", key=key, revision=start).kvs[0].value == SECRET
+    with callers.neighbour.watch() as deleted:
+        deleted.create(key, start_revision=start)
+        while not (response := deleted.receive()).canceled:
+            assert not response.events
 
 
 def test_right_to_write_shows_no_previous_value(callers):

@@ -294,8 +294,8 @@ void Api::saw(const ResponseHeader& header) {
 }
 
 void Api::check_for_restore(Duration timeout) {
-  const RangeRequest any_key{.key = "witan", .count_only = true};
-  range(any_key, timeout, [this, before = revision_, restores = restores_](const Result<RangeResponse>& response) {
+  const RangeRequest no_key{.key = "witan", .range_end = "witan", .count_only = true};  // needs no right
+  range(no_key, timeout, [this, before = revision_, restores = restores_](const Result<RangeResponse>& response) {
     if (!response || restores != restores_ || response->header.revision >= before) return;
     ++restores_;
     revision_ = response->header.revision;

@@ -30,8 +30,8 @@ void reserve_standard_descriptors() {
 // a final read confirms these requests, because a member reads a connection in order.
 void after_earlier_requests(client::Api& api, Task done) {
   if (!api.channel().connected() && !api.revoking()) return done();
-  // The empty transaction needs no right on a key, so the audit log gets no denial.
-  api.txn({}, kFlushTimeout, [done = std::move(done)](const auto&) mutable { done(); });
+  const client::RangeRequest last{.key = "witan", .range_end = "witan", .count_only = true};  // needs no right
+  api.range(last, kFlushTimeout, [done = std::move(done)](const auto&) mutable { done(); });
 }
 
 }  // namespace

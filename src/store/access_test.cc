@@ -238,6 +238,13 @@ TEST_F(StoreAccess, TheAclOfAZnodeBindsOtherApisExceptRoot) {
   EXPECT_FALSE(denied(kBob, Put{"/app/a"}));
 }
 
+TEST_F(StoreAccess, OnlyACountOfNoKeysNeedsNoRight) {
+  EXPECT_FALSE(denied(kBob, Range{.range = {"witan", "witan"}, .count_only = true}));
+  EXPECT_TRUE(denied(kBob, Range{.range = {"witan", "witao"}, .count_only = true}));
+  EXPECT_TRUE(denied(kBob, Range{.range = key("witan"), .count_only = true}));
+  EXPECT_TRUE(denied(kBob, Range{.range = {"", ""}, .count_only = true}));
+}
+
 TEST_F(StoreAccess, TheAclOfADeletedZnodeProtectsItsPastUntilCompaction) {
   put("/app");
   const std::string acl = acl_for("alice", perm::kAll);

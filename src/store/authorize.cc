@@ -81,7 +81,10 @@ bool Permit::allows_past(const KeyRangeView& range, Revision since) const {
   return allows(Verb::Read, range) && state_.former_acls.are_readable(range, since, principals_);
 }
 
+// A count of no keys returns only the revision, which the client library needs whatever its rights are.
 bool Permit::allows(const Range& range) const {
+  const KeyRangeView& keys = range.range;
+  if (range.count_only && !keys.single && !keys.end.empty() && keys.end == keys.begin) return true;
   const bool is_past = range.revision > Revision(0) && range.revision < state_.revision;
   return is_past ? allows_past(range.range, range.revision + 1) : allows(Verb::Read, range.range);
 }

@@ -86,7 +86,7 @@ Result<std::string> search_acl_id(AclKind kind, const ConsulClient& client, cons
 }
 
 Result<std::string> find_acl_id(AclKind kind, const ConsulClient& client, const GoFlags& flags) {
-  const std::string id = flags.text("id", flags.text("accessor-id"));
+  std::string id = flags.text("id", flags.text("accessor-id"));
   if (id.size() == kAclIdLength) return id;
   if (kind == AclKind::Token && id == "anonymous") return "00000000-0000-0000-0000-000000000002";
   if (kind == AclKind::Policy && id == "global-management") return "00000000-0000-0000-0000-000000000001";
