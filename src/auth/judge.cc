@@ -73,8 +73,9 @@ std::string user_subject(std::string_view name, uint32_t credentials) {
 std::string token_subject(std::string_view accessor) { return std::string(kTokenScheme).append(accessor); }
 
 std::string_view user_of(std::string_view subject) {
-  const size_t colon = subject.starts_with(kUserScheme) ? subject.find(':', kUserScheme.size()) : subject.npos;
-  return colon == subject.npos ? std::string_view() : subject.substr(colon + 1);
+  const size_t colon =
+      subject.starts_with(kUserScheme) ? subject.find(':', kUserScheme.size()) : std::string_view::npos;
+  return colon == std::string_view::npos ? std::string_view() : subject.substr(colon + 1);
 }
 
 std::string_view accessor_of(std::string_view subject) {

@@ -96,7 +96,7 @@ namespace {
 class Administrator final : public Workload {
  public:
   Administrator(Context context, MachineId machine, History& history, Rng rng)
-      : Workload(context, machine, "administrator", history, std::move(rng)) {}
+      : Workload(context, machine, "administrator", history, rng) {}
 
   void start() override {
     channel_.set_common_headers({{"token", history_.root_token}});
@@ -146,7 +146,7 @@ std::string set_up_access(World& world, Channel& channel) {
 
 std::unique_ptr<Workload> make_administrator(Context context, MachineId machine, int /*number*/, History& history,
                                              Rng rng) {
-  return std::make_unique<Administrator>(context, machine, history, std::move(rng));
+  return std::make_unique<Administrator>(context, machine, history, rng);
 }
 
 }  // namespace witan::sim

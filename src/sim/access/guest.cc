@@ -17,7 +17,7 @@ namespace {
 class Guest final : public Workload {
  public:
   Guest(Context context, MachineId machine, int number, History& history, Rng rng)
-      : Workload(context, machine, fmt::format("guest{}", number), history, std::move(rng)),
+      : Workload(context, machine, fmt::format("guest{}", number), history, rng),
         record_(history.recipe_as<AccessRecord>()), watches_(number % 3 == 0) {}
 
   void start() override {
@@ -92,8 +92,8 @@ void Guest::on_failure(const RpcResult& result) {
 
 verify::Operation Guest::draw() {
   const verify::Range keys = draw_keys();
-  const verify::Put put{.key = keys.begin, .value = name_, .prev_kv = rng_.chance(1, 4)};
-  const uint64_t dice = rng_.below(10);
+  verify::Put put{.key = keys.begin, .value = name_, .prev_kv = rng_.chance(1, 4)};
+  uint64_t dice = rng_.below(10);
   if (dice < 4) return put;
   if (dice < 5) return verify::Delete{.begin = keys.begin, .end = keys.end, .prev_kv = rng_.chance(1, 4)};
   if (dice < 9) return keys;
@@ -173,7 +173,7 @@ void Guest::on_watch(const etcd::WatchResponse& response) {
 }  // namespace
 
 std::unique_ptr<Workload> make_guest(Context context, MachineId machine, int number, History& history, Rng rng) {
-  return std::make_unique<Guest>(context, machine, number, history, std::move(rng));
+  return std::make_unique<Guest>(context, machine, number, history, rng);
 }
 
 }  // namespace witan::sim

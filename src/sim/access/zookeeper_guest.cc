@@ -17,7 +17,7 @@ namespace {
 class ZookeeperGuest final : public Workload, private env::ConnectionHandler {
  public:
   ZookeeperGuest(Context context, MachineId machine, int number, History& history, Rng rng)
-      : Workload(context, machine, fmt::format("guest{}", number), history, std::move(rng)),
+      : Workload(context, machine, fmt::format("guest{}", number), history, rng),
         record_(history.recipe_as<AccessRecord>()), network_(context.network.at(machine)) {}
 
   void start() override;
@@ -132,7 +132,7 @@ void ZookeeperGuest::note(Kind kind, const std::string& path, int64_t zxid) {
 
 std::unique_ptr<Workload> make_zookeeper_guest(Context context, MachineId machine, int number, History& history,
                                                Rng rng) {
-  return std::make_unique<ZookeeperGuest>(context, machine, number, history, std::move(rng));
+  return std::make_unique<ZookeeperGuest>(context, machine, number, history, rng);
 }
 
 }  // namespace witan::sim

@@ -121,9 +121,10 @@ TEST_F(AccessControlTest, ASimpleTokenLastsWhileItIsUsedAndEndsWithThePassword) 
 TEST_F(AccessControlTest, ForgedTokensAreRejected) {
   const std::string token = access.issue_token("alice").value_or("");
   const std::string claims = absl::WebSafeBase64Escape(R"({"exp":99999999999,"revision":9,"username":"alice"})");
-  const std::string none = absl::WebSafeBase64Escape(R"({"alg":"none"})");
+  const std::string without_signature = absl::WebSafeBase64Escape(R"({"alg":"none"})") + '.' + claims + '.';
+  const std::string with_other_claims = "w1." + claims + token.substr(token.rfind('.'));
   for (const std::string& forged : {std::string(), std::string(".."), token + ".", token.substr(0, token.size() - 4),
-                                    "w1." + claims + token.substr(token.rfind('.')), none + '.' + claims + '.'}) {
+                                    with_other_claims, without_signature}) {
     EXPECT_EQ(access.subject_of_token(forged), std::nullopt) << forged;
   }
   auth::Tables other = tables();
