@@ -95,7 +95,7 @@ std::optional<Status> error_of(const node::Answer<node::Done>& answer);
 using UnaryHandler = void (*)(Service& service, CallKey call, std::string_view message);
 using StreamOpener = std::unique_ptr<StreamHandler> (*)(Service& service, CallKey call);
 
-// Who may call a method while access control is on.
+// The callers that may use a method while access control is on.
 enum class Gate : uint8_t {
   Open,      // everybody; a token is ignored
   Judged,    // the member judges the keys and leases of the request, or the handler does

@@ -91,9 +91,9 @@ void Guest::on_failure(const RpcResult& result) {
 }
 
 verify::Operation Guest::draw() {
-  const verify::Range keys = draw_keys();
+  verify::Range keys = draw_keys();
   verify::Put put{.key = keys.begin, .value = name_, .prev_kv = rng_.chance(1, 4)};
-  uint64_t dice = rng_.below(10);
+  const uint64_t dice = rng_.below(10);
   if (dice < 4) return put;
   if (dice < 5) return verify::Delete{.begin = keys.begin, .end = keys.end, .prev_kv = rng_.chance(1, 4)};
   if (dice < 9) return keys;

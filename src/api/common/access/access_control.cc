@@ -19,7 +19,7 @@ AccessControl::AccessControl(env::Loop& loop, node::StateClient& client, const A
     : loop_(loop), client_(client), options_(options), rng_(options.seed), tokens_(options_), changes_(loop, client) {}
 
 Passwords& AccessControl::passwords() {
-  return passwords_ ? *passwords_ : passwords_.emplace(loop_, options_, random(kSecretBytes));
+  return passwords_ ? *passwords_ : passwords_.emplace(loop_, options_, new_secret(kSecretBytes));
 }
 
 // ---- Logins
@@ -56,10 +56,10 @@ std::optional<std::string> AccessControl::subject_of_token(std::string_view toke
 
 void AccessControl::hash_password(std::string_view remote, std::string password,
                                   Function<void(Result<std::string>)> done) {
-  passwords().hash(remote, std::move(password), random(auth::kSaltBytes), std::move(done));
+  passwords().hash(remote, std::move(password), new_secret(auth::kSaltBytes), std::move(done));
 }
 
-std::string AccessControl::random(size_t bytes) {
+std::string AccessControl::new_secret(size_t bytes) {
   if (options_.random) return options_.random(bytes);
   std::string out(bytes, '\0');
   for (char& byte : out) byte = static_cast<char>(rng_.next());
@@ -67,14 +67,14 @@ std::string AccessControl::random(size_t bytes) {
 }
 
 std::string AccessControl::new_id() {
-  std::string id = absl::BytesToHexString(random(16));
+  std::string id = absl::BytesToHexString(new_secret(16));
   for (const size_t dash : std::array<size_t, 4>{8, 13, 18, 23}) id.insert(dash, 1, '-');
   return id;
 }
 
 void AccessControl::enable(auth::Change& change) {
   change.put.settings.enabled = true;
-  if (change.put.settings.secret.empty()) change.put.settings.secret = random(kSecretBytes);
+  if (change.put.settings.secret.empty()) change.put.settings.secret = new_secret(kSecretBytes);
 }
 
 // ---- The audit log

@@ -65,7 +65,7 @@ class AccessControl {
   TableChanges& changes() { return changes_; }
   // See Passwords::hash().
   void hash_password(std::string_view remote, std::string password, Function<void(Result<std::string>)> done);
-  std::string random(size_t bytes);
+  std::string new_secret(size_t bytes);
   // A random UUID.
   std::string new_id();
   // Makes the change switch access control on.

@@ -46,7 +46,7 @@ class AccessSetup final : public FrontEnd, private node::ChangeListener {
   env::Loop& loop_;
   node::Client& client_;
   AccessControl access_;
-  AccessWishes wishes_;  // those that are not fulfilled yet
+  AccessWishes wishes_;  // the wishes that are not fulfilled yet
   std::string root_hash_;
   const Logger log_;
   env::Timer retry_;
