@@ -71,6 +71,15 @@ def test_users_and_roles_are_managed(callers, tmp_path):
     auth("role grant all read --prefix", "")
     auth(f"user add web --role site --password-file {tmp_path}/password")
     auth("user add machine --no-password")
+    assert "no password user" in witan(callers.server, "get", "/site/x", "--user=machine:new", code=1)
+    auth("user passwd machine", stdin="\ufeffnew\r\n")
+    assert "permission denied" in witan(callers.server, "get", "/site/x", "--user=machine:new", code=1)
+    auth("user add --no-password", "e\x1b[31m")
+    assert "\x1b" not in auth("check", "e\x1b[31m", "read", "/x", code=1)
+    auth("user delete", "e\x1b[31m")
+    auth("user add anonymous --no-password --role all")
+    assert auth("check anonymous read /b", code=1).startswith("denied: ")
+    auth("user delete anonymous")
     assert auth("role show all") == "all\tread\tall keys\n"
     assert auth("user show web") == ("site\tread\tfrom /a before /c\nsite\twrite\tkey /one\\x1b\n"
                                      "site\treadwrite\tprefix /site/\n")

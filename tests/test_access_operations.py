@@ -195,6 +195,7 @@ def test_audit_log_has_changes_logins_and_denials_also_after_a_rotation(secured,
         connection.error(zk.create("/zookeeper-denied"))
     app.consul("PUT", "kv/app/consul")
     app.consul("PUT", "kv/consul-denied")
+    callers.root.consul("PUT", "acl/policy", {"Name": "of-web", "Rules": '\ufeffkey "web" { policy = "read" }'})
     wanted = [("etcd", "app", "done"), ("etcd", "app", "denied"), ("etcd", "/app/etcd", "done"),
               ("etcd", "/other\n", "denied"), ("zookeeper", "/app/zookeeper", "done"),
               ("zookeeper", "/zookeeper-denied", "denied"), ("consul", "app/consul", "done"),
@@ -208,6 +209,8 @@ def test_audit_log_has_changes_logins_and_denials_also_after_a_rotation(secured,
         record = eventually(lambda row=row: records_of(*row))[0]
         assert record["time"] and record["operation"] and record["remote"].startswith("127.0.0.1:")
         assert row[1] == "app" or "app" in record["caller"]
+    for row in (("etcd", "app READWRITE /app/ /app0"), ("etcd", "app app"), ("consul", "of-web")):
+        eventually(lambda row=row: records_of(*row, "done"))
     assert "only-read" not in path.read_text()
     path.rename(tmp_path / "audit.log.1")
     eventually(lambda: app.put(b"/app/rotated") and path.exists() and "/app/rotated" in path.read_text())
@@ -217,9 +220,10 @@ def test_operator_resets_the_password_of_root(secured, tmp_path):
     callers = secured()
     app = add_app(callers)
     (tmp_path / "password").write_text("found again\n")
-    restart(callers.server, f"--reset-root-password-file={tmp_path}/password")
+    restart(callers.server, f"--reset-root-password-file={tmp_path}/password", f"--audit-log={tmp_path}/audit")
     old_token = callers.root.token
     eventually(lambda: access.outcome(lambda: callers.root.log_in("found again")) == "OK")
+    eventually(lambda: "ResetRootPassword" in (tmp_path / "audit").read_text())
     assert list(callers.root.call("UserList").users) == ["app", "root"]
     assert callers.with_token(old_token).refusal("UserList") == BAD_TOKEN
     assert_rights_hold(callers, callers.server, app.token)

@@ -36,9 +36,14 @@ grep -q '"caller":"user app".*"target":"/other","outcome":"denied"' n1-audit.log
 denied witan lock /recipe $APP -- true
 witan auth role grant app readwrite /recipe/ --prefix $ROOT
 witan lock /recipe $APP -- true
-witan elect /recipe me $APP -- true
+witan elect /recipe $APP -- true
 witan task submit /recipe work $APP
 witan config push /recipe /dev/null $APP
+witan cert client stranger
+if witan status ${APP//app./stranger.} 2> refusal; then exit 1; fi; grep -q 'needs a user' refusal
+mv certs/app.pem replaced.pem
+witan cert revoke replaced.pem
+while witan get /app/a ${APP/certs?app.pem/replaced.pem} --timeout 1s; do sleep 0.2; done
 echo all checks passed
 """
 

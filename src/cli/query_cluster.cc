@@ -26,10 +26,11 @@ struct Answer {
 enum RequestIndex : uint8_t { kStatus, kMembers, kMetrics, kRead };
 
 std::vector<Request> status_requests(const std::string& token) {
-  // A linearizable read is answered only if a majority of the voters confirms it. `etcdctl endpoint health` asks for
-  // the same key.
+  // A linearizable read is answered only if a majority of the voters confirms it. The count of an empty range needs no
+  // right.
   etcdserverpb::RangeRequest read;
   read.set_key("health");
+  read.set_range_end("health");
   read.set_count_only(true);
   return {{.path = "/etcdserverpb.Maintenance/Status", .message = {}, .token = token},
           {.path = "/etcdserverpb.Cluster/MemberList", .message = {}, .token = token},
@@ -117,6 +118,8 @@ Answer decode_reply(const env::Address& address, const Reply& reply) {
   etcdserverpb::StatusResponse response;
   etcdserverpb::MemberListResponse list;
   if (!parse(reply.answers[kStatus], response, status.error)) {
+    status.refuses_caller =
+        status.error.ends_with("user name is empty") || status.error.ends_with("invalid auth token");
     if (status.error == "etcdserver: user name is empty")
       status.error = "it needs a user: use --user, --token or --cert";
     return out;

@@ -41,6 +41,7 @@ struct MemberStatus {
   uint32_t max_feature_level = 0;
   // The time until the first of its certificates and authorities expires, by this machine's clock; none: no TLS.
   std::optional<int64_t> certificate_left_s = {};
+  bool refuses_caller = false;  // `error` is a refusal of access control
 
   bool answers() const { return error.empty(); }
   bool serves() const { return answers() && refusal.empty(); }

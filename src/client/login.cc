@@ -15,6 +15,7 @@ constexpr Duration kLoginTimeout = seconds(5);  // a server needs a tenth of a s
 
 // Texts of etcd 3.7.1 (api/v3rpc/rpctypes/error.go).
 constexpr std::string_view kNotEnabled = "etcdserver: authentication is not enabled";
+constexpr std::string_view kNoPassword = "auth: authentication failed, password was given for no password user";
 constexpr std::string_view kRefusals[] = {
     "etcdserver: invalid auth token",
     "etcdserver: revision of auth store is old",
@@ -54,7 +55,7 @@ void Login::on_answer(const RpcResult& result) {
   if (!ready_) {
     Error error = result.ok() ? Error{Code::Unavailable, "the server sent an invalid response"} : error_of(result);
     // The requests that wait for the token were certainly not executed.
-    if (error.code == Code::Unknown) error.code = Code::Unavailable;
+    if (error.code == Code::Unknown) error.code = result.error == kNoPassword ? Code::Invalid : Code::Unavailable;
     outcome = std::move(error);
   }
   std::vector<uint64_t> waits;

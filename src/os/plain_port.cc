@@ -30,7 +30,7 @@ class PlainConnection final : public env::Connection, private env::ConnectionHan
     if (std::exchange(has_received_, true) || !bytes.starts_with("\x16\x03")) return owner_->on_bytes(bytes);
     refusals_->add(loop_.now(), RefusalLog::host_of(peer().remote), "it speaks TLS, but this port has no certificate");
     Chain answer;
-    answer.append("HTTP/1.0 400 Bad Request\r\n\r\nThis port has no TLS: use http://.\n");
+    answer.append("HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\nThis port has no TLS: use http://.\n");
     below_->write(std::move(answer));
     below_->close_after_flush();
   }

@@ -50,7 +50,8 @@ CLI::App* declare_cert(CLI::App& app, CertCommand& command) {
       ->add_option("USER", command.names, "the common name, which is the user for access control")
       ->required();
   add(Action::Revoke, "revoke", "Add certificates to the revocation list.")
-      ->add_option("NAME", command.names, "the name of a member or a user")
+      ->add_option("NAME", command.names,
+                   "the name of a member or a user, or the path of a certificate that ends with .pem")
       ->required();
   return cert;
 }

@@ -137,11 +137,14 @@ Result<std::string> revoke_certificates(const CertCommand& command, NewFiles& fi
   certificates.reserve(command.names.size());
   std::string report;
   for (const std::string& name : command.names) {
-    TRY(check_cert_name(name));
-    if (name == "ca") return fail(Code::Invalid, "the authority cannot revoke itself");
-    certificates.push_back(TRY(read_cert_file(cert_path(command, name + ".pem"))));
-    report += command.json ? fmt::format("{{\"revoked\":{},\"list\":{}}}\n", json_string(name), json_string(path))
-                           : fmt::format("revoked {}: copy {} to all members\n", name, path);
+    const bool is_path = name.ends_with(".pem");
+    if (!is_path) TRY(check_cert_name(name));
+    certificates.push_back(TRY(read_cert_file(is_path ? name : cert_path(command, name + ".pem"))));
+    if (certificates.back() == authority.certificate) return fail(Code::Invalid, "the authority cannot revoke itself");
+    report += command.json
+                  ? fmt::format("{{\"revoked\":{},\"list\":{}}}\n", json_string(name), json_string(path))
+                  : fmt::format("revoked {}: copy {} to the --client-crl-file and --peer-crl-file of all members\n",
+                                name, path);
   }
   NewFiles lock;
   TRY(lock.write(path + ".lock", "", os::FileReaders::All));

@@ -1,5 +1,6 @@
 // main() of the witan program.
 
+#include <algorithm>
 #include <cstdio>
 #include <cstdlib>
 #include <exception>
@@ -97,6 +98,11 @@ int show_status(const ShowStatus& options) {
       options.user.empty() ? options.token : cli::token_for_status(options.endpoints, tls, options.user);
   if (!token) return print_failure(token.error());
   const cli::ClusterStatus cluster = cli::query_cluster(options.endpoints, tls, *token);
+  const auto refusing = std::ranges::find_if(cluster.members, &cli::MemberStatus::refuses_caller);
+  if (cluster.id == 0 && refusing != cluster.members.end()) {
+    return print_failure(
+        {Code::Refused, fmt::format("{} refuses the request: {}", refusing->address, refusing->error)});
+  }
   cli::print_output(options.json ? cli::json_of(cluster) : cli::text_of(cluster));
   return static_cast<int>(cli::condition_of(cluster));
 }

@@ -102,7 +102,7 @@ void access_check(Service& service, CallKey call, std::string_view message) {
   if (!fields.ok()) return service.fail(call, Error::Unmarshal);
   const auto is_own = [name = question.user](const auth::User& caller) { return caller.name == name; };
   read_tables(service, call, is_own, [&service, call, question](const auth::Tables& tables) {
-    const bool exists = tables.user(question.user) != nullptr;
+    const bool exists = question.user != auth::kAnonymousRole && tables.user(question.user) != nullptr;
     if (!exists && question.user != auth::kAnonymousRole) return service.fail(call, Error::UserNotFound);
     const std::string subject = exists ? auth::user_subject(question.user, 0) : "";
     Verdict verdict = judge_rights(service.access().judge(), subject, question, service.loop().wall());

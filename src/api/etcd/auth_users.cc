@@ -58,13 +58,12 @@ void auth_user_add(Service& service, CallKey call, std::string_view message) {
   request.options().no_password() ? add("") : with_hash(service, call, request, std::move(add));
 }
 
-// As in etcd, a user who was added without a password never gets one.
 void auth_user_change_password(Service& service, CallKey call, std::string_view message) {
   etcdserverpb::AuthUserChangePasswordRequest request;
   if (!service.parse(call, message, request)) return;
   with_hash(service, call, request, [&service, call, name = request.name()](std::string hash) {
     change_user(service, call, name, [hash = std::move(hash)](const auth::Tables& tables, auth::User& user) {
-      if (!user.password.empty()) user.password = hash;
+      user.password = hash;
       user.credentials = tables.revision + 1;
       return Result<>();
     });

@@ -9,6 +9,7 @@
 #include "api/etcd/handlers.h"
 #include "api/etcd/request.h"
 #include "base/coding.h"
+#include "proto/etcd/rpc.pb.h"
 
 namespace witan::api::etcd {
 namespace {
@@ -52,6 +53,25 @@ std::string first_field_of(std::string_view message) {
   return std::string(message[0] == kBytesTag ? fields.bytes().substr(0, AuditRecord::kMaxTarget) : "");
 }
 
+// Returns the role, the kind of the right, the key and the end of its range.
+std::string grant_target_of(std::string_view message) {
+  etcdserverpb::AuthRoleGrantPermissionRequest request;
+  if (!request.ParseFromArray(message.data(), static_cast<int>(message.size()))) return {};
+  const authpb::Permission& right = request.perm();
+  std::string target = request.name() + ' ' + authpb::Permission::Type_Name(right.permtype()) + ' ' + right.key();
+  if (!right.range_end().empty()) target += ' ' + right.range_end();
+  return target.substr(0, AuditRecord::kMaxTarget);
+}
+
+// Returns the first three fields of a request that consists of names and keys.
+std::string names_target_of(std::string_view message) {
+  etcdserverpb::AuthRoleRevokePermissionRequest request;
+  if (!request.ParseFromArray(message.data(), static_cast<int>(message.size()))) return {};
+  std::string target = request.role() + ' ' + request.key();
+  if (!request.range_end().empty()) target += ' ' + request.range_end();
+  return target.substr(0, AuditRecord::kMaxTarget);
+}
+
 }  // namespace
 
 std::optional<std::string> Callers::identify(const wire::Metadata& metadata) {
@@ -90,6 +110,11 @@ void Callers::on_request(wire::StreamId stream, std::string_view message) {
     std::string scratch;
     if (decode(message, txn, scratch) == TxnDecoding::Done) add_changed_keys(txn, target);
     call.audited = !target.empty();
+  } else if (call.method->unary == auth_role_grant_permission) {
+    target = grant_target_of(message);
+  } else if (call.method->unary == auth_role_revoke_permission || call.method->unary == auth_user_grant_role ||
+             call.method->unary == auth_user_revoke_role) {
+    target = names_target_of(message);
   } else if (call.method->open != watch_watch) {
     target = first_field_of(message);
     // These requests begin with the key of the leader, which begins with the name of the election.
@@ -111,8 +136,8 @@ Status Callers::end(wire::StreamId stream, const Status& status) {
   if (node.empty() || !access_.audits()) return shown;
   const Open& call = node.mapped();
   using Outcome = AuditRecord::Outcome;
-  const bool denied =
-      lacks_right || status.text == text_of(Error::InvalidAuthToken) || status.text == text_of(Error::AuthFailed);
+  const bool denied = lacks_right || status.text == text_of(Error::InvalidAuthToken) ||
+                      status.text == text_of(Error::AuthFailed) || status.text == text_of(Error::NoPasswordUser);
   const Outcome outcome = denied                                ? Outcome::Denied
                           : status.code == wire::GrpcStatus::Ok ? Outcome::Done
                                                                 : Outcome::Failed;

@@ -2,6 +2,8 @@
 #include <cstdio>
 #include <utility>
 
+#include <absl/strings/str_join.h>
+#include <absl/strings/str_split.h>
 #include <fmt/format.h>
 
 #include "cli/access/auth_actions.h"
@@ -66,12 +68,20 @@ Result<AuthReport> auth_status(const AuthCalls& calls, const Arguments& /*argume
                     .json = fmt::format("{{\"enabled\":{},\"revision\":{}}}\n", state.enabled, state.revision)};
 }
 
+// The server has escaped the keys, but not the names.
+std::string printable_explanation(std::string_view text) {
+  std::vector<std::string> parts = absl::StrSplit(std::string(text), '\\');
+  for (std::string& part : parts) part = one_line_of(part);
+  return absl::StrJoin(parts, "\\");
+}
+
 Result<AuthReport> auth_check(const AuthCalls& calls, const Arguments& arguments) {
   const KeyGrant right{.kind = arguments.text("RIGHT") == "read" ? KeyGrant::Kind::Read : KeyGrant::Kind::Write,
                        .key = arguments.text("KEY")};
   const AccessVerdict verdict = TRY(calls.check(arguments.text("NAME"), right));
   return AuthReport{
-      .text = fmt::format("{}: {}\n", verdict.allowed ? "allowed" : "denied", verdict.explanation),
+      .text =
+          fmt::format("{}: {}\n", verdict.allowed ? "allowed" : "denied", printable_explanation(verdict.explanation)),
       .json = fmt::format("{{\"allowed\":{},{}}}\n", verdict.allowed, json_field("explanation", verdict.explanation)),
       .exit_code = verdict.allowed ? kDone : kError};
 }

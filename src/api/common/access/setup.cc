@@ -75,6 +75,8 @@ void AccessSetup::on_changed(const Result<>& changed) {
   busy_ = false;
   if (wishes_.root_password) {
     log_.warn("the user root has the password of --reset-root-password-file now; remove that flag");
+    access_.audit(
+        {.api = "server", .operation = "ResetRootPassword", .subject = auth::kMemberSubject, .target = auth::kRoot});
     wishes_.root_password.reset();
   } else {
     wishes_ = {.enable = wishes_.enable};

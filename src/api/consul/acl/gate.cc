@@ -173,6 +173,11 @@ void Gate::audit(const Route& route, std::string_view argument, const Credential
   // A client may put a secret in the place of an id.
   const bool may_be_secret = route.path.starts_with("/v1/acl/") && !route.path.starts_with("/v1/acl/policy/") &&
                              !route.path.starts_with("/v1/acl/role/") && (!reply || reply->status != 200);
+  std::string created;  // the name or accessor of a new record
+  if (argument.empty() && reply && reply->status == 200 && route.path.starts_with("/v1/acl/")) {
+    const wire::JsonDocument record(reply->head);
+    argument = created = record.root()["AccessorID"].text(record.root()["Name"].text());
+  }
   const Outcome other = reply && reply->status < 400 ? Outcome::Done : Outcome::Failed;
   access_.audit({.api = "consul",
                  .operation = fmt::format("{} {}", route.method, route.path),

@@ -94,6 +94,7 @@ Result<> add_rules(const HclValue& entry, std::vector<Rule>& rules) {
 }  // namespace
 
 Result<std::vector<Rule>> parse_rules(std::string_view text) {
+  if (text.starts_with("\xef\xbb\xbf")) text.remove_prefix(3);  // the byte order mark of UTF-8
   const bool is_json = wire::hcl::skip_hcl_comments(text).starts_with('{');
   if (const Result<> valid = is_json ? wire::JsonDocument(text).check() : Result<>(); !valid) {
     return fail(Code::Invalid, "Failed to parse ACL rules: " + valid.error().message);
