@@ -118,10 +118,9 @@ Answer decode_reply(const env::Address& address, const Reply& reply) {
   etcdserverpb::StatusResponse response;
   etcdserverpb::MemberListResponse list;
   if (!parse(reply.answers[kStatus], response, status.error)) {
-    status.refuses_caller =
-        status.error.ends_with("user name is empty") || status.error.ends_with("invalid auth token");
-    if (status.error == "etcdserver: user name is empty")
-      status.error = "it needs a user: use --user, --token or --cert";
+    const bool lacks_user = status.error.ends_with("user name is empty") || status.error.ends_with("permission denied");
+    status.refuses_caller = lacks_user || status.error.ends_with("invalid auth token");
+    if (lacks_user) status.error = "it needs a user: use --user, --token, or the certificate of a user";
     return out;
   }
   // A learner refuses MemberList; other members answer it.
