@@ -24,7 +24,7 @@ denied witan auth user list $APP
 denied witan auth check app read /other $ROOT
 until witan status $ROOT; do sleep 0.2; done
 echo secret | witan auth user add viewer $ROOT
-witan status --user viewer:secret $APP
+until witan status --user viewer:secret $APP; do sleep 0.2; done
 witan status --token "$(echo secret | witan auth login viewer $APP)" $APP
 if witan status --user viewer:wrong $APP 2> refusal; then exit 1; fi; grep -q 'invalid user ID or password' refusal
 https() { curl -s -o /dev/null -w '%{http_code}' --cacert certs/ca.pem "$@" https://127.0.0.1:8500/v1/kv/a || true; }
