@@ -6,6 +6,7 @@ import subprocess
 
 import pytest
 
+import access
 import client
 import consul_server
 import harness
@@ -76,6 +77,22 @@ def test_released_data_opens_whole(member, release, kind):
         check_znodes_behave(member, part, *session)
         if recorded["facts"]["consul"]:
             check_registry_behaves(member, part)
+
+
+@each_release
+def test_released_data_can_be_secured(member, release):
+    releases.unpack(f"{release}-killed", member.directory)
+    member.run(None, "--snapshot-entries=20").wait_ready()
+    with access.Callers(member) as callers:
+        app = callers.new("app", b"/secured/")
+        for _ in range(50):
+            app.put(b"/secured/key", b"1")
+        member.kill()
+        member.run(None).wait_ready()
+        app = callers.of("app")
+        assert app.value(b"/secured/key") == b"1"
+        assert app.refusal("Range", key=b"/", range_end=b"0") == access.DENIED
+        assert callers.of("root").prefix(b"/").count > 1
 
 
 @each_release
