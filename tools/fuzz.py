@@ -18,19 +18,29 @@ def names():
 def arguments(name, seconds, seeded=False):
     """Command line that runs fuzzer `name`. New inputs and crashes go to build/; fuzz/corpus/ is only read.
 
-    A seeded run has a fixed seed and starts from the corpus alone. Other runs go on from the inputs of earlier ones.
+    A seeded run tries the same inputs each time, in the same order. Other runs go on from the inputs of earlier ones.
     """
-    found = project.build_dir("asan") / ("fuzz-seeded" if seeded else "fuzz-found") / name
-    if seeded:
-        shutil.rmtree(found, ignore_errors=True)
+    found = project.build_dir("asan") / "fuzz-found" / name
     crashes = project.build_dir("asan") / "fuzz-crashes" / name
     corpus = ROOT / "fuzz" / "corpus" / name
     for folder in (found, crashes, corpus):
         folder.mkdir(parents=True, exist_ok=True)
-    return [
+    command = [
         str(project.build_dir("asan") / "fuzz" / name), f"-max_total_time={seconds}", f"-rss_limit_mb={MEMORY_MB}",
-        "-timeout=20", f"-seed={int(seeded)}", f"-artifact_prefix={crashes}/", str(found), str(corpus),
+        "-timeout=20", f"-artifact_prefix={crashes}/",
     ]
+    if not seeded:
+        return [*command, str(found), str(corpus)]
+    # The order of a directory, the seeds of hash tables and compared addresses would each change the mutations.
+    inputs = ",".join(sorted(str(path.relative_to(ROOT)) for path in corpus.iterdir()))
+    return [*fixed_addresses(), *command, "-seed=1", "-use_cmp=0", f"-seed_inputs={inputs}"]
+
+
+def fixed_addresses():
+    """The words before a command that turn off the randomisation of its addresses; none if the system forbids that."""
+    words = ["setarch", "-R"]
+    allowed = shutil.which(words[0]) and subprocess.run([*words, "true"], capture_output=True).returncode == 0
+    return words if allowed else []
 
 
 def finding(output):

@@ -28,10 +28,15 @@ unsigned status_of(const boost::system::error_code& error) {
   return 400;
 }
 
+// Beast's iequals() reads one byte beyond texts that differ only in case (Boost 1.81).
+bool equals_without_case(std::string_view a, std::string_view b) {
+  return std::ranges::equal(a, b, {}, absl::ascii_tolower, absl::ascii_tolower);
+}
+
 // Removes the scheme and the host of an absolute target (RFC 9112 3.2.2).
 std::string origin_form(std::string_view target) {
   for (const std::string_view scheme : {"http://", "https://"}) {
-    if (!boost::beast::iequals(target.substr(0, scheme.size()), scheme)) continue;
+    if (!equals_without_case(target.substr(0, scheme.size()), scheme)) continue;
     target.remove_prefix(std::min(target.size(), target.find_first_of("/?", scheme.size())));
     return std::string(target.starts_with('/') ? "" : "/").append(target);
   }
@@ -90,7 +95,7 @@ struct Http1Decoder::Impl {
       absl::AsciiStrToLower(&request.headers.emplace_back(field.name_string(), field.value()).first);
       if (field.name() != http::field::transfer_encoding) continue;
       // Beast ignores unknown codings. RFC 9112 6.1 and 6.3 give the statuses.
-      if (!boost::beast::iequals(field.value(), "chunked")) error = 501;
+      if (!equals_without_case(field.value(), "chunked")) error = 501;
       if (!parser->chunked() || message.version() < 11) error = 400;
     }
     const uint64_t length = parser->content_length().value_or(0);
@@ -143,7 +148,7 @@ Http1Decoder::Input Http1Decoder::next(Http1Request& request) {
 
 bool Http1Decoder::take_expectation() {
   if (!impl_->parser || !impl_->parser->is_header_done() || std::exchange(impl_->continued, true)) return false;
-  return boost::beast::iequals(impl_->parser->get()[http::field::expect], "100-continue");
+  return equals_without_case(impl_->parser->get()[http::field::expect], "100-continue");
 }
 
 std::string_view Http1Request::header(std::string_view name) const {
