@@ -8,6 +8,7 @@
 #include "base/blob.h"
 #include "store/command.h"
 #include "store/digest.h"
+#include "store/directory.h"
 #include "store/table.h"
 
 namespace witan::store {
