@@ -7,6 +7,7 @@ import pytest
 import harness
 import library_package
 import secure_etcd
+from certificates import Authority
 from consul_server import eventually
 from library_package import run
 
@@ -38,10 +39,23 @@ def test_program_ends_normally_and_leaves_no_lock(guest, endpoint, case):
     expect_free(case, "--endpoints", endpoint)
 
 
+def expect_exits_with_tls(guest, address, files, user):
+    flags = [word for pair in zip(("--cacert", "--cert", "--key"), files, strict=True) for word in pair]
+    for case in ("global_holder", "exit_with_locals", "callback_holds_client", "exit_in_callback"):
+        run(guest, address, case, *files, user, timeout=60)
+        expect_free(case, "--endpoints", address, *flags, "--user", user)
+
+
 def test_program_with_tls_leaves_no_lock(guest, tmp_path):
     with secure_etcd.running(tmp_path) as server:
-        files = {"--cacert": server.certificate, "--cert": server.certificate, "--key": server.key}
-        flags = [word for pair in files.items() for word in pair] + ["--user", server.user]
-        for case in ("global_holder", "exit_with_locals", "callback_holds_client", "exit_in_callback"):
-            run(guest, server.address, case, *files.values(), server.user, timeout=60)
-            expect_free(case, "--endpoints", server.address, *flags)
+        expect_exits_with_tls(guest, server.address, (server.certificate, server.certificate, server.key), server.user)
+
+
+def test_program_with_tls_and_a_password_leaves_no_lock_on_witan(guest, make_cluster, tmp_path):
+    authority = Authority(tmp_path / "certs")
+    address = "https://" + make_cluster(1, "witan", extra=(*authority.server_flags(), "--bcrypt-cost=4"))[0].endpoint
+    (tmp_path / "password").write_text("secret")
+    for words in (["user", "add", "root", "--password-file", tmp_path / "password"], ["enable"]):
+        run(harness.require_witan(), "auth", *words, "--endpoints", address, *authority.client_flags("alice"))
+    files = (authority.ca, authority.cert("alice"), authority.key("alice"))
+    expect_exits_with_tls(guest, address, files, "root:secret")

@@ -22,6 +22,9 @@ constexpr Duration kPingAfter = seconds(6);
 // Maximum timeout of the read for which writes wait, so that the pauses between its attempts stay short.
 constexpr Duration kLongestRevisionRead = seconds(5);
 
+// The interval at which flush() looks for open writes; about the time of one write to a fast disk.
+constexpr Duration kFlushPoll = milliseconds(1);
+
 constexpr std::string_view kRevokePath = "/etcdserverpb.Lease/LeaseRevoke";
 constexpr std::string_view kTxnPath = "/etcdserverpb.KV/Txn";
 
@@ -78,6 +81,9 @@ Code code_of(wire::GrpcStatus status) {
   }
   return Code::Unknown;
 }
+
+// A linearizable read that needs no right.
+RangeRequest no_key() { return {.key = "witan", .range_end = "witan", .count_only = true}; }
 
 bool only_reads(const TxnRequest& request) {
   const auto reads = [](const RequestOp& op) { return std::holds_alternative<RangeRequest>(op.request); };
@@ -138,24 +144,40 @@ void Api::revoke(const LeaseRevokeRequest& request, Duration timeout, Done<Lease
 
 template <class Request, class Response>
 void Api::start(std::string_view path, const Request& request, Kind kind, Duration timeout, Done<Response> done) {
-  submit({.path = path,
-          .request = encode(request),
-          .kind = kind,
-          .deadline = loop_.now() + timeout,
-          .sent = {},
-          .token = 0,
-          .backoff = {},
-          .done = [this, done = std::move(done)](Result<std::string> bytes) mutable {
-            if (!bytes) return done(std::unexpected(std::move(bytes).error()));
-            Response response;
-            // A valid response is never empty, because each response has a header.
-            if (bytes->empty() || !decode(*bytes, response)) {
-              return done(fail(Code::Unknown, "the server sent an invalid response"));
-            }
-            saw(response.header);
-            if constexpr (std::is_same_v<Response, PutResponse>) last_put_ = response.header.revision;
-            done(std::move(response));
-          }});
+  Call call{.path = path, .request = encode(request), .kind = kind, .deadline = loop_.now() + timeout};
+  const size_t counted = writes(call) ? 1 : 0;
+  writing_ += counted;
+  call.done = [this, counted, done = std::move(done)](Result<std::string> bytes) mutable {
+    writing_ -= counted;
+    if (!bytes) return done(std::unexpected(std::move(bytes).error()));
+    Response response;
+    // A valid response is never empty, because each response has a header.
+    if (bytes->empty() || !decode(*bytes, response)) {
+      return done(fail(Code::Unknown, "the server sent an invalid response"));
+    }
+    saw(response.header);
+    if constexpr (std::is_same_v<Response, PutResponse>) last_put_ = response.header.revision;
+    done(std::move(response));
+  };
+  submit(std::move(call));
+}
+
+bool Api::writes(const Call& call) { return call.kind == Kind::Write || call.path == kRevokePath; }
+
+// The read gives earlier reads the time to start the writes that follow them. The answer to the read does not confirm
+// the writes, because etcd runs the calls of a connection in any order, and cancels them when the connection closes.
+void Api::flush(Duration timeout, Task done) {
+  if (!channel_.connected() && revoking_ == 0) return done();
+  range(no_key(), timeout, [this, deadline = loop_.now() + timeout, done = std::move(done)](const auto&) mutable {
+    await_writes(deadline, std::move(done));
+  });
+}
+
+void Api::await_writes(Instant deadline, Task done) {
+  if (writing_ == 0 || loop_.now() >= deadline) return done();
+  loop_.call_at(loop_.now() + kFlushPoll, guard_.wrap([this, deadline, done = std::move(done)]() mutable {
+    await_writes(deadline, std::move(done));
+  }));
 }
 
 void Api::has_compacted_changes(Revision revision, Duration timeout, Done<bool> done) {
@@ -185,8 +207,7 @@ void Api::cancel_start(StartId id) {
 }
 
 void Api::submit(Call call) {
-  const bool writes = call.kind == Kind::Write || call.path == kRevokePath;
-  const bool waits = !starts_.empty() && call.kind != Kind::Once && (writes || !held_.empty());
+  const bool waits = !starts_.empty() && call.kind != Kind::Once && (writes(call) || !held_.empty());
   if (!waits) return attempt(std::move(call));
   const uint64_t id = ++last_held_;
   const env::TimerId timer = loop_.call_at(call.deadline, guard_.wrap([this, id] {
@@ -294,8 +315,7 @@ void Api::saw(const ResponseHeader& header) {
 }
 
 void Api::check_for_restore(Duration timeout) {
-  const RangeRequest no_key{.key = "witan", .range_end = "witan", .count_only = true};  // needs no right
-  range(no_key, timeout, [this, before = revision_, restores = restores_](const Result<RangeResponse>& response) {
+  range(no_key(), timeout, [this, before = revision_, restores = restores_](const Result<RangeResponse>& response) {
     if (!response || restores != restores_ || response->header.revision >= before) return;
     ++restores_;
     revision_ = response->header.revision;

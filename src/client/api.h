@@ -107,8 +107,9 @@ class Api {
 
   // Closes all sessions of this Api, which releases all that they hold.
   void close_sessions();
-  // Whether the revocation of a lease has no result yet.
-  bool revoking() const { return revoking_ > 0; }
+  // Calls `done` when closing the connection loses no earlier request, after `timeout` at the latest. Without a
+  // connection, only revocations are awaited. May call `done` before it returns.
+  void flush(Duration timeout, Task done);
   // Returns the pause before the next attempt of an operation that failed.
   Duration pause(Backoff& backoff) { return backoff.next(rng_); }
 
@@ -134,7 +135,9 @@ class Api {
 
   template <class Request, class Response>
   void start(std::string_view path, const Request& request, Kind kind, Duration timeout, Done<Response> done);
+  static bool writes(const Call& call);
   void submit(Call call);
+  void await_writes(Instant deadline, Task done);
   void read_revision();
   void release_held(const Result<>& result);
   void attempt(Call call);
@@ -151,7 +154,8 @@ class Api {
   Revision last_put_ = 0;  // the revision of the latest put(), which has no deletions
   Instant served_;         // when a server last executed a request
   uint64_t restores_ = 0;
-  size_t revoking_ = 0;
+  size_t writing_ = 0;                     // writes and revocations without a result
+  size_t revoking_ = 0;                    // revocations without a result
   std::map<uint64_t, Session*> sessions_;  // in the order of their creation
   uint64_t last_session_ = 0;
   std::map<StartId, Task> starts_;

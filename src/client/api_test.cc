@@ -56,6 +56,28 @@ TEST_F(ApiTest, ResponsesAreTyped) {
   EXPECT_EQ(client_.network.connections_made(), 1);
 }
 
+TEST_F(ApiTest, FlushWaitsForARevocationThatALaterReadOvertakes) {
+  const auto lease = call(&Api::grant, {.ttl = 600});
+  fail_next("LeaseRevoke", Fault::Slow);
+  client_.api.revoke({.id = lease->id}, seconds(600), [](const Result<LeaseRevokeResponse>&) {});
+  bool flushed = false;
+  client_.api.flush(seconds(1), [&] { flushed = true; });
+  ASSERT_TRUE(loop_.run_until([&] { return flushed; }));
+  EXPECT_EQ(etcd_.leases(), 0);
+}
+
+TEST_F(ApiTest, FlushEndsAtItsTimeout) {
+  ASSERT_TRUE(get("a").has_value());
+  fail_next("Put", Fault::Silence);
+  client_.api.put({.key = "a"}, seconds(600), [](const Result<PutResponse>&) {});
+  bool flushed = false;
+  client_.api.flush(seconds(1), [&] { flushed = true; });
+  loop_.run_for(milliseconds(900));
+  EXPECT_FALSE(flushed);
+  loop_.run_for(milliseconds(200));
+  EXPECT_TRUE(flushed);
+}
+
 TEST_F(ApiTest, WriteWithAnUnknownOutcomeIsNotRepeated) {
   for (const Fault fault : {Fault::LoseRequest, Fault::LoseResponse, Fault::TimedOut, Fault::Silence}) {
     etcd_.reset_counts();

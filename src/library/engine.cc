@@ -26,14 +26,6 @@ void reserve_standard_descriptors() {
   }
 }
 
-// Calls `done` when the servers have received all earlier requests, after kFlushTimeout at the latest. The response to
-// a final read confirms these requests, because a member reads a connection in order.
-void after_earlier_requests(client::Api& api, Task done) {
-  if (!api.channel().connected() && !api.revoking()) return done();
-  const client::RangeRequest last{.key = "witan", .range_end = "witan", .count_only = true};  // needs no right
-  api.range(last, kFlushTimeout, [done = std::move(done)](const auto&) mutable { done(); });
-}
-
 }  // namespace
 
 std::shared_ptr<Engine> Engine::start(const std::string& endpoints, const ClientOptions& options) {
@@ -113,7 +105,7 @@ std::vector<std::thread::id> Engine::threads_with_user_code() const {
 
 void Engine::flush() {
   wait<void>([](client::Api& api, Done<void> done) {
-    after_earlier_requests(api, [done = std::move(done)]() mutable { done({}); });
+    api.flush(kFlushTimeout, [done = std::move(done)]() mutable { done({}); });
   });
 }
 
@@ -122,7 +114,7 @@ bool Engine::begin_exit(Task done) {
   exiting_ = true;
   post([done = std::move(done)](client::Api& api) mutable {
     api.close_sessions();
-    after_earlier_requests(api, [&api, done = std::move(done)]() mutable {
+    api.flush(kFlushTimeout, [&api, done = std::move(done)]() mutable {
       // The channel cannot be shut down inside its own callback.
       api.loop().post([&api, done = std::move(done)]() mutable {
         api.channel().shut_down();

@@ -132,6 +132,13 @@ class FakeEtcd::Connection final : public env::ConnectionHandler, private wire::
     const std::optional<Fault> fault = count(method);
     const std::string& request = requests_[stream.value];
     if (fault == Fault::Silence) return;
+    if (fault == Fault::Slow) {
+      etcd_.loop_.call_at(etcd_.loop_.now() + milliseconds(100), guard_.wrap([this, stream, method] {
+        answer(stream, method);
+        flush();
+      }));
+      return;
+    }
     if (fault == Fault::LoseRequest) return cut();
     if (fault == Fault::NoLeader) {
       return grpc_.finish(stream, wire::GrpcStatus::Unavailable, "etcdserver: no leader");

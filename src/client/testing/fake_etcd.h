@@ -38,6 +38,7 @@ enum class Fault : uint8_t {
   NoLeader,      // not executed; the server says so
   TimedOut,      // executed, but the server says "request timed out"
   Silence,       // not executed; no response
+  Slow,          // executed after 100 ms if the connection is still open; later requests overtake it
 };
 
 class FakeEtcd {
