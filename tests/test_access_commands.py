@@ -180,6 +180,18 @@ def test_bootstrap_works_once(tmp_path):
         consul(agent, "", "kv", "put", "a", "1")
 
 
+def test_reset_file_allows_one_more_bootstrap(tmp_path):
+    with access_consul.running(consul_agents.witan_as_consul(), tmp_path, None) as agent:
+        consul(agent, "", "acl", "bootstrap")
+        index = int(re.search(r"reset index: (\d+)", consul(agent, "", "acl", "bootstrap", code=1))[1])
+        (agent.data_dir / "acl-bootstrap-reset").write_text(f"{index + 1}\n")
+        consul(agent, "", "acl", "bootstrap", code=1)
+        (agent.data_dir / "acl-bootstrap-reset").write_text(f"{index}\n")
+        secret = json.loads(consul(agent, "", "acl", "bootstrap", "-format=json"))["SecretID"]
+        consul(agent, secret, "acl", "token", "list")
+        assert "no longer allowed" in consul(agent, "", "acl", "bootstrap", code=1)
+
+
 ACL_COMMANDS = """
 policy create -name=p -description=d -rules=- -meta
 policy create -name=q -valid-datacenter=dc1 -valid-datacenter=dc2

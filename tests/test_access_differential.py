@@ -191,6 +191,24 @@ def replace_rights(agent, rules):
     manage("PUT", "acl/token/00000000-0000-0000-0000-000000000002", {"Policies": links[-1:]})
 
 
+@pytest.mark.parametrize("key, session", [(key, session) for key in ("read", "write") for session in ("read", "write")])
+def test_locks_need_the_same_rights_as_in_consul(agents, key, session):
+    def transcript(agent):
+        replace_rights(agent, [f'key_prefix "" {{ policy = "{key}" }} session_prefix "" {{ policy = "{session}" }}'])
+        held = access_consul.ask(agent, MANAGEMENT, "PUT", "session/create", {"LockDelay": "0s"}).json["ID"]
+        lock = {"KV": {"Verb": "lock", "Key": "locked", "Session": held}}
+        requests = [("PUT", f"kv/locked?acquire={held}"), ("GET", "kv/locked"), ("PUT", f"kv/locked?release={held}"),
+                    ("PUT", "txn", [lock]), ("PUT", f"session/renew/{held}"), ("GET", f"session/info/{held}"),
+                    ("PUT", f"session/destroy/{held}")]
+        answers = [consul_answer(agent, SECRETS[0], request) for request in requests]
+        access_consul.ask(agent, MANAGEMENT, "PUT", f"session/destroy/{held}")
+        access_consul.ask(agent, MANAGEMENT, "DELETE", "kv/locked")
+        return answers
+
+    theirs, ours = map(transcript, agents)
+    assert ours == theirs
+
+
 @pytest.mark.parametrize("seed", harness.some_for_ci(range(40), 4))
 def test_tokens_get_consuls_answers(agents, seed):
     rng, statuses = random.Random(seed), set()

@@ -17,6 +17,7 @@ import kazoo.client
 import pytest
 
 import client
+import consul_agents
 import harness
 from certificates import Authority
 from consul_server import ConsulServer, eventually
@@ -269,6 +270,52 @@ def test_zoo_cfg_with_pkcs12_serves_the_java_client(authority, tmp_path):
             assert b"Mode: " in read_all(connection)
     plain.release()
     secure.release()
+
+
+def test_zoo_cfg_forces_https_on_the_admin_server(authority, tmp_path):
+    plain, admin = harness.Port(), harness.Port()
+    lines = [f"dataDir={tmp_path}", "clientPortAddress=127.0.0.1", f"clientPort={plain.number}",
+             "admin.enableServer=true", "admin.serverAddress=127.0.0.1", f"admin.serverPort={admin.number}",
+             "admin.forceHttps=true", "admin.needClientAuth=true", "ssl.quorum.keyStore.password=secret",
+             f"ssl.quorum.keyStore.location={authority.pkcs12('n1', 'secret')}",
+             f"ssl.quorum.trustStore.location={authority.ca}"]
+    (tmp_path / "zoo.cfg").write_text("\n".join(lines))
+    with harness.RunningProcess([harness.require_witan(), "zookeeper", tmp_path / "zoo.cfg"]) as server:
+        while harness.WitanServer.ready_line not in server.line(WAIT_S):
+            pass
+        assert "ruok" in fetch(admin, "/commands/ruok", authority.context("root"))
+        assert fetch(admin, "/commands/ruok", authority.context()) is None
+        with connect(admin) as connection:
+            connection.sendall(b"GET /commands/ruok HTTP/1.0\r\n\r\n")
+            assert b"needs TLS" in read_all(connection)
+    plain.release()
+    admin.release()
+
+
+def test_consul_trusts_a_folder_of_authorities_and_can_demand_tls_1_3(authority, tmp_path):
+    second, foreign = Authority(tmp_path / "second"), Authority(tmp_path / "foreign")
+    (tmp_path / "trusted").mkdir()
+    for name, issuer in (("first.pem", authority), ("second.pem", second)):
+        shutil.copy(issuer.ca, tmp_path / "trusted" / name)
+
+    def context(issuer, newest=ssl.TLSVersion.TLSv1_3):
+        made = authority.context()
+        made.load_cert_chain(issuer.cert("root"), issuer.key("root"))
+        made.maximum_version = newest
+        return made
+
+    https = {"cert_file": authority.cert("n1"), "key_file": authority.key("n1"), "ca_path": str(tmp_path / "trusted"),
+             "verify_incoming": True, "tls_min_version": "TLSv1_3"}
+    agent = consul_agents.Agent(consul_agents.witan_as_consul(), "s1", tmp_path, server=True, bootstrap_expect=1,
+                                tls={"https": https})
+    agent.settings["ports"] = {"https": agent.consul_port.number, "serf_lan": agent.peer_port.number}
+    try:
+        assert agent.start().output.wait_for(harness.WitanServer.ready_line, WAIT_S)
+        contexts = (context(authority), context(second), context(foreign), context(authority, ssl.TLSVersion.TLSv1_2))
+        served = [fetch(agent.consul_port, "/v1/status/leader", each) is not None for each in contexts]
+        assert served == [True, True, False, False]
+    finally:
+        agent.dispose()
 
 
 def test_calls_in_a_group_need_certificates(server, authority, tmp_path):

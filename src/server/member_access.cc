@@ -61,7 +61,9 @@ Result<> MemberAccess::open(const config::Config& config, const Logger& log) {
 }
 
 std::function<std::optional<uint64_t>()> bootstrap_reset_of(const config::Config& config) {
-  return [path = config.data_dir + "/acl-bootstrap-reset"]() -> std::optional<uint64_t> {
+  // Under `consul agent`, the member's own directory is below Consul's data_dir.
+  const std::string& directory = config.replaced_dirs.empty() ? config.data_dir : config.replaced_dirs.front();
+  return [path = directory + "/acl-bootstrap-reset"]() -> std::optional<uint64_t> {
     const Result<std::string> text = os::read_text_file(path);
     if (!text) return std::nullopt;
     const auto number = config::parse_number(config::trimmed(text->substr(0, text->find('\n'))), 0, UINT32_MAX);
