@@ -115,7 +115,8 @@ Result<std::unique_ptr<Program>> Program::start(const std::vector<std::string>& 
   const pid_t process = ::fork();
   if (process < 0) return fail(Code::Io, fmt::format("no process can be started: {}", std::strerror(errno)));
   if (process == 0) become_program(launch);
-  ::setpgid(process, process);  // The child may not have run yet.
+  ::setpgid(process, process);                // The child may not have run yet.
+  watchdog->allow(process, Duration::max());  // before the program runs, because this process may die at any time
   if (terminal.exists()) program->key_listener_.emplace(process);
   ::shutdown(read_end.get(), SHUT_WR);
   {

@@ -2,7 +2,11 @@
 
 #include <pthread.h>
 #include <signal.h>
+#include <sys/wait.h>
+#include <unistd.h>
 
+#include <array>
+#include <chrono>
 #include <cstdlib>
 
 #include <gtest/gtest.h>
@@ -56,6 +60,33 @@ TEST_F(ProgramTest, IsKilledWhenItsLimitIsNotRenewed) {
   program->allow(seconds(1000));
   program->allow(milliseconds(20));
   EXPECT_EQ(exit_code_of(*program), 128 + SIGKILL);
+}
+
+TEST_F(ProgramTest, IsNotKilledBeforeItsLimit) {
+  constexpr Duration kLimit = std::chrono::microseconds(1999);
+  for (int round = 0; round < 20; ++round) {
+    const auto program = start("exec sleep 1000");
+    const auto before = std::chrono::steady_clock::now();
+    program->allow(kLimit);
+    EXPECT_EQ(exit_code_of(*program), 128 + SIGKILL);
+    EXPECT_GE(std::chrono::steady_clock::now() - before, kLimit);
+  }
+}
+
+TEST_F(ProgramTest, LeavesNoProcessIfItsOwnerDiesBeforeTheFirstLimit) {
+  std::array<int, 2> ends{};
+  ASSERT_EQ(::pipe(ends.data()), 0);
+  const pid_t owner = ::fork();
+  if (owner == 0) {
+    ::dup2(ends[1], STDOUT_FILENO);
+    const auto program = start("(sleep 5; echo survived) & kill -KILL $PPID; wait");
+    for (;;) ::pause();
+  }
+  ::close(ends[1]);
+  char byte = 0;
+  EXPECT_EQ(::read(ends[0], &byte, 1), 0);
+  ::close(ends[0]);
+  ::waitpid(owner, nullptr, 0);
 }
 
 }  // namespace

@@ -66,7 +66,8 @@ Watchdog::~Watchdog() {
 
 void Watchdog::allow(pid_t group, Duration limit) {
   constexpr Duration kLongest = std::chrono::hours(24);
-  const auto limit_ms = std::chrono::duration_cast<milliseconds>(std::min(limit, kLongest)).count();
+  // Rounded up, so that the owner never sees a killed program before its own deadline.
+  const auto limit_ms = std::chrono::ceil<milliseconds>(std::min(limit, kLongest)).count();
   const Order order{.group = group, .limit_ms = static_cast<int>(limit_ms)};
   // Fails only if the watchdog was killed or stopped.
   ::send(orders_.get(), &order, sizeof order, MSG_NOSIGNAL | MSG_DONTWAIT);
