@@ -28,6 +28,8 @@ class GrpcDeframer {
   Verdict feed(std::string_view bytes, size_t max, Sink&& sink);
   // Stores bytes without looking for messages.
   void hold(std::string_view bytes) { kept_.append(bytes); }
+  // Removes and returns the stored bytes, for a stream without gRPC's frames.
+  std::string take() { return std::exchange(kept_, {}); }
   void clear();
 
   // Stored bytes, of a message that is incomplete or was not delivered yet.

@@ -26,19 +26,34 @@ struct GrpcCall {
   uint32_t& tag;     // the handler may set it, so that on_ended reports the end of the call
 };
 
-// A request over HTTP/1 or HTTP/2 that is not gRPC. The body is discarded. The views are valid during on_plain_request
-// only.
+// A request over HTTP/1 or HTTP/2 that is not gRPC. The views are valid during the callback only.
 struct PlainRequest {
   StreamId stream;
   std::string_view method;
   std::string_view path;          // with the query
   std::string_view content_type;  // over HTTP/2 only
+  Metadata headers{};
 };
 struct PlainAnswer {
   int status = 415;
   std::string content_type = "text/plain; charset=utf-8";
   std::string body = "this port speaks gRPC\n";  // not sent in response to HEAD
   std::string allow;                             // value of the Allow header, for status 405; empty: no such header
+  bool continues = false;  // only for a plain call and status 200: send_message() adds to the body, finish() ends it
+};
+
+// Callbacks for plain calls: requests that are not gRPC, but have a body and may have an endless response. The rules
+// are those of GrpcHandler; a complete answer_plain() also ends the stream. Over HTTP/1, the whole body arrives at
+// once, and pause_reading() has no effect.
+class PlainCallHandler {
+ public:
+  virtual ~PlainCallHandler() = default;
+
+  virtual void on_call(const PlainRequest& request) = 0;
+  virtual void on_body(StreamId stream, std::string_view bytes) = 0;
+  virtual void on_body_end(StreamId stream) = 0;
+  virtual void on_cancel(StreamId stream) = 0;
+  virtual void on_writable(StreamId stream) = 0;
 };
 
 // Callbacks of a connection, called inside on_bytes, on_timer, take_output and on_disconnect, but never inside the
@@ -61,8 +76,10 @@ class GrpcHandler {
   // A call that on_call gave a tag has ended: with the status passed to finish(), or with the one that the client sees.
   // Called once for each such call, perhaps inside a call for a stream, so the handler must only count.
   virtual void on_ended(uint32_t tag, GrpcStatus status) { (void)tag, (void)status; }
-  // A request over HTTP/1, or over HTTP/2 without gRPC's content type. Return nothing to answer later with
-  // answer_plain().
+  // A request over HTTP/1, or over HTTP/2 without gRPC's content type. Return a handler to make it a plain call. That
+  // handler must outlive the connection.
+  virtual PlainCallHandler* plain_call_handler(const PlainRequest& /*request*/) { return nullptr; }
+  // Any other such request. Its body is discarded. Return nothing to answer later with answer_plain().
   virtual std::optional<PlainAnswer> on_plain_request(const PlainRequest& request) {
     (void)request;
     return PlainAnswer();
@@ -72,10 +89,11 @@ class GrpcHandler {
 };
 
 struct GrpcServerOptions {
-  size_t max_message = size_t{2} << 20;   // a larger message fails its call with ResourceExhausted
-  uint32_t max_streams = 10'000;          // concurrent streams, announced to the client; further ones are refused
-  uint32_t stream_window = 1u << 20;      // bytes that a client may send ahead on one stream
-  uint32_t connection_window = 8u << 20;  // bytes that a client may send ahead on all streams together
+  size_t max_message = size_t{2} << 20;      // a larger message fails its call with ResourceExhausted
+  size_t max_http1_body = size_t{64} << 10;  // a larger body gets status 413
+  uint32_t max_streams = 10'000;             // concurrent streams, announced to the client; further ones are refused
+  uint32_t stream_window = 1u << 20;         // bytes that a client may send ahead on one stream
+  uint32_t connection_window = 8u << 20;     // bytes that a client may send ahead on all streams together
   // Size of a header list: names + values + 32 for each header. Announced to the client. A larger list fails its
   // stream, and a list of more than nine frames fails the connection.
   size_t max_header_list = size_t{64} << 10;
@@ -145,7 +163,7 @@ class GrpcServerConnection {
   // Answers a unary call: send_message() and finish(Ok).
   void reply(StreamId stream, Chain&& message);
   void reply(StreamId stream, std::string_view message);
-  // Answers a request for which on_plain_request returned nothing.
+  // Answers a plain call, or a request for which on_plain_request returned nothing.
   void answer_plain(StreamId stream, const PlainAnswer& answer);
   // Returns the queued bytes of the stream that are not in the output yet; 0 if the stream has ended.
   size_t pending_bytes(StreamId stream) const;

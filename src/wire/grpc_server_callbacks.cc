@@ -216,9 +216,9 @@ void GrpcServerConnection::Session::submit_plain(ServerStream& s, const PlainAns
   const std::string length = fmt::format("{}", answer.body.size());
   const std::string date = handler_.date();
   std::array<nghttp2_nv, 5> headers = {copied_value(":status", status),
-                                       copied_value("content-type", answer.content_type),
-                                       copied_value("content-length", length)};
-  size_t count = 3;
+                                       copied_value("content-type", answer.content_type)};
+  size_t count = 2;
+  if (!answer.continues) headers[count++] = copied_value("content-length", length);
   if (!answer.allow.empty()) headers[count++] = copied_value("allow", answer.allow);
   if (!date.empty()) headers[count++] = copied_value("date", date);
   nghttp2_data_provider provider{};

@@ -68,12 +68,19 @@ void GrpcServerConnection::Session::on_request(StreamId id, bool end_stream) {
 }
 
 void GrpcServerConnection::Session::on_plain_request(StreamId id, ServerStream& s, bool end_stream) {
-  s.ended = true;
   s.plain = true;
   s.head = head_.method() == "HEAD";
   s.client_done = end_stream;
-  const auto answer = handler_.on_plain_request({id, head_.method(), head_.path(), head_.content_type()});
-  if (answer) send_plain(s, *answer);
+  PlainRequest request{id, head_.method(), head_.path(), head_.content_type(), head_.metadata()};
+  if (head_.timeout()) request.headers.emplace_back("grpc-timeout", *head_.timeout());
+  s.plain_call = handler_.plain_call_handler(request);
+  if (s.plain_call != nullptr) {
+    s.plain_call->on_call(request);
+    if (end_stream) on_end_of_input(s);
+    return;
+  }
+  s.ended = true;
+  if (const auto answer = handler_.on_plain_request(request)) send_plain(s, *answer);
 }
 
 void GrpcServerConnection::Session::answer_plain(StreamId id, const PlainAnswer& answer) {
@@ -86,10 +93,17 @@ void GrpcServerConnection::Session::answer_plain(StreamId id, const PlainAnswer&
 }
 
 void GrpcServerConnection::Session::send_plain(ServerStream& s, const PlainAnswer& answer) {
-  s.finishing = true;
+  s.ended = s.finishing = !answer.continues;
+  if (s.ended) drop_input(s);
   if (!s.head) s.output.append(answer.body);
-  queued_ += s.output.size();
+  on_queued(s, s.output.size());
   submit_plain(s, answer);
+}
+
+void GrpcServerConnection::Session::on_queued(ServerStream& s, size_t bytes) {
+  queued_ += bytes;
+  if (s.output.size() > options_.low_water) s.above_low_water = true;
+  if (queued_ > options_.max_queued) holds_input_ = true;
 }
 
 // ---- messages of the client ---------------------------------------------------------------------
@@ -122,6 +136,7 @@ void GrpcServerConnection::Session::on_data(ServerStream* s, StreamId id, std::s
 
 // Passes the complete messages in the stored input and `bytes` to the handler, until the handler stops the stream.
 void GrpcServerConnection::Session::deliver_messages(ServerStream& s, std::string_view bytes) {
+  if (s.plain) return deliver_body(s, bytes);
   const size_t before = s.input.buffered();
   delivering_ = &s;
   const auto verdict = s.input.feed(bytes, options_.max_message, [&](std::string_view message) {
@@ -146,12 +161,19 @@ void GrpcServerConnection::Session::deliver_messages(ServerStream& s, std::strin
   }
 }
 
+void GrpcServerConnection::Session::deliver_body(ServerStream& s, std::string_view bytes) {
+  unfinished_ -= s.input.buffered();
+  const std::string body = s.input.take().append(bytes);
+  if (!body.empty()) s.plain_call->on_body(s.id, body);
+}
+
 void GrpcServerConnection::Session::on_end_of_input(ServerStream& s) {
   s.client_done = true;
   if (s.ended || s.paused || s.held || s.half_close_reported) return;
+  if (s.plain && s.input.buffered() > 0) return;  // the stream has resumed, and gets its held bytes first
   if (s.input.buffered() > 0) return fail_call(s, GrpcStatus::Internal, "unexpected EOF");
   s.half_close_reported = true;
-  handler_.on_half_close(s.id);
+  s.plain ? s.plain_call->on_body_end(s.id) : handler_.on_half_close(s.id);
 }
 
 void GrpcServerConnection::Session::drop_input(ServerStream& s) {
@@ -216,7 +238,8 @@ bool GrpcServerConnection::Session::run_delayed_callbacks() {
     s->writable_queued = false;
     // A stream that has just resumed may have filled its queue again. Then on_writable is called when the queue drains
     // the next time.
-    if (!s->ended && !s->above_low_water) handler_.on_writable(id);
+    if (s->ended || s->above_low_water) continue;
+    s->plain ? s->plain_call->on_writable(id) : handler_.on_writable(id);
   }
   return true;
 }
@@ -225,16 +248,22 @@ bool GrpcServerConnection::Session::run_delayed_callbacks() {
 
 template <class Message>
 void GrpcServerConnection::Session::send_message(StreamId id, Message&& message) {
+  if (phase_ == Phase::Http1) {
+    Chain bytes;
+    bytes.append(std::forward<Message>(message));
+    return http1_->send(id, std::move(bytes));
+  }
   ServerStream* s = find(id);
   if (s == nullptr || s->ended) return;
-  std::array<char, kGrpcPrefix> prefix{};
-  CHECK(message.size() <= UINT32_MAX, "a gRPC message of {} bytes; the limit is 4 GiB", message.size());
-  write_grpc_prefix(prefix.data(), static_cast<uint32_t>(message.size()));
-  queued_ += kGrpcPrefix + message.size();
-  s->output.append(std::string_view(prefix.data(), prefix.size()));
+  const size_t before = s->output.size();
+  if (!s->plain) {
+    std::array<char, kGrpcPrefix> prefix{};
+    CHECK(message.size() <= UINT32_MAX, "a gRPC message of {} bytes; the limit is 4 GiB", message.size());
+    write_grpc_prefix(prefix.data(), static_cast<uint32_t>(message.size()));
+    s->output.append(std::string_view(prefix.data(), prefix.size()));
+  }
   s->output.append(std::forward<Message>(message));
-  if (s->output.size() > options_.low_water) s->above_low_water = true;
-  if (queued_ > options_.max_queued) holds_input_ = true;
+  on_queued(*s, s->output.size() - before);
   if (s->headers_sent) {
     resume_output(*s);
   } else {
@@ -245,6 +274,7 @@ template void GrpcServerConnection::Session::send_message(StreamId, Chain&&);
 template void GrpcServerConnection::Session::send_message(StreamId, std::string_view&);
 
 size_t GrpcServerConnection::Session::pending_bytes(StreamId id) const {
+  if (phase_ == Phase::Http1) return http1_->pending(id);
   const ServerStream* s = find(id);
   return s == nullptr ? 0 : s->output.size();
 }
@@ -259,6 +289,10 @@ void GrpcServerConnection::Session::on_output_taken(ServerStream& s, size_t byte
 // ---- the end of a call --------------------------------------------------------------------------
 
 void GrpcServerConnection::Session::finish(StreamId id, GrpcStatus status, std::string_view message) {
+  if (phase_ == Phase::Http1) {
+    http1_->finish(now_, id);
+    return end_after_last_http1_response();
+  }
   ServerStream* s = find(id);
   if (s == nullptr || s->ended) return;
   end_call(*s, status, message);
@@ -266,6 +300,8 @@ void GrpcServerConnection::Session::finish(StreamId id, GrpcStatus status, std::
 }
 
 void GrpcServerConnection::Session::end_call(ServerStream& s, GrpcStatus status, std::string_view message) {
+  // The only failure of a plain call here is that of too much held input.
+  if (s.plain && !s.headers_sent) return send_plain(s, {.status = 429, .body = std::string(message)});
   report_end(s, status);
   s.ended = true;
   s.finishing = true;
@@ -281,7 +317,7 @@ void GrpcServerConnection::Session::end_call(ServerStream& s, GrpcStatus status,
 void GrpcServerConnection::Session::fail_call(ServerStream& s, GrpcStatus status, std::string_view message) {
   end_call(s, status, message);
   drop_input(s);
-  handler_.on_cancel(s.id);
+  report_cancel(s);
 }
 
 // Ends a call whose deadline has passed. Queued output cannot be removed between frames, so a stream that has some is
@@ -294,7 +330,11 @@ void GrpcServerConnection::Session::expire_call(ServerStream& s) {
   report_end(s, GrpcStatus::DeadlineExceeded);
   s.ended = true;
   nghttp2_submit_rst_stream(http2_, NGHTTP2_FLAG_NONE, s.id.value, NGHTTP2_CANCEL);
-  if (!already_ended) handler_.on_cancel(s.id);
+  if (!already_ended) report_cancel(s);
+}
+
+void GrpcServerConnection::Session::report_cancel(ServerStream& s) {
+  s.plain ? s.plain_call->on_cancel(s.id) : handler_.on_cancel(s.id);
 }
 
 void GrpcServerConnection::Session::report_end(ServerStream& s, GrpcStatus status) {
@@ -305,7 +345,7 @@ void GrpcServerConnection::Session::on_stream_closed(ServerStream* s, uint32_t e
   const bool long_lived = s != nullptr && now_ - s->opened >= kRapidReset;
   if (s != nullptr) {
     report_end(*s, GrpcStatus::Cancelled);
-    if (!std::exchange(s->ended, true)) handler_.on_cancel(s->id);
+    if (!std::exchange(s->ended, true)) report_cancel(*s);
     queued_ -= s->output.size();
     unfinished_ -= s->input.buffered();
     streams_.close(*s);

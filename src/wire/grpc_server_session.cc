@@ -61,8 +61,7 @@ void GrpcServerConnection::Session::begin_http1(std::string_view bytes) {
   // A TLS hello or random bytes: the client could not read a response.
   if (bytes[0] < 'A' || bytes[0] > 'Z') return close_now("the client does not speak HTTP (TLS to a plain port?)");
   phase_ = Phase::Http1;
-  const Http1Server::Deadlines deadlines{.first_request = handshake_deadline_, .next_request = options_.http1_idle};
-  http1_ = std::make_unique<Http1Server>(handler_, output_, deadlines);
+  http1_ = std::make_unique<Http1Server>(handler_, output_, options_, handshake_deadline_);
   http1_->on_bytes(now_, bytes);
   end_after_last_http1_response();
 }
@@ -81,7 +80,7 @@ void GrpcServerConnection::Session::read_http2(std::string_view bytes) {
 }
 
 bool GrpcServerConnection::Session::wants_read() const {
-  if (phase_ == Phase::Http1) return !http1_->is_busy() && output_.empty();
+  if (phase_ == Phase::Http1) return http1_->wants_read();
   if (phase_ != Phase::Http2) return phase_ != Phase::Closed;
   return nghttp2_session_get_outbound_queue_size(http2_) <= kMaxQueuedFrames;
 }
@@ -118,7 +117,7 @@ Chain GrpcServerConnection::Session::take_output(size_t limit) {
 
 bool GrpcServerConnection::Session::wants_write() const {
   if (!output_.empty()) return true;
-  if (phase_ == Phase::Http1) return http1_->has_input() && !http1_->is_busy();
+  if (phase_ == Phase::Http1) return http1_->has_work();
   if (phase_ != Phase::Http2 || last_frame_out_) return false;
   const bool has_callbacks = !resumed_.empty() || !writable_.empty() || can_release_input();
   return has_callbacks || nghttp2_session_want_write(http2_) != 0;
@@ -194,9 +193,10 @@ void GrpcServerConnection::Session::close_now(std::string_view reason) {
 
 void GrpcServerConnection::Session::on_disconnect() {
   close_now("the client disconnected");
+  if (http1_ != nullptr) http1_->cancel();
   streams_.for_each([this](ServerStream& s) {
     report_end(s, GrpcStatus::Cancelled);
-    if (!std::exchange(s.ended, true)) handler_.on_cancel(s.id);
+    if (!std::exchange(s.ended, true)) report_cancel(s);
   });
 }
 

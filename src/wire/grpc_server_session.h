@@ -84,7 +84,9 @@ class GrpcServerConnection::Session {
   ServerStream* find(StreamId id) const;
   void on_plain_request(StreamId id, ServerStream& s, bool end_stream);
   void send_plain(ServerStream& s, const PlainAnswer& answer);
+  void on_queued(ServerStream& s, size_t bytes);
   void deliver_messages(ServerStream& s, std::string_view bytes);
+  void deliver_body(ServerStream& s, std::string_view bytes);
   void hold_input(ServerStream& s);
   void drop_input(ServerStream& s);
   void return_window(ServerStream& s);
@@ -97,6 +99,7 @@ class GrpcServerConnection::Session {
   void end_call(ServerStream& s, GrpcStatus status, std::string_view message);
   void fail_call(ServerStream& s, GrpcStatus status, std::string_view message);
   void expire_call(ServerStream& s);
+  void report_cancel(ServerStream& s);
   void report_end(ServerStream& s, GrpcStatus status);
 
   // ---- frames

@@ -17,11 +17,14 @@
 
 namespace witan::wire {
 
+class PlainCallHandler;
+
 struct ServerStreamState {
   StreamId id;
   Instant opened;
-  Instant deadline = Instant::never();  // changed by ServerStreams only
-  uint32_t tag = 0;                     // set by the handler, see GrpcCall
+  Instant deadline = Instant::never();     // changed by ServerStreams only
+  uint32_t tag = 0;                        // set by the handler, see GrpcCall
+  PlainCallHandler* plain_call = nullptr;  // null for gRPC, and for a plain request that is no call
 
   // ---- input
   size_t unreturned_window = 0;      // bytes received while the input was stopped, for which the client got no window

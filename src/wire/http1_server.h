@@ -1,7 +1,8 @@
-// Http1Server: serves HTTP/1 requests on the port of a gRPC server, for probes, browsers and Prometheus.
+// Http1Server: serves HTTP/1 requests on the port of a gRPC server, for probes, Prometheus and plain calls.
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <string_view>
 
 #include "base/chain.h"
@@ -16,19 +17,21 @@ namespace witan::wire {
 // the previous response, so that unread responses do not pile up.
 class Http1Server {
  public:
-  struct Deadlines {
-    Instant first_request;
-    Duration next_request;  // after each response
-  };
-  // Responses are appended to `output`, which the owner empties when the client takes them.
-  Http1Server(GrpcHandler& handler, Chain& output, const Deadlines& deadlines)
-      : handler_(handler), output_(output), next_request_(deadlines.next_request), deadline_(deadlines.first_request) {}
+  // Responses are appended to `output`, which the owner empties when the client takes them. All references must
+  // outlive this object. The first request must have arrived at `deadline`.
+  Http1Server(GrpcHandler& handler, Chain& output, const GrpcServerOptions& options, Instant deadline)
+      : handler_(handler), output_(output), options_(options), deadline_(deadline), decoder_(options.max_http1_body) {}
 
   void on_bytes(Instant now, std::string_view bytes);
   // Serves requests that have arrived. Called when `output` was emptied.
   void serve(Instant now);
-  // Answers the request for which GrpcHandler::on_plain_request returned nothing. Late answers are ignored.
+  // These four functions are those of GrpcServerConnection. They ignore all requests but the current one.
   void answer(Instant now, StreamId request, const PlainAnswer& answer);
+  void send(StreamId request, Chain&& bytes);
+  void finish(Instant now, StreamId request);
+  size_t pending(StreamId request) const { return request == last_request_ ? output_.size() : 0; }
+  // Cancels the open plain call, because the connection was lost.
+  void cancel();
   // The connection ends after the next response.
   void close_after_answer() { closes_after_answer_ = true; }
 
@@ -36,6 +39,9 @@ class Http1Server {
   bool is_busy() const { return busy_; }
   // More requests may have arrived.
   bool has_input() const { return has_input_; }
+  // serve() has something to do once `output` is empty.
+  bool has_work() const { return (has_input_ && !busy_) || writable_due_; }
+  bool wants_read() const;
   // The last response is in `output`.
   bool ended() const { return ended_; }
   // When the next request must have arrived; never() while a request is served.
@@ -43,15 +49,22 @@ class Http1Server {
   size_t buffered() const { return decoder_.waiting(); }
 
  private:
+  enum class Body : uint8_t { Whole, Chunks, UntilClose };  // of the current response
+
+  void dispatch(Instant now);
   void respond(Instant now, const PlainAnswer& answer);
+  void end_response(Instant now, bool keep);
 
   GrpcHandler& handler_;
   Chain& output_;
-  const Duration next_request_;
+  const GrpcServerOptions& options_;
   Instant deadline_;
   Http1Decoder decoder_;
   Http1Request request_;
-  StreamId last_request_{0};  // requests are numbered, because HTTP/1 has no stream ids
+  StreamId last_request_{0};          // requests are numbered, because HTTP/1 has no stream ids
+  PlainCallHandler* call_ = nullptr;  // set while the current request is an open plain call
+  Body body_ = Body::Whole;
+  bool writable_due_ = false;
   bool busy_ = false;
   bool has_input_ = false;
   bool closes_after_answer_ = false;

@@ -31,13 +31,20 @@ class SlowPages final : public GrpcHandler {
   StreamId last;
 };
 
+GrpcServerOptions with_short_timeout() {
+  GrpcServerOptions options;
+  options.http1_idle = Duration(10);
+  return options;
+}
+
 class Http1ServerTest : public ::testing::Test {
  protected:
   std::string take() { return std::exchange(output_, Chain()).flatten(); }
 
   SlowPages pages_;
   Chain output_;
-  Http1Server server_{pages_, output_, {.first_request = Instant{100}, .next_request = Duration(10)}};
+  GrpcServerOptions options_ = with_short_timeout();
+  Http1Server server_{pages_, output_, options_, Instant{100}};
 };
 
 TEST_F(Http1ServerTest, ServesTheNextRequestAfterTheResponseIsTaken) {
@@ -65,7 +72,7 @@ TEST_F(Http1ServerTest, EndsAfterTheResponseIfTheServerStopsOrTheRequestIsMalfor
   server_.serve(Instant{6});
   EXPECT_EQ(pages_.paths, "/later");
 
-  Http1Server malformed(pages_, output_, {.first_request = Instant{100}, .next_request = Duration(10)});
+  Http1Server malformed(pages_, output_, options_, Instant{100});
   malformed.on_bytes(Instant{1}, "GET / HTTP/9.9\r\n\r\n");
   EXPECT_THAT(take(), StartsWith("HTTP/1.1 400 "));
   EXPECT_TRUE(malformed.ended());
