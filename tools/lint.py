@@ -7,12 +7,15 @@ tests.
 import argparse
 import json
 import os
+import shutil
 import subprocess
 import sys
+import tempfile
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
+import lint_cache
 import project
 from project import ROOT, Failed, say
 
@@ -103,14 +106,33 @@ def clang_tidy(files: list[str], deep: bool = False) -> bool:
     units = units_of(files)
     paths = write_units(units, compile_commands(), ROOT / UNITS)
     command = ["env", "GLIBC_TUNABLES=glibc.malloc.hugetlb=1", "clang-tidy-19", f"-p={ROOT / UNITS}", "--quiet"]
-    command += ["--header-filter=.*", "--line-filter=" + json.dumps([{"name": name} for name in files])]
+    command += ["--header-filter=.*"]
     # clang-tidy guesses the flags of a file that the build does not compile. The builds check the warnings.
     folders = (ROOT / "src", ROOT / "include", ROOT / "build/tidy/generated", ROOT / "build/tidy/generated/proto/etcd")
     command += ["--extra-arg=-Wno-error", *(f"--extra-arg=-I{folder}" for folder in folders)]
     command += [] if deep else SHALLOW_ANALYSIS
+    cache = lint_cache.LintCache(lint_cache.default_folder(), ROOT, files)
+    program = Path(shutil.which("clang-tidy-19") or "").stat()
+    settings = [command, program.st_size, program.st_mtime, (ROOT / ".clang-tidy").read_text()]
+    entries = json.loads((ROOT / UNITS / "compile_commands.json").read_text())
+    flags = {entry["file"]: entry["command"] for entry in entries}
+    only_files = "--line-filter=" + json.dumps([{"name": name} for name in files])
+
+    def check(unit: list[str], path: Path) -> bool:
+        # A file that the build does not compile gets the flags of another, so the first command stands for them.
+        key = json.dumps([settings, unit, flags.get(str(ROOT / unit[0]), entries[0]["command"])])
+        if cache.has_passed(key):
+            return True
+        with tempfile.TemporaryDirectory() as scratch:
+            rule = Path(scratch) / "rule"
+            passed = passes([*command, only_files, f"--extra-arg=-Wp,-MD,{rule}", path])
+            if passed and rule.exists():
+                cache.add(key, rule.read_text(), path if len(unit) > 1 else None)
+        return passed
+
     failed = 0
     with ThreadPoolExecutor(int(project.JOBS)) as pool:
-        for unit, passed in zip(units, pool.map(passes, ([*command, path] for path in paths)), strict=True):
+        for unit, passed in zip(units, pool.map(check, units, paths), strict=True):
             say(f"clang-tidy {' '.join(unit)}: {'passed' if passed else 'FAILED'}")
             failed += not passed
     return not failed

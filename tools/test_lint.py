@@ -20,6 +20,7 @@ def failed_checks(tmp_path, monkeypatch):
     for name in (".clang-format", ".clang-tidy", "ruff.toml", "mypy.ini"):
         shutil.copy(project.ROOT / name, tmp_path)
     monkeypatch.setattr(lint, "ROOT", tmp_path)
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     monkeypatch.setattr(lint, "compile_commands", lambda: tmp_path)
 
     def run(files, exempt=(), paths=()):
@@ -50,6 +51,20 @@ def test_included_header_is_checked_unless_it_is_exempt(failed_checks):
     files = {"src/a.cc": '#include "a.h"\n', "src/a.h": ZERO_POINTER}
     assert failed_checks(files) == ["clang-tidy"]
     assert failed_checks(files, exempt=["src/a.h"]) == []
+
+
+def test_unit_that_passed_is_checked_again_only_after_a_change(failed_checks, monkeypatch, tmp_path):
+    files = {"src/a.cc": '#include "a.h"\n', "src/b.cc": "int b;\n", "src/a.h": ZERO_POINTER}
+    assert failed_checks(files, exempt=["src/a.h"]) == []
+    with monkeypatch.context() as patch:
+        patch.setattr(lint, "passes", lambda command: "clang-tidy-19" not in command)
+        assert failed_checks(files, exempt=["src/a.h"]) == []
+        (tmp_path / ".clang-tidy").write_text((project.ROOT / ".clang-tidy").read_text() + "# edited\n")
+        assert failed_checks(files, exempt=["src/a.h"]) == ["clang-tidy"]
+    assert failed_checks(files, exempt=["src/a.h"]) == []
+    assert failed_checks(files) == ["clang-tidy"]
+    assert failed_checks(files | {"src/a.h": "int f();\n"}) == []
+    assert failed_checks(files) == ["clang-tidy"]
 
 
 @pytest.mark.parametrize("suffix", [".cc", "_test.cc"])
