@@ -3,7 +3,7 @@
 #
 #   fmt::fmt  absl::<name>  protobuf::libprotobuf  witan::nghttp2  witan::isal  witan::zstd  witan::zlib
 #   witan::snappy  witan::jemalloc  witan::json and witan::url (of Boost)  witan::re2  witan::ldns
-#   OpenSSL::SSL  witan::crypt
+#   OpenSSL::SSL  witan::crypt  witan::yaml
 #   Boost::headers (Asio, Beast; header only)  spdlog::spdlog  CLI11::CLI11  tomlplusplus::tomlplusplus
 #   GTest::gmock (tests have it already)  benchmark::benchmark
 
@@ -40,6 +40,7 @@ if(PROJECT_IS_TOP_LEVEL)
   witan_pkg_config(zstd libzstd)
   witan_pkg_config(snappy snappy)
   witan_pkg_config(jemalloc jemalloc)
+  witan_pkg_config(yaml yaml-0.1)
   witan_pkg_config(re2 re2)
   set_target_properties(PkgConfig::witan_re2 PROPERTIES INTERFACE_COMPILE_OPTIONS "")
 endif()

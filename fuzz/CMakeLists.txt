@@ -30,3 +30,6 @@ witan_fuzzer(NAME messaging SOURCES messaging_fuzz.cc DEPS messaging env/testing
 witan_fuzzer(NAME placement SOURCES placement_fuzz.cc DEPS placement)
 witan_fuzzer(NAME tasks SOURCES tasks_fuzz.cc DEPS tasks env/testing)
 witan_fuzzer(NAME agent_files SOURCES agent_files_fuzz.cc DEPS agent env/testing LIBS witan_fake_client)
+witan_fuzzer(NAME etcd_snapshot SOURCES etcd_snapshot_fuzz.cc DEPS migrate/etcd)
+witan_fuzzer(NAME etcd_gateway SOURCES etcd_gateway_fuzz.cc DEPS api/etcd env/testing LIBS witan_fake_client)
+witan_fuzzer(NAME etcd_flags SOURCES etcd_flags_fuzz.cc DEPS config os LIBS absl::strings)

@@ -14,6 +14,7 @@ add_custom_target(witan_installable ALL DEPENDS witan.bash witan.fish witan.zsh 
 file(RELATIVE_PATH program "${CMAKE_INSTALL_FULL_LIBEXECDIR}/witan" "${CMAKE_INSTALL_FULL_BINDIR}/witan")
 file(MAKE_DIRECTORY "${here}/links")
 file(CREATE_LINK "${program}" "${here}/links/consul" SYMBOLIC)
+file(CREATE_LINK "${program}" "${here}/links/etcd" SYMBOLIC)
 file(CREATE_LINK "${program}" "${here}/links/witan" SYMBOLIC) # zkServer.sh runs the program in its own folder
 
 write_basic_package_version_file(witanConfigVersion.cmake COMPATIBILITY SameMajorVersion)
@@ -27,8 +28,9 @@ function(witan_install_program COMPONENT ZSH_FOLDER)
   install(FILES "${here}/witan.bash" DESTINATION "${share}/bash-completion/completions" RENAME witan ${part})
   install(FILES "${here}/witan.fish" DESTINATION "${share}/fish/vendor_completions.d" ${part})
   install(FILES "${here}/witan.zsh" DESTINATION "${share}/zsh/${ZSH_FOLDER}" RENAME _witan ${part})
-  # These programs are outside PATH, so that they do not hide an installed Consul or ZooKeeper.
-  install(PROGRAMS "${here}/links/consul" "${here}/links/witan" "${PROJECT_SOURCE_DIR}/src/server/zkServer.sh"
+  # These programs are outside PATH, so that they do not hide an installed Consul, etcd or ZooKeeper.
+  install(PROGRAMS "${here}/links/consul" "${here}/links/etcd" "${here}/links/witan"
+                   "${PROJECT_SOURCE_DIR}/src/server/zkServer.sh"
           DESTINATION "${CMAKE_INSTALL_LIBEXECDIR}/witan" ${part})
 endfunction()
 

@@ -121,8 +121,8 @@ def show(outcome):
 class ClientPair:
     """One client of the reference and one of the subject."""
 
-    def __init__(self, reference, subject):
-        self.clients = (client.Client(reference), client.Client(subject))
+    def __init__(self, reference, subject, subject_client=client.Client):
+        self.clients = (client.Client(reference), subject_client(subject))
 
     def close(self):
         for c in self.clients:
@@ -494,8 +494,8 @@ class Run:
 
     STREAMS = 3
 
-    def __init__(self, reference, subject, seed):
-        self.pair = ClientPair(reference, subject)
+    def __init__(self, reference, subject, seed, subject_client=client.Client):
+        self.pair = ClientPair(reference, subject, subject_client)
         self.requests = Requests(seed)
         self.rng = self.requests.rng
         self.history = []

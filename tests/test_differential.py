@@ -14,6 +14,7 @@ import pytest
 
 import client
 import differential
+import gateway
 import harness
 import protos
 
@@ -46,9 +47,9 @@ NORMAL_SEEDS = [1, 2, 3, 4, 5, 6, 7, 8]
 LONG_SEEDS = list(range(100, 160))
 
 
-def _run_seed(seed, steps, make_cluster):
+def _run_seed(seed, steps, make_cluster, subject_client=client.Client):
     reference, subject = make_cluster(1, "etcd"), make_cluster(1)
-    run = differential.Run(reference[0].endpoint, subject[0].endpoint, seed)
+    run = differential.Run(reference[0].endpoint, subject[0].endpoint, seed, subject_client)
     try:
         run.go(steps)
     except (AssertionError, queue.Empty, grpc.RpcError, client.StreamEnded) as error:
@@ -66,6 +67,12 @@ def _seeds(usual):
 @pytest.mark.parametrize("seed", _seeds(NORMAL_SEEDS))
 def test_random_requests(seed, make_cluster):
     _run_seed(seed, int(os.environ.get("WITAN_STEPS", 600)), make_cluster)
+
+
+@pytest.mark.skipif(harness.subject_kind() != "witan", reason="the gateway of etcd has no HTTP/2 without TLS")
+@pytest.mark.parametrize("seed", _seeds(harness.some_for_ci(range(200, 220), 3)))
+def test_random_requests_through_the_gateway(seed, make_cluster):
+    _run_seed(seed, int(os.environ.get("WITAN_STEPS", 600)), make_cluster, gateway.Client)
 
 
 @pytest.mark.long

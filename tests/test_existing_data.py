@@ -33,8 +33,8 @@ def touch(path):
 @pytest.mark.parametrize(
     ("file", "advice"),
     [
-        ("member/snap/db", "make-mirror"),
-        ("snap/db", "make-mirror"),
+        ("member/snap/db", "witan import etcd"),
+        ("snap/db", "witan import etcd"),
         ("raft/raft.db", "consul kv export"),
         ("raft/wal/wal-meta.db", "consul kv export"),
         ("version-2/log.1", "witan import zookeeper"),

@@ -32,6 +32,8 @@ def test_programs_run_and_hide_no_other_product(prefix):
     for program in ("bin/witan", "libexec/witan/zkServer.sh"):
         assert run(prefix / program, "version", env={}) == run(built, "version")
     assert run(prefix / "libexec/witan/consul", "version", env={}) == run(built, "consul", "version")
+    assert run(prefix / "libexec/witan/etcd", "--version", env={}) == run(built, "etcd", "--version")
+    assert [path.name for path in (prefix / "bin").iterdir()] == ["witan"]
 
 
 @pytest.mark.parametrize("shell, path", [

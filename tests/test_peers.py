@@ -137,7 +137,7 @@ def test_moved_member_is_found_and_the_log_says_how_to_update_its_record(make_cl
     move(moving, harness.Port())
     members.clients[moving].put(b"k", b"here again")
     told = eventually(
-        lambda: re.search(rf"etcdctl member update {member_id:x} --peer-urls=(\S+)", log_of(other)), 10, "no hint")
+        lambda: re.search(rf"witan member update {member_id:x} --peer-urls=(\S+)", log_of(other)), 10, "no hint")
     assert told[1] == f"http://{moving.peer_port.address}"
     # The moved member may even become leader; then it must reach all others.
     members.clients[members.leader()].call("MoveLeader", targetID=member_id)

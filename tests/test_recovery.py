@@ -113,7 +113,7 @@ def test_damaged_backup_is_refused_and_nothing_is_written(backup, tmp_path):
 def test_etcd_database_is_refused_as_backup(make_cluster, tmp_path):
     path = save(make_cluster(1, kind="etcd")[0], tmp_path / "etcd.db")
     done = witan("restore", path, "--data-dir", tmp_path / "target")
-    assert done.returncode == 1 and "is a database of etcd" in done.stderr and "make-mirror" in done.stderr
+    assert done.returncode == 1 and "is a database of etcd" in done.stderr and "witan import etcd" in done.stderr
 
 
 def test_restore_needs_an_empty_directory(backup, tmp_path):

@@ -14,8 +14,9 @@ RELEASES = json.loads((ROOT / "tests" / "released" / "levels.json").read_text())
 # The marks of the tests of each part.
 PARTS = {
     "upgrade": "accept and released",
-    "install": "accept and not released and not agent",
+    "install": "accept and not released and not agent and not etcd",
     "agent": "accept and agent",
+    "etcd": "accept and etcd",
     "soak": "soak",
 }
 

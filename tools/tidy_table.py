@@ -56,13 +56,14 @@ MODULES = {
         ("store/acl.h", "store/builder.h", "store/path.h", "store/store.h"),
         ("zlib", "snappy"),
     ),
+    "migrate/etcd": Module(("base", "env", "auth"), ("store/history_builder.h", "store/path.h", "store/store.h")),
     "os": Module(("base", "env"), libraries=("asio", "openssl", "spdlog", "prometheus", "posix")),
     "library": Module(
         ("witan", "base", "env", "registry", "client", *RECIPES, "placement", "os"), libraries=("posix",)
     ),
     "sim": Module((ANYTHING,), libraries=("protobuf",)),
     "cli": Module((ANYTHING,), libraries=("protobuf", "posix")),
-    "config": Module((ANYTHING,), libraries=("toml++", "re2")),
+    "config": Module((ANYTHING,), libraries=("toml++", "re2", "yaml")),
     "server": Module((ANYTHING,), libraries=("cli11",)),
 }
 # Exceptions from ANYTHING
@@ -96,6 +97,7 @@ LIBRARIES = {
     "prometheus/": "prometheus",
     "CLI/": "cli11",
     "toml++/": "toml++",
+    "yaml.h": "yaml",
     "gtest/": "test",
     "gmock/": "test",
     "benchmark/": "test",

@@ -56,7 +56,7 @@ struct Subcommand {
   // Returns the exit code.
   using Run = int (*)(const Client& client, const ClientCommand& command, const Arguments& arguments);
 
-  std::string_view name;     // one word, or a group and a word: "user add"
+  std::string_view name;     // one word, or a group and a word: "user add"; empty: the only command of its family
   std::string_view summary;  // one sentence
   std::string_view help;     // examples and explanations, in complete lines
   std::vector<Parameter> parameters;
@@ -71,6 +71,9 @@ struct CommandFamily {
 };
 
 CommandFamily auth_commands();
+CommandFamily backup_command();
+CommandFamily export_commands();
+CommandFamily member_commands();
 CommandFamily group_commands();
 CommandFamily task_commands();
 CommandFamily config_commands();

@@ -142,6 +142,14 @@ void Api::revoke(const LeaseRevokeRequest& request, Duration timeout, Done<Lease
   start(kRevokePath, request, Kind::Repeatable, timeout, std::move(counted));
 }
 
+void Api::call(std::string_view path, std::string request, Effect effect, Duration timeout, Done<std::string> done) {
+  attempt({.path = path,
+           .request = std::move(request),
+           .kind = effect == Effect::Reads ? Kind::Repeatable : Kind::Write,
+           .deadline = loop_.now() + timeout,
+           .done = std::move(done)});
+}
+
 template <class Request, class Response>
 void Api::start(std::string_view path, const Request& request, Kind kind, Duration timeout, Done<Response> done) {
   Call call{.path = path, .request = encode(request), .kind = kind, .deadline = loop_.now() + timeout};

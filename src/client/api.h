@@ -76,6 +76,10 @@ class Api {
   // NotFound: the lease has ended, perhaps by an earlier attempt of this call.
   void revoke(const LeaseRevokeRequest& request, Duration timeout, Done<LeaseRevokeResponse> done);
 
+  // Any other unary call, with encoded messages. `path` must be valid until `done` runs.
+  enum class Effect : uint8_t { Reads, Changes };
+  void call(std::string_view path, std::string request, Effect effect, Duration timeout, Done<std::string> done);
+
   // For a watch "from now" that does not know its first revision yet. Calls `start` before any later write is sent,
   // when revision() is recent and below the revision of that write. Such a write waits for one read, and later
   // requests wait behind the write, except for grants and keep-alives. `start` must not use the Api's requests.

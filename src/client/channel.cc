@@ -78,6 +78,17 @@ Channel::StreamKey Channel::open(std::string path, Function<void(std::string_vie
                   .done = std::move(on_end)});
 }
 
+Channel::StreamKey Channel::open_download(std::string path, std::string request,
+                                          Function<void(std::string_view)> on_message,
+                                          Function<void(RpcResult)> on_end) {
+  return add(Call{.path = std::move(path),
+                  .request = std::move(request),
+                  .unary = false,
+                  .download = true,
+                  .on_message = std::move(on_message),
+                  .done = std::move(on_end)});
+}
+
 void Channel::send(StreamKey key, std::string message) {
   loop_.post(guard_.wrap([this, key, message = std::move(message)] {
     const auto found = calls_.find(key);
@@ -104,7 +115,8 @@ void Channel::start(StreamKey key, Call& call) {
   if (call.started()) return;
   Headers headers = common_headers_;
   headers.insert(headers.end(), call.headers.begin(), call.headers.end());
-  call.stream = call.unary ? grpc_->call(call.path, call.request, headers) : grpc_->start(call.path, headers);
+  call.stream =
+      call.unary || call.download ? grpc_->call(call.path, call.request, headers) : grpc_->start(call.path, headers);
   started_.emplace(call.stream, key);
   for (const std::string& message : std::exchange(call.queued, {})) grpc_->send(call.stream, message);
 }

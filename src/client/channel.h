@@ -78,6 +78,9 @@ class Channel : private env::ConnectionHandler {
   using StreamKey = uint64_t;  // never 0, and never reused
   StreamKey open(std::string path, Function<void(std::string_view)> on_message, Function<void(RpcResult)> on_end,
                  Headers headers = {});
+  // Opens a stream on which the client sends only `request`.
+  StreamKey open_download(std::string path, std::string request, Function<void(std::string_view)> on_message,
+                          Function<void(RpcResult)> on_end);
   // Sends a message on a stream. Has no effect if the stream has ended.
   void send(StreamKey key, std::string message);
   // Resets the stream. Its callbacks are not called afterwards.
@@ -93,10 +96,11 @@ class Channel : private env::ConnectionHandler {
  private:
   struct Call {
     std::string path;
-    std::string request;              // of a unary call
+    std::string request;              // of a unary call or a download
     std::vector<std::string> queued;  // messages for a stream that is not started yet
     Headers headers;                  // of a stream
     bool unary = true;
+    bool download = false;
     wire::StreamId stream{0};  // 0: not started
     env::TimerId timer = 0;
     Function<void(std::string_view)> on_message;

@@ -15,4 +15,5 @@ witan_module(
   DEPS base env store wire discovery api/zookeeper api/consul os cli
   TEST_DEPS env/testing
   TEST_LIBS witan_fake_client
-  LIBS absl::strings witan::re2 tomlplusplus::tomlplusplus)
+  LIBS absl::strings witan::re2 tomlplusplus::tomlplusplus witan::yaml
+  PARTS etcd)

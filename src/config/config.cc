@@ -94,6 +94,14 @@ Parsed<void> set_listen(std::optional<env::Address>& into, std::string_view text
   return store_parsed(parse_address(text), into);
 }
 
+Parsed<void> set_metrics_listen(Config& config, std::string_view text) {
+  config.etcd.metrics_listen.clear();
+  if (text == "off") return {};
+  config.etcd.metrics_listen.push_back(TRY(parse_address(text)));
+  config.tls.plain_addresses.push_back(config.etcd.metrics_listen.back());
+  return {};
+}
+
 Parsed<void> set_zookeeper_words(Config& config, std::string_view text) {
   std::vector<std::string> words;
   for (std::string_view word : split(text)) {
@@ -288,6 +296,10 @@ constexpr Setting kSettings[] = {
     {"etcd-advertise", "ADDRESSES",
      "addresses announced to etcd clients; required when listening on all addresses (default: the listen address)",
      set_etcd_advertise},
+    {"etcd-gateway", "true|false", "serve etcd's API as JSON below /v3/ (default true)",
+     [](Config& c, std::string_view t) { return set_bool(c.etcd.gateway, t); }},
+    {"metrics-listen", "ADDRESS|off", "address for only /metrics and the health checks, without TLS (default off)",
+     set_metrics_listen},
     {"peer-listen", "ADDRESS|off", "address for the other members; off: a single member (default 127.0.0.1:2380)",
      [](Config& c, std::string_view t) { return set_listen(c.peer_listen, t); }},
     {"peer-advertise", "ADDRESS",
@@ -441,6 +453,10 @@ constexpr Setting kSettings[] = {
      "the machine or of its control group)",
      [](Config& c, std::string_view t) { return store_parsed(parse_bytes(t), c.memory_quota); }},
     {"max-request-bytes", "SIZE", "maximum size of a request (default 1.5MiB)", set_max_request_bytes},
+    {"max-txn-ops", "COUNT", "maximum number of compares, or of operations in a branch, of a transaction (default 128)",
+     [](Config& c, std::string_view t) {
+       return store_parsed(parse_number(t, 1, 1'000'000), c.etcd.max_txn_operations);
+     }},
     {"progress-interval", "DURATION",
      "interval between progress notifications of an idle etcd watch (default 10m; Kubernetes sets 5s)",
      set_progress_interval},
@@ -459,7 +475,8 @@ constexpr Setting kSettings[] = {
 };
 
 bool is_loopback(const env::Address& address) {
-  return address.host == "localhost" || address.host == "::1" || address.host.starts_with("127.");
+  return address.host == "localhost" || address.host == "::1" || address.host.starts_with("127.") ||
+         address.host.contains('/');
 }
 
 Result<> check_advertisable(const env::Address& listen, std::string_view api) {
@@ -491,8 +508,10 @@ Result<> check_advertised(const env::Address& listen, std::optional<env::Address
 Result<> check_etcd(Config& config) {
   if (!config.etcd_listen) {
     config.etcd_advertise.clear();
-    return {};
+    if (config.etcd.metrics_listen.empty()) return {};
+    return fail(Code::Invalid, "--metrics-listen needs --etcd-listen, because that API serves the metrics");
   }
+  if (!config.etcd.client_urls.empty()) return {};
   if (config.etcd_advertise.empty()) {
     TRY(check_advertisable(*config.etcd_listen, "etcd"));
     config.etcd_advertise = {*config.etcd_listen};
@@ -628,12 +647,14 @@ void warn_of_open_ports(Config& config) {
   const auto is_open = [&](ClientPort port, const env::Address& listen) {
     return !is_loopback(listen) && !config.tls.demands_certificates(port, listen);
   };
-  if (config.etcd_listen && is_open(ClientPort::Etcd, *config.etcd_listen)) {
+  std::vector<env::Address> etcd_ports = config.etcd.more_listen;
+  if (config.etcd_listen) etcd_ports.push_back(*config.etcd_listen);
+  for (const env::Address& listen : etcd_ports) {
+    if (!is_open(ClientPort::Etcd, listen)) continue;
     config.warnings.push_back(fmt::format(
         "any host that reaches etcd's port {} can read and change all keys, also those that ZooKeeper's ACLs "
-        "protect: "
-        "restrict the port to your own hosts",
-        config.etcd_listen->text()));
+        "protect, unless access control is on: restrict the port to your own hosts",
+        listen.text()));
   }
   std::vector<env::Address> consul_ports = config.consul.more_listen;
   if (config.consul.listen) consul_ports.push_back(*config.consul.listen);
@@ -657,13 +678,23 @@ void warn_of_open_ports(Config& config) {
 
 Result<> check_exposure(Config& config) {
   warn_of_open_ports(config);
-  if (!config.peer_listen || is_loopback(*config.peer_listen)) return {};
+  std::vector<env::Address> ports = config.etcd.more_peer_listen;
+  if (config.peer_listen) ports.push_back(*config.peer_listen);
+  const auto open = std::ranges::find_if_not(ports, is_loopback);
+  if (open == ports.end()) return {};
   if (!config.cluster_key_file.empty() || config.tls.peers.is_required() || config.insecure_peers) return {};
+  if (config.etcd.is_command) {
+    config.warnings.push_back(
+        fmt::format("any host that reaches the peer port {} can act as a member and change all data: use https:// with "
+                    "--peer-cert-file, or name a file of `witan key` in WITAN_CLUSTER_KEY_FILE",
+                    open->text()));
+    return {};
+  }
   const std::string danger = fmt::format(
       "any host that reaches the peer port {} can act as a member and change all data: make a key with `witan key "
       "FILE`, "
       "copy it to all members and start each with --cluster-key-file FILE",
-      config.peer_listen->text());
+      open->text());
   if (config.zookeeper.file) {
     config.warnings.push_back(danger + ", or use --insecure-peers if the network is trusted");
     return {};

@@ -89,6 +89,18 @@ struct ConsulConfig {
   std::vector<std::string> watches;  // the JSON objects of Consul's `watches`
 };
 
+// Further settings of the API for etcd clients.
+struct EtcdConfig {
+  bool gateway = true;
+  uint64_t max_txn_operations = 128;
+  std::vector<env::Address> metrics_listen;
+  // The remaining fields are set only by the command `etcd` (etcd_config.h).
+  bool is_command = false;
+  std::vector<env::Address> more_listen;
+  std::vector<env::Address> more_peer_listen;
+  std::vector<std::string> client_urls;  // announced in place of Config::etcd_advertise
+};
+
 // Settings that only a client agent has. It also uses the name, the data directory, the cluster key and the log of
 // Config, and all of ConsulConfig.
 struct ClientAgentConfig {
@@ -127,6 +139,7 @@ struct Config {
   std::string cluster_key_file;                // empty: members do not authenticate each other
   bool insecure_peers = false;                 // allows a peer port without a key that other machines can reach
   TlsConfig tls;
+  EtcdConfig etcd;
   ZooKeeperConfig zookeeper;
   ConsulConfig consul;
   AccessConfig access;
@@ -174,8 +187,8 @@ Result<> apply_file(Config& config, std::string_view path, std::string_view cont
 Result<> check(Config& config);
 
 // Additional checks before a member serves: other machines must not reach its peer port without a cluster key. With a
-// ZooKeeper configuration file this is only a warning, because the replaced server had no such protection. Also warns
-// about client ports that other machines can reach.
+// configuration of ZooKeeper or etcd this is only a warning, because the replaced server had no such protection. Also
+// warns about client ports that other machines can reach.
 Result<> check_exposure(Config& config);
 
 }  // namespace witan::config

@@ -21,6 +21,7 @@ struct ConfigSources {
   std::function<Result<std::vector<std::string>>(const std::string& path)> list;
   std::function<std::vector<os::InterfaceAddress>()> interfaces;
   std::string host_name;
+  std::vector<std::string> variables{};  // the names in the environment
 };
 
 // Applies the WITAN_ variables of the settings `known`.

@@ -8,6 +8,7 @@ const ServerTls* TlsConfig::of(ClientPort port, const env::Address& address) con
   for (const SecureAddress& secure : addresses) {
     if (secure.port == port && secure.address == address) return &secure.tls;
   }
+  if (port == ClientPort::Etcd && std::ranges::count(plain_addresses, address) > 0) return nullptr;
   const bool is_plain = port == ClientPort::Dns || plain_ports.contains(port) || clients.files.certificate.empty();
   return is_plain ? nullptr : &clients;
 }

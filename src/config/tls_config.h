@@ -20,6 +20,7 @@ struct ServerTls {
   os::ClientCertificates clients = os::ClientCertificates::Ignored;
   bool accepts_plain = false;
   bool only_tls13 = false;
+  std::string ciphers{};  // as in os::TlsPolicy
 
   bool demands_certificates() const { return clients == os::ClientCertificates::Required && !accepts_plain; }
 };
@@ -44,6 +45,7 @@ struct PeerTls {
   std::vector<std::string> allowed_names{};  // empty: any name
   std::string member_name{};                 // a certificate without this name is an agent's; empty: no such rule
   bool only_tls13 = false;
+  std::string ciphers{};
 
   bool is_on() const { return !files.certificate.empty(); }
   bool is_required() const { return is_on() && mode == PeerTlsMode::Require; }
@@ -53,6 +55,7 @@ struct TlsConfig {
   ServerTls clients;  // --cert-file and its companions; check_tls() sets `clients.clients`
   bool client_cert_auth = false;
   std::set<ClientPort> plain_ports;
+  std::vector<env::Address> plain_addresses;     // of the etcd API; they have no TLS in spite of `clients`
   std::vector<SecureAddress> addresses;          // override `clients`
   std::optional<env::Address> second_zookeeper;  // secureClientPort beside clientPort; also in `addresses`
   PeerTls peers;

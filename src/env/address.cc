@@ -7,6 +7,7 @@
 namespace witan::env {
 
 std::string Address::text() const {
+  if (host.contains('/')) return "unix://" + host;
   return host.find(':') == std::string::npos ? fmt::format("{}:{}", host, port) : fmt::format("[{}]:{}", host, port);
 }
 

@@ -10,7 +10,7 @@
 namespace witan::env {
 
 struct Address {
-  std::string host;  // a name, an IPv4 address, or an IPv6 address without brackets
+  std::string host;  // a name, an IPv4 or IPv6 address without brackets; with a '/', the path of a Unix socket
   uint16_t port = 0;
 
   std::string text() const;  // "host:port", "[::1]:port"

@@ -97,7 +97,7 @@ class Joiner final : public Preparation, public peer::Handler {
     }
     retry(
         fmt::format("the cluster has no member with the peer address {}; add it first: "
-                    "etcdctl member add {} --peer-urls={}",
+                    "witan member add {} --peer-urls={}",
                     options_.peer_url, options_.name, options_.peer_url));
   }
 

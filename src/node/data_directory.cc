@@ -181,7 +181,7 @@ Result<> check_single_member(const Options& options) {
   return fail(
       Code::Invalid,
       "existing data can only start a cluster of one member: name only this member in --initial-cluster, start it, and "
-      "let the others join it (etcdctl member add)");
+      "let the others join it (witan member add)");
 }
 
 Result<Identity> create_cluster_from_state(const Options& options, const DiskContext& context,

@@ -108,7 +108,8 @@ void Upkeep::compact_history(const store::Store& store) {
     // Compacts in steps of a twentieth of the span, because compacting every second would write more than it frees.
     const store::Revision aged = store.revision_as_of(WallTime{now.ms - span_ms});
     const store::Revision aged_step = store.revision_as_of(WallTime{now.ms - span_ms - span_ms / 20});
-    if (aged_step > store.compacted()) target = std::max(target, aged);
+    // Imported revisions have no stamp. They age with the first revision that has one.
+    if (aged_step > store.revision_as_of(WallTime{})) target = std::max(target, aged);
   }
   if (target <= store.compacted() || target <= store::Revision(1)) return;
   compaction_proposed_ = true;

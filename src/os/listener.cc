@@ -18,6 +18,7 @@
 #include "os/loop_impl.h"
 #include "os/resources.h"
 #include "os/stream.h"
+#include "os/unix_socket.h"
 
 namespace witan::os {
 namespace asio = boost::asio;
@@ -137,6 +138,7 @@ class TcpListener final : public env::Listener {
     state_->stopped.store(true);
     // shutdown() makes the kernel stop listening at once, on any thread. The descriptor is closed on its loop.
     ::shutdown(state_->acceptor.native_handle(), SHUT_RDWR);
+    if (local_.host.contains('/')) ::unlink(local_.host.c_str());
     env::Loop& home = state_->home;
     home.post([state = std::move(state_)] {
       error_code ignored;
@@ -182,12 +184,8 @@ Result<tcp::endpoint> endpoint_of(const env::Address& address, asio::io_context&
   return results.begin()->endpoint();
 }
 
-}  // namespace
-
-Result<std::unique_ptr<env::Listener>> make_listener(const env::Address& address,
-                                                     std::vector<env::AcceptTarget> targets,
-                                                     const NetworkOptions& options) {
-  auto state = std::make_shared<Accepting>(std::move(targets), options);
+// These two functions return the local address.
+Result<env::Address> listen_on_tcp(const AcceptingRef& state, const env::Address& address) {
   const auto endpoint = TRY(endpoint_of(address, state->home.impl().context));
   error_code error;
   state->protocol = endpoint.protocol();
@@ -204,7 +202,26 @@ Result<std::unique_ptr<env::Listener>> make_listener(const env::Address& address
   if (error) return cannot_listen(address, error);
   const tcp::endpoint bound = state->acceptor.local_endpoint(error);
   if (error) return cannot_listen(address, error);
-  env::Address local{.host = bound.address().to_string(), .port = bound.port()};
+  return env::Address{.host = bound.address().to_string(), .port = bound.port()};
+}
+
+// Asio's classes for TCP also serve these sockets, because they only wait, read and write.
+Result<env::Address> listen_on_unix(const AcceptingRef& state, const env::Address& address) {
+  Descriptor socket = TRY(bind_unix_socket(address.host));
+  error_code error;
+  state->acceptor.assign(state->protocol, socket.release(), error);
+  if (!error) state->acceptor.listen(asio::socket_base::max_listen_connections, error);
+  if (error) return cannot_listen(address, error);
+  return address;
+}
+
+}  // namespace
+
+Result<std::unique_ptr<env::Listener>> make_listener(const env::Address& address,
+                                                     std::vector<env::AcceptTarget> targets,
+                                                     const NetworkOptions& options) {
+  auto state = std::make_shared<Accepting>(std::move(targets), options);
+  env::Address local = TRY(address.host.contains('/') ? listen_on_unix(state, address) : listen_on_tcp(state, address));
   state->home.post([state] {
     if (!state->stopped.load()) accept_more(state);
   });

@@ -33,6 +33,7 @@ std::string remote_of(const asio::ip::tcp::socket& socket) {
   error_code error;
   const auto endpoint = socket.remote_endpoint(error);
   if (error) return "?";  // already disconnected; the first read reports it
+  if (endpoint.data()->sa_family == AF_UNIX) return "localhost:0";
   return env::Address{.host = endpoint.address().to_string(), .port = endpoint.port()}.text();
 }
 

@@ -34,6 +34,7 @@ struct TlsPolicy {
   std::string guest_preface{};
   bool verifies_server = true;
   bool only_tls13 = false;
+  std::string ciphers{};                 // for TLS 1.2, from cipher_list_of(); empty: OpenSSL's default
   std::vector<std::string> protocols{};  // of ALPN; a server prefers the first, and a client offers only the first
   bool accepts_plain = false;            // the first bytes of a connection select plain text or TLS
   std::string answer_to_plain{};         // otherwise sent to a client without TLS

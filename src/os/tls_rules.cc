@@ -139,6 +139,10 @@ void apply_policy(SSL* ssl) {
   X509_VERIFY_PARAM_set_flags(SSL_get0_param(ssl), X509_V_FLAG_PARTIAL_CHAIN);
   if (role.policy->ends == TlsPolicy::Ends::Group) CHECK(SSL_set_purpose(ssl, X509_PURPOSE_ANY) == 1);
   if (role.policy->only_tls13) CHECK(SSL_set_min_proto_version(ssl, TLS1_3_VERSION) == 1);
+  // Without a usable suite of TLS 1.2, only TLS 1.3 remains.
+  if (!role.policy->ciphers.empty() && SSL_set_cipher_list(ssl, role.policy->ciphers.c_str()) != 1) {
+    CHECK(SSL_set_min_proto_version(ssl, TLS1_3_VERSION) == 1);
+  }
 }
 
 env::PeerInfo describe_peer(const SSL* ssl, env::PeerInfo below) {

@@ -70,7 +70,7 @@ void Outbound::warn_about_address() const {
   if (record.addresses.empty() || std::ranges::find(record.addresses, address_) != record.addresses.end()) return;
   context_.log.warn(
       "member {0:x} is reached at {1}, but its address in the membership is {2}: the member list is outdated; "
-      "correct it with etcdctl member update {0:x} --peer-urls={3}",
+      "correct it with witan member update {0:x} --peer-urls={3}",
       to_.value, address_.text(), record.addresses.front().text(), address_.url());
 }
 

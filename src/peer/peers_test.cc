@@ -331,7 +331,7 @@ TEST_F(PeersTest, AMovedMemberIsFoundAtTheAddressInItsHello) {
   EXPECT_TRUE(call(a, b, seconds(1))->has_value());
   EXPECT_GE(a.lines.count("member 2 is reached at 10.0.0.1:1002, but its address in the membership is 127.0.0.1:9"),
             1u);
-  EXPECT_GE(a.lines.count("etcdctl member update 2 --peer-urls=http://10.0.0.1:1002"), 1u);
+  EXPECT_GE(a.lines.count("witan member update 2 --peer-urls=http://10.0.0.1:1002"), 1u);
 }
 
 TEST_F(PeersTest, AMemberWithAnOutdatedAddressIsFoundAtTheHostOfItsConnection) {

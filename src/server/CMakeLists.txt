@@ -7,14 +7,16 @@ witan_module(
           restore.cc serve.cc subcommands.cc version.cc
           zookeeper_info.cc
           cert_arguments.cc cert_command.cc certificate_watcher.cc secure_networks.cc
+          etcd_command.cc import_etcd.cc several_addresses.cc
   HEADERS accept_gate.h api_loop.h client_agent.h
           client_commands.h command_line.h completion.h consul_agent.h existing_data.h
           import_zookeeper.h member_access.h
           node_options.h process.h recover.h reloader.h
           restore.h serve.h subcommands.h version.h zookeeper_info.h
           cert_command.h certificate_watcher.h secure_networks.h
+          etcd_command.h import_etcd.h several_addresses.h
   TESTS api_loop_test.cc client_commands_test.cc config_test.cc zoo_file_test.cc
-  DEPS base env raft peer node store wire migrate/zookeeper api/common api/etcd api/zookeeper api/consul agent os cli config
+  DEPS base env raft peer node store wire migrate/zookeeper migrate/etcd api/common api/etcd api/zookeeper api/consul agent os cli config
   TEST_DEPS env/testing
   TEST_LIBS witan_fake_client
   LIBS CLI11::CLI11 Threads::Threads
@@ -40,8 +42,9 @@ check_linker_flag(CXX "-Wl,--fatal-warnings,-z,pack-relative-relocs" WITAN_PACKS
 if(WITAN_PACKS_RELOCATIONS)
   target_link_options(witan PRIVATE -Wl,-z,pack-relative-relocs -Wl,--gc-sections)
 endif()
-add_custom_command(TARGET witan POST_BUILD BYPRODUCTS "${CMAKE_BINARY_DIR}/consul"
-                   COMMAND "${CMAKE_COMMAND}" -E create_symlink witan "${CMAKE_BINARY_DIR}/consul")
+add_custom_command(TARGET witan POST_BUILD BYPRODUCTS "${CMAKE_BINARY_DIR}/consul" "${CMAKE_BINARY_DIR}/etcd"
+                   COMMAND "${CMAKE_COMMAND}" -E create_symlink witan "${CMAKE_BINARY_DIR}/consul"
+                   COMMAND "${CMAKE_COMMAND}" -E create_symlink witan "${CMAKE_BINARY_DIR}/etcd")
 if(TARGET library_test)
   add_dependencies(library_test witan) # which the test starts
 endif()

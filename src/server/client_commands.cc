@@ -18,7 +18,8 @@ constexpr std::string_view kExitCodesHelp = R"(Exit codes:
   3    status: the cluster serves its clients, but has a problem; services --problems: a key is unreadable;
        config: a follower does not use the active version, or a key is unreadable
   4    get, delete, task, config: the key, task or version does not exist; services: the service has no instance;
-       placement: the placement or the participant does not exist; auth: the user or role does not exist
+       placement: the placement or the participant does not exist; auth: the user or role does not exist;
+       member: the member does not exist
   124  lock, elect, group join, task wait, placement show, placement drain: the time of --wait has passed
   125  lock, elect: the lock or the leadership was lost, and the program was stopped
   126  lock, elect, task work, group join, placement join: the program cannot be executed
@@ -209,6 +210,11 @@ std::vector<const CLI::App*> ClientCommands::declare(CLI::App& app) {
 }
 
 CLI::App* ClientCommands::add_family(CLI::App& app, const cli::CommandFamily& family) {
+  if (const cli::Subcommand* only = find_subcommand(family.name, "")) {
+    CLI::App* command = add(app, std::string(family.name), std::string(only->summary), only->help);
+    declare_parameters(*command, *only);
+    return command;
+  }
   CLI::App* parent = app.add_subcommand(std::string(family.name), std::string(family.summary));
   parent->require_subcommand(1);
   parent->footer(fmt::format("\nwitan {} COMMAND --help shows the arguments and examples.", family.name));
@@ -277,6 +283,11 @@ Result<cli::ClientCommand> ClientCommands::read(const CLI::App& command) const {
   }
   if (!command.get_subcommands().empty()) {
     out.action = TRY(read_subcommand(command));
+    return out;
+  }
+  if (const cli::Subcommand* only = find_subcommand(name, "")) {
+    cli::Arguments arguments = TRY(read_arguments(command, *only));
+    out.action = cli::RunSubcommand{.run = only->run, .arguments = std::move(arguments)};
     return out;
   }
   // An empty prefix matches all keys. `delete` refuses it, because an unset variable in a script must not delete them.

@@ -12,6 +12,7 @@
 #include "base/printable.h"
 #include "cli/status.h"
 #include "config/agent_config.h"
+#include "config/etcd/urls.h"
 #include "config/zoo_file.h"
 #include "server/client_commands.h"
 #include "server/completion.h"
@@ -37,8 +38,10 @@ constexpr std::string_view kExamples = R"(Examples:
       serves Consul's clients and DNS on another machine, and runs that machine's health checks
   witan import zookeeper /var/lib/zookeeper --data-dir /var/lib/witan
       creates a cluster from the data of a stopped ZooKeeper, including its sessions; --dry-run only reads the data
+  witan import etcd snapshot.db --data-dir /var/lib/witan
+      creates a cluster from a snapshot of etcd, for `witan etcd` or `witan serve`; `witan export etcd` leads back
   witan restore backup.db --data-dir /var/lib/witan
-      creates a cluster from a backup made by `etcdctl snapshot save backup.db`
+      creates a cluster from a backup made by `witan backup backup.db`
   witan recover --data-dir /var/lib/witan --dry-run
       after the majority is lost: shows the state of this stopped member; without --dry-run makes it a new cluster
   witan status --endpoints n1.example.net:2379,n2.example.net:2379
@@ -101,6 +104,8 @@ struct Arguments {
 
 constexpr auto kEverySetting = [](const config::Setting&) { return true; };
 
+bool is_import_of_etcd(const CLI::App& command) { return command.get_name() == "etcd"; }
+
 void declare_settings(CLI::App& command, Arguments& arguments, bool (*wanted)(const config::Setting&)) {
   for (const config::Setting& setting : arguments.known()) {
     if (!wanted(setting)) continue;
@@ -109,7 +114,10 @@ void declare_settings(CLI::App& command, Arguments& arguments, bool (*wanted)(co
       command.add_flag("--" + std::string(setting.name), text, std::string(setting.help));
       continue;
     }
-    command.add_option("--" + std::string(setting.name), text, std::string(setting.help))
+    const std::string_view alias = setting.name == "peer-advertise" ? ",--initial-advertise-peer-urls" : "";
+    command
+        .add_option(fmt::format("--{}{}", setting.name, is_import_of_etcd(command) ? alias : ""), text,
+                    std::string(setting.help))
         ->type_name(std::string(setting.value));
   }
 }
@@ -302,8 +310,7 @@ struct RestoreArguments {
 };
 
 CLI::App* declare_restore(CLI::App& app, RestoreArguments& arguments) {
-  CLI::App* restore =
-      app.add_subcommand("restore", "Create a new cluster from a backup made by `etcdctl snapshot save`.");
+  CLI::App* restore = app.add_subcommand("restore", "Create a new cluster from a backup made by `witan backup`.");
   restore->footer(
       "\nFor several members, run it on each with the same FILE, --initial-cluster and --initial-cluster-token, then\n"
       "start them. The data directory must be empty. `witan serve` takes the same settings afterwards.\n");
@@ -317,18 +324,64 @@ CLI::App* declare_restore(CLI::App& app, RestoreArguments& arguments) {
   return restore;
 }
 
-Invocation restore(RestoreArguments arguments, const CLI::App& command, config::ConfigSources& sources) {
-  if (arguments.dry_run) return {.restore = std::move(arguments.options)};
-  Result<config::Config> config = read_config(arguments.member, command, sources);
-  if (!config) return usage_error(one_line(config.error().message));
+// The settings of a member that starts with existing data. The flags may have the URLs of etcd's flags.
+Result<config::Config> read_founder(Arguments arguments, const CLI::App& command,
+                                    const config::ConfigSources& sources) {
+  for (const auto& [flag, convert] : {std::pair("peer-advertise", &config::peer_address_of),
+                                      std::pair("initial-cluster", &config::initial_cluster_of)}) {
+    std::string& text = arguments.given.at(flag);
+    if (text.contains("://")) text = convert(text).value_or(text);
+  }
+  config::Config config = TRY(read_config(arguments, command, sources));
   // The member's own address is already in the initial cluster.
   if (command.count("--peer-advertise") == 0 && !sources.environment("WITAN_PEER_ADVERTISE")) {
-    for (const config::NamedAddress& member : config->initial_cluster) {
-      if (member.name == config->name) config->peer_advertise = member.address;
+    for (const config::NamedAddress& member : config.initial_cluster) {
+      if (member.name == config.name) config.peer_advertise = member.address;
     }
   }
+  return config;
+}
+
+Invocation restore(RestoreArguments arguments, const CLI::App& command, config::ConfigSources& sources) {
+  if (arguments.dry_run) return {.restore = std::move(arguments.options)};
+  Result<config::Config> config = read_founder(arguments.member, command, sources);
+  if (!config) return usage_error(one_line(config.error().message));
   arguments.options.target = std::move(*config);
   return {.restore = std::move(arguments.options)};
+}
+
+// The arguments of `witan import etcd`.
+struct ImportEtcdArguments {
+  ImportEtcd options;
+  bool dry_run = false;
+  Arguments member;
+};
+
+CLI::App* declare_import_etcd(CLI::App& import, ImportEtcdArguments& arguments) {
+  CLI::App* etcd =
+      import.add_subcommand("etcd", "Create a cluster from a snapshot of etcd: keys, history, leases, users, roles.");
+  etcd->footer(
+      "\n`witan backup FILE` saves such a snapshot of a running etcd. For several members, run the import on each "
+      "with\n"
+      "the same SNAPSHOT, --initial-cluster and --initial-cluster-token. The data directory must be empty.\n");
+  etcd->get_formatter()->column_width(38);
+  etcd->add_option("SNAPSHOT", arguments.options.file, "the snapshot")->required();
+  etcd->add_flag("--dry-run", arguments.dry_run, "check the whole file and print a report; write nothing");
+  etcd->add_flag("--json", arguments.options.json, "print the report as JSON");
+  etcd->add_flag("--skip-hash-check", arguments.options.skip_hash_check,
+                 "accept a file without a checksum, such as member/snap/db of a stopped etcd");
+  add_bump(*etcd, arguments.options.revision_bump);
+  declare_settings(*etcd, arguments.member, affects_new_directory);
+  return etcd;
+}
+
+Invocation import_etcd(ImportEtcdArguments arguments, const CLI::App& command, config::ConfigSources& sources) {
+  if (arguments.dry_run) return {.import_etcd = std::move(arguments.options)};
+  Result<config::Config> config = read_founder(arguments.member, command, sources);
+  if (!config) return usage_error(one_line(config.error().message));
+  arguments.options.has_name = command.count("--name") > 0 || config->name != config::Config().name;
+  arguments.options.target = std::move(*config);
+  return {.import_etcd = std::move(arguments.options)};
 }
 
 struct RecoverArguments {
@@ -517,10 +570,12 @@ Invocation read_with(CLI::App& app, const std::vector<Command>& commands, std::v
 }  // namespace
 
 Invocation read_command_line(std::vector<std::string> arguments, config::ConfigSources& sources) {
-  // Consul's flags have another syntax, so CLI11 only lists this command.
+  // The flags of Consul and etcd have another syntax, so CLI11 only lists these commands.
   if (!arguments.empty() && arguments[0] == "consul") {
     return {.consul = std::vector(arguments.begin() + 1, arguments.end())};
   }
+  if (!arguments.empty() && arguments[0] == "etcd")
+    return {.etcd = std::vector(arguments.begin() + 1, arguments.end())};
   CLI::App app("Witan: a coordination service for etcd, ZooKeeper and Consul clients.", "witan");
   app.footer(fmt::format("{}\n{}", kExamples, kExitCodesHelp));
   app.set_version_flag("--version", version_text(), "Print the version and exit");
@@ -529,12 +584,17 @@ Invocation read_command_line(std::vector<std::string> arguments, config::ConfigS
   Arguments member;
   Arguments agent{.is_agent = true};
   ImportArguments imported;
+  ImportEtcdArguments from_etcd;
   RestoreArguments restored;
   RecoverArguments recovered;
   StatusArguments status;
   MakeKey key;
   CertCommand cert;
   const auto run = [&](const CLI::App& command) { return serve_invocation(member, command, sources); };
+  const auto import = [&](const CLI::App& command) {
+    const CLI::App& part = *command.get_subcommands().front();
+    return is_import_of_etcd(part) ? import_etcd(from_etcd, part, sources) : import_zookeeper(imported, sources);
+  };
   ClientCommands client;
   std::vector<Command> commands = {
       {declare_serve(app, member), run},
@@ -543,7 +603,9 @@ Invocation read_command_line(std::vector<std::string> arguments, config::ConfigS
       {app.add_subcommand("consul",
                           "Run a command of Consul: agent, validate, kv, catalog, services, lock, members and more."),
        [](const CLI::App&) { return usage_error("consul must be the first argument"); }},
-      {declare_import(app, imported), [&](const CLI::App&) { return import_zookeeper(imported, sources); }},
+      {app.add_subcommand("etcd", "Run a server with the flags, variables or YAML file of etcd."),
+       [](const CLI::App&) { return usage_error("etcd must be the first argument"); }},
+      {declare_import(app, imported), import},
       {declare_restore(app, restored), [&](const CLI::App& it) { return restore(restored, it, sources); }},
       {declare_recover(app, recovered), [&](const CLI::App& it) { return recover(recovered, it, sources); }},
       {declare_status(app, status), [&](const CLI::App&) { return show_status(status); }},
@@ -552,6 +614,7 @@ Invocation read_command_line(std::vector<std::string> arguments, config::ConfigS
       {declare_completion(app), [&](const CLI::App& it) { return print_completion(app, it); }},
       {declare_version(app), print_version},
   };
+  declare_import_etcd(*app.get_subcommand("import"), from_etcd);
   for (const CLI::App* command : client.declare(app)) {
     commands.push_back({command, [&](const CLI::App& it) { return use_cluster(client, it); }});
   }

@@ -23,6 +23,16 @@ struct ImportZookeeper {
   std::optional<config::Config> target;  // the new member; none: only read the data
 };
 
+// `witan import etcd SNAPSHOT`.
+struct ImportEtcd {
+  std::string file;
+  bool skip_hash_check = false;
+  bool json = false;
+  bool has_name = false;  // the name of `target` is no default
+  int64_t revision_bump = 0;
+  std::optional<config::Config> target;  // the new member; none: only check the file
+};
+
 // `witan restore FILE`.
 struct Restore {
   std::string file;
@@ -58,7 +68,9 @@ struct MakeKey {
 struct Invocation {
   std::optional<config::Config> serve;
   std::optional<std::vector<std::string>> consul;  // the words after `consul`
+  std::optional<std::vector<std::string>> etcd;    // the words after `etcd`
   std::optional<ImportZookeeper> import_zookeeper;
+  std::optional<ImportEtcd> import_etcd;
   std::optional<Restore> restore;
   std::optional<Recover> recover;
   std::optional<ShowStatus> status;

@@ -42,9 +42,10 @@ Result<> check_other_data(env::Disk& disk, const std::string& directory, const s
     return refuse("Witan", fmt::format("name {} in --data-dir or WITAN_DATA_DIR", other));
   }
   if (has_used_folder(disk, directory, "member") || has_entry(disk, directory + "/snap", "db")) {
-    return refuse("etcd",
-                  "start Witan in another directory, and copy the keys from the running etcd with `etcdctl "
-                  "--endpoints=OLD make-mirror NEW`");
+    return refuse(
+        "etcd",
+        "save a snapshot of the running etcd with `witan backup FILE`, run `witan import etcd FILE --data-dir "
+        "NEW`, and start Witan in NEW; or use another directory");
   }
   if (has_used_folder(disk, directory, "raft") || has_entry(disk, directory, "raft.db")) {
     return refuse(

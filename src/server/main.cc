@@ -10,6 +10,7 @@
 #include <fmt/format.h>
 
 #include "cli/client_command.h"
+#include "cli/program.h"
 #include "cli/status.h"
 #include "cli/terminal.h"
 #include "os/cluster_key.h"
@@ -21,6 +22,8 @@
 #include "os/machine.h"
 #include "server/command_line.h"
 #include "server/consul_agent.h"
+#include "server/etcd_command.h"
+#include "server/import_etcd.h"
 #include "server/import_zookeeper.h"
 #include "server/recover.h"
 #include "server/restore.h"
@@ -61,10 +64,11 @@ int run_offline(const Invocation& invocation) {
     done = import_zookeeper(*invocation.import_zookeeper, context, write);
   } else if (invocation.recover) {
     done = recover(*invocation.recover, context, write, confirm);
-  } else if (const auto restored = restore(*invocation.restore, context)) {
-    cli::print_output(*restored);
+  } else if (const auto report = invocation.restore ? restore(*invocation.restore, context)
+                                                    : import_etcd(*invocation.import_etcd, context)) {
+    cli::print_output(*report);
   } else {
-    done = std::unexpected(restored.error());
+    done = std::unexpected(report.error());
   }
   if (!done) {
     std::fflush(stdout);
@@ -123,14 +127,20 @@ int run(std::vector<std::string> words) {
                                 .list = [](const std::string& path) { return os::Disk().list(path); },
                                 .interfaces = os::network_interfaces,
                                 .host_name = os::describe_host().name};
+  for (const std::string& variable : cli::environment_with({})) {
+    sources.variables.push_back(variable.substr(0, variable.find('=')));
+  }
   const Invocation invocation = read_command_line(std::move(words), sources);
   std::fputs(invocation.text.c_str(), invocation.exit_code == 0 ? stdout : stderr);
-  if (invocation.import_zookeeper || invocation.restore || invocation.recover) return run_offline(invocation);
+  if (invocation.import_zookeeper || invocation.import_etcd || invocation.restore || invocation.recover) {
+    return run_offline(invocation);
+  }
   if (invocation.status) return show_status(*invocation.status);
   if (invocation.client) return cli::run(*invocation.client);
   if (invocation.make_key) return make_key(*invocation.make_key);
   if (invocation.cert) return make_certificates(*invocation.cert);
   if (invocation.consul) return run_consul(*invocation.consul, sources);
+  if (invocation.etcd) return run_etcd(*invocation.etcd, sources);
   if (!invocation.serve) return invocation.exit_code;
   return serve(*invocation.serve);
 }
@@ -143,7 +153,9 @@ int main(int argc, char** argv) {
     std::vector<std::string> words(argv + 1, argv + argc);
     // Test harnesses also use names such as consul.linux64.
     const std::string_view program = argv[0];
-    if (program.substr(program.rfind('/') + 1).starts_with("consul")) words.insert(words.begin(), "consul");
+    const std::string_view name = program.substr(program.rfind('/') + 1);
+    if (name.starts_with("consul")) words.insert(words.begin(), "consul");
+    if (name == "etcd" || name.starts_with("etcd-") || name.starts_with("etcd.")) words.insert(words.begin(), "etcd");
     return witan::server::run(std::move(words));
   } catch (const std::exception& error) {
     // The standard library throws if there is no memory or no thread; this program's code does not throw.

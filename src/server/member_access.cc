@@ -11,10 +11,16 @@
 namespace witan::server {
 namespace {
 
+Result<std::string> read_signing_key(const std::string& path) {
+  Result<std::string> key = path.empty() ? std::string() : os::read_whole_file(path, 1);
+  if (!key) key.error().message.insert(0, path + ": ");
+  return key;
+}
+
 Result<std::shared_ptr<const auth::Signer>> read_signer(const config::JwtConfig& jwt) {
   auth::Signer::Keys keys;
-  if (!jwt.private_key_file.empty()) keys.private_key = TRY(os::read_whole_file(jwt.private_key_file, 1));
-  if (!jwt.public_key_file.empty()) keys.public_key = TRY(os::read_whole_file(jwt.public_key_file, 1));
+  keys.private_key = TRY(read_signing_key(jwt.private_key_file));
+  keys.public_key = TRY(read_signing_key(jwt.public_key_file));
   return auth::Signer::make(jwt.algorithm, keys);
 }
 

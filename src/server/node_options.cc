@@ -11,6 +11,7 @@ namespace witan::server {
 namespace {
 
 std::vector<std::string> urls(const config::Config& config) {
+  if (!config.etcd.client_urls.empty()) return config.etcd.client_urls;
   // A port that also serves plain text keeps its old URL, because clients without TLS may follow the member list.
   const config::ServerTls* const tls =
       config.tls.of(config::ClientPort::Etcd, config.etcd_listen.value_or(env::Address()));

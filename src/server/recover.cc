@@ -95,7 +95,7 @@ Result<> recover(const Recover& options, const node::DiskContext& context, Funct
       TRY(node::create_cluster_from_survivor(options.data_dir, context, std::move(survivor), options.revision_bump));
   write(
       fmt::format("{} is the only member of the new cluster {:x}: start it as before, then add others with "
-                  "etcdctl member add\n",
+                  "witan member add\n",
                   name, identity.cluster_id));
   return {};
 }

@@ -1,4 +1,4 @@
-// `witan restore FILE`: creates a new cluster from a backup made by `etcdctl snapshot save`.
+// `witan restore FILE`: creates a new cluster from a backup made by `witan backup`.
 #pragma once
 
 #include <string>

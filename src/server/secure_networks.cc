@@ -11,6 +11,7 @@
 #include "os/plain_port.h"
 #include "peer/frame.h"
 #include "server/process.h"
+#include "server/several_addresses.h"
 
 namespace witan::server {
 namespace {
@@ -33,6 +34,7 @@ std::string_view name_of_port(ClientPort port) {
 os::TlsPolicy policy_of_port(ClientPort port, const config::ServerTls& tls, const Logger& log) {
   os::TlsPolicy policy{.client_certificates = tls.clients,
                        .only_tls13 = tls.only_tls13,
+                       .ciphers = tls.ciphers,
                        .accepts_plain = tls.accepts_plain,
                        .port_name = fmt::format("the {} port", name_of_port(port)),
                        .log = log};
@@ -60,26 +62,6 @@ class SplitNetwork final : public env::Network {
   env::Network& connecting_;
 };
 
-struct ListenerPair final : env::Listener {
-  env::Address local() const override { return first->local(); }
-
-  std::unique_ptr<env::Listener> first;
-  std::unique_ptr<env::Listener> second;
-};
-
-// Returns further targets that lead to the same receivers as `targets`.
-AcceptTargets share_targets(AcceptTargets& targets) {
-  AcceptTargets more;
-  more.reserve(targets.size());
-  for (env::AcceptTarget& target : targets) {
-    const auto accept = [shared = std::make_shared<decltype(target.on_accept)>(std::move(target.on_accept))](
-                            std::unique_ptr<env::Connection> connection) { (*shared)(std::move(connection)); };
-    target.on_accept = accept;
-    more.push_back({target.loop, accept});
-  }
-  return more;
-}
-
 }  // namespace
 
 class SecureNetworks::Port final : public env::Network {
@@ -87,19 +69,6 @@ class SecureNetworks::Port final : public env::Network {
   Port(const SecureNetworks& owner, ClientPort port) : owner_(owner), port_(port) {}
 
   Result<std::unique_ptr<env::Listener>> listen(const env::Address& address, AcceptTargets targets) override {
-    const std::optional<env::Address>& second = owner_.config_.tls.second_zookeeper;
-    if (port_ != ClientPort::ZooKeeper || !second) return listen_on(address, std::move(targets));
-    auto both = std::make_unique<ListenerPair>();
-    both->second = TRY(listen_on(*second, share_targets(targets)));
-    both->first = TRY(listen_on(address, std::move(targets)));
-    return both;
-  }
-  void connect(env::Loop& loop, const env::Address& address, Duration timeout, ConnectDone done) override {
-    owner_.plain_clients_->connect(loop, address, timeout, std::move(done));
-  }
-
- private:
-  Result<std::unique_ptr<env::Listener>> listen_on(const env::Address& address, AcceptTargets targets) const {
     env::Network& plain = *owner_.plain_clients_;
     // The length at the beginning of a DNS query may look like TLS.
     if (port_ == ClientPort::Dns) return plain.listen(address, std::move(targets));
@@ -117,7 +86,11 @@ class SecureNetworks::Port final : public env::Network {
                      tls->accepts_plain ? ", and also serves plain text" : "");
     return listener;
   }
+  void connect(env::Loop& loop, const env::Address& address, Duration timeout, ConnectDone done) override {
+    owner_.plain_clients_->connect(loop, address, timeout, std::move(done));
+  }
 
+ private:
   const SecureNetworks& owner_;
   const ClientPort port_;
 };
@@ -136,6 +109,10 @@ SecureNetworks::SecureNetworks(const config::Config& config, LogSink& log)
   for (const ClientPort port :
        {ClientPort::Etcd, ClientPort::ZooKeeper, ClientPort::AdminServer, ClientPort::Consul, ClientPort::Dns}) {
     ports_[port] = keep(std::make_unique<Port>(*this, port));
+  }
+  if (config.tls.second_zookeeper) {
+    env::Network*& zookeeper = ports_[ClientPort::ZooKeeper];
+    zookeeper = keep(std::make_unique<SeveralAddresses>(*zookeeper, std::vector{*config.tls.second_zookeeper}));
   }
 }
 
@@ -184,6 +161,8 @@ Result<> SecureNetworks::open_members() {
         config_.peer_listen->text());
   }
   if (config_.tls.peers.is_on()) members_ = TRY(secure_peers(std::move(keys), *members_));
+  const std::vector<env::Address>& more = config_.etcd.more_peer_listen;
+  if (!more.empty()) members_ = keep(std::make_unique<SeveralAddresses>(*members_, more));
   return {};
 }
 
@@ -197,6 +176,7 @@ Result<env::Network*> SecureNetworks::secure_peers(std::vector<os::ClusterKey> k
                        .server_name = peers.member_name,
                        .guest_preface = std::string(peers.member_name.empty() ? "" : api::consul::kInternalPreface),
                        .only_tls13 = peers.only_tls13,
+                       .ciphers = peers.ciphers,
                        .accepts_plain = !peers.is_required() && keys.empty(),
                        .answer_to_plain = peer::make_frame(peer::FrameType::Refuse, kRefusal).flatten(),
                        .port_name = "the peer port",

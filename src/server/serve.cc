@@ -40,6 +40,7 @@
 #include "server/process.h"
 #include "server/reloader.h"
 #include "server/secure_networks.h"
+#include "server/several_addresses.h"
 #include "server/version.h"
 #include "server/zookeeper_info.h"
 
@@ -55,6 +56,9 @@ constexpr unsigned kForceAfterS = 10;  // also ends a thread that is still worki
 api::etcd::Options etcd_options(const config::Config& config) {
   api::etcd::Options out;
   out.max_request_bytes = config.max_request_bytes;
+  out.max_txn_operations = config.etcd.max_txn_operations;
+  out.gateway = config.etcd.gateway;
+  out.peers_use_https = config.tls.peers.is_on();
   out.election_timeout = config.election;
   out.progress_interval = config.progress_interval;
   return out;
@@ -94,7 +98,9 @@ class MemberProcess {
   Result<> serve_api(std::string_view name, ClientPort port, const std::optional<env::Address>& address,
                      Targets (MemberProcess::*add)());
   Result<std::string> listen(ClientPort port, const env::Address& address, Targets targets);
+  Result<> serve_etcd();
   Targets add_etcd();
+  Targets add_probes();
   Targets add_zookeeper();
   void add_registry();
   Result<> serve_consul();
@@ -135,6 +141,7 @@ class MemberProcess {
   os::ConnectionCounts zookeeper_addresses_;  // connections per client address, over all API loops
   std::vector<std::shared_ptr<api::zookeeper::LoopHandle>> zookeeper_handles_;  // of each API loop
   std::vector<std::unique_ptr<ApiLoop>> api_loops_;
+  api::etcd::Server* first_etcd_ = nullptr;  // set and used on the first API loop only
   api::consul::Server* registry_ = nullptr;  // set and used on the last API loop only
   std::optional<Reloader> reloader_;         // likewise
   os::Machine machine_;                      // after api_loops_, because its answers are posted to them
@@ -173,7 +180,7 @@ int MemberProcess::run() {
   if (const auto opened = access_.open(config_, log_); !opened) return fail_with(opened.error());
   for (const auto& listen : {config_.peer_listen, config_.etcd_listen, config_.zookeeper.listen,
                              config_.zookeeper.admin_listen, config_.consul.listen, config_.consul.dns_listen}) {
-    if (listen) os::wait_for_own_name(*listen, log_);
+    if (listen && !listen->host.contains('/')) os::wait_for_own_name(*listen, log_);
   }
   if (const auto opened = open_node(); !opened) return fail_with(opened.error());
   if (!node_) return 0;
@@ -234,7 +241,7 @@ void MemberProcess::make_api_loops() {
 
 // Creates the front ends of all APIs, and listens for their clients. Must be called before the node starts.
 Result<> MemberProcess::serve_apis() {
-  TRY(serve_api("etcd", ClientPort::Etcd, config_.etcd_listen, &MemberProcess::add_etcd));
+  TRY(serve_etcd());
   TRY(serve_api("ZooKeeper", ClientPort::ZooKeeper, config_.zookeeper.listen, &MemberProcess::add_zookeeper));
   const auto fail_if = [this](bool required, std::string_view flag, Result<> served) -> Result<> {
     if (served || required) return served;
@@ -269,6 +276,30 @@ Result<std::string> MemberProcess::listen(ClientPort port, const env::Address& a
   return listeners_.back()->local().text();
 }
 
+Result<> MemberProcess::serve_etcd() {
+  if (!config_.etcd_listen) return serve_api("etcd", ClientPort::Etcd, std::nullopt, nullptr);
+  std::vector<env::Address> addresses = config_.etcd.more_listen;
+  addresses.insert(addresses.begin(), *config_.etcd_listen);
+  Targets targets = add_etcd();
+  for (const env::Address& address : addresses) {
+    const std::string where = TRY(listen(ClientPort::Etcd, address, share_targets(targets)));
+    served_.push_back(fmt::format("etcd on {}", where));
+  }
+  for (const env::Address& address : config_.etcd.metrics_listen) {
+    TRY(serve_api("metrics", ClientPort::Etcd, address, &MemberProcess::add_probes));
+  }
+  return {};
+}
+
+// Probes do not wait until the member is ready, because they ask for exactly that.
+MemberProcess::Targets MemberProcess::add_probes() {
+  Targets targets;
+  targets.push_back({&api_loops_.front()->loop(), [this](auto connection) {
+                       first_etcd_->accept(std::move(connection), api::etcd::PortKind::Probes);
+                     }});
+  return targets;
+}
+
 MemberProcess::Targets MemberProcess::add_etcd() {
   Rng rng = Rng(seed_).fork("etcd");
   api::etcd::Options options = etcd_options(config_);
@@ -278,10 +309,13 @@ MemberProcess::Targets MemberProcess::add_etcd() {
   Targets targets;
   for (const auto& api_loop : api_loops_) {
     options.seed = rng.next();
-    targets.push_back(api_loop->add(node_->make_client(api_loop->loop()),
-                                    [options, log = log_.named("etcd")](env::Loop& loop, node::Client& client) {
-                                      return std::make_unique<api::etcd::Server>(loop, client, options, log);
-                                    }));
+    auto make = [this, options, is_first = targets.empty(), log = log_.named("etcd")](env::Loop& loop,
+                                                                                      node::Client& client) {
+      auto server = std::make_unique<api::etcd::Server>(loop, client, options, log);
+      if (is_first) first_etcd_ = server.get();
+      return server;
+    };
+    targets.push_back(api_loop->add(node_->make_client(api_loop->loop()), std::move(make)));
   }
   return internal_port_.in_front_of(std::move(targets));
 }

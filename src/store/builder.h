@@ -26,6 +26,8 @@ struct BuiltZnode {
 // Invalid, and its message names the znode. After an error the builder can only be destroyed.
 class StoreBuilder {
  public:
+  class FromHistory;  // history_builder.h
+
   explicit StoreBuilder(Revision revision);
   ~StoreBuilder();
   StoreBuilder(const StoreBuilder&) = delete;

@@ -16,4 +16,5 @@ witan_module(
   TEST_DEPS env/testing
   TEST_LIBS witan_fake_client
   LIBS absl::strings
-  PUBLIC_LIBS absl::flat_hash_map)
+  PUBLIC_LIBS absl::flat_hash_map
+  PARTS gateway)

@@ -41,10 +41,16 @@ void reply_with_header(Service& service, CallKey call) {
 }
 
 void change_tables(Service& service, CallKey call, TableChanges::Plan plan) {
-  service.access().changes().run(
-      std::string(service.transport().subject(call)), std::move(plan), [&service, call](const Result<>& changed) {
-        changed ? reply_with_header(service, call) : service.fail(call, status_of_access(changed.error()));
-      });
+  // Imported users without passwords come without the secret that signs tokens, so the first change adds the secret.
+  auto with_secret = [&service, plan = std::move(plan)](const auth::Tables& tables, auth::Change& change) mutable {
+    if (tables.settings.enabled) service.access().enable(change);
+    return plan(tables, change);
+  };
+  service.access().changes().run(std::string(service.transport().subject(call)), std::move(with_secret),
+                                 [&service, call](const Result<>& changed) {
+                                   changed ? reply_with_header(service, call)
+                                           : service.fail(call, status_of_access(changed.error()));
+                                 });
 }
 
 void read_tables(Service& service, CallKey call, Function<bool(const auth::User&)> is_own,

@@ -9,10 +9,21 @@
 namespace witan::api::etcd {
 namespace {
 
-void put_member(const node::MemberInfo& info, etcdserverpb::Member& out) {
+// The membership has peer URLs with http:// only, because the settings for certificates select TLS.
+std::string with_scheme(const Service& service, std::string url, std::string_view from, std::string_view to) {
+  if (service.options().peers_use_https && url.starts_with(from)) url.replace(0, from.size(), to);
+  return url;
+}
+
+std::vector<std::string> stored_urls(const Service& service, std::vector<std::string> urls) {
+  for (std::string& url : urls) url = with_scheme(service, std::move(url), "https://", "http://");
+  return urls;
+}
+
+void put_member(const Service& service, const node::MemberInfo& info, etcdserverpb::Member& out) {
   out.set_id(info.id.value);
   out.set_name(info.name);
-  for (const std::string& url : info.peer_urls) out.add_peerurls(url);
+  for (const std::string& url : info.peer_urls) out.add_peerurls(with_scheme(service, url, "http://", "https://"));
   for (const std::string& url : info.client_urls) out.add_clienturls(url);
   out.set_islearner(info.is_learner);
 }
@@ -21,7 +32,7 @@ template <class Response>
 Response response_of(const Service& service, const std::vector<node::MemberInfo>& members, uint64_t term) {
   Response response;
   fill(*response.mutable_header(), service.header(store::Revision(0), term));
-  for (const node::MemberInfo& member : members) put_member(member, *response.add_members());
+  for (const node::MemberInfo& member : members) put_member(service, member, *response.add_members());
   return response;
 }
 
@@ -43,12 +54,13 @@ void cluster_member_add(Service& service, CallKey call, std::string_view message
   auto urls = checked_member_urls({request.peerurls().begin(), request.peerurls().end()});
   if (!urls) return service.fail(call, Error::BadMemberUrls);
   service.client().change_members(
-      service.caller(call), node::AddMember{.peer_urls = std::move(*urls), .learner = request.islearner()},
+      service.caller(call),
+      node::AddMember{.peer_urls = stored_urls(service, std::move(*urls)), .learner = request.islearner()},
       [&service, call](const std::expected<node::MembersChanged, node::MemberFailure>& result) {
         if (!result) return service.fail(call, status_of(result.error()));
         auto response = response_of<etcdserverpb::MemberAddResponse>(service, result->members, result->term);
         const auto it = std::ranges::find(result->members, result->subject, &node::MemberInfo::id);
-        if (it != result->members.end()) put_member(*it, *response.mutable_member());
+        if (it != result->members.end()) put_member(service, *it, *response.mutable_member());
         service.reply(call, response);
       });
 }
@@ -66,7 +78,7 @@ void cluster_member_update(Service& service, CallKey call, std::string_view mess
   change<etcdserverpb::MemberUpdateResponse>(
       service, call,
       node::UpdateMember{.id = MemberId(request.id()),
-                         .peer_urls = {request.peerurls().begin(), request.peerurls().end()}});
+                         .peer_urls = stored_urls(service, {request.peerurls().begin(), request.peerurls().end()})});
 }
 
 void cluster_member_promote(Service& service, CallKey call, std::string_view message) {

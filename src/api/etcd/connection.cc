@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "api/etcd/gateway/gateway.h"
+#include "api/etcd/gateway/routes.h"
 #include "api/etcd/http.h"
 #include "api/etcd/reads_many.h"
 #include "base/utf8.h"
@@ -25,7 +27,9 @@ constexpr Duration kSpeakWithin = seconds(10);
 wire::GrpcServerOptions session_options(const Options& options) {
   // The low-water mark is below the watch buffer, so that a watch that stopped at a full buffer is resumed.
   const size_t low_water = std::min(size_t{64} << 10, options.watch_buffer_bytes / 2);
-  return {.max_message = options.max_request_bytes + kMessageOverhead,
+  const size_t max_message = options.max_request_bytes + kMessageOverhead;
+  return {.max_message = max_message,
+          .max_http1_body = max_json_request(max_message),
           .max_streams = options.max_streams,
           .low_water = low_water,
           .handshake_timeout = kSpeakWithin};
@@ -38,8 +42,9 @@ Status above_max_answer(const Chain& message) {
 
 }  // namespace
 
-Connection::Connection(Service& service, ConnectionOwner& owner, uint32_t id, std::unique_ptr<env::Connection> socket)
-    : service_(service), owner_(owner), id_(id), socket_(std::move(socket)),
+Connection::Connection(Service& service, ConnectionOwner& owner, uint32_t id, std::unique_ptr<env::Connection> socket,
+                       PortKind port)
+    : service_(service), owner_(owner), id_(id), port_(port), socket_(std::move(socket)),
       session_(session_options(service.options()), *this, service.loop().now()), large_reads_(session_) {}
 
 Connection::~Connection() {
@@ -84,7 +89,11 @@ void Connection::flush() {
   if (gone_) return;
   in_turn_ = true;
   begin_waiting();
-  while (socket_->unsent() < kSocketHigh && session_.wants_write()) socket_->write(session_.take_output());
+  while (socket_->unsent() < kSocketHigh) {
+    if (gateway_ != nullptr) gateway_->resume();
+    if (!session_.wants_write()) break;
+    socket_->write(session_.take_output());
+  }
   in_turn_ = false;
   ended_.clear();
   answers_.keep_unsent(backlog());
@@ -96,6 +105,16 @@ void Connection::flush() {
     socket_->pause_reading(pause);
   }
   arm_timer();
+}
+
+size_t Connection::backlog() const {
+  const size_t json = gateway_ != nullptr ? gateway_->memory() : 0;
+  return socket_->unsent() + session_.memory() + large_reads_.waiting_bytes() + json;
+}
+
+// Bytes of answers that are no longer, or not yet, in the session.
+size_t Connection::unsent() const {
+  return socket_->unsent() + (gateway_ != nullptr ? gateway_->waiting_answers() : 0);
 }
 
 void Connection::begin_close() {
@@ -132,6 +151,9 @@ void Connection::on_timer() {
 
 // The checks run in the order of etcd's interceptors (server/etcdserver/api/v3rpc/interceptor.go).
 std::optional<Status> Connection::refusal(const wire::GrpcCall& call, const Method* method, bool require_leader) const {
+  if (port_ == PortKind::Probes) {
+    return Status{wire::GrpcStatus::Unimplemented, "witan: this port serves only health checks and metrics"};
+  }
   if (method == nullptr) return unknown_method(call.path);
   const node::View view = service_.client().view();
   if (view.is_learner && !method->for_learners) return status_of(Error::NotSupportedForLearner);
@@ -145,20 +167,30 @@ void Connection::on_call(const wire::GrpcCall& call) {
   const Method* method = find_method(call.path);
   const bool require_leader = wire::find_metadata(call.metadata, "hasleader") == "true";
   if (method != nullptr) call.tag = service_.counts().started(*method);
-  if (const auto status = refusal(call, method, require_leader)) {
-    session_.finish(call.stream, status->code, status->text);
-    return;
-  }
+  if (const auto status = refusal(call, method, require_leader)) return send_status(call.stream, *status);
   if (const auto error = callers_.admit(call.stream, *method, call.metadata)) {
-    const Status status = callers_.end(call.stream, status_of(*error));
-    session_.finish(call.stream, status.code, status.text);
-    return;
+    return send_status(call.stream, callers_.end(call.stream, status_of(*error)));
   }
   Call& entry = calls_[call.stream.value];
   entry.method = method;
   entry.require_leader = require_leader;
   if (method->open != nullptr) entry.handler = method->open(service_, CallKey{id_, call.stream});
 }
+
+wire::PlainCallHandler* Connection::plain_call_handler(const wire::PlainRequest& request) {
+  if (port_ != PortKind::Clients || !service_.options().gateway || !is_gateway_target(request.path)) return nullptr;
+  if (gateway_ == nullptr) {
+    gateway_ =
+        std::make_unique<Gateway>(Gateway::Parts{.loop = service_.loop(),
+                                                 .session = session_,
+                                                 .calls = *this,
+                                                 .on_output = [this] { touched(); },
+                                                 .max_message = session_options(service_.options()).max_message});
+  }
+  return gateway_.get();
+}
+
+bool Connection::is_json(wire::StreamId stream) const { return gateway_ != nullptr && gateway_->has(stream); }
 
 std::optional<wire::PlainAnswer> Connection::on_plain_request(const wire::PlainRequest& request) {
   serve_http(service_, CallKey{id_, request.stream}, request);
@@ -183,7 +215,7 @@ void Connection::on_message(wire::StreamId stream, std::string_view message) {
 void Connection::begin_or_wait(wire::StreamId stream, std::string_view message) {
   Call& call = calls_.at(stream.value);
   if (call.waits) return;  // a second message
-  if (large_reads_.may_begin(socket_->unsent())) return begin_read(stream, message);
+  if (large_reads_.may_begin(unsent())) return begin_read(stream, message);
   if (!large_reads_.wait(stream, message)) return finish(stream, status_of(Error::TooManyRequests));
   call.waits = true;
 }
@@ -197,7 +229,7 @@ void Connection::begin_read(wire::StreamId stream, std::string_view message) {
 
 // Starts large reads that waited for the limit. Reads whose calls have ended meanwhile are dropped.
 void Connection::begin_waiting() {
-  while (const auto read = large_reads_.take_waiting(socket_->unsent())) {
+  while (const auto read = large_reads_.take_waiting(unsent())) {
     if (calls_.contains(read->stream.value)) begin_read(read->stream, read->message);
   }
 }
@@ -282,20 +314,28 @@ void Connection::answer(wire::StreamId stream, const wire::PlainAnswer& answer) 
 void Connection::send(wire::StreamId stream, Chain&& message) {
   if (message.size() > kMaxAnswer) return finish(stream, above_max_answer(message));
   service_.counts().bytes_sent += message.size();
-  session_.send_message(stream, std::move(message));
+  is_json(stream) ? gateway_->send_message(stream, std::move(message))
+                  : session_.send_message(stream, std::move(message));
   touched();
+}
+
+void Connection::send_status(wire::StreamId stream, const Status& status) {
+  is_json(stream) ? gateway_->finish(stream, status) : session_.finish(stream, status.code, status.text);
+}
+
+size_t Connection::pending(wire::StreamId stream) const {
+  return is_json(stream) ? gateway_->pending_bytes(stream) : session_.pending_bytes(stream);
 }
 
 // After resuming, the next flush() delivers the messages that arrived meanwhile.
 void Connection::pause_reading(wire::StreamId stream, bool paused) {
-  session_.pause_reading(stream, paused);
+  is_json(stream) ? gateway_->pause_reading(stream, paused) : session_.pause_reading(stream, paused);
   touched();
 }
 
 void Connection::finish(wire::StreamId stream, const Status& status) {
   large_reads_.on_answer(stream, 0);
-  const Status shown = callers_.end(stream, status);
-  session_.finish(stream, shown.code, shown.text);
+  send_status(stream, callers_.end(stream, status));
   end(stream);
   touched();
 }
@@ -305,12 +345,22 @@ void Connection::reply(wire::StreamId stream, Chain&& message) {
   large_reads_.on_answer(stream, message.size());
   service_.counts().bytes_sent += message.size();
   callers_.end(stream);
-  session_.reply(stream, std::move(message));
+  if (is_json(stream)) {
+    gateway_->send_message(stream, std::move(message));
+    gateway_->finish(stream, {});
+  } else {
+    session_.reply(stream, std::move(message));
+  }
   end(stream);
   touched();
 }
 
 void Connection::reply(wire::StreamId stream, std::string_view message) {
+  if (is_json(stream)) {
+    Chain bytes;
+    bytes.append(message);
+    return reply(stream, std::move(bytes));
+  }
   large_reads_.on_answer(stream, message.size());
   service_.counts().bytes_sent += message.size();
   callers_.end(stream);

@@ -20,6 +20,13 @@
 
 namespace witan::api::etcd {
 
+class Gateway;
+
+enum class PortKind : uint8_t {
+  Clients,
+  Probes,  // serves only health checks, the version and metrics, because such a port has no TLS as a rule
+};
+
 // Owner of connections (Server).
 class ConnectionOwner {
  public:
@@ -32,7 +39,8 @@ class ConnectionOwner {
 
 class Connection final : private env::ConnectionHandler, private wire::GrpcHandler {
  public:
-  Connection(Service& service, ConnectionOwner& owner, uint32_t id, std::unique_ptr<env::Connection> socket);
+  Connection(Service& service, ConnectionOwner& owner, uint32_t id, std::unique_ptr<env::Connection> socket,
+             PortKind port);
   // Cancels every open call.
   ~Connection() override;
   void start();
@@ -43,7 +51,7 @@ class Connection final : private env::ConnectionHandler, private wire::GrpcHandl
   void reply(wire::StreamId stream, Chain&& message);
   void reply(wire::StreamId stream, std::string_view message);
   void answer(wire::StreamId stream, const wire::PlainAnswer& answer);
-  size_t pending(wire::StreamId stream) const { return session_.pending_bytes(stream); }
+  size_t pending(wire::StreamId stream) const;
   std::optional<std::weak_ptr<const void>> wanted(wire::StreamId stream) const { return large_reads_.wanted(stream); }
   void hold(AnswerShare& share) { answers_.take(share); }
   void pause_reading(wire::StreamId stream, bool paused);
@@ -60,7 +68,7 @@ class Connection final : private env::ConnectionHandler, private wire::GrpcHandl
   // Graceful stop: rejects new calls, ends streams and lets unary calls finish.
   void stop();
   // Bytes kept for this connection: output that was not taken, and requests that wait for that.
-  size_t backlog() const { return socket_->unsent() + session_.memory() + large_reads_.waiting_bytes(); }
+  size_t backlog() const;
   size_t open_calls() const { return calls_.size(); }
 
  private:
@@ -84,10 +92,14 @@ class Connection final : private env::ConnectionHandler, private wire::GrpcHandl
   void on_cancel(wire::StreamId stream) override;
   void on_writable(wire::StreamId stream) override;
   void on_ended(uint32_t tag, wire::GrpcStatus status) override { service_.counts().ended(tag, status); }
+  wire::PlainCallHandler* plain_call_handler(const wire::PlainRequest& request) override;
   std::optional<wire::PlainAnswer> on_plain_request(const wire::PlainRequest& request) override;
   std::string date() const override;
 
   std::optional<Status> refusal(const wire::GrpcCall& call, const Method* method, bool require_leader) const;
+  bool is_json(wire::StreamId stream) const;
+  size_t unsent() const;
+  void send_status(wire::StreamId stream, const Status& status);
   void begin_or_wait(wire::StreamId stream, std::string_view message);
   void begin_read(wire::StreamId stream, std::string_view message);
   void begin_waiting();
@@ -102,9 +114,11 @@ class Connection final : private env::ConnectionHandler, private wire::GrpcHandl
   Service& service_;
   ConnectionOwner& owner_;
   const uint32_t id_;
+  const PortKind port_;
   std::unique_ptr<env::Connection> socket_;
   Callers callers_{service_.access(), socket_->peer()};
   wire::GrpcServerConnection session_;
+  std::unique_ptr<Gateway> gateway_;  // null until the first request below /v3/
   absl::flat_hash_map<int32_t, Call> calls_;
   LargeReads large_reads_;
   AnswerShare answers_{service_.options().answer_memory};

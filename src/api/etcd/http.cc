@@ -175,7 +175,7 @@ PlainAnswer version_answer() {
 }
 
 PlainAnswer nothing_here(std::string_view path) {
-  if (path.starts_with("/v3")) return text_answer(404, "this server has no JSON gateway; use gRPC on this port\n");
+  if (path.starts_with("/v3")) return text_answer(404, "the JSON gateway is off here, or its path is not below /v3/\n");
   return text_answer(404, "404 page not found\n");
 }
 

@@ -24,6 +24,8 @@ inline constexpr size_t kMessageOverhead = size_t{512} << 10;
 struct Options {
   size_t max_request_bytes = size_t{3} << 19;  // 1.5 MiB
   size_t max_txn_operations = 128;
+  bool gateway = true;              // serves JSON below /v3/
+  bool peers_use_https = false;     // members have certificates, so clients see and send https:// in peer URLs
   uint32_t max_streams = 10'000;    // open calls per connection
   size_t max_connections = 20'000;  // per loop; further connections are closed at once
   Duration election_timeout = seconds(1);

@@ -13,7 +13,7 @@ Server::Server(env::Loop& loop, node::Client& client, const Options& options, Lo
 
 Server::~Server() { loop_.cancel(leaderless_timer_); }
 
-void Server::accept(std::unique_ptr<env::Connection> connection) {
+void Server::accept(std::unique_ptr<env::Connection> connection, PortKind port) {
   if (const std::string_view why = connections_.refusal(); !why.empty()) {
     service_.log().warn("refused a connection of {}: {}", connection->peer().remote, why);
     ++service_.counts().refused;
@@ -21,7 +21,7 @@ void Server::accept(std::unique_ptr<env::Connection> connection) {
   }
   ++service_.counts().connections;
   connections_
-      .add([&](uint32_t id) { return std::make_unique<Connection>(service_, *this, id, std::move(connection)); })
+      .add([&](uint32_t id) { return std::make_unique<Connection>(service_, *this, id, std::move(connection), port); })
       .start();
 }
 

@@ -4,6 +4,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <utility>
 
 #include "api/common/connection_table.h"
 #include "api/common/front_end.h"
@@ -27,7 +28,10 @@ class Server final : public FrontEnd, public Transport, public node::ChangeListe
   ~Server() override;
 
   // Serves a connection. The connection is closed at once if the server is stopping or has Options::max_connections.
-  void accept(std::unique_ptr<env::Connection> connection) override;
+  void accept(std::unique_ptr<env::Connection> connection) override {
+    accept(std::move(connection), PortKind::Clients);
+  }
+  void accept(std::unique_ptr<env::Connection> connection, PortKind port);
   // Sends GOAWAY, ends streams and lets unary calls finish for Options::stop_grace, then closes the remaining
   // connections. `done` runs on the loop when no connection is left. Each further call adds its `done`.
   void stop(Task done) override;

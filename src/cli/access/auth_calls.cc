@@ -3,15 +3,13 @@
 #include <utility>
 
 #include "base/message_codec.h"
+#include "cli/cluster/calls.h"
 #include "client/api.h"
-#include "client/login.h"
 #include "library/access.h"
 #include "library/engine.h"
 
 namespace witan::cli {
 namespace {
-
-constexpr Duration kAuthRetryPause = milliseconds(100);
 
 struct AuthTexts {
   std::vector<std::string> texts;
@@ -75,53 +73,10 @@ struct AuthFormat : MessageFormat {
   }
 };
 
-struct AuthAttempt {
-  std::string path;
-  std::string request;
-  Instant deadline;
-  library::Done<std::string> done;
-};
-
-void begin_attempt(client::Api& api, AuthAttempt attempt);
-
-void fail_attempt(client::Api& api, AuthAttempt attempt, Error error) {
-  const Instant next = api.loop().now() + kAuthRetryPause;
-  if (error.code != Code::Unavailable || next >= attempt.deadline) return attempt.done(std::move(error));
-  if (api.channel().connected()) api.change_member();
-  api.loop().call_at(next, [&api, attempt = std::move(attempt)]() mutable { begin_attempt(api, std::move(attempt)); });
-}
-
-void send_attempt(client::Api& api, AuthAttempt attempt) {
-  std::string path = attempt.path;
-  std::string request = attempt.request;
-  const Duration rest = attempt.deadline - api.loop().now();
-  api.channel().call(std::move(path), std::move(request), rest,
-                     [&api, attempt = std::move(attempt)](client::RpcResult result) mutable {
-                       if (result.ok()) return attempt.done(std::move(result.message));
-                       fail_attempt(api, std::move(attempt), client::error_of(result));
-                     });
-}
-
-void begin_attempt(client::Api& api, AuthAttempt attempt) {
-  if (api.login() == nullptr || api.login()->ready()) return send_attempt(api, std::move(attempt));
-  const Duration rest = attempt.deadline - api.loop().now();
-  api.login()->wait(rest, [&api, attempt = std::move(attempt)](Result<> result) mutable {
-    if (result) return send_attempt(api, std::move(attempt));
-    fail_attempt(api, std::move(attempt), std::move(result).error());
-  });
-}
-
 template <class Response, class Request>
 Result<Response> exchange_with(const Client& client, const std::string& path, const Request& request) {
-  library::Engine& engine = *library::Access::engine(client);
   const Blob bytes = MessageCodec<AuthFormat>::encode(request);
-  const auto begin = [&](client::Api& api, library::Done<std::string> done) {
-    begin_attempt(api, {.path = path,
-                        .request = std::string(std::string_view(bytes)),
-                        .deadline = api.loop().now() + engine.timeout(),
-                        .done = std::move(done)});
-  };
-  const std::string answer = TRY(engine.wait<std::string>(begin));
+  const std::string answer = TRY(call_member(client, path, bytes, client::Api::Effect::Changes));
   Response response;
   if (MessageCodec<AuthFormat>::decode(answer, response)) return response;
   return fail(Code::Unknown, "the server sent an invalid response");

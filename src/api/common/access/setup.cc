@@ -38,7 +38,8 @@ void AccessSetup::run() {
 // A change creates at most one user or token, so the password comes first and alone.
 void AccessSetup::plan(const auth::Tables& tables, auth::Change& change) {
   auth::Settings& settings = change.put.settings;
-  if (wishes_.enable) access_.enable(change);
+  // Imported tables may be enabled without the secret that signs tokens.
+  if (wishes_.enable || (settings.enabled && wishes_.root_password)) access_.enable(change);
   settings.default_allow = wishes_.default_allow.value_or(settings.default_allow);
   const uint32_t revision = change.next_revision();
   if (wishes_.root_password) {

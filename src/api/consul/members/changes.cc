@@ -169,7 +169,7 @@ Result<> delete_failed_agent(Draft& draft, const std::string& name) {
 }  // namespace
 
 Reply members_are_fixed() {
-  return text_reply(403, "Endpoint is blocked by agent configuration: change the members with `etcdctl member`");
+  return text_reply(403, "Endpoint is blocked by agent configuration: change the members with `witan member`");
 }
 
 void join_server(const Request& request, Context& context, Respond respond) {

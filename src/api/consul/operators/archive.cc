@@ -89,7 +89,7 @@ std::string archive_limits() {
 }
 
 Error too_much_for_archive() {
-  return {Code::OutOfRange, archive_limits() + "; save the whole cluster with `etcdctl snapshot save`"};
+  return {Code::OutOfRange, archive_limits() + "; save the whole cluster with `witan backup`"};
 }
 
 }  // namespace

@@ -1,0 +1,215 @@
+"""`witan import etcd` and `witan export etcd`, with Debian's etcd on the other side."""
+
+import contextlib
+import json
+import os
+import random
+
+import grpc
+import pytest
+
+import access
+import client
+import consul_server
+import differential
+import harness
+import zk_client as zk
+from consul_server import eventually
+from etcd_command import WitanAsEtcd, import_into, restore_into_etcd, witan
+
+ROOT = "--user=root:" + access.password_of("root")
+ALL = {"key": b"\0", "range_end": b"\0"}
+FAST = harness.Options(heartbeat_ms=20, election_ms=500, extra=("--bcrypt-cost=4",))
+
+
+@pytest.fixture
+def new_cluster(tmp_path):
+    """Returns clusters that have not started."""
+    with contextlib.ExitStack() as stack:
+        def make(name, server_class, size=1):
+            cluster = harness.Cluster("etcd", size, tmp_path / name, FAST, server_class)
+            stack.callback(cluster.dispose)
+            return cluster
+
+        yield make
+
+
+def change_at_random(etcd, rng, steps):
+    for _ in range(steps):
+        key, lease = rng.choice(differential.KEYS), rng.choice([0, 0, 7, -7])
+        with contextlib.suppress(grpc.RpcError):
+            rng.choice([
+                *[lambda k=key, id_=lease: etcd.put(k, rng.choice([*differential.VALUES, b"x" * 9000]), lease=id_)] * 5,
+                lambda k=key: etcd.delete(k, range_end=rng.choice(differential.ENDS)),
+                lambda id_=lease: etcd.call("LeaseGrant", ID=id_ or 8, TTL=3600),
+                lambda id_=lease: etcd.call("LeaseRevoke", ID=id_),
+                lambda k=key: etcd.call("Txn", success=[{"request_put": {"key": k + b"%d" % i}} for i in range(40)]),
+            ])()
+
+
+def contents(etcd, first):
+    """All that a client sees: the keys at each revision from `first` on, the events after it, leases, users, roles."""
+    last = etcd.get(b"a").header.revision
+    keys = [list(etcd.call("Range", revision=at, **ALL).kvs) for at in range(first, last + 1)]
+    assert first == 1 or "compacted" in etcd.refusal("Range", revision=first - 1, **ALL)[1]
+    events = []
+    with etcd.watch() as watch:
+        watch.create(b"\0", range_end=b"\0", start_revision=first + 1, prev_kv=True)
+        while not events or events[-1].kv.mod_revision < last:
+            events += watch.receive().events
+    leases = [etcd.call("LeaseTimeToLive", ID=lease.ID, keys=True) for lease in etcd.call("LeaseLeases").leases]
+    users = {name: list(etcd.call("UserGet", name=name).roles) for name in etcd.call("UserList").users}
+    roles = {name: list(etcd.call("RoleGet", role=name).perm) for name in etcd.call("RoleList").roles if name != "root"}
+    return last, keys, events, sorted((one.ID, one.grantedTTL, sorted(one.keys)) for one in leases), users, roles
+
+
+@pytest.mark.parametrize("seed", harness.some_for_ci(range(12), 2))
+def test_data_moves_to_three_members_and_back(new_cluster, tmp_path, seed):
+    rng, first = random.Random(seed), 1
+    old = new_cluster("old", harness.EtcdServer).start()[0]
+    with access.Callers(old) as callers:
+        callers.root.add_user("app", b"a", b"c", kind=access.READ)
+        callers.root.call("UserAdd", name="machine", options={"no_password": True})
+        change_at_random(callers.root, rng, 60)
+        if seed % 2:
+            first = callers.root.get(b"a").header.revision - 3
+            callers.root.call("Compact", revision=first, physical=True)
+        change_at_random(callers.root, rng, 30)
+        before = contents(callers.root, first)
+    witan("backup", tmp_path / "etcd.db", "--endpoints", old.endpoint, ROOT)
+
+    members = new_cluster("witan", WitanAsEtcd, 3)
+    reports = [import_into(server, tmp_path / "etcd.db") for server in members.servers]
+    assert {(one["revision"], one["history_from"], one["users"]) for one in reports} == {(before[0], first, 3)}
+    members.start()
+    with access.Caller(members[0], "root").log_in() as root:
+        for server in members.servers:
+            with access.Caller(server, token=root.token) as same, access.Caller(server, "app") as app:
+                assert contents(same, first) == before
+                assert app.refusal("Range", key=b"a") == access.NO_USER
+                assert app.log_in().get(b"a").header.revision and app.refusal("Put", key=b"a") == access.DENIED
+        change_at_random(root, rng, 30)
+        root.add_user("later", b"b")
+        members[2].kill()
+        members[2].start().wait_ready()
+        eventually(lambda: access.outcome(lambda: root.put(b"last")) == "OK")
+        after = contents(root, first)
+        assert not root.call("Alarm").alarms
+    assert "cannot hold" not in witan("export", "etcd", tmp_path / "back.db", "--endpoints", members.endpoints, ROOT)
+
+    new = new_cluster("new", harness.EtcdServer)[0]
+    restore_into_etcd(new, tmp_path / "back.db")
+    with (
+        access.Caller(new.start().wait_ready(), "root").log_in() as root,
+        access.Caller(new, "later").log_in() as later,
+    ):
+        assert contents(root, first) == after
+        assert later.put(b"b").header.revision == after[0] + 1 and later.refusal("Range", key=b"a") == access.DENIED
+        root.call("Compact", revision=after[0], physical=True)
+        root.call("Defragment")
+        assert root.value(b"last") == b""
+
+
+@pytest.fixture(scope="module")
+def saved(reference, tmp_path_factory):
+    """A snapshot of etcdctl whose key "k" had the value "old" at revision 2."""
+    path = tmp_path_factory.mktemp("saved") / "etcd.db"
+    with client.Client(reference[0].endpoint) as etcd:
+        etcd.put(b"k", b"old")
+        etcd.put(b"k", b"new")
+        for part in range(10):
+            etcd.call(
+                "Txn", success=[{"request_put": {"key": b"%d/%d" % (part, i), "value": b"v" * 999}} for i in range(99)]
+            )
+    assert harness.etcdctl(reference[0].endpoint, "snapshot", "save", str(path)).code == 0
+    return path
+
+
+def test_import_with_defaults_starts_under_any_name_and_keeps_its_history(saved, make_cluster):
+    server = make_cluster(1, "witan", start=False, extra=("--auto-compaction=1h",), token="witan-cluster")[0]
+    server.name, server.initial_cluster = "other", f"other={server.peer_port.address}"
+    done = access.run(harness.require_witan(), "import", "etcd", saved, "--data-dir", server.data_dir)
+    assert "991 keys" in done.stdout and "reading the keys" in done.stderr and "comparing: " in done.stderr
+    assert "already belongs to a member" in witan("import", "etcd", saved, "--data-dir", server.data_dir, code=1)
+    with client.Client(server.start().wait_ready().endpoint) as etcd:
+        etcd.put(b"leased", lease=etcd.call("LeaseGrant", TTL=2).ID)
+        eventually(lambda: etcd.value(b"leased") is None)  # the leader has looked at the history meanwhile
+        assert etcd.value(b"k", revision=2) == b"old"
+        assert etcd.call("MemberList").members[0].name == "other"
+
+
+def test_damaged_snapshots_are_refused_with_an_offset_and_nothing_is_written(saved, tmp_path):
+    whole, middle = saved.read_bytes(), saved.stat().st_size // 8192 * 4096
+
+    def refusal(data, *flags):
+        (tmp_path / "copy").write_bytes(data)
+        text = witan("import", "etcd", tmp_path / "copy", "--data-dir", tmp_path / "data", *flags, code=1)
+        assert not (tmp_path / "data").exists()
+        return text
+
+    for length in (0, 30, middle, middle + 32, len(whole) - 32, len(whole) - 1):
+        assert f" at byte {length}: " in refusal(whole[:length])
+    assert f"at byte {len(whole) - 32}: the checksum" in refusal(whole[:middle] + b"x" + whole[middle + 1:])
+    assert f"at byte {middle}: the header" in refusal(
+        whole[:middle] + b"x" + whole[middle + 1 : -32], "--skip-hash-check"
+    )
+    assert "no snapshot of etcd" in refusal(b"something else" * 1000)
+    assert "is a directory" in witan("import", "etcd", tmp_path, "--dry-run", code=1)
+
+
+@pytest.mark.parametrize("flags, text", [((), "--name"), (("--name=n9",), "does not name this member")])
+def test_wrong_name_is_refused_before_the_file_is_read(tmp_path, flags, text):
+    words = ("import", "etcd", tmp_path / "none", "--data-dir", tmp_path / "data", *flags)
+    done = access.run(harness.require_witan(), *words, "--initial-cluster=n1=127.0.0.1:1,n2=127.0.0.1:2")
+    assert done.returncode != 0 and text in done.stderr
+
+
+def test_database_of_a_stopped_etcd_is_imported_with_a_bump(make_cluster):
+    old, new = make_cluster(1, "etcd")[0], make_cluster(1, "witan", start=False)[0]
+    witan("put", "k", "v", "--endpoints", old.endpoint)
+    old.stop()
+    import_into(new, old.data_dir / "member/snap/db", "--skip-hash-check", "--bump-revision=1000",
+                "--initial-cluster-token", new.options.token)
+    with client.Client(new.start().wait_ready().endpoint) as etcd:
+        assert (etcd.value(b"k"), etcd.get(b"k").header.revision) == (b"v", 1002)
+
+
+def test_users_without_passwords_get_tokens_after_the_import(new_cluster, tmp_path):
+    old, new = new_cluster("old", harness.EtcdServer).start()[0], new_cluster("new", WitanAsEtcd)[0]
+    with access.Caller(old) as caller:
+        caller.call("UserAdd", name="root", options={"no_password": True})
+        caller.call("UserGrantRole", user="root", role="root")
+        caller.call("AuthEnable")
+    old.stop()
+    assert (
+        "no user has a password" in import_into(new, old.data_dir / "member/snap/db", "--skip-hash-check")["notes"][0]
+    )
+    (tmp_path / "password").write_text(access.password_of("root"))
+    new.options = harness.Options(env={"WITAN_RESET_ROOT_PASSWORD_FILE": str(tmp_path / "password")})
+    with access.Caller(new.start().wait_ready(), "root") as root:
+        eventually(lambda: access.outcome(root.log_in) == "OK")
+        root.put(b"k")
+
+
+def test_export_names_what_etcd_cannot_hold_and_keeps_the_revision(new_cluster, tmp_path):
+    with access.secured(tmp_path / "witan") as callers, callers.root.zookeeper() as session:
+        callers.consul_token("web", 'key "a" { policy = "read" }')
+        session.value(zk.create("/ephemeral", b"1", flags=zk.EPHEMERAL))
+        session.value(zk.create("/closed", b"2"))
+        session.value(zk.set_acl("/closed", [zk.Acl(zk.ALL, "auth", "")]))  # a revision without a change of a key
+        revision = callers.root.get(b"/closed").header.revision
+        witan("backup", tmp_path / "witan.db", "--endpoints", callers.server.endpoint, ROOT)
+        assert "user name is empty" in witan(
+            "export", "etcd", tmp_path / "x", "--endpoints", callers.server.endpoint, code=1
+        )
+    report = json.loads(witan("export", "etcd", tmp_path / "etcd.db", "--backup", tmp_path / "witan.db", "--json"))
+    assert [note.split(" are ")[0].split(" become ")[0] for note in report["notes"]] == [
+        "ACLs of znodes", "sessions of ZooKeeper", "tokens of Consul", "policies of Consul"]
+    assert sorted(os.listdir(tmp_path)) == ["etcd.db", "witan", "witan.db"]
+    assert harness.etcdctl("127.0.0.1:1", "snapshot", "status", str(tmp_path / "etcd.db")).code == 0
+    new = new_cluster("new", harness.EtcdServer)[0]
+    restore_into_etcd(new, tmp_path / "etcd.db")
+    with access.Caller(new.start().wait_ready(), "root").log_in() as root:
+        assert root.get(b"/closed").header.revision == report["revision"] >= revision
+        assert root.get(b"/ephemeral").kvs[0].lease == session.session
+    assert consul_server.call(new.endpoint, "GET", "/health").status == 200
