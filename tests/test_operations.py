@@ -13,7 +13,7 @@ import harness
 
 READY_LINE = harness.WitanServer.ready_line
 # Commands that may fail during an election, or before a learner has caught up. An operator would repeat them.
-REPEATED = re.compile(r"(ETCDCTL_ENDPOINTS=\S+ )?etcdctl (get|put|endpoint health|member list|member promote)\b")
+REPEATED = re.compile(r"(witan|etcdctl) (get|put|status|member list|member promote)\b")
 REPEAT_S = 40
 ID = re.compile(r"\b[0-9a-f]{16}\b")
 
@@ -45,7 +45,7 @@ def read_page(text):
 
 
 def squeezed(line):
-    """The line with single blanks. etcdctl pads an id that is shorter than 16 digits."""
+    """The line with single blanks."""
     return " ".join(line.split())
 
 
