@@ -20,16 +20,16 @@ Result<Descriptor> bind_unix_socket(const std::string& path) {
   if (path.size() >= sizeof address.sun_path) return refuse("the path has more than 107 bytes");
   path.copy(address.sun_path, path.size());
   const auto* const generic = reinterpret_cast<const sockaddr*>(&address);
-  const auto new_socket = [] { return Descriptor(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0)); };
+  Descriptor socket(::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC | SOCK_NONBLOCK, 0));
+  if (socket.get() < 0) return refuse(std::generic_category().message(errno));
   if (struct stat status{}; ::lstat(path.c_str(), &status) == 0) {
     if (!S_ISSOCK(status.st_mode)) return refuse("another file has that name");
-    const Descriptor probe = new_socket();
-    if (::connect(probe.get(), generic, sizeof address) == 0 || errno != ECONNREFUSED) {
+    // A refused connection leaves the socket usable.
+    if (::connect(socket.get(), generic, sizeof address) == 0 || errno != ECONNREFUSED) {
       return refuse("another program listens there");
     }
     ::unlink(path.c_str());
   }
-  Descriptor socket = new_socket();
   if (::bind(socket.get(), generic, sizeof address) != 0) return refuse(std::generic_category().message(errno));
   return socket;
 }
