@@ -39,8 +39,7 @@ std::optional<std::string> refuse_caller(const Hello& self, const Greeting& call
     return fmt::format(
         "member {:x} belongs to cluster {:x} and member {:x} to cluster {:x}: members of a new cluster "
         "need the same --initial-cluster and --initial-cluster-token, and the same file in a restore or import; a "
-        "member "
-        "that joins needs --initial-cluster-state existing. Correct these, or the peer address, and empty "
+        "member that joins needs --initial-cluster-state existing. Correct these, or the peer address, and empty "
         "the data directory of the member that is wrong",
         self.member.value, self.cluster_id, there.member.value, there.cluster_id);
   }
