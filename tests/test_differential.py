@@ -573,7 +573,11 @@ def test_difference_range_stream(pair):
 
 
 def test_maximum_value_size_equals_etcds(reference, subject):
-    """In etcd the size of a put's log entry counts. It contains a random id that takes nine or ten bytes."""
+    """In etcd the size of a put's log entry counts. Its id begins with the low 16 bits of the member's id, which
+    depends on the ports, and takes seven to ten bytes. Witan counts nine."""
+    with client.Client(reference.servers[0].endpoint) as c:
+        prefix = c.call("Range", key=b"large").header.member_id & 0xFFFF
+    id_bytes = (48 + prefix.bit_length() + 6) // 7
     answers = []
     for cluster in (reference, subject):
         with client.Client(cluster.servers[0].endpoint) as c:
@@ -592,4 +596,4 @@ def test_maximum_value_size_equals_etcds(reference, subject):
                 low, high = (middle, high) if accepted(middle) else (low, middle)
             answers.append(low)
             c.delete(b"large")
-    assert 0 <= answers[1] - answers[0] <= 1
+    assert answers[1] - answers[0] == id_bytes - 9
