@@ -31,6 +31,14 @@ class Blob {
   // Returns a buffer of `size` bytes. The caller fills it through mutable_data() before it copies the Blob.
   static Blob uninitialized(size_t size);
 
+  // Copies `bytes` into a buffer with kFrontBytes of room in front of it. An object that owns the Blob can be placed
+  // there, so that object and bytes are one allocation. The room is freed with the last reference.
+  static Blob with_front(std::string_view bytes);
+  static constexpr size_t kFrontBytes = 56;
+  // The room of with_front(); null for other buffers.
+  void* front() const;
+  bool is_shared() const { return rep_ != nullptr && count_of(rep_->references.load(std::memory_order_acquire)) > 1; }
+
   bool is_null() const { return rep_ == nullptr; }
   size_t size() const { return rep_ == nullptr ? 0 : rep_->size; }
   bool empty() const { return size() == 0; }
@@ -49,18 +57,21 @@ class Blob {
 
  private:
   struct Rep {
-    std::atomic<uint32_t> references;
+    std::atomic<uint32_t> references;  // with kHasFront
     uint32_t size;
   };
+  static constexpr uint32_t kHasFront = uint32_t{1} << 31;
+  static uint32_t count_of(uint32_t references) { return references & ~kHasFront; }
+  static void* front_of(Rep* rep);
   static char* bytes_of(Rep* rep) { return reinterpret_cast<char*>(rep + 1); }
 
   explicit Blob(Rep* rep) : rep_(rep) {}
-  static Rep* allocate(size_t size);
+  static Rep* allocate(size_t size, size_t front = 0);
   void retain() const {
     if (rep_ != nullptr) rep_->references.fetch_add(1, std::memory_order_relaxed);
   }
   void release() {
-    if (rep_ != nullptr && rep_->references.fetch_sub(1, std::memory_order_acq_rel) == 1) destroy(rep_);
+    if (rep_ != nullptr && count_of(rep_->references.fetch_sub(1, std::memory_order_acq_rel)) == 1) destroy(rep_);
   }
   static void destroy(Rep* rep);
 

@@ -17,7 +17,7 @@ VersionRef BatchWriter::put(const Put& put) {
     state_.index.insert(place, Blob(put.key));
   }
   const LeaseId owner = !put.ignore_lease ? put.lease : before ? before->lease : LeaseId(0);
-  Blob value = !put.ignore_value ? Blob(put.value) : before ? before->value : Blob(std::string_view());
+  Blob value = !put.ignore_value ? Blob::with_front(put.value) : before ? before->value : Blob(std::string_view());
   change(place, VersionRef(next_version(before.get(), false, std::move(value), owner)));
   return before;
 }
@@ -25,14 +25,13 @@ VersionRef BatchWriter::put(const Put& put) {
 // ZooKeeper's version of a znode is `version` - 1. An implied znode already has ZooKeeper's version 0, so its first
 // data gets version 2.
 Version* BatchWriter::next_version(const Version* before, bool was_implied, Blob value, LeaseId owner) const {
-  auto* const after = new Version;
+  auto* const after = new_version(std::move(value));
   after->create_revision = before != nullptr ? before->create_revision : at_;
   after->mod_revision = at_;
   after->version = before != nullptr ? before->version + 1 : was_implied ? 2 : 1;
   after->created = before != nullptr ? before->created : stamp_;
   after->modified = stamp_;
   after->lease = owner;
-  after->value = std::move(value);
   return after;
 }
 

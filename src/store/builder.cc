@@ -24,7 +24,7 @@ bool is_given(std::string_view path) { return path == "/" || HiddenTable::is_bas
 VersionRef version_of(BuiltZnode& znode) {
   const ZnodeStat& stat = znode.stat;
   if (stat.modified == Revision(0)) return {};
-  auto* const version = new Version;
+  auto* const version = new_version(std::move(znode.value));
   const bool given = is_given(znode.path);
   version->create_revision = given ? stat.modified : stat.created;
   version->mod_revision = stat.modified;
@@ -32,7 +32,6 @@ VersionRef version_of(BuiltZnode& znode) {
   version->created = Stamp(given ? stat.modified_at : stat.created_at);
   version->modified = Stamp(stat.modified_at);
   version->lease = stat.owner;
-  version->value = std::move(znode.value);
   return VersionRef(version);
 }
 

@@ -25,12 +25,11 @@ Result<VersionRef> version_after(const BuiltChange& change) {
     return fail(Code::Invalid, fmt::format("the key {} has version {} and the create revision {} at revision {}",
                                            key_for_error(change.key), change.version, change.created, change.revision));
   }
-  auto* const version = new Version;
+  auto* const version = new_version(Blob::with_front(change.value));
   version->create_revision = change.created;
   version->mod_revision = change.revision;
   version->version = change.version;
   version->lease = change.lease;
-  version->value = Blob(change.value);
   return VersionRef(version);
 }
 

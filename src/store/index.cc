@@ -240,6 +240,7 @@ void Index::insert(Place& place, Blob key) {
   std::move_backward(leaf.chains.begin() + place.at_, leaf.chains.begin() + leaf.count,
                      leaf.chains.begin() + leaf.count + 1);
   leaf.KeyBlock::insert(place.at_, std::move(key));
+  leaf.after_insert = place.at_ + 1;
   place.found_ = true;
   ++size_;
 }
@@ -248,8 +249,9 @@ void Index::split_leaf(const Place& place, const Blob& key) {
   Leaf& left = *place.leaf_;
   Leaf* const right = new_leaf();
   right->next = left.next;
-  // Keys that are written in ascending order (imports, counters) leave full leaves behind.
+  // Keys that are written in ascending order (imports, counters) leave full leaves behind, also if other keys follow.
   uint32_t from = kFanout / 2;
+  if (place.at_ == left.after_insert && place.at_ > 0) from = place.at_;
   if (place.at_ == kFanout) from = left.next == nullptr ? kFanout : kFanout * 9 / 10;
   left.next = right;
   std::move(left.chains.begin() + from, left.chains.begin() + kFanout, right->chains.begin());

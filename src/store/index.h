@@ -17,7 +17,8 @@ namespace witan::store {
 
 class Index {
  private:
-  static constexpr uint32_t kFanout = 64;
+  // A leaf then has 1,536 bytes and an inner node 2,040, which fill two size classes of the allocator.
+  static constexpr uint32_t kFanout = 63;
   static constexpr uint32_t kMaxHeight = 16;
 
   // Up to kFanout sorted keys. Invariant: all keys share their first `skip` bytes, and heads[i] contains the next eight
@@ -43,6 +44,7 @@ class Index {
   // Only a root may be an empty leaf.
   struct Leaf : KeyBlock {
     std::array<VersionChain, kFanout> chains;
+    uint32_t after_insert = 0;  // the position behind the key that was inserted last; only a hint for splits
     Leaf* next = nullptr;
     uint64_t count_live(uint32_t end) const;  // among the first `end` keys
   };

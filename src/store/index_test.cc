@@ -174,5 +174,12 @@ TEST(VersionChain, ReadsAtEveryRevisionAndTrims) {
   EXPECT_TRUE(chain.empty());
 }
 
+TEST(Index, SeveralAscendingRunsFillTheirLeaves) {
+  constexpr int kKeys = 20'000;
+  Pair pair;
+  for (int i = 0; i < kKeys; ++i) pair.put(fmt::format("{}/{:06}", i % 4, i));
+  EXPECT_LT(pair.index.node_bytes() / kKeys, 30U) << "a slot has 24 bytes";
+}
+
 }  // namespace
 }  // namespace witan::store

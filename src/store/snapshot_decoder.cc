@@ -28,7 +28,11 @@ struct Row {
 // Returns false if the fields are invalid. `newest` is the highest valid revision.
 bool read_row(std::string_view bytes, Revision newest, Row& out) {
   FieldReader r(bytes);
-  auto* const version = new Version;
+  Blob value;
+  for (FieldReader values(bytes); values.next();) {
+    if (values.field() == 8) value = Blob::with_front(values.bytes());
+  }
+  Version* const version = new_version(std::move(value));
   out.version = VersionRef(version);
   while (r.next()) {
     switch (r.field()) {
@@ -39,7 +43,6 @@ bool read_row(std::string_view bytes, Revision newest, Row& out) {
       case 5: version->lease = LeaseId(r.sint()); break;
       case 6: version->created = Stamp(WallTime{r.sint()}); break;
       case 7: version->modified = Stamp(WallTime{r.sint()}); break;
-      case 8: version->value = Blob(r.bytes()); break;
       default: break;
     }
   }

@@ -55,8 +55,13 @@ struct Version {
   LeaseId lease;
   Blob value;  // null differs from empty (ZooKeeper)
 };
-static_assert(sizeof(Version) == 56,
-              "a Version and malloc's header fill one cache line; docs/decisions has the budget");
+static_assert(sizeof(Version) == Blob::kFrontBytes, "docs/decisions/0004-memory-of-a-key.md has the budget");
+
+// Returns a version with `value` and one reference. A value that comes from Blob::with_front() and is not shared
+// contains the version, which saves an allocation.
+Version* new_version(Blob value);
+// Destroys a version without references.
+void delete_version(const Version* version);
 
 // A counted reference to a Version; null means "no such key".
 class VersionRef {
@@ -72,7 +77,9 @@ class VersionRef {
     return *this;
   }
   ~VersionRef() {
-    if (version_ != nullptr && version_->references.fetch_sub(1, std::memory_order_acq_rel) == 1) delete version_;
+    if (version_ != nullptr && version_->references.fetch_sub(1, std::memory_order_acq_rel) == 1) {
+      delete_version(version_);
+    }
   }
   explicit operator bool() const { return version_ != nullptr; }
   const Version* get() const { return version_; }

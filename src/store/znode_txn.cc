@@ -226,7 +226,7 @@ void ZnodeTxnRun::run_one(const CreateZnode& create, std::string_view path, Batc
   // The row is written first, because the event of the creation contains the access list.
   ZnodeRow row{.acl = create.acl.empty() ? Blob() : Blob(create.acl), .kind = create.kind, .ttl_ms = create.ttl_ms};
   if (!row.is_plain()) writer.write_znode_row(path, std::move(row));
-  writer.write_znode(path, create.null_value ? Blob() : Blob(create.value),
+  writer.write_znode(path, create.null_value ? Blob() : Blob::with_front(create.value),
                      create.ephemeral ? header_.session : LeaseId(0));
 }
 
@@ -235,7 +235,7 @@ void ZnodeTxnRun::run_one(const DeleteZnode& del, std::string_view /*path*/, Bat
 }
 
 void ZnodeTxnRun::run_one(const SetZnode& set, std::string_view /*path*/, BatchWriter& writer) {
-  writer.write_znode(set.path, set.null_value ? Blob() : Blob(set.value), std::nullopt);
+  writer.write_znode(set.path, set.null_value ? Blob() : Blob::with_front(set.value), std::nullopt);
 }
 
 void ZnodeTxnRun::run_one(const SetZnodeAcl& set, std::string_view /*path*/, BatchWriter& writer) {
