@@ -15,6 +15,7 @@ namespace witan::wal {
 namespace {
 
 constexpr uint64_t kSmallestSegment = 4096;
+constexpr uint64_t kZerosAhead = uint64_t{256} << 10;  // about a millisecond of a disk with 250 MB/s
 constexpr size_t kEntryReadAhead = size_t{256} << 10;
 
 // Returns a generation that differs for every segment of a member and cannot be guessed without the seed.
@@ -137,9 +138,27 @@ Result<> Log::append_record(size_t total) {
   const SegmentInfo& segment = state_.segments.back();
   const auto pieces = builder_.finish(segment.generation, state_.next_batch);
   TRY(state_.current->write_at(segment.used, pieces));
+  TRY(write_zeros_behind(total));
   TRY(state_.current->sync());
   ++state_.next_batch;
   return {};
+}
+
+// The first write to a preallocated block changes the file's metadata, so its sync takes up to three times as long.
+// Zeros behind a small record take that cost once for many later records. Larger records gain too little for the
+// second write of their bytes.
+Result<> Log::write_zeros_behind(size_t total) {
+  static constexpr std::array<char, size_t{4} << 10> kZeros{};
+  const SegmentInfo& segment = state_.segments.back();
+  const uint64_t ahead = std::min(kZerosAhead, segment.size / 16);
+  const uint64_t end = segment.used + total;
+  if (end <= written_end_ || total > ahead / 4) return {};
+  written_end_ = std::min(segment.size, end + ahead);
+  std::vector<std::string_view> pieces;
+  for (uint64_t at = end; at < written_end_; at += kZeros.size()) {
+    pieces.emplace_back(kZeros.data(), std::min<uint64_t>(kZeros.size(), written_end_ - at));
+  }
+  return state_.current->write_at(end, pieces);
 }
 
 // Begins a new segment with room for a record of `total` bytes. The header is synced before the file is renamed, and
@@ -169,6 +188,7 @@ Result<> Log::rotate(size_t total) {
   TRY(disk_.sync_directory(directory_));
   state_.current = std::move(spare_);
   spare_refused_ = false;
+  written_end_ = std::exchange(spare_recycled_, false) ? spare_size_ : 0;
   state_.segments.push_back({sequence, header.generation, kSegmentHeaderSize, spare_size_});
   return {};
 }
@@ -230,6 +250,7 @@ Result<> Log::drop_segment(const SegmentInfo& segment) {
   auto file = TRY(disk_.open(path_of(kSpareName), env::OpenMode::ReadWrite));
   spare_ = std::move(file);
   spare_size_ = segment.size;
+  spare_recycled_ = true;
   return {};
 }
 

@@ -79,6 +79,7 @@ class Log {
   std::string path_of(const std::string& name) const { return directory_ + "/" + name; }
   Result<> failed(Error error);
   Result<> append_record(size_t total);
+  Result<> write_zeros_behind(size_t total);
   Result<> rotate(size_t total);
   Result<std::unique_ptr<env::File>> make_spare(uint64_t size);
   void prepare_spare();
@@ -93,7 +94,9 @@ class Log {
   RecordBuilder builder_;
   std::unique_ptr<env::File> spare_;  // preallocated file kSpareName for the next segment; its contents are ignored
   uint64_t spare_size_ = 0;
-  bool spare_refused_ = false;  // preallocation failed; not tried again until the next segment begins
+  bool spare_recycled_ = false;  // the spare was a segment before
+  uint64_t written_end_ = 0;     // the blocks of the newest segment are known to be written up to this offset
+  bool spare_refused_ = false;   // preallocation failed; not tried again until the next segment begins
   std::optional<Error> failure_;
 };
 

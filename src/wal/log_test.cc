@@ -85,6 +85,7 @@ TEST_F(LogTest, AppendedEntriesAreThereAfterReopening) {
 
 TEST_F(LogTest, SeveralBatchesCostOneWriteAndOneSync) {
   auto opened = open(0, 1 << 20);
+  ASSERT_TRUE(opened.log->append({.hard_state = hard(1, 0, 0)}));  // the first record is followed by zeros
   const std::vector<Entry> one = entries(1, 1, 4);
   const std::vector<Entry> two = entries(2, 3, 5);
   const std::vector<Entry> three = entries(3, 4, 4);
@@ -415,6 +416,20 @@ TEST(LogAgainstAVector, RandomOperationsGiveTheSameEntries) {
     SCOPED_TRACE(seed);
     RandomLog(seed).run(400);
   }
+}
+
+TEST_F(LogTest, BlocksBehindASmallRecordAreWrittenOnceForManyRecords) {
+  constexpr uint64_t kSegment = 1 << 20;
+  const auto opened = open(0, kSegment);
+  const std::string path = "wal/" + segment_name(1);
+  disk_.bytes(path).replace(kSegmentHeaderSize, kSegment / 2, kSegment / 2, 'u');
+  ASSERT_TRUE(opened.log->append({.entries = entries(1, 1, 1)}));
+  EXPECT_EQ(disk_.bytes(path).find('u', opened.log->bytes()), opened.log->bytes() + kSegment / 16);
+  const uint64_t before = disk_.operations();
+  for (uint64_t index = 2; index <= 101; ++index)
+    ASSERT_TRUE(opened.log->append({.entries = entries(1, index, index)}));
+  EXPECT_EQ(disk_.operations() - before, 200U) << "one write and one sync each";
+  EXPECT_EQ(read_all(*opened.log), entries(1, 1, 101));
 }
 
 }  // namespace
