@@ -3,10 +3,13 @@
 `./dev test --all` also runs this file with ThreadSanitizer. A data race then ends the server with status 66.
 """
 
+import time
+
 import pytest
 
 import client
 import zk_client as zk
+from test_http import metrics
 
 STARTS = 5
 
@@ -44,3 +47,30 @@ def test_all_threads_serve_from_the_start(make_zookeeper, api_threads):
         server.stop()
         assert server.process.returncode == 0, server.log_tail()
         server.start().wait_ready()
+
+
+def test_write_does_not_wake_loops_without_watchers(make_zookeeper):
+    """A count, not a time. A busy machine may cost a wake-up for each of the seven steps of a put."""
+    server = make_zookeeper(1, kind="witan", extra=("--api-threads", "64")).servers[0]
+    with client.Client(server.endpoint) as c:
+        c.put(b"key")  # the first change shows each loop that it has no watcher
+        before = metrics(server.endpoint)["witan_thread_wake_ups_total"]
+        began = time.monotonic()
+        for _ in range(500):
+            c.put(b"key")
+        wake_ups = metrics(server.endpoint)["witan_thread_wake_ups_total"] - before
+    assert wake_ups < 500 * 8 + (time.monotonic() - began + 1) * 10 * 64  # each loop may also wake every 100 ms
+
+
+@pytest.mark.threads
+def test_watch_on_a_loop_that_slept_gets_every_change(make_zookeeper):
+    server = make_zookeeper(1, kind="witan", extra=("--api-threads", "4")).servers[0]
+    clients = [client.Client(server.endpoint) for _ in range(4)]
+    for number in range(40):
+        clients[0].put(b"key")
+        with clients[1 + number % 3].watch() as watch:
+            watch.create(b"key")
+            wanted = range(watch.receive().header.revision + 1, clients[0].put(b"key").header.revision + 1)
+            assert [event.kv.mod_revision for event in watch.events(len(wanted))] == list(wanted)
+    for c in clients:
+        c.close()

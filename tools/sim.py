@@ -74,7 +74,7 @@ FOUND_WITH_LEADER_CHURN_WITHIN = {
     "reused-read-index-id": 1800,
     "ticket-without-term": 9000,
 }
-FIRST_SEED = {"ticket-without-term": 5701}
+FIRST_SEED = {"ticket-without-term": 8601}
 
 # Bugs of the C++ client library, and the highest seed of worlds whose clients use the library.
 FOUND_WITH_LIBRARY_WITHIN = {

@@ -93,6 +93,25 @@ def test_module_dependencies(path, header, allowed):
     assert (found(rules.check_modules, {path: f'#include "{header}"\n'}) == []) == allowed
 
 
+@pytest.mark.parametrize(
+    "path, header, allowed",
+    [
+        ("src/node/state/proposer.cc", "node/state/subscribers.h", True),
+        ("src/node/state/proposer.cc", "node/ports/consensus_port.h", True),
+        ("src/node/state/proposer.cc", "node/client.h", True),
+        ("src/node/state/proposer.cc", "node/consensus/consensus.h", False),
+        ("src/node/state/proposer.cc", "node/node.h", False),
+        ("src/node/consensus/consensus.cc", "node/state/state_machine.h", False),
+        ("src/node/api/local_client.cc", "node/state/state_machine.h", False),
+        ("src/node/ports/state_port.h", "node/state/state_machine.h", False),
+        ("src/node/node.cc", "node/state/state_machine.h", True),
+        ("src/node/state/subscribers_test.cc", "node/api/local_client.h", True),
+    ],
+)
+def test_loops_of_node_include_each_other_only_through_ports(path, header, allowed):
+    assert (found(rules.check_loops, {path: f'#include "{header}"\n'}) == []) == allowed
+
+
 def test_include_without_module_is_rejected():
     assert "is in no module" in found(rules.check_modules, {"src/raft/raft.cc": '#include "log.h"\n'})[0]
 

@@ -86,6 +86,16 @@ def may_include(module, target, header, test):
     return table.ANYTHING in allowed.modules or target in allowed.modules or header in allowed.headers
 
 
+def check_loops(tree):
+    """The code of one loop of node knows the other loops only through node/ports."""
+    for source in tree.product:
+        folder = next((name for name in table.NODE_FOLDERS if source.path.startswith(f"src/{name}")), None)
+        for line, _, header in source.includes if folder else ():
+            if header.startswith("node/") and not header.startswith((folder, *table.NODE_SHARED)):
+                text = f"{folder} may not include {header}; loops call each other through node/ports/"
+                yield Problem("loops", source.path, line, text)
+
+
 def check_libraries(tree):
     """A module uses only the libraries of its row, and heavy headers are included only in .cc files."""
     for source in tree.cpp:
@@ -321,6 +331,7 @@ def check_lines(path, text):
 
 RULES = (
     check_modules,
+    check_loops,
     check_libraries,
     check_precompiled,
     check_words,

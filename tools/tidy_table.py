@@ -66,6 +66,10 @@ MODULES = {
     "config": Module((ANYTHING,), libraries=("toml++", "re2", "yaml")),
     "server": Module((ANYTHING,), libraries=("cli11",)),
 }
+# The folders of node's three loops, and the folder of the messages between them. A file in one of these may include,
+# of node, only its own folder and NODE_SHARED.
+NODE_FOLDERS = ("node/api/", "node/state/", "node/consensus/", "node/ports/")
+NODE_SHARED = ("node/ports/", *(f"node/{name}.h" for name in (*NODE_CLIENT, "calls", "membership", "observer")))
 # Exceptions from ANYTHING
 NEVER = {
     "sim": ("os", "library", "cli", "config", "server"),

@@ -50,6 +50,7 @@ void LiveView::load(registry::Settings settings) {
                                          prefix_range(settings.kv_root)};
   std::ranges::transform(settings.curator, std::back_inserter(ranges), prefix_range);
   std::ranges::transform(settings.endpoints, std::back_inserter(ranges), prefix_range);
+  client_.wake_for(ranges);
   store::Txn read;
   for (const store::KeyRange& range : ranges) read.success.push_back({store::Range{.range = {range.begin, range.end}}});
   std::get<store::Range>(read.success[kEntriesRange].what).with_acls = true;

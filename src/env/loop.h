@@ -1,8 +1,9 @@
-// Loop: the event loop of one thread, with a clock, timers and a queue of tasks. Modules on different threads
-// communicate only through post().
+// Loop: an event loop, with a clock, timers and a queue of tasks. A loop runs on one thread at a time. Objects on
+// different loops communicate only through post().
 #pragma once
 
 #include <cstdint>
+#include <utility>
 
 #include "base/function.h"
 #include "base/time.h"
@@ -21,8 +22,11 @@ class Loop {
 
   // Runs `task` on the loop, after all tasks posted before and never inside this call. From any thread.
   virtual void post(Task task) = 0;
+  // Like post(), but need not wake an idle loop: `task` may wait until the loop has another task, a timer or an event
+  // of a socket, and then runs first. The caller limits the delay by a later post().
+  virtual void post_quietly(Task task) { post(std::move(task)); }
 
-  // Runs `task` once, at `when` or later. call_at() and cancel() are called on the loop's thread only.
+  // Runs `task` once, at `when` or later. call_at() and cancel() are called on the loop only.
   virtual TimerId call_at(Instant when, Task task) = 0;
   // Removes a timer, whose task will not run. An id that is 0 or whose timer has fired is ignored.
   virtual void cancel(TimerId id) = 0;

@@ -5,29 +5,42 @@ endif()
 
 witan_module(
   NAME node
-  SOURCES bootstrap.cc calls.cc change_requests.cc client_snapshots.cc cluster_clock.cc consensus.cc data_directory.cc
-          digest_checker.cc digests.cc identity.cc leader_stats.cc leadership_transfer.cc lease_deadlines.cc
-          lease_ends.cc lessor.cc local_client.cc log_end_query.cc log_writer.cc measure.cc membership.cc
-          membership_server.cc node.cc pending_proposals.cc proposal_appender.cc proposal_sender.cc raft_driver.cc
-          read_executor.cc read_queue.cc record_publisher.cc snapshot_transfer.cc snapshots.cc state_machine.cc
-          state_machine_snapshots.cc state_rebuild.cc subscribers.cc survivor.cc upkeep.cc
-          first_level.cc level_raiser.cc member_levels.cc replay_check.cc
-  HEADERS asker.h bootstrap.h caller.h calls.h change_listener.h change_requests.h client.h client_snapshots.h testing/fake_client.h
-          cluster_clock.h consensus.h data_directory.h digest_checker.h digests.h identity.h leader_stats.h
-          leadership_transfer.h lease_deadlines.h lease_ends.h lessor.h local_client.h log_end_query.h log_writer.h
-          long_work.h member_calls.h member_change.h member_status.h membership.h membership_server.h node.h observer.h
-          outcome.h pending_proposals.h proposal.h proposal_appender.h proposal_sender.h raft_driver.h
-          testing/test_raft.h read_executor.h read_queue.h record_publisher.h remote.h snapshot_port.h
-          snapshot_transfer.h snapshot_trigger.h snapshots.h state_client.h state_counters.h state_machine.h state_rebuild.h
-          subscribers.h testing/test_client.h survivor.h testing/cluster.h upkeep.h
-          first_level.h level_raiser.h member_levels.h replay_check.h
-  TESTS access_test.cc calls_test.cc change_requests_test.cc change_test.cc cluster_clock_test.cc
-        data_directory_test.cc digests_test.cc leader_stats_test.cc leadership_transfer_test.cc lease_deadlines_test.cc
-        lease_end_test.cc lease_ends_test.cc log_end_query_test.cc long_work_test.cc membership_server_test.cc
-        membership_test.cc node_test.cc pending_proposals_test.cc proposal_appender_test.cc proposal_sender_test.cc
-        raft_driver_test.cc testing/test_raft.cc record_publisher_test.cc session_test.cc state_counters_test.cc
-        state_rebuild_test.cc subscribers_test.cc survivor_test.cc testing/cluster.cc upkeep_test.cc
-        feature_level_test.cc first_level_test.cc
+  SOURCES bootstrap.cc calls.cc data_directory.cc first_level.cc identity.cc membership.cc node.cc survivor.cc
+          api/local_client.cc
+          consensus/change_requests.cc consensus/cluster_clock.cc consensus/consensus.cc consensus/leader_stats.cc
+          consensus/leadership_transfer.cc consensus/log_end_query.cc consensus/log_writer.cc consensus/member_levels.cc
+          consensus/membership_server.cc consensus/proposal_appender.cc consensus/proposal_sender.cc
+          consensus/raft_driver.cc consensus/record_publisher.cc consensus/snapshot_transfer.cc
+          state/client_queries.cc state/client_snapshots.cc state/digest_checker.cc state/digests.cc
+          state/known_members.cc state/lease_deadlines.cc state/lease_ends.cc state/lessor.cc state/level_raiser.cc
+          state/measure.cc state/pending_proposals.cc state/proposer.cc state/read_executor.cc state/read_queue.cc
+          state/replay_check.cc state/snapshots.cc state/state_machine.cc state/state_machine_snapshots.cc
+          state/state_rebuild.cc state/subscribers.cc state/upkeep.cc
+  HEADERS bootstrap.h caller.h calls.h change_listener.h client.h data_directory.h first_level.h identity.h
+          member_change.h member_status.h membership.h node.h observer.h outcome.h state_client.h survivor.h
+          api/local_client.h
+          consensus/change_requests.h consensus/cluster_clock.h consensus/consensus.h consensus/leader_stats.h
+          consensus/leadership_transfer.h consensus/log_end_query.h consensus/log_writer.h consensus/member_levels.h
+          consensus/membership_server.h consensus/proposal_appender.h consensus/proposal_sender.h
+          consensus/raft_driver.h consensus/record_publisher.h consensus/snapshot_port.h consensus/snapshot_transfer.h
+          ports/asker.h ports/client_port.h ports/consensus_port.h ports/member_calls.h ports/proposal.h
+          ports/query_port.h ports/remote.h ports/state_port.h
+          state/client_queries.h state/client_snapshots.h state/digest_checker.h state/digests.h state/known_members.h
+          state/lease_deadlines.h state/lease_ends.h state/lessor.h state/level_raiser.h state/long_work.h
+          state/pending_proposals.h state/proposer.h state/read_executor.h state/read_queue.h state/replay_check.h
+          state/session_order.h state/snapshot_trigger.h state/snapshots.h state/state_counters.h state/state_machine.h
+          state/state_rebuild.h state/subscribers.h state/upkeep.h
+          testing/cluster.h testing/fake_client.h testing/test_client.h testing/test_raft.h
+  TESTS access_test.cc calls_test.cc change_test.cc data_directory_test.cc feature_level_test.cc first_level_test.cc
+        lease_end_test.cc membership_test.cc node_test.cc session_test.cc survivor_test.cc
+        consensus/change_requests_test.cc consensus/cluster_clock_test.cc consensus/leader_stats_test.cc
+        consensus/leadership_transfer_test.cc consensus/log_end_query_test.cc consensus/membership_server_test.cc
+        consensus/proposal_appender_test.cc consensus/proposal_sender_test.cc consensus/raft_driver_test.cc
+        consensus/record_publisher_test.cc
+        state/digests_test.cc state/lease_deadlines_test.cc state/lease_ends_test.cc state/long_work_test.cc
+        state/pending_proposals_test.cc state/state_counters_test.cc state/state_rebuild_test.cc
+        state/subscribers_test.cc state/upkeep_test.cc
+        testing/cluster.cc testing/test_raft.cc
   DEPS base env auth raft store wal peer
   TEST_DEPS env/testing
   TEST_LIBS witan_fake_client)

@@ -13,8 +13,8 @@
 #include "base/rng.h"
 #include "node/bootstrap.h"
 #include "node/membership.h"
-#include "node/replay_check.h"
-#include "node/snapshots.h"
+#include "node/state/replay_check.h"
+#include "node/state/snapshots.h"
 #include "store/snapshot.h"
 #include "wal/snapshot_files.h"
 

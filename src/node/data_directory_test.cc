@@ -3,7 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "node/snapshots.h"
+#include "node/state/snapshots.h"
 #include "node/testing/cluster.h"
 #include "store/builder.h"
 #include "wal/snapshot_files.h"

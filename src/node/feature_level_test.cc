@@ -8,9 +8,9 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "node/consensus/member_levels.h"
 #include "node/identity.h"
-#include "node/member_levels.h"
-#include "node/replay_check.h"
+#include "node/state/replay_check.h"
 #include "node/survivor.h"
 #include "node/testing/cluster.h"
 

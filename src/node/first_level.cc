@@ -9,7 +9,7 @@
 #include <fmt/format.h>
 
 #include "node/membership.h"
-#include "node/snapshots.h"
+#include "node/state/snapshots.h"
 #include "store/feature_level.h"
 #include "store/path.h"
 

@@ -9,7 +9,7 @@
 #include <span>
 
 #include "base/result.h"
-#include "node/replay_check.h"
+#include "node/state/replay_check.h"
 #include "raft/types.h"
 #include "store/store.h"
 #include "wal/snapshot_files.h"

@@ -6,19 +6,19 @@
 
 #include "base/check.h"
 #include "base/planted.h"
+#include "node/api/local_client.h"
 #include "node/bootstrap.h"
 #include "node/calls.h"
-#include "node/consensus.h"
+#include "node/consensus/consensus.h"
+#include "node/consensus/log_writer.h"
+#include "node/consensus/snapshot_transfer.h"
 #include "node/data_directory.h"
 #include "node/first_level.h"
 #include "node/identity.h"
-#include "node/local_client.h"
-#include "node/log_writer.h"
 #include "node/membership.h"
-#include "node/remote.h"
-#include "node/snapshot_transfer.h"
-#include "node/snapshots.h"
-#include "node/state_machine.h"
+#include "node/ports/remote.h"
+#include "node/state/snapshots.h"
+#include "node/state/state_machine.h"
 
 namespace witan::node {
 namespace {
@@ -80,10 +80,9 @@ struct Node::Core {
   std::unique_ptr<Snapshots> snapshots;
   std::optional<ReplayCheck> replay_check;
   std::unique_ptr<StateMachine> state;
-  std::optional<Remote<StateMachine>> to_state;
   std::unique_ptr<SnapshotTransfer> transfer;
   std::unique_ptr<Consensus> consensus;
-  std::optional<Remote<Consensus>> to_consensus;
+  std::optional<Remote<ConsensusPort>> to_consensus;
   std::unique_ptr<peer::Peers> peers;
   ClientId clients = 0;  // made so far
   Task ready;
@@ -219,7 +218,8 @@ void Node::Core::assemble(raft::Initial initial, std::unique_ptr<store::Store> s
   for_state.first_level_is_certain = marked || options.written_at == store->first_level();
   state = std::make_unique<StateMachine>(std::move(for_state), std::move(store), std::move(applied),
                                          environment.state_loop, *snapshots, logger);
-  to_state.emplace(environment.loop, environment.state_loop, *state);
+  const StateRemotes to_state{.state = {environment.loop, environment.state_loop, *state},
+                              .outcomes = {environment.loop, environment.state_loop, state->outcomes()}};
   ConsensusOptions consensus_options;
   consensus_options.raft.id = identity.member;
   consensus_options.raft.heartbeat = options.heartbeat;
@@ -237,7 +237,7 @@ void Node::Core::assemble(raft::Initial initial, std::unique_ptr<store::Store> s
   consensus_options.written_at = marked ? 0 : options.written_at;
   Rng rng(environment.seed);
   consensus = std::make_unique<Consensus>(std::move(consensus_options), std::move(initial), environment.loop, *log,
-                                          *transfer, *to_state, rng.fork("raft"), logger);
+                                          *transfer, to_state, rng.fork("raft"), logger);
   to_consensus.emplace(environment.state_loop, environment.loop, *consensus);
   peer::Options peer_options;
   peer_options.self.cluster_id = identity.cluster_id;

@@ -7,7 +7,7 @@
 
 #include <gtest/gtest.h>
 
-#include "node/snapshots.h"
+#include "node/state/snapshots.h"
 #include "node/testing/cluster.h"
 #include "store/snapshot.h"
 

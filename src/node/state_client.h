@@ -44,6 +44,9 @@ class StateClient {
 
   // Sets the receiver of changes. Nothing is delivered before the first call. The listener must outlive the client.
   virtual void listen(ChangeListener& listener) = 0;
+  // Names the keys whose changes the listener needs at once; at first these are all keys. Other changes do not wake the
+  // loop: they are delivered before its next event, and within 100 ms.
+  virtual void wake_for(std::vector<store::KeyRange> /*ranges*/) {}
   // The newest view that was delivered to this loop.
   virtual View view() const = 0;
   // The newest users and rights that were delivered to this loop. Valid until the next delivery.

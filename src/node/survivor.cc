@@ -10,7 +10,7 @@
 #include "base/rng.h"
 #include "node/first_level.h"
 #include "node/membership.h"
-#include "node/snapshots.h"
+#include "node/state/snapshots.h"
 #include "wal/recovery.h"
 #include "wal/snapshot_files.h"
 

@@ -12,12 +12,35 @@ namespace asio = boost::asio;
 
 void Loop::Impl::check_thread() const {
   const std::thread::id owner = runner.load(std::memory_order_relaxed);
-  CHECK(owner == std::thread::id() || owner == std::this_thread::get_id(), "loop {} used from another thread", name);
+  CHECK(owner == std::this_thread::get_id() || (owner == std::thread::id() && !pooled),
+        "loop {} used from another thread", name);
 }
 
-void Loop::Impl::drain() {
+Loop::Impl::Added Loop::Impl::add(Task& task) {
+  const std::lock_guard lock(mutex);
+  if (closed) return {};
+  inbox.push_back(std::move(task));
+  return {.strand = strand, .needs_drain = strand == nullptr && !drain_queued};
+}
+
+void Loop::Impl::queue_drain() {
   {
     const std::lock_guard lock(mutex);
+    if (inbox.empty() || std::exchange(drain_queued, true)) return;
+  }
+  asio::post(context, [this] {
+    {
+      const std::lock_guard lock(mutex);
+      drain_queued = false;
+    }
+    drain();
+  });
+}
+
+bool Loop::Impl::drain() {
+  {
+    const std::lock_guard lock(mutex);
+    if (inbox.empty()) return false;
     draining.swap(inbox);
   }
   const Turn turn(*this);
@@ -27,6 +50,7 @@ void Loop::Impl::drain() {
     task();
   }
   draining.clear();
+  return true;
 }
 
 void Loop::Impl::end_turn() {
@@ -128,14 +152,13 @@ WallTime Loop::wall() const {
 }
 
 void Loop::post(Task task) {
-  bool first = false;
-  {
-    const std::lock_guard lock(impl_->mutex);
-    if (impl_->closed) return;
-    first = impl_->inbox.empty();
-    impl_->inbox.push_back(std::move(task));
-  }
-  if (first) asio::post(impl_->context, [impl = impl_.get()] { impl->drain(); });
+  const auto added = impl_->add(task);
+  if (added.strand != nullptr) added.strand->request();
+  if (added.needs_drain) impl_->queue_drain();
+}
+
+void Loop::post_quietly(Task task) {
+  if (impl_->add(task).needs_drain) impl_->queue_drain();
 }
 
 env::TimerId Loop::call_at(Instant when, Task task) {

@@ -1,4 +1,4 @@
-// Loop: env::Loop as an Asio io_context that one thread runs.
+// Loop: env::Loop as an Asio io_context. One thread runs it, or a ThreadPool (pooled_loop.h).
 #pragma once
 
 #include <memory>
@@ -32,6 +32,7 @@ class Loop final : public env::Loop {
   Instant now() const override;    // from any thread
   WallTime wall() const override;  // from any thread
   void post(Task task) override;
+  void post_quietly(Task task) override;
   // Called on the loop's thread, or on any thread while run() is not active (checked). So is cancel().
   env::TimerId call_at(Instant when, Task task) override;
   void cancel(env::TimerId id) override;

@@ -18,6 +18,7 @@
 #include <boost/asio/steady_timer.hpp>
 
 #include "os/loop.h"
+#include "os/thread_pool.h"
 
 namespace witan::os {
 
@@ -49,7 +50,10 @@ struct Loop::Impl {
   // Marks one turn. Every callback from Asio begins with a Turn.
   class Turn {
    public:
-    explicit Turn(Impl& loop) : loop_(loop) { loop_.in_turn = true; }
+    explicit Turn(Impl& loop) : loop_(loop) {
+      ThreadPool::before_short_work();
+      loop_.in_turn = true;
+    }
     ~Turn() { loop_.end_turn(); }
     Turn(const Turn&) = delete;
     Turn& operator=(const Turn&) = delete;
@@ -58,9 +62,18 @@ struct Loop::Impl {
     Impl& loop_;
   };
 
+  struct Added {
+    ThreadPool::Strand* strand = nullptr;
+    bool needs_drain = false;  // no pool runs the loop, so the caller must call queue_drain()
+  };
+  // Moves `task` into the inbox, unless the loop is closed.
+  Added add(Task& task);
   void check_thread() const;
   void end_turn();
-  void drain();
+  // Runs the tasks of the inbox as one turn. Returns false if there were none.
+  bool drain();
+  // Adds drain() to Asio's queue, unless drain() is queued already or the inbox is empty.
+  void queue_drain();
   void arm();
   void run_timers();
 
@@ -79,12 +92,15 @@ struct Loop::Impl {
 
   const std::string name;
   const std::shared_ptr<Handle> handle = std::make_shared<Handle>();
-  std::atomic<std::thread::id> runner{};  // the thread inside run(), or none
+  std::atomic<std::thread::id> runner{};  // the thread that runs the loop now, or none
+  std::atomic<bool> pooled = false;       // a PooledLoop runs the loop, which has no runner while it is idle
 
   std::mutex mutex;
-  std::vector<Task> inbox;     // guarded by mutex
-  bool closed = false;         // guarded by mutex; tasks posted from now on are dropped
-  std::vector<Task> draining;  // loop thread only; swapped with inbox so that both keep their memory
+  std::vector<Task> inbox;               // guarded by mutex
+  bool closed = false;                   // guarded by mutex; tasks posted from now on are dropped
+  bool drain_queued = false;             // guarded by mutex
+  ThreadPool::Strand* strand = nullptr;  // guarded by mutex; set while a PooledLoop runs the loop
+  std::vector<Task> draining;            // loop thread only; swapped with inbox so that both keep their memory
 
   std::map<std::pair<Instant, env::TimerId>, Task> timers;
   absl::flat_hash_map<env::TimerId, Instant> timer_times;

@@ -98,7 +98,7 @@ void Raft::Core::finish_step() {
 Instant Raft::Core::next_deadline() const {
   if (const LeaderRole* lead = leader()) {
     if (lead->peers.empty()) return Instant::never();
-    const Instant next = std::min(lead->heartbeat_at, lead->check_at);
+    const Instant next = std::min({lead->heartbeat_at, lead->check_at, lead->ask_all_at});
     return lead->transfer ? std::min(next, lead->transfer->deadline) : next;
   }
   if (!can_campaign()) return Instant::never();
@@ -127,7 +127,9 @@ void Raft::Core::on(const Wake&) {
     return;
   }
   check_quorum();
-  if (leader() != nullptr) heartbeat_on_timer();
+  if (leader() == nullptr) return;
+  heartbeat_on_timer();
+  widen_read_round();
 }
 
 void Raft::Core::on(Receive& event) {
@@ -157,7 +159,7 @@ void Raft::Core::on(const Persisted& event) {
     return;
   }
   log_.stable_to(planted(Bug::TicketWithoutTerm) ? std::min(event.id.last, log_.last()) : *durable);
-  log_.evict(options_.max_tail_bytes);
+  evict_tail();
   if (auto* candidate = std::get_if<CandidateRole>(&role_); candidate != nullptr && writes_.is_durable(term_, vote_)) {
     candidate->votes.record(options_.id, true);
     count_votes();
@@ -168,8 +170,11 @@ void Raft::Core::on(const Applied& event) {
   // A driver that loaded a snapshot may have applied more than was handed out. The driver reports the index again when
   // the entries are handed out.
   log_.applied_to(std::min(event.index, log_.delivered()));
-  log_.evict(options_.max_tail_bytes);
+  evict_tail();
 }
+
+// The tail serves other members only. A member that is added later gets the older entries from the disk.
+void Raft::Core::evict_tail() { log_.evict(configuration().members.size() == 1 ? 0 : options_.max_tail_bytes); }
 
 void Raft::Core::on(const Compact& event) {
   // A driver with a snapshot at an index has applied that index, even if it has not reported it yet.

@@ -57,6 +57,7 @@ struct Raft::Core {
   void finish_step();
   void recover_configurations();
   // Adds everything that is not on disk yet to the output, as a Persist.
+  void evict_tail();
   void save();
   void fill_output();
   void send(MemberId to, Message message) { out_.messages.push_back({options_.id, to, std::move(message)}); }
@@ -114,7 +115,8 @@ struct Raft::Core {
   void on_refused(Peer& peer, const AppendReply& reply);
   void on(Fetched& event);
   void on(const Unreachable& event);
-  void heartbeat(bool voters_only);
+  enum class Audience : uint8_t { Everyone, Voters, PromptVoters };
+  void heartbeat(Audience audience);
   void heartbeat_on_timer();
   void on_message(MemberId from, const HeartbeatReply& reply);
   void retry_lost_appends(Peer& peer);
@@ -154,6 +156,7 @@ struct Raft::Core {
   // ---- Linearizable reads (thesis 6.4): reads.cc
   void on(const ReadIndex& event);
   void start_read_round();
+  void widen_read_round();
   void unpark_reads();
   void confirm_reads();
   void fail_reads();

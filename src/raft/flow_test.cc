@@ -582,5 +582,15 @@ TEST(UnknownWrites, CompletionsAreIgnored) {
   EXPECT_EQ(one.raft.durable_index(), Index(1));
 }
 
+TEST(Tail, IsNotKeptByTheOnlyMember) {
+  SingleNode one({1}, {});
+  one.wake();
+  one.propose("x");
+  ASSERT_EQ(one.committed.size(), 2U);
+  EXPECT_TRUE(one.committed.back().data.is_shared());
+  one.step(Applied{Index(2)});
+  EXPECT_FALSE(one.committed.back().data.is_shared());
+}
+
 }  // namespace
 }  // namespace witan::raft::testing

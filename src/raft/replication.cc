@@ -128,11 +128,14 @@ void Raft::Core::send_commit(Peer& peer) {
 }
 
 // Every broadcast is a round of its own: a round that was partly lost is never sent again (etcd #20418).
-void Raft::Core::heartbeat(bool voters_only) {
+void Raft::Core::heartbeat(Audience audience) {
   LeaderRole* lead = leader();
   ++lead->round;
+  lead->ask_all_at = Instant::never();
   for (Peer& peer : lead->peers) {
-    if (voters_only && !quorum_.contains(peer.id)) continue;
+    if (audience != Audience::PromptVoters) peer.prompt = false;
+    if (audience == Audience::PromptVoters && !peer.prompt) continue;
+    if (audience == Audience::Voters && !quorum_.contains(peer.id)) continue;
     // The commit index is limited to entries that the peer is known to have, because this message may overtake the
     // entries.
     const Index commit = std::min(log_.commit(), peer.match);
@@ -145,7 +148,7 @@ void Raft::Core::heartbeat_on_timer() {
   LeaderRole* lead = leader();
   if (now_ < lead->heartbeat_at) return;
   lead->heartbeat_at = now_ + options_.heartbeat;
-  heartbeat(false);
+  heartbeat(Audience::Everyone);
 }
 
 void Raft::Core::on_message(MemberId from, const HeartbeatReply& reply) {

@@ -59,9 +59,10 @@ struct LeaderRole {
     Index index;
     uint64_t round;  // the read is confirmed by a quorum's replies to this round or a later one
   };
-  std::vector<uint64_t> parked;  // reads that arrived before this term's first commit
-  std::deque<Read> reads;        // sorted by round
-  uint64_t round = 0;            // number of the last round that was started
+  std::vector<uint64_t> parked;           // reads that arrived before this term's first commit
+  std::deque<Read> reads;                 // sorted by round
+  uint64_t round = 0;                     // number of the last round that was started
+  Instant ask_all_at = Instant::never();  // when a round to the prompt voters is repeated with all voters
 
   Peer* find(MemberId id);
 };

@@ -575,6 +575,41 @@ TEST(Section6_4_Reads, ReplyToAnEarlierRoundConfirmsNoRead) {
   EXPECT_EQ(one.reads.size(), 2U);
 }
 
+// Makes member 3 confirm a read, and starts the round of a second read.
+void read_twice(SingleNode& one) {
+  one.lead_with(2);
+  one.step(ReadIndex{.id = 1});
+  one.receive(3, HeartbeatReply{.term = Term(1), .round = one.take_sent<Heartbeat>(3).back().round});
+  one.take_sent_texts();
+  one.step(ReadIndex{.id = 2});
+}
+
+TEST(Section6_4_Reads, RoundGoesOnlyToTheQuorumOfTheLastRead) {  // core R1
+  SingleNode one;
+  read_twice(one);
+  EXPECT_THAT(one.take_sent_texts(), ElementsAre(::testing::StartsWith("3 heartbeat")));
+  EXPECT_EQ(one.reads.size(), 1U);
+  one.receive(3, HeartbeatReply{.term = Term(1), .round = one.raft.round()});
+  EXPECT_EQ(one.reads.size(), 2U);
+  one.wake();
+  EXPECT_THAT(one.take_sent_texts(), ::testing::SizeIs(2)) << "the next deadline is the heartbeat";
+  one.step(ReadIndex{.id = 3});
+  EXPECT_THAT(one.take_sent_texts(), ::testing::SizeIs(2)) << "the quorum is chosen again after each heartbeat";
+}
+
+TEST(Section6_4_Reads, AllVotersAreAskedSoonIfThatQuorumIsSilent) {  // core R1
+  SingleNode one;
+  read_twice(one);
+  one.take_sent_texts();
+  EXPECT_EQ(one.raft.next_deadline() - one.now, Options().heartbeat / 20);
+  one.wake();
+  one.receive(2, HeartbeatReply{.term = Term(1), .round = one.take_sent<Heartbeat>(2).at(0).round});
+  EXPECT_EQ(one.reads.size(), 2U);
+  one.take_sent_texts();
+  one.step(ReadIndex{.id = 3});
+  EXPECT_THAT(one.take_sent_texts(), ElementsAre(::testing::StartsWith("2 heartbeat")));
+}
+
 TEST(Section6_4_Reads, WaitForTheFirstCommitOfTheTerm) {
   SingleNode one(on_disk(3, {1, 3}), {});
   one.lead();

@@ -4,9 +4,9 @@
 
 namespace witan::server {
 
-ApiLoop::ApiLoop(os::Loop* shared, const std::string& name)
-    : thread_(shared == nullptr ? std::make_unique<os::LoopThread>(name) : nullptr),
-      loop_(shared == nullptr ? &thread_->loop() : shared) {}
+ApiLoop::ApiLoop(os::ThreadPool& pool, const std::string& name)
+    : own_(std::make_unique<os::Loop>(name)), pooled_(std::make_unique<os::PooledLoop>(pool, *own_)),
+      loop_(own_.get()) {}
 
 ApiLoop::~ApiLoop() = default;
 
@@ -47,7 +47,7 @@ void ApiLoop::stop(Task done) {
 }
 
 void ApiLoop::stop_thread() {
-  if (thread_ != nullptr) thread_->stop();
+  if (pooled_ != nullptr) pooled_->stop();
 }
 
 }  // namespace witan::server

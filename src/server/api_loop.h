@@ -1,4 +1,4 @@
-// ApiLoop: an event loop for client connections, with its thread and a front end for each API.
+// ApiLoop: an event loop for client connections, with a front end for each API.
 #pragma once
 
 #include <cstddef>
@@ -12,14 +12,17 @@
 #include "env/network.h"
 #include "node/client.h"
 #include "os/loop.h"
+#include "os/pooled_loop.h"
 #include "server/accept_gate.h"
 
 namespace witan::server {
 
 class ApiLoop {
  public:
-  // Uses the loop `shared`, or if that is null a new loop on a thread called `name`.
-  ApiLoop(os::Loop* shared, const std::string& name);
+  // Uses a loop that the caller runs.
+  explicit ApiLoop(os::Loop& shared) : loop_(&shared) {}
+  // Runs a new loop on `pool`.
+  ApiLoop(os::ThreadPool& pool, const std::string& name);
   // Requires that stop_thread() was called and that a shared loop has stopped.
   ~ApiLoop();
   ApiLoop(const ApiLoop&) = delete;
@@ -38,11 +41,12 @@ class ApiLoop {
   // Closes all connections. `done` runs on the loop when no connection is left.
   void stop(Task done);
 
-  // Stops the loop's own thread, if it has one.
+  // Stops the loop, unless it is shared.
   void stop_thread();
 
  private:
-  std::unique_ptr<os::LoopThread> thread_;
+  std::unique_ptr<os::Loop> own_;
+  std::unique_ptr<os::PooledLoop> pooled_;
   os::Loop* loop_;
   std::vector<std::unique_ptr<AcceptGate>> front_ends_;  // used on the loop only
   size_t stopping_ = 0;                                  // front ends that still have connections

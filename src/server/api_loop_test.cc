@@ -49,7 +49,7 @@ class ApiLoopTest : public ::testing::Test {
   }
 
   os::Loop loop{"test"};
-  ApiLoop api_loop{&loop, ""};
+  ApiLoop api_loop{loop};
 };
 
 TEST_F(ApiLoopTest, ConnectionsWaitForTheirFrontEndUntilTheLoopIsOpen) {

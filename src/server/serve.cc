@@ -27,6 +27,7 @@
 #include "os/machine.h"
 #include "os/memory.h"
 #include "os/network.h"
+#include "os/pooled_loop.h"
 #include "os/signals.h"
 #include "os/udp_socket.h"
 #include "os/worker.h"
@@ -64,23 +65,23 @@ api::etcd::Options etcd_options(const config::Config& config) {
   return out;
 }
 
-// The threads, files and sockets of a member, and their start and stop. All methods run on the node's loop, on the
-// thread that calls run().
+// The threads, files and sockets of a member, and their start and stop. All methods except run() run on the loop of
+// consensus.
 class MemberProcess {
  public:
   MemberProcess(const config::Config& config, SecureNetworks& networks, const Supervisor& supervisor, LogSink& log)
       : config_(config), supervisor_(supervisor), log_(&log, "server"), seed_(os::random_seed()), networks_(networks),
-        internal_port_(config.tls.peers.member_name), peer_network_(networks.members(), internal_port_), loop_("node"),
-        log_worker_(loop_, "log"), file_worker_(loop_, "files"), state_thread_("state"), options_(node_options(config)),
-        environment_{.disk = disk_,
-                     .network = peer_network_,
-                     .loop = loop_,
-                     .state_loop = state_thread_.loop(),
-                     .log_worker = log_worker_,
-                     .file_worker = file_worker_,
-                     .log = &log,
-                     .seed = seed_,
-                     .metrics = &metrics_},
+        internal_port_(config.tls.peers.member_name), peer_network_(networks.members(), internal_port_),
+        loop_("consensus"), log_worker_(pool_, loop_, "log"), file_worker_(pool_, loop_, "files"),
+        options_(node_options(config)), environment_{.disk = disk_,
+                                                     .network = peer_network_,
+                                                     .loop = loop_,
+                                                     .state_loop = state_loop_,
+                                                     .log_worker = log_worker_,
+                                                     .file_worker = file_worker_,
+                                                     .log = &log,
+                                                     .seed = seed_,
+                                                     .metrics = &metrics_},
         machine_(loop_, {.log = config.data_dir + "/log", .snapshots = config.data_dir + "/snapshots"}),
         metrics_(&machine_) {}
 
@@ -126,10 +127,12 @@ class MemberProcess {
   SecureNetworks& networks_;
   api::consul::InternalPort internal_port_;
   api::consul::InternalPortNetwork peer_network_;
+  os::ThreadPool pool_{"member"};
   os::Loop loop_;
   os::Worker log_worker_;
   os::Worker file_worker_;
-  os::LoopThread state_thread_;
+  os::Loop state_loop_{"state"};
+  os::PooledLoop pooled_state_{pool_, state_loop_};
   const node::Options options_;
   const node::Environment environment_;
   founding::Entrance entrance_{
@@ -168,6 +171,7 @@ int MemberProcess::fail_with(const Error& error) {
 int MemberProcess::run() {
   log_.info("witan {} ({}): member {} in {}", kVersion, kCommit, config_.name, config_.data_dir);
   metrics_.add(loop_, measure_version);
+  metrics_.add(loop_, [this](env::MetricPage& page) { pool_.measure(page); });
   metrics_.add(loop_, [this](env::MetricPage& page) { networks_.certificates().measure(page); });
   for (const std::string& warning : config_.warnings) log_.warn("{}", warning);
   if (!config_.memory_quota && options_.memory_quota > 0) {
@@ -191,13 +195,13 @@ int MemberProcess::run() {
       end(1);
     }
   });
-  loop_.run();
+  os::PooledLoop(pool_, loop_).wait();
   signals_.reset();
   listeners_.clear();
   access_.stop();
   for (const auto& api : api_loops_) api->stop_thread();
-  state_thread_.stop();
-  state_thread_.loop().close();
+  pooled_state_.stop();
+  state_loop_.close();
   loop_.close();
   reloader_.reset();
   std::ranges::reverse(api_loops_);  // the registry ends first, because its connections refer to the other loops
@@ -231,9 +235,9 @@ Result<> MemberProcess::prepare(const node::Options& options) {
 
 void MemberProcess::make_api_loops() {
   const unsigned threads = config_.api_threads.value_or(std::max(1u, os::usable_cores() - 1));
-  if (threads == 0) api_loops_.push_back(std::make_unique<ApiLoop>(&loop_, ""));
+  if (threads == 0) api_loops_.push_back(std::make_unique<ApiLoop>(loop_));
   for (unsigned i = 0; i < threads; ++i)
-    api_loops_.push_back(std::make_unique<ApiLoop>(nullptr, fmt::format("api-{}", i)));
+    api_loops_.push_back(std::make_unique<ApiLoop>(pool_, fmt::format("api-{}", i)));
   for (const auto& api_loop : api_loops_) {
     metrics_.add(api_loop->loop(), [api_loop = api_loop.get()](env::MetricPage& page) { api_loop->measure(page); });
   }

@@ -8,6 +8,7 @@
 #include <utility>
 #include <vector>
 
+#include "api/common/change_interest.h"
 #include "api/common/range_index.h"
 #include "base/check.h"
 #include "node/client.h"
@@ -56,7 +57,7 @@ class WatchHub {
   using AttachmentId = uint32_t;  // 0: none; reused after detach()
 
   // `client` must outlive the hub. Its listener must pass all changes and gaps to the hub.
-  explicit WatchHub(const node::Client& client) : client_(client) {}
+  explicit WatchHub(node::Client& client) : client_(client), interest_(client) {}
 
   // Delivers every change in `range` with a revision >= first to the sink, until detach() or on_detached(). Changes up
   // to the loop's current revision are not delivered, so the caller must have seen them or not need them.
@@ -87,6 +88,7 @@ class WatchHub {
   void release(uint32_t slot);
 
   const node::Client& client_;
+  ChangeInterest interest_;
   RangeIndex index_;
   std::vector<Entry> entries_{1};  // slot 0 stays unused
   std::vector<uint32_t> free_;
@@ -114,6 +116,7 @@ typename WatchHub<Events>::AttachmentId WatchHub<Events>::attach(const store::Ke
   entry.sink = &sink;
   entry.token = token;
   index_.insert(range, slot);
+  interest_.on_watcher();
   return slot;
 }
 
@@ -131,7 +134,7 @@ template <class Events>
 void WatchHub<Events>::on_changes(std::span<const store::ChangeBatchPtr> batches) {
   if (batches.empty()) return;
   seen_ = std::max(seen_, batches.back()->revision);
-  if (index_.empty()) return;
+  if (index_.empty()) return interest_.on_unwatched_changes();
   std::vector<Events> events;
   events.reserve(batches.size());  // EventRefs point into the vector, so it must not be reallocated
   for (const store::ChangeBatchPtr& batch : batches) match(events.emplace_back(batch));

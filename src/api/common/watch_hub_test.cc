@@ -107,5 +107,16 @@ TEST_F(WatchHubTest, ChangesWithoutWatchersOnlyRaiseTheRevision) {
   EXPECT_EQ(hub.revision(), store::Revision(7));
 }
 
+TEST_F(WatchHubTest, ChangesWakeTheLoopOnlyWhileItHasWatchers) {  // core F6
+  change(2, {"a"});
+  EXPECT_FALSE(client.wakes_for("b"));
+  const auto watcher = hub.attach(store::KeyRange::single("b"), store::Revision(3), sink, 1);
+  change(3, {"a"});
+  EXPECT_TRUE(client.wakes_for("b"));
+  hub.detach(watcher);
+  change(4, {"a"});
+  EXPECT_FALSE(client.wakes_for("b"));
+}
+
 }  // namespace
 }  // namespace witan::api

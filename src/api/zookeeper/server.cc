@@ -67,7 +67,10 @@ void Server::session_opened(uint32_t connection, store::LeaseId session) { sessi
 
 // ---- events of the member -----------------------------------------------------------------------
 
-void Server::on_changes(std::span<const store::ChangeBatchPtr> batches) { context_.watches.on_changes(batches); }
+void Server::on_changes(std::span<const store::ChangeBatchPtr> batches) {
+  if (context_.watches.paths() == 0) return interest_.on_unwatched_changes();
+  context_.watches.on_changes(batches);
+}
 
 void Server::on_event(const WatchEvent& event, std::span<const uint32_t> connections) {
   const auto path = context_.root.to_client(event.path);

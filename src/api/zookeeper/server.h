@@ -9,6 +9,7 @@
 
 #include <absl/container/flat_hash_map.h>
 
+#include "api/common/change_interest.h"
 #include "api/common/connection_table.h"
 #include "api/zookeeper/connection.h"
 #include "api/zookeeper/options.h"
@@ -76,6 +77,7 @@ class Server final : public node::ChangeListener, private ConnectionOwner, priva
 
   // WatchSink
   void on_event(const WatchEvent& event, std::span<const uint32_t> connections) override;
+  void on_watch_added() override { interest_.on_watcher(); }
 
   // LivenessSink
   void on_ping_confirmed(RequestKey ping) override;
@@ -90,6 +92,7 @@ class Server final : public node::ChangeListener, private ConnectionOwner, priva
 
   env::Loop& loop_;
   node::Client& client_;
+  ChangeInterest interest_{client_};
   ServerContext context_;
   absl::flat_hash_map<store::LeaseId, uint32_t> sessions_;  // session -> its newest connection
   env::ConnectionCounts* addresses_ = nullptr;

@@ -123,6 +123,15 @@ TEST_F(ServerTest, HalfClosedConnectionLosesItsWatches) {
   EXPECT_TRUE(peer->closed()) << "a client that has died looks the same";
 }
 
+TEST_F(ServerTest, ChangesWakeTheLoopOnlyWhileItHasWatches) {  // core F6
+  const auto peer = join();
+  peer->call(OpCode::Create, create("/a"));
+  EXPECT_FALSE(client.wakes_for("/b"));
+  peer->call(OpCode::Exists, read_of("/b", true));
+  peer->call(OpCode::Create, create("/c"));
+  EXPECT_TRUE(client.wakes_for("/b"));
+}
+
 TEST_F(ServerTest, RootNodeExistsBeforeTheFirstRequest) {
   restart({.root = "/app/one"});
   client.set_view(client.next_view);

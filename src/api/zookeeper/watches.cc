@@ -16,6 +16,7 @@ size_t count_of(WatchKinds kinds) { return static_cast<size_t>(std::popcount(sta
 
 void Watches::add(uint32_t connection, std::string_view path, WatchKinds kinds) {
   if (kinds == kNoWatch) return;
+  sink_.on_watch_added();
   const auto known = index_.find(path);
   Slot slot = 0;
   if (known != index_.end()) {

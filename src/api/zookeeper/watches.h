@@ -56,6 +56,7 @@ class WatchSink {
   virtual ~WatchSink() = default;
   // Notifies each of `connections`, in their order. The implementation may add and remove watches.
   virtual void on_event(const WatchEvent& event, std::span<const uint32_t> connections) = 0;
+  virtual void on_watch_added() {}
 };
 
 // Kinds of watches in each table.

@@ -34,6 +34,22 @@ void Clock::set_drift(int64_t ppm) {
 
 void Loop::post(Task task) {
   if (closed_) return;
+  release_quiet();
+  enqueue(std::move(task));
+}
+
+void Loop::post_quietly(Task task) {
+  if (closed_) return;
+  if (lag_ > Duration::zero()) return post(std::move(task));
+  quiet_.push_back(std::move(task));
+}
+
+void Loop::release_quiet() {
+  if (quiet_.empty()) return;
+  for (Task& task : std::exchange(quiet_, {})) tasks_.post(std::move(task));
+}
+
+void Loop::enqueue(Task task) {
   if (lag_ > Duration::zero()) {
     call_at(now() + lag_, std::move(task));
     return;
@@ -51,6 +67,7 @@ env::TimerId Loop::call_at(Instant when, Task task) {
 
 void Loop::close() {
   closed_ = true;
+  release_quiet();
   tasks_.clear();
 }
 
@@ -84,8 +101,11 @@ void Loop::wake(Instant when) {
 
 void Loop::run_one() {
   const bool due = tasks_.next_timer() <= now();
+  // Quiet tasks run before the timer that wakes the loop.
+  const bool quiet_first = due && !quiet_.empty();
+  if (quiet_first) release_quiet();
   Task task;
-  if (due && (!tasks_.has_posted() || (rng_ && rng_->chance(1, 2)))) {
+  if (due && !quiet_first && (!tasks_.has_posted() || (rng_ && rng_->chance(1, 2)))) {
     task = tasks_.take_timer();
   } else if (tasks_.has_posted()) {
     task = tasks_.take_posted();

@@ -80,6 +80,8 @@ class Loop : public env::Loop {
   Instant now() const override { return clock_.now(); }
   WallTime wall() const override { return clock_.wall(); }
   void post(Task task) override;
+  // Holds `task` for as long as the contract allows.
+  void post_quietly(Task task) override;
   env::TimerId call_at(Instant when, Task task) override;
   void cancel(env::TimerId id) override { tasks_.cancel(id); }
 
@@ -104,6 +106,8 @@ class Loop : public env::Loop {
  private:
   Instant next() const;  // in world time
   void wake(Instant when);
+  void release_quiet();
+  void enqueue(Task task);
   void run_one();
   void run_task(Task task);
 
@@ -113,7 +117,8 @@ class Loop : public env::Loop {
   std::optional<Rng> rng_;  // nullopt: nothing is random
   const Duration cost_;
   Duration lag_{0};
-  TaskQueue tasks_;  // timers are in the time of this clock
+  TaskQueue tasks_;          // timers are in the time of this clock
+  std::vector<Task> quiet_;  // posted quietly, after all of tasks_
   size_t turns_ = 0;
   Instant busy_until_{0};
   std::vector<Instant> armed_;  // scheduled wake-ups, the latest first

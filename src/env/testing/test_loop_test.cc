@@ -93,5 +93,16 @@ TEST_F(TestLoopTest, LagDelaysPostedTasksInOrder) {
   EXPECT_EQ(order_, "abc");
 }
 
+TEST_F(TestLoopTest, QuietTaskWaitsForTheNextTaskOrTimer) {
+  loop_.call_at(loop_.now() + milliseconds(10), note('t'));
+  loop_.post_quietly(note('a'));
+  loop_.run_for(milliseconds(9));
+  EXPECT_EQ(order_, "");
+  loop_.post(note('b'));
+  loop_.post_quietly(note('c'));
+  loop_.run_for(milliseconds(1));
+  EXPECT_EQ(order_, "abct");
+}
+
 }  // namespace
 }  // namespace witan::env

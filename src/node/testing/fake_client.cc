@@ -6,10 +6,14 @@
 #include <fmt/ranges.h>
 
 #include "base/check.h"
-#include "node/asker.h"
+#include "node/ports/asker.h"
 #include "store/feature_level.h"
 
 namespace witan::node::testing {
+
+bool FakeClient::wakes_for(std::string_view key) const {
+  return std::ranges::any_of(woken_for_, [&](const store::KeyRange& range) { return range.contains(key); });
+}
 
 void FakeClient::set_view(const View& view) {
   next_view = view;

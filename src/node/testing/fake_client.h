@@ -50,6 +50,8 @@ class FakeClient final : public Client {
   bool members_told_late = false;
   // Replaces the members, as if another client had changed them.
   void set_members(std::vector<MemberInfo> members);
+  // True if a change of `key` would wake the loop.
+  bool wakes_for(std::string_view key) const;
   size_t proposals = 0;
   size_t reads_linearizable = 0;
   size_t reads_local = 0;
@@ -80,6 +82,7 @@ class FakeClient final : public Client {
   const auth::Judge& judge() const override { return judge_; }
   store::Revision revision() const override { return revision_; }
   void listen(ChangeListener& listener) override { listener_ = &listener; }
+  void wake_for(std::vector<store::KeyRange> ranges) override { woken_for_ = std::move(ranges); }
   void propose(const Caller& caller, const store::Body& body, Function<void(Outcome)> done) override;
   ProposalTicket propose_as(const Caller& caller, const store::Body& body, Function<void(Outcome)> done) override;
   using Client::read;
@@ -129,6 +132,7 @@ class FakeClient final : public Client {
   auth::Judge judge_;
   uint64_t index_ = 0;
   ChangeListener* listener_ = nullptr;
+  std::vector<store::KeyRange> woken_for_ = {store::KeyRange::all()};
   View view_ = next_view;
   store::Revision revision_{1};
   std::optional<store::Revision> gap_from_;

@@ -10,16 +10,14 @@
 #include <fmt/format.h>
 
 #include "env/testing/test_loop.h"
-#include "node/local_client.h"
-#include "node/snapshots.h"
-#include "node/state_machine.h"
+#include "node/api/local_client.h"
 
 namespace witan::node::testing {
 
-// Requests of this client get no answer, because the loop of its state machine does not run.
-class TestClient final : public ChangeListener {
+// Requests of this client get no answer.
+class TestClient final : public ChangeListener, private RequestPort {
  public:
-  TestClient(ClientId id, env::testing::TestLoop& loop) : client_(id, loop, idle_, state_, 0, MemberId(1), 1 << 20) {
+  TestClient(ClientId id, env::testing::TestLoop& loop) : client_(id, loop, idle_, *this, 0, MemberId(1), 1 << 20) {
     client_.listen(*this);
   }
 
@@ -38,10 +36,9 @@ class TestClient final : public ChangeListener {
   void on_stop() override { add("stop"); }
 
  private:
+  void submit(ClientId /*client*/, std::vector<Submission> /*submissions*/) override {}
+
   env::testing::TestLoop idle_;
-  env::testing::TestProcess process_{idle_.scheduler};
-  Snapshots snapshots_{nullptr, process_.worker, 0, Logger()};
-  StateMachine state_{{}, std::make_unique<store::Store>(), {}, idle_, snapshots_, Logger()};
   LocalClient client_;
   std::vector<std::string> log_;
 };

@@ -15,10 +15,10 @@
 
 #include "env/testing/test_loop.h"
 #include "node/calls.h"
-#include "node/member_calls.h"
-#include "node/proposal.h"
-#include "node/raft_driver.h"
-#include "node/remote.h"
+#include "node/consensus/raft_driver.h"
+#include "node/ports/member_calls.h"
+#include "node/ports/proposal.h"
+#include "node/ports/remote.h"
 
 namespace witan::node::testing {
 

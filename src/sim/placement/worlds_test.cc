@@ -25,7 +25,7 @@ void run_worlds(std::initializer_list<uint64_t> seeds, const std::string& path) 
 
 TEST(PlacementWorlds, ARogueControllerMakesNoSecondPrimary) { run_worlds({11, 15}, "fault: placement rogue order"); }
 
-TEST(PlacementWorlds, ADeposedControllerWritesNothing) { run_worlds({13, 19}, "fault: placement controller deposed"); }
+TEST(PlacementWorlds, ADeposedControllerWritesNothing) { run_worlds({13, 25}, "fault: placement controller deposed"); }
 
 // A released replica climbs back by itself, while the controller replaces a wrong order by the state that it saw last.
 TEST(PlacementWorlds, TheRepairOfAnOrderStopsNoReplicaThatServesByNow) {

@@ -10,6 +10,7 @@ AccessSetup::AccessSetup(env::Loop& loop, node::Client& client, const AccessOpti
     : loop_(loop), client_(client), access_(loop, client, options), wishes_(std::move(wishes)), log_(std::move(log)),
       retry_(loop), busy_(wishes_.root_password.has_value()) {
   client_.listen(*this);
+  client_.wake_for({});
   if (!wishes_.root_password) return;
   access_.hash_password("", *wishes_.root_password, [this](const Result<std::string>& hash) {
     root_hash_ = hash.value();
