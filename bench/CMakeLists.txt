@@ -3,6 +3,9 @@ witan_bench(NAME grpc_bench SOURCES grpc_bench.cc DEPS wire)
 witan_bench(NAME store_bench SOURCES store_bench.cc DEPS store)
 witan_bench(NAME wal_bench SOURCES wal_bench.cc DEPS wal os)
 witan_bench(NAME coding_bench SOURCES coding_bench.cc DEPS base)
+# The floor and the ZooKeeper client of etcd.py
+witan_bench(NAME floor_server SOURCES floor_server.cc raw_socket.h DEPS base)
+witan_bench(NAME zookeeper_load SOURCES zookeeper_load.cc raw_socket.h DEPS base)
 # The driver of placement.py
 witan_bench(NAME placement_load SOURCES placement_load.cc DEPS library client os)
 # The loads of library.py

@@ -36,7 +36,8 @@ def arguments():
 
 
 def key_of(number, size):
-    return (b"/registry/size/%012d/" % number).ljust(size, b"k")
+    """All keys are in one directory. docs/decisions/0004-memory-of-a-key.md has the cost of further directories."""
+    return (b"/registry/size/%012d-" % number).ljust(size, b"k")
 
 
 def _templates(key_bytes, value_bytes):
@@ -106,6 +107,7 @@ def restart(server, end):
 
 
 def measure(kind, options):
+    """Loads the keys, takes a backup, and restarts the server twice."""
     with tempfile.TemporaryDirectory(prefix="witan-bench-", dir="/var/tmp") as directory:
         # etcd's default quota of 2 GiB is enough for a million keys, but not for many more.
         quota = 8 << 30 if kind == "etcd" else None

@@ -230,11 +230,12 @@ class EtcdServer(Server):
     kind = "etcd"
     ready_line = "serving client traffic insecurely"  # 3.4 with zap logs prints this when it has a leader
     peer_scheme = "http://"
+    program = "/usr/bin/etcd"
 
     def argv(self):
         o = self.options
         argv = [
-            "/usr/bin/etcd", "--name", self.name, "--data-dir", str(self.data_dir),
+            self.program, "--name", self.name, "--data-dir", str(self.data_dir),
             "--listen-client-urls", f"http://{self.client_port.address}",
             "--advertise-client-urls", f"http://{self.client_port.address}",
             "--listen-peer-urls", f"http://{self.peer_port.address}",

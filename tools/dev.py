@@ -33,12 +33,13 @@ examples:
   ./dev accept agent              Patroni behind client agents while members are killed; more seeds against Consul
   ./dev sim                       random simulated worlds for one minute
   ./dev sim 42                    repeat the world of seed 42
-  ./dev bench etcd                compare the speed with Debian's etcd
+  ./dev bench etcd                compare speed and memory with etcd, ZooKeeper and Consul
   ./dev bench access              measure the cost of access control and of TLS
 """
 
 # The targets that a script of bench/ runs, besides the server.
 BENCH_PROGRAMS = {
+    "etcd": ("floor_server", "zookeeper_load"),
     "library": ("library_load", "configuration_load", "messaging_load", "registry_load", "tasks_load", "grpc_echo"),
     "registry": ("agents_load",),
     "placement": ("placement_load", "planner_load"),
