@@ -46,6 +46,7 @@ class StateClient {
   virtual void listen(ChangeListener& listener) = 0;
   // Names the keys whose changes the listener needs at once; at first these are all keys. Other changes do not wake the
   // loop: they are delivered before its next event, and within 100 ms.
+  // NOLINTNEXTLINE(performance-unnecessary-value-param): the overrides keep the ranges
   virtual void wake_for(std::vector<store::KeyRange> /*ranges*/) {}
   // The newest view that was delivered to this loop.
   virtual View view() const = 0;
