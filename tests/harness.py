@@ -41,6 +41,13 @@ def require_witan():
     return str(path)
 
 
+def pause(process):
+    """Stops a child process, and waits for that: its threads still run for a moment after SIGSTOP was sent."""
+    process.send_signal(signal.SIGSTOP)
+    if process.returncode is None:
+        os.waitid(os.P_PID, process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
+
+
 def some_for_ci(seeds, most=10):
     """Parameters for a test with random seeds: `./dev test --all` runs the first ones, and `./dev test NAME` all."""
     return [seed if number < most else pytest.param(seed, marks=pytest.mark.soak) for number, seed in enumerate(seeds)]
@@ -205,7 +212,7 @@ class Server:
             self.wait_exit()
 
     def pause(self):
-        self.process.send_signal(signal.SIGSTOP)
+        pause(self.process)
 
     def resume(self):
         self.process.send_signal(signal.SIGCONT)

@@ -218,7 +218,7 @@ def test_program_ends_before_the_lease_when_witan_is_stopped(subject):
     with start(subject, "lock", "stopped", "--ttl", f"{TTL_S}s", "--", "bash", "-c", BEATS) as holder:
         assert holder.line().startswith("beat ")
         stopped = time.time()
-        holder.process.send_signal(signal.SIGSTOP)
+        harness.pause(holder.process)
         assert _last_beat(holder) < stopped + TTL_S
         holder.process.send_signal(signal.SIGCONT)
         assert holder.wait() == LOST

@@ -254,7 +254,7 @@ def test_canary_that_is_stopped_restores_its_file_and_fails_the_push(config):
 
 def test_silent_follower_blocks_pushes_only_while_its_lease_lasts(config):
     paused = config.follow("file", "--ttl", "6s")
-    paused.process.send_signal(signal.SIGSTOP)
+    harness.pause(paused.process)
     done = config.push(b"one", "--wait", "300ms")
     assert (done.returncode, b"no answer" in done.stdout, b"from file" in done.stderr) == (1, True, True)
     done = config.push(b"two")

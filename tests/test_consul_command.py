@@ -198,7 +198,7 @@ def test_program_stops_before_its_session_can_expire(agent, tmp_path):
     with Agent(tmp_path) as silent:
         silent.start("-dev").wait()
         holder = silent.hold("silent")
-        silent.server.process.send_signal(signal.SIGSTOP)
+        harness.pause(silent.server.process)
         assert holder.read(2, timeout_s=15) == ["Lock lost, killing child", "stopped"]
     assert renewed.interrupt() == 0
     assert renewed.read(2) == ["stopped", None]

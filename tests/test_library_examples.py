@@ -63,7 +63,7 @@ def test_paused_leader_of_the_scheduler_repeats_no_job(start, subject):
     first = start("scheduler", subject.endpoints, "a")
     first.read(2)
     second = start("scheduler", subject.endpoints, "b")
-    first.process.send_signal(signal.SIGSTOP)
+    harness.pause(first.process)
     second.read(3, TIMEOUT_S)
     first.process.send_signal(signal.SIGCONT)
     second.read(3)

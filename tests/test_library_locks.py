@@ -53,7 +53,7 @@ def test_paused_holder_changes_nothing(program, subject):
     holder = Holder(program("holder"), subject.endpoints, "/locks/paused", ttl_s=2)
     try:
         assert holder.ask("put /paused 1") == "done"
-        holder.process.send_signal(signal.SIGSTOP)
+        harness.pause(holder.process)
         token = int(lock_once(subject.endpoints, "/locks/paused", "echo $ETCD_LOCK_REV"))
         assert token > holder.token
         assert harness.etcdctl(subject.endpoints, "put", "/paused", "2").code == 0

@@ -61,7 +61,7 @@ def test_deleted_key_stops_all_processes_of_the_program(server, command):
 
 def test_stopped_holder_leaves_no_process(server):
     with spawned(holder(server, "lock", "stopped")) as (process, pids):
-        process.process.send_signal(signal.SIGSTOP)
+        harness.pause(process.process)
         eventually(lambda: not any(map(runs, pids)))
         process.process.send_signal(signal.SIGCONT)
         assert process.wait() == 125

@@ -366,7 +366,7 @@ def test_member_that_missed_compacted_broadcasts_prints_a_gap(make_cluster, make
     cluster = make_cluster(1, kind)
     group = make_group(cluster)
     member = group.join("a", "--ttl", "60s", "--json")
-    member.process.send_signal(signal.SIGSTOP)
+    harness.pause(member.process)
     cluster[0].kill()
     cluster.start()
     revisions = [json.loads(group.ok("broadcast", "missed", "", "--json"))["revision"] for _ in range(2)]
@@ -395,7 +395,7 @@ def test_member_joins_again_after_a_pause_and_after_a_restore(make_cluster, make
     assert harness.etcdctl(server.endpoint, "snapshot", "save", str(tmp_path / "backup")).code == 0
     group = make_group(cluster)
     member = group.join("a", "--ttl", "2s")
-    member.process.send_signal(signal.SIGSTOP)
+    harness.pause(member.process)
     until(lambda: group.ok("members") == "")
     member.process.send_signal(signal.SIGCONT)
     wait_for(member, "joined a", 2)

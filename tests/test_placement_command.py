@@ -650,7 +650,7 @@ def test_promotion_ends_with_the_lease_of_a_paused_participant(witan_db):
     program = line_with(participant, "began").split()[1]
     # The program gets its watchdog's first limit just after its start, so the pause must come a little later.
     db.until(lambda status: status["partitions"][0]["replicas"][0].get("next") == "primary")
-    participant.process.send_signal(signal.SIGSTOP)
+    harness.pause(participant.process)
     db.until(lambda status: not member(status, "a")["live"])
     assert has_ended(program)
     (db.directory / "go").touch()

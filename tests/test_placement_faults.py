@@ -126,7 +126,7 @@ def test_primary_that_was_paused_past_its_ttl_commits_nothing(kind, programs, ma
     old.send("first\n")
     assert old.line(LIMIT_S) == "committed while held"
 
-    old.process.send_signal(signal.SIGSTOP)
+    harness.pause(old.process)
     assert int(until(new, "primary assigned")[2]) > old_token
     new.send("second\n")
     assert new.line(LIMIT_S) == "committed while held"

@@ -81,7 +81,7 @@ def test_status_of_etcd(reference):
 def test_slow_answer_is_no_difference_of_clocks(make_cluster):
     cluster = make_cluster(3, election_ms=3000)
     for member in cluster.servers[:2]:  # one of them is a follower
-        os.kill(member.pid, signal.SIGSTOP)
+        member.pause()
         resume = threading.Timer(1.4, os.kill, (member.pid, signal.SIGCONT))
         resume.start()
         _, text, _ = status("--endpoints", member.endpoint)

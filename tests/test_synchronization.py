@@ -74,7 +74,7 @@ def line_up(start, endpoints, name, *commands):
 
 def kill_and_pause(killed, paused):
     killed.process.kill()
-    paused.process.send_signal(signal.SIGSTOP)
+    harness.pause(paused.process)
 
 
 def check_that_it_lost(paused):

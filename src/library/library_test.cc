@@ -5,6 +5,8 @@
 
 #include <chrono>
 #include <cstdlib>
+#include <filesystem>
+#include <fstream>
 #include <future>
 #include <optional>
 #include <stop_token>
@@ -186,6 +188,32 @@ TEST_F(LibraryTest, LockHasOneHolderAndRisingTokens) {
   ASSERT_TRUE(second) << second.error().message;
   EXPECT_GT(second->fencing_token(), token);
   EXPECT_EQ(code_of(lock->transaction().put("/locked", "2").commit()), Code::Refused);
+}
+
+// Returns the state of each thread of each child process, as one letter. T is the state of a stopped thread.
+std::string states_of_children() {
+  std::string states;
+  for (const auto& own : std::filesystem::directory_iterator("/proc/self/task")) {
+    std::ifstream children(own.path() / "children");
+    for (std::string child; children >> child;) {
+      for (const auto& thread : std::filesystem::directory_iterator("/proc/" + child + "/task")) {
+        std::string line;
+        if (std::getline(std::ifstream(thread.path() / "stat"), line)) states += line.at(line.rfind(')') + 2);
+      }
+    }
+  }
+  return states;
+}
+
+TEST_F(LibraryTest, PauseReturnsAfterAllThreadsHaveStopped) {
+  for (int round = 0; round < 200; ++round) {
+    server->pause();
+    server->pause();
+    const std::string states = states_of_children();
+    server->resume();
+    ASSERT_FALSE(states.empty());
+    ASSERT_EQ(states, std::string(states.size(), 'T'));
+  }
 }
 
 TEST_F(LibraryTest, ReleasedLockSendsNoTransaction) {

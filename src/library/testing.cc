@@ -21,6 +21,7 @@
 #include <mutex>
 #include <stdexcept>
 #include <string_view>
+#include <thread>
 #include <utility>
 #include <vector>
 
@@ -236,9 +237,22 @@ class ServerProcess {
     const std::lock_guard lock(mutex_);
     if (process_ != 0) end();
   }
-  void signal(int number) {
+  // The threads of the process still run for a moment after SIGSTOP was sent, and could answer a request. The wait is
+  // limited, because a debugger or a waitpid() of the program may take the notice of the stop.
+  void pause() {
     const std::lock_guard lock(mutex_);
-    if (process_ != 0) ::kill(process_, number);
+    if (process_ == 0) return;
+    ::kill(process_, SIGSTOP);
+    for (int patience = 10'000; patience > 0; --patience) {
+      siginfo_t notice{};
+      const int failed = ::waitid(P_PID, static_cast<id_t>(process_), &notice, WSTOPPED | WEXITED | WNOHANG | WNOWAIT);
+      if (failed != 0 || notice.si_pid != 0) return;
+      std::this_thread::sleep_for(std::chrono::milliseconds(1));
+    }
+  }
+  void resume() {
+    const std::lock_guard lock(mutex_);
+    if (process_ != 0) ::kill(process_, SIGCONT);
   }
   void cut_off(bool cut_off) {
     call([this, cut_off] { proxy_->cut_off(cut_off); });
@@ -338,8 +352,8 @@ Server::~Server() = default;
 std::string Server::endpoint() const { return process_->endpoint(); }
 void Server::kill() { process_->kill(); }
 void Server::restart() { process_->start(); }
-void Server::pause() { process_->signal(SIGSTOP); }
-void Server::resume() { process_->signal(SIGCONT); }
+void Server::pause() { process_->pause(); }
+void Server::resume() { process_->resume(); }
 void Server::cut_off() { process_->cut_off(true); }
 void Server::reconnect() { process_->cut_off(false); }
 
