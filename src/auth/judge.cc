@@ -67,7 +67,10 @@ std::string text_of_sources(std::span<const std::string> roles, const Links& lin
 }  // namespace
 
 std::string user_subject(std::string_view name, uint32_t credentials) {
-  return fmt::format("{}{}:{}", kUserScheme, credentials, name);
+  // Each request with a login token calls this function, and fmt::format() would take 1 % of its time.
+  std::string subject(kUserScheme);
+  subject.append(std::to_string(credentials)).append(1, ':').append(name);
+  return subject;
 }
 
 std::string token_subject(std::string_view accessor) { return std::string(kTokenScheme).append(accessor); }
