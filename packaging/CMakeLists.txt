@@ -57,6 +57,11 @@ install(FILES witan.toml agent.toml DESTINATION /etc/witan ${part})
 install(FILES example.hcl DESTINATION /etc/witan/agent.d ${part})
 install(FILES witan.service witan-agent.service DESTINATION lib/systemd/system ${part})
 install(FILES ../README.md ../CHANGELOG.md ../ARCHITECTURE.md ../STYLE.md DESTINATION "${CMAKE_INSTALL_DOCDIR}" ${part})
+install(DIRECTORY "${PROJECT_SOURCE_DIR}/deploy/monitoring" DESTINATION "${share}/witan" ${part})
+foreach(library node-chart.js node-diff node-react) # the console contains their code
+  install(FILES /usr/share/doc/${library}/copyright DESTINATION "${CMAKE_INSTALL_DOCDIR}" RENAME copyright.${library}
+          OPTIONAL ${part})
+endforeach()
 install(DIRECTORY "${PROJECT_SOURCE_DIR}/docs" DESTINATION "${CMAKE_INSTALL_DOCDIR}" ${part})
 
 set(CPACK_GENERATOR DEB)

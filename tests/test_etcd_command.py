@@ -81,7 +81,8 @@ def test_only_the_named_ports_open_and_each_serves_its_part(new_etcd, new_port):
         peer.address,
         server.peer_port.address,
     }
-    assert re.findall("WARN.*: (.*)", server.output.text()) == ["initial-corrupt-check, snapshot-count"]
+    warnings = [line for line in server.output.text().splitlines() if "WARN" in line and "slow request" not in line]
+    assert [line.rpartition(": ")[2] for line in warnings] == ["initial-corrupt-check, snapshot-count"]
     assert (server.directory / "n1.etcd" / "identity").exists()
     with client.Client(second.address) as etcd, client.Client(metrics.address) as prober:
         etcd.call("Txn", success=[{"request_put": {"key": b"%d" % number}} for number in range(200)])

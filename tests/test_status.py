@@ -24,7 +24,7 @@ def test_status_with_a_killed_member(make_cluster):
     with client.Client(cluster[0].endpoint) as c:
         c.call("Put", key=b"k", value=b"v")
     code, text, _ = status("--endpoints", cluster[1].endpoint)  # which knows the others
-    assert code == 0 and text.splitlines()[-1] == "healthy", text
+    assert code == 0 and "healthy" in text.splitlines(), text
     assert [line.split()[0] for line in text.splitlines()[3:6]] == ["n1", "n2", "n3"], text
     assert text.count(" leader ") == 2 and text.count(" follower ") == 2, text
 

@@ -4,6 +4,7 @@ import argparse
 import collections
 import contextlib
 import json
+import signal
 import socket
 import subprocess
 import tempfile
@@ -30,6 +31,7 @@ class Demo:
         self.witan, self.folder, self.stack = witan, folder, stack
         self.processes: dict[str, subprocess.Popen[bytes]] = {}
         self.endpoints = ""
+        self.ports: dict[str, dict[str, str]] = {}  # the addresses of each member, by the name of their flag
 
     def free_address(self) -> str:
         """The port stays bound without listening, so that no other program gets the port before the server."""
@@ -45,13 +47,20 @@ class Demo:
         self.stack.callback(process.kill)
 
     def start_members(self) -> None:
-        members = {f"n{number}": (self.free_address(), self.free_address()) for number in (1, 2, 3)}
-        self.endpoints = ",".join(client for client, _ in members.values())
-        everyone = ",".join(f"{name}={peer}" for name, (_, peer) in members.items())
-        common = [f"--initial-cluster={everyone}", *(f"--{api}-listen=off" for api in ("zookeeper", "consul", "dns"))]
-        for name, (client, peer) in members.items():
-            own = [f"--name={name}", f"--data-dir={self.folder / name}", f"--etcd-listen={client}"]
-            self.start(name, [self.witan, "serve", *own, f"--peer-listen={peer}", *common])
+        for name in ("n1", "n2", "n3"):
+            self.ports[name] = {api: self.free_address() for api in ("etcd", "peer", "zookeeper", "consul")}
+        self.endpoints = ",".join(ports["etcd"] for ports in self.ports.values())
+        for name in self.ports:
+            self.start_member(name)
+
+    def start_member(self, name: str) -> None:
+        everyone = ",".join(f"{member}={ports['peer']}" for member, ports in self.ports.items())
+        own = [f"--name={name}", f"--data-dir={self.folder / name}", f"--initial-cluster={everyone}"]
+        listen = [f"--{api}-listen={address}" for api, address in self.ports[name].items()]
+        self.start(name, [self.witan, "serve", *own, *listen, "--dns-listen=off"])
+
+    def start_command(self, name: str, *words: str, program: Sequence[str] = ()) -> None:
+        self.start(name, [self.witan, *words, "--endpoints", self.endpoints, *(["--", *program] if program else [])])
 
     def run(self, *words: str) -> subprocess.CompletedProcess[str]:
         command = [str(self.witan), *words, "--endpoints", self.endpoints]
@@ -135,11 +144,38 @@ def play(witan: Path, shop: Path) -> None:
         tell("\n" + check(demo.receipts()))
 
 
-def command(_options: argparse.Namespace) -> None:
+def furnish(demo: Demo, shop: Path, orders: int) -> None:
+    """Starts the shop, and adds a placement and a lock, so that each page of the console has data."""
+    demo.start_members()
+    demo.wait_for("the cluster", lambda: demo.run("status").returncode == 0)
+    demo.push("10")
+    demo.show("placement", "create", "/shop/stock", "--partitions", "12", "--replicas", "2")
+    for number in (1, 2, 3):
+        demo.start(f"shop{number}", [shop, demo.endpoints, f"shop{number}", str(orders)])
+        profile = ["--id", f"stock{number}", "--zone", f"zone{number}", "--address", f"10.0.0.{number}:7000"]
+        demo.start_command(f"stock{number}", "placement", "join", "/shop/stock", *profile, program=["true"])
+    for name in ("report1", "report2"):
+        demo.start_command(name, "lock", "/shop/report")
+    demo.wait_for("the first orders", lambda: len(demo.receipts()) >= 10 and len(demo.objects("services")) == 3)
+
+
+def stay(witan: Path, shop: Path) -> None:
+    with tempfile.TemporaryDirectory(prefix="witan-demo-") as folder, contextlib.ExitStack() as stack:
+        demo = Demo(witan, Path(folder), stack)
+        furnish(demo, shop, 100_000)
+        tell("")
+        for name, ports in demo.ports.items():
+            tell(f"The console of {name} (process {demo.processes[name].pid}) is at http://{ports['etcd']}/ui/")
+        tell(f"Commands need --endpoints {demo.endpoints}. Ctrl-C ends the demo and deletes its data.")
+        with contextlib.suppress(KeyboardInterrupt):
+            signal.pause()
+
+
+def command(options: argparse.Namespace) -> None:
     project.build("release", "witan", "witan_shared", tests=False)
     library = project.build_dir("release") / "src" / "library"
     shop = project.build_dir("release") / "shop"
     compiler = ["g++", "-std=c++20", f"-I{ROOT / 'include'}", str(ROOT / "examples" / "shop.cc"), "-o", str(shop)]
     if subprocess.run([*compiler, f"-L{library}", "-lwitan", f"-Wl,-rpath,{library}"], check=False).returncode != 0:
         raise Failed("examples/shop.cc was not compiled; the reason is above")
-    play(project.witan(), shop)
+    (stay if options.stay else play)(project.witan(), shop)

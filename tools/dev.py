@@ -2,6 +2,7 @@
 
 import argparse
 import os
+import shutil
 import subprocess
 import sys
 
@@ -67,6 +68,10 @@ def fmt(options):
     mode = ["--dry-run", "--Werror"] if options.check else ["-i"]
     if files and subprocess.run(["clang-format-19", *mode, *files], cwd=ROOT).returncode != 0:
         raise Failed("not formatted; run ./dev fmt" if options.check else "clang-format failed")
+    if not shutil.which("micromamba"):
+        return project.say("web/ was left out, because its formatter needs micromamba")
+    if not lint.passes([lint.biome(), "format", *([] if options.check else ["--write"]), "web"]):
+        raise Failed("not formatted; run ./dev fmt" if options.check else "Biome failed")
 
 
 def tidy_command(options):
@@ -112,7 +117,8 @@ def parser():
     command("run", run, "build release and run one server; other arguments are passed to `witan serve`", passes_on=True)
     made = command("build", build, "build a preset (default release), then run tidy")
     made.add_argument("preset", nargs="?", default="release", choices=["release", "debug", "planted", "asan", "tsan"])
-    command("demo", demo.command, "run an example application on three members, kill the leaders, check the result")
+    made = command("demo", demo.command, "run an example application on three members, and kill the leaders")
+    made.add_argument("--stay", action="store_true", help="kill nothing, and run until Ctrl-C, to show the console")
     made = command("install", install.install, "build release and install the program and the library in a directory")
     made.add_argument("directory", help="such as /usr/local, or ~/witan")
     made = command("package", install.package, "build release and replace the Debian packages in build/packages")

@@ -1,4 +1,4 @@
-"""./dev lint: the format check, clang-tidy, ruff and mypy.
+"""./dev lint: the format check, clang-tidy, ruff, mypy, and for web/ Biome and TypeScript.
 
 The format check covers all C++ files. The other checks leave out the files of lint_exempt.txt, and mypy leaves out
 tests.
@@ -22,6 +22,7 @@ from project import ROOT, Failed, say
 EXEMPT = "tools/lint_exempt.txt"
 REQUIREMENTS = ROOT / "tools" / "lint_requirements.txt"
 VENV = ROOT / "build" / "lint"
+BIOME_VERSION = "2.4.10"
 UNITS = "build/lint-units"
 # The deep analysis takes half a minute for a source and minutes for a test, which exceeds the time of CI.
 SHALLOW_ANALYSIS = [f"--extra-arg={word}" for word in ("-Xclang", "-analyzer-config", "-Xclang", "mode=shallow")]
@@ -57,6 +58,25 @@ def python_tool(name: str) -> Path:
             raise Failed("ruff and mypy could not be installed from PyPI; the reason is above")
         installed.write_text(REQUIREMENTS.read_text())
     return VENV / "bin" / name
+
+
+def biome() -> Path:
+    """The path of Biome, which formats and lints web/. Installs it from conda-forge, because Debian 12 lacks it."""
+    prefix = ROOT / "build" / f"biome-{BIOME_VERSION}"
+    if not (prefix / "bin" / "biome").exists():
+        if not shutil.which("micromamba"):
+            raise Failed("Biome comes from conda-forge, and micromamba is not in PATH; install micromamba")
+        say(f"installing Biome in {prefix}")
+        places = ["--root-prefix", str(ROOT / "build" / "micromamba"), "--prefix", str(prefix)]
+        package = ["--override-channels", "--channel", "conda-forge", f"biome={BIOME_VERSION}"]
+        if not passes(["micromamba", "create", "--yes", "--quiet", *places, *package]):
+            raise Failed("Biome could not be installed from conda-forge; the reason is above")
+    return prefix / "bin" / "biome"
+
+
+def check_web(*options: str) -> bool:
+    """Runs Biome's checks of format, imports and code. With "--write", it corrects what it can."""
+    return passes([biome(), "check", "--error-on-warnings", *options, "web"])
 
 
 def compile_commands() -> Path:
@@ -155,6 +175,9 @@ def run(paths: Sequence[str] = ()) -> dict[str, bool]:
         results["ruff"] = passes([python_tool("ruff"), "check", *python])
     if typed := [name for name in python if not is_test(name)]:
         results["mypy"] = passes([python_tool("mypy"), *typed])
+    if sources(".ts", ".tsx", ".css", under=paths):
+        results["biome"] = check_web()
+        results["typescript"] = passes(["/usr/bin/tsc", "--project", "web"])
     if checked := [name for name in cpp if name not in exempt]:
         results["clang-tidy"] = clang_tidy(checked)
     return results

@@ -34,6 +34,7 @@ MODULES = {
     "store": Module(("base", "auth"), libraries=("protobuf", "zstd")),
     "wire": Module(("base",), libraries=("protobuf", "nghttp2", "beast", "json", "url", "ldns", "zlib")),
     "proto": Module(),
+    "health": Module(("base",)),
     "registry": Module(("base", "env", "wire")),
     "client": Module(("base", "env", "wire", "registry")),
     **dict.fromkeys(RECIPES, Module(("base", "env", "wire", "client"))),
@@ -46,11 +47,15 @@ MODULES = {
         (*BELOW_API, "registry"), (*STATE_SEES, "api/common/answer_memory.h", "api/common/member_keys.h")
     ),
     "checks": Module((*BELOW_API, "registry", "discovery"), STATE_SEES),
-    "dns": Module((*BELOW_API, "registry", "discovery"), ("api/common/connection_table.h", "api/common/front_end.h")),
+    "dns": Module(
+        (*BELOW_API, "registry", "discovery"),
+        tuple(f"api/common/{name}.h" for name in ("connection_table", "front_end", "request_metrics")),
+    ),
     "api/etcd": Module(API_USES, API_SEES, ("protobuf", "json")),
     "api/zookeeper": Module(API_USES, (*API_SEES, "store/znode_events.h", "store/path.h"), ("json",)),
     "api/consul": Module((*API_USES, *REGISTRY), API_SEES, ("re2",)),
     "agent": Module((*BELOW_API, *REGISTRY, "api/common", "api/consul"), (*STATE_SEES, "store/store.h")),
+    "console": Module((*BELOW_API, "api/common", "health", "registry", "discovery"), API_SEES),
     "migrate/zookeeper": Module(
         ("base", "env"),
         ("store/acl.h", "store/builder.h", "store/path.h", "store/store.h"),

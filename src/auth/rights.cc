@@ -163,6 +163,18 @@ bool Rights::allows_some(Resource resource, Verb verb, const Names& names) const
   return finds(resource, verb, names, true);
 }
 
+std::optional<Names> Rights::next_allowed(Resource resource, Verb verb, std::string_view from) const {
+  const Steps& steps = steps_[static_cast<size_t>(resource)];
+  const auto has_verb = [&](const Step& step) { return (step.verbs & bit_of(verb)) != 0; };
+  auto first = std::ranges::upper_bound(steps, from, std::less<>(), &Step::begin);
+  if (first != steps.begin()) --first;
+  first = std::find_if(first, steps.end(), has_verb);
+  if (first == steps.end()) return std::nullopt;
+  const auto end = std::find_if_not(first, steps.end(), has_verb);
+  return Names{.begin = std::max<std::string_view>(from, first->begin),
+               .end = end == steps.end() ? std::string_view() : end->begin};
+}
+
 bool Need::is_met_by(const Rights& rights) const {
   if (allows_name_or_prefix(rights, resource, *this, name)) return true;
   return resource == Resource::Entry && allows_name_or_prefix(rights, Resource::Key, *this, root + name);

@@ -45,6 +45,8 @@ class Rights {
   }
   // True if the verb is allowed on at least one of `names`.
   bool allows_some(Resource resource, Verb verb, const Names& names) const;
+  // The first run of names from `from` on that all allow the verb. The views refer to `from` and to this object.
+  std::optional<Names> next_allowed(Resource resource, Verb verb, std::string_view from) const;
   // The rights of an administrator, which znodes' ACLs do not limit.
   bool is_root() const { return root_; }
 

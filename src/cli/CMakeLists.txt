@@ -9,6 +9,6 @@ witan_module(
           descendants.h job.h key_listener.h subcommand.h
           client_tls.h consul_tls.h
   TESTS job_test.cc key_text_test.cc program_test.cc signal_queue_test.cc status_test.cc
-  DEPS base env wire proto registry os library
+  DEPS base env wire proto health registry os library
   LIBS absl::strings
   PARTS access cluster configuration messaging operators placement tasks)

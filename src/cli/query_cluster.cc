@@ -1,12 +1,12 @@
 // query_cluster(): collects the state of a cluster for `witan status`.
 #include <algorithm>
-#include <charconv>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "cli/send_requests.h"
 #include "cli/status.h"
+#include "health/member_metrics.h"
 #include "proto/etcd/rpc.pb.h"
 
 namespace witan::cli {
@@ -46,54 +46,6 @@ std::string read_error(const Reply& reply) {
   const wire::GrpcStatus status = read.status();
   if (status == wire::GrpcStatus::Ok || status == wire::GrpcStatus::PermissionDenied) return {};
   return read.message().empty() ? "an error without a text" : read.message();
-}
-
-// The text after the first `begin`, up to `end`; empty if there is no `begin`.
-std::string_view between(std::string_view text, std::string_view begin, char end) {
-  const size_t at = text.find(begin);
-  if (at == std::string_view::npos) return {};
-  text.remove_prefix(at + begin.size());
-  return text.substr(0, text.find(end));
-}
-
-template <class Number>
-std::optional<Number> metric(const Reply& reply, std::string_view name) {
-  if (!reply.answers[kMetrics].closed) return std::nullopt;
-  const std::string_view text = between(reply.answers[kMetrics].body, fmt::format("\n{} ", name), '\n');
-  Number number = 0;
-  if (std::from_chars(text.data(), text.data() + text.size(), number).ec != std::errc()) return std::nullopt;
-  return number;
-}
-
-// Difference between the member's clock and this machine's. Witan has its clock in /metrics, etcd does not.
-std::optional<int64_t> clock_difference_ms(const Reply& reply) {
-  const auto clock_s = metric<double>(reply, "witan_clock_seconds");
-  if (!clock_s) return std::nullopt;
-  // The member may have read its clock at any moment of the request, so only a time outside of that span differs.
-  const auto clock_ms = static_cast<int64_t>(*clock_s * 1000);
-  return clock_ms - std::max(reply.sent.ms, std::min(clock_ms, reply.received[kMetrics].ms));
-}
-
-void read_program(const Reply& reply, MemberStatus& status) {
-  const std::string_view labels = between(reply.answers[kMetrics].body, "\nwitan_build_info{", '}');
-  status.witan_version = between(labels, "version=\"", '"');
-  status.commit = between(labels, "commit=\"", '"');
-  status.feature_level = metric<uint32_t>(reply, "witan_feature_level").value_or(0);
-  status.max_feature_level = metric<uint32_t>(reply, "witan_max_feature_level").value_or(0);
-}
-
-std::optional<int64_t> certificate_left_s(const Reply& reply) {
-  constexpr std::string_view kBegin = "\nwitan_certificate_expiry_seconds{";
-  const std::string_view page = reply.answers[kMetrics].body;
-  std::optional<int64_t> least;
-  for (size_t at = page.find(kBegin); at != std::string_view::npos; at = page.find(kBegin, at + 1)) {
-    const std::string_view text = between(page.substr(at), "} ", '\n');
-    double end_s = 0;
-    std::from_chars(text.data(), text.data() + text.size(), end_s);
-    if (!(end_s > 0 && end_s < 1e12)) continue;
-    least = std::min(least.value_or(INT64_MAX), static_cast<int64_t>(end_s) - reply.sent.ms / 1000);
-  }
-  return least;
 }
 
 template <class Message>
@@ -138,9 +90,9 @@ Answer decode_reply(const env::Address& address, const Reply& reply) {
   status.size = response.dbsize();
   status.in_use = response.dbsizeinuse();
   status.quota = response.dbsizequota();
-  status.clock_ms = clock_difference_ms(reply);
-  read_program(reply, status);
-  status.certificate_left_s = certificate_left_s(reply);
+  if (const wire::GrpcAnswer& metrics = reply.answers[kMetrics]; metrics.closed) {
+    health::read_metrics({metrics.body, reply.sent, reply.received[kMetrics]}, status);
+  }
   status.refusal = read_error(reply);
   status.errors.assign(response.errors().begin(), response.errors().end());
   return out;
@@ -200,6 +152,7 @@ ClusterStatus status_of_endpoints(std::vector<Answer> answers) {
   ClusterStatus out;
   for (Answer& answer : answers) {
     out.id = std::max(out.id, answer.cluster_id);
+    answer.status.listed = false;
     out.members.push_back(std::move(answer.status));
   }
   return out;
@@ -251,7 +204,9 @@ ClusterStatus query_cluster(const std::vector<env::Address>& endpoints, const Cl
   for (const Answer& answer : answers) {
     const bool known =
         std::ranges::any_of(members, [&](const etcdserverpb::Member& member) { return belongs_to(answer, member); });
-    if (!known) out.members.push_back(answer.status);
+    if (known) continue;
+    out.members.push_back(answer.status);
+    out.members.back().listed = false;
   }
   return out;
 }

@@ -278,6 +278,20 @@ Parsed<void> set_written_by(Config& config, std::string_view text) {
   return {};
 }
 
+Parsed<void> set_console_hosts(Config& config, std::string_view text) {
+  config.console_hosts.clear();
+  for (size_t begin = 0; begin <= text.size();) {
+    const size_t end = std::min(text.find(',', begin), text.size());
+    const std::string_view name = trimmed(text.substr(begin, end - begin));
+    begin = end + 1;
+    if (name.empty() || name.find_first_of(":/* ") != std::string_view::npos) {
+      return std::unexpected(std::string("expected host names without a port, such as witan.example.com,witan"));
+    }
+    config.console_hosts.emplace_back(name);
+  }
+  return {};
+}
+
 Parsed<void> set_log_format(Config& config, std::string_view text) {
   const std::optional<os::LogFormat> format = os::parse_log_format(text);
   if (!format) return std::unexpected(std::string("expected text or json"));
@@ -298,6 +312,12 @@ constexpr Setting kSettings[] = {
      set_etcd_advertise},
     {"etcd-gateway", "true|false", "serve etcd's API as JSON below /v3/ (default true)",
      [](Config& c, std::string_view t) { return set_bool(c.etcd.gateway, t); }},
+    {"console", "true|false", "serve the web console at /ui/ on the ports of etcd and Consul (default true)",
+     [](Config& c, std::string_view t) { return set_bool(c.console, t); }},
+    {"console-hosts", "NAMES",
+     "further host names under which browsers may open the console without TLS (default: none)", set_console_hosts},
+    {"slow-request", "DURATION", "log requests that take longer, with their longest phase; 0: none (default 300ms)",
+     [](Config& c, std::string_view t) { return store_parsed(parse_duration(t), c.slow_request); }},
     {"metrics-listen", "ADDRESS|off", "address for only /metrics and the health checks, without TLS (default off)",
      set_metrics_listen},
     {"peer-listen", "ADDRESS|off", "address for the other members; off: a single member (default 127.0.0.1:2380)",

@@ -158,6 +158,9 @@ struct Config {
   uint32_t written_at = 0;               // the feature level of the release that --written-by names
   std::optional<uint64_t> memory_quota;  // none: half of the memory available to this process; 0: no quota
   uint64_t max_request_bytes = 1536 * 1024;
+  Duration slow_request = milliseconds(300);  // 0: none is logged
+  bool console = true;
+  std::vector<std::string> console_hosts;
   Duration progress_interval = seconds(600);  // for idle watches of etcd clients
   LogLevel log_level = LogLevel::Info;
   os::LogFormat log_format = os::LogFormat::Text;

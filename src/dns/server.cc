@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "api/common/request_metrics.h"
+
 namespace witan::dns {
 namespace {
 
@@ -34,8 +36,7 @@ class DnsServer::Connection final : private env::ConnectionHandler {
         return socket_->pause_reading(true);
       }
       consumed_ += 2 + query->size();
-      ++server_.queries_;
-      const std::string response = server_.answerer_.answer(*query, DnsTransport::Tcp, [this] { return defer(); });
+      const std::string response = server_.answer(*query, DnsTransport::Tcp, [this] { return defer(); });
       if (!deferred_) send(response);
     }
   }
@@ -111,12 +112,26 @@ DnsServer::DnsServer(env::Loop& loop, Answerer& answerer)
 
 DnsServer::~DnsServer() = default;
 
+std::string DnsServer::answer(std::string_view message, DnsTransport transport, Function<Answerer::Deferred()> defer) {
+  ++queries_;
+  const Instant begun = loop_.now();
+  bool deferred = false;
+  std::string response = answerer_.answer(message, transport, [&]() -> Answerer::Deferred {
+    deferred = true;
+    return guard_.wrap([this, begun, send = defer()](std::string_view later) mutable {
+      times_.add(loop_.now() - begun);
+      send(later);
+    });
+  });
+  if (!deferred) times_.add(loop_.now() - begun);
+  return response;
+}
+
 void DnsServer::serve(std::unique_ptr<env::DatagramSocket> socket) {
   if (connections_.stopping()) return;
   env::DatagramSocket& udp = *udp_.emplace_back(std::move(socket));
   udp.start([this, &udp](std::string_view message) {
-    ++queries_;
-    return answerer_.answer(message, DnsTransport::Udp, [&udp] { return udp.defer(); });
+    return answer(message, DnsTransport::Udp, [&udp] { return udp.defer(); });
   });
 }
 
@@ -133,6 +148,7 @@ void DnsServer::stop(Task done) {
 
 void DnsServer::measure(env::MetricPage& page) {
   page.add(kDnsQueriesMetric, static_cast<double>(queries_));
+  api::add_request_times(page, "dns", "query", times_);
   page.add(kDnsConnectionsMetric, static_cast<double>(connections_.size()));
 }
 

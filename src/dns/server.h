@@ -42,11 +42,16 @@ class DnsServer final : public api::FrontEnd {
  private:
   class Connection;
 
+  // Counts and times a call of the answerer.
+  std::string answer(std::string_view message, DnsTransport transport, Function<Answerer::Deferred()> defer);
+
   env::Loop& loop_;
   Answerer& answerer_;
   uint64_t queries_ = 0;
+  env::DurationHistogram times_;
   std::vector<std::unique_ptr<env::DatagramSocket>> udp_;
   api::ConnectionTable<Connection> connections_;
+  Guard guard_;
 };
 
 }  // namespace witan::dns

@@ -1,8 +1,8 @@
 witan_module(
   NAME env
-  SOURCES address.cc metrics.cc
-  HEADERS address.h connection_counts.h datagram_socket.h dialer.h disk.h launcher.h loop.h machine.h metrics.h
+  SOURCES activity.cc address.cc metrics.cc
+  HEADERS activity.h address.h connection_counts.h datagram_socket.h dialer.h disk.h launcher.h loop.h machine.h metrics.h
           network.h once_per_turn.h operation.h timer.h turns.h
-  TESTS env_test.cc metrics_test.cc turns_test.cc
+  TESTS activity_test.cc env_test.cc metrics_test.cc turns_test.cc
   DEPS base
-  PUBLIC_LIBS absl::btree)
+  PUBLIC_LIBS absl::btree absl::flat_hash_map)

@@ -71,7 +71,7 @@ void write_histogram(std::string& out, std::string_view name, std::string_view l
 
 void DurationHistogram::add(Duration duration) {
   size_t bucket = 0;
-  for (Duration bound = milliseconds(1); bucket < kBuckets && duration > bound; bound *= 2) ++bucket;
+  for (Duration bound = std::chrono::microseconds(125); bucket < kBuckets && duration > bound; bound *= 2) ++bucket;
   ++counts[bucket];
   total += duration;
 }
@@ -87,7 +87,7 @@ uint64_t DurationHistogram::count() const {
   return sum;
 }
 
-double DurationHistogram::bound(size_t i) { return static_cast<double>(uint64_t{1} << i) / 1000; }
+double DurationHistogram::bound(size_t i) { return static_cast<double>(uint64_t{1} << i) / 8000; }
 
 // ---- MetricPage ---------------------------------------------------------------------------------
 
@@ -113,6 +113,7 @@ void MetricPage::add(const Metric& metric, const DurationHistogram& histogram, s
 }
 
 void MetricPage::add(const MetricPage& other) {
+  activity.add(other.activity);
   for (const auto& [name, family] : other.families_) {
     for (const auto& [labels, series] : family.series) {
       if (series.histogram) {
@@ -133,6 +134,16 @@ std::optional<double> MetricPage::value(std::string_view name, std::string_view 
 const DurationHistogram* MetricPage::histogram(std::string_view name, std::string_view labels) const {
   const Series* const series = find(name, labels);
   return series == nullptr || !series->histogram ? nullptr : &*series->histogram;
+}
+
+DurationHistogram MetricPage::merged(std::string_view name) const {
+  DurationHistogram sum;
+  const auto family = families_.find(name);
+  if (family == families_.end()) return sum;
+  for (const auto& [labels, series] : family->second.series) {
+    if (series.histogram) sum.add(*series.histogram);
+  }
+  return sum;
 }
 
 std::string MetricPage::text() const {

@@ -14,6 +14,7 @@
 
 #include "base/function.h"
 #include "base/time.h"
+#include "env/activity.h"
 #include "env/loop.h"
 #include "env/machine.h"
 
@@ -28,9 +29,9 @@ struct Metric {
   std::string_view help;  // one line
 };
 
-// Counts durations in buckets. The upper bounds are 1 ms, 2 ms, 4 ms and so on up to 8 s.
+// Counts durations in buckets. The upper bounds are 0.125 ms, 0.25 ms and so on up to 8 s.
 struct DurationHistogram {
-  static constexpr size_t kBuckets = 14;
+  static constexpr size_t kBuckets = 17;
 
   std::array<uint64_t, kBuckets + 1> counts{};  // the last bucket counts durations above all bounds
   Duration total{};
@@ -53,9 +54,13 @@ class MetricPage {
   // value() returns nullopt and histogram() returns null if the metric was not measured or is of the other kind.
   std::optional<double> value(std::string_view name, std::string_view labels = {}) const;
   const DurationHistogram* histogram(std::string_view name, std::string_view labels = {}) const;
+  // The sum of a histogram over all its labels.
+  DurationHistogram merged(std::string_view name) const;
 
   // The page in Prometheus' text format, version 0.0.4.
   std::string text() const;
+
+  Activity activity;  // gathered with the metrics, but not a part of text()
 
  private:
   struct Series {

@@ -14,7 +14,7 @@ witan_module(
           state/client_queries.cc state/client_snapshots.cc state/digest_checker.cc state/digests.cc
           state/known_members.cc state/lease_deadlines.cc state/lease_ends.cc state/lessor.cc state/level_raiser.cc
           state/measure.cc state/pending_proposals.cc state/proposer.cc state/read_executor.cc state/read_queue.cc
-          state/replay_check.cc state/snapshots.cc state/state_machine.cc state/state_machine_snapshots.cc
+          state/replay_check.cc state/request_times.cc state/snapshots.cc state/state_machine.cc state/state_machine_snapshots.cc
           state/state_rebuild.cc state/subscribers.cc state/upkeep.cc
   HEADERS bootstrap.h caller.h calls.h change_listener.h client.h data_directory.h first_level.h identity.h
           member_change.h member_status.h membership.h node.h observer.h outcome.h state_client.h survivor.h
@@ -28,6 +28,7 @@ witan_module(
           state/client_queries.h state/client_snapshots.h state/digest_checker.h state/digests.h state/known_members.h
           state/lease_deadlines.h state/lease_ends.h state/lessor.h state/level_raiser.h state/long_work.h
           state/pending_proposals.h state/proposer.h state/read_executor.h state/read_queue.h state/replay_check.h
+          state/request_times.h
           state/session_order.h state/snapshot_trigger.h state/snapshots.h state/state_counters.h state/state_machine.h
           state/state_rebuild.h state/subscribers.h state/upkeep.h
           testing/cluster.h testing/fake_client.h testing/test_client.h testing/test_raft.h
@@ -38,7 +39,7 @@ witan_module(
         consensus/proposal_appender_test.cc consensus/proposal_sender_test.cc consensus/raft_driver_test.cc
         consensus/record_publisher_test.cc
         state/digests_test.cc state/lease_deadlines_test.cc state/lease_ends_test.cc state/long_work_test.cc
-        state/pending_proposals_test.cc state/state_counters_test.cc state/state_rebuild_test.cc
+        state/pending_proposals_test.cc state/request_times_test.cc state/state_counters_test.cc state/state_rebuild_test.cc
         state/subscribers_test.cc state/upkeep_test.cc
         testing/cluster.cc testing/test_raft.cc
   DEPS base env auth raft store wal peer

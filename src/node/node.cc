@@ -201,6 +201,7 @@ StateMachineOptions Node::Core::state_options() const {
   out.idle_scan = options.idle_scan;
   out.read_slice = options.read_slice;
   out.max_feature_level = options.max_feature_level;
+  out.slow_request = options.slow_request;
   out.observer = environment.observer;
   out.settings.history_bytes = options.history_bytes;
   out.settings.memory_quota_bytes = options.memory_quota > 0 ? options.memory_quota : -1;
@@ -250,6 +251,12 @@ void Node::Core::assemble(raft::Initial initial, std::unique_ptr<store::Store> s
   consensus->connect(*peers);
   state->connect(*to_consensus, *replay_check);
   transfer->connect(*consensus, *peers);
+  if (options.slow_request > Duration(0)) {
+    // A request waits for two writes as a rule, so shorter writes are not the cause of a slow request.
+    log->on_slow(options.slow_request / 8, [this](Instant begun, Instant ended) {
+      environment.state_loop.post([this, begun, ended] { state->times().on_slow_write(begun, ended); });
+    });
+  }
   if (environment.metrics == nullptr) return;
   environment.metrics->add(environment.loop, [this](env::MetricPage& page) {
     log->measure(page);
@@ -291,6 +298,12 @@ std::unique_ptr<Client> Node::make_client(env::Loop& loop) {
   core_->environment.state_loop.post(
       [state = core_->state.get(), address = client->address()]() mutable { state->add_client(std::move(address)); });
   return client;
+}
+
+void Node::on_report(Function<void(Function<void(Blob)>)> report) { core_->consensus->on_report(std::move(report)); }
+
+void Node::ask_report(MemberId member, Duration timeout, Function<void(Result<Blob>)> done) {
+  core_->consensus->call(member, CallKind::Report, peer::Priority::Bulk, Blob(""), timeout, std::move(done));
 }
 
 Result<> Node::start() {

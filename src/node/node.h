@@ -60,6 +60,7 @@ struct Options {
   bool enforce_znode_quotas = false;                // writes above a hard ZooKeeper quota are refused
   Duration session_allowance = milliseconds(1000);  // see StateMachineOptions
   Duration idle_scan = seconds(60);
+  Duration slow_request{};                            // longer requests are logged; zero: none is
   uint32_t max_feature_level = store::kFeatureLevel;  // the cluster's level does not rise above it (core C5)
   uint32_t written_at = 0;  // the level of a log whose directory does not show it (node/first_level.h); 0: not known
 
@@ -123,6 +124,12 @@ class Node {
   // Runs at most once, after the cluster has removed this member. The process should call stop() and end with this
   // message.
   void on_removed(Function<void(Error)> removed);
+  // Answers the calls of ask_report() on other members. `report` runs on the environment's `loop`, and so must its
+  // argument. The node does not read the bytes.
+  void on_report(Function<void(Function<void(Blob)>)> report);
+  // Asks another member for its report. A member of an earlier release answers with a refusal (node/calls.h). Call it
+  // on the environment's `loop`, where `done` runs. Errors: the member is not connected, or does not answer in time.
+  void ask_report(MemberId member, Duration timeout, Function<void(Result<Blob>)> done);
   // Transfers leadership, answers waiting requests, syncs the log, then calls `done`. Call it on the environment's
   // `loop`.
   void stop(Task done);

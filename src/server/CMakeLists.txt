@@ -2,7 +2,7 @@ witan_module(
   NAME server
   SOURCES api_loop.cc client_agent.cc
           client_commands.cc command_line.cc completion.cc consul_agent.cc existing_data.cc
-          import_zookeeper.cc member_access.cc
+          import_zookeeper.cc member_access.cc member_console.cc
           node_options.cc process.cc recover.cc reloader.cc
           restore.cc serve.cc subcommands.cc version.cc
           zookeeper_info.cc
@@ -10,13 +10,13 @@ witan_module(
           etcd_command.cc import_etcd.cc several_addresses.cc
   HEADERS accept_gate.h api_loop.h client_agent.h
           client_commands.h command_line.h completion.h consul_agent.h existing_data.h
-          import_zookeeper.h member_access.h
+          import_zookeeper.h member_access.h member_console.h
           node_options.h process.h recover.h reloader.h
           restore.h serve.h subcommands.h version.h zookeeper_info.h
           cert_command.h certificate_watcher.h secure_networks.h
           etcd_command.h import_etcd.h several_addresses.h
   TESTS api_loop_test.cc client_commands_test.cc config_test.cc zoo_file_test.cc
-  DEPS base env raft peer node store wire migrate/zookeeper migrate/etcd api/common api/etcd api/zookeeper api/consul agent os cli config
+  DEPS base env raft peer node store wire migrate/zookeeper migrate/etcd api/common api/etcd api/zookeeper api/consul agent console os cli config
   TEST_DEPS env/testing
   TEST_LIBS witan_fake_client
   LIBS CLI11::CLI11 Threads::Threads

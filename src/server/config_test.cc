@@ -324,6 +324,7 @@ TEST_F(CommandLineTest, ErrorsNameTheFlagAndTheValue) {
       {{"--initial-cluster", "a=h:1,a=h:2"}, {"twice"}},
       {{"--initial-cluster", "a=h:1,b=h:1"}, {"twice"}},
       {{"--initial-cluster", "a=h:1,"}, {"name=host:port"}},
+      {{"--console-hosts", "a,b:80"}, {"--console-hosts", "without a port"}},
       {{"--log-level", "loud"}, {"--log-level", "loud", "debug"}},
       {{"--log-format", "xml"}, {"--log-format", "xml", "json"}},
       {{"--snapshot-entries", "0"}, {"--snapshot-entries"}},

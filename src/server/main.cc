@@ -107,8 +107,8 @@ int show_status(const ShowStatus& options) {
     return print_failure(
         {Code::Refused, fmt::format("{} refuses the request: {}", refusing->address, refusing->error)});
   }
-  cli::print_output(options.json ? cli::json_of(cluster) : cli::text_of(cluster));
-  return static_cast<int>(cli::condition_of(cluster));
+  cli::print_output(options.json ? health::json_of(cluster) : cli::text_of(cluster));
+  return static_cast<int>(health::condition_of(cluster));
 }
 
 int make_key(const MakeKey& options) {

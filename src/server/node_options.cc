@@ -50,6 +50,7 @@ node::Options node_options(const config::Config& config) {
   // than its request.
   const uint64_t largest = std::max(config.max_request_bytes, config.zookeeper.max_packet);
   out.max_request_bytes = largest + largest / 8 + (64u << 10);
+  out.slow_request = config.slow_request;
   out.auto_compaction = config.auto_compaction;
   out.history_bytes = static_cast<int64_t>(config.history_bytes);
   out.memory_quota = static_cast<int64_t>(config.memory_quota.value_or(os::usable_memory() / 2));

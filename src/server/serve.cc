@@ -37,6 +37,7 @@
 #include "server/existing_data.h"
 #include "server/founding/entrance.h"
 #include "server/member_access.h"
+#include "server/member_console.h"
 #include "server/node_options.h"
 #include "server/process.h"
 #include "server/reloader.h"
@@ -143,6 +144,7 @@ class MemberProcess {
   MemberAccess access_;
   os::ConnectionCounts zookeeper_addresses_;  // connections per client address, over all API loops
   std::vector<std::shared_ptr<api::zookeeper::LoopHandle>> zookeeper_handles_;  // of each API loop
+  MemberConsole console_{config_, loop_};
   std::vector<std::unique_ptr<ApiLoop>> api_loops_;
   api::etcd::Server* first_etcd_ = nullptr;  // set and used on the first API loop only
   api::consul::Server* registry_ = nullptr;  // set and used on the last API loop only
@@ -287,6 +289,7 @@ Result<> MemberProcess::serve_etcd() {
   Targets targets = add_etcd();
   for (const env::Address& address : addresses) {
     const std::string where = TRY(listen(ClientPort::Etcd, address, share_targets(targets)));
+    console_.offer_address(ClientPort::Etcd, address, listeners_.back()->local());
     served_.push_back(fmt::format("etcd on {}", where));
   }
   for (const env::Address& address : config_.etcd.metrics_listen) {
@@ -308,6 +311,7 @@ MemberProcess::Targets MemberProcess::add_etcd() {
   Rng rng = Rng(seed_).fork("etcd");
   api::etcd::Options options = etcd_options(config_);
   options.metrics = &metrics_;
+  options.pages = console_.pages();
   options.access = access_.options();
   options.answer_memory = answer_memory_;
   Targets targets;
@@ -364,6 +368,7 @@ void MemberProcess::add_registry() {
   auto make = [this, options, log = log_.named("registry")](env::Loop& loop, node::Client& client) {
     api::consul::Server::Parts parts{.prober = system_prober(loop, log), .log = log, .seat = entrance_.seat()};
     parts.access = access_.options();
+    parts.pages = console_.pages();
     parts.process.leave = [this, &loop](auto done) {
       loop.post([done = std::move(done)]() mutable { done(Result<>()); });
       loop_.post([this] {
@@ -374,6 +379,7 @@ void MemberProcess::add_registry() {
     parts.process.measure = [this, &loop](auto done) { metrics_.gather(loop, std::move(done)); };
     auto server = std::make_unique<api::consul::Server>(loop, client, options, std::move(parts));
     registry_ = server.get();
+    console_.set_registry(*server);
     reloader_.emplace(config_, std::bind_front(&api::consul::Server::reconfigure, registry_), log);
     return server;
   };
@@ -391,6 +397,8 @@ MemberProcess::Targets MemberProcess::add_consul() {
 
 Result<> MemberProcess::serve_consul() {
   TRY(serve_api("Consul", ClientPort::Consul, config_.consul.listen, &MemberProcess::add_consul));
+  if (config_.consul.listen)
+    console_.offer_address(ClientPort::Consul, *config_.consul.listen, listeners_.back()->local());
   for (const env::Address& more : config_.consul.more_listen)
     TRY(serve_api("Consul", ClientPort::Consul, more, &MemberProcess::add_consul));
   return {};
@@ -435,7 +443,9 @@ Result<> MemberProcess::start() {
     end(1);
   });
   node_->on_removed([this](const Error& error) { on_removed(error); });
+  console_.start(*node_, *api_loops_.back(), {metrics_, access_.options(), answer_memory_});
   TRY(serve_apis());
+  if (const std::string url = console_.url(); !url.empty()) log_.info("the console is at {}", url);
   if (access_.wishes().any()) {
     ApiLoop& api_loop = *api_loops_.front();
     api_loop.add(node_->make_client(api_loop.loop()), [this](env::Loop& loop, node::Client& client) {

@@ -9,6 +9,8 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <utility>
+#include <vector>
 
 #include "base/chain.h"
 #include "base/time.h"
@@ -40,6 +42,7 @@ struct PlainAnswer {
   std::string body = "this port speaks gRPC\n";  // not sent in response to HEAD
   std::string allow;                             // value of the Allow header, for status 405; empty: no such header
   bool continues = false;  // only for a plain call and status 200: send_message() adds to the body, finish() ends it
+  std::vector<std::pair<std::string, std::string>> headers{};  // further ones, in lower case; not with `continues`
 };
 
 // Callbacks for plain calls: requests that are not gRPC, but have a body and may have an endless response. The rules

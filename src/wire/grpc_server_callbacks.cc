@@ -5,6 +5,7 @@
 #include <array>
 #include <limits>
 #include <utility>
+#include <vector>
 
 #include <fmt/format.h>
 
@@ -215,17 +216,17 @@ void GrpcServerConnection::Session::submit_plain(ServerStream& s, const PlainAns
   const std::string status = fmt::format("{}", answer.status);
   const std::string length = fmt::format("{}", answer.body.size());
   const std::string date = handler_.date();
-  std::array<nghttp2_nv, 5> headers = {copied_value(":status", status),
-                                       copied_value("content-type", answer.content_type)};
-  size_t count = 2;
-  if (!answer.continues) headers[count++] = copied_value("content-length", length);
-  if (!answer.allow.empty()) headers[count++] = copied_value("allow", answer.allow);
-  if (!date.empty()) headers[count++] = copied_value("date", date);
+  std::vector<nghttp2_nv> headers = {copied_value(":status", status),
+                                     copied_value("content-type", answer.content_type)};
+  if (!answer.continues) headers.push_back(copied_value("content-length", length));
+  if (!answer.allow.empty()) headers.push_back(copied_value("allow", answer.allow));
+  if (!date.empty()) headers.push_back(copied_value("date", date));
+  for (const auto& [name, value] : answer.headers) headers.push_back(header_field(name, value));
   nghttp2_data_provider provider{};
   provider.source.ptr = &s;
   provider.read_callback = Callbacks::read;
   s.headers_sent = true;
-  nghttp2_submit_response(http2_, s.id.value, headers.data(), count, &provider);
+  nghttp2_submit_response(http2_, s.id.value, headers.data(), headers.size(), &provider);
 }
 
 }  // namespace witan::wire

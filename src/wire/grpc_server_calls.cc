@@ -72,6 +72,7 @@ void GrpcServerConnection::Session::on_plain_request(StreamId id, ServerStream& 
   s.head = head_.method() == "HEAD";
   s.client_done = end_stream;
   PlainRequest request{id, head_.method(), head_.path(), head_.content_type(), head_.metadata()};
+  if (!head_.authority().empty()) request.headers.emplace(request.headers.begin(), "host", head_.authority());
   if (head_.timeout()) request.headers.emplace_back("grpc-timeout", *head_.timeout());
   s.plain_call = handler_.plain_call_handler(request);
   if (s.plain_call != nullptr) {

@@ -158,6 +158,12 @@ std::string_view Http1Request::header(std::string_view name) const {
   return {};
 }
 
+std::string header_lines(const HttpHeaders& headers) {
+  std::string lines;
+  for (const auto& [name, value] : headers) lines.append(name).append(": ").append(value).append("\r\n");
+  return lines;
+}
+
 std::string_view http1_error_text(unsigned status) {
   static_assert(Http1Decoder::kMaxHeader == 16 << 10);
   switch (status) {

@@ -62,6 +62,10 @@ class Http1Decoder {
   std::unique_ptr<Impl> impl_;
 };
 
+using HttpHeaders = std::vector<std::pair<std::string, std::string>>;  // the names are in lower case
+// Returns the text for Http1Response::headers.
+std::string header_lines(const HttpHeaders& headers);
+
 // Explains a status of Http1Decoder::error_status() to the client.
 std::string_view http1_error_text(unsigned status);
 // The value of a Date header: "Sun, 06 Nov 1994 08:49:37 GMT".

@@ -69,6 +69,7 @@ void Http1Server::respond(Instant now, const PlainAnswer& answer) {
                                           .allow = answer.allow,
                                           .keep_alive = keep,
                                           .head = request_.method == "HEAD",
+                                          .headers = header_lines(answer.headers),
                                           .date = handler_.date()},
                                          answer.body));
     return end_response(now, keep);

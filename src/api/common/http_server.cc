@@ -39,7 +39,13 @@ class HttpServer::Connection final : private env::ConnectionHandler {
   void answer(uint32_t request, const HttpResponse& response) {
     if (request != awaited_) return;
     awaited_ = 0;
+    if (times_ != nullptr) std::exchange(times_, nullptr)->add(server_.loop_.now() - timed_since_);
     if (!closing_) write(response);
+  }
+
+  void time(env::DurationHistogram& times) {
+    times_ = &times;
+    timed_since_ = server_.loop_.now();
   }
 
   // Serves the next request after an answer. This takes a turn of its own, so that one connection with many requests
@@ -170,6 +176,8 @@ class HttpServer::Connection final : private env::ConnectionHandler {
   bool closing_ = false;
   bool input_ended_ = false;
   env::TimerId timer_ = 0;
+  env::DurationHistogram* times_ = nullptr;  // for the request `awaited_`; null: it is not timed
+  Instant timed_since_;
 };
 
 HttpServer::HttpServer(env::Loop& loop, HttpHandler& handler, const HttpOptions& options)
@@ -185,6 +193,8 @@ void HttpServer::accept(std::unique_ptr<env::Connection> connection) {
 void HttpServer::answer(HttpKey key, const HttpResponse& response) {
   if (Connection* connection = connections_.find(key.connection)) connection->answer(key.request, response);
 }
+
+void HttpServer::time(HttpKey key, env::DurationHistogram& times) { connections_.find(key.connection)->time(times); }
 
 const env::PeerInfo& HttpServer::peer(HttpKey key) const { return connections_.find(key.connection)->peer(); }
 

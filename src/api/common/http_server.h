@@ -14,6 +14,7 @@
 #include "base/function.h"
 #include "base/time.h"
 #include "env/loop.h"
+#include "env/metrics.h"
 #include "env/network.h"
 #include "wire/http1.h"
 
@@ -77,6 +78,8 @@ class HttpServer {
   void accept(std::unique_ptr<env::Connection> connection);
   std::string_view refusal() const { return connections_.refusal(); }
   void answer(HttpKey key, const HttpResponse& response);
+  // Adds the time from now until the answer of an unanswered request to `times`, which must outlive the server.
+  void time(HttpKey key, env::DurationHistogram& times);
   // The client of an unanswered request: "127.0.0.1:4711".
   const std::string& remote(HttpKey key) const { return peer(key).remote; }
   const env::PeerInfo& peer(HttpKey key) const;

@@ -6,7 +6,9 @@
 #include <utility>
 #include <vector>
 
+#include "api/common/request_metrics.h"
 #include "api/consul/acl/gate.h"
+#include "api/consul/member_client.h"
 #include "api/consul/members/roster.h"
 #include "api/consul/queries.h"
 #include "api/consul/router.h"
@@ -88,7 +90,12 @@ class Server::Impl final : public HttpHandler {
   friend class Server;
 
   void on_request(HttpKey key, const wire::Http1Request& http) override {
+    // The certificate of an agent or a member is not that of a user, so their connections have no console.
+    if (parts_.pages != nullptr && is_page_target(http.target) && !is_internal(http_.peer(key))) {
+      return serve_page(key, http);
+    }
     ++requests_;
+    clients_.add(context_.loop.now(), env::client_of(http_.remote(key)), http.body.size());
     auto routed = route(http, http_.peer(key), options_);
     const bool is_known = routed || routed.error().status == 405;
     const std::string_view path = routed ? routed->route->path : std::string_view(http.target);
@@ -98,12 +105,31 @@ class Server::Impl final : public HttpHandler {
     if (!routed) return reply(key, std::move(routed.error()));
     const Route& route = *routed->route;
     Request& request = routed->request;
+    const bool may_block = request.target.has("index") || request.target.has("hash") || route.internal;
+    if (!may_block) http_.time(key, http.method == "GET" ? read_times_ : write_times_);
     if (gate_.access().audits()) request.credentials.remote = http_.remote(key);
     if (const Result<> allowed = is_for_acls ? check_origin(http, http_.peer(key)) : Result<>(); !allowed) {
       return conclude(key, route, request, allowed.error());
     }
     if (is_forwarded) return upstream_->forward(http_, key, http, *routed);
     gate_.enforces() ? admit(key, route, std::move(request)) : serve(key, route, std::move(request));
+  }
+
+  void serve_page(HttpKey key, const wire::Http1Request& http) {
+    PageRequest request{.port = PagePort::Consul,
+                        .peer = http_.peer(key),
+                        .method = http.method,
+                        .target = http.target,
+                        .host = std::string(http.header("host")),
+                        .origin = std::string(http.header("origin")),
+                        .authorization = std::string(http.header("authorization")),
+                        .body = http.body};
+    parts_.pages->serve(context_.loop, std::move(request), context_.guard.wrap([this, key](const PageResponse& page) {
+      http_.answer(key, {.status = page.status,
+                         .content_type = page.content_type,
+                         .headers = wire::header_lines(page.headers),
+                         .shared_body = page.body});
+    }));
   }
 
   void admit(HttpKey key, const Route& route, Request request) {
@@ -214,6 +240,9 @@ class Server::Impl final : public HttpHandler {
   Parts parts_;
   Upstream* const upstream_;  // null on a member
   Rng rng_;
+  env::DurationHistogram read_times_;
+  env::DurationHistogram write_times_;
+  env::HotList clients_;
   HttpServer http_;
   LiveView live_;
   Gate gate_;
@@ -264,6 +293,9 @@ void Server::measure(env::MetricPage& page) {
   add(kProbesMetric, impl_->runner_ ? impl_->runner_->size() : 0);
   add(kQueriesMetric, impl_->queries_.size());
   add(kRequestsMetric, impl_->requests_);
+  add_request_times(page, "consul", "read", impl_->read_times_);
+  add_request_times(page, "consul", "write", impl_->write_times_);
+  impl_->clients_.report(impl_->context_.loop.now(), "consul ", page.activity.clients);
   if (impl_->upstream_ == nullptr) impl_->dns_.measure(page);
 }
 

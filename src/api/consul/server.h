@@ -9,6 +9,7 @@
 
 #include "api/common/access/options.h"
 #include "api/common/front_end.h"
+#include "api/common/pages.h"
 #include "api/consul/context.h"
 #include "api/consul/members/seat.h"
 #include "base/log.h"
@@ -31,6 +32,7 @@ class Server final : public FrontEnd {
     Process process;
     Seat seat;
     AccessOptions access;
+    Pages* pages = nullptr;  // null: there is no console; must outlive the server
   };
 
   // The registry of a member. `loop` and `client` must outlive the server. Requires that check_definitions() accepts

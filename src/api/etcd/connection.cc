@@ -8,6 +8,7 @@
 #include "api/etcd/gateway/gateway.h"
 #include "api/etcd/gateway/routes.h"
 #include "api/etcd/http.h"
+#include "api/etcd/page_calls.h"
 #include "api/etcd/reads_many.h"
 #include "base/utf8.h"
 #include "wire/http1.h"
@@ -62,7 +63,8 @@ void Connection::start() {
 
 void Connection::on_bytes(std::string_view bytes) {
   in_turn_ = true;
-  session_.on_bytes(service_.loop().now(), bytes);
+  received_ = service_.loop().now();
+  session_.on_bytes(received_, bytes);
   in_turn_ = false;
   flush();
 }
@@ -166,7 +168,7 @@ std::optional<Status> Connection::refusal(const wire::GrpcCall& call, const Meth
 void Connection::on_call(const wire::GrpcCall& call) {
   const Method* method = find_method(call.path);
   const bool require_leader = wire::find_metadata(call.metadata, "hasleader") == "true";
-  if (method != nullptr) call.tag = service_.counts().started(*method);
+  if (method != nullptr) call.tag = service_.counts().started(*method, received_);
   if (const auto status = refusal(call, method, require_leader)) return send_status(call.stream, *status);
   if (const auto error = callers_.admit(call.stream, *method, call.metadata)) {
     return send_status(call.stream, callers_.end(call.stream, status_of(*error)));
@@ -178,7 +180,12 @@ void Connection::on_call(const wire::GrpcCall& call) {
 }
 
 wire::PlainCallHandler* Connection::plain_call_handler(const wire::PlainRequest& request) {
-  if (port_ != PortKind::Clients || !service_.options().gateway || !is_gateway_target(request.path)) return nullptr;
+  if (port_ != PortKind::Clients) return nullptr;
+  if (service_.options().pages != nullptr && is_page_target(request.path)) {
+    if (pages_ == nullptr) pages_ = std::make_unique<PageCalls>(service_, id_, socket_->peer());
+    return pages_.get();
+  }
+  if (!service_.options().gateway || !is_gateway_target(request.path)) return nullptr;
   if (gateway_ == nullptr) {
     gateway_ =
         std::make_unique<Gateway>(Gateway::Parts{.loop = service_.loop(),
@@ -201,6 +208,7 @@ std::string Connection::date() const { return wire::http_date(service_.loop().wa
 
 void Connection::on_message(wire::StreamId stream, std::string_view message) {
   service_.counts().bytes_received += message.size();
+  service_.counts().clients.add(received_, client_, message.size());
   const auto it = calls_.find(stream.value);
   if (it == calls_.end()) return;
   callers_.on_request(stream, message);

@@ -21,6 +21,7 @@
 namespace witan::api::etcd {
 
 class Gateway;
+class PageCalls;
 
 enum class PortKind : uint8_t {
   Clients,
@@ -91,7 +92,9 @@ class Connection final : private env::ConnectionHandler, private wire::GrpcHandl
   void on_half_close(wire::StreamId stream) override;
   void on_cancel(wire::StreamId stream) override;
   void on_writable(wire::StreamId stream) override;
-  void on_ended(uint32_t tag, wire::GrpcStatus status) override { service_.counts().ended(tag, status); }
+  void on_ended(uint32_t tag, wire::GrpcStatus status) override {
+    service_.counts().ended(tag, status, service_.loop().now());
+  }
   wire::PlainCallHandler* plain_call_handler(const wire::PlainRequest& request) override;
   std::optional<wire::PlainAnswer> on_plain_request(const wire::PlainRequest& request) override;
   std::string date() const override;
@@ -116,15 +119,18 @@ class Connection final : private env::ConnectionHandler, private wire::GrpcHandl
   const uint32_t id_;
   const PortKind port_;
   std::unique_ptr<env::Connection> socket_;
+  const std::string client_{env::client_of(socket_->peer().remote)};
   Callers callers_{service_.access(), socket_->peer()};
   wire::GrpcServerConnection session_;
   std::unique_ptr<Gateway> gateway_;  // null until the first request below /v3/
+  std::unique_ptr<PageCalls> pages_;  // null until the first request for the console
   absl::flat_hash_map<int32_t, Call> calls_;
   LargeReads large_reads_;
   AnswerShare answers_{service_.options().answer_memory};
   // Handlers of ended calls. They are destroyed at the end of the turn, because one of their methods may still be
   // running.
   std::vector<std::unique_ptr<StreamHandler>> ended_;
+  Instant received_;      // the arrival of the last bytes
   bool in_turn_ = false;  // flush() runs at the end of this turn
   bool paused_ = false;
   bool closing_ = false;

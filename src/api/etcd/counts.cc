@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "api/common/request_metrics.h"
 #include "api/etcd/service.h"
 
 namespace witan::api::etcd {
@@ -51,27 +52,43 @@ std::string labels_of(const Method& method) {
 
 Counts::Counts() : calls_(methods().size()) {}
 
-uint32_t Counts::started(const Method& method) {
-  const auto place = static_cast<size_t>(&method - methods().data());
+uint32_t Counts::started(const Method& method, Instant now) {
+  const auto place = static_cast<uint32_t>(&method - methods().data());
   ++calls_[place].started;
-  return static_cast<uint32_t>(place + 1);
+  if (free_numbers_.empty()) {
+    open_.push_back({place, now});
+    return static_cast<uint32_t>(open_.size());
+  }
+  const uint32_t call = free_numbers_.back();
+  free_numbers_.pop_back();
+  open_[call - 1] = {place, now};
+  return call;
 }
 
-void Counts::ended(uint32_t call, wire::GrpcStatus status) { ++calls_[call - 1].ended[static_cast<size_t>(status)]; }
+// Streams, locks and campaigns are not timed, because they wait for other clients.
+void Counts::ended(uint32_t call, wire::GrpcStatus status, Instant now) {
+  const Open& open = open_[call - 1];
+  ++calls_[open.method].ended[static_cast<size_t>(status)];
+  if (methods()[open.method].unary != nullptr) calls_[open.method].times.add(now - open.started);
+  free_numbers_.push_back(call);
+}
 
 // Each method has a line for OK and one for every other status that it has returned.
-void Counts::measure(env::MetricPage& page) const {
+void Counts::measure(env::MetricPage& page, Instant now) const {
   const auto add = [&](const Metric& metric, uint64_t value, std::string_view labels = {}) {
     page.add(metric, static_cast<double>(value), labels);
   };
   for (size_t i = 0; i < calls_.size(); ++i) {
     const std::string labels = labels_of(methods()[i]);
     add(kStarted, calls_[i].started, labels);
+    const std::string_view path = methods()[i].path;
+    if (calls_[i].times.count() > 0) add_request_times(page, "etcd", path.substr(path.rfind('/') + 1), calls_[i].times);
     for (size_t status = 0; status < kStatuses; ++status) {
       if (status != 0 && calls_[i].ended[status] == 0) continue;
       add(kHandled, calls_[i].ended[status], fmt::format("grpc_code=\"{}\",{}", kStatusNames[status], labels));
     }
   }
+  clients.report(now, "etcd ", page.activity.clients);
   add(kReceived, bytes_received);
   add(kSent, bytes_sent);
   add(kConnections, connections);

@@ -7,6 +7,7 @@
 
 #include "api/common/access/options.h"
 #include "api/common/answer_memory.h"
+#include "api/common/pages.h"
 #include "base/time.h"
 
 namespace witan::env {
@@ -42,6 +43,7 @@ struct Options {
   // Metrics of the whole process, for /metrics. If null, /metrics does not exist. Must outlive the server.
   const env::Metrics* metrics = nullptr;
   AccessOptions access;
+  Pages* pages = nullptr;  // null: there is no console; must outlive the server
 };
 
 }  // namespace witan::api::etcd

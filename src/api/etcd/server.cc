@@ -86,7 +86,7 @@ void Server::measure(env::MetricPage& page) {
                                   "Open watches of clients of the etcd API."};
   page.add(kOpen, static_cast<double>(connections_.size()));
   page.add(kWatchers, static_cast<double>(service_.watches().size()));
-  service_.counts().measure(page);
+  service_.counts().measure(page, loop_.now());
 }
 
 // ---- node::ChangeListener -----------------------------------------------------------------------

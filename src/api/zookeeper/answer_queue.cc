@@ -93,7 +93,7 @@ int64_t AnswerQueue::zxid_of_head(int64_t newest) const {
   return newest;
 }
 
-AnswerQueue::Left AnswerQueue::leave(Chain& out, int64_t zxid, Instant now) {
+AnswerQueue::Left AnswerQueue::leave(Chain& out, int64_t zxid, Instant now, RequestTimes* times) {
   Left left;
   while (!slots_.empty() && slots_.front().state != Slot::State::Waiting) {
     Slot& head = slots_.front();
@@ -116,6 +116,7 @@ AnswerQueue::Left AnswerQueue::leave(Chain& out, int64_t zxid, Instant now) {
     left.type = static_cast<int32_t>(head.form.op);
     left.last_latency_ms = (now - head.began) / milliseconds(1);
     left.latency.add(left.last_latency_ms);
+    if (times != nullptr) times->add(head.form.op, now - head.began);
     left.close = head.last;
     bytes_ -= head.bytes;
     slots_.pop_front();

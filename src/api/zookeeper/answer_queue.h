@@ -81,7 +81,7 @@ class AnswerQueue {
   bool hold_event(Chain& packet, int64_t zxid);
 
   // Moves all packets that can be sent to `out`. `zxid` is the newest one that this loop has delivered.
-  Left leave(Chain& out, int64_t zxid, Instant now);
+  Left leave(Chain& out, int64_t zxid, Instant now, RequestTimes* times = nullptr);
 
   size_t size() const { return slots_.size(); }
   size_t bytes() const { return bytes_; }  // of requests

@@ -206,6 +206,7 @@ void Connection::refuse_session() {
 void Connection::on_packet(std::string_view packet) {
   ++statistics_.received;
   ++context_.counters.received;
+  context_.clients.add(context_.loop.now(), env::client_of(socket_->peer().remote), packet.size());
   if (stage_ == Stage::Fresh) return on_connect(packet);
   if (replies_.ended()) return;
   // Requests that were received together with a request that must wait are kept. Then reading is paused.

@@ -23,7 +23,10 @@ void ZooKeeperFrontEnd::stop(Task done) {
   server_.stop(std::move(done));
 }
 
-void ZooKeeperFrontEnd::measure(env::MetricPage& page) { zookeeper::measure(server_.statistics(), page); }
+void ZooKeeperFrontEnd::measure(env::MetricPage& page) {
+  zookeeper::measure(server_.statistics(), page);
+  server_.measure_requests(page);
+}
 
 env::AcceptTarget admin_target(std::shared_ptr<LoopHandle> handle) {
   env::Loop* const loop = handle->loop;

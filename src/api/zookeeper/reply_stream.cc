@@ -44,7 +44,7 @@ void ReplyStream::cut(uint64_t number) {
 
 void ReplyStream::send_ready() {
   if (closed_) return;
-  const AnswerQueue::Left left = queue_.leave(out_, context_.zxid(), context_.loop.now());
+  const AnswerQueue::Left left = queue_.leave(out_, context_.zxid(), context_.loop.now(), &context_.times);
   if (left.packets > 0) {
     count_sent(left.packets);
     if (left.zxid != Slot::kNoZxid) statistics_.last_zxid = left.zxid;

@@ -5,6 +5,8 @@
 
 #include "api/zookeeper/ip_pattern.h"
 
+#include "api/common/request_metrics.h"
+
 namespace witan::api::zookeeper {
 
 Server::Server(env::Loop& loop, node::Client& client, const Options& options, Logger log)
@@ -173,6 +175,12 @@ size_t Server::largest_backlog() const {
   size_t most = 0;
   connections_.for_each([&](const Connection& connection) { most = std::max(most, connection.unsent()); });
   return most;
+}
+
+void Server::measure_requests(env::MetricPage& page) const {
+  add_request_times(page, "zookeeper", "read", context_.times.reads);
+  add_request_times(page, "zookeeper", "write", context_.times.writes);
+  context_.clients.report(context_.loop.now(), "zookeeper ", page.activity.clients);
 }
 
 void Server::reset_statistics() {

@@ -54,6 +54,8 @@ class Server final : public node::ChangeListener, private ConnectionOwner, priva
   ServerStatistics statistics() const;
   // In the order in which the connections were accepted.
   std::vector<ConnectionStatistics> connection_statistics() const;
+  // Adds the times of the requests and the busiest clients.
+  void measure_requests(env::MetricPage& page) const;
   void reset_statistics();
   void reset_connection_statistics();
   WatchListing watch_listing() const;

@@ -77,6 +77,8 @@ struct ServerContext {
 
   env::Turns turns;           // encodes long replies in slices
   ServerStatistics counters;  // the totals; the server adds the other fields
+  RequestTimes times;
+  env::HotList clients;  // counts packets
 };
 
 }  // namespace witan::api::zookeeper

@@ -2,6 +2,13 @@
 
 namespace witan::api::zookeeper {
 
+void RequestTimes::add(OpCode op, Duration took) {
+  using enum OpCode;
+  constexpr OpCode kWriting[] = {Create,  Create2, CreateContainer, CreateTtl, Delete,      DeleteContainer,
+                                 SetData, SetAcl,  Multi,           Reconfig,  CloseSession};
+  if (op != Ping) (std::ranges::count(kWriting, op) > 0 ? writes : reads).add(took);
+}
+
 void ServerStatistics::add(const ServerStatistics& other) {
   connections += other.connections;
   sessions += other.sessions;

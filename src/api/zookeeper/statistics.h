@@ -9,6 +9,7 @@
 
 #include "api/zookeeper/codes.h"
 #include "base/time.h"
+#include "env/metrics.h"
 #include "store/types.h"
 
 namespace witan::api::zookeeper {
@@ -34,6 +35,15 @@ struct Latency {
     count += other.count;
   }
   double average_ms() const { return count == 0 ? 0 : static_cast<double>(total_ms) / static_cast<double>(count); }
+};
+
+// The same times for /metrics, which no command resets.
+struct RequestTimes {
+  env::DurationHistogram reads;
+  env::DurationHistogram writes;
+
+  // Ignores pings.
+  void add(OpCode op, Duration took);
 };
 
 // Statistics of one connection. Server::reset_connection_statistics() resets the counters.

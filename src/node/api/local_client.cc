@@ -34,8 +34,9 @@ void LocalClient::submit(Submission submission) {
 void LocalClient::send() {
   std::vector<Submission> batch = std::exchange(outgoing_, {});
   outgoing_.reserve(batch.size());
-  state_loop_.post(
-      [&state = state_, id = id_, batch = std::move(batch)]() mutable { state.submit(id, std::move(batch)); });
+  state_loop_.post([&state = state_, id = id_, sent = loop_.now(), batch = std::move(batch)]() mutable {
+    state.submit(id, sent, std::move(batch));
+  });
 }
 
 void LocalClient::receive(std::vector<Delivery> deliveries) {

@@ -185,6 +185,9 @@ void Consensus::on_call(MemberId from, peer::Call call, peer::Responder respond)
     case CallKind::ChangeMembers: return membership_.answer_change(call, std::move(respond));
     case CallKind::Publish: return membership_.answer_publish(from, call, std::move(respond));
     case CallKind::AskMembers: return membership_.answer_members(from, std::move(respond));
+    case CallKind::Report:
+      if (reporter_) return reporter_(std::move(respond));
+      return respond(encode_refusal(Error{Code::Refused, "this member makes no reports"}));
     case CallKind::ReadIndex:
       return driver_.confirm_leadership([respond = std::move(respond)](Result<raft::Index> index) mutable {
         respond(index ? encode_index(*index) : encode_refusal(index.error()));

@@ -75,6 +75,8 @@ class Consensus final : public peer::Handler, public ConsensusPort, private Raft
   void retire(Duration patience, Task done) { transfer_.retire(patience, std::move(done)); }
   // Runs `removed` once, after a committed configuration has removed this member.
   void when_removed(Task removed) { when_removed_ = std::move(removed); }
+  // See Node::on_report().
+  void on_report(Function<void(peer::Responder)> report) { reporter_ = std::move(report); }
   // Reports that no other member can connect to this one.
   void set_unreachable() { membership_.set_unreachable(); }
   size_t member_count() const { return driver_.raft().configuration().members.size(); }
@@ -161,6 +163,7 @@ class Consensus final : public peer::Handler, public ConsensusPort, private Raft
   bool stalled_ = false;             // the disk of the log does not respond, and this was logged
   bool peers_await_commit_ = false;  // the peers were given a configuration that is not committed yet
   Task when_removed_;
+  Function<void(peer::Responder)> reporter_;
 };
 
 }  // namespace witan::node

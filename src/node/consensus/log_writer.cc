@@ -6,6 +6,14 @@
 #include "base/planted.h"
 
 namespace witan::node {
+namespace {
+
+// A sync takes 10 ms on a rotating disk. Five times as much also delays every write noticeably.
+constexpr Duration kHealthyWrite = milliseconds(50);
+// Older writes say nothing about the disk.
+constexpr Duration kRecentWrites = std::chrono::minutes(5);
+
+}  // namespace
 
 LogWriter::LogWriter(std::unique_ptr<wal::Log> log, env::Loop& loop, env::Worker& worker)
     : log_(std::move(log)), loop_(loop), worker_(worker), bytes_(log_->bytes()) {}
@@ -42,7 +50,7 @@ void LogWriter::start() {
         work->bytes = log->bytes();
       },
       [this, work, begun = *busy_since_] {
-        writes_.add(loop_.now() - begun);
+        count_write(begun);
         busy_since_.reset();
         if (!work->result) return fail_with(std::move(work->result.error()));
         bytes_ = work->bytes;
@@ -54,6 +62,15 @@ void LogWriter::start() {
   loop_.post([this, work] {
     for (const raft::Persist& persist : work->persists) durable_(persist);
   });
+}
+
+void LogWriter::count_write(Instant begun) {
+  const Instant now = loop_.now();
+  writes_.add(now - begun);
+  if (now - std::exchange(last_write_, now) > kRecentWrites) recent_.reset();
+  recent_ <<= 1;
+  recent_[0] = now - begun > kHealthyWrite;
+  if (slow_ && now - begun >= slow_limit_) slow_(begun, now);
 }
 
 void LogWriter::fail_with(Error error) {
@@ -83,7 +100,11 @@ void LogWriter::compact(raft::Index index) {
 void LogWriter::measure(env::MetricPage& page) const {
   constexpr env::Metric kWrites{"etcd_disk_wal_fsync_duration_seconds", env::MetricKind::Histogram,
                                 "Time to write and sync a batch of the log."};
+  constexpr env::Metric kSlowShare{"witan_disk_slow_sync_ratio", env::MetricKind::Gauge,
+                                   "The share of the last 32 writes of the log that took more than 50 ms."};
   page.add(kWrites, writes_);
+  const size_t slow = loop_.now() - last_write_ > kRecentWrites ? 0 : recent_.count();
+  page.add(kSlowShare, static_cast<double>(slow) / static_cast<double>(recent_.size()));
 }
 
 void LogWriter::drain(Task done) {

@@ -2,6 +2,7 @@
 // time; outputs that arrive in the meantime share the next one (group commit).
 #pragma once
 
+#include <bitset>
 #include <memory>
 #include <optional>
 #include <vector>
@@ -25,6 +26,11 @@ class LogWriter {
   void write(raft::Persist persist);
   void on_durable(Function<void(raft::Persist)> durable) { durable_ = std::move(durable); }
   void on_failure(Function<void(Error)> failed) { failed_ = std::move(failed); }
+  // `slow` runs after each write that has taken `limit` or longer, before the callback of on_durable().
+  void on_slow(Duration limit, Function<void(Instant begun, Instant ended)> slow) {
+    slow_limit_ = limit;
+    slow_ = std::move(slow);
+  }
 
   // Reads the entries of [from, to] that the log still has, up to about `max_bytes`.
   void read(raft::Index from, raft::Index to, size_t max_bytes, Function<void(std::vector<raft::Entry>)> done);
@@ -42,6 +48,7 @@ class LogWriter {
 
  private:
   void start();
+  void count_write(Instant begun);
   void fail_with(Error error);
 
   std::unique_ptr<wal::Log> log_;
@@ -54,6 +61,10 @@ class LogWriter {
   bool failed_once_ = false;
   uint64_t bytes_ = 0;
   env::DurationHistogram writes_;  // durations of writes including their sync
+  std::bitset<32> recent_;         // the last writes; a bit is set if the write was too slow for a healthy disk
+  Instant last_write_;
+  Duration slow_limit_{};
+  Function<void(Instant, Instant)> slow_;
 };
 
 }  // namespace witan::node

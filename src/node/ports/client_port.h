@@ -19,6 +19,12 @@ class QueryPort;
 
 // ---- From an API loop to the state --------------------------------------------------------------
 
+// The times at which a request left its API loop and reached the state.
+struct Arrival {
+  Instant sent;
+  Instant received;
+};
+
 struct ProposalRequest {
   Blob command;
   Function<void(Outcome)> done;
@@ -34,6 +40,8 @@ struct ReadRequest {
   Function<void(Answer<Done>)> done;
   ProposalTicket after = 0;           // the read waits for the outcome of this proposal
   std::unique_ptr<LongRead> options;  // null: none were given
+  Arrival arrival{};                  // set by the state, like the next field
+  Instant begun = Instant::never();   // the start of the execution
 };
 // All other requests: a call of one method of the port.
 using Query = Function<void(QueryPort&)>;
@@ -43,7 +51,7 @@ class RequestPort {
  public:
   virtual ~RequestPort() = default;
   // Called on the state's loop. Starts the requests in their order.
-  virtual void submit(ClientId client, std::vector<Submission> submissions) = 0;
+  virtual void submit(ClientId client, Instant sent, std::vector<Submission> submissions) = 0;
 };
 
 // ---- From the state to an API loop --------------------------------------------------------------

@@ -119,8 +119,10 @@ void ClientQueries::history(ClientId client, const Asker& asker, HistoryRequest 
 }
 
 void ClientQueries::sync(ClientId client, Reply<Answer<store::Revision>> done) {
-  when_current(client, std::move(done),
-               [this, client](auto reply) { answer(client, std::move(reply), state_.store().revision()); });
+  when_current(client, std::move(done), [this, client, arrival = state_.arrival()](auto reply) {
+    state_.times().read_ended(arrival, Instant::never(), {});
+    answer(client, std::move(reply), state_.store().revision());
+  });
 }
 
 // ---- Leases -------------------------------------------------------------------------------------

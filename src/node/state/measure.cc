@@ -67,8 +67,11 @@ void StateCounters::add_apply(Duration took) {
   if (took > kSlow) ++slow_applies;
 }
 
-void StateCounters::add_changes(const store::ChangeBatch& batch) {
-  for (const store::Change& change : batch.changes) ++(change.after ? puts : deletes);
+void StateCounters::add_changes(const store::ChangeBatch& batch, Instant now) {
+  for (const store::Change& change : batch.changes) {
+    ++(change.after ? puts : deletes);
+    written.add(now, env::prefix_of(change.key), change.key.size() + (change.after ? change.after->value.size() : 0));
+  }
 }
 
 void StateMachine::measure(env::MetricPage& page) const {
@@ -106,6 +109,9 @@ void StateMachine::measure(env::MetricPage& page) const {
   add(kMaxLevel, options_.max_feature_level);
   add(kAlarms, status.alarms.size());
   page.add(kClock, static_cast<double>(loop_.wall().ms) / 1000);
+  times_.measure(page);
+  read_executor_.prefixes().report(loop_.now(), "", page.activity.reads);
+  counters_.written.report(loop_.now(), "", page.activity.writes);
   const raft::Configuration& configuration = members_.newest();
   size_t learners = 0;
   for (const raft::Member& member : configuration.members) learners += configuration.is_learner(member.id) ? 1 : 0;

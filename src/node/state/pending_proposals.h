@@ -45,6 +45,7 @@ class PendingProposals {
     store::LeaseId session;          // of the command, with its generation; 0: not a session's command
     uint64_t generation = 0;
     ProposalTicket ticket = 0;
+    Arrival arrival{};
     std::vector<ReadRequest> then;  // reads that wait for the outcome
   };
 

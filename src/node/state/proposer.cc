@@ -14,7 +14,7 @@ Proposer::Proposer(const Options& options, Parts parts, raft::Index index, raft:
 
 // ---- Clients ------------------------------------------------------------------------------------
 
-void Proposer::propose(ClientId client, ProposalRequest request) {
+void Proposer::propose(ClientId client, const Arrival& arrival, ProposalRequest request) {
   if (stopped_) return refuse(client, std::move(request), Refusal::Stopping, "the member is stopping");
   if (request.too_large) {
     return refuse(client, std::move(request), Refusal::TooLarge, "the command is larger than the request limit");
@@ -39,7 +39,8 @@ void Proposer::propose(ClientId client, ProposalRequest request) {
                                         .ordered = ordered,
                                         .session = request.session,
                                         .generation = request.generation,
-                                        .ticket = request.ticket},
+                                        .ticket = request.ticket,
+                                        .arrival = arrival},
                                        batch_deadline_);
   store::set_origin(request.command, store::Origin{options_.self, options_.incarnation, number});
   batch_.push_back(Proposal{number, std::move(request.command), ordered ? order_.epoch() : 0});
@@ -75,6 +76,7 @@ bool Proposer::waits_for(const store::Origin& origin) {
 // L4e). A client that then opens a new session finds no nodes of the old one.
 void Proposer::reply(const store::Command& command, Done done) {
   const uint64_t request = command.header.origin.request;
+  parts_.times.write_applied(pending_.find(request)->arrival, applied_ + 1, command.body);
   store::LeaseId lease;
   if (const auto* const revoke = std::get_if<store::LeaseRevoke>(&command.body)) lease = revoke->id;
   if (const auto* const attach = std::get_if<store::SessionAttach>(&command.body)) lease = attach->id;
@@ -93,6 +95,7 @@ void Proposer::resolve(uint64_t request, Outcome outcome) {
   if (!proposal) return;
   if (!std::holds_alternative<Done>(outcome)) {
     ++failed_;
+    parts_.times.write_failed(proposal->arrival);
     order_.command_lost(*parts_.store, proposal->session, proposal->generation);
   }
   parts_.subscribers.deliver(proposal->client, ProposalReply{std::move(proposal->done), std::move(outcome)});

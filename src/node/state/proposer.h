@@ -17,6 +17,7 @@
 #include "node/ports/remote.h"
 #include "node/state/lease_ends.h"
 #include "node/state/pending_proposals.h"
+#include "node/state/request_times.h"
 #include "node/state/session_order.h"
 #include "node/state/subscribers.h"
 #include "store/store.h"
@@ -37,6 +38,7 @@ class Proposer final : public ProposalOutcomes {
     const std::unique_ptr<store::Store>& store;  // a snapshot may replace the store
     Subscribers& subscribers;
     LeaseEnds& lease_ends;
+    RequestTimes& times;
     Function<void(ClientId, ReadRequest)> serve;  // executes a read that has waited for a proposal
   };
 
@@ -46,7 +48,7 @@ class Proposer final : public ProposalOutcomes {
 
   // ---- Clients
   // Adds a proposal to the batch of the next send(), or refuses the proposal.
-  void propose(ClientId client, ProposalRequest request);
+  void propose(ClientId client, const Arrival& arrival, ProposalRequest request);
   void send();
   // Takes `read` and returns true if the read must wait for the outcome of a proposal.
   bool hold_read(ClientId client, ReadRequest& read);

@@ -27,6 +27,8 @@ void ReadExecutor::execute(const store::Store& store, ClientId client, ReadReque
   if (!has_reader(request)) return refuse(client, std::move(request), no_longer_needed());
   auto command = store::decode(request.command.view());
   CHECK(command.has_value(), "a read of this member cannot be decoded: {}", command.error().message);
+  request.begun = loop_.now();
+  prefixes_.add(request.begun, env::prefix_of(first_key_of(command->body)), 0);
   if (store.access()->settings.enabled &&
       !store.permit(command->header.principals, loop_.wall()).allows(command->header, command->body)) {
     return answer(client, std::move(request),
@@ -105,10 +107,12 @@ void ReadExecutor::read_in_slices(ClientId client, ReadRequest request, Reader r
 }
 
 void ReadExecutor::answer(ClientId client, ReadRequest request, store::Reply reply) {
+  times_.read_ended(request.arrival, request.begun, request.command);
   subscribers_.deliver(client, ReadReply{std::move(request.done), Done{std::move(reply), raft_status_.term.value}});
 }
 
 void ReadExecutor::refuse(ClientId client, ReadRequest request, NotApplied why) {
+  times_.read_ended(request.arrival, request.begun, request.command);
   subscribers_.deliver(client, ReadReply{std::move(request.done), std::unexpected(std::move(why))});
 }
 

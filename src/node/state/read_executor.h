@@ -8,6 +8,7 @@
 #include "node/client.h"
 #include "node/ports/client_port.h"
 #include "node/state/long_work.h"
+#include "node/state/request_times.h"
 #include "node/state/subscribers.h"
 #include "raft/raft.h"
 #include "store/store.h"
@@ -16,14 +17,22 @@ namespace witan::node {
 
 class ReadExecutor {
  public:
-  // `slice` is the number of keys that a read examines in one slice. `raft_status` has the term for the replies.
-  ReadExecutor(env::Loop& loop, size_t slice, Subscribers& subscribers, LongWork& long_work,
-               const raft::Status& raft_status)
-      : loop_(loop), slice_(slice), subscribers_(subscribers), long_work_(long_work), raft_status_(raft_status) {}
+  struct Parts {
+    Subscribers& subscribers;
+    LongWork& long_work;
+    const raft::Status& raft_status;  // has the term for the replies
+    RequestTimes& times;
+  };
+
+  // `slice` is the number of keys that a read examines in one slice.
+  ReadExecutor(env::Loop& loop, size_t slice, const Parts& parts)
+      : loop_(loop), slice_(slice), subscribers_(parts.subscribers), long_work_(parts.long_work),
+        raft_status_(parts.raft_status), times_(parts.times) {}
 
   // Executes the read on `store` as it is now, and delivers the answer to the client.
   void execute(const store::Store& store, ClientId client, ReadRequest request);
   void refuse(ClientId client, ReadRequest request, NotApplied why);
+  const env::HotList& prefixes() const { return prefixes_; }
 
  private:
   void read_range(const store::Store& store, ClientId client, ReadRequest request, const store::Range& range);
@@ -39,6 +48,8 @@ class ReadExecutor {
   Subscribers& subscribers_;
   LongWork& long_work_;
   const raft::Status& raft_status_;
+  RequestTimes& times_;
+  env::HotList prefixes_;
   size_t first_slices_ = 0;  // keys examined by the first slices of all reads in this turn of the loop
 };
 

@@ -15,6 +15,7 @@ struct StateCounters {
   env::DurationHistogram apply_times;
   uint64_t puts = 0;
   uint64_t deletes = 0;
+  env::HotList written;  // by prefix
   uint64_t txns = 0;
   uint64_t reads = 0;
   uint64_t leases_granted = 0;
@@ -23,7 +24,7 @@ struct StateCounters {
 
   // Counts a run of applied entries that took this time.
   void add_apply(Duration took);
-  void add_changes(const store::ChangeBatch& batch);
+  void add_changes(const store::ChangeBatch& batch, Instant now);
 };
 
 }  // namespace witan::node

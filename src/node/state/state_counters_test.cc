@@ -13,7 +13,7 @@ TEST(StateCounters, WrittenAndDeletedKeysAreCountedApart) {
   uint64_t index = 0;
   const auto apply = [&](const store::Body& body) {
     const store::Applied applied = store.apply(++index, store::Command{.header = {}, .body = body}, false);
-    counters.add_changes(*applied.changes);
+    counters.add_changes(*applied.changes, Instant());
   };
   apply(store::Put{.key = "a"});
   apply(store::Put{.key = "b"});

@@ -24,7 +24,7 @@ StateMachine::StateMachine(StateMachineOptions options, std::unique_ptr<store::S
       leases_(loop, options_.election, options_.session_allowance, reads_, logger.named("lease")),
       lease_ends_(loop, options_.request_timeout, subscribers_, leader_proposer()),
       proposer_({options_.self, options_.incarnation, options_.request_timeout, options_.max_pending},
-                {loop, store_, subscribers_, lease_ends_,
+                {loop, store_, subscribers_, lease_ends_, times_,
                  [this](ClientId client, ReadRequest read) { serve(client, std::move(read)); }},
                 applied.index, applied.term),
       digest_checker_(options_.self, options_.election, digest_actions(), logger.named("audit")),
@@ -60,12 +60,13 @@ void StateMachine::committed(std::vector<raft::Entry> entries) {
   // here.
   const auto fresh = std::ranges::find_if(entries, [&](const raft::Entry& entry) { return entry.index > applied_; });
   inbox_.insert(inbox_.end(), std::make_move_iterator(fresh), std::make_move_iterator(entries.end()));
+  if (!inbox_.empty()) times_.on_committed(inbox_.back().index, applied_);
   if (!apply_later_.scheduled()) apply_some();
 }
 
 void StateMachine::apply_some() {
   if (replacing() || halted_) return;
-  const Instant begun = loop_.now();
+  applying_since_ = loop_.now();
   const raft::Index before = applied_;
   size_t bytes = 0;
   for (size_t n = 0; n < kEntriesPerTurn && bytes < kBytesPerTurn && !inbox_.empty(); ++n) {
@@ -76,7 +77,7 @@ void StateMachine::apply_some() {
     if (halted_) return;
   }
   subscribers_.flush();
-  if (applied_ > before) counters_.add_apply(loop_.now() - begun);
+  if (applied_ > before) counters_.add_apply(loop_.now() - applying_since_);
   // Consensus needs the index at once only to answer a change of the members. Otherwise tick() wakes consensus.
   consensus_->post_quietly(&ConsensusPort::applied, applied_, store_->largest_stamp());
   consensus_asleep_ = true;
@@ -137,7 +138,7 @@ store::ChangeBatchPtr StateMachine::apply_command(const raft::Entry& entry) {
   store::Applied applied = store_->apply(entry.index.value, *command, mine);
   if (store::marked_level(*command)) on_mark(level);
   if (applied.changes) {
-    counters_.add_changes(*applied.changes);
+    counters_.add_changes(*applied.changes, applying_since_);
     subscribers_.deliver_changes(applied.changes);
   }
   if (std::holds_alternative<store::AccessChange>(command->body) && !applied.reply.failure) {
@@ -219,12 +220,14 @@ void StateMachine::fatal(Error error) {
 
 // ---- Clients ------------------------------------------------------------------------------------
 
-void StateMachine::submit(ClientId client, std::vector<Submission> submissions) {
+void StateMachine::submit(ClientId client, Instant sent, std::vector<Submission> submissions) {
+  arrival_ = {sent, loop_.now()};
   for (Submission& submission : submissions) {
     if (auto* proposal = std::get_if<ProposalRequest>(&submission)) {
-      proposer_.propose(client, std::move(*proposal));
+      proposer_.propose(client, arrival_, std::move(*proposal));
     } else if (auto* read = std::get_if<ReadRequest>(&submission)) {
       ++counters_.reads;
+      read->arrival = arrival_;
       if (!proposer_.hold_read(client, *read)) serve(client, std::move(*read));
     } else {
       std::get<Query>(submission)(queries_);
@@ -312,6 +315,7 @@ void StateMachine::on_raft_status(const raft::Status& raft_status) {
   const raft::Status before = std::exchange(raft_status_, raft_status);
   if (before.leader != raft_status.leader && raft_status.leader != kNoMember) ++counters_.leader_changes;
   const bool new_term = before.leader != raft_status.leader || before.term != raft_status.term;
+  times_.set_has_leader(raft_status.leader != kNoMember);
   proposer_.on_raft_status(before, raft_status);
   if (new_term || before.role != raft_status.role) announce_view();
   if (before.role == raft::Role::Leader && raft_status.role != raft::Role::Leader) {

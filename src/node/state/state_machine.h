@@ -39,6 +39,7 @@
 #include "node/state/read_executor.h"
 #include "node/state/read_queue.h"
 #include "node/state/replay_check.h"
+#include "node/state/request_times.h"
 #include "node/state/snapshot_trigger.h"
 #include "node/state/snapshots.h"
 #include "node/state/state_counters.h"
@@ -69,6 +70,7 @@ struct StateMachineOptions {
   size_t read_slice = 4096;          // keys that a read examines in one slice, which takes less than a millisecond
   uint32_t max_feature_level = store::kFeatureLevel;
   bool first_level_is_certain = false;  // by a mark or by the operator, so the reports of other members do not count
+  Duration slow_request{};              // see RequestTimes
   Observer* observer = nullptr;
 };
 
@@ -96,7 +98,7 @@ class StateMachine final : public StatePort, public RequestPort {
   void measure(env::MetricPage& page) const;
 
   // RequestPort
-  void submit(ClientId client, std::vector<Submission> submissions) override;
+  void submit(ClientId client, Instant sent, std::vector<Submission> submissions) override;
 
   // StatePort
   void committed(std::vector<raft::Entry> entries) override;
@@ -112,6 +114,8 @@ class StateMachine final : public StatePort, public RequestPort {
   const Remote<ConsensusPort>& consensus() const { return *consensus_; }
   Subscribers& subscribers() { return subscribers_; }
   ReadQueue& reads() { return reads_; }
+  RequestTimes& times() { return times_; }
+  const Arrival& arrival() const { return arrival_; }
   Lessor& leases() { return leases_; }
   LongWork& long_work() { return long_work_; }
   ClientSnapshots& client_snapshots() { return client_snapshots_; }
@@ -175,6 +179,7 @@ class StateMachine final : public StatePort, public RequestPort {
   bool consensus_asleep_ = false;  // the last applied index was posted quietly
 
   std::deque<raft::Entry> inbox_;  // committed entries that are not applied yet
+  Instant applying_since_;         // the start of the last apply_some()
   env::OncePerTurn apply_later_{loop_, [this] { apply_some(); }};
   std::optional<raft::SnapshotMeta> installing_;
   StateRebuild rebuild_;
@@ -182,11 +187,13 @@ class StateMachine final : public StatePort, public RequestPort {
   bool stopped_ = false;
   bool halted_ = false;  // an entry was not applied as it must be, so the state is neither continued nor stored
 
+  RequestTimes times_{loop_, options_.slow_request, logger_};
+  Arrival arrival_;  // of the requests that submit() handles
   Subscribers subscribers_;
   LongWork long_work_;
   ClientSnapshots client_snapshots_;
   ReadQueue reads_;
-  ReadExecutor read_executor_{loop_, options_.read_slice, subscribers_, long_work_, raft_status_};
+  ReadExecutor read_executor_{loop_, options_.read_slice, {subscribers_, long_work_, raft_status_, times_}};
   Lessor leases_;
   LeaseEnds lease_ends_;
   Proposer proposer_;

@@ -36,7 +36,7 @@ class TestClient final : public ChangeListener, private RequestPort {
   void on_stop() override { add("stop"); }
 
  private:
-  void submit(ClientId /*client*/, std::vector<Submission> /*submissions*/) override {}
+  void submit(ClientId /*client*/, Instant /*sent*/, std::vector<Submission> /*submissions*/) override {}
 
   env::testing::TestLoop idle_;
   LocalClient client_;

@@ -1,0 +1,84 @@
+# Alert rules for Prometheus; docs/monitoring.md explains each. A cluster is a job whose name begins with "witan".
+groups:
+  - name: witan
+    rules:
+      - alert: WitanMemberDown
+        expr: up{job=~"witan.*"} == 0
+        for: 2m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} does not answer"}
+      - alert: WitanNoLeader
+        expr: etcd_server_has_leader{job=~"witan.*"} == 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "{{ $labels.instance }} has no leader"}
+      - alert: WitanAlarm
+        expr: max by (job) (witan_alarms{job=~"witan.*"}) > 0
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "an alarm of {{ $labels.job }} refuses writes"}
+      - alert: WitanFrequentElections
+        expr: max by (job) (increase(etcd_server_leader_changes_seen_total{job=~"witan.*"}[15m])) > 4
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "the leader of {{ $labels.job }} changes often"}
+      - alert: WitanFailedWrites
+        expr: rate(etcd_server_proposals_failed_total{job=~"witan.*"}[5m]) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "writes at {{ $labels.instance }} fail"}
+      - alert: WitanSlowRequests
+        expr: >-
+          histogram_quantile(0.99, sum by (job, instance, api, le)
+          (rate(witan_request_duration_seconds_bucket{job=~"witan.*", operation!~"Authenticate|User.*|Hash.*"}[5m]))) > 0.5
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "requests of the API {{ $labels.api }} at {{ $labels.instance }} are slow"}
+      - alert: WitanSlowDisk
+        expr: >-
+          histogram_quantile(0.99, sum by (job, instance, le)
+          (rate(etcd_disk_wal_fsync_duration_seconds_bucket{job=~"witan.*"}[5m]))) > 0.25
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "the disk of {{ $labels.instance }} is slow"}
+      - alert: WitanSlowPeers
+        expr: >-
+          histogram_quantile(0.99, sum by (job, instance, le)
+          (rate(etcd_network_peer_round_trip_time_seconds_bucket{job=~"witan.*"}[5m]))) > 0.15
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "the other members answer {{ $labels.instance }} slowly"}
+      - alert: WitanMemberBehind
+        expr: >-
+          max by (job) (etcd_server_proposals_committed_total{job=~"witan.*"} offset 1m)
+          > on (job) group_right etcd_server_proposals_applied_total{job=~"witan.*"}
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} is more than a minute behind"}
+      - alert: WitanQuotaNearlyFull
+        expr: >-
+          (etcd_mvcc_db_total_size_in_use_in_bytes{job=~"witan.*"} - witan_history_bytes)
+          / (etcd_server_quota_backend_bytes > 0) > 0.8
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "the data of {{ $labels.instance }} takes more than 80 % of the memory quota"}
+      - alert: WitanFilesNearlyExhausted
+        expr: process_open_fds{job=~"witan.*"} / process_max_fds > 0.8
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} uses more than 80 % of its file descriptors"}
+      - alert: WitanWrongClock
+        expr: abs(witan_clock_seconds{job=~"witan.*"} - timestamp(witan_clock_seconds{job=~"witan.*"})) > 1
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "the clock of {{ $labels.instance }} differs from Prometheus'"}
+      - alert: WitanCertificateExpires
+        expr: min by (job, instance) (witan_certificate_expiry_seconds{job=~"witan.*"}) - time() < 14 * 86400
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "a certificate of {{ $labels.instance }} expires within 14 days"}
+      - alert: WitanEvenVoters
+        expr: max by (job) (witan_members{job=~"witan.*", role="voter"}) % 2 == 0
+        for: 15m
+        labels: {severity: info}
+        annotations: {summary: "{{ $labels.job }} has an even number of voters"}

@@ -1,0 +1,216 @@
+# For `promtool test rules`. Each alert fires on a sick member, and no alert fires on the series of a healthy one.
+rule_files: [alerts.yml]
+evaluation_interval: 1m
+tests:
+  - interval: 1m
+    input_series:
+      - series: 'up{job="witan", instance="n1"}'
+        values: 0x30
+    alert_rule_test:
+      - eval_time: 28m
+        alertname: WitanMemberDown
+        exp_alerts:
+          - exp_labels: {severity: warning, job: witan, instance: n1}
+            exp_annotations: {summary: "n1 does not answer"}
+  - interval: 1m
+    input_series:
+      - series: 'etcd_server_has_leader{job="witan", instance="n1"}'
+        values: 0x30
+    alert_rule_test:
+      - eval_time: 28m
+        alertname: WitanNoLeader
+        exp_alerts:
+          - exp_labels: {severity: critical, job: witan, instance: n1}
+            exp_annotations: {summary: "n1 has no leader"}
+  - interval: 1m
+    input_series:
+      - series: 'witan_alarms{job="witan", instance="n1"}'
+        values: 1x30
+    alert_rule_test:
+      - eval_time: 28m
+        alertname: WitanAlarm
+        exp_alerts:
+          - exp_labels: {severity: critical, job: witan}
+            exp_annotations: {summary: "an alarm of witan refuses writes"}
+  - interval: 1m
+    input_series:
+      - series: 'etcd_server_leader_changes_seen_total{job="witan", instance="n1"}'
+        values: 0+1x30
+    alert_rule_test:
+      - eval_time: 28m
+        alertname: WitanFrequentElections
+        exp_alerts:
+          - exp_labels: {severity: warning, job: witan}
+            exp_annotations: {summary: "the leader of witan changes often"}
+  - interval: 1m
+    input_series:
+      - series: 'etcd_server_proposals_failed_total{job="witan", instance="n1"}'
+        values: 0+600x30
+    alert_rule_test:
+      - eval_time: 28m
+        alertname: WitanFailedWrites
+        exp_alerts:
+          - exp_labels: {severity: warning, job: witan, instance: n1}
+            exp_annotations: {summary: "writes at n1 fail"}
+  - interval: 1m
+    input_series:
+      - series: 'witan_request_duration_seconds_bucket{job="witan", instance="n1", api="etcd", operation="Put", le="0.008"}'
+        values: 0+0x30
+      - series: 'witan_request_duration_seconds_bucket{job="witan", instance="n1", api="etcd", operation="Put", le="1.024"}'
+        values: 0+100x30
+      - series: 'witan_request_duration_seconds_bucket{job="witan", instance="n1", api="etcd", operation="Put", le="+Inf"}'
+        values: 0+100x30
+    alert_rule_test:
+      - eval_time: 28m
+        alertname: WitanSlowRequests
+        exp_alerts:
+          - exp_labels: {severity: warning, job: witan, instance: n1, api: etcd}
+            exp_annotations: {summary: "requests of the API etcd at n1 are slow"}
+  - interval: 1m
+    input_series:
+      - series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="witan", instance="n1", le="0.008"}'
+        values: 0+0x30
+      - series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="witan", instance="n1", le="1.024"}'
+        values: 0+100x30
+      - series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="witan", instance="n1", le="+Inf"}'
+        values: 0+100x30
+    alert_rule_test:
+      - eval_time: 28m
+        alertname: WitanSlowDisk
+        exp_alerts:
+          - exp_labels: {severity: warning, job: witan, instance: n1}
+            exp_annotations: {summary: "the disk of n1 is slow"}
+  - interval: 1m
+    input_series:
+      - series: 'etcd_network_peer_round_trip_time_seconds_bucket{job="witan", instance="n1", le="0.008"}'
+        values: 0+0x30
+      - series: 'etcd_network_peer_round_trip_time_seconds_bucket{job="witan", instance="n1", le="1.024"}'
+        values: 0+100x30
+      - series: 'etcd_network_peer_round_trip_time_seconds_bucket{job="witan", instance="n1", le="+Inf"}'
+        values: 0+100x30
+    alert_rule_test:
+      - eval_time: 28m
+        alertname: WitanSlowPeers
+        exp_alerts:
+          - exp_labels: {severity: warning, job: witan, instance: n1}
+            exp_annotations: {summary: "the other members answer n1 slowly"}
+  - interval: 1m
+    input_series:
+      - series: 'etcd_server_proposals_applied_total{job="witan", instance="n1"}'
+        values: 0+10x30
+      - series: 'etcd_server_proposals_committed_total{job="witan", instance="n2"}'
+        values: 500+1000x30
+    alert_rule_test:
+      - eval_time: 28m
+        alertname: WitanMemberBehind
+        exp_alerts:
+          - exp_labels: {severity: warning, job: witan, instance: n1}
+            exp_annotations: {summary: "n1 is more than a minute behind"}
+  - interval: 1m
+    input_series:
+      - series: 'witan_history_bytes{job="witan", instance="n1"}'
+        values: 1x30
+      - series: 'etcd_mvcc_db_total_size_in_use_in_bytes{job="witan", instance="n1"}'
+        values: 89x30
+      - series: 'etcd_server_quota_backend_bytes{job="witan", instance="n1"}'
+        values: 100x30
+    alert_rule_test:
+      - eval_time: 28m
+        alertname: WitanQuotaNearlyFull
+        exp_alerts:
+          - exp_labels: {severity: warning, job: witan, instance: n1}
+            exp_annotations: {summary: "the data of n1 takes more than 80 % of the memory quota"}
+  - interval: 1m
+    input_series:
+      - series: 'process_open_fds{job="witan", instance="n1"}'
+        values: 900x30
+      - series: 'process_max_fds{job="witan", instance="n1"}'
+        values: 1000x30
+    alert_rule_test:
+      - eval_time: 28m
+        alertname: WitanFilesNearlyExhausted
+        exp_alerts:
+          - exp_labels: {severity: warning, job: witan, instance: n1}
+            exp_annotations: {summary: "n1 uses more than 80 % of its file descriptors"}
+  - interval: 1m
+    input_series:
+      - series: 'witan_clock_seconds{job="witan", instance="n1"}'
+        values: 5+60x30
+    alert_rule_test:
+      - eval_time: 28m
+        alertname: WitanWrongClock
+        exp_alerts:
+          - exp_labels: {severity: warning, job: witan, instance: n1}
+            exp_annotations: {summary: "the clock of n1 differs from Prometheus'"}
+  - interval: 1m
+    input_series:
+      - series: 'witan_certificate_expiry_seconds{job="witan", instance="n1"}'
+        values: 90000x30
+    alert_rule_test:
+      - eval_time: 28m
+        alertname: WitanCertificateExpires
+        exp_alerts:
+          - exp_labels: {severity: warning, job: witan, instance: n1}
+            exp_annotations: {summary: "a certificate of n1 expires within 14 days"}
+  - interval: 1m
+    input_series:
+      - series: 'witan_members{job="witan", instance="n1", role="voter"}'
+        values: 4x30
+    alert_rule_test:
+      - eval_time: 28m
+        alertname: WitanEvenVoters
+        exp_alerts:
+          - exp_labels: {severity: info, job: witan}
+            exp_annotations: {summary: "witan has an even number of voters"}
+  - interval: 1m
+    input_series:
+      - series: 'up{job="witan", instance="n1"}'
+        values: 1x30
+      - series: 'etcd_server_has_leader{job="witan", instance="n1"}'
+        values: 1x30
+      - series: 'witan_alarms{job="witan", instance="n1"}'
+        values: 0x30
+      - series: 'etcd_server_leader_changes_seen_total{job="witan", instance="n1"}'
+        values: 1x15 2x15
+      - series: 'etcd_server_proposals_failed_total{job="witan", instance="n1"}'
+        values: 0+1x30
+      - series: 'witan_request_duration_seconds_bucket{job="witan", instance="n1", api="etcd", operation="Put", le="0.008"}'
+        values: 0+100x30
+      - series: 'witan_request_duration_seconds_bucket{job="witan", instance="n1", api="etcd", operation="Put", le="1.024"}'
+        values: 0+100x30
+      - series: 'witan_request_duration_seconds_bucket{job="witan", instance="n1", api="etcd", operation="Put", le="+Inf"}'
+        values: 0+100x30
+      - series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="witan", instance="n1", le="0.008"}'
+        values: 0+100x30
+      - series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="witan", instance="n1", le="1.024"}'
+        values: 0+100x30
+      - series: 'etcd_disk_wal_fsync_duration_seconds_bucket{job="witan", instance="n1", le="+Inf"}'
+        values: 0+100x30
+      - series: 'etcd_network_peer_round_trip_time_seconds_bucket{job="witan", instance="n1", le="0.008"}'
+        values: 0+100x30
+      - series: 'etcd_network_peer_round_trip_time_seconds_bucket{job="witan", instance="n1", le="1.024"}'
+        values: 0+100x30
+      - series: 'etcd_network_peer_round_trip_time_seconds_bucket{job="witan", instance="n1", le="+Inf"}'
+        values: 0+100x30
+      - series: 'etcd_server_proposals_applied_total{job="witan", instance="n1"}'
+        values: 0+1000x30
+      - series: 'etcd_server_proposals_committed_total{job="witan", instance="n2"}'
+        values: 500+1000x30
+      - series: 'witan_history_bytes{job="witan", instance="n1"}'
+        values: 50x30
+      - series: 'etcd_mvcc_db_total_size_in_use_in_bytes{job="witan", instance="n1"}'
+        values: 89x30
+      - series: 'etcd_server_quota_backend_bytes{job="witan", instance="n1"}'
+        values: 100x30
+      - series: 'process_open_fds{job="witan", instance="n1"}'
+        values: 100x30
+      - series: 'process_max_fds{job="witan", instance="n1"}'
+        values: 1000x30
+      - series: 'witan_clock_seconds{job="witan", instance="n1"}'
+        values: 0+60x30
+      - series: 'witan_certificate_expiry_seconds{job="witan", instance="n1"}'
+        values: 9000000x30
+      - series: 'witan_members{job="witan", instance="n1", role="voter"}'
+        values: 3x30
+    promql_expr_test:
+      - {expr: "count_over_time(ALERTS[28m])", eval_time: 28m, exp_samples: []}

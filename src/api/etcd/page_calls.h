@@ -1,0 +1,40 @@
+// PageCalls: collects the requests of one connection for the web console, and sends its responses.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <string_view>
+
+#include "api/common/pages.h"
+#include "api/etcd/service.h"
+#include "base/guard.h"
+#include "wire/grpc_server.h"
+
+namespace witan::api::etcd {
+
+class PageCalls final : public wire::PlainCallHandler {
+ public:
+  // `service` must have Options::pages. Both references must outlive this object.
+  PageCalls(Service& service, uint32_t connection, const env::PeerInfo& peer)
+      : service_(service), connection_(connection), peer_(peer) {}
+
+ private:
+  void on_call(const wire::PlainRequest& request) override;
+  void on_body(wire::StreamId stream, std::string_view bytes) override;
+  void on_body_end(wire::StreamId stream) override;
+  void on_cancel(wire::StreamId stream) override { incomplete_.erase(stream); }
+  void on_writable(wire::StreamId /*stream*/) override {}
+
+  void respond(wire::StreamId stream, const PageResponse& page);
+  void refuse(wire::StreamId stream, int status, std::string_view why);
+
+  Service& service_;
+  const uint32_t connection_;
+  const env::PeerInfo& peer_;
+  std::map<wire::StreamId, PageRequest> incomplete_;
+  size_t passed_ = 0;  // requests that the console has not answered yet
+  Guard guard_;
+};
+
+}  // namespace witan::api::etcd

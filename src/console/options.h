@@ -1,0 +1,37 @@
+// Options of the console of one member, and what it needs from the rest of the process.
+#pragma once
+
+#include <cstddef>
+#include <string>
+#include <vector>
+
+#include "api/common/access/options.h"
+#include "api/common/answer_memory.h"
+#include "base/blob.h"
+#include "base/function.h"
+#include "base/member_id.h"
+#include "base/result.h"
+#include "base/time.h"
+#include "discovery/live_view.h"
+#include "env/metrics.h"
+
+namespace witan::console {
+
+struct Options {
+  std::string endpoint;                   // for the commands that pages show; empty: there is no etcd port
+  std::vector<std::string> hosts;         // names under which a browser may open the console without TLS
+  const env::Metrics* metrics = nullptr;  // of the whole process; must outlive the console
+  api::AccessOptions access;
+  api::AnswerMemory answer_memory;
+  size_t max_write_bytes = size_t{3} << 19;  // of the keys and values of one write
+};
+
+// Asks another member for the result of its Console::report(). Called on the console's loop, where `done` runs.
+using AskMember = Function<void(MemberId member, Duration timeout, Function<void(Result<Blob>)> done)>;
+
+struct Registry {
+  const discovery::LiveView* view = nullptr;  // null: the member runs no registry
+  Function<bool()> is_guarded;                // true if Consul's API judges its callers, or waits to do so
+};
+
+}  // namespace witan::console

@@ -1,0 +1,158 @@
+// The pages Locks and Groups. docs/formats/synchronization.md and messages.md have their keys.
+import { type Key, keyOf, type RawKey } from "../api";
+import { show, utf8, visible } from "../bytes";
+import { counted, number, time } from "../format";
+import { Badge, KeyLink, Preview, Table } from "../parts";
+import { href, type Query } from "../route";
+import { Recipes } from "./recipes";
+
+interface Line {
+  name: string;
+  kind: string;
+  count: number;
+  limit?: number;
+  keys?: RawKey[]; // the oldest first
+  ids?: RawKey[];
+  session?: string; // of Consul, with the next field
+  since_ms?: number;
+}
+
+const KIND_NAMES: Record<string, string> = { zookeeper: "ZooKeeper", consul: "Consul" };
+
+/** The read locks of Curator and kazoo have these marks. */
+const isShared = (line: Line, { key }: Key): boolean =>
+  (line.kind === "shared lock" ? /\/shared\/[^/]*$/ : /(__READ__|__rlock__|\/read-)\d{10}$/).test(key);
+
+function roleOf(line: Line, keys: Key[], place: number): string {
+  const key = keys[place];
+  if (line.kind === "barrier") return "closes";
+  // The semaphores of kazoo and Curator have a lock in which their next holder waits.
+  if (line.kind === "zookeeper" && atob(line.name).endsWith("-__lock__")) return "waits";
+  if (line.kind === "zookeeper" && /-lease-\d{10}$/.test(key?.key ?? "")) return "holds or is next";
+  if (line.kind === "double barrier") return ["waits", "inside", "has left"][(key?.version ?? 1) - 1] ?? "waits";
+  if (line.kind === "semaphore") return place < (line.limit ?? 1) ? "holds" : "waits";
+  if (line.kind === "election") return place === 0 ? "leads" : "waits";
+  const shares = line.kind !== "lock" && keys.slice(0, place + 1).every((one) => isShared(line, one));
+  return place === 0 || shares ? "holds" : "waits";
+}
+
+const SessionLink = ({ id }: { id: string }): JSX.Element => (
+  <a className="code" href={href("sessions", { filter: utf8(id) })}>
+    {visible(id)}
+  </a>
+);
+
+function Lock({ line }: { line: Line }): JSX.Element {
+  const keys = (line.keys ?? []).map(keyOf);
+  return (
+    <section>
+      <h2>
+        <code>{show(atob(line.name))}</code>{" "}
+        <Badge tone="plain">
+          {KIND_NAMES[line.kind] ?? line.kind}
+          {line.limit !== undefined && ` of ${number(line.limit)}`}
+        </Badge>
+      </h2>
+      <Table columns={["Role", "Lease or session", "Value", "Since", "#Revision"]}>
+        {line.session !== undefined && (
+          <tr>
+            <td>
+              <Badge tone="good">holds</Badge>
+            </td>
+            <td>
+              <SessionLink id={line.session} />
+            </td>
+            <td>
+              <KeyLink name={atob(line.name)}>show</KeyLink>
+            </td>
+            <td className="whole">{time(line.since_ms ?? 0)}</td>
+            <td />
+          </tr>
+        )}
+        {keys.map((key, place) => (
+          <tr key={key.key}>
+            <td>
+              <Badge tone={roleOf(line, keys, place) === "waits" ? "plain" : "good"}>{roleOf(line, keys, place)}</Badge>
+            </td>
+            <td>
+              <SessionLink id={key.lease ?? ""} />
+            </td>
+            <td>
+              <Preview value={key.value} size={key.size} />
+            </td>
+            <td className="whole">{time(key.created_ms)}</td>
+            <td className="n">
+              <KeyLink name={key.key}>{key.created}</KeyLink>
+            </td>
+          </tr>
+        ))}
+      </Table>
+      {line.keys && line.count > keys.length && <p className="dim">{number(line.count - keys.length)} more follow.</p>}
+    </section>
+  );
+}
+
+export const LocksPage = ({ query }: { query: Query }): JSX.Element => (
+  <Recipes<Line>
+    page="locks"
+    title="Locks and elections"
+    kind="locks"
+    query={query}
+    command="witan lock /locks/example -- sleep 60"
+  >
+    {(found) => (
+      <div className="aligned">
+        {found.map((line) => (
+          <Lock key={line.kind + line.name} line={line} />
+        ))}
+      </div>
+    )}
+  </Recipes>
+);
+
+function Group({ line }: { line: Line }): JSX.Element {
+  const name = atob(line.name);
+  const keys = (line.keys ?? []).map(keyOf);
+  const ids = new Map(line.ids?.map((id) => [id.created, atob(id.key).slice(`${name}.~v1/id/`.length)]));
+  return (
+    <section>
+      <h2>
+        <code>{show(name)}</code> <Badge tone="plain">{counted(line.count, "member")}</Badge>
+      </h2>
+      <Table columns={["Id", "Address", "Data", "Joined", "Lease"]}>
+        {keys.map((key) => {
+          const end =
+            line.kind === "party" ? -1 : key.value.includes("\n") ? key.value.indexOf("\n") : key.value.length;
+          return (
+            <tr key={key.key}>
+              <td>
+                <KeyLink name={key.key}>{show(ids.get(key.created) ?? key.key.slice(name.length + 1))}</KeyLink>
+              </td>
+              <td className="code">{show(key.value.slice(0, Math.max(end, 0))) || "–"}</td>
+              <td>
+                <Preview value={key.value.slice(end + 1)} size={key.size - end - 1} />
+              </td>
+              <td className="whole">{time(key.created_ms)}</td>
+              <td>
+                <SessionLink id={key.lease ?? ""} />
+              </td>
+            </tr>
+          );
+        })}
+      </Table>
+      {line.count > keys.length && <p className="dim">{number(line.count - keys.length)} more have joined later.</p>}
+    </section>
+  );
+}
+
+export const GroupsPage = ({ query }: { query: Query }): JSX.Element => (
+  <Recipes<Line>
+    page="groups"
+    title="Groups"
+    kind="groups"
+    query={query}
+    command="witan group join /groups/example --id a -- cat"
+  >
+    {(found) => found.map((line) => <Group key={line.name} line={line} />)}
+  </Recipes>
+);

@@ -1,0 +1,88 @@
+// Reads the keys of a placement (docs/formats/placement.md).
+import { type Key, listKeys } from "../api";
+import { asFields, asList, asNumber, asText, type Bytes, type Fields, recordOf } from "../bytes";
+
+export interface Replica {
+  state: string; // "error" after a failed transition
+  next?: string; // the state of an order that is not carried out yet
+  error?: string;
+}
+
+export interface Participant {
+  id: Bytes;
+  profile: Fields;
+  incarnation?: number; // undefined: absent
+  drain?: Key;
+  replicas: Map<number, Replica>; // by partition
+}
+
+export interface Placement {
+  definition: Key;
+  partitions: number;
+  replicas: number;
+  states: string[]; // the one of a primary first, and "offline" last
+  maintenance: boolean;
+  maxAbsentPercent: number;
+  controller?: Fields;
+  participants: Participant[];
+  complete: boolean;
+}
+
+/** The key with the lowest create revision counts, so this order lets it overwrite the others. */
+const newestFirst = (a: Key, b: Key): number => b.created - a.created;
+
+/** Returns undefined if there is no readable definition. */
+export async function readPlacement(name: Bytes): Promise<Placement | undefined> {
+  const lists = await Promise.all(["view", "control", "orders"].map((part) => listKeys(`${name}/${part}/`)));
+  const keys = lists.flatMap((list) => list.keys);
+  const below = (folder: string): { key: Key; path: string[]; record: Fields }[] =>
+    keys
+      .filter(({ key }) => key.startsWith(`${name}/${folder}/`))
+      .sort(newestFirst)
+      .map((key) => ({
+        key,
+        path: key.key.slice(name.length + folder.length + 2).split("/"),
+        record: recordOf(key.value) ?? {},
+      }));
+  const definition = keys.find(({ key }) => key === `${name}/view/definition`);
+  const spec = definition && recordOf(definition.value);
+  if (!definition || !spec) return undefined;
+  const states = asList(spec.states).map((state) => asText(asFields(state).name));
+
+  const byId = new Map<Bytes, Participant>();
+  const participant = (id = ""): Participant => {
+    const found = byId.get(id) ?? { id, profile: {}, replicas: new Map() };
+    byId.set(id, found);
+    return found;
+  };
+  for (const { path, record } of below("control/members")) participant(path[0]).profile = record;
+  for (const { key, path, record } of below("view/live")) {
+    Object.assign(participant(path[0]), { profile: record, incarnation: key.created });
+  }
+  for (const { key, path } of below("control/drains")) participant(path[0]).drain = key;
+
+  const replicasOf = ([id = "", incarnation]: string[]): Map<number, Replica> | undefined =>
+    String(byId.get(id)?.incarnation) === incarnation ? byId.get(id)?.replicas : undefined;
+  const carriedOut = new Map<string, number>();
+  for (const { path, record } of below("view/replicas")) {
+    const error = asText(record.error) || undefined;
+    replicasOf(path)?.set(Number(path[2]), { state: asText(record.state) || "error", error });
+    carriedOut.set(path.join("/"), asNumber(record.order));
+  }
+  for (const { key, path, record } of below("orders")) {
+    if ((carriedOut.get(path.join("/")) ?? 0) >= key.modified) continue;
+    const replica = replicasOf(path)?.get(Number(path[2])) ?? { state: states[states.length - 1] ?? "" };
+    replicasOf(path)?.set(Number(path[2]), { ...replica, next: asText(record.state) });
+  }
+  return {
+    definition,
+    partitions: asNumber(spec.partitions),
+    replicas: asNumber(spec.replicas, 1),
+    states,
+    maxAbsentPercent: asNumber(spec.max_absent_percent, 50),
+    maintenance: spec.maintenance === true,
+    controller: below("control/controllers").pop()?.record,
+    participants: [...byId.values()].sort((a, b) => (a.id < b.id ? -1 : 1)),
+    complete: lists.every((list) => list.complete),
+  };
+}
