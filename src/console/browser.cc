@@ -7,6 +7,7 @@
 
 #include "base/printable.h"
 #include "wire/dns.h"
+#include "wire/url.h"
 
 // See embedded.cc.in.
 extern "C" {
@@ -15,15 +16,6 @@ extern const char witan_script_begin[], witan_script_end[], witan_style_begin[],
 }
 
 namespace witan::console {
-namespace {
-
-// "::1" for "[::1]:2379".
-std::string host_without_port(std::string_view authority) {
-  if (authority.starts_with('[')) return std::string(authority.substr(1, authority.find(']') - 1));
-  return std::string(authority.substr(0, authority.find(':')));
-}
-
-}  // namespace
 
 std::optional<File> find_file(std::string_view path) {
   if (path == "/ui/") return File{"text/html; charset=utf-8", {witan_page_begin, witan_page_end}};
@@ -50,7 +42,7 @@ Result<> check_sender(const api::PageRequest& request, std::span<const std::stri
     return fail(Code::Refused, "the request comes from a foreign web page, or a proxy has changed its header Host");
   }
   // A foreign page can point its own name at this port (DNS rebinding). With TLS, the certificate prevents that.
-  const std::string host = host_without_port(request.host);
+  const std::string host = wire::host_of_authority(request.host);
   const auto is_host = [&](const std::string& name) { return absl::EqualsIgnoreCase(name, host); };
   if (request.peer.encrypted || host.empty() || is_host("localhost") || !wire::parse_ip(host).empty() ||
       std::ranges::any_of(hosts, is_host)) {

@@ -154,11 +154,7 @@ class Console::Impl final : private node::ChangeListener {
     // Another scheme is meant for a proxy.
     if (!token.starts_with(kBearer) || !access_.enabled()) return api::subject_of_certificate(request.peer);
     token.remove_prefix(kBearer.size());
-    if (std::optional<std::string> user = access_.subject_of_token(token)) return user;
-    const auth::Token* const of_consul = access_.judge().token_with_secret(token);
-    if (of_consul == nullptr) return std::nullopt;
-    std::string subject = auth::token_subject(of_consul->accessor);
-    return access_.standing(subject).known ? std::optional(std::move(subject)) : std::nullopt;
+    return access_.subject_of_any_token(token);
   }
 
   std::optional<Visitor> identify(const api::PageRequest& request) {
@@ -166,9 +162,7 @@ class Console::Impl final : private node::ChangeListener {
     if (!subject) return std::nullopt;
     const auth::Standing standing = access_.standing(*subject);
     Visitor visitor{.subject = std::move(*subject), .remote = request.peer.remote, .rights = standing.rights};
-    const auto has_keys = [&](auth::Verb verb) { return standing.rights->allows_some(auth::Resource::Key, verb, {}); };
-    visitor.is_user =
-        standing.owner != auth::kAnonymousOwner || has_keys(auth::Verb::Read) || has_keys(auth::Verb::Write);
+    visitor.is_user = api::is_user(standing);
     if (request.port == api::PagePort::Consul && !access_.enabled()) confine(visitor);
     return visitor;
   }

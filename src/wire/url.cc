@@ -141,4 +141,11 @@ Result<HttpUrl> resolve_http_url(const HttpUrl& base, std::string_view reference
   return url;
 }
 
+std::string host_of_authority(std::string_view authority) {
+  std::string host(authority.starts_with('[') ? authority.substr(1, authority.find(']') - 1)
+                                              : authority.substr(0, authority.find(':')));
+  for (char& letter : host) letter = absl::ascii_tolower(static_cast<unsigned char>(letter));
+  return host;
+}
+
 }  // namespace witan::wire

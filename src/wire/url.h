@@ -33,6 +33,9 @@ struct Target {
 // for itself.
 std::optional<Target> parse_target(std::string_view text);
 
+// The host of a header Host or of a socket's address, in lower case: "[::1]:80" has the host "::1".
+std::string host_of_authority(std::string_view authority);
+
 struct HttpUrl {
   bool tls = false;
   std::string credentials;  // "user:password", decoded; may be empty

@@ -20,9 +20,7 @@ bool passes(Gate gate, const auth::Standing& who) {
   switch (gate) {
     case Gate::Open:
     case Gate::Judged: return true;
-    case Gate::User:
-      return who.owner != auth::kAnonymousOwner || who.rights->allows_some(Resource::Key, Verb::Read, {}) ||
-             who.rights->allows_some(Resource::Key, Verb::Write, {});
+    case Gate::User: return is_user(who);
     case Gate::Operator: return who.rights->allows(Resource::Operator, Verb::Write);
     case Gate::Root: break;
   }
@@ -80,11 +78,7 @@ std::optional<std::string> Callers::identify(const wire::Metadata& metadata) {
   if (token.empty()) token = wire::find_metadata(metadata, "authorization").value_or("");
   if (token.starts_with(kBearer)) token.remove_prefix(kBearer.size());
   if (token.empty()) return certified_;
-  if (std::optional<std::string> user = access_.subject_of_token(token)) return user;
-  const auth::Token* const of_consul = access_.judge().token_with_secret(token);
-  if (of_consul == nullptr) return std::nullopt;
-  std::string subject = auth::token_subject(of_consul->accessor);
-  return access_.standing(subject).known ? std::optional(std::move(subject)) : std::nullopt;
+  return access_.subject_of_any_token(token);
 }
 
 std::optional<Error> Callers::admit(wire::StreamId stream, const Method& method, const wire::Metadata& metadata) {

@@ -52,6 +52,19 @@ std::optional<std::string> AccessControl::subject_of_token(std::string_view toke
   return tokens_.verify(judge().tables(), token, loop_.wall());
 }
 
+std::optional<std::string> AccessControl::subject_of_any_token(std::string_view token) {
+  if (std::optional<std::string> user = subject_of_token(token)) return user;
+  const auth::Token* const of_consul = judge().token_with_secret(token);
+  if (of_consul == nullptr) return std::nullopt;
+  std::string subject = auth::token_subject(of_consul->accessor);
+  return standing(subject).known ? std::optional(std::move(subject)) : std::nullopt;
+}
+
+bool is_user(const auth::Standing& caller) {
+  const auto has_keys = [&](auth::Verb verb) { return caller.rights->allows_some(auth::Resource::Key, verb, {}); };
+  return caller.owner != auth::kAnonymousOwner || has_keys(auth::Verb::Read) || has_keys(auth::Verb::Write);
+}
+
 // ---- Changes of the tables
 
 void AccessControl::hash_password(std::string_view remote, std::string password,

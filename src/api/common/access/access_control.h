@@ -23,6 +23,9 @@ inline std::string subject_of_certificate(const env::PeerInfo& peer) {
   return peer.common_name.empty() ? std::string() : auth::user_subject(peer.common_name, 0);
 }
 
+// True for a user or token, and for a caller without credentials whose role has a right on keys.
+bool is_user(const auth::Standing& caller);
+
 // One request in the audit log. No field may contain a secret.
 struct AuditRecord {
   enum class Outcome : uint8_t { Done, Denied, Failed };
@@ -60,6 +63,8 @@ class AccessControl {
   // See LoginTokens.
   std::optional<std::string> issue_token(std::string_view user) const;
   std::optional<std::string> subject_of_token(std::string_view token);
+  // The subject of a login token, or of the secret of a token of Consul; nullopt if it is unknown or has expired.
+  std::optional<std::string> subject_of_any_token(std::string_view token);
 
   // ---- Changes of the tables
   TableChanges& changes() { return changes_; }

@@ -2,12 +2,11 @@
 
 #include <utility>
 
-#include <absl/strings/ascii.h>
-
 #include "api/consul/acl/guards.h"
 #include "api/consul/link/protocol.h"
 #include "api/consul/member_client.h"
 #include "wire/dns.h"
+#include "wire/url.h"
 
 namespace witan::api::consul {
 namespace {
@@ -25,12 +24,6 @@ Result<Needs> apply_guard(RouteGuard guard, const Request& request, const Cleara
   if (clearance.limited()) guard(demand);
   for (const auth::Need& need : demand.needs) TRY(clearance.check(need, view));
   return std::move(demand.needs);
-}
-
-// "[::1]:80" has the host "::1".
-std::string host_of_authority(std::string_view authority) {
-  if (authority.starts_with('[')) return std::string(authority.substr(1, authority.find(']') - 1));
-  return absl::AsciiStrToLower(std::string(authority.substr(0, authority.find(':'))));
 }
 
 }  // namespace
@@ -196,9 +189,9 @@ Result<> check_origin(const wire::Http1Request& http, const env::PeerInfo& peer)
     return fail(Code::Refused, fmt::format("{}: the request comes from a foreign web page", discovery::kDenied));
   }
   // A page can point its own name at the loopback address (DNS rebinding).
-  const std::string client = host_of_authority(peer.remote);
+  const std::string client = wire::host_of_authority(peer.remote);
   const bool is_loopback = client.starts_with("127.") || client.starts_with("::ffff:127.") || client == "::1";
-  const std::string host = host_of_authority(authority);
+  const std::string host = wire::host_of_authority(authority);
   if (!is_loopback || peer.encrypted || is_internal(peer) || host.empty() || host == "localhost" ||
       !wire::parse_ip(host).empty()) {
     return {};
