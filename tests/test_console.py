@@ -335,6 +335,23 @@ def test_command_of_an_empty_page_fills_the_page(page, make_consul, tmp_path):
             page.sees_no(command)
 
 
+def test_placement_shows_failed_transitions_and_a_freeze(page, make_cluster):
+    address = make_cluster()[0].endpoint
+
+    def placement(*words, program=()):
+        argv = [harness.require_witan(), "placement", *words, "--endpoints", address, *program]
+        return harness.RunningProcess(argv, interactive=False)
+
+    with placement("create", "/db", "--partitions", "4") as creating:
+        assert creating.wait() == 0
+    failing = ("--", "sh", "-c", "echo no disk >&2; false")
+    with placement("join", "/db", "--id", "a", "--ttl", "4s", program=failing) as participant:
+        page.open(address, "placements?name=/db").sees("on a has failed", "no disk", "Too few replicas exist in 4")
+        assert "frozen" not in page.text()
+        participant.process.kill()
+        page.sees("the placement is frozen", "No controller runs", "a absent")
+
+
 def test_login_gives_exactly_the_users_rights_over_tls(page, tmp_path):
     authority = certificates.Authority(tmp_path / "certs")
     flags = (*map(str, authority.server_flags(client_certificates=False)), "--allow-plain-clients")

@@ -114,6 +114,7 @@ def test_no_call_shows_or_changes_a_key_without_the_right(tmp_path):
             return [one["outcome"] for one in records if one["api"] == "console" and one.get("target") == "/consul/own"]
 
         consul_server.eventually(lambda: outcomes()[-2:] == ["done", "denied"])
+        assert re.search(r'"operation":"history".*"target":"/secret/locks"', (tmp_path / "audit").read_text())
 
 
 def test_acl_of_a_znode_hides_its_lock(tmp_path):

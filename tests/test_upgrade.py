@@ -5,6 +5,7 @@ import contextlib
 import pytest
 
 import client
+import consul_server
 import mixed_load
 import protos
 import releases
@@ -121,3 +122,18 @@ def test_snapshots_cross_the_versions_in_both_directions(tmp_path, release):
             assert "leader's snapshot" in receiver.output.text()
             end_large_lease(receiver)
             check_equal(cluster)
+
+
+def test_console_counts_released_members_as_reachable(tmp_path, release):
+    with released_cluster(release, tmp_path) as cluster:
+        new = cluster[0].run(None).wait_ready()
+
+        def status():
+            return consul_server.call(new.endpoint, "POST", "/ui/api/cluster").json["status"]
+
+        seen = consul_server.eventually(lambda: (now := status())["healthy"] and now)
+        assert ["witan_version" in member for member in seen["members"]] == [True, False, False]
+        assert seen["failures_survived"] == 1
+        cluster[2].kill()
+        consul_server.eventually(lambda: status()["failures_survived"] == 0, 30)
+        cluster[2].start().wait_ready()
