@@ -15,7 +15,7 @@ export interface Live<T> {
 
 /**
  * Runs `read` until the page is left, but not while its tab is hidden. A new `id` drops the data. `pauseMs` replaces the
- * pause that follows from the time of a read; with Infinity, only refresh() reads again.
+ * pause that follows from the time of a read.
  */
 export function useLive<T>(id: string, read: () => Promise<T>, pauseMs?: number): Live<T> {
   const key = `${useLink().logins} ${id}`;
@@ -44,10 +44,10 @@ export function useLive<T>(id: string, read: () => Promise<T>, pauseMs?: number)
         if (own === run) setState((old) => ({ key, error, data: keeps && old.key === key ? old.data : undefined }));
         if (error.status === 403) pause = LONGEST_PAUSE_MS; // each refusal is a line of the audit log
       }
-      if (own === run && pause !== Infinity) timer = window.setTimeout(whenVisible, pause);
+      if (own === run) timer = window.setTimeout(whenVisible, pause);
     };
     const whenVisible = (): void => {
-      if (!document.hidden && (pauseMs !== Infinity || timer !== undefined)) void again();
+      if (!document.hidden) void again();
     };
     runNow.current = again;
     void again();
