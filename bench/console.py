@@ -130,12 +130,24 @@ def cost_of_page(page: Any, address: str, name: str, options: argparse.Namespace
     return ratios
 
 
+def core_share(page: Any, server: Any, etcd: Any, name: str | None, seconds: float) -> float:
+    """The server's CPU time for each second with the open page, or with none. Ten puts a second outdate its caches."""
+    _servers.progress(f"CPU time of the server beside {name or 'no page'}")
+    page.open(server.endpoint, name).sees(PAGES[name]) if name else page.driver.get("about:blank")
+    started, before = time.monotonic(), _servers.cpu_seconds(server.pid)
+    while time.monotonic() - started < seconds:
+        etcd.put(b"/written", b"")
+        time.sleep(0.1)
+    return float((_servers.cpu_seconds(server.pid) - before) / (time.monotonic() - started))
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(prog="./dev bench console", description=__doc__)
     parser.add_argument("--keys", type=int, default=1_000_000)
     parser.add_argument("--instances", type=int, default=100_000)
-    parser.add_argument("--rounds", type=int, default=5, help="for each open page (default 5); 0: only the times")
+    parser.add_argument("--rounds", type=int, default=5, help="for each open page (default 5); 0: no rates of puts")
     parser.add_argument("--seconds", type=float, default=12, help="of a run of puts (default 12)")
+    parser.add_argument("--open", type=float, default=60, help="seconds of the CPU time beside a page (default 60)")
     parser.add_argument("--only", default="", help="measure only the pages whose names begin with this text")
     parser.add_argument("--json", action="store_true")
     options = parser.parse_args()
@@ -149,15 +161,19 @@ def main() -> None:
         add_recipes(server, options.folder, stack)
         page = stack.enter_context(browser.started(options.folder / "profile"))
         times = {name: time_of_page(page, server.endpoint, name) for name in PAGES if name.startswith(options.only)}
-        opened = [name for name in OPEN_PAGES if name in times and options.rounds > 0]
-        ratios = {name: cost_of_page(page, server.endpoint, name, options) for name in opened}
+        opened = [name for name in OPEN_PAGES if name in times]
+        idle = core_share(page, server, etcd, None, options.open)
+        shares = {name: core_share(page, server, etcd, name, options.open) - idle for name in opened}
+        ratios = {name: cost_of_page(page, server.endpoint, name, options) for name in opened if options.rounds > 0}
     _servers.progress("")
     if options.json:
-        json.dump({"seconds_until_shown": times, "put_rate_ratios": ratios}, sys.stdout)
+        json.dump({"seconds_until_shown": times, "core_shares": shares, "put_rate_ratios": ratios}, sys.stdout)
         return
     print(f"{_servers.machine()}; {options.keys:,} keys, {options.instances:,} instances")
     for name, seconds in times.items():
         print(f"{name:36} appears after {seconds:.2f} s  {'met' if seconds <= PAGE_GOAL_S else 'MISSED'}")
+    for name, share in shares.items():
+        print(f"{name:36} takes {share:.1%} of a core of the server  {'met' if share <= COST_GOAL else 'MISSED'}")
     for name, found in ratios.items():
         median = statistics.median(found)
         verdict = "met" if median >= 1 - COST_GOAL else "MISSED"
