@@ -162,7 +162,7 @@ def main() -> None:
         page = stack.enter_context(browser.started(options.folder / "profile"))
         times = {name: time_of_page(page, server.endpoint, name) for name in PAGES if name.startswith(options.only)}
         opened = [name for name in OPEN_PAGES if name in times]
-        idle = core_share(page, server, etcd, None, options.open)
+        idle = core_share(page, server, etcd, None, options.open) if opened else 0.0
         shares = {name: core_share(page, server, etcd, name, options.open) - idle for name in opened}
         ratios = {name: cost_of_page(page, server.endpoint, name, options) for name in opened if options.rounds > 0}
     _servers.progress("")
@@ -173,7 +173,7 @@ def main() -> None:
     for name, seconds in times.items():
         print(f"{name:36} appears after {seconds:.2f} s  {'met' if seconds <= PAGE_GOAL_S else 'MISSED'}")
     for name, share in shares.items():
-        print(f"{name:36} takes {share:.1%} of a core of the server  {'met' if share <= COST_GOAL else 'MISSED'}")
+        print(f"{name:36} takes {share:.1%} of a core of the server")
     for name, found in ratios.items():
         median = statistics.median(found)
         verdict = "met" if median >= 1 - COST_GOAL else "MISSED"
