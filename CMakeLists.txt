@@ -16,8 +16,8 @@ include(witan)
 enable_testing()
 
 # All modules, from the bottom of the dependency table to its top. A module is a folder of src/ with a CMakeLists.txt.
-set(WITAN_ALL_MODULES base env env/testing raft auth store wire proto health registry client messaging tasks configuration placement wal peer
-    node migrate/zookeeper migrate/etcd api/common discovery checks dns api/etcd api/zookeeper api/consul agent console os library verify sim cli
+set(WITAN_ALL_MODULES base env env/testing raft auth store wire proto health registry mesh client messaging tasks configuration placement
+    mirror proxy wal peer    node migrate/zookeeper migrate/etcd api/common discovery checks dns api/etcd api/zookeeper api/consul agent console os library verify sim cli
     config server)
 foreach(module IN LISTS WITAN_ALL_MODULES)
   add_subdirectory(src/${module})

@@ -13,8 +13,11 @@ import harness
 EVERYBODY = {"nobody", "wrong", "revoked", "right", "root"}
 RIGHT = {"right", "root"}
 ROOT = {"root"}
-KINDS = ("key", "service", "node", "session", "event", "agent")
-RULES = "".join(f'{kind}_prefix "" {{ policy = "write" }}\n' for kind in KINDS) + 'operator = "write"'
+KINDS = ("key", "service", "node", "session", "event", "agent", "query")
+RULES = "".join(f'{kind}_prefix "" {{ policy = "write" }}\n' for kind in KINDS) + 'operator = "write"\n'
+RULES += 'service_prefix "thing" { policy = "write"\n intentions = "write" }'
+PAIR = "?source=$&destination=$"
+QUERY = {"Name": "new$", "Service": {"Service": "$"}}
 OTHER_RULES = "".join(f'{kind}_prefix "other" {{ policy = "write" }}\n' for kind in KINDS)
 _numbers = itertools.count()
 
@@ -44,13 +47,13 @@ ROUTES = {
     "GET health/checks/": filtered("$"),
     "GET health/node/": filtered("$"),
     "GET health/state/": filtered("any"),
-    "GET health/connect/": public("$"),
+    "GET health/connect/": filtered("$"),
     "GET health/ingress/": public("$"),
     "GET catalog/datacenters": public(),
     "GET catalog/nodes": filtered(),
     "GET catalog/services": filtered(),
     "GET catalog/service/": filtered("$"),
-    "GET catalog/connect/": public("$"),
+    "GET catalog/connect/": filtered("$"),
     "GET catalog/gateway-services/": public("$"),
     "GET catalog/node/": filtered("$"),
     "GET catalog/node-services/": filtered("$"),
@@ -100,6 +103,29 @@ ROUTES = {
     "GET status/peers": public(),
     "GET connect/ca/roots": public(),
     "GET agent/connect/ca/roots": public(),
+    "GET connect/ca/configuration": guarded(RIGHT),
+    "PUT connect/ca/configuration": guarded(RIGHT, "", {"Provider": "consul"}),
+    "PUT connect/ca/rotate": guarded(RIGHT),
+    "GET agent/connect/ca/leaf/": guarded(RIGHT, "$"),
+    "POST agent/connect/authorize": guarded(RIGHT, "", {"Target": "$"}, status=400),
+    "GET connect/intentions": filtered(),
+    "POST connect/intentions": guarded(RIGHT, "", {"SourceName": "a", "DestinationName": "$", "Action": "deny"}),
+    "GET connect/intentions/": guarded(RIGHT, "$intention"),
+    "PUT connect/intentions/": guarded(RIGHT, "$intention", {"SourceName": "a", "DestinationName": "$"}, status=400),
+    "DELETE connect/intentions/": guarded(RIGHT, "$intention"),
+    "GET connect/intentions/exact": guarded(RIGHT, PAIR),
+    "PUT connect/intentions/exact": guarded(RIGHT, PAIR, {"Action": "deny"}),
+    "DELETE connect/intentions/exact": guarded(RIGHT, PAIR),
+    "GET connect/intentions/match": guarded(RIGHT, "?by=destination&name=$"),
+    "GET connect/intentions/check": guarded(RIGHT, PAIR),
+    "PUT config": guarded(RIGHT, "", {"Kind": "service-defaults", "Name": "$"}),
+    "GET config/": filtered("service-intentions"),
+    "DELETE config/": guarded(RIGHT, "service-intentions/$"),
+    "GET query": filtered(),
+    "POST query": guarded(RIGHT, "", QUERY),
+    "GET query/": guarded(RIGHT, "$query"),
+    "PUT query/": guarded(RIGHT, "$query", QUERY),
+    "DELETE query/": guarded(RIGHT, "$query"),
     "PUT acl/bootstrap": guarded(set()),  # the cluster has a root already
     "GET acl/replication": public(),
     "GET acl/token/self": public(status=None),
@@ -123,11 +149,12 @@ ROUTES = {
 }
 # Routes between Witan's processes, which the port for clients does not have, and routes of features that Witan lacks.
 NOT_SERVED = [
-    *("PUT internal/" + name for name in ("agent/report", "agent/publish", "agent/leave", "server/join")),
+    *("PUT internal/" + name for name in ("agent/report", "agent/publish", "agent/leave", "agent/sign", "server/join")),
+    *("PUT internal/datacenter/" + name for name in ("hello", "select", "intermediate")),
+    "GET internal/datacenter/replica",
     *("GET internal/" + name for name in ("agent/endpoints", "agent/extract", "agent/rights", "server/report")),
-    *("* " + path for path in ("acl/", "coordinate/", "connect/", "agent/connect/", "discovery-chain/", "peering/",
-                               "peerings", "agent/monitor", "agent/host", "agent/metrics/stream", "config", "config/",
-                               "internal/", "operator/", "query", "query/")),
+    *("* " + path for path in ("acl/", "coordinate/", "discovery-chain/", "peering/", "peerings", "agent/monitor",
+                               "agent/host", "agent/metrics/stream", "internal/", "operator/")),
 ]
 
 
@@ -153,15 +180,19 @@ def new_things(root):
 
     put(f"kv/{name}", "value")
     put(f"event/fire/{name}")
-    put("agent/service/register", {"Name": name, "Check": {"TTL": "1h", "Status": "passing"}})
+    check = {"TTL": "1h", "Status": "passing"}
+    put("agent/service/register", {"Name": name, "Connect": {"Native": True}, "Check": check})
+    intention = {"SourceName": name, "DestinationName": name, "Action": "allow"}
     put("catalog/register", {"Node": name, "Address": "127.0.0.1", "Check": {"Name": name}})
     ids = {"session": put("session/create", {"Node": name, "Checks": []}).json["ID"],
            "policy": put("acl/policy", {"Name": name}).json["ID"], "role": put("acl/role", {"Name": name}).json["ID"],
-           "token": put("acl/token", {}).json["AccessorID"], "": name}
+           "token": put("acl/token", {}).json["AccessorID"], "": name,
+           "intention": root.consul("POST", "connect/intentions", intention).json["ID"],
+           "query": root.consul("POST", "query", {"Name": name, "Service": {"Service": name}}).json["ID"]}
 
     def expand(value):
         text = value if value is None or isinstance(value, str) else json.dumps(value)
-        return text and re.sub(r"\$(session|policy|role|token|)", lambda found: ids[found[1]], text)
+        return text and re.sub(r"\$(session|policy|role|token|intention|query|)", lambda found: ids[found[1]], text)
 
     return expand
 

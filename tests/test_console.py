@@ -25,6 +25,7 @@ pytestmark = pytest.mark.long
 ORDERS = 20
 MARKUP = "<img src=x onerror=\"document.title='taken'\"><script>document.title='taken'</script>"
 PAGES = ("cluster", "load", "keys", "services", "sessions", "locks", "groups", "tasks", "placements", "configurations")
+PAGES += ("intentions", "datacenters")
 ENTER, TAB, ESCAPE = "\ue007", "\ue004", "\ue00c"
 
 
@@ -317,12 +318,31 @@ def test_death_of_the_leader_and_loss_of_the_quorum(page, demo):
     page.sees_no("The connection to this member is lost").click("Cluster").sees("Healthy")
 
 
+def test_datacenters_and_intentions_follow_a_primary_datacenter_that_fails(page, make_consul):
+    primary = make_consul()[0]
+    flags = ("--consul-datacenter=dc2", "--primary-datacenter=dc1", f"--federate=dc1={primary.endpoint}")
+    server = make_consul(1, *flags)[0]
+    for source, action in (("*", "deny"), ("web", "allow")):
+        body = {"Action": action, "Description": MARKUP if source == "web" else ""}
+        primary.put(f"/v1/connect/intentions/exact?source={source}&destination=db", body)
+    page.open(server.endpoint, "intentions").sees("web allow db 9", "* (every service) deny db 8", MARKUP, "allowed")
+    picture(page, "intentions")
+    page.open(server.endpoint, "intentions?filter=web").sees("web allow db")
+    page.sees_no("deny")
+    page.open(server.endpoint, "datacenters").sees("This cluster is dc2", "round trip")
+    page.sees(f"n1 {primary.endpoint} answers")
+    picture(page, "datacenters")
+    primary.kill()
+    page.sees("unreachable", "The copy is not up to date")
+    picture(page, "datacenters-unreachable")
+
+
 def test_command_of_an_empty_page_fills_the_page(page, make_consul, tmp_path):
     server = make_consul()[0]
     (tmp_path / "FILE").write_text("1")
     environment = access.clean_environment(CONSUL_HTTP_ADDR=server.consul_listen)
     with contextlib.ExitStack() as stack:
-        for name in ("keys", "services", "sessions", "locks", "groups", "tasks", "placements", "configurations"):
+        for name in PAGES[2:-1]:
             page.open(server.endpoint, name + ("?filter=example" if name == "locks" else ""))
             if name == "locks":  # the command of the page Sessions holds this lock already
                 page.sees("/locks/example lock")

@@ -55,6 +55,8 @@ CALLS = [
     ("write", put(b"/consul/own") | {"conditions": [{"key": b64(SECRET), "exists": True}]}),
     *(("recipes", {"kind": kind}) for kind in ("locks", "groups", "queues", "placements", "configurations")),
     ("services", {}),
+    ("intentions", {}),
+    ("datacenters", {}),
     ("instances", {"service": "web"}),
     *(("sessions", {"kind": kind}) for kind in ("etcd", "zookeeper", "consul")),
 ]
@@ -88,6 +90,7 @@ def test_no_call_shows_or_changes_a_key_without_the_right(tmp_path):
         store_secrets(root)
         root.consul("PUT", "catalog/register", {"Node": "secret", "Address": "::1", "Service": {"Service": "web"}})
         root.consul("PUT", "session/create", {"Name": "secret", "Node": "secret", "Checks": []})
+        root.consul("PUT", "connect/intentions/exact?source=secret&destination=web", {"Action": "deny"})
         alice = callers.new("alice", b"/consul/")
         for address in (server.endpoint, server.consul_listen):
             for token in (
@@ -101,7 +104,8 @@ def test_no_call_shows_or_changes_a_key_without_the_right(tmp_path):
             for name, body in CALLS
             if name != "write" and b"secret" in decoded(ask(server.consul_listen, name, body, root.token))
         }
-        assert shown == {"load", "folder", "search", "list", "records", "history", "recipes", "instances", "sessions"}
+        without_secrets = {"visitor", "login", "cluster", "count", "write", "services", "datacenters"}
+        assert shown == {name for name, _ in CALLS} - without_secrets
 
         assert ask(server.endpoint, "cluster").status == 403
         assert ask(server.endpoint, "write", put(b"/consul/own"), alice.token).json["succeeded"]

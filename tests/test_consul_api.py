@@ -23,7 +23,7 @@ NO_ID = "00000000-1111-2222-3333-444444444444"
 LIMIT = 512 << 10
 UNDECODABLE = starts("Request decode failed: ")
 BLOCKED = starts("Endpoint is blocked by agent configuration")
-NO_MESH = "Connect must be enabled in order to use this endpoint"
+NO_MESH = starts("Invalid service: Witan does not support this")
 
 
 def get(path, answer=..., status=200, **more):
@@ -573,16 +573,15 @@ BAD_FILTERS = [
 ]
 
 DIFFERENCES = [
-    *(get(path, BLOCKED, 403) for path in ("query", "config/mesh", "operator/keyring", "agent/monitor", "agent/host",
+    *(get(path, BLOCKED, 403) for path in ("discovery-chain/web", "operator/keyring", "agent/monitor", "agent/host",
                                            "agent/metrics/stream")),
     *(agent(path, None, BLOCKED, 403) for path in ("join/h", "leave", "force-leave/n1")),
     get("coordinate/nodes", "Coordinate support disabled", 401),
-    get("agent/connect/ca/leaf/web", NO_MESH, 500),
+    get("config/mesh", starts("invalid config entry kind"), 400),
     get("health/service/web?peer=p", "peering must be enabled to use this endpoint", 500),
     get("kv/k?partition=x", 'Invalid query parameter: "partition" - Partitions are a Consul Enterprise feature', 400),
-    bad_service(NO_MESH, Kind="connect-proxy", Proxy={"DestinationServiceName": "web"}),
-    bad_service(NO_MESH, Connect={"Native": True}),
-    bad_service(NO_MESH, Connect={"SidecarService": {}}),
+    bad_service(NO_MESH, Kind="mesh-gateway"),
+    bad_service(NO_MESH, Connect={"SidecarService": {"Proxy": {"Mode": "transparent"}}}),
     bad_service(UNDECODABLE, Port=65536),
     bad_service(UNDECODABLE, Weights={"Passing": 1, "Warning": -1}),
     bad_service(starts("Registration is too large"), 413, Tags=["x" * 70_000]),

@@ -61,7 +61,7 @@ KNOWN = [
     Known("no additional TXT records", "DNS", "ADDITIONAL TXT", ours=NONE),
     Known("only records of the requested type", "DNS .*service.* TXT", "ANSWER A", ours=NONE),
     Known("a missing node is NXDOMAIN for every type", r"DNS \w+\.node.* SRV", "status", '"NOERROR"', '"NXDOMAIN"'),
-    Known("another datacenter or domain", r"DNS \S+\.(other.consul|test) ", "status",
+    Known("an unknown datacenter or another domain", r"DNS \S+\.(other.consul|test) ", "status",
           '"SERVFAIL"', '"(NXDOMAIN|REFUSED)"'),
 ]
 

@@ -90,6 +90,7 @@ def test_waiting_server_answers_clients_and_its_supervisor_and_ends_at_a_signal(
     assert a.get("status/leader") == ""
     assert a.get("agent/self")["Config"]["NodeName"] == "a"
     assert [member["Name"] for member in a.get("agent/members")] == ["a"]
+    assert a.get("catalog/datacenters") == ["dc1"]
     assert a.call("PUT", "kv/a", "1").status == 500
     with socket.create_connection(("127.0.0.1", a.serf.number), 30) as peer:
         peer.sendall(b"the greeting of a member")

@@ -135,7 +135,10 @@ def test_each_alert_passes_its_test_and_is_explained():
 
 def test_dashboard_and_alerts_find_their_data_in_prometheus(make_consul, tmp_path):
     authority = certificates.Authority(tmp_path / "certs")
-    cluster = make_consul(3, *map(str, authority.server_flags(client_certificates=False)), "--allow-plain-clients")
+    primary = make_consul()[0]
+    flags = ("--consul-datacenter=dc2", "--primary-datacenter=dc1", f"--federate=dc1={primary.endpoint}")
+    cluster = make_consul(3, *authority.server_flags(client_certificates=False), "--allow-plain-clients", *flags)
+    eventually(lambda: cluster[0].get("/v1/agent/connect/ca/leaf/web").status == 200)
     job = {"job_name": "witan", "scrape_interval": "1s", "static_configs": [{"targets": cluster.endpoints.split(",")}]}
     settings = {"scrape_configs": [job], "rule_files": [str(FILES / "alerts.yml")]}
     (tmp_path / "prometheus.yml").write_text(json.dumps(settings))
@@ -147,6 +150,7 @@ def test_dashboard_and_alerts_find_their_data_in_prometheus(make_consul, tmp_pat
     }
     # An alert on a metric that no member has would never fire.
     queries |= {name for rule in RULES for name in re.findall(r"\b(?:witan|etcd|process)_\w+", rule["expr"])}
+    queries.remove("witan_mirror_lag_seconds")  # of another process; test_mirror.py reads it
     port = harness.Port()
     argv = [
         "prometheus",

@@ -18,7 +18,7 @@ API_USES = (*BELOW_API, "proto", "api/common")
 NODE_CLIENT = ("client", "state_client", "caller", "outcome", "change_listener", "member_change", "member_status")
 API_SEES = (*(f"node/{name}.h" for name in NODE_CLIENT), "store/command.h", "store/types.h", "store/acl.h")
 STATE_SEES = tuple(name for name in API_SEES if name != "node/client.h")
-REGISTRY = ("registry", "discovery", "checks", "dns")
+REGISTRY = ("registry", "mesh", "discovery", "checks", "dns")
 RAFT_TYPES = ("raft/types.h", "raft/message.h")
 RECIPES = ("messaging", "tasks", "configuration")
 
@@ -36,9 +36,12 @@ MODULES = {
     "proto": Module(),
     "health": Module(("base",)),
     "registry": Module(("base", "env", "wire")),
+    "mesh": Module(("base", "auth", "wire"), libraries=("openssl",)),
     "client": Module(("base", "env", "wire", "registry")),
     **dict.fromkeys(RECIPES, Module(("base", "env", "wire", "client"))),
     "placement": Module(("base", "env", "wire", "client", "messaging")),
+    "mirror": Module(("base", "env", "wire", "client")),
+    "proxy": Module(("base", "env", "wire", "mesh")),
     "wal": Module(("base", "env"), RAFT_TYPES, ("zstd",)),
     "peer": Module(("base", "env", "wire"), RAFT_TYPES, ("protobuf",)),
     "node": Module(("base", "env", "raft", "auth", "store", "wal", "peer")),
@@ -55,7 +58,7 @@ MODULES = {
     "api/zookeeper": Module(API_USES, (*API_SEES, "store/znode_events.h", "store/path.h"), ("json",)),
     "api/consul": Module((*API_USES, *REGISTRY), API_SEES, ("re2",)),
     "agent": Module((*BELOW_API, *REGISTRY, "api/common", "api/consul"), (*STATE_SEES, "store/store.h")),
-    "console": Module((*BELOW_API, "api/common", "health", "registry", "discovery"), API_SEES),
+    "console": Module((*BELOW_API, "api/common", "health", "registry", "mesh", "discovery"), API_SEES),
     "migrate/zookeeper": Module(
         ("base", "env"),
         ("store/acl.h", "store/builder.h", "store/path.h", "store/store.h"),

@@ -7,6 +7,8 @@ import { time } from "./format";
 import { useLive } from "./live";
 import { ClusterPage } from "./pages/cluster";
 import { ConfigurationsPage } from "./pages/configurations";
+import { DatacentersPage } from "./pages/datacenters";
+import { IntentionsPage } from "./pages/intentions";
 import { KeyPage } from "./pages/key";
 import { KeysPage } from "./pages/keys";
 import { LoadPage } from "./pages/load";
@@ -32,6 +34,8 @@ const PAGES: Page[] = [
   { name: "load", title: "Load", View: LoadPage, needsKeys: true },
   { name: "keys", title: "Keys", View: KeysPage, needsKeys: true },
   { name: "services", title: "Services", View: ServicesPage },
+  { name: "intentions", title: "Intentions", View: IntentionsPage },
+  { name: "datacenters", title: "Datacenters", View: DatacentersPage },
   { name: "sessions", title: "Sessions", View: SessionsPage },
   { name: "locks", title: "Locks", View: LocksPage, needsKeys: true },
   { name: "groups", title: "Groups", View: GroupsPage, needsKeys: true },

@@ -59,7 +59,7 @@ export const Endpoint = createContext<string | undefined>(undefined);
 /** `command` fills the page. A command of witan gets the address of this member. */
 export function Empty({ children, command }: Children & { command: string }): JSX.Element {
   const endpoint = useContext(Endpoint) ?? "";
-  const needsFlag = /^witan (?!consul)/.test(command) && endpoint !== "" && endpoint !== "127.0.0.1:2379";
+  const needsFlag = /^witan (?!consul|serve)/.test(command) && endpoint !== "" && endpoint !== "127.0.0.1:2379";
   const flag = needsFlag ? ` --endpoints ${quoted(utf8(endpoint))}` : "";
   const end = / -- [^']*$/.exec(command)?.index ?? command.length;
   return (

@@ -82,3 +82,23 @@ groups:
         for: 15m
         labels: {severity: info}
         annotations: {summary: "{{ $labels.job }} has an even number of voters"}
+      - alert: WitanDatacenterUnreachable
+        expr: witan_datacenter_reachable{job=~"witan.*"} == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} reaches no server of {{ $labels.datacenter }}"}
+      - alert: WitanReplicationBehind
+        expr: witan_datacenter_replication_age_seconds{job=~"witan.*"} > 60
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "the tokens and intentions of {{ $labels.job }} are not up to date"}
+      - alert: WitanMeshSignerExpires
+        expr: witan_mesh_signer_expiry_timestamp_seconds{job=~"witan.*"} - time() < 14 * 86400
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "the certificate of the mesh's authority at {{ $labels.instance }} expires within 14 days"}
+      - alert: WitanMirrorBehind
+        expr: witan_mirror_lag_seconds > 60
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "the copy of the mirror {{ $labels.instance }} is more than a minute old"}

@@ -164,6 +164,46 @@ tests:
             exp_annotations: {summary: "witan has an even number of voters"}
   - interval: 1m
     input_series:
+      - series: 'witan_datacenter_reachable{job="witan", instance="n1", datacenter="dc2"}'
+        values: 0x30
+    alert_rule_test:
+      - eval_time: 28m
+        alertname: WitanDatacenterUnreachable
+        exp_alerts:
+          - exp_labels: {severity: warning, job: witan, instance: n1, datacenter: dc2}
+            exp_annotations: {summary: "n1 reaches no server of dc2"}
+  - interval: 1m
+    input_series:
+      - series: 'witan_datacenter_replication_age_seconds{job="witan", instance="n1"}'
+        values: 0+60x30
+    alert_rule_test:
+      - eval_time: 28m
+        alertname: WitanReplicationBehind
+        exp_alerts:
+          - exp_labels: {severity: warning, job: witan, instance: n1}
+            exp_annotations: {summary: "the tokens and intentions of witan are not up to date"}
+  - interval: 1m
+    input_series:
+      - series: 'witan_mesh_signer_expiry_timestamp_seconds{job="witan", instance="n1"}'
+        values: 90000x30
+    alert_rule_test:
+      - eval_time: 28m
+        alertname: WitanMeshSignerExpires
+        exp_alerts:
+          - exp_labels: {severity: warning, job: witan, instance: n1}
+            exp_annotations: {summary: "the certificate of the mesh's authority at n1 expires within 14 days"}
+  - interval: 1m
+    input_series:
+      - series: 'witan_mirror_lag_seconds{job="witan", instance="n1"}'
+        values: 0+60x30
+    alert_rule_test:
+      - eval_time: 28m
+        alertname: WitanMirrorBehind
+        exp_alerts:
+          - exp_labels: {severity: warning, job: witan, instance: n1}
+            exp_annotations: {summary: "the copy of the mirror n1 is more than a minute old"}
+  - interval: 1m
+    input_series:
       - series: 'up{job="witan", instance="n1"}'
         values: 1x30
       - series: 'etcd_server_has_leader{job="witan", instance="n1"}'
@@ -212,5 +252,13 @@ tests:
         values: 9000000x30
       - series: 'witan_members{job="witan", instance="n1", role="voter"}'
         values: 3x30
+      - series: 'witan_datacenter_reachable{job="witan", instance="n1", datacenter="dc2"}'
+        values: 1x30
+      - series: 'witan_datacenter_replication_age_seconds{job="witan", instance="n1"}'
+        values: 4x30
+      - series: 'witan_mesh_signer_expiry_timestamp_seconds{job="witan", instance="n1"}'
+        values: 9000000x30
+      - series: 'witan_mirror_lag_seconds{job="witan", instance="n1"}'
+        values: 0x30
     promql_expr_test:
       - {expr: "count_over_time(ALERTS[28m])", eval_time: 28m, exp_samples: []}

@@ -125,6 +125,10 @@ class Pick : public Instance {
 class WITAN_API Service {
  public:
   Service(const Registry& source, std::string name, ServiceOptions options = {});
+  // A service that fails over, usually to the same service in the registries of other datacenters. pick() uses the
+  // first of this service and of `fallbacks` that has an instance which is neither critical nor reported as failed.
+  // next(), view() and age() describe only `source`.
+  Service(const Registry& source, std::string name, ServiceOptions options, const std::vector<Service>& fallbacks);
 
   // Waits until the latest view differs from `known`, and returns the latest view. Begin with an empty ServiceView.
   // Errors: Timeout if the wait ended; others if the servers refuse to let this client read the registry.

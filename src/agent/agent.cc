@@ -56,7 +56,8 @@ class ClientAgent final : public Agent, private api::consul::Upstream {
     saved_.follow(live);
     publisher_.emplace(
         loop_, Publisher::Parts{live, link_, access_}, [this] { return server_->is_configured(); }, log_);
-    presence_.emplace(Presence::Parts{loop_, live, link_, *publisher_, saved_, access_}, options_.peer_ports, log_);
+    presence_.emplace(Presence::Parts{loop_, live, link_, *publisher_, saved_, access_, signer_}, options_.peer_ports,
+                      log_);
     return {};
   }
 
@@ -100,6 +101,7 @@ class ClientAgent final : public Agent, private api::consul::Upstream {
     forwarder_.forward(server, key, http, routed);
   }
   api::consul::RemoteAccess& access() override { return access_; }
+  api::consul::LeafSource& leaf_source() override { return signer_; }
   void end_wait(api::HttpKey key) override { forwarder_.end_wait(key); }
   void end_all_waits() override { forwarder_.end_all_waits(); }
   void cancel(api::HttpKey key) override { forwarder_.cancel(key); }
@@ -129,6 +131,7 @@ class ClientAgent final : public Agent, private api::consul::Upstream {
   SavedState saved_;
   LastAnswers answers_;
   Link link_;
+  MemberSigner signer_{link_};
   Access access_;
   Forwarder forwarder_;
   Lookups lookups_;

@@ -51,16 +51,6 @@ Duration oldest_usable(const QueryOptions& options, std::string_view cache_contr
   return std::max(*max_age, cache_directive(cache_control, "stale-if-error=").value_or(Duration::zero()));
 }
 
-// The server of the agent writes the other headers itself.
-std::string passed_headers(const wire::Http1Answer& answer) {
-  std::string lines;
-  for (const auto& [name, value] : answer.headers) {
-    if (name != "Date" && name != "Content-Length" && name != "Connection")
-      lines += fmt::format("{}: {}\r\n", name, value);
-  }
-  return lines;
-}
-
 int64_t index_of(const wire::Http1Answer& answer) {
   return static_cast<int64_t>(api::consul::parse_number(answer.header("x-consul-index"), "").value_or(0));
 }
@@ -118,7 +108,8 @@ void Forwarder::forward(api::HttpServer& server, api::HttpKey key, const wire::H
 
 void Forwarder::send(Exchange& exchange) {
   const api::consul::Route& route = *exchange.route;
-  const bool from_view = route.read != nullptr && route.scope == nullptr;
+  const bool from_view =
+      (route.read != nullptr && route.scope == nullptr) || route.show != nullptr || route.wait != nullptr;
   Link::Request request{.repeatable = exchange.reads || route.repeatable,
                         .needs_leader = !exchange.options.stale() && !from_view,
                         .wait = std::max(exchange.wait_until - loop_.now(), Duration::zero())};
@@ -162,6 +153,9 @@ void Forwarder::on_answer(Exchange& exchange, Result<wire::Http1Answer> answer) 
     return finish(exchange, answer.error().code == Code::Exhausted ? 429 : 500,
                   fmt::format("Content-Type: {}\r\n", api::consul::kPlainText), Blob(answer.error().message));
   }
+  // The member cannot reach another datacenter.
+  const LastAnswer* const known = answer->status == 500 ? usable_answer(exchange) : nullptr;
+  if (known != nullptr && known->index > exchange.options.index.value) return give_last_answer(exchange, *known);
   // A member that stops ends all waits.
   const int64_t index = index_of(*answer);
   if (answer->header("connection") == "close" && index == exchange.options.index.value &&
@@ -176,7 +170,7 @@ void Forwarder::on_answer(Exchange& exchange, Result<wire::Http1Answer> answer) 
                  {answer->status, index, std::string(answer->header("content-type")), body, loop_.wall()},
                  body.size() <= 2 ? LastAnswers::Worth::Empty : LastAnswers::Worth::Full);
   }
-  finish(exchange, answer->status, passed_headers(*answer), body);
+  finish(exchange, answer->status, api::consul::passed_headers(*answer), body);
 }
 
 // The index never falls below that of the request, because clients take a lower index for a restore.
@@ -187,6 +181,8 @@ void Forwarder::give_last_answer(Exchange& exchange, const LastAnswer& answer) {
       "X-Consul-Index: {}\r\nX-Consul-Knownleader: false\r\nX-Consul-Lastcontact: {}\r\n"
       "X-Consul-Effective-Consistency: stale\r\n",
       std::max(answer.index, exchange.options.index.value), age_ms);
+  const bool denies = access_.mode() == api::consul::AccessMode::Deny;
+  headers += fmt::format("X-Consul-Default-Acl-Policy: {}\r\n", denies ? "deny" : "allow");
   if (exchange.options.cached) headers += fmt::format("X-Cache: HIT\r\nAge: {}\r\n", age_ms / 1000);
   if (!answer.content_type.empty()) headers += fmt::format("Content-Type: {}\r\n", answer.content_type);
   finish(exchange, answer.status, std::move(headers), answer.body);

@@ -3,12 +3,10 @@
 #include <algorithm>
 #include <utility>
 
-#include <absl/strings/ascii.h>
 #include <fmt/format.h>
 
 #include "api/consul/link/protocol.h"
 #include "env/timer.h"
-#include "wire/url.h"
 
 namespace witan::agent {
 namespace {
@@ -105,22 +103,15 @@ class Link::Pending final : public env::Operation {
 
 Link::Link(env::Loop& loop, env::Network& network, Options options, Task on_doubt, Logger log)
     : loop_(loop), network_(network), options_(std::move(options)),
-      headers_(fmt::format("{}: {}\r\n{}: {}\r\n", api::consul::kNodeHeader, wire::url_encode(options_.node),
-                           api::consul::kAddressHeader, options_.address)),
-      on_doubt_(std::move(on_doubt)), log_(std::move(log)), rng_(options_.seed), addresses_(options_.seeds),
-      next_(rng_.below(1 << 16)), lost_at_(loop.now()), leader_lost_at_(loop.now()), warn_at_(loop.now() + seconds(2)) {
-}
+      headers_(api::consul::node_headers(options_.node, options_.address)), on_doubt_(std::move(on_doubt)),
+      log_(std::move(log)), rng_(options_.seed), addresses_(options_.seeds), next_(rng_.below(1 << 16)),
+      lost_at_(loop.now()), leader_lost_at_(loop.now()), warn_at_(loop.now() + seconds(2)) {}
 
 Link::~Link() = default;
 
 Blob Link::encode(std::string_view method, std::string_view target, std::string_view body,
                   std::string_view token) const {
-  if (token.empty()) return Blob(api::consul::member_request(method, target, headers_, body));
-  // A token from a URL may contain a line break.
-  const std::string text =
-      std::ranges::all_of(token, absl::ascii_isprint) ? std::string(token) : wire::url_encode(token);
-  return Blob(
-      api::consul::member_request(method, target, fmt::format("{}x-consul-token: {}\r\n", headers_, text), body));
+  return Blob(api::consul::member_request(method, target, headers_ + api::consul::token_header(token), body));
 }
 
 std::unique_ptr<env::Operation> Link::send(Request request, Done done) {

@@ -6,7 +6,6 @@
 #include <fmt/format.h>
 
 #include "api/consul/link/protocol.h"
-#include "wire/json.h"
 #include "wire/url.h"
 
 namespace witan::agent {
@@ -19,14 +18,6 @@ constexpr Duration kWaitWithoutPart = seconds(4);
 // Parsed parts take about ten times the memory of their text.
 constexpr size_t kMaxParts = 512;
 constexpr size_t kMaxPartBytes = size_t{2} << 20;
-
-std::string part_name(const dns::DnsNeed& need) {
-  using Kind = dns::DnsSubject::Kind;
-  const std::string_view parameter = need.kind == Kind::Service ? kServicePart
-                                     : need.kind == Kind::Node  ? "node="
-                                                                : "address=";
-  return std::string(parameter) + wire::url_encode(need.name);
-}
 
 }  // namespace
 
@@ -44,15 +35,15 @@ std::string Lookups::answer(std::string_view message, dns::DnsTransport transpor
 }
 
 std::string Lookups::resolve(const Query& query, std::string& missing) {
-  const auto source = [&](const dns::DnsNeed& need) -> const registry::Catalog* {
+  const auto source = [&](const dns::DnsNeed& need) -> dns::DnsPart {
     std::string name = part_name(need);
     if (!query.confirmed.contains(name) && may_wait_for(name)) {
       missing = std::move(name);
-      return nullptr;
+      return {};
     }
     if (need.kind == dns::DnsSubject::Kind::Address) resolver_.forget_addresses();
     const Part* const part = find_part(name);
-    return part == nullptr ? nullptr : &part->catalog;
+    return part == nullptr ? dns::DnsPart() : part->view();
   };
   std::string response = resolver_.answer_from(query.message, query.transport, source, loop_.wall());
   drop_unused_parts();
@@ -87,9 +78,9 @@ void Lookups::wait_for(const std::string& name, Query query) {
 
 void Lookups::on_fetched(const std::string& name, const Result<wire::Http1Answer>& answer) {
   if (const Part* const part = answer && answer->status == 200 ? set_part(name, answer->body) : nullptr) {
-    // The version changes with each revision of the cluster, so only a change of the records is kept.
+    // The version changes with each revision of the cluster, so only a change of the rest is kept.
     const auto records_of = [](std::string_view json) {
-      return json.substr(std::min(json.size(), json.find("\"records\"")));
+      return json.substr(std::min(json.size(), json.find("\"datacenter\"")));
     };
     const LastAnswer* const known = answers_.find(name);
     if (known == nullptr || records_of(known->body) != records_of(answer->body)) {
@@ -126,12 +117,9 @@ const Lookups::Part* Lookups::find_part(const std::string& name) {
 
 // Returns null, and changes nothing, if the text is unreadable.
 const Lookups::Part* Lookups::set_part(const std::string& name, std::string_view json) {
-  const wire::JsonDocument document(json);
-  Part part{registry::Catalog(), document.root()["version"].text(), json.size(), ++uses_};
-  for (const wire::Json record : document.root()["records"].items()) {
-    if (const wire::Texts pair = record.texts(); pair.size() == 2) part.catalog.put({pair[0]}, pair[1]);
-  }
-  if (!document.check()) return nullptr;
+  std::optional<dns::Part> parsed = dns::Part::parse(json);
+  if (!parsed) return nullptr;
+  Part part{std::move(*parsed), json.size(), ++uses_};
   drop_part(name);
   part_bytes_ += part.bytes;
   return &parts_.emplace(name, std::move(part)).first->second;

@@ -14,6 +14,7 @@
 #include "agent/access.h"
 #include "agent/last_answers.h"
 #include "agent/link.h"
+#include "dns/part.h"
 #include "dns/server.h"
 #include "env/timer.h"
 
@@ -43,9 +44,7 @@ class Lookups final : public dns::Answerer {
     std::set<std::string> confirmed;  // parts
     Deferred respond;
   };
-  struct Part {
-    registry::Catalog catalog;
-    std::string version;
+  struct Part : dns::Part {
     size_t bytes = 0;
     uint64_t used = 0;
   };

@@ -15,10 +15,6 @@ constexpr Duration kEarlyReportPause = seconds(1);
 constexpr Duration kEndpointsInterval = seconds(60);
 constexpr Duration kLeavePatience = seconds(3);
 
-bool is_loopback_host(const std::string& host) {
-  return host == "localhost" || host == "::1" || host.starts_with("127.");
-}
-
 }  // namespace
 
 Presence::Presence(Parts parts, bool peer_ports, Logger log)
@@ -70,6 +66,7 @@ void Presence::on_reported(const Result<wire::Http1Answer>& answer, uint64_t act
     return report_in(answer && answer->status == 403 ? kReportInterval : milliseconds(500));
   }
   take_digests(answer->body, activity);
+  parts_.signer.set_issuer(wire::JsonDocument(answer->body).root()["issuer"].text());
   if (asked_generation_ != parts_.link.generation() || reported_at_ >= ask_at_) ask_for_endpoints();
   // A failed node passes again only after a report that follows its statuses.
   report_in(in_good_standing_ && parts_.publisher.knows_cluster() ? kReportInterval : milliseconds(250));
@@ -96,12 +93,11 @@ void Presence::ask_for_endpoints() {
       parts_.link.send({.bytes = [bytes] { return Blob(bytes); }, .repeatable = true}, [this](const auto& answer) {
         if (!answer || answer->status != 200) return;
         // The loopback address of a member is of use only on the machine of the member.
-        const bool is_near = is_loopback_host(parts_.link.member_host());
+        const bool is_near = env::Address{parts_.link.member_host()}.is_loopback();
         std::vector<env::Address> endpoints;
         for (const std::string& url : wire::JsonDocument(answer->body).root().texts()) {
           const Result<env::Address> address = env::parse_address(url.starts_with("https://") ? url.substr(8) : url);
-          if (address && !address->is_wildcard() && (is_near || !is_loopback_host(address->host)))
-            endpoints.push_back(*address);
+          if (address && !address->is_wildcard() && (is_near || !address->is_loopback())) endpoints.push_back(*address);
         }
         parts_.link.learn(endpoints);
         parts_.saved.set_endpoints(std::move(endpoints));

@@ -8,6 +8,7 @@
 
 #include "agent/access.h"
 #include "agent/link.h"
+#include "agent/member_signer.h"
 #include "agent/publisher.h"
 #include "agent/saved_state.h"
 #include "env/timer.h"
@@ -24,6 +25,7 @@ class Presence {
     Publisher& publisher;
     SavedState& saved;
     Access& access;
+    MemberSigner& signer;
   };
 
   // With `peer_ports`, the agent reaches the members at their peer ports.

@@ -45,12 +45,14 @@ void add_links(std::vector<Rule>& rules, const Tables& tables, const Links& link
     rules.push_back({Resource::Service, service.name, false, Rule::Level::Write});
     rules.push_back({Resource::Service, service.name + "-sidecar-proxy", false, Rule::Level::Write});
     add_read_all(rules, Resource::Service);
+    add_read_all(rules, Resource::Intention);
     add_read_all(rules, Resource::Node);
   }
   for (const Identity& node : links.nodes) {
     if (node.elsewhere) continue;
     rules.push_back({Resource::Node, node.name, false, Rule::Level::Write});
     add_read_all(rules, Resource::Service);
+    add_read_all(rules, Resource::Intention);
   }
 }
 

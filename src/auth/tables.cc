@@ -23,7 +23,7 @@ struct TablesFormat : MessageFormat {
     v.field(3, m.type, Grant::Type::ReadWrite);
   }
   static void fields(auto& v, Is<Rule> auto& m) {
-    v.field(1, m.resource, Resource::Acl);
+    v.field(1, m.resource, kLastResource);
     v.field(2, m.name);
     v.field(3, m.prefix);
     v.field(4, m.level, Rule::Level::Deny);
@@ -82,6 +82,7 @@ struct TablesFormat : MessageFormat {
     v.field(2, m.default_allow);
     v.field(3, m.bootstrapped_at);
     v.field(4, m.secret);
+    v.field(5, m.sealing_secret);
   }
   static void fields(auto& v, Is<Tables> auto& m) {
     v.field(1, m.revision);

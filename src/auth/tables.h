@@ -35,10 +35,13 @@ enum class Resource : uint8_t {
   Session,  // by the name of its node
   Event,
   Agent,
-  Operator,  // has only the empty name, like Acl
-  Acl,       // writing it means all rights, because the writer can grant them
+  Operator,   // has only the empty name, like Acl
+  Acl,        // writing it means all rights, because the writer can grant them
+  Query,      // a prepared query
+  Intention,  // by the name of its destination
 };
-inline constexpr size_t kResources = static_cast<size_t>(Resource::Acl) + 1;
+inline constexpr Resource kLastResource = Resource::Intention;
+inline constexpr size_t kResources = static_cast<size_t>(kLastResource) + 1;
 
 // A permission of etcd. An empty `end` selects the key `begin`, and "\0" all keys from `begin` on.
 struct Grant {
@@ -55,6 +58,8 @@ struct Rule {
   std::string name;
   bool prefix = false;
   Level level = Level::Deny;
+
+  friend bool operator==(const Rule&, const Rule&) = default;
 };
 
 // A service identity or a node identity of Consul.
@@ -62,6 +67,8 @@ struct Identity {
   std::string name;
   std::vector<std::string> datacenters;
   bool elsewhere = false;  // `datacenters` excludes this cluster, so the identity grants nothing
+
+  friend bool operator==(const Identity&, const Identity&) = default;
 };
 
 // The sources of Consul's rules in a role or token. An id without a policy is ignored.
@@ -69,6 +76,8 @@ struct Links {
   std::vector<std::string> policies;
   std::vector<Identity> services;
   std::vector<Identity> nodes;
+
+  friend bool operator==(const Links&, const Links&) = default;
 };
 
 // `created` and `modified` are revisions of the tables. A change creates at most one user or token, so `created` also
@@ -101,6 +110,8 @@ struct Policy {
   bool elsewhere = false;  // as in Identity
   uint32_t created = 0;
   uint32_t modified = 0;
+
+  friend bool operator==(const Policy&, const Policy&) = default;
 };
 
 struct Token {
@@ -114,6 +125,8 @@ struct Token {
   int64_t expires_at_ms = 0;  // 0: never
   uint32_t created = 0;
   uint32_t modified = 0;
+
+  friend bool operator==(const Token&, const Token&) = default;
 };
 
 struct Settings {
@@ -121,6 +134,7 @@ struct Settings {
   bool default_allow = false;    // Consul's data is open where no rule matches
   uint32_t bootstrapped_at = 0;  // the revision of Consul's last bootstrap; 0: none
   std::string secret;            // signs logins and the passwords of ZooKeeper's sessions; set before `enabled`
+  std::string sealing_secret;  // encrypts the key of the mesh's authority; set before the first key, and never changed
 };
 
 // Each list is sorted by the first field of its records, which is unique.

@@ -11,4 +11,4 @@ witan_module(
   TESTS job_test.cc key_text_test.cc program_test.cc signal_queue_test.cc status_test.cc
   DEPS base env wire proto health registry os library
   LIBS absl::strings
-  PARTS access cluster configuration messaging operators placement tasks)
+  PARTS access cluster configuration mesh messaging operators placement tasks)

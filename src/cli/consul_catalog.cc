@@ -84,7 +84,7 @@ Result<std::vector<ServiceToSend>> services_in_files(const GoFlags& flags, std::
   }
   std::vector<ServiceToSend> out;
   for (const std::string& path : flags.arguments) {
-    const std::string bytes = TRY(path == "-" ? read_input(path, os::kMaxTextFileMiB) : read(path));
+    const std::string bytes = TRY(path == "-" ? read_input(path, os::kMaxTextFileMiB) : read.services(path));
     const wire::JsonDocument document(TRY(in_context(path, os::normalize_text(bytes))));
     std::vector<wire::Json> services = document.root()["services"].items();
     if (const wire::Json one = document.root()["service"]) services.push_back(one);

@@ -8,6 +8,7 @@
 #include <absl/strings/ascii.h>
 #include <absl/strings/escaping.h>
 #include <absl/strings/numbers.h>
+#include <absl/strings/str_split.h>
 #include <fmt/format.h>
 
 #include "cli/consul_tls.h"
@@ -118,7 +119,11 @@ Result<ConsulClient> ConsulClient::from(const GoFlags& flags) {
   if (where.starts_with("unix://")) return fail(Code::Invalid, "Unix sockets are not supported: use HOST:PORT");
   ConsulClient out{.datacenter = flags.text("datacenter"), .token = std::move(token), .stale = flags.is_on("stale")};
   if (out.token.find_first_of("\r\n") != std::string::npos) return fail(Code::Invalid, "the token has a line break");
-  out.address = TRY(env::parse_address(where.starts_with("https://") ? where.substr(8) : where));
+  for (const std::string& one : std::vector<std::string>(absl::StrSplit(where, ','))) {
+    out.others.push_back(TRY(env::parse_address(one.starts_with("https://") ? one.substr(8) : one)));
+  }
+  out.address = out.others.front();
+  out.others.erase(out.others.begin());
   out.tls = TRY(read_consul_tls(flags, where));
   return out;
 }

@@ -61,6 +61,7 @@ struct ConsulClient {
   Duration timeout = seconds(60);  // of one request
   std::stop_token stop;            // cancels a request
   ClientTls tls{};
+  std::vector<env::Address> others;  // follow `address` in a list; only a proxy uses them
 
   // Also reads CONSUL_HTTP_ADDR, CONSUL_HTTP_TOKEN and the settings of read_consul_tls(). Error: Invalid.
   static Result<ConsulClient> from(const GoFlags& flags);

@@ -10,6 +10,7 @@
 #include "cli/access/acl_commands.h"
 #include "cli/consul_actions.h"
 #include "cli/consul_tls.h"
+#include "cli/mesh/actions.h"
 #include "cli/operators/actions.h"
 #include "cli/terminal.h"
 #include "discovery/options.h"
@@ -70,7 +71,7 @@ constexpr ConsulCommand kConsulCommands[] = {
      "id=ID name=NAME description=TEXT no-merge policy-id=ID policy-name=NAME service-identity=NAME[:DC] "
      "node-identity=NAME:DC meta format=pretty|json",
      consul_acl<acl_update, AclKind::Role>},
-    {"acl set-agent-token", "TYPE TOKEN|@FILE|-", "Replace a token of the agent: default, agent, dns.", "",
+    {"acl set-agent-token", "TYPE TOKEN|@FILE|-", "Replace a token of the agent: default, agent, dns, replication.", "",
      consul_set_agent_token},
     {"acl token clone", "", "Create a token with the rights of another token.",
      "id=ID accessor-id=ID description=TEXT format=pretty|json", consul_acl_clone},
@@ -87,15 +88,36 @@ constexpr ConsulCommand kConsulCommands[] = {
      "node-identity=NAME:DC role-id=ID role-name=NAME merge-policies merge-roles merge-service-identities "
      "merge-node-identities meta format=pretty|json",
      consul_acl<acl_update, AclKind::Token>},
-    {"catalog datacenters", "", "Print the name of the datacenter.", "", consul_datacenters},
+    {"catalog datacenters", "", "List the datacenters, the nearest first.", "", consul_datacenters},
     {"catalog nodes", "", "List the nodes, or the nodes of one service.",
      "detailed service=NAME filter=EXPRESSION near=NODE node-meta=KEY=VALUE", consul_nodes},
     {"catalog services", "", "List the services, or the services of one node.", "tags node=NAME node-meta=KEY=VALUE",
      consul_services},
+    {"config delete", "", "Delete a config entry.", "kind=KIND name=NAME cas modify-index=N", consul_config_delete},
+    {"config list", "", "List the names of the config entries of a kind.", "kind=KIND filter=EXPRESSION",
+     consul_config_list},
+    {"config read", "", "Print a config entry as JSON.", "kind=KIND name=NAME", consul_config_read},
+    {"config write", "FILE|-", "Write a config entry from HCL or JSON.", "cas modify-index=N", nullptr,
+     consul_config_write},
+    {"connect ca get-config", "", "Print the settings of the mesh's certificate authority.", "", consul_ca_get_config},
+    {"connect ca rotate", "", "Replace the root of the mesh.", "force-without-cross-signing drop-old-roots",
+     consul_ca_rotate},
+    {"connect ca set-config", "", "Change the settings of the mesh's certificate authority.",
+     "config-file=FILE force-without-cross-signing", consul_ca_set_config},
+    {"connect proxy", "", kProxyHelp, kProxyFlags, consul_connect_proxy},
     {"event", "[PAYLOAD]", "Fire an event; the filters are regular expressions.",
      "name=NAME node=PATTERN service=PATTERN tag=PATTERN", consul_event},
     {"force-leave", "NODE", "Remove a failed node from the cluster.", "prune wan", consul_force_leave},
     {"info", "", "Print statistics of the agent.", "", consul_info},
+    {"intention check", "SOURCE DESTINATION", "Tell whether a connection is allowed; the exit code is 1 if not.", "",
+     consul_intention_check},
+    {"intention create", "SOURCE DESTINATION", "Allow or deny the connections of a service; * is any service.",
+     "allow deny replace meta=KEY=VALUE", consul_intention_create},
+    {"intention delete", "SOURCE|ID [DESTINATION]", "Delete an intention.", "", consul_intention_delete},
+    {"intention get", "SOURCE|ID [DESTINATION]", "Print an intention.", "", consul_intention_get},
+    {"intention list", "", "List the intentions.", "format=pretty|json", consul_intention_list},
+    {"intention match", "NAME", "List the intentions of a destination or source, in the order of their precedence.",
+     "destination source", consul_intention_match},
     {"kv delete", "KEY", "Delete an entry, or all entries with a prefix.", "recurse cas modify-index=N",
      consul_kv_delete},
     {"kv export", "[PREFIX]", "Print entries as JSON.", "", consul_kv_export},
@@ -158,7 +180,7 @@ int print_consul_usage(std::span<const std::string> words) {
   text += fmt::format("  {:31}Check configuration files.\n", "validate");
   bool is_group = false;
   for (const ConsulCommand& command : kConsulCommands) {
-    text += fmt::format("  {:31}{}\n", command.name, command.help);
+    text += fmt::format("  {:31}{}\n", command.name, command.help.substr(0, command.help.find('\n')));
     is_group = is_group || (!words.empty() && command.name.starts_with(words[0] + ' '));
   }
   const bool asked = !words.empty() && (words.back() == "-h" || words.back().ends_with("-help"));
@@ -168,14 +190,14 @@ int print_consul_usage(std::span<const std::string> words) {
 
 }  // namespace
 
-int run_consul_command(std::span<const std::string> words, HclReader read_services) {
+int run_consul_command(std::span<const std::string> words, HclReader read) {
   if (words.size() == 1 && (words[0] == "-v" || words[0] == "-version" || words[0] == "--version")) {
     return *consul_version({}, {});
   }
   for (const ConsulCommand& command : kConsulCommands) {
     const std::vector<std::string_view> name = words_in(command.name);
     if (words.size() < name.size() || !std::equal(name.begin(), name.end(), words.begin())) continue;
-    Result<int> code = run_consul_action(command, words.subspan(name.size()), read_services);
+    Result<int> code = run_consul_action(command, words.subspan(name.size()), read);
     if (std::ferror(stdout) != 0) code = fail(Code::Io, "Error! The output could not be written");
     if (!code) print_error(code.error().message);
     return code.value_or(1);

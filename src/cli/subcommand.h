@@ -74,6 +74,7 @@ CommandFamily auth_commands();
 CommandFamily backup_command();
 CommandFamily export_commands();
 CommandFamily member_commands();
+CommandFamily mirror_command();
 CommandFamily group_commands();
 CommandFamily task_commands();
 CommandFamily config_commands();

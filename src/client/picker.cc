@@ -49,10 +49,16 @@ void Picker::refresh(const Roster& roster, Instant now) {
 
   Candidates near = zone_prefix_.empty() ? Candidates() : candidates(roster, true);
   best_ = near.size() != 0 ? near : candidates(roster, false);
-  if (best_.size() != 0) return;
-  // All instances are in quarantine.
+  all_in_quarantine_ = best_.size() == 0;
+  if (!all_in_quarantine_) return;
   if (near.first != near.end) best_ = std::move(near);
   best_.skipped.clear();
+}
+
+bool Picker::has_choice(const Roster& roster, Instant now) {
+  if (roster.usable().size() == 0) return false;
+  refresh(roster, now);
+  return !all_in_quarantine_;
 }
 
 Picker::Candidates Picker::candidates(const Roster& roster, bool near) const {

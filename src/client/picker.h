@@ -32,6 +32,9 @@ class Picker {
   // `path` is a result of Roster::path_of(). Ignores an instance that is not usable.
   void quarantine(const Roster& roster, const std::string& path, Instant until);
 
+  // True if the next selection returns an instance that is not in quarantine.
+  bool has_choice(const Roster& roster, Instant now);
+
   // Each function requires a usable instance, and returns an item of Roster::usable().
   const Item& round_robin(const Roster& roster, Instant now);    // takes logarithmic time
   const Item& random_of_two(const Roster& roster, Instant now);  // the same; prefers the instance with less load
@@ -64,6 +67,7 @@ class Picker {
   const std::string zone_prefix_;               // empty: no zone
   std::map<std::string, Instant> quarantines_;  // by path: the end
   Candidates best_;
+  bool all_in_quarantine_ = false;
   std::vector<uint32_t> hashes_;     // of the names of best_; empty until by_hash() needs them
   std::optional<uint64_t> version_;  // of the roster from which best_ was computed
   Instant best_until_;               // the first end of a quarantine

@@ -4,12 +4,12 @@ witan_module(
           address_template.cc agent_config.cc config.cc config_file.cc consul_acl.cc consul_config.cc consul_settings.cc
           definitions_file.cc document.cc ignored_zoo_settings.cc properties.cc sasl_users.cc sources.cc
           values.cc zoo_file.cc zoo_server.cc zoo_settings.cc
-          consul_tls.cc tls_config.cc tls_settings.cc zoo_tls.cc
+          consul_tls.cc federation_config.cc tls_config.cc tls_settings.cc zoo_tls.cc
   HEADERS access_config.h
           address_template.h agent_config.h config.h consul_acl.h consul_config.h consul_settings.h definitions_file.h document.h
           ignored_zoo_settings.h properties.h sasl_users.h sources.h values.h zoo_file.h zoo_server.h
           zoo_settings.h
-          consul_tls.h tls_config.h tls_settings.h zoo_tls.h
+          consul_tls.h federation_config.h tls_config.h tls_settings.h zoo_tls.h
   TESTS address_template_test.cc consul_config_test.cc definitions_file_test.cc document_test.cc sasl_users_test.cc
         tls_settings_test.cc zoo_server_test.cc
   DEPS base env store wire discovery api/zookeeper api/consul os cli

@@ -494,10 +494,7 @@ constexpr Setting kSettings[] = {
     {"log-format", "text|json", "format of log lines, which go to standard error (default text)", set_log_format},
 };
 
-bool is_loopback(const env::Address& address) {
-  return address.host == "localhost" || address.host == "::1" || address.host.starts_with("127.") ||
-         address.host.contains('/');
-}
+bool is_loopback(const env::Address& address) { return address.is_loopback() || address.host.contains('/'); }
 
 Result<> check_advertisable(const env::Address& listen, std::string_view api) {
   if (listen.is_wildcard()) {
@@ -609,6 +606,8 @@ std::span<const Setting> settings() {
     std::vector<Setting> out(std::begin(kSettings), std::end(kSettings));
     out.insert(std::ranges::find(out, "zookeeper-listen", &Setting::name), tls_settings().begin(),
                tls_settings().end());
+    out.insert(std::ranges::find(out, "dns-listen", &Setting::name), federation_settings().begin(),
+               federation_settings().end());
     return out;
   }();
   return all;
@@ -635,7 +634,7 @@ Result<> apply_setting(Config& config, const Setting& setting, std::string_view 
 }
 
 Result<> check(Config& config) {
-  for (const auto check_part : {check_etcd, check_peers, check_zookeeper, check_tls}) {
+  for (const auto check_part : {check_etcd, check_peers, check_zookeeper, check_tls, check_federation}) {
     TRY(check_part(config));
   }
   if (!config.consul.dns_required) close_dns_beside_client_certificates(config);

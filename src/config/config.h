@@ -15,6 +15,7 @@
 #include "base/result.h"
 #include "base/time.h"
 #include "config/access_config.h"
+#include "config/federation_config.h"
 #include "config/sasl_users.h"
 #include "config/tls_config.h"
 #include "config/values.h"
@@ -142,6 +143,7 @@ struct Config {
   EtcdConfig etcd;
   ZooKeeperConfig zookeeper;
   ConsulConfig consul;
+  FederationConfig federation;
   AccessConfig access;
   std::vector<std::string> warnings;          // complete sentences for the log
   std::vector<NamedAddress> initial_cluster;  // empty: check() sets it to this member

@@ -14,6 +14,7 @@ Result<> merge_acl_options(discovery::AclOptions& acl, const wire::Json& root) {
       tokens["initial_management"].text(tokens["master"].text(root["acl_master_token"].text(acl.initial_management)));
   acl.agent_token = tokens["agent"].text(root["acl_agent_token"].text(acl.agent_token));
   acl.default_token = tokens["default"].text(root["acl_token"].text(acl.default_token));
+  acl.replication_token = tokens["replication"].text(root["acl_replication_token"].text(acl.replication_token));
   acl.dns_token = tokens["dns"].text(acl.dns_token);
   acl.registration_token = tokens["config_file_service_registration"].text(acl.registration_token);
   const std::string policy = block["default_policy"].text(root["acl_default_policy"].text());

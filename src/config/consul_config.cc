@@ -47,6 +47,11 @@ constexpr AgentFlag kAgentFlags[] = {
     {"bootstrap-expect=N", R"("bootstrap_expect":#)"},
     {"retry-join=ADDRESS", R"("retry_join":[$])"},
     {"join=ADDRESS", R"("start_join":[$])"},
+    {"retry-join-wan=ADDRESS", R"("retry_join_wan":[$])"},
+    {"join-wan=ADDRESS", R"("start_join_wan":[$])"},
+    {"advertise-wan=HOST", R"("advertise_addr_wan":$)"},
+    {"serf-wan-bind=HOST", R"("serf_wan":$)"},
+    {"serf-wan-port=PORT", R"("ports":{"serf_wan":#})"},
     {"bind=HOST", R"("bind_addr":$)"},
     {"advertise=HOST", R"("advertise_addr":$)"},
     {"serf-lan-bind=HOST", R"("serf_lan":$)"},
@@ -61,11 +66,10 @@ constexpr AgentFlag kAgentFlags[] = {
 };
 
 constexpr std::string_view kOtherAgentFlags =
-    "advertise-wan= auto-reload-config disable-host-node-id disable-keyring-file grpc-port= grpc-tls-port= "
-    "join-wan= "
+    "auto-reload-config disable-host-node-id disable-keyring-file grpc-port= grpc-tls-port= "
     "log-file= log-rotate-bytes= log-rotate-duration= log-rotate-max-files= protocol= "
     "raft-protocol= recursor= rejoin "
-    "retry-interval= retry-interval-wan= retry-join-wan= retry-max= retry-max-wan= serf-wan-bind= serf-wan-port= "
+    "retry-interval= retry-interval-wan= retry-max= retry-max-wan= "
     "syslog ui ui-content-path= ui-dir=";
 
 Result<> merge_flag(AgentSettings& agent, const std::string& name, const std::string& value) {
@@ -261,6 +265,29 @@ Result<> apply_agent_members(Config& config, const AgentSettings& agent, const C
   return {};
 }
 
+// Releases without federation have accepted any text, so an unusable address is only a warning.
+void apply_agent_wan(Config& config, const AgentSettings& agent, const ConfigSources& sources) {
+  if (agent.wan_port == 0) return;
+  const auto addresses = [&](const std::string& where, const std::string& text) {
+    auto all = agent_addresses(where, text, agent.wan_port, sources);
+    if (!all) config.warnings.push_back(all.error().message + "; the address is ignored");
+    return all.value_or(std::vector<env::Address>());
+  };
+  FederationConfig& federation = config.federation;
+  for (const JoinAddress& join : agent.wan_join)
+    std::ranges::copy(addresses(join.where, join.text), std::back_inserter(federation.wan_seeds));
+  const auto bound = addresses(agent.where("serf_wan"), agent.wan_addr.empty() ? agent.bind_addr : agent.wan_addr);
+  if (bound.empty()) return;
+  federation.wan_listen = {bound[0].host, agent.wan_port};
+  federation.wan_advertise = {
+      agent.wan_addr.empty() || bound[0].is_wildcard() ? config.peer_advertise->host : bound[0].host, agent.wan_port};
+  if (!agent.wan_advertise_addr.empty()) {
+    for (const env::Address& one : addresses(agent.where("advertise_addr_wan"), agent.wan_advertise_addr))
+      federation.wan_advertise = one;
+  }
+  federation.expects_wan = !agent.wan_join.empty() || !agent.options.primary_datacenter.empty();
+}
+
 Result<> apply_client_agent(Config& config, const AgentSettings& agent, const ConfigSources& sources) {
   if (agent.bootstrap_expect > 0)
     return fail(Code::Invalid,
@@ -313,6 +340,7 @@ Result<> apply_agent_basics(Config& config, const AgentSettings& agent) {
   config.consul.options = agent.options;
   config.consul.options.always_store_settings = true;
   config.consul.options.own_node = true;
+  absl::AsciiStrToLower(&config.consul.options.primary_datacenter);
   discovery::DnsOptions& dns = config.consul.options.dns;
   for (std::string* domain : {&dns.domain, &dns.alt_domain}) {
     absl::AsciiStrToLower(domain);
@@ -391,6 +419,8 @@ Result<Config> config_of_agent(AgentSettings agent, bool is_dev, const ConfigSou
   TRY(apply_agent_listen(config.consul, agent, sources));
   TRY(add_definitions(config, agent.definitions));
   TRY(agent.server ? apply_agent_members(config, agent, sources) : apply_client_agent(config, agent, sources));
+  if (agent.server) apply_agent_wan(config, agent, sources);
+  if (!agent.server && !agent.wan_join.empty()) agent.without_effect.insert("retry_join_wan");
   config.data_dir.clear();
   if (!is_dev) TRY(apply_agent_data_dir(config, agent));
   TRY(apply_environment(config, sources));

@@ -32,32 +32,33 @@ constexpr AgentKeys kAgentSecurityKeys[] = {
 constexpr AgentKeys kAgentKeysWithoutEffect[] = {
     {"",
      "acl_agent_master_token acl_down_policy acl_enforce_version_8 "
-     "acl_ttl advertise_addr_ipv4 advertise_addr_ipv6 advertise_addr_wan advertise_reconnect_timeout "
-     "auto_reload_config autopilot cache check_output_max_size check_update_interval config_entries connect "
+     "acl_ttl advertise_addr_ipv4 advertise_addr_ipv6 advertise_reconnect_timeout "
+     "auto_reload_config autopilot cache check_output_max_size check_update_interval config_entries "
      "default_query_time disable_anonymous_signature disable_coordinates disable_host_node_id "
      "disable_http_unprintable_char_filter disable_keyring_file disable_remote_exec disable_update_check "
      "discard_check_output discovery_max_stale enable_agent_tls_for_checks enable_central_service_config "
      "enable_debug enable_syslog encrypt_verify_incoming encrypt_verify_outgoing experiments gossip_lan gossip_wan "
      "license_path limits locality log_file log_rotate_bytes log_rotate_duration "
-     "log_rotate_max_files max_query_time partition peering performance primary_datacenter "
+     "log_rotate_max_files max_query_time partition peering performance "
      "primary_gateways protocol raft_boltdb raft_logstore raft_protocol raft_snapshot_interval "
      "raft_snapshot_threshold raft_trailing_logs reconnect_timeout reconnect_timeout_wan recursors "
-     "rejoin_after_leave reporting retry_interval retry_interval_wan retry_join_wan retry_max retry_max_wan rpc "
-     "segment segments serf_wan server_name server_rejoin_age_max start_join_wan "
+     "rejoin_after_leave reporting retry_interval retry_interval_wan retry_max retry_max_wan rpc "
+     "segment segments server_name server_rejoin_age_max "
      "syslog_facility tagged_addresses telemetry translate_wan_addrs ui ui_config ui_content_path ui_dir "
      "unix_sockets use_streaming_backend version xds"},
     {"", kTlsDetails},
     {"acl", "disabled_ttl down_policy enable_token_persistence enable_token_replication policy_ttl role_ttl token_ttl"},
-    {"acl.tokens", "agent_master agent_recovery managed_service_provider replication"},
+    {"acl.tokens", "agent_master agent_recovery managed_service_provider"},
     {"addresses", "grpc grpc_tls"},
+    {"connect",
+     "ca_config ca_provider enable_mesh_gateway_wan_federation enable_serverless_plugin proxy proxy_defaults "
+     "test_ca_leaf_root_change_spread"},
     {"dns_config",
      "allow_stale cache_max_age disable_compression enable_additional_node_meta_txt max_stale "
      "prefer_namespace recursor_strategy recursor_timeout use_cache"},
     {"dns_config.soa", "expire refresh retry"},
     {"http_config", "max_header_bytes response_headers use_cache"},
-    {"ports",
-     "grpc grpc_tls serf_wan expose_min_port expose_max_port proxy_min_port proxy_max_port sidecar_min_port "
-     "sidecar_max_port"},
+    {"ports", "grpc grpc_tls expose_min_port expose_max_port proxy_min_port proxy_max_port"},
     {"tls.defaults", kTlsDetails},
     {"tls.grpc", kTlsKeys},
     {"tls.grpc", kTlsDetails},
@@ -96,6 +97,9 @@ void merge_port(uint16_t& into, const wire::Json& value) {
 
 void merge_registry_options(discovery::Options& options, const wire::Json& root) {
   merge_value(options.datacenter, root["datacenter"]);
+  merge_value(options.primary_datacenter, root["primary_datacenter"]);
+  merge_port(options.mesh.first_sidecar_port, root["ports"]["sidecar_min_port"]);
+  merge_port(options.mesh.last_sidecar_port, root["ports"]["sidecar_max_port"]);
   merge_value(options.min_session_ttl, root["session_ttl_min"]);
   const wire::Json dns = root["dns_config"];
   merge_value(options.dns.domain, root["domain"]);
@@ -123,6 +127,12 @@ void merge_addresses(AgentSettings& settings, const wire::Json& root) {
   merge_port(settings.server_port, root["ports"]["server"]);
   for (const std::string_view key : {"retry_join", "start_join"}) {
     for (const std::string& address : root[key].texts()) settings.join.push_back({address, settings.where(key)});
+  }
+  merge_value(settings.wan_addr, root["serf_wan"]);
+  merge_value(settings.wan_advertise_addr, root["advertise_addr_wan"]);
+  merge_port(settings.wan_port, root["ports"]["serf_wan"]);
+  for (const std::string_view key : {"retry_join_wan", "start_join_wan"}) {
+    for (const std::string& address : root[key].texts()) settings.wan_join.push_back({address, settings.where(key)});
   }
 }
 
@@ -162,6 +172,7 @@ Result<> merge_agent_json(AgentSettings& settings, std::string_view json) {
   merge_value(settings.local_script_checks, root["enable_local_script_checks"]);
   merge_value(settings.leave_on_terminate, root["leave_on_terminate"]);
   merge_value(settings.skip_leave_on_interrupt, root["skip_leave_on_interrupt"]);
+  if (!root["connect"]["enabled"].flag(true)) settings.without_effect.insert("connect.enabled");
   merge_addresses(settings, root);
   settings.tls.merge(root);
   merge_registry_options(settings.options, root);

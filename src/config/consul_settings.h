@@ -42,6 +42,10 @@ struct AgentSettings {
   uint16_t dns_port = 8600;   // 0: off
   uint16_t serf_port = 8301;
   uint16_t server_port = 8300;
+  std::string wan_addr;            // empty: bind_addr
+  std::string wan_advertise_addr;  // empty: the advertised address
+  uint16_t wan_port = 8302;        // 0: off
+  std::vector<JoinAddress> wan_join;
 
   bool server = false;
   bool bootstrap = false;

@@ -94,7 +94,8 @@ Result<> read_file_watch(const Document& document, const Value& watch, FileDefin
     const wire::JsonDocument parsed(json);
     if (const std::string type = parsed.root()["type"].text();
         type.starts_with("connect_") || type == "agent_service") {
-      into.warnings.push_back(document.place(watch) + ": the watch is ignored, because Witan has no service mesh");
+      into.warnings.push_back(document.place(watch) +
+                              ": the watch is ignored, because Witan has no watches of this type");
       return {};
     }
     TRY(cli::parse_watch(json));

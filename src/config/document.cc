@@ -17,9 +17,13 @@ namespace {
 
 constexpr size_t kMaxSuspects = 16;  // each costs one more run of a reader
 
+// The readers of the mesh take only a list for these blocks.
+bool is_mesh_list(const Value& value) { return value.has_name("upstreams") || value.has_name("sources"); }
+
 bool is_definition_block(const Value& value) {
   const std::string key = plain_key(value.name);
-  return key == "service" || key == "services" || key == "check" || key == "checks" || key == "watches";
+  return is_mesh_list(value) || key == "service" || key == "services" || key == "check" || key == "checks" ||
+         key == "watches";
 }
 
 void make_list(Value& value) {
@@ -65,7 +69,12 @@ void fold_blocks(Value& value, Syntax syntax) {
       }
     }
   }
-  for (Value& child : value.children) fold_blocks(child, syntax);
+  for (Value& child : value.children) {
+    fold_blocks(child, syntax);
+    const bool is_sidecar_list = plain_key(value.name) == plain_key("sidecar_service") && child.has_name("checks");
+    const bool is_field = value.kind == Value::Kind::Object && child.kind == Value::Kind::Object;
+    if (is_field && (is_mesh_list(child) || is_sidecar_list)) make_list(child);
+  }
 }
 
 void append_json(std::string& out, const Value& value, const Value* omitted) {

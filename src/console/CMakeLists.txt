@@ -21,11 +21,11 @@ set_target_properties(witan_console_files PROPERTIES CXX_COMPILER_LAUNCHER "")
 
 witan_module(
   NAME console
-  SOURCES browser.cc call.cc catalog.cc cluster.cc console.cc key_reads.cc key_writes.cc recipes.cc report.cc sessions.cc
-          survey.cc walk.cc
+  SOURCES browser.cc call.cc catalog.cc cluster.cc console.cc key_reads.cc key_writes.cc mesh.cc recipes.cc report.cc
+          sessions.cc survey.cc walk.cc
   HEADERS browser.h call.h cluster.h console.h options.h report.h survey.h walk.h testing/test_console.h
   TESTS console_test.cc
-  DEPS base env auth store wire health registry api/common discovery
+  DEPS base env auth store wire health registry mesh api/common discovery
   TEST_DEPS env/testing
   TEST_LIBS witan_fake_client
   LIBS witan_console_files absl::strings)

@@ -86,6 +86,8 @@ Result<> list_recipes(const CallPtr& call);
 Result<> list_services(const CallPtr& call);
 Result<> list_instances(const CallPtr& call);
 Result<> list_sessions(const CallPtr& call);
+Result<> list_datacenters(const CallPtr& call);
+Result<> list_intentions(const CallPtr& call);
 Result<> show_cluster(const CallPtr& call);
 Result<> show_load(const CallPtr& call);
 

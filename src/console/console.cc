@@ -57,14 +57,23 @@ struct Endpoint {
   std::string_view name;
   Result<> (*serve)(const CallPtr& call);
 };
-constexpr Endpoint kEndpoints[] = {{"visitor", describe_visitor}, {"login", log_in},
-                                   {"cluster", show_cluster},     {"load", show_load},
-                                   {"folder", list_folder},       {"search", search_keys},
-                                   {"list", list_keys},           {"records", list_records},
-                                   {"history", key_history},      {"count", count_keys},
-                                   {"write", write_keys},         {"recipes", list_recipes},
-                                   {"services", list_services},   {"instances", list_instances},
-                                   {"sessions", list_sessions}};
+constexpr Endpoint kEndpoints[] = {{"visitor", describe_visitor},
+                                   {"login", log_in},
+                                   {"cluster", show_cluster},
+                                   {"load", show_load},
+                                   {"folder", list_folder},
+                                   {"search", search_keys},
+                                   {"list", list_keys},
+                                   {"records", list_records},
+                                   {"history", key_history},
+                                   {"count", count_keys},
+                                   {"write", write_keys},
+                                   {"recipes", list_recipes},
+                                   {"services", list_services},
+                                   {"instances", list_instances},
+                                   {"sessions", list_sessions},
+                                   {"datacenters", list_datacenters},
+                                   {"intentions", list_intentions}};
 
 unsigned http_status_of(Code code) {
   switch (code) {

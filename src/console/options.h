@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -29,9 +30,28 @@ struct Options {
 // Asks another member for the result of its Console::report(). Called on the console's loop, where `done` runs.
 using AskMember = Function<void(MemberId member, Duration timeout, Function<void(Result<Blob>)> done)>;
 
+struct Datacenters {
+  struct Server {
+    std::string name;  // empty: it has never answered
+    std::string address;
+    std::string problem;  // empty: it answers
+    bool has_leader = false;
+  };
+  struct One {
+    std::string name;
+    std::optional<Duration> round_trip;  // none: no server answers
+    std::vector<Server> servers;
+  };
+  std::vector<One> others;
+  std::string replication_error;  // only the leader of a secondary datacenter knows it
+};
+
+// With a view, all functions must be set.
 struct Registry {
   const discovery::LiveView* view = nullptr;  // null: the member runs no registry
   Function<bool()> is_guarded;                // true if Consul's API judges its callers, or waits to do so
+  Function<bool()> allows_by_default;         // a connection that no intention covers
+  Function<Datacenters()> datacenters;
 };
 
 }  // namespace witan::console

@@ -20,7 +20,7 @@ bool znode_allows(const View::Acls& acls, std::string_view key, const Clearance&
 
 Error denial_of(std::string_view subject, const auth::Need& need) {
   constexpr std::array<std::string_view, auth::kResources> kResources = {
-      "key", "key", "service", "node", "session", "event", "agent", "operator", "acl"};
+      "key", "key", "service", "node", "session", "event", "agent", "operator", "acl", "query", "intention"};
   constexpr std::array<std::string_view, 3> kVerbs = {"read", "list", "write"};
   std::string right = fmt::format("lacks permission '{}:{}'", kResources[static_cast<size_t>(need.resource)],
                                   kVerbs[static_cast<size_t>(need.verb)]);

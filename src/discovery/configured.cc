@@ -46,6 +46,7 @@ struct DefinedIds {
   explicit DefinedIds(const std::vector<Registration>& registrations) {
     for (const Registration& registration : registrations) {
       if (registration.service) services.insert(registry::segment(registration.service->id));
+      if (registration.sidecar) services.insert(registry::segment(registration.sidecar->id));
       for (const CheckDefinition& one : registration.checks) checks.insert(registry::segment(one.check.id));
     }
   }

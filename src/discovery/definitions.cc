@@ -7,6 +7,8 @@
 #include <absl/strings/ascii.h>
 #include <fmt/format.h>
 
+#include "discovery/proxies.h"
+
 namespace witan::discovery {
 
 using registry::CheckKind;
@@ -53,6 +55,7 @@ void read_definition(Json in, CheckDefinition& out) {
        {"UDP", "H2PING", "DockerContainerID", "AliasNode", "AliasService", "OSService", "SessionName"}) {
     if (!in[name].text().empty()) out.unsupported = name;
   }
+  if (in["AliasNode"].is_blank()) out.alias = in["AliasService"].text();
   out.check.deregister_after = in["DeregisterCriticalServiceAfter"].duration();
   in.ignore({"Shell", "H2PingUseTLS", "ProxyHTTP", "ProxyGRPC"});
 }
@@ -99,6 +102,67 @@ Result<> validate_meta(const registry::TextMap& meta, std::string_view prefix) {
   return {};
 }
 
+Result<std::vector<CheckDefinition>> read_checks_of_service(Json in) {
+  const std::vector<Json> listed = in["Checks"].items();
+  if (listed.size() > kMaxChecksOfService) return fail(Code::Invalid, "Invalid check: the service has too many checks");
+  std::vector<CheckDefinition> checks = {read_agent_check(in["Check"])};
+  if (is_empty_check(checks.front())) checks.clear();
+  for (const Json check : listed) checks.push_back(read_agent_check(check));
+  return checks;
+}
+
+// A proxy has the status of the instance behind it without a check (Catalog::mesh_instance()).
+Result<> add_checks(const registry::Service& service, std::vector<CheckDefinition> checks, Registration& out) {
+  std::erase_if(checks, [&](const CheckDefinition& one) {
+    return service.proxy && !one.alias.empty() && one.alias == service.proxy->destination_id;
+  });
+  for (size_t i = 0; i < checks.size(); ++i) {
+    TRY(validate(checks[i]));
+    registry::Check& check = checks[i].check;
+    if (check.id.empty()) check.id = "service:" + service.id + (checks.size() > 1 ? fmt::format(":{}", i + 1) : "");
+    if (check.name.empty()) check.name = fmt::format("Service '{}' check", service.name);
+    check.service_id = service.id;
+    out.checks.push_back(std::move(checks[i]));
+  }
+  return {};
+}
+
+// The service gives its sidecar the defaults.
+ServiceDefinition read_sidecar(Json in, const registry::Service& service) {
+  ServiceDefinition out = read_service(in, "Name");
+  if (!in["ID"].is_blank()) out.unsupported = "ID of a SidecarService";
+  if (in["Connect"]["SidecarService"]) out.unsupported = "SidecarService of a SidecarService";
+  registry::Service& sidecar = out.service;
+  sidecar.id = service.id + std::string(kSidecarSuffix);
+  if (sidecar.name.empty()) sidecar.name = service.name + std::string(kSidecarSuffix);
+  if (sidecar.address.empty()) sidecar.address = service.address;
+  if (sidecar.tags.empty()) sidecar.tags = service.tags;
+  if (sidecar.meta.empty()) sidecar.meta = service.meta;
+  registry::Proxy proxy = read_proxy(in["Proxy"], out.unsupported);
+  if (proxy.destination.empty()) proxy.destination = service.name;
+  if (proxy.destination_id.empty()) proxy.destination_id = service.id;
+  if (proxy.local.host.empty()) proxy.local.host = "127.0.0.1";
+  if (proxy.local.port == 0) proxy.local.port = service.port;
+  proxy.is_sidecar = true;
+  sidecar.proxy = std::make_shared<const registry::Proxy>(std::move(proxy));
+  return out;
+}
+
+Result<> add_sidecar(const ServiceDefinition& definition, std::vector<CheckDefinition> checks, Registration& out) {
+  if (out.service->proxy) return fail(Code::Invalid, "Invalid SidecarService: a proxy cannot have a sidecar");
+  TRY(validate(definition));
+  TRY(check_key_size(key_of(definition.service)));
+  const registry::Service& sidecar = out.sidecar.emplace(definition.service);
+  const size_t before = out.checks.size();
+  TRY(add_checks(sidecar, std::move(checks), out));
+  if (out.checks.size() > before) return {};
+  out.checks.push_back({.check = {.id = "service:" + sidecar.id + ":1",
+                                  .name = "Connect Sidecar Listening",
+                                  .service_id = sidecar.id,
+                                  .probe = {.kind = CheckKind::Tcp, .interval = seconds(10)}}});
+  return {};
+}
+
 }  // namespace
 
 Result<> RequestBody::check(std::string_view prefix) const {
@@ -129,10 +193,15 @@ ServiceDefinition read_service(Json in, std::string_view name) {
     service.tagged_addresses.emplace(tag, env::Address{address["Address"].text(), address["Port"].number<uint16_t>()});
   }
   in.ignore({"Proxy", "Ports", "Datacenter", "ContentHash"});
-  const bool native = in["Connect"]["Native"].flag();
-  const bool sidecar = in["Connect"]["SidecarService"].is_object();
-  const std::string kind = in["Kind"].text();
-  return {std::move(service), native || sidecar || (!kind.empty() && kind != "typical")};
+  in["Connect"].ignore({"SidecarService"});
+  service.native = in["Connect"]["Native"].flag();
+  std::string_view unsupported;
+  if (const std::string kind = in["Kind"].text(); kind == kProxyKind) {
+    service.proxy = std::make_shared<const registry::Proxy>(read_proxy(in["Proxy"], unsupported));
+  } else if (!kind.empty() && kind != "typical") {
+    unsupported = "Kind";
+  }
+  return {std::move(service), unsupported};
 }
 
 Result<> validate(const ServiceDefinition& definition) {
@@ -143,8 +212,12 @@ Result<> validate(const ServiceDefinition& definition) {
   }
   if (service.weight == 0) return fail(Code::Invalid, "Invalid Weights: Passing must be greater than 0");
   TRY(validate_meta(service.meta, "Invalid Service Meta: "));
-  if (definition.needs_mesh) return fail(Code::Invalid, "Connect must be enabled in order to use this endpoint");
-  return {};
+  if (!definition.unsupported.empty()) {
+    return fail(Code::Invalid, fmt::format("Invalid service: Witan does not support this {}; its mesh carries TCP "
+                                           "between proxies and native services",
+                                           definition.unsupported));
+  }
+  return service.proxy ? validate_proxy(service) : Result<>();
 }
 
 CheckDefinition read_agent_check(Json in) {
@@ -208,23 +281,17 @@ Result<> check_key_size(std::string_view key) {
 Result<Registration> parse_service_registration(std::string_view json) {
   const RequestBody body(json);
   const ServiceDefinition definition = read_service(body.root(), "Name");
-  const registry::Service& service = definition.service;
-  const std::vector<wire::Json> listed = body.root()["Checks"].items();
-  if (listed.size() > kMaxChecksOfService) return fail(Code::Invalid, "Invalid check: the service has too many checks");
-  std::vector<CheckDefinition> checks = {read_agent_check(body.root()["Check"])};
-  if (is_empty_check(checks.front())) checks.clear();
-  for (const wire::Json check : listed) checks.push_back(read_agent_check(check));
+  std::vector<CheckDefinition> checks = TRY(read_checks_of_service(body.root()));
+  const Json nested = body.root()["Connect"]["SidecarService"];
+  const ServiceDefinition sidecar = nested ? read_sidecar(nested, definition.service) : ServiceDefinition();
+  std::vector<CheckDefinition> sidecar_checks = TRY(read_checks_of_service(nested));
   TRY(body.check());
   TRY(validate(definition));
-  TRY(check_key_size(key_of(service)));
-  for (size_t i = 0; i < checks.size(); ++i) {
-    TRY(validate(checks[i]));
-    registry::Check& check = checks[i].check;
-    if (check.id.empty()) check.id = "service:" + service.id + (checks.size() > 1 ? fmt::format(":{}", i + 1) : "");
-    if (check.name.empty()) check.name = fmt::format("Service '{}' check", service.name);
-    check.service_id = service.id;
-  }
-  return Registration{service, std::move(checks)};
+  TRY(check_key_size(key_of(definition.service)));
+  Registration registration{definition.service};
+  TRY(add_checks(definition.service, std::move(checks), registration));
+  if (nested) TRY(add_sidecar(sidecar, std::move(sidecar_checks), registration));
+  return registration;
 }
 
 Result<Registration> parse_check_registration(std::string_view json) {

@@ -29,7 +29,7 @@ class RequestBody {
 // A service in a request. `name` is the field with its name: "Name" for the agent, "Service" for the catalog.
 struct ServiceDefinition {
   registry::Service service;
-  bool needs_mesh = false;
+  std::string_view unsupported;  // a field of the mesh whose value Witan does not support
 };
 ServiceDefinition read_service(wire::Json in, std::string_view name);
 // Errors: Invalid, with Consul's text.
@@ -40,6 +40,7 @@ struct CheckDefinition {
   registry::Check check;
   registry::Texts command;  // of a script
   bool valid_status = true;
+  std::string alias;             // the value of AliasService
   std::string_view unsupported;  // the field of a kind of check that Witan does not run
 };
 CheckDefinition read_agent_check(wire::Json in);
@@ -59,7 +60,8 @@ Result<> check_key_size(std::string_view key);
 // The content of /v1/agent/service/register, or of /v1/agent/check/register.
 struct Registration {
   std::optional<registry::Service> service;
-  std::vector<CheckDefinition> checks;
+  std::vector<CheckDefinition> checks;       // also those of the sidecar
+  std::optional<registry::Service> sidecar;  // register_on() replaces the port 0, and the empty target of its check
 };
 // Errors: Invalid, with Consul's text.
 Result<Registration> parse_service_registration(std::string_view json);

@@ -8,6 +8,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "api/common/answer_memory.h"
 #include "base/time.h"
@@ -53,16 +54,30 @@ struct AclOptions {
   std::string default_token;       // of requests without a token
   std::string dns_token;           // empty: the default token
   std::string registration_token;  // of the services in the files of a client agent
+  std::string replication_token;   // of the requests of a secondary datacenter to the primary one
   // Returns the index that an operator has written to allow another bootstrap. May be null.
   std::function<std::optional<uint64_t>()> bootstrap_reset;
 };
 
+struct MeshOptions {
+  // The ports for sidecars that name none. 0: every sidecar must name its port.
+  uint16_t first_sidecar_port = 21000;
+  uint16_t last_sidecar_port = 21255;
+  // The operator's secrets for the key of the authority. The first encrypts, and each may decrypt.
+  std::vector<std::string> secrets;
+};
+
 struct Options {
+  const std::string& primary() const { return primary_datacenter.empty() ? datacenter : primary_datacenter; }
+  bool is_secondary() const { return primary() != datacenter; }
+
   std::string name = "n1";            // of this member
   std::string address = "127.0.0.1";  // at which other members reach this machine; stands for a caller on loopback
   std::string datacenter = "dc1";
+  std::string primary_datacenter;  // empty: this one
   DnsOptions dns;
   AclOptions acl;
+  MeshOptions mesh;
   Duration min_session_ttl = seconds(10);
   bool pretty = false;               // all JSON is indented, as with `consul agent -dev`
   size_t max_connections = 100'000;  // further HTTP connections are closed at once

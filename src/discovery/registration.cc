@@ -2,11 +2,13 @@
 
 #include <algorithm>
 #include <cstdlib>
+#include <set>
 #include <utility>
 
 #include "base/json.h"
 #include "base/utf8.h"
 #include "discovery/entries.h"
+#include "discovery/proxies.h"
 
 namespace witan::discovery {
 namespace {
@@ -92,6 +94,34 @@ void note_status(Draft& draft, const registry::Check& check, registry::Status be
                          status_name(check.status), status_name(before), cause));
 }
 
+// A sidecar keeps its port. Each sidecar has a check, so the list of the checks makes two choices on one node conflict.
+Result<uint16_t> port_for_sidecar(Draft& draft, const registry::Service& sidecar) {
+  const MeshOptions& options = draft.view().options().mesh;
+  const auto before = find_service(draft, sidecar.node, sidecar.id);
+  if (before && before->port >= options.first_sidecar_port && before->port <= options.last_sidecar_port) {
+    return before->port;
+  }
+  draft.list(registry::check_key(sidecar.node, ""));
+  std::set<uint16_t> used;
+  for (const registry::ServicePtr& one : draft.view().catalog().services_on(sidecar.node)) used.insert(one->port);
+  for (uint32_t port = options.first_sidecar_port; port > 0 && port <= options.last_sidecar_port; ++port) {
+    if (!used.contains(static_cast<uint16_t>(port))) return static_cast<uint16_t>(port);
+  }
+  return fail(Code::Invalid, fmt::format("no port from {} to {} is left for a sidecar; give the sidecar a Port",
+                                         options.first_sidecar_port, options.last_sidecar_port));
+}
+
+Result<> complete_sidecar(Draft& draft, Registration& registration) {
+  registry::Service& sidecar = *registration.sidecar;
+  if (sidecar.port == 0) sidecar.port = TRY(port_for_sidecar(draft, sidecar));
+  const std::string own_host = draft.view().options().own_node ? "127.0.0.1" : sidecar.node_address;
+  registry::Probe& probe = registration.checks.back().check.probe;
+  if (probe.kind == registry::CheckKind::Tcp && probe.target.empty()) {
+    probe.target = env::Address{sidecar.address.empty() ? own_host : sidecar.address, sidecar.port}.text();
+  }
+  return {};
+}
+
 }  // namespace
 
 std::optional<registry::Node> find_node(Draft& draft, std::string_view name) {
@@ -162,6 +192,8 @@ void delete_node(Draft& draft, std::string_view name) {
 
 void delete_service(Draft& draft, std::string_view node, std::string_view id) {
   if (const auto service = find_service(draft, node, id)) draft.erase(key_of(*service));
+  const auto sidecar = find_service(draft, node, below(id, kSidecarSuffix));
+  if (sidecar && sidecar->proxy && sidecar->proxy->is_sidecar) delete_service(draft, node, sidecar->id);
   std::vector<std::string> keys = draft.written(registry::check_key(node, ""));
   for (const registry::CheckPtr& check : draft.view().catalog().checks_of(node, id)) keys.push_back(key_of(*check));
   for (const std::string& key : keys) {
@@ -213,11 +245,14 @@ Result<> check_id_is_free(const View& view, std::string_view id) {
 }
 
 Result<> register_on(Draft& draft, const AgentNode& node, Registration registration) {
-  if (auto& service = registration.service) {
-    service->node = node.name;
-    service->node_address = node.address;
-    service->origin = node.origin;
-    TRY(put_service(draft, *service));
+  for (std::optional<registry::Service>* const one : {&registration.service, &registration.sidecar}) {
+    if (!*one) continue;
+    registry::Service& service = **one;
+    service.node = node.name;
+    service.node_address = node.address;
+    service.origin = node.origin;
+    if (one == &registration.sidecar) TRY(complete_sidecar(draft, registration));
+    TRY(put_service(draft, service));
   }
   for (CheckDefinition& definition : registration.checks) {
     registry::Check& check = definition.check;

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include <absl/strings/ascii.h>
 #include <fmt/format.h>
 
 #include "wire/json.h"
@@ -71,6 +72,14 @@ Attributes decode_attributes(std::string_view value) {
 std::string uuid_text(uint64_t high, uint64_t low) {
   return fmt::format("{:08x}-{:04x}-{:04x}-{:04x}-{:012x}", high >> 32, high >> 16 & 0xffff, high & 0xffff, low >> 48,
                      low & 0xffff'ffff'ffff);
+}
+
+bool is_uuid(std::string_view text) {
+  for (size_t i = 0; i < text.size(); ++i) {
+    const bool is_dash = i == 8 || i == 13 || i == 18 || i == 23;
+    if (is_dash ? text[i] != '-' : !absl::ascii_isxdigit(text[i])) return false;
+  }
+  return text.size() == 36;
 }
 
 }  // namespace witan::discovery

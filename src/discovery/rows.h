@@ -16,6 +16,8 @@ using api::kAttributes;
 using api::kCaRoot;
 using api::kHeartbeats;
 using api::kLockDelays;
+using api::kMesh;
+using api::kPreparedQueries;
 using api::kSessions;
 
 static_assert(!api::client_may_write(registry::kCheckers));
@@ -74,5 +76,6 @@ SessionPtr decode_session(registry::Source source, std::string_view value);
 Attributes decode_attributes(std::string_view value);
 
 std::string uuid_text(uint64_t high, uint64_t low);
+bool is_uuid(std::string_view text);
 
 }  // namespace witan::discovery

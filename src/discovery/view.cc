@@ -45,7 +45,9 @@ void View::set(const Blob& key, store::VersionRef version) {
   }
   if (name.starts_with(kAttributes)) touch(topic_of(name.substr(kAttributes.size())));
   if (name.starts_with(kv_root()) || name.starts_with(kSessions) || name == kCaRoot) touch(topic_of(name));
+  if (name.starts_with(kMesh)) touch(topic_of(name));
   if (name.starts_with(kEvents)) touch(topic_of(kEvents));
+  if (name.starts_with(kPreparedQueries)) touch(topic_of(kPreparedQueries));
 }
 
 void View::set_acl(const Blob& key, const Blob& acl) {

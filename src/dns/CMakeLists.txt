@@ -1,7 +1,7 @@
 witan_module(
   NAME dns
-  SOURCES resolver.cc server.cc zone.cc
-  HEADERS resolver.h server.h view_answerer.h zone.h
+  SOURCES part.cc resolver.cc server.cc zone.cc
+  HEADERS part.h resolver.h server.h zone.h
   TESTS server_test.cc
   DEPS base env auth wire registry api/common discovery
   TEST_DEPS env/testing

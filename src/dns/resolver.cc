@@ -83,15 +83,23 @@ class DnsResolver::Lookup {
   bool wants(DnsType type) const { return query_.type == type || query_.type == DnsType::Any; }
   bool wants_host() const { return wants(DnsType::A) || wants(DnsType::Aaaa) || wants(DnsType::Cname); }
 
-  const registry::Catalog* part(DnsSubject::Kind kind, std::string_view name) {
-    const registry::Catalog* const catalog = source_({kind, name});
-    if (catalog == nullptr) unknown_ = true;
-    return catalog;
+  DnsPart part(const DnsNeed& need) {
+    const DnsPart found = source_(need);
+    if (found.catalog == nullptr && !found.is_empty) unknown_ = true;
+    return found;
   }
 
-  DnsService* service_of(DnsZone& zone, std::string_view name) {
-    const registry::Catalog* const catalog = part(DnsSubject::Kind::Service, name);
-    return catalog == nullptr ? nullptr : zone.service(*catalog, name);
+  DnsService* service_of(DnsZone& zone, const DnsNeed& need) {
+    const DnsPart found = part(need);
+    if (found.catalog == nullptr) return nullptr;
+    if (need.is_plain()) return zone.service(*found.catalog, need.name);
+    const uint32_t ttl_s = zone.ttl_s(found.service.empty() ? need.name : found.service, found.ttl);
+    return &services_.emplace_back(zone.service_in_part(*found.catalog, found.datacenter, ttl_s));
+  }
+
+  // A datacenter that cannot be looked up counts as unknown, because most such names are mistakes.
+  bool exists(std::string_view datacenter) {
+    return datacenter.empty() || source_({DnsSubject::Kind::Unknown, "", datacenter}).exists;
   }
 
   // One step of a Fisher-Yates shuffle, so that the work depends on the size of the answer and not of the service.
@@ -128,17 +136,21 @@ class DnsResolver::Lookup {
 
   bool find(DnsZone& zone, std::span<const std::string> labels) {
     const DnsSubject subject = zone.subject_of(labels);
-    if (subject.name.empty()) return zone.has_names_below(labels);
-    if (subject.kind == DnsSubject::Kind::Service) return find_service(zone, subject);
-    if (subject.kind == DnsSubject::Kind::Node) return find_node(zone, subject.name);
+    if (subject.name.empty()) {
+      const std::optional<std::string> datacenter = zone.datacenter_above_names(labels);
+      return datacenter && exists(*datacenter);
+    }
+    if (subject.kind == DnsSubject::Kind::Node) return find_node(zone, subject);
+    if (subject.kind != DnsSubject::Kind::Address) return find_service(zone, subject);
+    if (!exists(subject.datacenter)) return false;
     add_address(zone.node_ttl_s(), subject.name);
     return true;
   }
 
-  bool find_node(const DnsZone& zone, std::string_view name) {
-    const registry::Catalog* const catalog = part(DnsSubject::Kind::Node, name);
-    const registry::NodePtr node = catalog == nullptr ? nullptr : catalog->node(name);
-    if (!node || !zone.reader().sees(*node)) return false;
+  bool find_node(const DnsZone& zone, const DnsSubject& subject) {
+    const registry::Catalog* const catalog = part({subject.kind, subject.name, subject.datacenter}).catalog;
+    const registry::NodePtr node = catalog == nullptr ? nullptr : catalog->node(subject.name);
+    if (!node || (subject.datacenter.empty() && !zone.reader().sees(*node))) return false;
     if (const std::string ip = wire::parse_ip(node->address); !ip.empty()) {
       add_address(zone.node_ttl_s(), ip);
     } else if (const auto alias = DnsName::parse(node->address); alias && wants_host()) {
@@ -152,8 +164,9 @@ class DnsResolver::Lookup {
   }
 
   bool find_service(DnsZone& zone, const DnsSubject& subject) {
-    if (subject.name == "_tcp" && subject.tag.empty()) return true;  // the parent of _web._tcp.service
-    DnsService* const service = service_of(zone, subject.name);
+    if (subject.name == "_tcp" && subject.tag.empty())
+      return exists(subject.datacenter);  // the parent of _web._tcp.service
+    DnsService* const service = service_of(zone, {subject.kind, subject.name, subject.datacenter});
     if (service == nullptr) return false;
     const auto tagged = service->by_tag.find(subject.tag);
     if (tagged == service->by_tag.end()) return false;
@@ -186,14 +199,14 @@ class DnsResolver::Lookup {
   }
 
   bool find_reverse(DnsZone& zone, const std::string& ip) {
-    const registry::Catalog* const catalog = ip.empty() ? nullptr : part(DnsSubject::Kind::Address, ip);
+    const registry::Catalog* const catalog = ip.empty() ? nullptr : part({DnsSubject::Kind::Address, ip, ""}).catalog;
     const std::optional<DnsName> name = catalog == nullptr ? std::nullopt : zone.name_at(*catalog, ip);
     if (name && wants(DnsType::Ptr)) add(DnsRecord::link(DnsType::Ptr, 0, *name));
     return name.has_value();
   }
 
   void add_name_servers(DnsZone& zone, Section section) {
-    DnsService* const members = service_of(zone, registry::kMemberService);
+    DnsService* const members = service_of(zone, {DnsSubject::Kind::Service, registry::kMemberService, ""});
     if (members == nullptr) return;
     std::vector<uint32_t> indexes;
     for (uint32_t i = 0; i < members->hosts.size(); ++i) indexes.push_back(i);
@@ -212,6 +225,7 @@ class DnsResolver::Lookup {
   size_t max_answers_;
   bool shortened_ = false;
   bool unknown_ = false;                         // the source lacks a part
+  std::list<DnsService> services_;               // of the parts that the zone does not cache
   DnsName owner_;                                // the target of the last CNAME; empty: the name of the question
   std::vector<std::vector<std::string>> chain_;  // the labels of the names in the chain of CNAMEs
 };
@@ -223,7 +237,9 @@ DnsResolver::DnsResolver(const discovery::Options& options, Rng rng) : options_(
 
 std::string DnsResolver::answer(std::string_view message, DnsTransport transport, const registry::Catalog* catalog,
                                 WallTime now) {
-  return answer_from(message, transport, [catalog](const DnsNeed&) { return catalog; }, now);
+  return answer_from(
+      message, transport,
+      [catalog](const DnsNeed& need) { return need.is_plain() ? DnsPart{catalog} : DnsPart{.is_empty = true}; }, now);
 }
 
 std::string DnsResolver::answer_from(std::string_view message, DnsTransport transport, DnsSource source, WallTime now) {

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <list>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -16,11 +17,27 @@ enum class DnsTransport : uint8_t { Udp, Tcp };
 // The part of a catalog that one step of a lookup reads.
 struct DnsNeed {
   DnsSubject::Kind kind = DnsSubject::Kind::Service;
-  std::string_view name;  // in lower case; for Address, the bytes of the IP address whose owners are needed
+  std::string_view name;        // in lower case; for Address, the bytes of the IP address whose owners are needed
+  std::string_view datacenter;  // empty: this one. The kind Unknown asks whether the datacenter exists
+
+  // True if the catalog of this datacenter has the part as it is.
+  bool is_plain() const {
+    return datacenter.empty() && kind != DnsSubject::Kind::Mesh && kind != DnsSubject::Kind::Query;
+  }
 };
 
-// Returns a catalog that contains the part; null if the part is not known.
-using DnsSource = Function<const registry::Catalog*(const DnsNeed&)>;
+// The default means that the part is not known.
+struct DnsPart {
+  // Contains the part. Unless the need is plain, the catalog has nothing else.
+  const registry::Catalog* catalog = nullptr;
+  bool exists = false;    // the datacenter
+  bool is_empty = false;  // the part is known without a catalog
+  // Unless the need is plain: the datacenter of the records. For a query also its service and its TTL.
+  std::string_view datacenter;
+  std::string_view service;
+  std::optional<Duration> ttl;
+};
+using DnsSource = Function<DnsPart(const DnsNeed&)>;
 
 class DnsResolver {
  public:

@@ -9,7 +9,7 @@
 
 #include <fmt/format.h>
 
-#include "dns/view_answerer.h"
+#include "discovery/live_view.h"
 #include "env/testing/fake_socket.h"
 #include "node/testing/fake_client.h"
 
@@ -61,7 +61,19 @@ class DnsTest : public ::testing::Test {
   node::testing::FakeClient client{loop};
   discovery::Options options;
   discovery::LiveView live{loop, client, options};
-  ViewAnswerer answerer{loop, live, Rng(1)};
+  struct FromView final : Answerer, discovery::ViewObserver {
+    explicit FromView(DnsTest& owner) : test(owner) { test.live.add(*this); }
+    void on_topics(const std::set<std::string>& changed) override {
+      for (const std::string& topic : changed) cache.invalidate(topic);
+    }
+    void on_replaced() override { cache.clear(); }
+    std::string answer(std::string_view message, DnsTransport transport, Function<Deferred()>) override {
+      const discovery::View& view = test.live.view();
+      return cache.answer(message, transport, view.ready() ? &view.catalog() : nullptr, {});
+    }
+    DnsTest& test;
+    DnsResolver cache{test.options, Rng(1)};
+  } answerer{*this};
   DnsServer server{loop, answerer};
   DnsResolver resolver{options, Rng(2)};
 };

@@ -50,24 +50,40 @@ std::string ip_from_hex(const std::string& hex) {
   return valid ? absl::HexStringToBytes(hex) : "";
 }
 
-// Checks the labels between the kind and the domain: a datacenter, or pairs such as "default.ns" and "dc1.dc".
-bool names_this_datacenter(DnsLabels labels, std::string_view datacenter) {
-  if (labels.size() == 1) return labels[0] == datacenter;
-  for (; labels.size() >= 2; labels = labels.subspan(2)) {
-    const bool is_default = labels[0] == "default" && (labels[1] == "ns" || labels[1] == "ap");
-    if (!is_default && (labels[0] != datacenter || labels[1] != "dc")) return false;
+// Reads the labels between the kind and the domain: a datacenter, or pairs such as "default.ns" and "dc1.dc". The
+// result is empty for the datacenter `own`.
+std::optional<std::string> datacenter_in(DnsLabels labels, std::string_view own) {
+  std::string datacenter = labels.size() == 1 ? labels[0] : "";
+  for (size_t i = 0; labels.size() > 1 && i < labels.size(); i += 2) {
+    const std::string_view kind = i + 1 < labels.size() ? std::string_view(labels[i + 1]) : "";
+    if (kind == "dc" && (datacenter.empty() || datacenter == labels[i])) {
+      datacenter = labels[i];
+    } else if (labels[i] != "default" || (kind != "ns" && kind != "ap")) {
+      return std::nullopt;
+    }
   }
-  return labels.empty();
+  return datacenter == own ? "" : datacenter;
 }
 
 bool is_rfc2782(DnsLabels labels) {
   return labels.size() == 2 && labels[0].starts_with('_') && labels[1].starts_with('_');
 }
 
-DnsSubject service_subject(DnsLabels labels) {
-  constexpr auto kKind = DnsSubject::Kind::Service;
-  if (is_rfc2782(labels)) return {kKind, labels[0].substr(1), labels[1] == "_tcp" ? "" : labels[1].substr(1)};
-  return {kKind, labels.back(), join_labels(labels.first(labels.size() - 1))};
+DnsSubject service_subject(DnsLabels labels, DnsSubject::Kind kind = DnsSubject::Kind::Service) {
+  if (is_rfc2782(labels)) return {kind, labels[0].substr(1), labels[1] == "_tcp" ? "" : labels[1].substr(1)};
+  if (kind == DnsSubject::Kind::Query) return {kind, join_labels(labels)};
+  return {kind, labels.back(), join_labels(labels.first(labels.size() - 1))};
+}
+
+// The last label is the keyword.
+DnsSubject subject_before_datacenter(DnsLabels labels) {
+  const DnsLabels name = labels.first(labels.size() - 1);
+  if (labels.back() == "service") return service_subject(name);
+  if (labels.back() == "connect") return service_subject(name, DnsSubject::Kind::Mesh);
+  if (labels.back() == "query") return service_subject(name, DnsSubject::Kind::Query);
+  if (labels.back() == "node") return {DnsSubject::Kind::Node, join_labels(name)};
+  if (labels.back() == "addr" && name.size() == 1) return {DnsSubject::Kind::Address, ip_from_hex(labels[0])};
+  return is_rfc2782(labels) ? service_subject(labels) : DnsSubject();
 }
 
 // Appends `item` unless `indexes` has its key. Returns the index of the item with this key.
@@ -127,25 +143,31 @@ bool DnsZone::contains(DnsLabels labels) const {
 DnsSubject DnsZone::subject_of(DnsLabels labels) const {
   labels = labels.first(labels.size() - labels_.size());
   for (size_t i = labels.size(); i-- > 1;) {
-    if (!names_this_datacenter(labels.subspan(i + 1), options_.datacenter)) continue;
-    if (labels[i] == "service") return service_subject(labels.first(i));
-    if (labels[i] == "node") return {DnsSubject::Kind::Node, join_labels(labels.first(i))};
-    if (labels[i] == "addr" && i == 1) return {DnsSubject::Kind::Address, ip_from_hex(labels[0])};
-    if (is_rfc2782(labels.first(i + 1))) return service_subject(labels.first(i + 1));
+    std::optional<std::string> datacenter = datacenter_in(labels.subspan(i + 1), options_.datacenter);
+    DnsSubject subject = datacenter ? subject_before_datacenter(labels.first(i + 1)) : DnsSubject();
+    if (subject.kind == DnsSubject::Kind::Unknown) continue;
+    subject.datacenter = std::move(*datacenter);
+    return subject;
   }
   return {};
 }
 
-bool DnsZone::has_names_below(DnsLabels labels) const {
-  labels = labels.first(labels.size() - labels_.size());
-  if (names_this_datacenter(labels, options_.datacenter)) return true;
+std::optional<std::string> DnsZone::datacenter_above_names(DnsLabels labels) const {
   // "_tcp" is the parent of the names of RFC 2782.
-  const bool is_kind = labels[0] == "service" || labels[0] == "node" || labels[0] == "addr" || labels[0] == "_tcp";
-  return is_kind && names_this_datacenter(labels.subspan(1), options_.datacenter);
+  constexpr std::string_view kKinds[] = {"service", "node", "addr", "connect", "query", "_tcp"};
+  labels = labels.first(labels.size() - labels_.size());
+  const bool has_kind = !labels.empty() && std::ranges::count(kKinds, labels[0]) > 0;
+  return datacenter_in(labels.subspan(has_kind ? 1 : 0), options_.datacenter);
 }
 
-std::optional<wire::DnsName> DnsZone::name_of(std::string_view name, std::string_view kind) const {
-  return wire::DnsName::parse(fmt::format("{}.{}.{}.{}", name, kind, options_.datacenter, domain_));
+std::optional<wire::DnsName> DnsZone::name_of(std::string_view name, std::string_view kind,
+                                              std::string_view datacenter) const {
+  return wire::DnsName::parse(
+      fmt::format("{}.{}.{}.{}", name, kind, datacenter.empty() ? options_.datacenter : datacenter, domain_));
+}
+
+uint32_t DnsZone::ttl_s(std::string_view service, std::optional<Duration> of_query) const {
+  return dns_seconds(of_query.value_or(service_ttl(options_.dns, absl::AsciiStrToLower(std::string(service)))));
 }
 
 wire::DnsRecord DnsZone::soa(WallTime now) {
@@ -161,30 +183,40 @@ DnsService* DnsZone::service(const registry::Catalog& catalog, std::string_view 
   std::vector<registry::Instance> instances = catalog.instances(name);
   std::erase_if(instances, [this](const registry::Instance& one) { return !reader_.sees(*one.service); });
   if (instances.empty()) return nullptr;
-  return &(services_[std::move(topic)] = build(instances, dns_seconds(service_ttl(options_.dns, name))));
+  return &(services_[std::move(topic)] = build(instances, {}, ttl_s(name)));
+}
+
+DnsService DnsZone::service_in_part(const registry::Catalog& part, std::string_view datacenter, uint32_t ttl_s) const {
+  std::vector<registry::Instance> instances;
+  instances.reserve(part.service_count());
+  for (const registry::ServicePtr& one : part.services()) instances.push_back(part.instance(one));
+  return build(instances, datacenter, ttl_s);
 }
 
 // Returns nothing if the address is neither an IP address nor a DNS name.
-std::optional<DnsService::Host> DnsZone::host_of(const registry::Instance& instance, uint32_t ttl_s) const {
+std::optional<DnsService::Host> DnsZone::host_of(const registry::Instance& instance, std::string_view datacenter,
+                                                 uint32_t ttl_s) const {
   const std::string ip = wire::parse_ip(instance.address());
   std::optional<wire::DnsName> name;
   if (ip.empty()) {
     name = wire::DnsName::parse(instance.address());
     return name ? std::optional(DnsService::Host{.name = std::move(*name)}) : std::nullopt;
   }
-  if (instance.service->address.empty()) name = name_of(instance.node->name, "node");
-  if (!name) name = name_of(absl::BytesToHexString(ip), "addr");
+  if (instance.service->address.empty()) name = name_of(instance.node->name, "node", datacenter);
+  if (!name) name = name_of(absl::BytesToHexString(ip), "addr", datacenter);
+  if (!name) return std::nullopt;
   return DnsService::Host{std::move(name.value()), ip, wire::DnsRecord::address(ttl_s, ip)};
 }
 
-DnsService DnsZone::build(std::span<const registry::Instance> instances, uint32_t ttl_s) const {
+DnsService DnsZone::build(std::span<const registry::Instance> instances, std::string_view datacenter,
+                          uint32_t ttl_s) const {
   using registry::Status;
   DnsService out{.ttl_s = ttl_s};
   std::map<std::string, uint32_t> addresses, hosts, endpoints;
   for (const registry::Instance& instance : instances) {
     const Status status = instance.status();
     if (status > (options_.dns.only_passing ? Status::Passing : Status::Warning)) continue;
-    const std::optional<DnsService::Host> host = host_of(instance, ttl_s);
+    const std::optional<DnsService::Host> host = host_of(instance, datacenter, ttl_s);
     if (!host) continue;
     const registry::Service& entry = *instance.service;
     const uint16_t weight = status == Status::Passing ? entry.weight : entry.warning_weight;

@@ -21,10 +21,11 @@ namespace witan::dns {
 
 // The meaning of a name in a zone.
 struct DnsSubject {
-  enum class Kind : uint8_t { Unknown, Node, Service, Address };
+  enum class Kind : uint8_t { Unknown, Node, Service, Address, Mesh, Query };
   Kind kind = Kind::Unknown;
-  std::string name;  // for Address: the bytes of the IP address
-  std::string tag;   // empty: all instances
+  std::string name;        // for Address: the bytes of the IP address
+  std::string tag;         // empty: all instances
+  std::string datacenter;  // empty: this one
 };
 
 // The records of the healthy instances of one service.
@@ -68,16 +69,21 @@ class DnsZone {
   bool contains(std::span<const std::string> labels) const;
   // Requires contains(labels).
   DnsSubject subject_of(std::span<const std::string> labels) const;
-  // True for the names between the domain and the subjects, such as service.dc1.consul, which exist without records
-  // (RFC 8020). Requires contains(labels).
-  bool has_names_below(std::span<const std::string> labels) const;
+  // The names between the domain and the subjects, such as service.dc1.consul, exist without records (RFC 8020).
+  // Returns the datacenter of such a name, which is empty for this one. Requires contains(labels).
+  std::optional<std::string> datacenter_above_names(std::span<const std::string> labels) const;
   // Returns <name>.<kind>.<datacenter>.<domain>, or nothing if that is no DNS name.
-  std::optional<wire::DnsName> name_of(std::string_view name, std::string_view kind) const;
+  std::optional<wire::DnsName> name_of(std::string_view name, std::string_view kind,
+                                       std::string_view datacenter = {}) const;
+  // The TTL of a service, unless a query has one of its own.
+  uint32_t ttl_s(std::string_view service, std::optional<Duration> of_query = {}) const;
   wire::DnsRecord soa(WallTime now);
   uint32_t node_ttl_s() const;
 
   // Null if the service has no instances. Valid until invalidate() or clear().
   DnsService* service(const registry::Catalog& catalog, std::string_view name);
+  // The records of all instances in a part, which a member has selected for the reader.
+  DnsService service_in_part(const registry::Catalog& part, std::string_view datacenter, uint32_t ttl_s) const;
   // The name of a node with this address, or else the name of a service.
   std::optional<wire::DnsName> name_at(const registry::Catalog& catalog, const std::string& ip);
 
@@ -97,8 +103,9 @@ class DnsZone {
     std::set<std::string> changed;                         // segments of nodes whose entries are outdated
   };
 
-  std::optional<DnsService::Host> host_of(const registry::Instance& instance, uint32_t ttl_s) const;
-  DnsService build(std::span<const registry::Instance> instances, uint32_t ttl_s) const;
+  std::optional<DnsService::Host> host_of(const registry::Instance& instance, std::string_view datacenter,
+                                          uint32_t ttl_s) const;
+  DnsService build(std::span<const registry::Instance> instances, std::string_view datacenter, uint32_t ttl_s) const;
   void index_node(const registry::Catalog& catalog, std::string_view name);
 
   const discovery::Options& options_;

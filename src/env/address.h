@@ -17,6 +17,9 @@ struct Address {
   std::string url() const { return "http://" + text(); }
   // True for the host that listens on all addresses of a machine, and cannot be reached from others.
   bool is_wildcard() const { return host == "0.0.0.0" || host == "::"; }
+  bool is_loopback() const {
+    return host == "localhost" || host == "::1" || host.starts_with("127.") || host.starts_with("::ffff:127.");
+  }
   friend bool operator==(const Address&, const Address&) = default;
 };
 

@@ -53,6 +53,9 @@ class Connection {
   virtual void pause_reading(bool paused) = 0;
   // Sends what was written, then closes; on_closed follows.
   virtual void close_after_flush() = 0;
+  // Sends what was written, then closes only the sending side. Later writes are dropped. The connection stays open
+  // until close_after_flush(). A connection that cannot be half open closes both sides.
+  virtual void close_output() { close_after_flush(); }
   virtual const PeerInfo& peer() const = 0;
 };
 

@@ -118,9 +118,10 @@ void LatestInstances::set(const Result<client::Roster>& found) {
 // All functions may be called from any thread.
 class ServiceState {
  public:
-  ServiceState(std::shared_ptr<RegistryState> source, std::string name, ServiceOptions options)
+  ServiceState(std::shared_ptr<RegistryState> source, std::string name, ServiceOptions options,
+               std::vector<std::shared_ptr<ServiceState>> fallbacks = {})
       : source_(std::move(source)), name_(std::move(name)), options_(std::move(options)),
-        picker_(Rng(os::random_seed()), options_.zone) {
+        fallbacks_(std::move(fallbacks)), picker_(Rng(os::random_seed()), options_.zone) {
     if (engine().forked()) return;
     source_->run([latest = latest_, service = name_](client::Registry& all) {
       latest->follower = all.follow(service, [latest](const auto& found) { latest->set(found); });
@@ -158,8 +159,52 @@ class ServiceState {
     return engine().wait<Duration>(ask).value_or(Wait::kForever);
   }
 
+  // If no service has a choice, an instance that was reported as failed is better than none.
   Result<Pick> pick(std::optional<std::string_view> key) {
     if (auto refused = engine().refusal()) return *std::move(refused);
+    if (fallbacks_.empty() || has_own_choice()) return pick_own(key);
+    for (const auto& fallback : fallbacks_) {
+      if (!fallback->has_choice()) continue;
+      if (Result<Pick> other = fallback->pick(key)) return other;
+    }
+    Result<Pick> own = pick_own(key);
+    for (size_t i = 0; !own && i < fallbacks_.size(); ++i) {
+      if (Result<Pick> other = fallbacks_[i]->pick(key)) return other;
+    }
+    return own;
+  }
+
+  // Datacenters may have the same names of nodes and instances, so the address tells whose instance has failed.
+  void report_failure(const Instance& instance) {
+    if (fallbacks_.empty() || lists(instance)) return quarantine(instance);
+    for (const auto& fallback : fallbacks_) {
+      if (fallback->lists_anywhere(instance)) return fallback->report_failure(instance);
+    }
+  }
+
+ private:
+  bool has_own_choice() {
+    const auto current = latest_->get();
+    const std::lock_guard lock(picker_mutex_);
+    return picker_.has_choice(current->roster, boot_now());
+  }
+  bool has_choice() {
+    const auto has = [](const auto& one) { return one->has_choice(); };
+    return !engine().refusal() && (has_own_choice() || std::ranges::any_of(fallbacks_, has));
+  }
+
+  bool lists(const Instance& instance) const {
+    const auto is_same = [&](const Instance& one) {
+      return one.id == instance.id && one.node == instance.node && one.endpoint() == instance.endpoint();
+    };
+    return std::ranges::any_of(view().instances, is_same);
+  }
+  bool lists_anywhere(const Instance& instance) const {
+    return lists(instance) ||
+           std::ranges::any_of(fallbacks_, [&](const auto& one) { return one->lists_anywhere(instance); });
+  }
+
+  Result<Pick> pick_own(std::optional<std::string_view> key) {
     const auto current = latest_->get();
     if (current->number == 0) return Error{Code::Unavailable, "the registry is not read yet"};
     if (current->roster.usable().size() == 0) {
@@ -173,7 +218,7 @@ class ServiceState {
     return Pick(instance_of(client::Roster::entry_of(chosen)), std::move(load));
   }
 
-  void report_failure(const Instance& instance) {
+  void quarantine(const Instance& instance) {
     if (engine().forked()) return;
     const auto current = latest_->get();
     const std::lock_guard lock(picker_mutex_);
@@ -181,7 +226,6 @@ class ServiceState {
                        boot_now() + Wait(options_.quarantine).limit());
   }
 
- private:
   Engine& engine() const { return source_->engine(); }
   const client::Item& choose(const client::Roster& roster, std::optional<std::string_view> key) {
     const Instant now = boot_now();
@@ -193,6 +237,7 @@ class ServiceState {
   const std::shared_ptr<RegistryState> source_;
   const std::string name_;
   const ServiceOptions options_;
+  const std::vector<std::shared_ptr<ServiceState>> fallbacks_;
   const std::shared_ptr<LatestInstances> latest_ = std::make_shared<LatestInstances>();
   std::mutex picker_mutex_;  // the loop never takes this mutex
   client::Picker picker_;
@@ -231,6 +276,15 @@ Registry::Registry(const Client& client)
 
 Service::Service(const Registry& source, std::string name, ServiceOptions options)
     : state_(std::make_shared<library::ServiceState>(source.state_, std::move(name), std::move(options))) {}
+
+Service::Service(const Registry& source, std::string name, ServiceOptions options,
+                 const std::vector<Service>& fallbacks) {
+  std::vector<std::shared_ptr<library::ServiceState>> states;
+  states.reserve(fallbacks.size());
+  for (const Service& one : fallbacks) states.push_back(one.state_);
+  state_ =
+      std::make_shared<library::ServiceState>(source.state_, std::move(name), std::move(options), std::move(states));
+}
 
 Result<ServiceView> Service::next(const ServiceView& known, const Wait& wait) const {
   return state_->next(known, wait);

@@ -42,6 +42,31 @@ TEST_F(LibraryRegistryTest, PicksFromTheLastViewWhileNoServerAnswers) {
   EXPECT_EQ(Service(Registry(client), "web").pick().error().code, Code::Unavailable);
 }
 
+TEST_F(LibraryRegistryTest, ServiceFailsOverToAnotherClusterAndReturns) {
+  testing::Server other_server;
+  const Client other(other_server.endpoint(), {.timeout = 30s});
+  const Session other_session(other, 60s);
+  const Registration far(other_session, "web", {.address = "far", .port = 1, .node = "n"});
+  const Registration near(session, "web", {.address = "near", .port = 1, .node = "n"});
+  ASSERT_TRUE(far.confirm() && near.confirm());
+  const Service fallback(Registry(other), "web");
+  const Service web(Registry(client), "web", {}, {fallback});
+  ASSERT_TRUE(web.next({}, 30s) && fallback.next({}, 30s));
+  const auto address_after = [&](Health health) {
+    const ServiceView before = web.view();
+    near.set_health(health);
+    return web.next(before, 30s) ? web.pick()->address : "no change";
+  };
+  EXPECT_EQ(web.pick()->address, "near");
+  EXPECT_EQ(address_after(Health::Critical), "far");
+  EXPECT_EQ(address_after(Health::Passing), "near");
+  web.report_failure(*web.pick());
+  other_server.kill();
+  EXPECT_EQ(web.pick("key")->address, "far");
+  web.report_failure(*web.pick());
+  EXPECT_EQ(web.pick()->address, "near");
+}
+
 TEST_F(LibraryRegistryTest, InvalidInstanceIsNotRegistered) {
   const Instance large{.address = "a", .zone = std::string(70'000, 'x')};
   for (const Instance& wrong : {Instance{}, Instance{.address = "0.0.0.0"}, large}) {

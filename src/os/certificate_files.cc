@@ -168,4 +168,14 @@ Result<> load_certificate_files(SSL_CTX* context, const CertificateFiles& files,
   return files.certificate.empty() ? Result<>() : use_own_certificate(context, files, use);
 }
 
+// The server names no authority to its clients, because a client of Go then withholds a certificate of a newer root.
+Result<> load_certificate_texts(SSL_CTX* context, const CertificateTexts& texts) {
+  const FileContents authorities = TRY(parse_pem(texts.authorities, ""));
+  if (authorities.certificates.empty()) return fail(Code::Invalid, "there is no certificate of an authority");
+  for (const auto& one : authorities.certificates) X509_STORE_add_cert(SSL_CTX_get_cert_store(context), one.get());
+  const FileContents own = TRY(parse_pem(texts.certificate + '\n' + texts.key, ""));
+  TRY(use_chain(context, own));
+  return use_private_key(context, own);
+}
+
 }  // namespace witan::os

@@ -20,9 +20,18 @@ struct CertificateFiles {
   std::string authorities_password{};  // of a PKCS#12 file
 };
 
+// The same in PEM, without files.
+struct CertificateTexts {
+  std::string authorities;
+  std::string certificate;  // followed by its chain
+  std::string key;
+};
+
 enum class TlsUse : uint8_t { Client, Server };  // a server may also connect to other servers
 
 // Loads all files but the revocation lists into an SSL_CTX. Error: Invalid, with the file and the cause.
 Result<> load_certificate_files(ssl_ctx_st* context, const CertificateFiles& files, TlsUse use);
+// Error: Invalid, with the cause.
+Result<> load_certificate_texts(ssl_ctx_st* context, const CertificateTexts& texts);
 
 }  // namespace witan::os

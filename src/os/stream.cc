@@ -156,9 +156,13 @@ void Stream::pause_reading(bool paused) {
 // ---- Writing
 
 void Stream::write(Chain&& bytes) {
-  if (closing_ || ended_ || bytes.empty()) return;
+  if (closing_ || ended_ || output_ != Output::Open || bytes.empty()) return;
   out_.append(std::move(bytes));
   if (out_.size() > options_.low_water) above_low_water_ = true;
+  flush_at_turn_end();
+}
+
+void Stream::flush_at_turn_end() {
   if (turn_end_requested_ || waiting_to_write_) return;
   turn_end_requested_ = true;
   loop_.impl().request_turn_end(id_);
@@ -218,6 +222,11 @@ void Stream::wait_until_writable() {
 
 // May destroy this connection, so callers must return right after the call.
 void Stream::after_flush() {
+  if (output_ == Output::Ending && out_.empty()) {
+    output_ = Output::Ended;
+    error_code ignored;
+    socket_.shutdown(asio::socket_base::shutdown_send, ignored);
+  }
   if (closing_ && out_.empty() && !half_closed_) {
     half_closed_ = true;
     if (input_ended_) return end("closed by peer");
@@ -238,9 +247,13 @@ void Stream::close_after_flush() {
   closing_ = true;
   held_ = 0;
   arm_linger();
-  if (turn_end_requested_ || waiting_to_write_) return;
-  turn_end_requested_ = true;
-  loop_.impl().request_turn_end(id_);
+  flush_at_turn_end();
+}
+
+void Stream::close_output() {
+  if (closing_ || ended_ || output_ != Output::Open) return;
+  output_ = Output::Ending;
+  flush_at_turn_end();
 }
 
 void Stream::arm_linger() {

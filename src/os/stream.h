@@ -28,6 +28,7 @@ class Stream final : public env::Connection, public TurnEndHandler {
   size_t unsent() const override { return out_.size(); }
   void pause_reading(bool paused) override;
   void close_after_flush() override;
+  void close_output() override;
   const env::PeerInfo& peer() const override { return peer_; }
 
   void on_turn_end() override;
@@ -41,6 +42,7 @@ class Stream final : public env::Connection, public TurnEndHandler {
   void on_input_ended();
   void deliver_held();
   void deliver(size_t n);
+  void flush_at_turn_end();
   void flush();
   bool send_some();
   void wait_until_writable();
@@ -73,7 +75,8 @@ class Stream final : public env::Connection, public TurnEndHandler {
   bool waiting_to_write_ = false;    // the kernel's buffer is full
   bool above_low_water_ = false;
 
-  bool closing_ = false;      // close_after_flush() was called
+  enum class Output : uint8_t { Open, Ending, Ended } output_ = Output::Open;  // for close_output()
+  bool closing_ = false;                                                       // close_after_flush() was called
   bool half_closed_ = false;  // everything is sent and the sending side is closed
   size_t linger_unsent_ = 0;  // when the linger timer was set
   size_t discarded_ = 0;      // bytes read since closing_

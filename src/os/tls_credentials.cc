@@ -86,6 +86,15 @@ Result<> TlsCredentials::reload() {
   return {};
 }
 
+Result<> TlsCredentials::replace(const CertificateTexts& texts) {
+  std::unique_ptr<const TlsContext> fresh = TRY(TlsContext::with_texts(texts));
+  const std::lock_guard lock(mutex_);
+  expiry_ = expiry_of(fresh->get());
+  context_ = std::move(fresh);
+  ++generation_;
+  return {};
+}
+
 bool TlsCredentials::has_changed() const {
   const std::string stamps = stamps_of(files_);
   const std::lock_guard lock(mutex_);

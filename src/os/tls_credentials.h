@@ -34,6 +34,8 @@ class TlsCredentials {
   // Reads the files again, and blocks meanwhile. Error: Invalid, also for an expired certificate that would replace a
   // valid certificate; the old contents then stay in use.
   Result<> reload();
+  // Gives credentials without files their contents. Error: Invalid; the old contents then stay in use.
+  Result<> replace(const CertificateTexts& texts);
   // Whether a file has changed since the last attempt to read the files.
   bool has_changed() const;
 

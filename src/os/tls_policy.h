@@ -3,7 +3,9 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/log.h"
@@ -32,7 +34,14 @@ struct TlsPolicy {
   // this name must begin with `guest_preface`.
   std::string server_name{};
   std::string guest_preface{};
+  // Among members, one name of the server must satisfy this function; null: no such rule.
+  std::function<bool(std::string_view)> is_server_name{};
   bool verifies_server = true;
+  // Both ends may close only their sending side. An end of the input without TLS's closing alert breaks the connection.
+  bool half_closes = false;
+  // With CertificateTexts: a protocol that both ends agree on in an extension of TLS 1.3, and which is then
+  // PeerInfo::alpn. Other programs ignore the extension, whereas a server of Go refuses an unknown name in ALPN.
+  std::string own_protocol{};
   bool only_tls13 = false;
   std::string ciphers{};                 // for TLS 1.2, from cipher_list_of(); empty: OpenSSL's default
   std::vector<std::string> protocols{};  // of ALPN; a server prefers the first, and a client offers only the first

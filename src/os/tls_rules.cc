@@ -86,6 +86,9 @@ int judge_certificate(X509* certificate, const TlsStream::Role& role) {
   if (!policy.allowed_names.empty() && std::ranges::none_of(policy.allowed_names, has)) {
     return X509_V_ERR_APPLICATION_VERIFICATION;
   }
+  if (role.is_client && policy.is_server_name && std::ranges::none_of(peer.identities, policy.is_server_name)) {
+    return X509_V_ERR_HOSTNAME_MISMATCH;
+  }
   const bool needs_name = among_members && role.is_client && !policy.server_name.empty();
   return needs_name && !has(policy.server_name) ? X509_V_ERR_HOSTNAME_MISMATCH : X509_V_OK;
 }
@@ -121,6 +124,22 @@ int choose_protocol(SSL* ssl, const unsigned char** chosen, unsigned char* chose
   return SSL_TLSEXT_ERR_NOACK;
 }
 
+// A server sends the extension only as the answer to the same name.
+int add_own_protocol(SSL* ssl, unsigned, unsigned, const unsigned char** out, size_t* size, X509*, size_t, int*,
+                     void*) {
+  const TlsStream::Role& role = ruled_role(ssl);
+  *out = reinterpret_cast<const unsigned char*>(role.policy->own_protocol.data());
+  *size = role.policy->own_protocol.size();
+  return *size > 0 && (role.is_client || role.has_own_protocol) ? 1 : 0;
+}
+
+int read_own_protocol(SSL* ssl, unsigned, unsigned, const unsigned char* in, size_t size, X509*, size_t, int*, void*) {
+  auto& role = *static_cast<TlsStream::Role*>(SSL_get_app_data(ssl));
+  role.has_own_protocol =
+      size > 0 && role.policy->own_protocol == std::string_view(reinterpret_cast<const char*>(in), size);
+  return 1;
+}
+
 int verify_mode_of(const TlsStream::Role& role) {
   if (role.is_client) return role.verify ? SSL_VERIFY_PEER : SSL_VERIFY_NONE;
   const ClientCertificates wanted = role.policy->client_certificates;
@@ -131,6 +150,12 @@ int verify_mode_of(const TlsStream::Role& role) {
 }  // namespace
 
 void enable_protocol_choice(SSL_CTX* context) { SSL_CTX_set_alpn_select_cb(context, choose_protocol, nullptr); }
+
+void enable_own_protocol(SSL_CTX* context) {
+  constexpr unsigned kExtension = 0xff57;  // in the range for private use (RFC 8446, 11)
+  CHECK(SSL_CTX_add_custom_ext(context, kExtension, SSL_EXT_CLIENT_HELLO | SSL_EXT_TLS1_3_ENCRYPTED_EXTENSIONS,
+                               add_own_protocol, nullptr, nullptr, read_own_protocol, nullptr) == 1);
+}
 
 void apply_policy(SSL* ssl) {
   const TlsStream::Role& role = ruled_role(ssl);

@@ -14,6 +14,9 @@ namespace witan::os {
 // Lets the accepted connections of `context` choose among the protocols of their policies.
 void enable_protocol_choice(ssl_ctx_st* context);
 
+// Lets the connections of `context`, which must have policies, agree on TlsPolicy::own_protocol.
+void enable_own_protocol(ssl_ctx_st* context);
+
 // Requires: the application data of `ssl` is a TlsStream::Role with a policy.
 void apply_policy(ssl_st* ssl);
 

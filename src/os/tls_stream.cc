@@ -205,8 +205,7 @@ TlsContext::TlsContext(std::vector<ClusterKey> keys) : keys_(std::move(keys)), c
   SSL_CTX_set_psk_find_session_callback(context_, find_key);
 }
 
-Result<std::unique_ptr<const TlsContext>> TlsContext::with_certificates(const CertificateFiles& files, TlsUse use,
-                                                                        std::vector<ClusterKey> keys) {
+std::unique_ptr<TlsContext> TlsContext::without_certificates(TlsUse use, std::vector<ClusterKey> keys) {
   // The detached threads of a messenger may still close connections while the process exits.
   OPENSSL_init_ssl(OPENSSL_INIT_NO_ATEXIT, nullptr);
   std::unique_ptr<TlsContext> context(new TlsContext(SSL_CTX_new(TLS_method()), std::move(keys)));
@@ -214,7 +213,20 @@ Result<std::unique_ptr<const TlsContext>> TlsContext::with_certificates(const Ce
   CHECK(ssl != nullptr && SSL_CTX_set_min_proto_version(ssl, TLS1_2_VERSION) == 1);
   SSL_CTX_set_options(ssl, SSL_OP_NO_RENEGOTIATION);
   if (use == TlsUse::Server) prepare_server(ssl, !context->keys_.empty());
-  TRY(load_certificate_files(ssl, files, use));
+  return context;
+}
+
+Result<std::unique_ptr<const TlsContext>> TlsContext::with_texts(const CertificateTexts& texts) {
+  std::unique_ptr<TlsContext> context = without_certificates(TlsUse::Server, {});
+  enable_own_protocol(context->get());
+  TRY(load_certificate_texts(context->get(), texts));
+  return std::unique_ptr<const TlsContext>(std::move(context));
+}
+
+Result<std::unique_ptr<const TlsContext>> TlsContext::with_certificates(const CertificateFiles& files, TlsUse use,
+                                                                        std::vector<ClusterKey> keys) {
+  std::unique_ptr<TlsContext> context = without_certificates(use, std::move(keys));
+  TRY(load_certificate_files(context->get(), files, use));
   if (!files.revocations.empty()) context->revocations_ = TRY(Revocations::read(files.revocations));
   return std::unique_ptr<const TlsContext>(std::move(context));
 }
@@ -280,6 +292,7 @@ void TlsStream::advance_handshake() {
     return fail_handshake(Code::Refused, "it did not prove that it knows the key");
   }
   peer_ = describe_peer(ssl_, std::move(peer_));
+  if (role_.has_own_protocol && SSL_version(ssl_) == TLS1_3_VERSION) peer_.alpn = role_.policy->own_protocol;
   const bool has_certificate = SSL_session_reused(ssl_) != 1;
   if (is_certified_server() && has_certificate && !has_certified_name(peer_, role_.policy->server_name)) {
     missing_preface_ = role_.policy->guest_preface;
@@ -375,7 +388,7 @@ void TlsStream::deliver() {
     ERR_clear_error();
     if (SSL_read_ex(ssl_, plain.data(), plain.size(), &n) != 1) {
       const int error = SSL_get_error(ssl_, 0);
-      input_ended_ = input_ended_ || (error == SSL_ERROR_ZERO_RETURN && is_certified_server());
+      input_ended_ = input_ended_ || (error == SSL_ERROR_ZERO_RETURN && stays_half_open());
       if (error == SSL_ERROR_WANT_READ || error == SSL_ERROR_ZERO_RETURN) break;  // on_closed follows
       in_ = {};
       return end(openssl_error_text());
@@ -406,9 +419,9 @@ bool TlsStream::deliver_plain(std::string_view bytes) {
   return !destroyed;
 }
 
-// Only an accepted connection with certificates stays half open. Its handler first receives all earlier bytes.
+// The handler of a connection that stays half open first receives all earlier bytes.
 bool TlsStream::on_input_ended() {
-  if (!is_certified_server() || state_ != State::Open) return false;
+  if (!stays_half_open() || state_ != State::Open) return false;
   input_ended_ = true;
   report_input_end();
   return true;
@@ -418,6 +431,7 @@ bool TlsStream::on_input_ended() {
 void TlsStream::report_input_end() {
   if (!input_ended_ || !unread_.empty() || handler_ == nullptr || state_ != State::Open) return;
   if (std::exchange(input_end_reported_, true)) return;
+  if (half_closes() && (SSL_get_shutdown(ssl_) & SSL_RECEIVED_SHUTDOWN) == 0) return end("aborted by peer");
   const auto alive = guard_.watch();
   const bool continues = handler_->on_input_ended();
   if (!alive.expired() && !continues) close_after_flush();
@@ -470,7 +484,7 @@ void TlsStream::encrypt(std::string_view bytes) {
 
 // Small pieces are copied into a common record; large pieces are encrypted in place.
 void TlsStream::write(Chain&& bytes) {
-  if (state_ != State::Open || bytes.empty() || close_if_revoked()) return;
+  if (state_ != State::Open || output_ended_ || bytes.empty() || close_if_revoked()) return;
   unsent_plain_ = (below_->unsent() == 0 ? 0 : unsent_plain_) + bytes.size();
   if (ssl_ == nullptr) return below_->write(std::move(bytes));
   std::vector<std::string_view> pieces;
@@ -508,13 +522,24 @@ void TlsStream::on_drained() {
 
 // ---- Ending
 
+void TlsStream::send_closing_alert() {
+  ERR_clear_error();
+  if (ssl_ != nullptr && !std::exchange(output_ended_, true)) SSL_shutdown(ssl_);
+  flush();
+}
+
 void TlsStream::close_after_flush() {
   if (state_ != State::Open) return;
   state_ = State::Closing;
-  ERR_clear_error();
-  if (ssl_ != nullptr) SSL_shutdown(ssl_);
-  flush();
+  send_closing_alert();
   below_->close_after_flush();
+}
+
+void TlsStream::close_output() {
+  if (!half_closes()) return close_after_flush();
+  if (state_ != State::Open) return;
+  send_closing_alert();
+  below_->close_output();
 }
 
 void TlsStream::on_closed(std::string_view reason) {

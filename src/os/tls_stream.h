@@ -34,6 +34,8 @@ class TlsContext {
   static Result<std::unique_ptr<const TlsContext>> with_certificates(const CertificateFiles& files,
                                                                      TlsUse use = TlsUse::Client,
                                                                      std::vector<ClusterKey> keys = {});
+  // For both ends. Error: Invalid.
+  static Result<std::unique_ptr<const TlsContext>> with_texts(const CertificateTexts& texts);
   ~TlsContext();
   TlsContext(const TlsContext&) = delete;
   TlsContext& operator=(const TlsContext&) = delete;
@@ -44,6 +46,7 @@ class TlsContext {
 
  private:
   TlsContext(ssl_ctx_st* context, std::vector<ClusterKey> keys) : keys_(std::move(keys)), context_(context) {}
+  static std::unique_ptr<TlsContext> without_certificates(TlsUse use, std::vector<ClusterKey> keys);
 
   const std::vector<ClusterKey> keys_;
   ssl_ctx_st* context_;
@@ -64,6 +67,7 @@ class TlsStream final : public env::Connection, private env::ConnectionHandler {
     bool verify = true;         // false: a client accepts every certificate
     // Offered by ALPN (RFC 7301), with certificates only; empty: none. gRPC servers refuse clients without "h2".
     std::string protocol = "h2";
+    bool has_own_protocol = false;     // the other end has named TlsPolicy::own_protocol
     uint64_t input_left = UINT64_MAX;  // the connection ends if more encrypted bytes arrive
     bool judges_as_go = false;  // a client accepts the servers that Go's client accepts, as a probe of Consul does
     // Set together, by a CertificateNetwork:
@@ -92,6 +96,7 @@ class TlsStream final : public env::Connection, private env::ConnectionHandler {
   size_t unsent() const override;
   void pause_reading(bool paused) override;
   void close_after_flush() override;
+  void close_output() override;
   const env::PeerInfo& peer() const override { return peer_; }
 
  private:
@@ -106,7 +111,10 @@ class TlsStream final : public env::Connection, private env::ConnectionHandler {
   void advance_handshake();
   bool uses_certificates() const { return role_.uses_certificates(); }
   bool is_certified_server() const { return role_.policy != nullptr && !role_.is_client; }
+  bool half_closes() const { return role_.policy != nullptr && role_.policy->half_closes; }
+  bool stays_half_open() const { return is_certified_server() || half_closes(); }
   void open();
+  void send_closing_alert();
   void on_first_bytes();
   std::string certificate_error() const;
   bool is_plain(std::string_view bytes) const;
@@ -133,6 +141,7 @@ class TlsStream final : public env::Connection, private env::ConnectionHandler {
   std::string_view missing_preface_;  // the bytes that must follow, of TlsPolicy::guest_preface
   bool input_ended_ = false;          // the other end sends no more
   bool input_end_reported_ = false;
+  bool output_ended_ = false;  // the closing alert was written
 
   env::ConnectionHandler* handler_ = nullptr;  // null before start() and after on_closed
   bool paused_ = true;                         // until start()

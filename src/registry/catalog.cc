@@ -159,11 +159,14 @@ void Catalog::index(const ServicePtr& service, bool present) {
   const std::string suffix = suffix_of(service->source);
   set_or_erase(services_, path_of({service->name, service->node, service->id}) + suffix, service, present);
   set_or_erase(services_by_node_, path_of({service->node, service->id, service->name}) + suffix, service, present);
+  if (const std::string_view name = service->mesh_name(); !name.empty()) {
+    set_or_erase(mesh_, path_of({name, service->node, service->id, service->name}), service, present);
+  }
   count_address(node_addresses_, *service, present);
   changed_nodes_.insert(service->node);
   notify(Subject::Services);
-  notify(Subject::Service, service->name);
-  notify(Subject::Health, service->name);
+  notify(Subject::Service, *service);
+  notify(Subject::Health, *service);
   if (first_below(checks_by_service_, path_of({service->node, service->id}))) notify(Subject::Checks);
 }
 
@@ -176,7 +179,7 @@ void Catalog::index(const CheckPtr& check, bool present) {
   notify(Subject::Checks);
   const std::string affected =
       check->service_id.empty() ? path_of({check->node}) : path_of({check->node, check->service_id});
-  for (const ServicePtr& service : all_below(services_by_node_, affected)) notify(Subject::Health, service->name);
+  for (const ServicePtr& service : all_below(services_by_node_, affected)) notify(Subject::Health, *service);
 }
 
 // Runs after a whole change, so that an implied node does not vanish while its only entry is replaced.
@@ -207,13 +210,18 @@ void Catalog::refresh_node(const std::string& name) {
   if (first_below(checks_, path)) notify(Subject::Checks);
   for (const ServicePtr& service : all_below(services_by_node_, path)) {
     notify(Subject::Services);
-    notify(Subject::Service, service->name);
-    notify(Subject::Health, service->name);
+    notify(Subject::Service, *service);
+    notify(Subject::Health, *service);
   }
 }
 
 void Catalog::notify(Subject subject, std::string_view name) {
   if (changed_) changed_(subject, name);
+}
+
+void Catalog::notify(Subject subject, const Service& service) {
+  notify(subject, service.name);
+  if (service.proxy) notify(subject, service.proxy->destination);
 }
 
 std::shared_ptr<const Catalog> Catalog::snapshot() const {
@@ -231,6 +239,9 @@ Catalog::Index<ServicePtr>::Cursor Catalog::service_cursor(std::string_view serv
 }
 Catalog::Index<ServicePtr>::Cursor Catalog::service_cursor_on(std::string_view node) const {
   return services_by_node_.below(path_or_all(node));
+}
+Catalog::Index<ServicePtr>::Cursor Catalog::mesh_cursor(std::string_view service) const {
+  return mesh_.below(path_of({service}));
 }
 Catalog::Index<CheckPtr>::Cursor Catalog::check_cursor_on(std::string_view node) const {
   return checks_.below(path_or_all(node));
@@ -270,6 +281,31 @@ std::vector<Instance> Catalog::instances(std::string_view service) const {
 }
 
 Instance Catalog::instance(const ServicePtr& service) const { return complete(node_part(service->node), service); }
+
+std::vector<Instance> Catalog::mesh_instances(std::string_view service) const {
+  std::vector<Instance> out;
+  for (const ServicePtr& one : all_below(mesh_, path_of({service}))) out.push_back(mesh_instance(one));
+  return out;
+}
+
+Instance Catalog::mesh_instance(const ServicePtr& service) const {
+  Instance out = instance(service);
+  const Proxy* const proxy = service->proxy.get();
+  if (proxy == nullptr || proxy->destination_id.empty()) return out;
+  const ServicePtr behind = this->service(service->node, proxy->destination_id);
+  const bool exists = behind && segment(behind->name) == segment(proxy->destination);
+  if (!exists && !proxy->is_sidecar) return out;
+  const Status status =
+      exists ? Instance{.checks = checks_of(service->node, proxy->destination_id)}.status() : Status::Critical;
+  out.checks.push_back(std::make_shared<const Check>(Check{
+      .node = service->node,
+      .id = "service:" + service->id + ":alias",
+      .name = "Connect Sidecar Aliasing " + proxy->destination_id,
+      .service_id = service->id,
+      .status = status,
+      .output = exists ? "The service is " + std::string(status_name(status)) : "The service is not registered"}));
+  return out;
+}
 
 // Each instance repeats the checks of its node, so their number is limited. The worst checks stay.
 Instance Catalog::node_part(std::string_view name) const {

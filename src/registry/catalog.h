@@ -54,7 +54,7 @@ enum class Subject : uint8_t {
   Services,  // any instance, or its node
   Checks,    // any check, or its instance or node
   Node,      // one node, its instances or its checks
-  Service,   // the instances of one service, or their nodes
+  Service,   // the instances and the proxies of one service, or their nodes
   Health,    // the same, or their checks
 };
 
@@ -90,6 +90,11 @@ class Catalog {
   // Requires that `service` is in the catalog.
   Instance instance(const ServicePtr& service) const;
 
+  // The proxies and the native instances of a service. A proxy is only as healthy as the instance behind it, so it has
+  // a further check with the status of that instance.
+  std::vector<Instance> mesh_instances(std::string_view service) const;
+  Instance mesh_instance(const ServicePtr& service) const;
+
   CheckPtr check(std::string_view node, std::string_view id) const;
   CheckPtr check_at(std::string_view key) const;
   std::vector<CheckPtr> checks() const;
@@ -103,6 +108,7 @@ class Catalog {
   Index<NodePtr>::Cursor node_cursor() const { return nodes_.below(""); }
   Index<ServicePtr>::Cursor service_cursor(std::string_view service) const;
   Index<ServicePtr>::Cursor service_cursor_on(std::string_view node) const;
+  Index<ServicePtr>::Cursor mesh_cursor(std::string_view service) const;  // requires a name
   Index<CheckPtr>::Cursor check_cursor_on(std::string_view node) const;
 
   // Unreadable keys, with the reason.
@@ -120,6 +126,7 @@ class Catalog {
   void refresh_nodes();
   void refresh_node(const std::string& name);
   void notify(Subject subject, std::string_view name = {});
+  void notify(Subject subject, const Service& service);
 
   Settings settings_;
   Function<void(Subject, std::string_view)> changed_;
@@ -130,6 +137,7 @@ class Catalog {
   Index<NodePtr> member_nodes_;         // node
   Index<ServicePtr> services_;          // service, node, id
   Index<ServicePtr> services_by_node_;  // node, id, service
+  Index<ServicePtr> mesh_;              // Service::mesh_name(), node, id, service
   Index<CheckPtr> checks_;              // node, id
   Index<CheckPtr> checks_by_service_;   // node, service id, id
   Map<ServicePtr> foreign_;             // by the key in the tree

@@ -102,6 +102,32 @@ Result<Probe> read_probe(Json in) {
   return probe;
 }
 
+void write_stored_proxy(JsonWriter& out, const Proxy& proxy) {
+  out.open('{').field("destination", proxy.destination).optional("destination_id", proxy.destination_id);
+  out.optional("address", proxy.local.host).optional("port", proxy.local.port).optional("sidecar", proxy.is_sidecar);
+  if (!proxy.config.empty()) out.key("config").raw(proxy.config);
+  out.key("upstreams").open('[');
+  for (const ProxyUpstream& one : proxy.upstreams) {
+    out.open('{').field("name", one.name).optional("query", one.is_query).optional("datacenter", one.datacenter);
+    if (!one.config.empty()) out.key("config").raw(one.config);
+    out.optional("address", one.listen.host).field("port", one.listen.port).close('}');
+  }
+  out.close(']').close('}');
+}
+
+std::shared_ptr<const Proxy> read_stored_proxy(Json in) {
+  if (in["destination"].text().empty()) return nullptr;
+  const auto address_in = [](Json one) { return env::Address{one["address"].text(), one["port"].number<uint16_t>()}; };
+  const auto config_in = [](Json one) { return one["config"].is_object() ? one["config"].encoded() : ""; };
+  Proxy proxy{in["destination"].text(), in["destination_id"].text(), address_in(in), config_in(in)};
+  proxy.is_sidecar = in["sidecar"].flag();
+  for (const Json one : in["upstreams"].items()) {
+    proxy.upstreams.push_back(
+        {one["name"].text(), one["query"].flag(), one["datacenter"].text(), address_in(one), config_in(one)});
+  }
+  return std::make_shared<const Proxy>(std::move(proxy));
+}
+
 Result<> check_prefix(std::string_view prefix) {
   if (prefix.ends_with('/') && !prefix.starts_with(kRoot) && !kRoot.starts_with(prefix)) return {};
   return fail(Code::Invalid,
@@ -171,6 +197,8 @@ std::string encode(const Service& service) {
   out.optional("tags", service.tags).optional("meta", service.meta);
   out.optional("region", service.region).optional("zone", service.zone);
   out.optional("enable_tag_override", service.enable_tag_override).optional("origin", service.origin);
+  out.optional("mesh_native", service.native);
+  if (service.proxy) write_stored_proxy(out.key("mesh_proxy"), *service.proxy);
   if (service.weight != 1) out.field("weight", service.weight);
   if (service.warning_weight != 1) out.field("warning_weight", service.warning_weight);
   if (!service.tagged_addresses.empty()) {
@@ -227,11 +255,13 @@ Result<Service> decode_service(Source source, std::string_view value) {
                     .weight = in["weight"].number<uint16_t>(1),
                     .warning_weight = in["warning_weight"].number<uint16_t>(1),
                     .enable_tag_override = in["enable_tag_override"].flag(),
+                    .native = in["mesh_native"].flag(),
                     .socket_path = in["socket_path"].text(),
                     .region = in["region"].text(),
                     .zone = in["zone"].text(),
                     .tags = in["tags"].texts(),
                     .meta = in["meta"].text_map(),
+                    .proxy = read_stored_proxy(in["mesh_proxy"]),
                     .origin = in["origin"].text()};
     for (const auto& [tag, address] : in["tagged_addresses"].fields()) {
       service.tagged_addresses.emplace(tag,

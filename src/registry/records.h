@@ -4,10 +4,12 @@
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/result.h"
 #include "base/time.h"
@@ -54,6 +56,25 @@ struct Node {
   Source source;
 };
 
+// A service that a proxy offers on a local port.
+struct ProxyUpstream {
+  std::string name;
+  bool is_query = false;   // `name` is a prepared query
+  std::string datacenter;  // empty: that of the proxy
+  env::Address listen;     // an empty host is the loopback address
+  std::string config;      // a JSON object; may be empty
+};
+
+// The part of an instance that takes the connections of the mesh for another service.
+struct Proxy {
+  std::string destination;     // the name of that service
+  std::string destination_id;  // of its instance on the same node; may be empty
+  env::Address local;          // of that instance; an empty host is the loopback address
+  std::string config;          // a JSON object; may be empty
+  std::vector<ProxyUpstream> upstreams;
+  bool is_sidecar = false;  // was registered with that instance, and is deleted with it
+};
+
 // One instance of a service.
 struct Service {
   std::string name;
@@ -65,14 +86,19 @@ struct Service {
   uint16_t weight = 1;
   uint16_t warning_weight = 1;
   bool enable_tag_override = false;
+  bool native = false;  // takes the connections of the mesh itself
   std::string socket_path;
   std::string region;
   std::string zone;
   Texts tags;
   TextMap meta;
   std::map<std::string, env::Address> tagged_addresses;
+  std::shared_ptr<const Proxy> proxy;  // null: the instance is no proxy
   std::string origin;
   Source source;
+
+  // The service whose connections of the mesh this instance takes; empty: none.
+  std::string_view mesh_name() const { return proxy ? proxy->destination : native ? name : std::string_view(); }
 };
 
 enum class Status : uint8_t { Passing, Warning, Critical };  // from best to worst

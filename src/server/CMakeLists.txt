@@ -2,7 +2,7 @@ witan_module(
   NAME server
   SOURCES api_loop.cc client_agent.cc
           client_commands.cc command_line.cc completion.cc consul_agent.cc existing_data.cc
-          import_zookeeper.cc member_access.cc member_console.cc
+          import_zookeeper.cc member_access.cc member_console.cc member_links.cc
           node_options.cc process.cc recover.cc reloader.cc
           restore.cc serve.cc subcommands.cc version.cc
           zookeeper_info.cc
@@ -10,7 +10,7 @@ witan_module(
           etcd_command.cc import_etcd.cc several_addresses.cc
   HEADERS accept_gate.h api_loop.h client_agent.h
           client_commands.h command_line.h completion.h consul_agent.h existing_data.h
-          import_zookeeper.h member_access.h member_console.h
+          import_zookeeper.h member_access.h member_console.h member_links.h
           node_options.h process.h recover.h reloader.h
           restore.h serve.h subcommands.h version.h zookeeper_info.h
           cert_command.h certificate_watcher.h secure_networks.h

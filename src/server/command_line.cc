@@ -115,10 +115,10 @@ void declare_settings(CLI::App& command, Arguments& arguments, bool (*wanted)(co
       continue;
     }
     const std::string_view alias = setting.name == "peer-advertise" ? ",--initial-advertise-peer-urls" : "";
-    command
-        .add_option(fmt::format("--{}{}", setting.name, is_import_of_etcd(command) ? alias : ""), text,
-                    std::string(setting.help))
-        ->type_name(std::string(setting.value));
+    CLI::Option* const option = command.add_option(
+        fmt::format("--{}{}", setting.name, is_import_of_etcd(command) ? alias : ""), text, std::string(setting.help));
+    option->type_name(std::string(setting.value));
+    if (setting.name == "federate") option->multi_option_policy(CLI::MultiOptionPolicy::Join);
   }
 }
 
@@ -574,6 +574,10 @@ Invocation read_command_line(std::vector<std::string> arguments, config::ConfigS
   if (!arguments.empty() && arguments[0] == "consul") {
     return {.consul = std::vector(arguments.begin() + 1, arguments.end())};
   }
+  if (!arguments.empty() && arguments[0] == "proxy") {
+    arguments.insert(arguments.begin(), "connect");
+    return {.consul = std::move(arguments)};
+  }
   if (!arguments.empty() && arguments[0] == "etcd")
     return {.etcd = std::vector(arguments.begin() + 1, arguments.end())};
   CLI::App app("Witan: a coordination service for etcd, ZooKeeper and Consul clients.", "witan");
@@ -603,6 +607,9 @@ Invocation read_command_line(std::vector<std::string> arguments, config::ConfigS
       {app.add_subcommand("consul",
                           "Run a command of Consul: agent, validate, kv, catalog, services, lock, members and more."),
        [](const CLI::App&) { return usage_error("consul must be the first argument"); }},
+      {app.add_subcommand("proxy",
+                          "Carry the TCP connections of a service over mutual TLS, as `consul connect proxy`."),
+       [](const CLI::App&) { return usage_error("proxy must be the first argument"); }},
       {app.add_subcommand("etcd", "Run a server with the flags, variables or YAML file of etcd."),
        [](const CLI::App&) { return usage_error("etcd must be the first argument"); }},
       {declare_import(app, imported), import},

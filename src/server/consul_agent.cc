@@ -16,6 +16,7 @@
 #include "cli/terminal.h"
 #include "config/consul_config.h"
 #include "config/definitions_file.h"
+#include "config/document.h"
 #include "os/input_file.h"
 #include "server/serve.h"
 
@@ -91,6 +92,12 @@ Result<std::string> read_services(const std::string& path) {
   return config::services_of_file(path, *text);
 }
 
+Result<std::string> read_hcl(const std::string& source, std::string_view bytes) {
+  const std::string text = TRY(os::normalize_text(bytes));
+  const config::Document document = TRY(config::Document::parse(source, text, config::Syntax::Hcl));
+  return config::json_of({.kind = config::Value::Kind::Object, .children = document.entries()});
+}
+
 Result<int> run_validate(std::span<const std::string> words, const config::ConfigSources& sources) {
   cli::GoFlags flags = TRY(cli::GoFlags::parse(words, kValidateFlags));
   if (flags.help) {
@@ -115,7 +122,7 @@ Result<int> run_validate(std::span<const std::string> words, const config::Confi
 
 int run_consul(std::span<const std::string> words, config::ConfigSources& sources) {
   if (words.empty() || (words[0] != "agent" && words[0] != "validate")) {
-    return cli::run_consul_command(words, read_services);
+    return cli::run_consul_command(words, {read_services, read_hcl});
   }
   const bool is_agent = words[0] == "agent";
   const Result<int> code = is_agent ? run_agent(words.subspan(1), sources) : run_validate(words.subspan(1), sources);

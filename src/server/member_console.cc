@@ -7,6 +7,8 @@
 #include <fmt/format.h>
 
 #include "api/consul/acl/gate.h"
+#include "api/consul/federation/federation.h"
+#include "api/consul/federation/replicator.h"
 #include "node/ports/remote.h"
 
 namespace witan::server {
@@ -19,6 +21,21 @@ std::vector<std::string> console_hosts_of(const config::Config& config) {
     if (address) hosts.push_back(address->host);
   }
   return hosts;
+}
+
+console::Datacenters datacenters_of(const api::consul::Context& context) {
+  console::Datacenters all;
+  for (const auto& one : context.federation->datacenters()) {
+    if (one.name == context.live.view().options().datacenter) continue;
+    all.others.push_back({one.name, one.round_trip, {}});
+    for (const auto& server : one.servers) {
+      all.others.back().servers.push_back({server.name, server.address.text(), server.problem, server.has_leader});
+    }
+  }
+  if (context.replicator != nullptr && context.live.is_leader() && context.replicator->status().is_failing) {
+    all.replication_error = context.replicator->status().error;
+  }
+  return all;
 }
 
 }  // namespace
@@ -58,7 +75,11 @@ void MemberConsole::start(node::Node& node, ApiLoop& loop, const Shared& shared)
 
 void MemberConsole::set_registry(api::consul::Server& registry) {
   api::consul::Context& context = registry.context();
-  console_->set_registry({.view = &context.live, .is_guarded = [&gate = context.gate] { return gate.enforces(); }});
+  console_->set_registry(
+      {.view = &context.live,
+       .is_guarded = [&gate = context.gate] { return gate.enforces(); },
+       .allows_by_default = [&gate = context.gate] { return gate.mode() != api::consul::AccessMode::Deny; },
+       .datacenters = [&context] { return datacenters_of(context); }});
 }
 
 void MemberConsole::serve(env::Loop& home, api::PageRequest request, Function<void(const api::PageResponse&)> done) {

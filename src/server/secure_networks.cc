@@ -129,6 +129,8 @@ Result<> SecureNetworks::load_client_certificates() {
   if (!tls.clients.files.certificate.empty()) {
     common_credentials_ = TRY(os::TlsCredentials::load(tls.clients.files, os::TlsUse::Server));
     watched_.push_back({"clients", common_credentials_});
+    secure_datacenters_ = keep(
+        std::make_unique<os::CertificateNetwork>(*plain_members_, common_credentials_, os::TlsPolicy{.log = log_}));
   }
   for (const config::SecureAddress& secure : tls.addresses) {
     std::shared_ptr<os::TlsCredentials>& credentials = port_credentials_[secure.port];
@@ -183,6 +185,14 @@ Result<env::Network*> SecureNetworks::secure_peers(std::vector<os::ClusterKey> k
                        .log = log_.named("peers")};
   const auto credentials = TRY(os::TlsCredentials::load(peers.files, os::TlsUse::Server, std::move(keys)));
   watched_.push_back({"members", credentials});
+  if (!peers.member_name.empty() && peers.mode != config::PeerTlsMode::Allow) {
+    os::TlsPolicy foreign = policy;
+    foreign.server_name.clear();
+    foreign.is_server_name = [domain = '.' + config_.consul.options.dns.domain](std::string_view name) {
+      return name.starts_with("server.") && name.ends_with(domain);
+    };
+    wan_ = keep(std::make_unique<os::CertificateNetwork>(*plain_members_, credentials, std::move(foreign)));
+  }
   env::Network* const secure =
       keep(std::make_unique<os::CertificateNetwork>(*plain_members_, credentials, std::move(policy)));
   return peers.mode == config::PeerTlsMode::Allow ? keep(std::make_unique<SplitNetwork>(secure, old_way)) : secure;

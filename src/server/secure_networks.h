@@ -29,6 +29,10 @@ class SecureNetworks {
   env::Network& clients(config::ClientPort port) { return *ports_.at(port); }
   // For the peer port, and for all connections to members.
   env::Network& members() { return *members_; }
+  // For connections to the WAN ports of other datacenters, whose servers have other names.
+  env::Network& wan() { return wan_ != nullptr ? *wan_ : *members_; }
+  // For connections to the etcd ports of other datacenters. With TLS, requires TlsConfig::clients.
+  env::Network& datacenters(bool with_tls) { return with_tls ? *secure_datacenters_ : *plain_members_; }
   CertificateWatcher& certificates() { return *watcher_; }
 
  private:
@@ -45,6 +49,8 @@ class SecureNetworks {
   env::Network* plain_members_;
   env::Network* plain_clients_;
   env::Network* members_;
+  env::Network* wan_ = nullptr;
+  env::Network* secure_datacenters_ = nullptr;
   std::map<config::ClientPort, env::Network*> ports_;
   std::shared_ptr<os::TlsCredentials> common_credentials_;  // of TlsConfig::clients
   // For TlsConfig::addresses. The addresses of one API have the same files.

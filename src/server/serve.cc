@@ -38,6 +38,7 @@
 #include "server/founding/entrance.h"
 #include "server/member_access.h"
 #include "server/member_console.h"
+#include "server/member_links.h"
 #include "server/node_options.h"
 #include "server/process.h"
 #include "server/reloader.h"
@@ -142,6 +143,7 @@ class MemberProcess {
   const api::AnswerMemory answer_memory_ =
       os::usable_memory() == 0 ? api::AnswerMemory() : api::AnswerMemory(os::usable_memory() / 4);
   MemberAccess access_;
+  std::vector<std::string> mesh_secrets_;
   os::ConnectionCounts zookeeper_addresses_;  // connections per client address, over all API loops
   std::vector<std::shared_ptr<api::zookeeper::LoopHandle>> zookeeper_handles_;  // of each API loop
   MemberConsole console_{config_, loop_};
@@ -184,6 +186,9 @@ int MemberProcess::run() {
   }
   if (const auto checked = check_existing_data(config_, disk_); !checked) return fail_with(checked.error());
   if (const auto opened = access_.open(config_, log_); !opened) return fail_with(opened.error());
+  Result<std::vector<std::string>> secrets = read_mesh_secrets(config_, log_);
+  if (!secrets) return fail_with(secrets.error());
+  mesh_secrets_ = std::move(*secrets);
   for (const auto& listen : {config_.peer_listen, config_.etcd_listen, config_.zookeeper.listen,
                              config_.zookeeper.admin_listen, config_.consul.listen, config_.consul.dns_listen}) {
     if (listen && !listen->host.contains('/')) os::wait_for_own_name(*listen, log_);
@@ -365,8 +370,13 @@ void MemberProcess::add_registry() {
   if (config_.peer_advertise->host != "localhost") options.address = config_.peer_advertise->host;
   options.seed = Rng(seed_).fork("consul").next();
   options.acl.bootstrap_reset = bootstrap_reset_of(config_);
-  auto make = [this, options, log = log_.named("registry")](env::Loop& loop, node::Client& client) {
+  options.mesh.secrets = mesh_secrets_;
+  ApiLoop& api_loop = *api_loops_.back();
+  OpenLinks open = open_links(config_, networks_, internal_port_, api_loop.loop(), log_);
+  if (open.wan_port) listeners_.push_back(std::move(open.wan_port));
+  auto make = [this, options, links = open.links, log = log_.named("registry")](env::Loop& loop, node::Client& client) {
     api::consul::Server::Parts parts{.prober = system_prober(loop, log), .log = log, .seat = entrance_.seat()};
+    parts.links = links;
     parts.access = access_.options();
     parts.pages = console_.pages();
     parts.process.leave = [this, &loop](auto done) {
@@ -383,7 +393,6 @@ void MemberProcess::add_registry() {
     reloader_.emplace(config_, std::bind_front(&api::consul::Server::reconfigure, registry_), log);
     return server;
   };
-  ApiLoop& api_loop = *api_loops_.back();
   registry_gate_ = api_loop.add(node_->make_client(api_loop.loop()), std::move(make));
 }
 

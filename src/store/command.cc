@@ -32,7 +32,7 @@ struct CommandFormat : MessageFormat {
     v.one_of(kFirstBodyField, m.body);
   }
   static void fields(auto& v, Is<auth::Need> auto& m) {
-    v.field(1, m.resource, auth::Resource::Acl);
+    v.field(1, m.resource, auth::kLastResource);
     v.field(2, m.verb, auth::Verb::Write);
     v.field(3, m.name);
     v.field(4, m.prefix);

@@ -110,6 +110,13 @@ bool Json::is_text() const { return value_ != nullptr && value_->is_string(); }
 bool Json::is_list() const { return value_ != nullptr && value_->is_array(); }
 bool Json::is_object() const { return value_ != nullptr && value_->is_object(); }
 
+bool Json::is_blank() const {
+  if (is_list()) return std::ranges::all_of(items(), &Json::is_blank);
+  if (is_object()) return std::ranges::all_of(fields(), [](const auto& field) { return field.second.is_blank(); });
+  const std::string json = encoded();
+  return json == "null" || json == "false" || json == "0" || json == R"("")";
+}
+
 // Returns `matches`. A present value that does not match is an error of the document.
 bool Json::expect(bool matches, std::string_view type) const {
   if (value_ != nullptr && !matches) {
@@ -281,6 +288,15 @@ std::optional<Duration> parse_duration(std::string_view text) {
   if (!absl::ParseDuration(ascii, &parsed)) return std::nullopt;
   if (parsed < absl::ZeroDuration() || parsed > absl::FromChrono(kLongestDuration)) return std::nullopt;
   return absl::ToChronoNanoseconds(parsed);
+}
+
+std::string time_text(WallTime time) {
+  const std::chrono::sys_seconds point(seconds(time.ms / 1000));
+  const auto day = std::chrono::floor<std::chrono::days>(point);
+  const std::chrono::year_month_day date(day);
+  const std::chrono::hh_mm_ss clock(point - day);
+  return fmt::format("{:04}-{:02}-{:02}T{:02}:{:02}:{:02}Z", int{date.year()}, unsigned{date.month()},
+                     unsigned{date.day()}, clock.hours().count(), clock.minutes().count(), clock.seconds().count());
 }
 
 std::string duration_text(Duration duration) {

@@ -53,6 +53,8 @@ class Json {
   bool is_text() const;
   bool is_list() const;
   bool is_object() const;
+  // True if the value is absent, false, 0 or the empty text, or contains only such values.
+  bool is_blank() const;
 
   // The field of an object. Case and underscores do not count: "ServiceID" also finds "service_id".
   Json operator[](std::string_view name) const;
@@ -133,5 +135,7 @@ std::string indent_json(std::string_view json, size_t& depth);
 std::optional<Duration> parse_duration(std::string_view text);
 // Formats as Go does: "0s", "250ms", "1m30s", "24h0m0s".
 std::string duration_text(Duration duration);
+// Formats in RFC 3339, in whole seconds: "2030-01-02T03:04:05Z".
+std::string time_text(WallTime time);
 
 }  // namespace witan::wire

@@ -12,10 +12,14 @@ inline constexpr std::string_view kLockDelays = "/witan/lock-delays";
 inline constexpr std::string_view kSessions = "/witan/sessions/";
 inline constexpr std::string_view kHeartbeats = "/witan/heartbeats/";
 inline constexpr std::string_view kCaRoot = "/witan/ca-root";
+inline constexpr std::string_view kMesh = "/witan/mesh/";
+inline constexpr std::string_view kPreparedQueries = "/witan/queries/";
 
-// False for the state of Consul's locks. The other keys of members are written again or make a check critical.
+// False for the state of Consul's locks, for the mesh and for prepared queries. The other keys of members are written
+// again or make a check critical.
 constexpr bool client_may_delete(std::string_view key) {
-  return !key.starts_with(kAttributes) && !key.starts_with(kLockDelays) && !key.starts_with(kSessions);
+  return !key.starts_with(kAttributes) && !key.starts_with(kLockDelays) && !key.starts_with(kSessions) &&
+         !key.starts_with(kMesh) && !key.starts_with(kPreparedQueries);
 }
 
 constexpr bool client_may_write(std::string_view key) {

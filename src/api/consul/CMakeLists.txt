@@ -3,10 +3,10 @@ witan_module(
   SOURCES agent.cc catalog.cc cluster.cc codec.cc filter.cc kv.cc member_client.cc queries.cc reply.cc router.cc
           server.cc sessions.cc txn.cc
   HEADERS codec.h context.h filter.h member_client.h names.h queries.h reply.h router.h routes.h server.h upstream.h
-          testing/test_member.h
+          wait.h testing/test_member.h
   TESTS committer_test.cc filter_test.cc queries_test.cc reaper_test.cc testing/test_member.cc
-  DEPS base env auth store wire registry api/common discovery checks dns
+  DEPS base env auth store wire registry mesh api/common discovery checks dns
   TEST_DEPS env/testing
   TEST_LIBS witan_fake_client
   LIBS absl::strings absl::time witan::re2
-  PARTS acl link members operators)
+  PARTS acl connect federation link members operators prepared)

@@ -50,9 +50,10 @@ class Selection {
 // Completes the instances of one snapshot. Adjacent instances on one node share the lookup of the node's checks.
 class InstanceReader {
  public:
-  explicit InstanceReader(const View& view) : catalog_(view.catalog().snapshot()) {}
+  InstanceReader(const View& view, bool in_mesh) : catalog_(view.catalog().snapshot()), in_mesh_(in_mesh) {}
 
   const registry::Instance& read(const registry::ServicePtr& service) {
+    if (in_mesh_) return last_ = catalog_->mesh_instance(service);
     if (!last_.service || last_.service->node != service->node) return last_ = catalog_->instance(service);
     last_.service = service;
     std::erase_if(last_.checks, [](const auto& check) { return !check->service_id.empty(); });
@@ -62,8 +63,20 @@ class InstanceReader {
 
  private:
   std::shared_ptr<const registry::Catalog> catalog_;
+  bool in_mesh_;
   registry::Instance last_;
 };
+
+// True for /v1/catalog/connect and /v1/health/connect, which list the proxies and native instances of a service.
+bool asks_for_mesh(const Request& request) {
+  const std::string& path = request.target.path;
+  return path.starts_with("/v1/health/connect/") || path.starts_with("/v1/catalog/connect/");
+}
+
+auto instances_for(const Request& request, const View& view) {
+  const registry::Catalog& catalog = view.catalog();
+  return asks_for_mesh(request) ? catalog.mesh_cursor(request.argument) : catalog.service_cursor(request.argument);
+}
 
 Result<> check_datacenter(const View& view, std::string_view dc) {
   if (dc.empty() || dc == view.options().datacenter) return {};
@@ -132,10 +145,6 @@ Result<Reply> catalog_deregister(const Request& request, Draft& draft) {
 
 // ---- Nodes and services
 
-Result<Reply> catalog_datacenters(const Request&, const View& view) {
-  return json_reply(fmt::format("[{}]", json_string(view.options().datacenter)));
-}
-
 Result<Reply> catalog_nodes(const Request& request, const View& view) {
   return cursor_reply(view.catalog().node_cursor(), request.target.get("filter"),
                       [selection = Selection(request), dc = view.options().datacenter](const auto& node) {
@@ -180,7 +189,7 @@ Result<Reply> catalog_services(const Request& request, const View& view) {
 }
 
 Result<Reply> catalog_service(const Request& request, const View& view) {
-  return cursor_reply(view.catalog().service_cursor(request.argument), request.target.get("filter"),
+  return cursor_reply(instances_for(request, view), request.target.get("filter"),
                       [catalog = view.catalog().snapshot(), selection = Selection(request),
                        dc = view.options().datacenter](const auto& service) {
                         const registry::NodePtr node = catalog->node(service->node);
@@ -209,7 +218,7 @@ Result<Reply> catalog_node(const Request& request, const View& view) {
   return reply;
 }
 
-// No instance is part of a service mesh.
+// Witan has no gateways.
 Result<Reply> no_instances(const Request&, const View&) { return json_reply("[]"); }
 
 // ---- Health
@@ -218,13 +227,14 @@ Result<Reply> health_service(const Request& request, const View& view) {
   const wire::Target& target = request.target;
   const std::string_view flag = target.get("passing");
   const bool passing = flag.empty() ? target.has("passing") : TRY(parse_flag(flag, "Invalid value for ?passing"));
-  auto json = [reader = InstanceReader(view), selection = Selection(request), passing, dc = view.options().datacenter,
+  auto json = [reader = InstanceReader(view, asks_for_mesh(request)), selection = Selection(request), passing,
+               dc = view.options().datacenter,
                most = view.options().answer_memory.step_limit()](const auto& service) mutable -> Result<std::string> {
     const registry::Instance& instance = reader.read(service);
     if (passing && instance.status() != registry::Status::Passing) return "";
     return selection.matches(*instance.node, *service) ? instance_json(instance, dc, most) : "";
   };
-  return cursor_reply(view.catalog().service_cursor(request.argument), target.get("filter"), std::move(json));
+  return cursor_reply(instances_for(request, view), target.get("filter"), std::move(json));
 }
 
 // The checks on `node`, or on all nodes if the name is empty. `state` is a status or "any".
@@ -294,18 +304,17 @@ constexpr Route kCatalogRoutes[] = {
     {"GET", "/v1/health/checks/", health_checks, named<Subject::Health>, nullptr, "Missing service name"},
     {"GET", "/v1/health/node/", health_node, named<Subject::Node>, nullptr, "Missing node name"},
     {"GET", "/v1/health/state/", health_state, every<Subject::Checks>, nullptr, "Missing check state"},
-    {"GET", "/v1/health/connect/", no_instances, named<Subject::Service>, nullptr, "Missing service name"},
+    {"GET", "/v1/health/connect/", health_service, named<Subject::Health>, nullptr, "Missing service name"},
     {"GET", "/v1/health/ingress/", no_instances, named<Subject::Service>, nullptr, "Missing service name"},
-    {"GET", "/v1/catalog/datacenters", catalog_datacenters},
     {"GET", "/v1/catalog/nodes", catalog_nodes, every<Subject::Nodes>},
     {"GET", "/v1/catalog/services", catalog_services, every<Subject::Services>},
     {"GET", "/v1/catalog/service/", catalog_service, named<Subject::Service>, nullptr, "Missing service name"},
-    {"GET", "/v1/catalog/connect/", no_instances, named<Subject::Service>, nullptr, "Missing service name"},
+    {"GET", "/v1/catalog/connect/", catalog_service, named<Subject::Service>, nullptr, "Missing service name"},
     {"GET", "/v1/catalog/gateway-services/", no_instances, named<Subject::Service>, nullptr, "Missing gateway name"},
     {"GET", "/v1/catalog/node/", catalog_node, named<Subject::Node>, nullptr, "Missing node name"},
     {"GET", "/v1/catalog/node-services/", catalog_node, named<Subject::Node>, nullptr, "Missing node name"},
-    {.method = "PUT", .path = "/v1/catalog/register", .write = catalog_register},
-    {.method = "PUT", .path = "/v1/catalog/deregister", .write = catalog_deregister},
+    {.method = "PUT", .path = "/v1/catalog/register", .write = catalog_register, .dc_in_body = true},
+    {.method = "PUT", .path = "/v1/catalog/deregister", .write = catalog_deregister, .dc_in_body = true},
 };
 
 }  // namespace

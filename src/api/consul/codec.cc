@@ -8,6 +8,8 @@
 #include <absl/strings/escaping.h>
 #include <fmt/format.h>
 
+#include "discovery/proxies.h"
+
 namespace witan::api::consul {
 
 using registry::CheckKind;
@@ -57,7 +59,15 @@ void write_definition(JsonWriter& out, const registry::Check& check) {
   out.close('}');
 }
 
-constexpr std::string_view kNoProxy = R"({"Mode":"","MeshGateway":{},"Expose":{}})";
+std::string_view kind_of(const registry::Service& service) { return service.proxy ? discovery::kProxyKind : ""; }
+
+std::string proxy_field(const registry::Service& service) {
+  return service.proxy ? discovery::proxy_json(*service.proxy) : R"({"Mode":"","MeshGateway":{},"Expose":{}})";
+}
+
+std::string_view connect_field(const registry::Service& service) {
+  return service.native ? R"({"Native":true})" : "{}";
+}
 
 }  // namespace
 
@@ -73,14 +83,16 @@ std::string node_json(const registry::Node& node, std::string_view dc) {
 
 std::string service_json(const registry::Service& service) {
   JsonWriter out;
-  write_service_fields(out.open('{'), service, "");
-  out.key("Proxy").raw(kNoProxy).key("Connect").raw("{}").field("PeerName", "");
+  write_service_fields(out.open('{').optional("Kind", kind_of(service)), service, "");
+  out.key("Proxy").raw(proxy_field(service)).key("Connect").raw(connect_field(service)).field("PeerName", "");
   return end_with_indexes(out, service.source);
 }
 
 std::string agent_service_json(const registry::Service& service, std::string_view dc, std::string_view hash) {
   JsonWriter out;
-  write_service_fields(out.open('{'), service, "");
+  write_service_fields(out.open('{').optional("Kind", kind_of(service)), service, "");
+  if (service.proxy) out.key("Proxy").raw(proxy_field(service));
+  if (service.native) out.key("Connect").raw(connect_field(service));
   return out.optional("ContentHash", hash).field("Datacenter", dc).close('}').take();
 }
 
@@ -103,8 +115,9 @@ std::string check_json(const registry::Check& check, const registry::Service* se
 std::string flat_instance_json(const registry::Node& node, const registry::Service& service, std::string_view dc) {
   JsonWriter out;
   begin_node(out, node, dc);
-  write_service_fields(out.field("NodeMeta", node.meta).field("ServiceKind", ""), service, "Service");
-  return end_with_indexes(out.key("ServiceProxy").raw(kNoProxy).key("ServiceConnect").raw("{}"), service.source);
+  write_service_fields(out.field("NodeMeta", node.meta).field("ServiceKind", kind_of(service)), service, "Service");
+  out.key("ServiceProxy").raw(proxy_field(service)).key("ServiceConnect").raw(connect_field(service));
+  return end_with_indexes(out, service.source);
 }
 
 Result<std::string> checks_json(std::span<const registry::CheckPtr> checks, const registry::Service& service,

@@ -10,7 +10,11 @@
 
 namespace witan::api::consul {
 
+class Authority;
+class Federation;
 class Gate;
+class Leaves;
+class Replicator;
 class Roster;
 
 // Actions of the whole process. All are called on the loop of the registry, and call `done` on that loop. A null
@@ -32,7 +36,12 @@ struct Context {
   Process& process;
   Logger log;
   Guard guard;
-  Roster* roster = nullptr;  // null in a client agent
+  Leaves* leaves = nullptr;
+  // These are null in a client agent.
+  Roster* roster = nullptr;
+  Federation* federation = nullptr;
+  Authority* authority = nullptr;
+  Replicator* replicator = nullptr;  // also null in the primary datacenter
 };
 
 }  // namespace witan::api::consul

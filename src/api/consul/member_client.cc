@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include <absl/strings/ascii.h>
 #include <fmt/format.h>
 
 #include "env/timer.h"
@@ -21,6 +22,27 @@ std::string member_request(std::string_view method, std::string_view target, std
                            std::string_view body) {
   return fmt::format("{} {} HTTP/1.1\r\nHost: witan\r\n{}Content-Length: {}\r\n\r\n{}", method, target, headers,
                      body.size(), body);
+}
+
+// A token from a URL may contain a line break.
+std::string token_header(std::string_view token) {
+  if (token.empty()) return "";
+  const bool is_plain = std::ranges::all_of(token, absl::ascii_isprint);
+  return fmt::format("x-consul-token: {}\r\n", is_plain ? std::string(token) : wire::url_encode(token));
+}
+
+std::string node_headers(std::string_view node, std::string_view address) {
+  return fmt::format("{}: {}\r\n{}: {}\r\n", kNodeHeader, wire::url_encode(node), kAddressHeader, address);
+}
+
+// The server writes the first three itself.
+std::string passed_headers(const wire::Http1Answer& answer, std::initializer_list<std::string_view> omitted) {
+  std::string lines;
+  for (const auto& [name, value] : answer.headers) {
+    if (name == "Date" || name == "Content-Length" || name == "Connection") continue;
+    if (std::ranges::count(omitted, name) == 0) lines += fmt::format("{}: {}\r\n", name, value);
+  }
+  return lines;
 }
 
 // One connection. Bytes without a request break it.

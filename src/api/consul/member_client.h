@@ -6,6 +6,7 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <initializer_list>
 #include <map>
 #include <memory>
 #include <string>
@@ -34,12 +35,21 @@ inline constexpr std::string_view kSubjectHeader = "x-witan-subject";
 // Headers of a client agent: its name, percent-encoded, and its address.
 inline constexpr std::string_view kNodeHeader = "x-witan-node";
 inline constexpr std::string_view kAddressHeader = "x-witan-address";
+// The datacenters that have forwarded a request, separated by commas.
+inline constexpr std::string_view kViaHeader = "x-witan-via";
 // A header of an error after which the request was certainly not applied, and may succeed at another member.
 inline constexpr std::string_view kNotAppliedHeader = "x-witan-not-applied";
 
 // Returns the bytes of a request. `headers` are lines, each with "\r\n".
 std::string member_request(std::string_view method, std::string_view target, std::string_view headers = {},
                            std::string_view body = {});
+
+// Returns the header with a token, or nothing for the empty token.
+std::string token_header(std::string_view token);
+// Returns the headers that make a node the caller.
+std::string node_headers(std::string_view node, std::string_view address);
+// Returns the headers of an answer that a server passes on to its client, as lines.
+std::string passed_headers(const wire::Http1Answer& answer, std::initializer_list<std::string_view> omitted = {});
 
 // A connection carries one request at a time, and is used again afterwards.
 class MemberClient {

@@ -39,7 +39,7 @@ Result<Duration> duration_parameter(std::string_view text, std::string_view mess
 }  // namespace
 
 bool is_query_option(std::string_view name) {
-  constexpr std::string_view kNames[] = {"index", "wait", "stale", "consistent", "cached", "max_stale", "token", "dc"};
+  constexpr std::string_view kNames[] = {"index", "wait", "stale", "consistent", "cached", "max_stale", "token"};
   return std::ranges::find(kNames, name) != std::end(kNames);
 }
 
@@ -123,7 +123,8 @@ Result<> Queries::serve(HttpKey key, const Route& route, Request request) {
 }
 
 Result<std::shared_ptr<Queries::Query>> Queries::share(const Route& route, Request request) {
-  std::erase_if(request.target.parameters, [](const auto& parameter) { return is_query_option(parameter.first); });
+  std::erase_if(request.target.parameters,
+                [](const auto& parameter) { return is_query_option(parameter.first) || parameter.first == "dc"; });
   std::string text = text_of(request);
   if (const auto known = by_text_.find(text); known != by_text_.end()) return known->second.lock();
   TRY(Filter::parse(request.target.get("filter")));

@@ -39,6 +39,21 @@ Reply error_reply(const Error& error) {
   return reply;
 }
 
+std::string index_headers(const LiveView& live, int64_t index) {
+  return fmt::format("X-Consul-Index: {}\r\nX-Consul-Knownleader: {}\r\nX-Consul-Lastcontact: {}\r\n", index,
+                     !live.view().membership().leader.empty(), live.leaderless() / milliseconds(1));
+}
+
+Result<std::string> body_of(Result<Reply> reply) {
+  if (!reply) return reply.error();
+  if (reply->status != 200) return fail(Code::Refused, std::move(reply->head));
+  std::string rows;
+  for (size_t i = 0; i < reply->rows; ++i) {
+    if (const std::string row = TRY(reply->row(i)); !row.empty()) rows.append(rows.empty() ? "" : ",").append(row);
+  }
+  return reply->head + rows + reply->tail;
+}
+
 Result<Reply> collection_reply(size_t count, std::string_view filter, Function<Result<std::string>(size_t)> json,
                                Function<std::string(size_t)> name) {
   const Filter parsed = TRY(Filter::parse(filter));

@@ -42,6 +42,7 @@ struct Request {
   std::string body;
   discovery::Caller caller;  // only for endpoints that act on the caller's node
   Format format;
+  std::shared_ptr<const env::PeerInfo> link;  // the connection, only for Route::between_datacenters
   Credentials credentials;
   Clearance clearance;  // the Gate sets this field and the next
   Author author;
@@ -76,6 +77,12 @@ inline Reply text_reply(unsigned status, std::string text) {
 }
 // Invalid is 400, NotFound 404, OutOfRange 413, Exhausted 429, a denial 403, and every other code 500.
 Reply error_reply(const Error& error);
+
+// The headers of a read that does not pass through Queries.
+std::string index_headers(const LiveView& live, int64_t index);
+// The whole body of a reply, made at once. The error is that of a row, or Refused with the body of another status than
+// 200.
+Result<std::string> body_of(Result<Reply> reply);
 
 // A JSON list of the `count` values of `json` that match `filter`. With `name`, an object with these values.
 Result<Reply> collection_reply(size_t count, std::string_view filter, Function<Result<std::string>(size_t)> json,

@@ -75,8 +75,7 @@ Reply other_method(std::string_view method, std::span<const Route> routes) {
   return reply;
 }
 
-Result<> check_request(const wire::Http1Request& http, const wire::Target& target, const Options& options,
-                       size_t max_body) {
+Result<> check_request(const wire::Http1Request& http, const wire::Target& target, size_t max_body) {
   const auto is_set = [](std::string_view value) { return !value.empty() && value != "default"; };
   const auto enterprise = [](std::string_view where, std::string_view feature) {
     return fail(Code::Invalid, fmt::format("Invalid {} - {} are a Consul Enterprise feature", where, feature));
@@ -86,10 +85,6 @@ Result<> check_request(const wire::Http1Request& http, const wire::Target& targe
   if (is_set(target.get("partition"))) return enterprise("query parameter: \"partition\"", "Partitions");
   if (is_set(http.header("x-consul-partition"))) return enterprise("header: \"X-Consul-Partition\"", "Partitions");
   if (!target.get("peer").empty()) return fail(Code::Refused, "peering must be enabled to use this endpoint");
-  const std::string_view dc = target.get(target.get("datacenter").empty() ? "dc" : "datacenter");
-  if (!dc.empty() && dc != options.datacenter && !target.path.starts_with("/v1/agent/")) {
-    return fail(Code::Refused, "No path to datacenter");
-  }
   if (http.body.size() <= max_body) return {};
   return fail(Code::OutOfRange,
               fmt::format("Request body({} bytes) too large, max size: {} bytes.", http.body.size(), max_body));
@@ -133,9 +128,10 @@ Credentials credentials_of(const wire::Http1Request& http, const env::PeerInfo& 
 
 }  // namespace
 
-std::array<std::span<const Route>, 10> route_tables() {
-  return {catalog_routes(), kv_routes(),     agent_routes(),    session_routes(), txn_routes(),
-          link_routes(),    member_routes(), operator_routes(), acl_routes(),     cluster_routes()};
+std::array<std::span<const Route>, 15> route_tables() {
+  return {catalog_routes(), kv_routes(),         agent_routes(),     session_routes(),  txn_routes(),
+          link_routes(),    member_routes(),     operator_routes(),  acl_routes(),      authority_routes(),
+          config_routes(),  federation_routes(), intention_routes(), prepared_routes(), cluster_routes()};
 }
 
 uint64_t max_body_of(const wire::Http1Request& head) {
@@ -158,7 +154,7 @@ std::expected<Routed, Reply> route(const wire::Http1Request& http, const env::Pe
   const auto found =
       std::ranges::find_if(routes, [&](auto& one) { return one.method == http.method || one.method == "*"; });
   if (found == routes.end()) return std::unexpected(other_method(http.method, routes));
-  if (const Result<> valid = check_request(http, *target, options, found->max_body); !valid) {
+  if (const Result<> valid = check_request(http, *target, found->max_body); !valid) {
     return std::unexpected(error_reply(valid.error()));
   }
   if (path == found->path && !found->missing.empty())
@@ -169,6 +165,7 @@ std::expected<Routed, Reply> route(const wire::Http1Request& http, const env::Pe
   // This member may be behind, and access control may be on when the request is applied.
   if (request.credentials.subject != auth::kMemberSubject) request.author.subject.clear();
   std::erase_if(request.target.parameters, [](const auto& parameter) { return parameter.first == "token"; });
+  if (found->between_datacenters) request.link = std::make_shared<const env::PeerInfo>(peer);
   if (found->scope == nullptr) request.body = http.body;
   // Blocking queries without a caller are shared by all clients.
   if (found->scope == nullptr || found->hash != nullptr || found->by_caller) request.caller = caller_of(http, peer);

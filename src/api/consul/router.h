@@ -16,11 +16,11 @@ struct Routed {
 };
 
 // Returns a Reply if no endpoint is to be called: for an unknown path,
-// a wrong method, OPTIONS, another datacenter or namespace, or a body that is too large.
+// a wrong method, OPTIONS, another namespace, or a body that is too large.
 std::expected<Routed, Reply> route(const wire::Http1Request& http, const env::PeerInfo& peer, const Options& options);
 
 // The tables of all routes.
-std::array<std::span<const Route>, 10> route_tables();
+std::array<std::span<const Route>, 15> route_tables();
 
 // The limit of the body of the request's route; 0 without a route. For HttpOptions::larger_body.
 uint64_t max_body_of(const wire::Http1Request& head);

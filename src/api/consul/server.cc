@@ -8,6 +8,11 @@
 
 #include "api/common/request_metrics.h"
 #include "api/consul/acl/gate.h"
+#include "api/consul/connect/authority.h"
+#include "api/consul/connect/leaves.h"
+#include "api/consul/federation/forwarding.h"
+#include "api/consul/federation/replicator.h"
+#include "api/consul/link/member_answerer.h"
 #include "api/consul/member_client.h"
 #include "api/consul/members/roster.h"
 #include "api/consul/queries.h"
@@ -17,7 +22,6 @@
 #include "discovery/configured.h"
 #include "discovery/reaper.h"
 #include "discovery/registration.h"
-#include "dns/view_answerer.h"
 
 namespace witan::api::consul {
 namespace {
@@ -69,19 +73,24 @@ class Server::Impl final : public HttpHandler {
         committer_(loop, client, live_, rng_.fork("ids"), parts_.log),
         queries_(loop, {live_, gate_, encoder_, http_}, rng_.fork("jitter")),
         reaper_(loop, live_, committer_, parts_.log),
-        answerer_(loop, live_, rng_.fork("dns"), [this] { return gate_.dns_clearance(); }), dns_(loop, answerer_),
-        configured_(
-            loop, committer_,
-            [this](auto scripts) {
-              if (runner_) runner_->set_scripts(std::move(scripts));
-            },
-            parts_.log),
-        context_{loop, live_, committer_, gate_, role.member, parts_.process, parts_.log}, settings_timer_(loop) {
+        context_{loop, live_, committer_, gate_, role.member, parts_.process, parts_.log},
+        answerer_(context_, rng_.fork("dns")), dns_(loop, answerer_), configured_(
+                                                                          loop, committer_,
+                                                                          [this](auto scripts) {
+                                                                            if (runner_)
+                                                                              runner_->set_scripts(std::move(scripts));
+                                                                          },
+                                                                          parts_.log),
+        settings_timer_(loop) {
     if (parts_.prober) runner_.emplace(loop, live_, committer_, *parts_.prober, rng_.fork("probes"));
     if (role.member != nullptr) {
       context_.roster = &roster_.emplace(context_, std::move(parts_.seat));
+      context_.federation = &federation_.emplace(context_, std::move(parts_.links));
+      context_.authority = &authority_.emplace(context_);
+      if (options_.is_secondary()) context_.replicator = &replicator_.emplace(context_);
       store_settings();
     }
+    context_.leaves = &leaves_.emplace(context_, authority_ ? *authority_ : upstream_->leaf_source());
     configured_.set(options_.definitions, nullptr);
   }
   ~Impl() override { http_.close_all(); }
@@ -101,7 +110,10 @@ class Server::Impl final : public HttpHandler {
     const std::string_view path = routed ? routed->route->path : std::string_view(http.target);
     const bool is_for_acls = is_known && (path.starts_with("/v1/acl/") || path.starts_with("/v1/agent/token/"));
     const bool is_forwarded = upstream_ != nullptr && routed && !routed->route->local;
-    if (is_for_acls && !is_forwarded && !gate_.enforces()) return reply(key, text_reply(401, "ACL support disabled"));
+    std::string datacenter = routed && federation_ ? named_datacenter(*routed, options_) : "";
+    if (is_for_acls && !is_forwarded && datacenter.empty() && !gate_.enforces()) {
+      return reply(key, text_reply(401, "ACL support disabled"));
+    }
     if (!routed) return reply(key, std::move(routed.error()));
     const Route& route = *routed->route;
     Request& request = routed->request;
@@ -112,7 +124,42 @@ class Server::Impl final : public HttpHandler {
       return conclude(key, route, request, allowed.error());
     }
     if (is_forwarded) return upstream_->forward(http_, key, http, *routed);
-    gate_.enforces() ? admit(key, route, std::move(request)) : serve(key, route, std::move(request));
+    if (federation_) {
+      const bool is_link = route.between_datacenters || !http.header(kViaHeader).empty();
+      if (const Result<> trusted = is_link ? federation_->check_link(http_.peer(key)) : Result<>(); !trusted) {
+        return conclude(key, route, request, trusted.error());
+      }
+      const bool is_for_primary = options_.is_secondary() && route.at_primary != nullptr;
+      if (datacenter.empty() && is_for_primary && route.at_primary(request, context_)) datacenter = options_.primary();
+      if (!datacenter.empty()) return forward(key, http, *routed, datacenter);
+    }
+    gate_.enforces() ? admit(key, route, std::move(request)) : prepare(key, route, std::move(request));
+  }
+
+  void forward(HttpKey key, const wire::Http1Request& http, const Routed& routed, const std::string& datacenter) {
+    start_wait(
+        key, [&](Respond respond) { return forward_request(context_, http, routed, datacenter, std::move(respond)); },
+        [this, key](Result<Reply> result) { reply(key, std::move(result)); });
+  }
+
+  // `finish` does not run after the client has left.
+  void start_wait(HttpKey key, Function<WaitPtr(Respond)> start, Respond finish) {
+    waits_[key.connection] = {key, nullptr};
+    WaitPtr wait = start(context_.guard.wrap([this, key, finish = std::move(finish)](Result<Reply> result) mutable {
+      if (wait_of(key) == nullptr) return;
+      const auto ended = waits_.extract(key.connection);
+      finish(std::move(result));
+    }));
+    if (WaitPtr* const slot = wait_of(key)) *slot = std::move(wait);
+  }
+
+  WaitPtr* wait_of(HttpKey key) {
+    const auto found = waits_.find(key.connection);
+    return found != waits_.end() && found->second.first == key ? &found->second.second : nullptr;
+  }
+
+  void end_wait(HttpKey key) {
+    if (WaitPtr* const wait = wait_of(key); wait != nullptr && *wait) (*wait)->end();
   }
 
   void serve_page(HttpKey key, const wire::Http1Request& http) {
@@ -139,30 +186,40 @@ class Server::Impl final : public HttpHandler {
       if (waiting == at_gate_.end() || waiting->second != key) return;
       at_gate_.erase(waiting);
       if (gate_.access().audits()) judged.credentials.known_as = judged.clearance.subject;
-      verdict ? serve(key, route, std::move(judged)) : conclude(key, route, judged, verdict.error());
+      verdict ? prepare(key, route, std::move(judged)) : conclude(key, route, judged, verdict.error());
+    });
+  }
+
+  void prepare(HttpKey key, const Route& route, Request request) {
+    if (!route.needs_roots || authority_->has_roots()) return serve(key, route, std::move(request));
+    waits_[key.connection] = {key, nullptr};
+    authority_->create_roots([this, key, &route, request = std::move(request)](const Result<>& created) mutable {
+      if (wait_of(key) == nullptr) return;
+      waits_.erase(key.connection);
+      created ? serve(key, route, std::move(request)) : conclude(key, route, request, created.error());
     });
   }
 
   void serve(HttpKey key, const Route& route, Request request) {
-    if (route.call != nullptr) {
-      Request rest{.argument = request.argument, .format = request.format, .credentials = request.credentials};
-      return route.call(request, context_,
-                        context_.guard.wrap([this, key, &route, rest = std::move(rest)](Result<Reply> result) {
-                          conclude(key, route, rest, std::move(result));
-                        }));
-    }
-    const View& view = live_.view();
-    if (route.write != nullptr && (route.scope == nullptr || !view.find(route.scope(request, view).entry))) {
-      return write(key, route, std::move(request));
-    }
-    read(key, route, std::move(request));
+    if (route.show != nullptr) return conclude(key, route, request, route.show(request, context_));
+    if (route.write != nullptr) return write(key, route, std::move(request));
+    if (route.read != nullptr) return read(key, route, std::move(request));
+    Request rest{.argument = request.argument, .format = request.format, .credentials = request.credentials};
+    auto finish = [this, key, &route, rest = std::move(rest)](Result<Reply> result) {
+      conclude(key, route, rest, std::move(result));
+    };
+    if (route.call != nullptr) return route.call(request, context_, context_.guard.wrap(std::move(finish)));
+    start_wait(
+        key, [&](Respond respond) { return route.wait(request, context_, std::move(respond)); }, std::move(finish));
   }
   void on_input_ended(HttpKey key) override {
+    end_wait(key);
     queries_.end_wait(key);
     if (upstream_ != nullptr) upstream_->end_wait(key);
   }
   void on_cancel(HttpKey key) override {
     at_gate_.erase(key.connection);
+    waits_.erase(key.connection);
     queries_.cancel(key);
     if (upstream_ != nullptr) upstream_->cancel(key);
   }
@@ -206,7 +263,6 @@ class Server::Impl final : public HttpHandler {
     };
     const auto done = [this, key, &route, call](const Result<>& committed) {
       if (!committed && call->reply.status == 200) return conclude(key, route, call->request, committed.error());
-      if (route.read != nullptr) return read(key, route, std::move(call->request));
       auto answer = [this, key, &route, call](const Result<>& saved) {
         conclude(key, route, call->request, saved ? Result<Reply>(std::move(call->reply)) : saved.error());
       };
@@ -250,14 +306,20 @@ class Server::Impl final : public HttpHandler {
   Committer committer_;
   Queries queries_;
   discovery::Reaper reaper_;
-  dns::ViewAnswerer answerer_;
+  Context context_;
+  // These four are of a member, and the last of them only in a secondary datacenter.
+  std::optional<Roster> roster_;
+  std::optional<Federation> federation_;
+  std::optional<Authority> authority_;
+  std::optional<Replicator> replicator_;
+  std::optional<Leaves> leaves_;
+  MemberAnswerer answerer_;
   dns::DnsServer dns_;
   std::optional<checks::CheckRunner> runner_;
   discovery::Configured configured_;
-  Context context_;
-  std::optional<Roster> roster_;  // of a member
   env::Timer settings_timer_;
-  std::map<uint32_t, HttpKey> at_gate_;  // by connection; the requests that wait for Gate::admit()
+  std::map<uint32_t, HttpKey> at_gate_;                    // by connection; the requests that wait for Gate::admit()
+  std::map<uint32_t, std::pair<HttpKey, WaitPtr>> waits_;  // by connection
   bool settings_stored_ = false;
   uint64_t requests_ = 0;
 };
@@ -281,6 +343,7 @@ void Server::accept_dns(std::unique_ptr<env::Connection> connection) { impl_->dn
 void Server::stop(Task done) {
   impl_->http_.stop([this, done = std::move(done)]() mutable { impl_->dns_.stop(std::move(done)); });
   impl_->queries_.end_all_waits();
+  for (auto it = impl_->waits_.begin(); it != impl_->waits_.end();) impl_->end_wait((it++)->second.first);
   if (impl_->upstream_ != nullptr) impl_->upstream_->end_all_waits();
 }
 
@@ -296,7 +359,11 @@ void Server::measure(env::MetricPage& page) {
   add_request_times(page, "consul", "read", impl_->read_times_);
   add_request_times(page, "consul", "write", impl_->write_times_);
   impl_->clients_.report(impl_->context_.loop.now(), "consul ", page.activity.clients);
-  if (impl_->upstream_ == nullptr) impl_->dns_.measure(page);
+  if (impl_->upstream_ != nullptr) return;
+  impl_->dns_.measure(page);
+  impl_->federation_->measure(page);
+  impl_->authority_->measure(page);
+  if (impl_->replicator_) impl_->replicator_->measure(page);
 }
 
 void Server::reconfigure(const discovery::Definitions& definitions, Function<void(Result<>)> done) {

@@ -11,6 +11,7 @@
 #include "api/common/front_end.h"
 #include "api/common/pages.h"
 #include "api/consul/context.h"
+#include "api/consul/federation/links.h"
 #include "api/consul/members/seat.h"
 #include "base/log.h"
 #include "checks/prober.h"
@@ -31,6 +32,7 @@ class Server final : public FrontEnd {
     Logger log;
     Process process;
     Seat seat;
+    Links links;
     AccessOptions access;
     Pages* pages = nullptr;  // null: there is no console; must outlive the server
   };

@@ -3,6 +3,7 @@
 
 #include "api/common/http_server.h"
 #include "api/consul/acl/remote_access.h"
+#include "api/consul/connect/leaf_source.h"
 #include "api/consul/router.h"
 
 namespace witan::api::consul {
@@ -11,6 +12,7 @@ class Upstream {
  public:
   virtual ~Upstream() = default;
   virtual RemoteAccess& access() = 0;
+  virtual LeafSource& leaf_source() = 0;
   // Answers a request whose route is not local. `server` outlives the work.
   virtual void forward(HttpServer& server, HttpKey key, const wire::Http1Request& http, const Routed& routed) = 0;
   // As in Queries. Unknown keys are ignored.

@@ -77,10 +77,10 @@ struct RecordStats {
 
 // The names are those of Consul's types of records. The largest type comes first.
 std::vector<RecordStats> stats_of_records(const std::vector<ArchiveRecord>& records) {
-  std::vector<RecordStats> stats = {{"Register"}, {"Session"}, {"KVS"}};
+  std::vector<RecordStats> stats = {{"Register"}, {"Session"}, {"KVS"}, {"ConfigEntry"}, {"PreparedQuery"}};
+  constexpr std::array<size_t, ArchiveRecord::kKinds> kTypeOfKind = {0, 0, 0, 1, 2, 3, 4};
   for (const ArchiveRecord& record : records) {
-    using enum ArchiveRecord::Kind;
-    RecordStats& type = stats[record.kind == Entry ? 2 : record.kind == Session ? 1 : 0];
+    RecordStats& type = stats[kTypeOfKind.at(static_cast<size_t>(record.kind))];
     ++type.count;
     type.bytes += record.bytes();
   }

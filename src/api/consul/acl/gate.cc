@@ -45,6 +45,13 @@ const std::string& Gate::token_of(const Credentials& credentials) {
   return has_other ? credentials.token : settings().default_token;
 }
 
+std::string Gate::exported_token(const Credentials& credentials) {
+  const std::string& token = token_of(credentials);
+  if (token.empty() || !access_.enabled()) return token;
+  const auth::Token* const stored = access_.judge().token_with_secret(token);
+  return (stored != nullptr ? stored->local : access_.subject_of_token(token).has_value()) ? "" : token;
+}
+
 Result<std::string> Gate::subject_of(const Credentials& credentials) {
   const std::string& token = token_of(credentials);
   if (token.empty()) return credentials.subject.value_or("");
@@ -161,8 +168,10 @@ void Gate::audit(const Route& route, std::string_view argument, const Credential
   using Outcome = AuditRecord::Outcome;
   if (!access_.audits()) return;
   const bool denied = reply ? reply->status == 403 || reply->has_denials : discovery::is_denial(reply.error());
-  // A report only renews the lease of an agent.
-  if (!denied && (route.method == "GET" || route.method == "*" || route.path == kReportPath)) return;
+  // A report only renews the lease of an agent, and `show` changes no data.
+  const bool changes = route.method != "GET" && route.method != "*" && route.path != kReportPath &&
+                       route.show == nullptr && route.path != kSelectPath;
+  if (!denied && !changes) return;
   // A client may put a secret in the place of an id.
   const bool may_be_secret = route.path.starts_with("/v1/acl/") && !route.path.starts_with("/v1/acl/policy/") &&
                              !route.path.starts_with("/v1/acl/role/") && (!reply || reply->status != 200);
@@ -189,8 +198,8 @@ Result<> check_origin(const wire::Http1Request& http, const env::PeerInfo& peer)
     return fail(Code::Refused, fmt::format("{}: the request comes from a foreign web page", discovery::kDenied));
   }
   // A page can point its own name at the loopback address (DNS rebinding).
-  const std::string client = wire::host_of_authority(peer.remote);
-  const bool is_loopback = client.starts_with("127.") || client.starts_with("::ffff:127.") || client == "::1";
+  const env::Address client{wire::host_of_authority(peer.remote)};
+  const bool is_loopback = client.is_loopback() && client.host != "localhost";  // no browser uses a Unix socket
   const std::string host = wire::host_of_authority(authority);
   if (!is_loopback || peer.encrypted || is_internal(peer) || host.empty() || host == "localhost" ||
       !wire::parse_ip(host).empty()) {

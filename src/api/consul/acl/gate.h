@@ -24,6 +24,10 @@ class Gate {
 
   // Errors: Refused, for an invalid token; Unavailable.
   Result<Clearance> identify(const Credentials& credentials);
+  // The token of a request, or the default token.
+  const std::string& token_of(const Credentials& credentials);
+  // The same for another datacenter, which must not get a local token or a login of this one. Only on a member.
+  std::string exported_token(const Credentials& credentials);
   // The rights of DNS on a member.
   Clearance dns_clearance();
 
@@ -48,7 +52,6 @@ class Gate {
   };
 
   bool is_pending() const { return remote_ == nullptr && settings_.enabled && !access_.enabled(); }
-  const std::string& token_of(const Credentials& credentials);
   Result<std::string> subject_of(const Credentials& credentials);
   Result<> judge(const Route& route, Request& request);
   void confirm(Admission admission, bool needs_leader);

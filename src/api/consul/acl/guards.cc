@@ -5,6 +5,7 @@
 
 #include <absl/strings/match.h>
 
+#include "api/consul/connect/guards.h"
 #include "base/check.h"
 
 namespace witan::api::consul {
@@ -24,6 +25,13 @@ void Demand::write_service(std::string_view node, const registry::Service& servi
   const registry::ServicePtr before = view.catalog().service(node, service.id);
   if (before) add(Resource::Service, Verb::Write, before->name);
   if (!before || !service.name.empty()) add(Resource::Service, Verb::Write, service.name);
+  if (service.proxy) add(Resource::Service, Verb::Write, service.proxy->destination);
+}
+
+void Demand::use_intentions(Verb verb, std::string_view destination) {
+  if (destination != "*") return add(Resource::Intention, verb, destination);
+  if (verb == Verb::Read && clearance.rights->allows_some(Resource::Intention, verb, {})) return;
+  needs.push_back({.resource = Resource::Intention, .verb = verb, .prefix = true});
 }
 
 void Demand::write_check(std::string_view node, const registry::Check& check, const registry::Service* new_service) {
@@ -56,6 +64,8 @@ void agent_read(Demand& demand) { demand.add(Resource::Agent, Verb::Read, demand
 void agent_write(Demand& demand) { demand.add(Resource::Agent, Verb::Write, demand.view.options().name); }
 void event_write(Demand& demand) { demand.add(Resource::Event, Verb::Write, demand.request.argument); }
 void service_read(Demand& demand) { demand.add(Resource::Service, Verb::Read, demand.request.argument); }
+void service_write(Demand& demand) { demand.add(Resource::Service, Verb::Write, demand.request.argument); }
+void leaf_write(Demand& demand) { demand.add(Resource::Service, Verb::Write, demand.request.target.get("service")); }
 void agent_node_write(Demand& demand) { demand.add(Resource::Node, Verb::Write, demand.request.caller.agent); }
 
 // ---- KV entries and sessions
@@ -142,7 +152,11 @@ void registration_write(Demand& demand, const Registration& registration) {
   const std::string node = node_for(demand.view, demand.request, registration).name;
   const registry::Service* const service = registration.service ? &*registration.service : nullptr;
   if (service != nullptr) demand.write_service(node, *service);
-  for (const CheckDefinition& one : registration.checks) demand.write_check(node, one.check, service);
+  const registry::Service* const sidecar = registration.sidecar ? &*registration.sidecar : nullptr;
+  if (sidecar != nullptr) demand.write_service(node, *sidecar);
+  for (const CheckDefinition& one : registration.checks) {
+    demand.write_check(node, one.check, sidecar != nullptr && one.check.service_id == sidecar->id ? sidecar : service);
+  }
 }
 
 void new_service_write(Demand& demand) {
@@ -239,6 +253,29 @@ constexpr GuardRow kGuardRows[] = {
     {"GET", "/v1/status/peers", for_everybody},
     {"GET", "/v1/connect/ca/roots", for_everybody},
     {"GET", "/v1/agent/connect/ca/roots", for_everybody},
+    {"GET", "/v1/connect/ca/configuration", operator_write},
+    {"PUT", "/v1/connect/ca/configuration", operator_write},
+    {"PUT", "/v1/connect/ca/rotate", operator_write},
+    {"GET", "/v1/agent/connect/ca/leaf/", service_write},
+    {"POST", "/v1/agent/connect/authorize", authorization_use},
+    {"GET", "/v1/connect/intentions", by_endpoint},
+    {"POST", "/v1/connect/intentions", intention_write},
+    {"GET", "/v1/connect/intentions/", by_endpoint},
+    {"PUT", "/v1/connect/intentions/", intention_write},
+    {"DELETE", "/v1/connect/intentions/", intention_write},
+    {"GET", "/v1/connect/intentions/exact", by_endpoint},
+    {"PUT", "/v1/connect/intentions/exact", intention_write},
+    {"DELETE", "/v1/connect/intentions/exact", intention_write},
+    {"GET", "/v1/connect/intentions/match", match_read},
+    {"GET", "/v1/connect/intentions/check", decision_read},
+    {"PUT", "/v1/config", config_entry_write},
+    {"GET", "/v1/config/", config_entry_read},
+    {"DELETE", "/v1/config/", config_entry_write},
+    {"GET", "/v1/query", by_endpoint},
+    {"POST", "/v1/query", by_endpoint},
+    {"GET", "/v1/query/", by_endpoint},
+    {"PUT", "/v1/query/", by_endpoint},
+    {"DELETE", "/v1/query/", by_endpoint},
     {"PUT", "/v1/acl/bootstrap", for_everybody},
     {"GET", "/v1/acl/replication", for_everybody},
     {"GET", "/v1/acl/token/self", by_endpoint},
@@ -265,24 +302,23 @@ constexpr GuardRow kGuardRows[] = {
     {"GET", "/v1/internal/agent/endpoints", for_everybody},
     {"GET", "/v1/internal/agent/extract", by_endpoint},
     {"GET", "/v1/internal/agent/rights", by_endpoint},
+    {"PUT", "/v1/internal/agent/sign", leaf_write},
+    {"PUT", "/v1/internal/datacenter/hello", for_everybody},
+    {"PUT", "/v1/internal/datacenter/select", by_endpoint},
+    {"GET", "/v1/internal/datacenter/replica", acl_write},
+    {"PUT", "/v1/internal/datacenter/intermediate", acl_write},
     {"GET", "/v1/internal/server/report", for_everybody},
     {"PUT", "/v1/internal/server/join", acl_write},
     {"*", "/v1/acl/", for_everybody},
     {"*", "/v1/coordinate/", for_everybody},
-    {"*", "/v1/connect/", for_everybody},
-    {"*", "/v1/agent/connect/", for_everybody},
     {"*", "/v1/discovery-chain/", for_everybody},
     {"*", "/v1/peering/", for_everybody},
     {"*", "/v1/peerings", for_everybody},
     {"*", "/v1/agent/monitor", for_everybody},
     {"*", "/v1/agent/host", for_everybody},
     {"*", "/v1/agent/metrics/stream", for_everybody},
-    {"*", "/v1/config", for_everybody},
-    {"*", "/v1/config/", for_everybody},
     {"*", "/v1/internal/", for_everybody},
     {"*", "/v1/operator/", for_everybody},
-    {"*", "/v1/query", for_everybody},
-    {"*", "/v1/query/", for_everybody},
 };
 
 }  // namespace

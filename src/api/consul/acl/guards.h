@@ -21,6 +21,8 @@ struct Demand {
   // The rights to create, replace or delete a record. A record that has the same id counts, too.
   void write_service(std::string_view node, const registry::Service& service);
   void write_check(std::string_view node, const registry::Check& check, const registry::Service* new_service = nullptr);
+  // The right on the intentions of a destination. To read those of "*", the right on any service is sufficient.
+  void use_intentions(auth::Verb verb, std::string_view destination);
 
   const Request& request;
   const View& view;

@@ -23,9 +23,10 @@ auth::Policy builtin_policy(std::string_view id, std::string name, std::string_v
                       .modified = 1};
   for (const std::string_view resource : {"acl", "operator"})
     policy.source += fmt::format("{} = \"{}\"\n", resource, level);
-  for (const std::string_view resource : {"agent", "event", "key", "node", "service", "session"}) {
+  for (const std::string_view resource : {"agent", "event", "key", "node", "query", "session"}) {
     policy.source += fmt::format("{}_prefix \"\" {{\n  policy = \"{}\"\n}}\n", resource, level);
   }
+  policy.source += fmt::format("service_prefix \"\" {{\n  policy = \"{0}\"\n  intentions = \"{0}\"\n}}\n", level);
   return policy;
 }
 

@@ -23,10 +23,7 @@ void read_acls(const Request& request, Context& context, Respond respond) {
   const AclCall call = acl_call(request, context);
   if (!call.access.enabled()) return respond(acls_are_off());
   Result<Reply> reply = kReader(call);
-  if (reply) {
-    reply->headers = fmt::format("X-Consul-Index: {}\r\nX-Consul-Knownleader: {}\r\nX-Consul-Lastcontact: 0\r\n",
-                                 call.tables.revision, !context.live.view().membership().leader.empty());
-  }
+  if (reply) reply->headers = index_headers(context.live, call.tables.revision);
   respond(std::move(reply));
 }
 
@@ -50,14 +47,12 @@ void edit_acls(const Request& request, Context& context, Respond respond) {
   run_acl_editor(kEditor, request, context, std::move(respond));
 }
 
-// A cluster is one datacenter.
-Result<Reply> acl_replication(const Request& /*request*/, const View& /*view*/) {
-  constexpr std::string_view kNever = "0001-01-01T00:00:00Z";
-  wire::JsonWriter out;
-  out.open('{').field("Enabled", false).field("Running", false).field("SourceDatacenter", "");
-  out.field("ReplicationType", "").field("ReplicatedIndex", 0).field("ReplicatedRoleIndex", 0);
-  out.field("ReplicatedTokenIndex", 0).field("LastSuccess", kNever).field("LastError", kNever);
-  return json_reply(out.field("LastErrorMessage", "").close('}').take());
+// A local token stays in its datacenter.
+bool is_for_global_token(const Request& request, Context& context) {
+  if (request.argument.empty()) return !wire::JsonDocument(request.body).root()["Local"].flag();
+  const std::string accessor = request.argument.substr(0, request.argument.find('/'));
+  const auth::Token* const token = context.gate.access().judge().tables().token(accessor);
+  return token == nullptr || !token->local;
 }
 
 Result<Reply> unsupported_acl_feature(const Request& /*request*/, const View& /*view*/) {
@@ -76,39 +71,52 @@ void set_agent_token(const Request& request, Context& context, Respond respond) 
     settings.default_token = std::move(token);
   } else if (kind == "agent" || kind == "acl_agent_token") {
     settings.agent_token = std::move(token);
+  } else if (kind == "replication" || kind == "acl_replication_token") {
+    settings.replication_token = std::move(token);
   } else if (kind == "dns") {
     settings.dns_token = std::move(token);
   } else if (kind == "config_file_service_registration") {
     settings.registration_token = std::move(token);
   } else {
     return respond(fail(Code::NotFound,
-                        "Token is unknown: Witan has the tokens default, agent, dns and "
+                        "Token is unknown: Witan has the tokens default, agent, dns, replication and "
                         "config_file_service_registration"));
   }
   respond(empty_reply());
 }
 
 constexpr Route kAclRoutes[] = {
-    {.method = "PUT", .path = "/v1/acl/bootstrap", .call = edit_acls<bootstrap_acls>},
-    {.method = "GET", .path = "/v1/acl/replication", .read = acl_replication},
+    {.method = "PUT", .path = "/v1/acl/bootstrap", .call = edit_acls<bootstrap_acls>, .at_primary = always},
     {.method = "GET", .path = "/v1/acl/tokens", .call = read_acls<list_tokens>},
-    {.method = "PUT", .path = "/v1/acl/token", .call = edit_acls<put_token>},
+    {.method = "PUT", .path = "/v1/acl/token", .call = edit_acls<put_token>, .at_primary = is_for_global_token},
     {.method = "GET", .path = "/v1/acl/token/self", .call = read_acls<get_own_token>},
     {.method = "GET", .path = "/v1/acl/token/", .missing = "Missing token ID", .call = read_acls<get_token>},
-    {.method = "PUT", .path = "/v1/acl/token/", .call = edit_acls<put_token>},
-    {.method = "DELETE", .path = "/v1/acl/token/", .missing = "Missing token ID", .call = edit_acls<delete_token>},
+    {.method = "PUT", .path = "/v1/acl/token/", .call = edit_acls<put_token>, .at_primary = is_for_global_token},
+    {.method = "DELETE",
+     .path = "/v1/acl/token/",
+     .missing = "Missing token ID",
+     .call = edit_acls<delete_token>,
+     .at_primary = is_for_global_token},
     {.method = "GET", .path = "/v1/acl/policies", .call = read_acls<list_policies>},
-    {.method = "PUT", .path = "/v1/acl/policy", .call = edit_acls<put_policy>},
+    {.method = "PUT", .path = "/v1/acl/policy", .call = edit_acls<put_policy>, .at_primary = always},
     {.method = "GET", .path = "/v1/acl/policy/name/", .missing = "Missing policy Name", .call = read_acls<get_policy>},
     {.method = "GET", .path = "/v1/acl/policy/", .missing = "Missing policy ID", .call = read_acls<get_policy>},
-    {.method = "PUT", .path = "/v1/acl/policy/", .call = edit_acls<put_policy>},
-    {.method = "DELETE", .path = "/v1/acl/policy/", .missing = "Missing policy ID", .call = edit_acls<delete_policy>},
+    {.method = "PUT", .path = "/v1/acl/policy/", .call = edit_acls<put_policy>, .at_primary = always},
+    {.method = "DELETE",
+     .path = "/v1/acl/policy/",
+     .missing = "Missing policy ID",
+     .call = edit_acls<delete_policy>,
+     .at_primary = always},
     {.method = "GET", .path = "/v1/acl/roles", .call = read_acls<list_roles>},
-    {.method = "PUT", .path = "/v1/acl/role", .call = edit_acls<put_role>},
+    {.method = "PUT", .path = "/v1/acl/role", .call = edit_acls<put_role>, .at_primary = always},
     {.method = "GET", .path = "/v1/acl/role/name/", .missing = "Missing role Name", .call = read_acls<get_role>},
     {.method = "GET", .path = "/v1/acl/role/", .missing = "Missing role ID", .call = read_acls<get_role>},
-    {.method = "PUT", .path = "/v1/acl/role/", .call = edit_acls<put_role>},
-    {.method = "DELETE", .path = "/v1/acl/role/", .missing = "Missing role ID", .call = edit_acls<delete_role>},
+    {.method = "PUT", .path = "/v1/acl/role/", .call = edit_acls<put_role>, .at_primary = always},
+    {.method = "DELETE",
+     .path = "/v1/acl/role/",
+     .missing = "Missing role ID",
+     .call = edit_acls<delete_role>,
+     .at_primary = always},
     {.method = "*", .path = "/v1/acl/", .read = unsupported_acl_feature},
     {.method = "PUT", .path = "/v1/agent/token/", .call = set_agent_token, .local = true},
 };

@@ -26,7 +26,7 @@ struct RuleKind {
 constexpr RuleKind kRuleKinds[] = {
     {"key", Resource::Entry, true},       {"service", Resource::Service, true}, {"node", Resource::Node, true},
     {"session", Resource::Session, true}, {"event", Resource::Event, true},     {"agent", Resource::Agent, true},
-    {"query", std::nullopt, true},        {"acl", Resource::Acl, false},        {"operator", Resource::Operator, false},
+    {"query", Resource::Query, true},     {"acl", Resource::Acl, false},        {"operator", Resource::Operator, false},
     {"keyring", std::nullopt, false},     {"mesh", std::nullopt, false},        {"peering", std::nullopt, false},
 };
 
@@ -45,21 +45,27 @@ Result<Rule::Level> level_of_rule(const HclValue& value, const RuleKind& kind) {
                                        has_lists ? R"("list", )" : ""));
 }
 
-// Reads `{ policy = "read" }`.
-Result<Rule::Level> level_of_block(const HclValue& block, const RuleKind& kind) {
+struct BlockLevels {
+  Rule::Level policy = Rule::Level::Deny;
+  Rule::Level intentions = Rule::Level::Deny;  // of a service
+};
+
+// Reads `{ policy = "read" }`. As in Consul, every right on a service includes the reading of its intentions.
+Result<BlockLevels> levels_of_block(const HclValue& block, const RuleKind& kind) {
   std::optional<Rule::Level> level;
+  std::optional<Rule::Level> intentions;
   for (const HclValue& field : block.children) {
     if (field.has_name("policy") && !level) {
       level = TRY(level_of_rule(field, kind));
     } else if (field.has_name("intentions") && kind.resource == Resource::Service) {
-      TRY(level_of_rule(field, kind));
+      intentions = TRY(level_of_rule(field, kind));
     } else {
       return rule_error(
           field, fmt::format("a {} rule has a name and one policy, and no {:.60}", kind.name, json_string(field.name)));
     }
   }
   if (!level) return rule_error(block, fmt::format("the {} rule has no policy", kind.name));
-  return *level;
+  return BlockLevels{*level, intentions.value_or(*level == Rule::Level::Deny ? *level : Rule::Level::Read)};
 }
 
 // Reads `{ "a" { policy = "read" } }`. JSON may have a list of objects in the place of each object.
@@ -67,8 +73,10 @@ Result<> add_named_rules(const HclValue& names, const RuleKind& kind, bool prefi
   if (names.kind != HclValue::Kind::Object) return rule_error(names, fmt::format("a {} rule needs a name", kind.name));
   for (const HclValue& named : names.children) {
     for (const HclValue& block : named.items()) {
-      const Rule::Level level = TRY(level_of_block(block, kind));
-      if (kind.resource) rules.push_back({*kind.resource, named.name, prefix, level});
+      const BlockLevels levels = TRY(levels_of_block(block, kind));
+      if (kind.resource) rules.push_back({*kind.resource, named.name, prefix, levels.policy});
+      if (kind.resource != Resource::Service) continue;
+      rules.push_back({Resource::Intention, named.name, prefix, levels.intentions});
     }
   }
   return {};

@@ -27,7 +27,8 @@ TEST(ConsulRules, HclAndBothFormsOfJsonGiveEqualRights) {
   EXPECT_FALSE(rights.allows(auth::Resource::Service, auth::Verb::Write, "web"));
   EXPECT_TRUE(rights.allows(auth::Resource::Operator, auth::Verb::Read));
   EXPECT_EQ(rights.digest(), rights_of_text(R"({"key_prefix":{"a/":{"policy":"write"}},"operator":"read",
-      "key":[{"a/b":[{"policy":"deny"}]}],"service":{"web":{"Policy":"read"}}})")
+      "query_prefix":{"":{"policy":"read"}},
+      "key":[{"a/b":[{"policy":"deny"}]}],"service":{"web":{"Policy":"read","intentions":"write"}}})")
                                  .digest());
   EXPECT_TRUE(parse_rules("").value().empty());
 }

@@ -2,7 +2,6 @@
 #include <algorithm>
 #include <utility>
 
-#include <absl/strings/ascii.h>
 #include <absl/time/time.h>
 #include <fmt/format.h>
 
@@ -56,18 +55,10 @@ std::string token_json(const auth::Tables& tables, const auth::Token& token, boo
   return finish_record(out, token.created, token.modified);
 }
 
-bool is_uuid(std::string_view text) {
-  for (size_t i = 0; i < text.size(); ++i) {
-    const bool is_dash = i == 8 || i == 13 || i == 18 || i == 23;
-    if (is_dash ? text[i] != '-' : !absl::ascii_isxdigit(text[i])) return false;
-  }
-  return text.size() == 36;
-}
-
 // An id is never both an accessor and a secret, because accessors are not secret.
 Result<std::string> free_token_id(const AclCall& call, std::string_view field, std::string wanted) {
   if (wanted.empty()) return call.access.new_id();
-  if (!is_uuid(wanted) || wanted.starts_with(kReservedIds)) {
+  if (!discovery::is_uuid(wanted) || wanted.starts_with(kReservedIds)) {
     return fail(Code::Invalid, fmt::format("Invalid Token: {} is not a valid UUID, or is reserved", field));
   }
   if (call.tables.token(wanted) != nullptr || call.access.judge().token_with_secret(wanted) != nullptr) {

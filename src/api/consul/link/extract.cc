@@ -5,7 +5,12 @@
 
 #include <fmt/format.h>
 
+#include "api/consul/acl/gate.h"
+#include "api/consul/federation/forwarding.h"
+#include "api/consul/link/protocol.h"
+#include "api/consul/prepared/execution.h"
 #include "base/json.h"
+#include "dns/part.h"
 #include "wire/dns.h"
 
 namespace witan::api::consul {
@@ -51,50 +56,76 @@ std::string owner_row(const registry::Catalog& catalog, const std::string& ip, c
   return "";
 }
 
+Result<Reply> extract(const Request& request, const View& view) {
+  const wire::Target& target = request.target;
+  const Clearance& clearance = request.clearance;
+  const std::string rights = clearance.enforced() ? '/' + clearance.rights->digest() : "";
+  const std::string head = dns::part_head(view.options().datacenter, version_of(view) + rights);
+  if (target.has("node")) {
+    const registry::NodePtr node = view.catalog().node(target.get("node"));
+    return json_reply(fmt::format("{}[{}]}}", head, node && clearance.sees(*node) ? extract_row(*node) : ""));
+  }
+  if (target.has("address")) {
+    const std::string ip(target.get("address"));
+    return json_reply(fmt::format("{}[{}]}}", head, ip.empty() ? "" : owner_row(view.catalog(), ip, clearance)));
+  }
+  // A change of the members has no revision.
+  const bool in_mesh = target.has("connect");
+  const std::string_view name = target.get(in_mesh ? "connect" : "service");
+  const std::string_view since = target.get("since");
+  if (name != registry::kMemberService && since.ends_with(rights) &&
+      !changed_since(view, store::KeyRange::single(topic_of(registry::Subject::Health, name)),
+                     since.substr(0, since.size() - rights.size()))) {
+    return empty_reply(204);
+  }
+  auto instances = in_mesh ? view.catalog().mesh_instances(name) : view.catalog().instances(name);
+  std::erase_if(instances, [&](const registry::Instance& one) { return !clearance.sees(*one.service); });
+  Reply reply = records_reply(std::move(instances));
+  reply.head.insert(0, head);
+  reply.tail += '}';
+  return reply;
+}
+
 }  // namespace
 
 std::string version_of(const View& view) {
   return fmt::format("{:x}-{}", view.membership().cluster_id, view.revision().value);
 }
 
-bool changed_since(const View& view, const std::string& topic, std::string_view version) {
+bool changed_since(const View& view, const store::KeyRange& topics, std::string_view version) {
   const std::string cluster = fmt::format("{:x}-", view.membership().cluster_id);
   if (!version.starts_with(cluster)) return true;
   const Result<uint64_t> revision = parse_number(version.substr(cluster.size()), "");
   if (!revision || *revision > static_cast<uint64_t>(view.revision().value)) return true;
-  return view.changed_after(store::KeyRange::single(topic), store::Revision(static_cast<int64_t>(*revision)));
+  return view.changed_after(topics, store::Revision(static_cast<int64_t>(*revision)));
 }
 
-Result<Reply> extract(const Request& request, const View& view) {
-  if (!view.ready()) return fail(Code::Unavailable, "No cluster leader");
-  const wire::Target& target = request.target;
-  const Clearance& clearance = request.clearance;
-  const std::string rights = clearance.enforced() ? '/' + clearance.rights->digest() : "";
-  Reply reply{.head = fmt::format(R"({{"version":"{}{}","records":[)", version_of(view), rights), .tail = "]}"};
-  if (target.has("node")) {
-    if (const registry::NodePtr node = view.catalog().node(target.get("node")); node && clearance.sees(*node))
-      reply.head += extract_row(*node);
-    return reply;
-  }
-  if (target.has("address")) {
-    if (const std::string ip(target.get("address")); !ip.empty())
-      reply.head += owner_row(view.catalog(), ip, clearance);
-    return reply;
-  }
-  // A change of the members has no revision.
-  const std::string_view name = target.get("service");
-  const std::string_view since = target.get("since");
-  if (name != registry::kMemberService && since.ends_with(rights) &&
-      !changed_since(view, topic_of(registry::Subject::Health, name), since.substr(0, since.size() - rights.size()))) {
-    return empty_reply(204);
-  }
-  std::vector<registry::Instance> instances = view.catalog().instances(name);
-  std::erase_if(instances, [&](const registry::Instance& one) { return !clearance.sees(*one.service); });
-  reply.rows = instances.size();
+Reply records_reply(std::vector<registry::Instance> instances) {
+  Reply reply{.head = "[", .rows = instances.size(), .tail = "]"};
   reply.row = [instances = std::move(instances)](size_t i) -> Result<std::string> {
     return instance_rows(instances[i], i);
   };
   return reply;
+}
+
+WaitPtr fetch_part(const Request& request, Context& context, Respond respond) {
+  const View& view = context.live.view();
+  const std::string_view datacenter = request.target.get("in");
+  if (!view.ready()) {
+    respond(fail(Code::Unavailable, "No cluster leader"));
+  } else if (datacenter.empty() || datacenter == view.options().datacenter) {
+    if (request.target.has("query")) return execute_for_dns(request, context, std::move(respond));
+    respond(extract(request, view));
+  } else if (const bool known = context.federation->knows(datacenter); !known || request.target.has("exists")) {
+    respond(json_reply(dns::part_head(known ? datacenter : "") + "[]}"));
+  } else {
+    Forwarded forwarded{.datacenter = std::string(datacenter), .path = std::string(kExtractPath)};
+    forwarded.parameters = request.target.parameters;
+    std::erase_if(forwarded.parameters, [](const auto& parameter) { return parameter.first == "in"; });
+    forwarded.headers = caller_headers(request, context);
+    return send_to_datacenter(context, std::move(forwarded), std::move(respond));
+  }
+  return nullptr;
 }
 
 }  // namespace witan::api::consul

@@ -1,18 +1,21 @@
-// The part of the catalog that a client agent needs for one DNS lookup.
+// The part of a catalog that a client agent, or a member of another datacenter, needs for one DNS lookup.
 #pragma once
 
-#include "api/consul/reply.h"
+#include <vector>
+
+#include "api/consul/routes.h"
 
 namespace witan::api::consul {
 
-// The parameter `service`, `node` or `address` selects the part. The answer is {"version": V, "records": [[key, value],
-// ...]}, with only the fields that DNS shows. Status 204: the part is as it was at the version in the parameter
-// `since`.
-Result<Reply> extract(const Request& request, const View& view);
+// The parameters of dns::part_name() select the part. The answer is the text of a dns::Part, with only the fields that
+// DNS shows. Status 204: the part is as it was at the version in the parameter `since`.
+WaitPtr fetch_part(const Request& request, Context& context, Respond respond);
+// The records of a part with these instances: "[...]".
+Reply records_reply(std::vector<registry::Instance> instances);
 
 // Identifies the state of the view, also among several clusters.
 std::string version_of(const View& view);
-// False if the topic is certainly unchanged since `version`, which may be any text.
-bool changed_since(const View& view, const std::string& topic, std::string_view version);
+// False if the topics are certainly unchanged since `version`, which may be any text.
+bool changed_since(const View& view, const store::KeyRange& topics, std::string_view version);
 
 }  // namespace witan::api::consul

@@ -17,6 +17,13 @@ inline constexpr std::string_view kLeavePath = "/v1/internal/agent/leave";
 inline constexpr std::string_view kEndpointsPath = "/v1/internal/agent/endpoints";
 inline constexpr std::string_view kExtractPath = "/v1/internal/agent/extract";
 inline constexpr std::string_view kRightsPath = "/v1/internal/agent/rights";
+inline constexpr std::string_view kSignPath = "/v1/internal/agent/sign";
+
+// The requests of a server to another datacenter (docs/formats/federation.md).
+inline constexpr std::string_view kHelloPath = "/v1/internal/datacenter/hello";
+inline constexpr std::string_view kSelectPath = "/v1/internal/datacenter/select";
+inline constexpr std::string_view kReplicaPath = "/v1/internal/datacenter/replica";
+inline constexpr std::string_view kIntermediatePath = "/v1/internal/datacenter/intermediate";
 
 // The tokens of a publication, of which one must have the right on each new service.
 inline constexpr size_t kMaxRegistrars = 512;

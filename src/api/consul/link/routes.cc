@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 
 #include "api/consul/acl/gate.h"
+#include "api/consul/connect/authority.h"
 #include "api/consul/link/extract.h"
 #include "api/consul/link/protocol.h"
 #include "base/json.h"
@@ -96,12 +97,13 @@ Result<> keep_agent_alive(Draft& draft, const AgentReport& report) {
                            .origin = std::string(kOriginAgent)});
 }
 
-std::string report_answer(const View& view, const AgentReport& report, AccessMode mode) {
+std::string report_answer(const View& view, const AgentReport& report, Context& context) {
+  const AccessMode mode = context.gate.mode();
   const std::string& node = report.node.name;
   wire::JsonWriter out;
-  out.open('{').field("version", version_of(view));
+  out.open('{').field("version", version_of(view)).optional("issuer", context.authority->issuer());
   if (mode != AccessMode::Off) out.field("access", mode == AccessMode::Allow ? "allow" : "deny");
-  if (changed_since(view, topic_of(registry::Subject::Node, node), report.since)) {
+  if (changed_since(view, store::KeyRange::single(topic_of(registry::Subject::Node, node)), report.since)) {
     out.key("digests").open('{');
     for (const registry::ServicePtr& service : view.catalog().services_on(node)) {
       if (service->origin == kOriginAgent) out.field(service->source.key, digest_of(*service));
@@ -122,7 +124,7 @@ void commit_report(Context& context, AgentReport report, Respond respond) {
   auto plan = [&context, report = std::move(report), answer](Draft& draft) -> Result<> {
     draft.author() = report.author;
     TRY(admit_agent(draft, report));
-    *answer = report_answer(draft.view(), report, context.gate.mode());
+    *answer = report_answer(draft.view(), report, context);
     return keep_agent_alive(draft, report);
   };
   auto done = [answer, respond = std::move(respond)](const Result<>& committed) mutable {
@@ -199,18 +201,28 @@ std::vector<Clearance> registrars_of(const Request& request, const wire::Json& t
   return registrars;
 }
 
-// Adds the need of a new service to the draft. Returns false if no registrar meets that need.
-bool clear_record(Draft& draft, std::span<const Clearance> registrars, const std::string& key,
-                  const std::string& value) {
-  const Result<registry::Service> service = registry::decode_service({key}, value);
-  if (!service || draft.get(key_of(*service))) return true;
-  auth::Need need{.resource = auth::Resource::Service, .verb = auth::Verb::Write, .name = service->name};
+// Adds the need of a name to the draft. Returns false if no registrar meets that need.
+bool clear_name(Draft& draft, std::span<const Clearance> registrars, const std::string& name) {
+  auth::Need need{.resource = auth::Resource::Service, .verb = auth::Verb::Write, .name = name};
   const auto meets = [&](const Clearance& one) { return one.check(need, draft.view()).has_value(); };
   const auto found = std::ranges::find_if(registrars, meets);
   if (found == registrars.end()) return false;
   need.subject = found->subject.empty() ? auth::token_subject(auth::kAnonymousToken) : found->subject;
   draft.author().needs.push_back(std::move(need));
   return true;
+}
+
+// A new service needs the right on its name, and a proxy the right on each new destination.
+bool clear_record(Draft& draft, std::span<const Clearance> registrars, const std::string& key,
+                  const std::string& value) {
+  const Result<registry::Service> service = registry::decode_service({key}, value);
+  if (!service) return true;
+  const Cell stored = draft.get(key);
+  if (!stored && !clear_name(draft, registrars, service->name)) return false;
+  if (!service->proxy) return true;
+  const Result<registry::Service> before = registry::decode_service({key}, stored.value);
+  return (before && before->mesh_name() == service->mesh_name()) ||
+         clear_name(draft, registrars, service->proxy->destination);
 }
 
 // The answer lists the keys that were denied, if there are any.
@@ -291,7 +303,7 @@ constexpr Route kLinkRoutes[] = {
     {.method = "PUT", .path = kPublishPath, .call = agent_publish, .internal = true},
     {.method = "PUT", .path = kLeavePath, .write = agent_leave, .internal = true},
     {.method = "GET", .path = kEndpointsPath, .call = agent_endpoints, .internal = true},
-    {.method = "GET", .path = kExtractPath, .read = extract, .internal = true, .for_client = true},
+    {.method = "GET", .path = kExtractPath, .wait = fetch_part, .internal = true, .for_client = true},
     {.method = "GET", .path = kRightsPath, .call = agent_rights, .internal = true, .for_client = true},
 };
 

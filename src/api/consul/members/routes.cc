@@ -5,8 +5,6 @@
 #include <chrono>
 #include <utility>
 
-#include <absl/time/time.h>
-
 #include "api/consul/members/changes.h"
 #include "api/consul/members/leader.h"
 #include "api/consul/members/roster.h"
@@ -38,8 +36,7 @@ void write_server_health(wire::JsonWriter& out, const Context& context, const Co
   out.field("Leader", member.id == context.member->member_id());
   out.field("LastContact", Duration(std::chrono::floor<milliseconds>(contact.heard_ago.value_or(contact.silence))));
   out.field("Healthy", contact.healthy()).field("Voter", !member.is_learner);
-  const absl::Time since = absl::FromUnixMillis(contact.stable_since.ms);
-  out.field("StableSince", absl::FormatTime("%Y-%m-%dT%H:%M:%SZ", since, absl::UTCTimeZone())).close('}');
+  out.field("StableSince", wire::time_text(contact.stable_since)).close('}');
 }
 
 void health_at_leader(const Request&, Context& context, const std::vector<Contact>& contacts, Respond respond) {

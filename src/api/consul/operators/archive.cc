@@ -9,8 +9,10 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "api/consul/prepared/definition.h"
 #include "base/coding.h"
 #include "discovery/rows.h"
+#include "mesh/config_entries.h"
 #include "wire/json.h"
 
 namespace witan::api::consul {
@@ -95,8 +97,9 @@ Error too_much_for_archive() {
 }  // namespace
 
 std::string_view prefix_of(ArchiveRecord::Kind kind, std::string_view kv_root) {
-  const std::array<std::string_view, ArchiveRecord::kKinds> prefixes = {registry::kNodes, registry::kServices,
-                                                                        registry::kChecks, kSessions, kv_root};
+  const std::array<std::string_view, ArchiveRecord::kKinds> prefixes = {
+      registry::kNodes, registry::kServices,  registry::kChecks, kSessions,
+      kv_root,          mesh::kConfigEntries, kPreparedQueries};
   return prefixes.at(static_cast<size_t>(kind));
 }
 
@@ -108,8 +111,11 @@ size_t ArchiveRecord::bytes() const {
 
 bool ArchiveRecord::is_valid() const {
   if (kind == Kind::Entry) return attributes.size() <= registry::kMaxValue;
-  if (!attributes.empty() || key.size() > registry::kMaxKey || value.size() > registry::kMaxValue) return false;
+  if (!attributes.empty() || key.size() > registry::kMaxKey) return false;
   const registry::Source source{discovery::below(prefix_of(kind), key)};
+  if (kind == Kind::ConfigEntry) return mesh::decode_config_entry(source.key, value).has_value();
+  if (value.size() > registry::kMaxValue) return false;
+  if (kind == Kind::Query) return decode_query(source, value).has_value();
   const auto matches = [&](const auto& record) { return record && key_of(*record) == source.key; };
   if (kind == Kind::Node) return matches(registry::decode_node(source, value));
   if (kind == Kind::Service) return matches(registry::decode_service(source, value));

@@ -15,8 +15,8 @@ Result<Reply> list_events(const Request& request, const View& view);
 Scope events_scope(const Request& request, const View& view);
 store::Revision events_index(const Request& request, const View& view);
 
-Result<Reply> agent_self(const Request& request, const View& view);
-Result<Reply> agent_members(const Request& request, const View& view);
+Result<Reply> agent_self(const Request& request, const View& view, const Federation* federation);
+Result<Reply> agent_members(const Request& request, const View& view, const Federation* federation);
 Result<Reply> agent_version(const Request& request, const View& view);
 void agent_metrics(const Request& request, Context& context, Respond respond);
 

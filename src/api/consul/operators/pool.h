@@ -14,6 +14,7 @@ struct PoolMember {
   env::Address address;  // a client agent has the port 0
   bool server = true;
   bool failed = false;
+  std::string datacenter;  // empty: this one
 };
 
 // The servers, and then the client agents. Takes time in proportion to the number of nodes.

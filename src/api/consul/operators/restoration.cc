@@ -28,7 +28,7 @@ bool has_living_origin(std::string_view value) {
 // True if a client with a lease, a client agent or the files of a process keep the key up to date.
 bool has_living_owner(RecordKind kind, const Cell& cell) {
   if (kind == RecordKind::Session) return false;
-  return cell.lease != store::LeaseId(0) || (kind != RecordKind::Entry && has_living_origin(cell.value));
+  return cell.lease != store::LeaseId(0) || (kind < RecordKind::Entry && has_living_origin(cell.value));
 }
 
 Duration lease_time_of(const Session& session) { return 2 * wire::parse_duration(session.ttl).value_or(Duration()); }
@@ -135,6 +135,8 @@ Result<> Restoration::plan_writes(Draft& draft) {
       restore_entry(draft, key, record);
     } else if (record.kind == RecordKind::Session) {
       write_session(draft, record);
+    } else if (record.kind > RecordKind::Entry) {
+      draft.put_if_different(key, record.value);
     } else {
       TRY(restore_catalog_record(draft, key, record));
     }

@@ -30,9 +30,9 @@ class Restoration {
   enum class Phase : uint8_t { Mark, Write, Delete, Unmark, Done };
   struct Position {
     Phase phase = Phase::Mark;
-    size_t record = 0;                                      // Write: the next record
-    ArchiveRecord::Kind kind = ArchiveRecord::Kind::Entry;  // Delete: the kinds descend
-    std::string key;                                        // Delete: the next key, after its prefix
+    size_t record = 0;                                    // Write: the next record
+    ArchiveRecord::Kind kind = ArchiveRecord::kLastKind;  // Delete: the kinds descend
+    std::string key;                                      // Delete: the next key, after its prefix
   };
 
   Result<> plan_writes(Draft& draft);

@@ -18,10 +18,10 @@ void reload(const Request& /*request*/, Context& context, Respond respond) {
 
 constexpr Route kOperatorRoutes[] = {
     {.method = "PUT", .path = "/v1/agent/reload", .call = reload, .local = true},
-    {.method = "GET", .path = "/v1/agent/self", .read = agent_self, .local = true},
+    federated_route<agent_self>("/v1/agent/self", true),
     {.method = "GET", .path = "/v1/agent/version", .read = agent_version, .local = true},
     {.method = "GET", .path = "/v1/agent/metrics", .call = agent_metrics, .local = true},
-    {.method = "GET", .path = "/v1/agent/members", .read = agent_members},
+    federated_route<agent_members>("/v1/agent/members"),
     {.method = "PUT", .path = "/v1/event/fire/", .write = fire_event, .missing = "Missing name"},
     {.method = "GET",
      .path = "/v1/event/list",

@@ -5,6 +5,7 @@
 
 #include <absl/strings/str_join.h>
 
+#include "api/consul/federation/federation.h"
 #include "api/consul/operators/endpoints.h"
 #include "api/consul/operators/pool.h"
 
@@ -34,11 +35,13 @@ std::string pool_member_json(const PoolMember& member, const std::string& dc, bo
 
 using Stats = std::map<std::string, wire::TextMap>;
 
-void add_server_stats(const View& view, Stats& stats) {
+void add_server_stats(const View& view, const Federation* federation, Stats& stats) {
   const discovery::Membership& membership = view.membership();
   const bool leads = membership.leader == view.options().name;
   stats["consul"].insert(
-      {{"known_datacenters", "1"}, {"leader", leads ? "true" : "false"}, {"leader_addr", leader_address(view)}});
+      {{"known_datacenters", std::to_string(federation == nullptr ? 1 : federation->datacenters().size())},
+       {"leader", leads ? "true" : "false"},
+       {"leader_addr", leader_address(view)}});
   const std::string servers = absl::StrJoin(membership.members, " ", [](std::string* out, const registry::Member& one) {
     *out +=
         fmt::format("{{Suffrage:{} ID:{} Address:{}}}", one.voter ? "Voter" : "Nonvoter", one.id, one.address.text());
@@ -56,7 +59,7 @@ void add_server_stats(const View& view, Stats& stats) {
                        {"members", std::to_string(pool.size())}};
 }
 
-Stats stats_of(const View& view, const Request& request) {
+Stats stats_of(const View& view, const Federation* federation, const Request& request) {
   const discovery::Caller& caller = request.caller;
   std::vector<registry::CheckPtr> checks = checks_of(view, caller);
   std::erase_if(checks, [](const registry::CheckPtr& check) { return check->id == registry::kMemberCheck; });
@@ -71,27 +74,34 @@ Stats stats_of(const View& view, const Request& request) {
   stats["build"] = {{"prerelease", ""}, {"revision", "witan"}, {"version", std::string(kConsulVersion)}};
   stats["consul"] = {{"acl", request.clearance.enforced() ? "enabled" : "disabled"},
                      {"server", view.options().client_agent ? "false" : "true"}};
-  if (!view.options().client_agent) add_server_stats(view, stats);
+  if (!view.options().client_agent) add_server_stats(view, federation, stats);
   return stats;
 }
 
 }  // namespace
 
-Result<Reply> agent_members(const Request& request, const View& view) {
+Result<Reply> agent_members(const Request& request, const View& view, const Federation* federation) {
   const bool wan = !request.target.get("wan").empty();
   std::vector<PoolMember> pool = pool_of(view);
+  const auto others = wan && federation != nullptr ? federation->datacenters() : Federation::Datacenters();
+  for (const Federation::Datacenter& other : others) {
+    for (const Federation::Contact& one : other.servers) {
+      if (!one.name.empty()) pool.push_back({one.name, one.id, one.address, true, !one.problem.empty(), other.name});
+    }
+  }
   std::erase_if(pool, [&](const PoolMember& member) {
     return (wan && !member.server) || !request.clearance.may_read(auth::Resource::Node, member.name);
   });
   return list_reply(std::move(pool), request.target.get("filter"),
                     [wan, acls = request.clearance.enforced(), dc = view.options().datacenter](PoolMember member) {
-                      if (wan) member.name += '.' + dc;
-                      return pool_member_json(member, dc, acls);
+                      if (member.datacenter.empty()) member.datacenter = dc;
+                      if (wan) member.name += '.' + member.datacenter;
+                      return pool_member_json(member, member.datacenter, acls);
                     });
 }
 
 // Describes the node of the caller, because clients use its name in further requests.
-Result<Reply> agent_self(const Request& request, const View& view) {
+Result<Reply> agent_self(const Request& request, const View& view, const Federation* federation) {
   const Options& options = view.options();
   const AgentNode node = agent_node(view, request.caller);
   PoolMember self{.name = node.name, .id = "", .address = {node.address, 0}, .server = !options.client_agent};
@@ -103,13 +113,13 @@ Result<Reply> agent_self(const Request& request, const View& view) {
   if (has_key && !stored->id.empty()) self.id = stored->id;
   wire::JsonWriter out;
   out.open('{').key("Config").open('{').field("Datacenter", options.datacenter);
-  out.field("PrimaryDatacenter", options.datacenter).field("NodeName", self.name).field("NodeID", self.id);
+  out.field("PrimaryDatacenter", options.primary()).field("NodeName", self.name).field("NodeID", self.id);
   out.field("Revision", "witan").field("Server", self.server).field("Version", kConsulVersion);
   out.field("BuildDate", kBuildDate).close('}');
   out.key("DebugConfig").open('{').field("Datacenter", options.datacenter).field("NodeName", self.name);
   out.field("SessionTTLMin", options.min_session_ttl)
       .field("ACLsEnabled", request.clearance.enforced())
-      .field("ConnectEnabled", false);
+      .field("ConnectEnabled", true);
   out.field("AdvertiseAddrLAN", node.address).field("GRPCPort", -1).field("GRPCTLSPort", -1).close('}');
   out.key("Coord")
       .raw("null")
@@ -117,7 +127,7 @@ Result<Reply> agent_self(const Request& request, const View& view) {
       .raw(pool_member_json(self, options.datacenter, request.clearance.enforced()))
       .key("Stats")
       .open('{');
-  for (const auto& [section, values] : stats_of(view, request)) out.field(section, values);
+  for (const auto& [section, values] : stats_of(view, federation, request)) out.field(section, values);
   return json_reply(out.close('}').field("Meta", has_key ? stored->meta : wire::TextMap()).close('}').take());
 }
 

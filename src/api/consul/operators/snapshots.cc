@@ -36,7 +36,7 @@ class SaveJob {
   Result<bool> step() {
     for (size_t count = 0; count < 256 && cursor_.size() > 0; ++count) TRY(add(cursor_.take()));
     if (cursor_.size() > 0) return false;
-    if (kind_ == ArchiveRecord::Kind::Entry) return true;
+    if (kind_ == ArchiveRecord::kLastKind) return true;
     kind_ = static_cast<ArchiveRecord::Kind>(static_cast<int>(kind_) + 1);
     cursor_ = keys_.below(prefix_of(kind_, kv_root_));
     return false;
@@ -69,9 +69,7 @@ class SaveJob {
 void save_view(Context& context, Respond respond) {
   const View& view = context.live.view();
   Reply reply{.content_type = "application/x-gzip", .slow_rows = true, .binary = true};
-  reply.headers = fmt::format("X-Consul-Index: {}\r\nX-Consul-Knownleader: {}\r\nX-Consul-Lastcontact: {}\r\n",
-                              view.revision().value, !view.membership().leader.empty(),
-                              context.live.leaderless() / milliseconds(1));
+  reply.headers = index_headers(context.live, view.revision().value);
   auto done = [&context, reply = std::move(reply), index = view.revision().value, respond = std::move(respond)](
                   std::unique_ptr<SaveJob> job, const Result<>& selected) mutable {
     if (!selected) return respond(selected.error());

@@ -1,0 +1,302 @@
+#include "api/consul/connect/authority.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "api/consul/acl/gate.h"
+#include "api/consul/federation/forwarding.h"
+#include "api/consul/link/protocol.h"
+#include "base/printable.h"
+
+namespace witan::api::consul {
+namespace {
+
+using mesh::kRootsKey;
+using mesh::kSignerKey;
+
+constexpr Duration kAuthorityTick = seconds(1);
+constexpr Duration kRootsPatience = seconds(3);
+
+constexpr env::Metric kLeavesMetric{"witan_mesh_certificates_total", env::MetricKind::Counter,
+                                    "Certificates of services that this member has signed."};
+constexpr env::Metric kSignerExpiryMetric{"witan_mesh_signer_expiry_timestamp_seconds", env::MetricKind::Gauge,
+                                          "End of the certificate with which this datacenter signs."};
+
+struct Signing final : env::Operation {
+  Guard guard;
+};
+
+Result<mesh::Signer> signer_in(Draft& draft) { return mesh::decode_signer(draft.get(kSignerKey).value); }
+
+// The trust domain of a root without a key stays, because clients may have stored it.
+std::string new_trust_domain(Draft& draft) {
+  const std::string old = wire::JsonDocument(draft.get(kCaRoot).value).root()["TrustDomain"].text();
+  if (old.ends_with(".consul") && discovery::is_uuid(old.substr(0, old.find('.')))) return old;
+  return uuid_text(draft.view().membership().cluster_id, draft.rng().next()) + ".consul";
+}
+
+// Test harnesses wait for a root before they use a server.
+Result<> plan_keyless_root(Draft& draft) {
+  if (draft.get(kCaRoot)) return {};
+  mesh::Roots roots{new_trust_domain(draft)};
+  const mesh::KeyPair key = TRY(mesh::make_key_pair());
+  TRY(roots.add_root(key, draft.now(), mesh::Succession::Alone));
+  draft.put(kCaRoot, roots_json(roots));
+  return {};
+}
+
+}  // namespace
+
+Result<mesh::Roots> roots_in(const View& view) {
+  if (const store::VersionRef stored = view.find(kRootsKey)) return mesh::decode_roots(stored->value);
+  return fail(Code::NotFound, "the mesh has no certificate authority yet; all members must run a release that has one");
+}
+
+Authority::Authority(Context& context) : context_(context), timer_(context.loop), roots_timer_(context.loop) {
+  context.live.add(*this);
+}
+
+void Authority::on_key(std::string_view key) {
+  if (key != kRootsKey && key != kSignerKey) return;
+  const View& view = context_.live.view();
+  roots_.reset();
+  signer_.reset();
+  if (Result<mesh::Roots> roots = roots_in(view)) roots_ = std::move(*roots);
+  if (Result<mesh::Signer> signer = mesh::decode_signer(cell_of(view.find(kSignerKey)).value))
+    signer_ = std::move(*signer);
+  if (roots_) timer_.start({}, [this] { tick(); });
+}
+
+mesh::Secrets Authority::secrets() const {
+  return {context_.gate.access().judge().tables().settings.sealing_secret, context_.live.view().options().mesh.secrets};
+}
+
+bool Authority::can_sign() const {
+  return roots_ && signer_ && roots_->find(signer_->root) != nullptr && context_.loop.wall() < signer_->certificate.end;
+}
+
+std::string Authority::issuer() const { return can_sign() ? issuer_id(*roots_, *signer_) : ""; }
+
+// ---- Maintenance
+
+bool Authority::needs_intermediate() const {
+  if (!roots_ || !context_.live.view().options().is_secondary()) return false;
+  const mesh::Certificate& root = roots_->active().certificate;
+  if (!signer_ || signer_->root != root.fingerprint) return true;
+  // A new certificate would not last longer than the root.
+  return is_due(signer_->certificate, context_.loop.wall()) && signer_->certificate.end < root.end;
+}
+
+bool Authority::needs_work() const {
+  if (!roots_) return false;
+  if (signer_ && signer_->needs_new_seal(secrets()) && signer_->unseal(secrets())) return true;
+  if (context_.live.view().options().is_secondary()) return needs_intermediate();
+  const WallTime now = context_.loop.wall();
+  return (roots_->roots.size() > 1 && roots_->roots.front().retires_at <= now) ||
+         is_due(roots_->active().certificate, now);
+}
+
+void Authority::tick() {
+  if (!roots_) return;
+  timer_.start(kAuthorityTick, [this] { tick(); });
+  for (Done& done : std::exchange(awaiting_roots_, {})) done({});
+  if (!context_.live.is_leader() || !waiting_.empty() || !needs_work()) return;
+  maintain([this](const Result<>& maintained) {
+    const std::string problem = maintained ? "" : printable(maintained.error().message.substr(0, 500));
+    if (std::exchange(problem_, problem) == problem || maintained) return;
+    context_.log.warn("the certificate authority of the mesh is not up to date: {}", problem);
+  });
+}
+
+void Authority::maintain(Done done) {
+  waiting_.push_back(std::move(done));
+  if (waiting_.size() == 1) store_secret();
+}
+
+void Authority::store_secret() {
+  AccessControl& access = context_.gate.access();
+  const auto add_secret = [&access](const auth::Tables& tables, auth::Change& change) -> Result<> {
+    if (tables.settings.sealing_secret.empty()) change.put.settings.sealing_secret = access.new_secret(32);
+    return {};
+  };
+  access.changes().run(std::string(auth::kMemberSubject), add_secret, guard_.wrap([this](const Result<>& stored) {
+    if (!stored) return finish(stored);
+    commit([this](Draft& draft) { return plan(draft); },
+           [this](const Result<>& committed) {
+             committed&& needs_intermediate() ? fetch_intermediate() : finish(committed);
+           });
+  }));
+}
+
+// The view has the change when `done` runs. The mesh must also work at the memory quota, and these keys are bounded.
+void Authority::commit(discovery::Plan plan, Done done) {
+  auto despite_quota = [plan = std::move(plan)](Draft& draft) mutable {
+    draft.keep_health();
+    return plan(draft);
+  };
+  context_.committer.run(std::move(despite_quota), guard_.wrap([this, done = std::move(done)](Result<> result) mutable {
+    result ? context_.live.sync(guard_.wrap(std::move(done))) : done(std::move(result));
+  }));
+}
+
+void Authority::finish(const Result<>& result) {
+  for (Done& done : std::exchange(waiting_, {})) done(result);
+}
+
+Result<> Authority::plan(Draft& draft) const {
+  Result<mesh::Signer> signer = signer_in(draft);
+  if (const Result<std::string> key = signer ? signer->unseal(secrets()) : signer.error();
+      key && signer->needs_new_seal(secrets())) {
+    signer->seal(*key, secrets());
+    draft.put(kSignerKey, encode(*signer));
+    draft.note("the key of the mesh's authority is now encrypted with the first key of --ca-key-file");
+    return {};
+  }
+  if (draft.view().options().is_secondary()) return {};
+  if (!draft.get(kRootsKey)) return plan_first_root(draft);
+  mesh::Roots roots = TRY(roots_in(draft.view()));
+  if (roots.retire(draft.now())) draft.put(kRootsKey, encode(roots));
+  if (!is_due(roots.active().certificate, draft.now())) return {};
+  const mesh::KeyPair key = TRY(mesh::make_key_pair(roots.active().bits));
+  return draft.has_writes() ? Result<>() : rotate(draft, std::move(roots), key, mesh::Succession::CrossSigned);
+}
+
+Result<> Authority::plan_first_root(Draft& draft) const {
+  mesh::Roots roots{new_trust_domain(draft)};
+  if (draft.get(kCaRoot)) draft.erase(kCaRoot);
+  return rotate(draft, std::move(roots), TRY(mesh::make_key_pair()), mesh::Succession::Alone);
+}
+
+Result<> Authority::rotate(Draft& draft, mesh::Roots roots, const mesh::KeyPair& key,
+                           mesh::Succession succession) const {
+  if (secrets().of_cluster.empty())
+    return fail(Code::Unavailable, "the cluster has no secret for the key yet; try again");
+  std::string old_key;
+  if (succession == mesh::Succession::CrossSigned) {
+    const Result<mesh::Signer> old = signer_in(draft);
+    if (!old || old->certificate.fingerprint != roots.active().certificate.fingerprint) {
+      return fail(Code::Refused, "this datacenter lacks the key of the active root; rotate without cross-signing");
+    }
+    old_key = TRY(old->unseal(secrets()));
+  }
+  TRY(roots.add_root(key, draft.now(), succession, old_key));
+  const mesh::Root& root = roots.active();
+  mesh::Signer signer{root.certificate.fingerprint, root.certificate};
+  signer.seal(key.private_key, secrets());
+  draft.put(kSignerKey, encode(signer));
+  draft.put(kRootsKey, encode(roots));
+  draft.note(
+      fmt::format("the mesh has the new root \"{}\", until {}", root.name, wire::time_text(root.certificate.end)));
+  return {};
+}
+
+// The private key stays in this datacenter.
+void Authority::fetch_intermediate() {
+  const Options& options = context_.live.view().options();
+  mesh::KeyPair key = mesh::make_key_pair().value();
+  Forwarded request{.datacenter = options.primary(),
+                    .method = "PUT",
+                    .path = std::string(kIntermediatePath),
+                    .parameters = {{"for", options.datacenter}},
+                    .headers = token_header(context_.gate.settings().replication_token),
+                    .body = key.public_key};
+  request_ = send_to_datacenter(context_, std::move(request), [this, key = std::move(key)](Result<Reply> reply) {
+    const Result<std::string> body = body_of(std::move(reply));
+    Result<mesh::Signer> signer = body ? mesh::decode_signer(*body) : body.error();
+    if (!signer) return finish(fail(Code::Refused, "the primary datacenter has not signed: " + signer.error().message));
+    signer->seal(key.private_key, secrets());
+    const auto store = [this, value = encode(*signer), root = signer->root](Draft& draft) -> Result<> {
+      draft.get(kSignerKey);
+      if (!roots_ || roots_->find(root) == nullptr)
+        return fail(Code::Unavailable, "the new root is not replicated yet");
+      if (needs_intermediate()) draft.put(kSignerKey, value);
+      return {};
+    };
+    commit(store, [this](const Result<>& committed) { finish(committed); });
+  });
+}
+
+void Authority::create_roots(Function<void(Result<>)> done) {
+  maintain([this, done = std::move(done)](Result<> created) mutable {
+    if (roots_) return done({});
+    const Options& options = context_.live.view().options();
+    if (options.is_secondary()) return request_roots(std::move(done));
+    if (created || created.error().code == Code::Corrupt) return done(std::move(created));
+    if (context_.live.view().find(kCaRoot)) return done({});
+    created.error().code == Code::Refused ? commit(plan_keyless_root, std::move(done)) : done(std::move(created));
+  });
+}
+
+// The request makes the primary datacenter create its authority, and the Replicator then brings the roots.
+void Authority::request_roots(Done done) {
+  awaiting_roots_.push_back(std::move(done));
+  if (awaiting_roots_.size() > 1) return;
+  const std::string primary = context_.live.view().options().primary();
+  const auto give_up = [this, primary](const std::string& why) {
+    const Error error{Code::Refused, fmt::format("the roots of the mesh have not arrived from {}: {}", primary, why)};
+    for (Done& waiting : std::exchange(awaiting_roots_, {})) waiting(error);
+  };
+  roots_timer_.start(kRootsPatience, [give_up] { give_up("see the log of the leader, and its replication token"); });
+  roots_request_ = send_to_datacenter(context_, {.datacenter = primary, .path = "/v1/connect/ca/roots"},
+                                      [give_up](const Result<Reply>& reply) {
+                                        if (!reply) give_up(reply.error().message);
+                                      });
+}
+
+// ---- Signing
+
+Result<mesh::Signer> Authority::sign_intermediate(std::string_view datacenter, const std::string& public_key) const {
+  TRY(check_datacenter_name(datacenter));
+  if (!can_sign() || signer_->is_intermediate()) return fail(Code::Refused, "this datacenter lacks the key of a root");
+  const std::string key = TRY(signer_->unseal(secrets()));
+  const mesh::CertificateOrder order{.kind = mesh::CertificateOrder::Kind::Intermediate,
+                                     .name = fmt::format("Witan CA {} {}", context_.loop.wall().ms, datacenter),
+                                     .uri = "spiffe://" + roots_->trust_domain,
+                                     .public_key = public_key,
+                                     .now = context_.loop.wall(),
+                                     .lifetime = roots_->lifetimes.intermediate};
+  return mesh::Signer{signer_->root, TRY(mesh::issue(order, {signer_->certificate.pem, key}))};
+}
+
+Result<mesh::Leaf> Authority::issue(const Order& order) {
+  if (!can_sign()) {
+    return fail(Code::Refused,
+                "this datacenter has no valid key for the mesh; all members must run a release with a "
+                "mesh, and `consul connect ca rotate -force-without-cross-signing` makes a new key");
+  }
+  const Instant now = context_.loop.now();
+  if (now - second_begin_ >= seconds(1)) std::tie(second_begin_, signatures_) = std::pair(now, 0);
+  if (++signatures_ > kSignaturesPerSecond)
+    return fail(Code::Exhausted, "rate limit reached for certificates; try again later");
+  ++leaves_;
+  return issue_leaf({context_.live.view().options().datacenter, order.service, order.public_key, context_.loop.wall()},
+                    *roots_, *signer_, secrets());
+}
+
+// A member signs without a leader, so that certificates are also renewed while the quorum is lost.
+std::unique_ptr<env::Operation> Authority::sign(Order order, Function<void(Result<mesh::Leaf>)> done) {
+  auto signing = std::make_unique<Signing>();
+  auto answer =
+      signing->guard.wrap([this, order = std::move(order), done = std::move(done)](const Result<>& ready) mutable {
+        done(ready || can_sign() ? issue(order) : ready.error());
+      });
+  if (can_sign()) {
+    context_.loop.post([answer = std::move(answer)]() mutable { answer(Result<>()); });
+    return signing;
+  }
+  create_roots([this, answer = std::move(answer)](const Result<>& created) mutable {
+    created && !can_sign() ? maintain(std::move(answer)) : answer(created);
+  });
+  return signing;
+}
+
+void Authority::measure(env::MetricPage& page) const {
+  if (!signer_) return;
+  page.add(kLeavesMetric, static_cast<double>(leaves_));
+  page.add(kSignerExpiryMetric, static_cast<double>(signer_->certificate.end.ms) / 1000);
+}
+
+}  // namespace witan::api::consul

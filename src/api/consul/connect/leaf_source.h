@@ -1,0 +1,28 @@
+// LeafSource: signs the certificates of services. On a member it is the Authority; a client agent asks a member.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "base/function.h"
+#include "env/operation.h"
+#include "mesh/signer.h"
+
+namespace witan::api::consul {
+
+class LeafSource {
+ public:
+  struct Order {
+    std::string service;
+    std::string public_key;
+    std::string token;  // has the right service:write
+  };
+
+  virtual ~LeafSource() = default;
+  // mesh::issuer_id() as last known; empty: none is known.
+  virtual std::string issuer() const = 0;
+  // `done` runs after this call has returned, unless the operation is destroyed before.
+  [[nodiscard]] virtual std::unique_ptr<env::Operation> sign(Order order, Function<void(Result<mesh::Leaf>)> done) = 0;
+};
+
+}  // namespace witan::api::consul

@@ -1,0 +1,25 @@
+// The data that a secondary datacenter copies from the primary one, and the steps that make its own data equal. No I/O.
+#pragma once
+
+#include <string>
+#include <string_view>
+
+#include "api/consul/reply.h"
+#include "auth/tables.h"
+
+namespace witan::api::consul {
+
+// Returns the policies, the roles with links, and the global tokens. Users, grants and settings stay in their cluster.
+auth::Tables shared_tables(const auth::Tables& tables);
+
+// Adds one bounded step from `own` towards the shared tables of the primary datacenter to `change`. Returns false if
+// nothing differs. Policies come first, because a rule may deny.
+bool plan_table_step(const auth::Tables& own, const auth::Tables& primary, std::string_view datacenter,
+                     auth::Change& change);
+
+// True for the roots and the config entries.
+bool is_shared_key(std::string_view key);
+// The same as plan_table_step() for these keys. `primary` maps keys to values.
+bool plan_key_step(Draft& draft, const wire::TextMap& primary);
+
+}  // namespace witan::api::consul

@@ -1,0 +1,188 @@
+#include "api/consul/federation/replicator.h"
+
+#include <memory>
+#include <utility>
+
+#include <absl/strings/escaping.h>
+#include <fmt/format.h>
+
+#include "api/consul/acl/gate.h"
+#include "api/consul/federation/forwarding.h"
+#include "api/consul/federation/replica.h"
+#include "api/consul/link/extract.h"
+#include "api/consul/link/protocol.h"
+#include "base/printable.h"
+
+namespace witan::api::consul {
+namespace {
+
+constexpr Duration kReplicaWait = seconds(5);
+constexpr Duration kReplicaPoll = milliseconds(25);  // also the least time between two copies
+constexpr Duration kReplicaRetry = milliseconds(500);
+
+constexpr env::Metric kReplicaAgeMetric{"witan_datacenter_replication_age_seconds", env::MetricKind::Gauge,
+                                        "On the leader of a secondary datacenter: time since its copy was current."};
+
+class ReplicaWait final : public Wait {
+ public:
+  ReplicaWait(const Request& request, Context& context, Respond respond)
+      : context_(context), credentials_(request.credentials), tables_version_(request.target.get("tables")),
+        keys_version_(request.target.get("keys")), respond_(std::move(respond)),
+        until_(context.loop.now() + kReplicaWait), timer_(context.loop) {
+    poll();
+  }
+  void end() override { until_ = Instant(); }
+
+ private:
+  std::string tables_version() const {
+    const auth::Tables& tables = context_.gate.access().judge().tables();
+    return fmt::format("{:x}-{}", context_.member->cluster_id(), tables.revision);
+  }
+  bool keys_differ() const { return changed_since(context_.live.view(), prefix_range(topic_of(kMesh)), keys_version_); }
+
+  // A member that is behind must not take the secondary datacenter back to an older state.
+  void poll() {
+    timer_.start(kReplicaPoll, [this] {
+      if (tables_version() == tables_version_ && !keys_differ() && context_.loop.now() < until_) return poll();
+      context_.live.sync(guard_.wrap(
+          [this](const Result<>& synced) { std::exchange(respond_, nullptr)(synced ? answer() : synced.error()); }));
+    });
+  }
+
+  // The caller may have lost its rights during the wait.
+  Result<Reply> answer() const {
+    const View& view = context_.live.view();
+    const auto caller = TRY(context_.gate.identify(credentials_));
+    TRY(caller.check({auth::Resource::Acl, auth::Verb::Write}, view));
+    const auth::Judge& judge = context_.gate.access().judge();
+    wire::JsonWriter out;
+    out.open('{').field("tables_version", tables_version()).field("keys_version", version_of(view));
+    if (tables_version() != tables_version_) {
+      const Blob bytes = judge.enabled() ? auth::encode(shared_tables(judge.tables())) : Blob();
+      out.field("tables", absl::Base64Escape({bytes.data(), bytes.size()}));
+    }
+    if (!keys_differ()) return json_reply(out.close('}').take());
+    View::Keys::Cursor keys = view.keys().below(kMesh);
+    Reply reply{.head = out.key("keys").open('{').take(), .rows = keys.size(), .tail = "}}"};
+    reply.row = [keys = std::move(keys)](size_t) mutable -> Result<std::string> {
+      const auto& [key, version] = keys.take();
+      return is_shared_key(key) ? wire::JsonWriter().field(key.view(), version->value.view()).take() : "";
+    };
+    return reply;
+  }
+
+  Context& context_;
+  const Credentials credentials_;
+  const std::string tables_version_;
+  const std::string keys_version_;
+  Respond respond_;
+  Instant until_;
+  env::Timer timer_;
+  Guard guard_;
+};
+
+}  // namespace
+
+WaitPtr serve_replica(const Request& request, Context& context, Respond respond) {
+  const Options& options = context.live.view().options();
+  if (!options.is_secondary()) return std::make_unique<ReplicaWait>(request, context, std::move(respond));
+  respond(
+      fail(Code::Refused, fmt::format("the datacenter {} takes {} for the primary one; give all datacenters the same "
+                                      "primary datacenter",
+                                      options.datacenter, options.primary())));
+  return nullptr;
+}
+
+Replicator::Replicator(Context& context) : context_(context), current_at_(context.loop.now()), timer_(context.loop) {
+  timer_.start({}, [this] { fetch(); });
+}
+
+void Replicator::fetch() {
+  if (!context_.live.is_leader()) {
+    current_at_ = context_.loop.now();
+    return timer_.start(milliseconds(100), [this] { fetch(); });
+  }
+  Forwarded request{.datacenter = context_.live.view().options().primary(),
+                    .path = std::string(kReplicaPath),
+                    .parameters = {{"tables", tables_version_}, {"keys", keys_version_}},
+                    .headers = token_header(context_.gate.settings().replication_token),
+                    .wait = kReplicaWait};
+  request_ = send_to_datacenter(context_, std::move(request), [this](Result<Reply> reply) {
+    const Result<> taken = take(std::move(reply));
+    taken ? apply_tables() : finish(taken);
+  });
+}
+
+Result<> Replicator::take(Result<Reply> reply) {
+  if (reply && reply->status == 403) {
+    return fail(Code::Refused, reply->head + "; the members need a replication token with the right acl:write");
+  }
+  const wire::JsonDocument document(TRY(body_of(std::move(reply))));
+  const wire::Json in = document.root();
+  std::string bytes;
+  const bool decoded = absl::Base64Unescape(in["tables"].text(), &bytes);
+  std::optional<auth::Tables> tables = bytes.empty() ? std::nullopt : auth::decode_tables(bytes);
+  wire::TextMap keys = in["keys"].text_map();
+  if (!document.check() || !decoded || (!bytes.empty() && !tables) || !in["keys_version"].is_text()) {
+    return fail(Code::Corrupt, "the answer is unreadable; upgrade this datacenter if the primary one is newer");
+  }
+  if (in["tables"]) tables_ = std::move(tables);
+  if (in["keys"]) keys_ = std::move(keys);
+  tables_version_ = in["tables_version"].text();
+  keys_version_ = in["keys_version"].text();
+  return {};
+}
+
+void Replicator::apply_tables() {
+  if (!tables_) return apply_keys();
+  const auto differed = std::make_shared<bool>();
+  auto plan = [this, differed](const auth::Tables& own, auth::Change& change) -> Result<> {
+    *differed =
+        context_.live.is_leader() && plan_table_step(own, *tables_, context_.live.view().options().datacenter, change);
+    return {};
+  };
+  context_.gate.access().changes().run(std::string(auth::kMemberSubject), std::move(plan),
+                                       guard_.wrap([this, differed](const Result<>& changed) {
+                                         if (!changed) return finish(changed);
+                                         *differed ? apply_tables() : apply_keys();
+                                       }));
+}
+
+// An intention that denies must also arrive at the memory quota.
+void Replicator::apply_keys() {
+  const auto differed = std::make_shared<bool>();
+  auto plan = [this, differed](Draft& draft) -> Result<> {
+    draft.keep_health();
+    *differed = context_.live.is_leader() && plan_key_step(draft, keys_);
+    return {};
+  };
+  context_.committer.run(std::move(plan), guard_.wrap([this, differed](const Result<>& committed) {
+    committed && *differed ? apply_keys() : finish(committed);
+  }));
+}
+
+void Replicator::finish(const Result<>& round) {
+  const std::string& primary = context_.live.view().options().primary();
+  const bool was_failing = std::exchange(status_.is_failing, !round);
+  if (round) {
+    if (was_failing || status_.last_success == WallTime())
+      context_.log.info("replicating from the datacenter {}", primary);
+    status_.revision = tables_ ? tables_->revision : 0;
+    status_.last_success = context_.loop.wall();
+    current_at_ = context_.loop.now();
+  } else {
+    status_.last_error = context_.loop.wall();
+    const std::string error = printable(round.error().message.substr(0, 500));
+    if (std::exchange(status_.error, error) != error || !was_failing) {
+      context_.log.warn("tokens and intentions are not replicated from the datacenter {}: {}", primary, error);
+    }
+  }
+  timer_.start(round ? Duration::zero() : kReplicaRetry, [this] { fetch(); });
+}
+
+void Replicator::measure(env::MetricPage& page) const {
+  if (!context_.live.is_leader()) return;
+  page.add(kReplicaAgeMetric, std::chrono::duration<double>(context_.loop.now() - current_at_).count());
+}
+
+}  // namespace witan::api::consul

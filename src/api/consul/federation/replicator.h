@@ -1,0 +1,54 @@
+// Replicator: the leader of a secondary datacenter copies tokens, policies, roles, config entries and the roots of the
+// mesh from the primary datacenter. It keeps one request open there, which a change answers.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "api/consul/routes.h"
+#include "auth/tables.h"
+#include "env/timer.h"
+
+namespace witan::api::consul {
+
+// The endpoint in the primary datacenter.
+WaitPtr serve_replica(const Request& request, Context& context, Respond respond);
+
+class Replicator {
+ public:
+  struct Status {
+    uint32_t revision = 0;  // of the tables of the primary datacenter
+    WallTime last_success;
+    WallTime last_error;
+    std::string error;  // the last one
+    bool is_failing = false;
+  };
+
+  // `context` must have a federation, and must outlive the replicator.
+  explicit Replicator(Context& context);
+
+  // Describes this member's time as the leader.
+  const Status& status() const { return status_; }
+  void measure(env::MetricPage& page) const;
+
+ private:
+  void fetch();
+  Result<> take(Result<Reply> reply);
+  void apply_tables();
+  void apply_keys();
+  void finish(const Result<>& round);
+
+  Context& context_;
+  // The last copy. Each round compares it with the own data, which a restore or an old leader may have changed.
+  std::optional<auth::Tables> tables_;  // none: access control is off in the primary datacenter
+  wire::TextMap keys_;
+  std::string tables_version_;
+  std::string keys_version_;
+  Status status_;
+  Instant current_at_;  // the end of the last complete round, or the start of the leadership
+  WaitPtr request_;
+  env::Timer timer_;
+  Guard guard_;
+};
+
+}  // namespace witan::api::consul

@@ -1,0 +1,1 @@
+witan_part(SOURCES definition.cc execution.cc routes.cc HEADERS definition.h execution.h TESTS prepared_test.cc)

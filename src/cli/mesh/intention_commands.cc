@@ -1,0 +1,113 @@
+// `consul intention`
+#include <fmt/format.h>
+
+#include "cli/mesh/actions.h"
+#include "cli/terminal.h"
+#include "wire/json.h"
+
+namespace witan::cli {
+namespace {
+
+constexpr std::string_view kIntentionsPath = "connect/intentions";
+
+Result<ConsulUrl> url_of_pair(std::string_view endpoint, const GoFlags& flags) {
+  if (flags.arguments.size() != 2) return fail(Code::Invalid, "Must specify two arguments: source and destination");
+  ConsulUrl url(fmt::format("{}/{}", kIntentionsPath, endpoint));
+  return url.with("source", flags.arguments[0]).with("destination", flags.arguments[1]);
+}
+
+// The arguments are an id, or a source and a destination.
+Result<ConsulUrl> url_of_intention(const GoFlags& flags) {
+  if (flags.arguments.size() != 1) return url_of_pair("exact", flags);
+  return ConsulUrl(fmt::format("{}/{}", kIntentionsPath, flags.arguments[0]));
+}
+
+std::string intention_line(wire::Json in) {
+  return fmt::format("{} => {} ({})", in["SourceName"].text(), in["DestinationName"].text(), in["Action"].text());
+}
+
+}  // namespace
+
+// As in Consul, an error has the exit code 2, because 1 means that the connection is denied.
+Result<int> consul_intention_check(const ConsulClient& client, const GoFlags& flags) {
+  const Result<ConsulUrl> url = url_of_pair("check", flags);
+  const Result<ConsulAnswer> answer = url ? client.call("GET", *url) : url.error();
+  if (!answer) {
+    print_error("Error checking the connection: " + answer.error().message);
+    return 2;
+  }
+  const bool allowed = wire::JsonDocument(answer->body).root()["Allowed"].flag();
+  print_line(allowed ? "Allowed" : "Denied");
+  return allowed ? 0 : 1;
+}
+
+Result<int> consul_intention_create(const ConsulClient& client, const GoFlags& flags) {
+  if (flags.is_on("allow") && flags.is_on("deny"))
+    return fail(Code::Invalid, "Only one of -allow or -deny may be specified.");
+  const ConsulUrl exact = TRY(url_of_pair("exact", flags));
+  wire::TextMap meta;
+  for (const std::string& pair : flags.all("meta")) {
+    const size_t equals = pair.find('=');
+    if (equals == std::string::npos) return fail(Code::Invalid, "-meta must have the form KEY=VALUE");
+    meta[pair.substr(0, equals)] = pair.substr(equals + 1);
+  }
+  wire::JsonWriter out;
+  out.open('{').field("SourceName", flags.arguments[0]).field("DestinationName", flags.arguments[1]);
+  const std::string body =
+      out.field("Action", flags.is_on("deny") ? "deny" : "allow").field("Meta", meta).close('}').take();
+  const std::string line = intention_line(wire::JsonDocument(body).root());
+  const bool replaces = flags.is_on("replace") && client.call("GET", exact).has_value();
+  TRY(in_context(fmt::format("Error creating intention \"{}\"", line),
+                 replaces ? client.call("PUT", exact, body) : client.call("POST", ConsulUrl(kIntentionsPath), body)));
+  return print_line((replaces ? "Updated: " : "Created: ") + line);
+}
+
+Result<int> consul_intention_delete(const ConsulClient& client, const GoFlags& flags) {
+  const ConsulUrl url = TRY(url_of_intention(flags));
+  TRY(in_context("Error deleting the intention", client.call("DELETE", url)));
+  return print_line("Intention deleted.");
+}
+
+Result<int> consul_intention_get(const ConsulClient& client, const GoFlags& flags) {
+  const ConsulUrl url = TRY(url_of_intention(flags));
+  const wire::JsonDocument answer(TRY(in_context("Error reading the intention", client.call("GET", url))).body);
+  const wire::Json in = answer.root();
+  std::vector<std::vector<std::string>> rows = {{"Source:", in["SourceName"].text()},
+                                                {"Destination:", in["DestinationName"].text()},
+                                                {"Action:", in["Action"].text()},
+                                                {"ID:", in["ID"].text()}};
+  if (in["Description"]) rows.push_back({"Description:", in["Description"].text()});
+  for (const auto& [key, value] : in["Meta"].text_map()) rows.push_back({fmt::format("Meta[{}]:", key), value});
+  rows.push_back({"Created At:", in["CreatedAt"].text()});
+  return print_columns(std::move(rows), 2);
+}
+
+Result<int> consul_intention_list(const ConsulClient& client, const GoFlags& flags) {
+  const std::string body =
+      TRY(in_context("Failed to retrieve the intentions list", client.call("GET", ConsulUrl(kIntentionsPath)))).body;
+  if (flags.text("format") == "json") return print_indented(body);
+  const wire::JsonDocument answer(body);
+  std::vector<std::vector<std::string>> rows = {{"ID", "Source", "Action", "Destination", "Precedence"}};
+  for (const wire::Json one : answer.root().items()) {
+    rows.push_back({one["ID"].text(), one["SourceName"].text(), one["Action"].text(), one["DestinationName"].text(),
+                    one["Precedence"].encoded()});
+  }
+  if (rows.size() > 1) return print_columns(std::move(rows), 2);
+  print_error("There are no intentions.");
+  return 2;
+}
+
+Result<int> consul_intention_match(const ConsulClient& client, const GoFlags& flags) {
+  if (flags.arguments.empty()) return fail(Code::Invalid, "Must specify one argument: the name of a service");
+  if (flags.is_on("source") && flags.is_on("destination"))
+    return fail(Code::Invalid, "Only one of -source or -destination may be specified");
+  ConsulUrl url(fmt::format("{}/match", kIntentionsPath));
+  url.with("by", flags.is_on("source") ? "source" : "destination").with("name", flags.arguments[0]);
+  const wire::JsonDocument answer(TRY(in_context("Error matching the connection", client.call("GET", url))).body);
+  for (const auto& [name, matches] : answer.root().fields()) {
+    for (const wire::Json one : matches.items()) print_line(intention_line(one));
+  }
+  return 0;
+}
+
+}  // namespace witan::cli

@@ -1,0 +1,157 @@
+// `witan mirror`
+#include <cstdlib>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "api/common/http_server.h"
+#include "cli/actions.h"
+#include "cli/terminal.h"
+#include "library/client_config.h"
+#include "mirror/mirror.h"
+#include "os/log.h"
+#include "os/loop.h"
+#include "os/machine.h"
+#include "os/network.h"
+#include "os/signals.h"
+#include "os/tls_network.h"
+
+namespace witan::cli {
+namespace {
+
+constexpr std::string_view kMirrorHelp = R"(Examples:
+  witan mirror /config/ --endpoints a:2379 --to b:2379
+  witan mirror /config/ --to b:2379 --to-prefix /dc1/config/ --metrics-listen 127.0.0.1:9379
+
+The source is at --endpoints; either cluster may be etcd. Several mirrors of one prefix elect the active one.
+The mirror deletes the keys below the destination's prefix that the source lacks.
+)";
+
+// One cluster as the mirror reaches it.
+struct MirrorEnd {
+  Result<> open(os::Loop& loop, os::Network& plain, const Connection& connection) {
+    library::ClientConfig config = TRY(library::parse_client_config(connection.endpoints, connection.options));
+    if (config.certificates) tls = TRY(os::TlsNetwork::with_certificates(plain, *config.certificates));
+    Rng rng(os::random_seed());
+    channel.emplace(loop, tls ? static_cast<env::Network&>(*tls) : plain, rng.fork("channel"));
+    api.emplace(loop, *channel, std::move(config.endpoints), rng.fork("api"));
+    if (!config.user && !connection.token.empty()) channel->set_common_headers({{"token", connection.token}});
+    if (config.user) api->set_user(std::move(*config.user));
+    return {};
+  }
+
+  std::unique_ptr<os::TlsNetwork> tls;
+  std::optional<client::Channel> channel;
+  std::optional<client::Api> api;
+};
+
+class MetricsPort final : private api::HttpHandler {
+ public:
+  MetricsPort(env::Loop& loop, const mirror::Mirror& mirror) : loop_(loop), mirror_(mirror), http_(loop, *this, {}) {}
+
+  Result<> open(env::Network& network, const std::string& address) {
+    std::vector<env::AcceptTarget> targets;
+    targets.push_back(
+        {&loop_, [this](std::unique_ptr<env::Connection> connection) { http_.accept(std::move(connection)); }});
+    const env::Address parsed = TRY(env::parse_address(address));
+    listener_ = TRY(network.listen(parsed, std::move(targets)));
+    return {};
+  }
+
+ private:
+  void on_request(api::HttpKey key, const wire::Http1Request& request) override {
+    env::MetricPage page;
+    mirror_.measure(page);
+    const bool found = request.target == "/metrics";
+    http_.answer(key, {.status = found ? 200U : 404U,
+                       .content_type = "text/plain; version=0.0.4; charset=utf-8",
+                       .body = found ? page.text() : "the metrics are at /metrics\n"});
+  }
+
+  env::Loop& loop_;
+  const mirror::Mirror& mirror_;
+  api::HttpServer http_;
+  std::unique_ptr<env::Listener> listener_;
+};
+
+Connection destination_of(const Arguments& arguments) {
+  const char* const user = std::getenv("WITAN_TO_USER");  // NOLINT(concurrency-mt-unsafe): no thread sets variables
+  return {arguments.text("--to"),
+          {.cacert = arguments.text("--to-cacert"),
+           .cert = arguments.text("--to-cert"),
+           .key = arguments.text("--to-key"),
+           .user = arguments.text("--to-user", user == nullptr ? "" : user)}};
+}
+
+Result<mirror::Progress> mirror_until_end(const ClientCommand& command, const Arguments& arguments) {
+  const std::string prefix = arguments.text("PREFIX");
+  const mirror::Options options{{prefix, arguments.text("--to-prefix", prefix)},
+                                os::describe_host().name,
+                                arguments.duration("--ttl", seconds(10)),
+                                arguments.has("--overwrite"),
+                                arguments.has("--once")};
+  TRY(options.prefixes.check());
+  const auto sink =
+      os::make_log_sink({.format = command.json ? os::LogFormat::Json : os::LogFormat::Text, .waiting_lines = 256});
+  os::Network network;
+  os::Loop loop("mirror");
+  MirrorEnd source;
+  MirrorEnd destination;
+  TRY(source.open(loop, network, command.connection));
+  TRY(destination.open(loop, network, destination_of(arguments)));
+  Result<> result;
+  // The end of the session lets the next mirror take over at once.
+  const auto end = [&](Result<> ended) {
+    result = std::move(ended);
+    destination.api->close_sessions();
+    destination.api->flush(seconds(1), [&] { loop.stop(); });
+  };
+  mirror::Mirror running(*source.api, *destination.api, options, end, {sink.get(), "mirror"});
+  MetricsPort metrics(loop, running);
+  if (arguments.has("--metrics-listen")) TRY(metrics.open(network, arguments.text("--metrics-listen")));
+  const os::Signals signals(loop, [&](int /*number*/) {
+    running.stop(options.once ? fail(Code::Unavailable, "it was stopped before the copy was complete") : Result<>());
+  });
+  loop.run();
+  TRY(std::move(result));
+  return running.progress();
+}
+
+int run_mirror(const Client& /*client*/, const ClientCommand& command, const Arguments& arguments) {
+  const Result<mirror::Progress> progress = mirror_until_end(command, arguments);
+  if (!progress) {
+    print_error("witan: cannot mirror: " + progress.error().message);
+    return kError;
+  }
+  if (!command.json) {
+    return print_now(fmt::format("wrote {} changes; the copy has revision {} of the source\n", progress->changes,
+                                 progress->revision));
+  }
+  return print_now(fmt::format("{{\"changes\":{},\"revision\":{}}}\n", progress->changes, progress->revision));
+}
+
+}  // namespace
+
+CommandFamily mirror_command() {
+  using Kind = Parameter::Kind;
+  constexpr std::string_view kSummary = "Copy the keys with a prefix to another cluster, and keep the copy up to date.";
+  std::vector<Parameter> parameters = {
+      {"PREFIX", Kind::Text, "the prefix of the keys in the source", {}, true},
+      {"--to", Kind::Name, "the endpoints of the destination", "ENDPOINTS", true},
+      {"--to-prefix", Kind::Text, "the prefix in the destination (default: PREFIX)", "PREFIX"},
+      {"--to-cacert", Kind::Name, "as --cacert, for the destination", "FILE"},
+      {"--to-cert", Kind::Name, "as --cert, for the destination", "FILE"},
+      {"--to-key", Kind::Name, "as --key, for the destination", "FILE"},
+      {"--to-user", Kind::Name, "the user in the destination (default: WITAN_TO_USER)", "NAME:PASSWORD"},
+      {"--overwrite", Kind::Switch, "compare all keys first, and replace keys that came from elsewhere"},
+      {"--once", Kind::Switch, "end when the copy has all earlier changes"},
+      {"--ttl", Kind::Duration, "the time after which another mirror replaces a silent one (default 10s)", "DURATION",
+       false, 1000},
+      {"--metrics-listen", Kind::Name, "serve the lag and other metrics at /metrics", "ADDRESS"}};
+  return {
+      "mirror", kSummary, {{"", kSummary, kMirrorHelp, std::move(parameters), Subcommand::Program::None, run_mirror}}};
+}
+
+}  // namespace witan::cli

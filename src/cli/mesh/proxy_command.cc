@@ -1,0 +1,160 @@
+// `consul connect proxy` and `witan proxy`
+#include <cstdlib>
+#include <memory>
+#include <utility>
+
+#include <absl/strings/ascii.h>
+#include <fmt/format.h>
+
+#include "cli/mesh/actions.h"
+#include "os/log.h"
+#include "os/loop.h"
+#include "os/machine.h"
+#include "os/network.h"
+#include "os/signals.h"
+#include "proxy/proxy.h"
+#include "wire/json.h"
+
+namespace witan::cli {
+namespace {
+
+// For the API: the TLS of the command's flags.
+class ApiNetwork final : public env::Network {
+ public:
+  ApiNetwork(env::Network& plain, ClientTls tls) : plain_(plain), tls_(std::move(tls)) {}
+
+  Result<std::unique_ptr<env::Listener>> listen(const env::Address& address,
+                                                std::vector<env::AcceptTarget> targets) override {
+    return plain_.listen(address, std::move(targets));
+  }
+  void connect(env::Loop& loop, const env::Address& address, Duration timeout,
+               Function<void(Result<std::unique_ptr<env::Connection>>)> done) override {
+    tls_.connect(plain_, loop, address, timeout, std::move(done));
+  }
+
+ private:
+  env::Network& plain_;
+  const ClientTls tls_;
+};
+
+std::string flag_or_variable(const GoFlags& flags, std::string_view flag, const char* variable) {
+  const char* const value = std::getenv(variable);  // NOLINT(concurrency-mt-unsafe): no thread runs yet
+  return flags.text(flag, value == nullptr ? "" : value);
+}
+
+// ":8443" has the host `fallback`.
+Result<env::Address> address_in_flag(const GoFlags& flags, std::string_view name, std::string_view fallback) {
+  const std::string text = flags.text(name);
+  return in_context(fmt::format("-{}", name),
+                    env::parse_address(text.starts_with(':') ? std::string(fallback) + text : text));
+}
+
+Result<proxy::Plan> plan_of_flags(const GoFlags& flags) {
+  proxy::Plan plan{.service = flags.text("service")};
+  for (const std::string& text : flags.all("upstream")) plan.upstreams.push_back(TRY(proxy::parse_upstream(text)));
+  if (flags.text("listen").empty() != flags.text("service-addr").empty()) {
+    return fail(Code::Invalid, "-listen and -service-addr must be used together");
+  }
+  if (!flags.text("listen").empty()) {
+    plan.listen = TRY(address_in_flag(flags, "listen", "0.0.0.0"));
+    plan.local = TRY(address_in_flag(flags, "service-addr", "127.0.0.1"));
+  }
+  if (!plan.listen && flags.is_on("register")) return fail(Code::Invalid, "-register needs -listen");
+  if (!plan.listen && plan.upstreams.empty()) return fail(Code::Invalid, "-service needs -upstream or -listen");
+  return plan;
+}
+
+Result<proxy::Options> proxy_options(const ConsulClient& client, const GoFlags& flags) {
+  proxy::Options options{.servers = client.others, .token = client.token, .seed = os::random_seed()};
+  options.servers.insert(options.servers.begin(), client.address);
+  if (!flags.text("service").empty()) {
+    if (!flags.text("sidecar-for").empty() || !flags.text("proxy-id").empty()) {
+      return fail(Code::Invalid, "-service excludes -sidecar-for and -proxy-id");
+    }
+    options.plan = TRY(plan_of_flags(flags));
+    return options;
+  }
+  options.proxy_id = flag_or_variable(flags, "proxy-id", "CONNECT_PROXY_ID");
+  options.sidecar_for = flag_or_variable(flags, "sidecar-for", "CONNECT_SIDECAR_FOR");
+  if (options.proxy_id.empty() && options.sidecar_for.empty()) {
+    return fail(Code::Invalid, "-sidecar-for, -proxy-id or -service must be specified; see -help");
+  }
+  if (flags.text("upstream").empty() && flags.text("listen").empty() && !flags.is_on("register")) return options;
+  return fail(Code::Invalid,
+              "-upstream, -listen and -register need -service; a registered proxy has them in its registration");
+}
+
+// Returns the id of the instance. The check also removes the instance of a proxy that was killed.
+Result<std::string> register_proxy(const ConsulClient& client, const GoFlags& flags, const proxy::Plan& plan) {
+  const std::string name = plan.service + "-proxy";
+  const std::string id = flags.text("register-id").empty() ? name : name + '-' + flags.text("register-id");
+  const bool is_wildcard = plan.listen->is_wildcard();
+  const wire::JsonDocument self(is_wildcard ? client.call("GET", ConsulUrl("agent/self")).value_or(ConsulAnswer()).body
+                                            : "");
+  const env::Address target{is_wildcard ? self.root()["Member"]["Addr"].text("127.0.0.1") : plan.listen->host,
+                            plan.listen->port};
+  wire::JsonWriter out;
+  out.open('{').field("Kind", "connect-proxy").field("Name", name).field("ID", id).field("Port", target.port);
+  out.field("Address", is_wildcard ? "" : target.host).key("Proxy").open('{');
+  out.field("DestinationServiceName", plan.service).field("LocalServiceAddress", plan.local.host);
+  out.field("LocalServicePort", plan.local.port).close('}').key("Check").open('{').field("TCP", target.text());
+  out.field("Name", "Proxy Listening")
+      .field("Interval", "2s")
+      .field("DeregisterCriticalServiceAfter", "10m")
+      .close('}');
+  TRY(in_context("Error registering the proxy",
+                 client.call("PUT", ConsulUrl("agent/service/register"), out.close('}').take())));
+  return id;
+}
+
+Result<> run_proxy(const ConsulClient& client, proxy::Options options, LogSink& sink) {
+  // A reader may stall for a minute after both ends have closed, without losing the last bytes.
+  os::Network plain(
+      {.linger = seconds(60), .max_discarded = size_t{1} << 20, .spare_descriptors = 64, .log = {&sink, "network"}});
+  ApiNetwork api(plain, client.tls);
+  const auto credentials =
+      std::make_shared<os::TlsCredentials>(os::CertificateFiles(), os::TlsUse::Server, std::vector<os::ClusterKey>());
+  os::TlsPolicy policy{.ends = os::TlsPolicy::Ends::Group,
+                       .client_certificates = os::ClientCertificates::Required,
+                       .half_closes = true,
+                       .port_name = "the port of the proxy",
+                       .log = {&sink, "proxy"}};
+  os::CertificateNetwork secure(plain, credentials, policy);
+  policy.own_protocol = proxy::kTrunkProtocol;
+  os::CertificateNetwork shared(plain, credentials, policy);
+  os::Loop loop("proxy");
+  Result<> result;
+  const auto use = [&](const proxy::Credentials& texts) {
+    return credentials->replace({texts.roots, texts.certificate, texts.key});
+  };
+  const proxy::Proxy running({loop, api, plain, secure, shared, use, {&sink, "proxy"}}, std::move(options),
+                             [&](Error error) {
+                               result = std::move(error);
+                               loop.stop();
+                             });
+  const os::Signals signals(loop, [&](int /*number*/) { loop.stop(); });
+  loop.run();
+  return result;
+}
+
+}  // namespace
+
+Result<int> consul_connect_proxy(const ConsulClient& client, const GoFlags& flags) {
+  proxy::Options options = TRY(proxy_options(client, flags));
+  const std::optional<LogLevel> level = os::parse_log_level(absl::AsciiStrToLower(flags.text("log-level", "info")));
+  if (!level) return fail(Code::Invalid, "-log-level must be debug, info, warn or error");
+  os::raise_open_files();
+  const auto sink = os::make_log_sink({.format = flags.is_on("log-json") ? os::LogFormat::Json : os::LogFormat::Text,
+                                       .level = *level,
+                                       .waiting_lines = 256});
+  const std::string id = flags.is_on("register") ? TRY(register_proxy(client, flags, *options.plan)) : "";
+  const Result<> ended = run_proxy(client, std::move(options), *sink);
+  ConsulClient brief = client;
+  brief.timeout = seconds(3);
+  if (!id.empty())
+    TRY(in_context("Error deregistering the proxy", brief.call("PUT", ConsulUrl("agent/service/deregister/" + id))));
+  TRY(Result<>(ended));
+  return 0;
+}
+
+}  // namespace witan::cli

@@ -1,0 +1,49 @@
+#include "mirror/changes.h"
+
+#include <gtest/gtest.h>
+
+#include "mirror/checkpoint.h"
+
+namespace witan::mirror {
+namespace {
+
+std::vector<size_t> transaction_sizes(Changes& changes) {
+  std::vector<size_t> sizes;
+  while (!changes.empty()) sizes.push_back(changes.take().size());
+  EXPECT_EQ(changes.bytes(), 0u);
+  return sizes;
+}
+
+TEST(MirrorChanges, TransactionEndsBeforeTheRevisionThatRepeatsAKey) {
+  Changes changes;
+  for (const Change& one : {Change{"a", "1", 1}, {"b", "1", 2}, {"c", "1", 3}, {"a", std::nullopt, 3}})
+    changes.add(one);
+  EXPECT_EQ(transaction_sizes(changes), (std::vector<size_t>{2, 2}));
+}
+
+TEST(MirrorChanges, OnlyARevisionAboveTheLimitsIsDivided) {
+  Changes changes;
+  changes.add({"first", "", 1});
+  for (int i = 0; i < 200; ++i) changes.add({std::to_string(i), std::nullopt, 2});
+  changes.add({"large", std::string(Changes::kMaxBytes + 1, 'x'), 3});
+  changes.add({"last", "", 4});
+  EXPECT_EQ(transaction_sizes(changes), (std::vector<size_t>{1, 127, 73, 1, 1}));
+}
+
+TEST(MirrorPrefixes, KeysOfWitanAreNeitherReadNorWritten) {
+  EXPECT_EQ((Prefixes{"/a/", "/b/"}.copy_of("/a/1")), "/b/1");
+  EXPECT_FALSE((Prefixes{"", "/b"}.copy_of("/witan/x")));
+  EXPECT_FALSE((Prefixes{"/a", ""}.copy_of("/a/witan/x")));
+  EXPECT_FALSE((Prefixes{"/a", ""}.copy_of("/a")));
+}
+
+TEST(MirrorCheckpoint, HasItsDocumentedForm) {
+  const std::string stored = R"({"version":1,"cluster":18446744073709551615,"prefix":"/a/%ff","revision":7})";
+  EXPECT_EQ(decode_checkpoint(stored).value().prefix, "/a/\xff");
+  EXPECT_EQ(encode(decode_checkpoint(stored).value()), stored);
+  EXPECT_EQ(checkpoint_key("/a/"), "/witan/mirrors/%2fa%2f*/checkpoint");
+  EXPECT_EQ(decode_checkpoint(R"({"version":2})").error().code, Code::Corrupt);
+}
+
+}  // namespace
+}  // namespace witan::mirror

@@ -1,0 +1,54 @@
+// Follower: repeats one read of Consul's API as a stale blocking query, or as a poll if the endpoint cannot block.
+// After a failure it goes to the next server, and its owner keeps the last data.
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "base/guard.h"
+#include "env/timer.h"
+#include "proxy/context.h"
+#include "wire/http1_client.h"
+
+namespace witan::proxy {
+
+class Follower final : private env::ConnectionHandler {
+ public:
+  // Neither may destroy the follower.
+  struct Handlers {
+    // Gets each answer with status 200, and with `accepts_missing` also 404. The error counts as a failure.
+    Function<Result<>(const wire::Http1Answer&)> on_answer;
+    // The failure was logged. The code Invalid means that the server or `on_answer` has refused for a lasting reason.
+    Function<void(const Error&)> on_failure;
+    bool accepts_missing = false;
+    bool polls = false;
+  };
+
+  // `target` ends with '?' or '&'. `subject` names the data in the log. `context` must outlive the follower.
+  Follower(Context& context, std::string target, std::string subject, Handlers handlers);
+
+ private:
+  void ask();
+  void send(std::unique_ptr<env::Connection> connection);
+  void on_bytes(std::string_view bytes) override;
+  void on_closed(std::string_view reason) override { finish(fail(Code::Unavailable, std::string(reason))); }
+  Result<> take(const wire::Http1Answer& answer);
+  void finish(const Result<>& result);
+
+  Context& context_;
+  const std::string target_;
+  const std::string subject_;
+  Handlers handlers_;
+  size_t server_ = 0;     // index in Context::servers
+  std::string position_;  // the parameter that makes the request block; empty: none
+  size_t failures_ = 0;   // in a row
+  std::string problem_;   // the last one that was logged
+  std::unique_ptr<env::Connection> connection_;
+  std::optional<wire::Http1AnswerDecoder> decoder_;
+  env::Timer timer_;
+  Guard guard_;
+};
+
+}  // namespace witan::proxy

@@ -1,0 +1,117 @@
+#include "proxy/proxy.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "wire/url.h"
+
+namespace witan::proxy {
+namespace {
+
+// A lasting failure in this time after the first certificate still belongs to the start. A later one must not end the
+// connections of a running proxy.
+constexpr Duration kStartTime = seconds(1);
+
+}  // namespace
+
+Proxy::Proxy(Environment environment, Options options, Function<void(Error)> on_fatal)
+    : context_{environment.loop,           environment.api,          environment.plain,
+               environment.secure,         environment.shared,       std::move(environment.log),
+               std::move(options.servers), std::move(options.token), Rng(options.seed)},
+      use_(std::move(environment.use)), on_fatal_(std::move(on_fatal)), timer_(environment.loop) {
+  roots_.emplace(context_, "/v1/agent/connect/ca/roots?", "the roots",
+                 Follower::Handlers{[this](const auto& answer) { return take_roots(answer); }, failure_handler(true)});
+  if (options.plan) {
+    if (const Result<> usable = set_plan(std::move(*options.plan)); !usable) {
+      timer_.start({}, [this, error = usable.error()] { on_fatal_(error); });
+    }
+    return;
+  }
+  if (!options.proxy_id.empty()) {
+    follow_registration(options.proxy_id);
+    return;
+  }
+  const auto find = [this, instance = options.sidecar_for](const wire::Http1Answer& answer) -> Result<> {
+    follow_registration(TRY(find_sidecar(answer.body, instance)));
+    timer_.start({}, [this] { search_.reset(); });
+    return {};
+  };
+  search_.emplace(context_, "/v1/agent/services?", "the sidecar", Follower::Handlers{find, failure_handler(true)});
+}
+
+Function<void(const Error&)> Proxy::failure_handler(bool is_logged) {
+  return [this, is_logged](const Error& error) {
+    if (error.code != Code::Invalid) return;
+    if (!opened_at_ || context_.loop.now() - *opened_at_ < kStartTime) return on_fatal_(error);
+    if (!is_logged) context_.log.error("{}", error.message);
+  };
+}
+
+void Proxy::follow_registration(const std::string& id) {
+  const auto take = [this](const wire::Http1Answer& answer) -> Result<> {
+    return set_plan(TRY(read_plan(answer.body)));
+  };
+  registration_.emplace(context_, "/v1/agent/service/" + wire::url_encode(id) + '?', "the registration " + id,
+                        Follower::Handlers{take, failure_handler(true)});
+}
+
+Result<> Proxy::set_plan(Plan plan) {
+  TRY(mesh::check_service_name(plan.service));
+  if (plan_ && plan_->service != plan.service) {
+    return fail(Code::Invalid, fmt::format("the proxy is for the service {} now; start it again", plan.service));
+  }
+  plan_ = std::move(plan);
+  if (!leaf_) {
+    leaf_.emplace(context_, "/v1/agent/connect/ca/leaf/" + plan_->service + '?', "the certificate of " + plan_->service,
+                  Follower::Handlers{[this](const auto& answer) { return take_leaf(answer); }, failure_handler(true)});
+  }
+  if (opened_at_) open_ports();
+  return {};
+}
+
+Result<> Proxy::take_roots(const wire::Http1Answer& answer) {
+  const wire::JsonDocument document(answer.body);
+  std::string roots;
+  for (const wire::Json root : document.root()["Roots"].items()) roots += root["RootCert"].text();
+  TRY(document.check());
+  return std::exchange(credentials_.roots, roots) == roots ? Result<>() : use_credentials();
+}
+
+Result<> Proxy::take_leaf(const wire::Http1Answer& answer) {
+  const wire::JsonDocument document(answer.body);
+  const wire::Json in = document.root();
+  const std::optional<mesh::Identity> identity = mesh::parse_identity(in["ServiceURI"].text());
+  if (!identity || identity->service != plan_->service)
+    return fail(Code::Invalid, "the certificate is for another service");
+  if (in["CertPEM"].text() == credentials_.certificate) return {};
+  context_.identity = *identity;
+  credentials_.certificate = in["CertPEM"].text();
+  credentials_.key = in["PrivateKeyPEM"].text();
+  context_.log.info("using a certificate for {} until {}", identity->uri(), in["ValidBefore"].text());
+  return use_credentials();
+}
+
+Result<> Proxy::use_credentials() {
+  if (credentials_.roots.empty() || credentials_.certificate.empty()) return {};
+  TRY(use_(credentials_));
+  if (opened_at_) return {};
+  opened_at_ = context_.loop.now();
+  open_ports();
+  return {};
+}
+
+// The connections of an upstream whose plan has changed end with it.
+void Proxy::open_ports() {
+  if (!plan_->listen) inbound_.reset();
+  if (plan_->listen && !inbound_) inbound_.emplace(context_, failure_handler(false));
+  if (inbound_) inbound_->set_plan(*plan_);
+  upstreams_.remove_if([this](const Upstream& one) { return std::ranges::count(plan_->upstreams, one.plan()) == 0; });
+  for (const UpstreamPlan& wanted : plan_->upstreams) {
+    if (std::ranges::count(upstreams_, wanted, &Upstream::plan) == 0)
+      upstreams_.emplace_back(context_, wanted, failure_handler(false));
+  }
+}
+
+}  // namespace witan::proxy

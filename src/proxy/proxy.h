@@ -1,0 +1,76 @@
+// Proxy: carries the TCP connections of one service over mutual TLS.
+//
+//   local program -> Upstream -> TLS -> Inbound of another proxy -> its local service
+//
+// The proxy follows its registration, the roots, its certificate, the intentions and the instances of its upstreams
+// through Consul's API. It decides each connection from that data alone, so it works while no server answers.
+#pragma once
+
+#include <list>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "proxy/inbound.h"
+#include "proxy/upstream.h"
+
+namespace witan::proxy {
+
+// In PEM.
+struct Credentials {
+  std::string roots;
+  std::string certificate;  // with its chain
+  std::string key;
+};
+
+// The references are those of Context, and must outlive the proxy.
+struct Environment {
+  env::Loop& loop;
+  env::Network& api;
+  env::Network& plain;
+  env::Network& secure;
+  env::Network& shared;
+  Function<Result<>(const Credentials&)> use;  // for the later connections of `secure` and `shared`
+  Logger log;
+};
+
+struct Options {
+  std::vector<env::Address> servers;  // not empty
+  std::string token;
+  // The first of these three that is set counts.
+  std::optional<Plan> plan;
+  std::string proxy_id;
+  std::string sidecar_for;  // the id of an instance
+  uint64_t seed = 0;
+};
+
+class Proxy {
+ public:
+  // `on_fatal` runs if the proxy cannot start for a lasting reason, such as a missing right or a port in use.
+  Proxy(Environment environment, Options options, Function<void(Error)> on_fatal);
+
+ private:
+  void follow_registration(const std::string& id);
+  Result<> set_plan(Plan plan);
+  Result<> take_roots(const wire::Http1Answer& answer);
+  Result<> take_leaf(const wire::Http1Answer& answer);
+  Result<> use_credentials();
+  void open_ports();
+  Function<void(const Error&)> failure_handler(bool is_logged);
+
+  Context context_;
+  Function<Result<>(const Credentials&)> use_;
+  Function<void(Error)> on_fatal_;
+  std::optional<Plan> plan_;
+  Credentials credentials_;
+  std::optional<Instant> opened_at_;  // when the credentials were first complete
+  std::optional<Follower> search_;
+  std::optional<Follower> registration_;
+  std::optional<Follower> roots_;
+  std::optional<Follower> leaf_;
+  std::optional<Inbound> inbound_;
+  std::list<Upstream> upstreams_;
+  env::Timer timer_;
+};
+
+}  // namespace witan::proxy

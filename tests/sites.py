@@ -1,0 +1,67 @@
+"""Two network namespaces, joined by a link that a test can cut. Needs root."""
+
+import contextlib
+import ctypes
+import os
+import subprocess
+
+import pytest
+
+CLONE_NEWNET = 0x40000000
+LIBC = ctypes.CDLL(None, use_errno=True)
+
+
+def _own_namespace():
+    return os.open("/proc/thread-self/ns/net", os.O_RDONLY)
+
+
+def _enter(namespace):
+    assert LIBC.setns(namespace, CLONE_NEWNET) == 0, os.strerror(ctypes.get_errno())
+
+
+class Site:
+    """Within `with site:`, the sockets and the processes that this thread creates belong to the site."""
+
+    def __init__(self, address):
+        self.address, self._outer = address, [_own_namespace()]
+        if LIBC.unshare(CLONE_NEWNET) != 0:
+            os.close(self._outer.pop())
+            pytest.skip("needs root, with the permission to create namespaces")
+        self.namespace = _own_namespace()
+        self.__exit__()
+
+    def __enter__(self):
+        self._outer.append(_own_namespace())
+        _enter(self.namespace)
+        return self
+
+    def __exit__(self, *_):
+        _enter(self._outer[-1])
+        os.close(self._outer.pop())
+
+    def run(self, *commands):
+        with self:
+            for command in commands:
+                subprocess.run(command.split(), check=True, timeout=30, env={"PATH": "/usr/sbin:/usr/bin"})
+
+    def cut(self):
+        """Packets to this site vanish, and no sender gets an error."""
+        self.run(f"ip address del {self.address}/24 dev link0")
+
+    def heal(self):
+        self.run(f"ip address add {self.address}/24 dev link0")
+
+
+@contextlib.contextmanager
+def linked():
+    with contextlib.ExitStack() as stack:
+        sites = []
+        for address in ("10.9.0.1", "10.9.0.2"):
+            sites.append(Site(address))
+            stack.callback(os.close, sites[-1].namespace)
+        other = f"/proc/{os.getpid()}/fd/{sites[1].namespace}"
+        sites[0].run(f"ip link add link0 type veth peer name link0 netns {other}")
+        for site in sites:
+            site.run("ip link set lo up", "ip link set link0 up")
+            site.heal()
+        yield sites

@@ -1,0 +1,303 @@
+"""Linked clusters: forwarding, DNS, failover, replication from the primary datacenter, and a cut link."""
+
+import concurrent.futures
+import contextlib
+import re
+import socket
+import subprocess
+import time
+
+import pytest
+
+import certificates
+import consul_agents
+import consul_server
+import harness
+import mesh
+import sites
+from access_consul import ask
+from consul_agents import dig
+from consul_server import call, eventually
+from mesh import answer_at, consul, run
+
+MANAGER = "11111111-2222-3333-4444-555555555555"
+
+
+@pytest.fixture
+def scene(tmp_path):
+    with mesh.Scene(tmp_path) as made:
+        yield made
+
+
+@pytest.fixture
+def federate(scene, tmp_path):
+    """federate(dc1=FLAGS, dc2=FLAGS) starts one member for each datacenter, with links to all others."""
+
+    def start(**flags_of):
+        clusters = {name: consul_server.cluster(1, tmp_path / name) for name in flags_of}
+        links = [f"--federate={name}={cluster.endpoints}" for name, cluster in clusters.items()]
+        for name, cluster in clusters.items():
+            cluster.options.extra = (f"--consul-datacenter={name}", *links, *flags_of[name])
+            scene.enter_context(cluster)
+        members = [cluster[0] for cluster in clusters.values()]
+        for member in members:
+            eventually(lambda one=member: len(reached_by(one)) == len(members) - 1)
+        return members
+
+    return start
+
+
+def reached_by(member):
+    lines = call(member.endpoint, "GET", "/metrics").text.splitlines()
+    return [line.split('"')[1] for line in lines if line.startswith("witan_datacenter_reachable") and line[-1] == "1"]
+
+
+def register(server, name, address, **fields):
+    server.put("/v1/agent/service/register", {"Name": name, "Address": address, "Port": 80} | fields)
+
+
+def addresses(server, name):
+    return [record.split()[-1] for record in dig(server, name, "A").get("ANSWER A", [])]
+
+
+def add_query(server, name, **failover):
+    query = {"Name": name, "Service": {"Service": "web", "Failover": failover}, "DNS": {"TTL": "7s"}}
+    return server.call("POST", "/v1/query", query).json["ID"]
+
+
+def executed(server, name):
+    found = server.get(f"/v1/query/{name}/execute").json
+    return found["Datacenter"], found["Failovers"], len(found["Nodes"])
+
+
+def test_requests_and_names_reach_the_other_datacenter(federate):
+    one, two = federate(dc1=(), dc2=())
+    assert consul(two, "catalog datacenters") == "dc2\ndc1\n"
+    consul(one, "kv put", "-datacenter=dc2", "a", "1")
+    assert (two.get("/v1/kv/a?raw").text, one.get("/v1/kv/a").status) == ("1", 404)
+    one.put("/v1/catalog/register", {"Datacenter": "dc2", "Node": "far", "Address": "10.0.0.9"})
+    assert (addresses(one, "far.node.dc2.consul"), addresses(one, "far.node.consul")) == (["10.0.0.9"], [])
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        index = one.get("/v1/health/service/web?dc=dc2").index
+        waiting = pool.submit(one.get, f"/v1/health/service/web?dc=dc2&index={index}&wait=25s")
+        eventually(lambda: consul_server.blocked_queries(two) == 1)
+        register(two, "web", "10.0.0.2", Tags=["new"])
+        assert waiting.result().json[0]["Node"]["Datacenter"] == "dc2"
+    assert addresses(one, "web.service.dc2.consul") == addresses(one, "new.web.service.dc2.consul") == ["10.0.0.2"]
+    assert dig(one, "web.service.dc2.consul", "SRV") == dig(two, "web.service.dc2.consul", "SRV")
+    for name in ("web.service.consul", "old.web.service.dc2.consul", "web.service.dc3.consul"):
+        assert dig(one, name, "A")["status"] == "NXDOMAIN"
+    assert "n1.dc2" in consul(one, "members", "-wan")
+
+
+def test_unknown_and_stopped_datacenters_and_loops_are_errors(federate):
+    one, two = federate(dc1=("--primary-datacenter=dc2",), dc2=("--primary-datacenter=dc1",))
+    assert consul(one, "kv get", "-datacenter=dc3", "a", code=1).strip().endswith("(No path to datacenter)")
+    assert "forwarding loop (dc1,dc2,dc1)" in consul(one, "intention create", "a", "b", code=1)
+    assert one.output.wait_for("give all datacenters the same primary datacenter", 20)
+    two.kill()
+    refusal = one.call("PUT", "/v1/kv/a?dc=dc2", "1")
+    assert (refusal.status, two.endpoint in refusal.text) == (500, True)
+    assert dig(one, "web.service.dc2.consul", "A")["status"] == "SERVFAIL"
+    two.start().wait_ready()
+    eventually(lambda: one.call("PUT", "/v1/kv/a?dc=dc2", "1").status == 200)
+
+
+def test_bad_links_end_the_start(tmp_path):
+    for flags, reason in [
+        (("--federate=dc2=192.0.2.1:2379",), "without TLS"),
+        (("--federate=dc2=https://127.0.0.1:1",), "--trusted-ca-file"),
+        (("--federate=127.0.0.1:1",), "NAME=ENDPOINTS"),
+        (("--federate=DC 2=127.0.0.1:1",), "no name of a datacenter"),
+        (("--primary-datacenter=dc2",), "no link leads to the primary datacenter"),
+    ]:
+        assert reason in run("serve", "--data-dir", tmp_path / "data", *flags, code=2)
+
+
+def test_query_fails_over_by_list_and_by_round_trip(federate, scene, tmp_path):
+    one, two, three = federate(dc1=(), dc2=(), dc3=())
+    add_query(one, "listed", Datacenters=["unknown", "dc3", "dc2"])
+    add_query(one, "nearest", NearestN=1)
+    assert executed(one, "listed") == ("dc1", 2, 0)
+    register(two, "web", "10.0.0.2")
+    assert executed(one, "listed") == ("dc2", 2, 1)
+    register(three, "web", "10.0.0.3")
+    assert executed(one, "listed") == ("dc3", 1, 1)
+    agent = consul_agents.WitanAgent("a1", tmp_path, one.endpoint)
+    scene.callback(agent.dispose)
+    for server in (one, agent.start().wait_ready()):
+        assert dig(server, "listed.query.consul", "A")["ANSWER A"] == ["listed.query.consul. 7 IN A 10.0.0.3"]
+        assert addresses(server, "web.service.dc2.consul") == ["10.0.0.2"]
+        assert server.get("/v1/catalog/service/web?dc=dc3").json[0]["ServiceAddress"] == "10.0.0.3"
+    for stopped, other, name in ((two, three, "dc3"), (three, two, "dc2")):
+        other.resume()
+        stopped.pause()
+        eventually(lambda name=name: reached_by(one) == [name])
+        assert executed(one, "nearest") == (name, 1, 1)
+    register(one, "web", "10.0.0.1")
+    assert (executed(one, "listed"), addresses(agent, "nearest.query.consul")) == (("dc1", 0, 1), ["10.0.0.1"])
+
+
+def test_proxy_reaches_another_datacenter_under_the_intentions_and_roots_of_the_primary(federate, scene):
+    one, two = federate(dc1=(), dc2=("--primary-datacenter=dc1",))
+    sidecar, _ = scene.service([two], "db")
+    _, port = scene.upstream([one], "web", "db@dc2")
+    with mesh.Load(port):
+        consul(two, "connect ca rotate")
+        eventually(lambda: sidecar.output.text().count("using a certificate") == 2)
+    assert one.get("/v1/connect/ca/roots").json == two.get("/v1/connect/ca/roots").json
+    consul(two, "intention create", "-deny", "web", "db")
+    consul(one, "intention check", "web", "db", code=1)
+    eventually(lambda: answer_at(port) == "")
+    one.kill()
+    _, local = scene.upstream([two], "api", "db")  # dc2 signs without dc1
+    assert answer_at(local) == "db"
+
+
+def test_consuls_configuration_joins_datacenters_and_replicates_tokens(scene, tmp_path):
+    def server(name, **settings):
+        wan = scene.port()
+        tokens = {"master": MANAGER, "agent": MANAGER, "replication": MANAGER}
+        acl = {"enabled": True, "default_policy": "deny", "tokens": tokens}
+        common = {"server": True, "bootstrap_expect": 1, "primary_datacenter": "dc1", "acl": acl}
+        agent = consul_agents.Agent(consul_agents.witan_as_consul(), name, tmp_path, datacenter=name, **common)
+        ports = {"http": agent.consul_port.number, "dns": -1, "serf_lan": agent.peer_port.number, "serf_wan": wan}
+        agent.settings |= settings | {"ports": ports | {"server": agent.client_port.number}}
+        scene.callback(agent.dispose)
+        assert agent.start().output.wait_for(harness.WitanServer.ready_line, 30)
+        return agent, [f"127.0.0.1:{wan}"]
+
+    one, seed = server("dc1")
+    two, three = (server(name, retry_join_wan=seed)[0] for name in ("dc2", "dc3"))
+    eventually(lambda: ask(three, MANAGER, "GET", "kv/a?dc=dc2").status == 404)
+
+    policy = {"Name": "writer", "Rules": 'key_prefix "a" { policy = "write" }', "Datacenters": ["dc2"]}
+    ask(two, MANAGER, "PUT", "acl/policy", policy).json  # noqa: B018 (checks the status)
+    token = ask(three, MANAGER, "PUT", "acl/token", {"Policies": [{"Name": "writer"}]}).json
+    secret = token["SecretID"]
+    eventually(lambda: ask(two, secret, "PUT", "kv/a").status == 200)
+    assert [ask(one, secret, "PUT", path).status for path in ("kv/a", "kv/a?dc=dc2", "kv/b?dc=dc2")] == [403, 200, 403]
+    local = ask(two, MANAGER, "PUT", "acl/token", {"Local": True, "Policies": [{"Name": "writer"}]}).json["SecretID"]
+    assert [ask(agent, local, "GET", "acl/token/self").status for agent in (one, two)] == [403, 200]
+    assert ask(two, None, "GET", "acl/replication").json["SourceDatacenter"] == "dc1"
+
+    two.stop()
+    assert ask(one, MANAGER, "DELETE", "acl/token/" + token["AccessorID"]).status == 200
+    assert two.start().output.wait_for("replicating from the datacenter dc1", 30)
+    one.kill()
+    assert [ask(two, one_secret, "PUT", "kv/a").status for one_secret in (secret, local)] == [403, 200]
+
+
+class FarServer(consul_server.ConsulServer):
+    """Serves etcd's port with TLS at all addresses of its site, and Consul's API without TLS on loopback."""
+
+    def argv(self):
+        words = super().argv()
+        words[words.index("--etcd-listen") + 1] = f"0.0.0.0:{self.client_port.number}"
+        return [*words, "--allow-plain-clients"]
+
+
+@contextlib.contextmanager
+def far_clusters(tmp_path, authorities, size):
+    """Yields the two sites, each with the fields `cluster`, `member` and `urls`."""
+    with sites.linked() as pair, contextlib.ExitStack() as stack:
+        for number, site in enumerate(pair, 1):
+            with site:
+                site.cluster = harness.Cluster("witan", size, tmp_path / f"dc{number}", None, FarServer)
+            site.member = site.cluster[0]
+            site.urls = ",".join(f"https://{site.address}:{one.client_port.number}" for one in site.cluster.servers)
+        links = [f"--federate=dc{number}={site.urls}" for number, site in enumerate(pair, 1)]
+        for number, (site, authority) in enumerate(zip(pair, authorities, strict=True), 1):
+            names = (f"--consul-datacenter=dc{number}", "--primary-datacenter=dc1")
+            site.cluster.options.extra = (*names, *links, *authority.server_flags(f"dc{number}"))
+            with site:
+                stack.enter_context(site.cluster)
+        yield pair
+
+
+def new_authority(directory):
+    return certificates.Authority(directory, ("dc1=10.9.0.1", "dc2=10.9.0.2"), ("mirror",))
+
+
+def test_link_needs_a_certificate_of_a_trusted_authority(tmp_path):
+    with far_clusters(tmp_path, [new_authority(tmp_path / name) for name in "ab"], 1) as (one, two), one:
+        eventually(lambda: "its certificate is not valid" in one.member.get("/v1/kv/a?dc=dc2").text)
+        with socket.create_connection((two.address, two.member.client_port.number), timeout=20) as plain:
+            request = b"GET /v1/internal/datacenter/replica HTTP/1.1\r\nHost: a\r\nConnection: close\r\n\r\n"
+            plain.sendall(b"\xffwitan-registry/1\r\n\r\n" + request)
+            assert b"needs a client certificate" in plain.makefile("rb").read()
+
+
+def test_clusters_serve_through_a_cut_link_fail_over_and_converge(scene, tmp_path):
+    authority = new_authority(tmp_path / "certs")
+    tls = authority.client_flags("mirror")
+
+    def data(site):
+        with site:
+            keys = mesh.json_lines(run("get", "/data/", "--prefix", "--json", "--endpoints", site.urls, *tls))
+        return [(one["key"], one["value"]) for one in keys]
+
+    def write(site, *words):
+        with site:
+            run(*words, "--endpoints", site.member.endpoint, *tls)
+
+    with far_clusters(tmp_path, [authority] * 2, 3) as (one, two):
+        with two:
+            register(two.member, "web", "10.0.0.2")
+            to = [word.replace("--", "--to-", 1) for word in tls]
+            flags = ("--endpoints", one.urls, *tls, "--to", two.member.endpoint, *to)
+            mirror = scene.start("mirror", harness.require_witan(), "mirror", "/data/", *flags)
+        for name in "abc":
+            write(one, "put", f"/data/{name}", "before")
+        with one:
+            register(one.member, "web", "10.0.0.1")
+            add_query(one.member, "web", NearestN=1)
+            one.member.put("/v1/agent/service/maintenance/web?enable=true")
+            eventually(lambda: addresses(one.member, "web.query.consul") == ["10.0.0.2"])
+        eventually(lambda: len(data(two)) == 3)
+
+        two.cut()
+        write(one, "put", "/data/a", "during")
+        write(one, "del", "/data/b")
+        write(two, "put", "/own", "during")
+        with one:
+            consul(one.member, "intention create", "-deny", "web", "db")
+            eventually(lambda: executed(one.member, "web") == ("dc1", 1, 0))
+            begun = time.monotonic()
+            assert "No path to datacenter dc2" in one.member.get("/v1/kv/a?dc=dc2").text
+            assert time.monotonic() - begun < 3  # does not wait for the timeout of a connection
+            one.member.put("/v1/agent/service/maintenance/web?enable=false")
+            assert addresses(one.member, "web.query.consul") == ["10.0.0.1"]
+        with two:
+            two.member.put("/v1/kv/a", "local")
+            assert addresses(two.member, "web.service.consul") == ["10.0.0.2"]
+            consul(two.member, "intention check", "web", "db")
+            assert "dc1" in consul(two.member, "intention create", "a", "b", code=1)
+        mirror.says("trying again")
+
+        two.heal()
+        eventually(lambda: data(two) == data(one), 40)
+        assert len(data(two)) == 2
+        with two:
+            eventually(lambda: two.member.get("/v1/connect/intentions").json)
+        with one:
+            eventually(lambda: one.member.get("/v1/kv/a?dc=dc2&raw").text == "local")
+
+
+def test_commands_of_the_pages_work(tmp_path):
+    """The pages have fixed ports, so they run in a network of their own. All processes end with the script."""
+
+    def blocks(page):
+        return re.findall(r"```sh\n(.*?)```", (harness.REPOSITORY / "docs" / page).read_text(), re.S)
+
+    unshare = ["unshare", "--net", "--pid", "--fork", "--kill-child"]
+    if subprocess.run([*unshare, "true"], check=False).returncode != 0:
+        pytest.skip("needs root, with the permission to create namespaces")
+    (tmp_path / "witan").symlink_to(harness.require_witan())
+    (tmp_path / "index.html").write_text("from db")
+    service = "/usr/bin/python3 -m http.server -b 127.0.0.1 8080 &> http.log &\n"
+    script = "ip link set lo up\n" + "".join(blocks("datacenters.md")) + service + blocks("mesh.md")[0]
+    environment = {"PATH": f"{tmp_path}:/usr/sbin:/usr/bin"}
+    command = [*unshare, "bash", "-ec", script]
+    printed = subprocess.check_output(command, cwd=tmp_path, env=environment, text=True, timeout=90)
+    assert (printed.count("10.0.2.5\n"), printed.endswith("from db")) == (2, True), printed

@@ -1,0 +1,241 @@
+"""The authority, the intentions and the config entries of the mesh: commands, rights, keys, backups and agents."""
+
+import json
+import subprocess
+
+import pytest
+
+import access_consul
+import consul_agents
+import harness
+import mesh
+from consul_server import eventually
+from mesh import answer_at, consul, run
+
+MANAGER = "11111111-2222-3333-4444-555555555555"
+LEAF = "/v1/agent/connect/ca/leaf/"
+
+
+@pytest.fixture
+def scene(tmp_path):
+    with mesh.Scene(tmp_path) as made:
+        yield made
+
+
+def verifies(own, roots):
+    command = ["openssl", "verify", "-x509_strict", "-CAfile", roots, "-untrusted", own, own]
+    return subprocess.run(command, capture_output=True, check=False).returncode == 0
+
+
+def restart(server, *flags):
+    server.stop()
+    server.options.extra = flags
+    return server.start().wait_ready()
+
+
+def test_intention_commands(make_consul):
+    server = make_consul()[0]
+    assert "no intentions" in consul(server, "intention list", code=2)
+    assert consul(server, "intention create", "-meta", "team=a", "web", "db") == "Created: web => db (allow)\n"
+    assert "duplicate" in consul(server, "intention create", "-deny", "web", "db", code=1)
+    consul(server, "intention create", "-deny", "*", "db")
+    consul(server, "intention create", "api", "*")
+    assert consul(server, "intention match", "db") == "web => db (allow)\n* => db (deny)\napi => * (allow)\n"
+    assert consul(server, "intention check", "web", "db") == "Allowed\n"
+    assert consul(server, "intention check", "api", "db", code=1) == "Denied\n"
+    assert "Meta[team]:" in consul(server, "intention get", "web", "db")
+    listed = json.loads(consul(server, "intention list", "-format=json"))
+    assert [one["Precedence"] for one in listed] == [9, 8, 6]
+    consul(server, "intention delete", listed[0]["ID"])
+    entry = json.loads(consul(restart(server), "config read", "-kind=service-intentions", "-name=db"))
+    assert [(one["Name"], one["Action"]) for one in entry["Sources"]] == [("*", "deny")]
+
+
+def test_config_write_reads_hcl_and_json_with_any_line_ends(make_consul, tmp_path):
+    server, path = make_consul()[0], tmp_path / "entry"
+    hcl = 'Kind = "service-intentions"\nName = "db"\nSources = [\n  {\n    Name = "web"\n    Action = "deny"\n  },\n]\n'
+    entry = json.dumps({"Kind": "service-intentions", "Name": "db", "Sources": [{"Name": "web", "Action": "deny"}]})
+    for text in (hcl, hcl.lower(), "\ufeff" + hcl.replace("\n", "\r\n"), entry, "\ufeff" + entry):
+        path.write_bytes(text.encode())
+        assert consul(server, "config write", path) == "Config entry written: service-intentions/db\n"
+        consul(server, "intention check", "web", "db", code=1)
+        consul(server, "config delete", "-kind=service-intentions", "-name=db")
+    for text, reason in [('Kind = "service-router"\nName = "a"', "invalid config entry kind"), ("Kind = [", "line 1")]:
+        assert reason in consul(server, "config write", "-", stdin=text, code=1).replace(":1:", " line 1")
+    assert consul(server, "config list", "-kind=service-intentions") == ""
+
+
+def test_consuls_commands_and_answers_agree_with_ours(make_consul, real_consul_program, tmp_path):
+    def transcript(server):
+        def command(*words):
+            argv = [real_consul_program, *words[:2], f"-http-addr={server.consul_listen}", *words[2:]]
+            done = subprocess.run(argv, capture_output=True, text=True, timeout=30, check=False)
+            return done.returncode, done.stdout
+
+        for words in (("web", "db"), ("-deny", "*", "db"), ("api", "*"), ("-deny", "*", "*")):
+            yield command("intention", "create", *words)
+        yield command("intention", "create", "web", "db")
+        yield command("intention", "create", "-replace", "-deny", "api", "*")
+        for source, destination in (("web", "db"), ("api", "db"), ("api", "web"), ("a", "b")):
+            yield command("intention", "check", source, destination)
+            body = {"Target": destination, "ClientCertURI": f"spiffe://a.consul/ns/default/dc/dc1/svc/{source}"}
+            yield server.call("POST", "/v1/agent/connect/authorize", body).json["Authorized"]
+        yield command("intention", "match", "db")
+        yield command("intention", "match", "-source", "api")
+        yield command("intention", "delete", "web", "db")
+        yield [(one["SourceName"], one["Precedence"]) for one in server.get("/v1/connect/intentions").json]
+        upstreams = [{"DestinationName": "db", "LocalBindPort": 9191}]
+        connect = {"SidecarService": {"Proxy": {"Upstreams": upstreams}}}
+        server.put("/v1/agent/service/register", {"Name": "web", "Port": 80, "Tags": ["a"], "Connect": connect})
+        server.put("/v1/agent/service/register", {"Name": "web", "ID": "w2", "Connect": {"Native": True}})
+        eventually(lambda: len(server.get("/v1/health/connect/web").json) == 2)
+        for one in sorted(server.get("/v1/health/connect/web").json, key=lambda one: one["Service"]["ID"]):
+            service, proxy = one["Service"], one["Service"].get("Proxy") or {}
+            yield [service.get(name) for name in ("ID", "Service", "Kind", "Port", "Tags", "Connect")]
+            yield [proxy.get(name) for name in ("DestinationServiceID", "LocalServicePort")]
+            yield [(each["DestinationType"], each["LocalBindPort"]) for each in proxy.get("Upstreams") or []]
+        server.put("/v1/agent/service/deregister/web")
+        yield sorted(server.get("/v1/agent/services").json)
+        query = {"Name": "geo-", "Template": {"Type": "name_prefix_match", "Regexp": "^geo-(.*)$"}}
+        assert server.call("POST", "/v1/query", query | {"Service": {"Service": "${match(1)}"}}).status == 200
+        found = server.get("/v1/query/geo-web/execute").json
+        yield [found[name] for name in ("Service", "Datacenter", "Failovers")], len(found["Nodes"])
+        yield server.get("/v1/query/none/execute").status, server.get("/v1/kv/a?dc=none").text
+
+    with consul_agents.Datacenter(real_consul_program, tmp_path, connect={"enabled": True}) as theirs:
+        assert list(transcript(make_consul()[0])) == list(transcript(theirs.servers[0]))
+
+
+def test_rotation_keeps_old_and_new_certificates_valid_for_old_and_new_roots(scene, make_consul):
+    server = make_consul()[0]
+    old = scene.identity(server, "web")
+    consul(server, "connect ca rotate")
+    new = scene.identity(server, "web")
+    assert old[0].read_text() != new[0].read_text()
+    assert [verifies(own, roots) for own in (old[0], new[0]) for roots in (old[1], new[1])] == [True] * 4
+    consul(server, "connect ca rotate", "-drop-old-roots")
+    alone = scene.identity(server, "web")
+    assert (verifies(*alone), verifies(new[0], alone[1]), verifies(alone[0], new[1])) == (True, False, False)
+
+
+def test_key_of_the_authority_leaves_only_in_a_backup_and_needs_the_key_file(scene, make_consul, tmp_path):
+    first, second = tmp_path / "first.key", tmp_path / "second.key"
+    for path in (first, second):
+        run("key", path)
+    server = make_consul()[0]
+    roots = scene.identity(server, "web")[1]
+    everything = harness.etcdctl(server.endpoint, "get", "--prefix", "").out
+    assert "BEGIN CERTIFICATE" in everything
+    assert "PRIVATE KEY" not in everything + consul(server, "connect ca get-config")
+
+    restart(server, "--ca-key-file", str(first)).output.wait_for("now encrypted", 20)
+    run("backup", tmp_path / "backup", "--endpoints", server.endpoint)
+    assert b"PRIVATE KEY" not in (tmp_path / "backup").read_bytes()
+    server.stop()
+    server.data_dir = tmp_path / "restored"
+    place = ("--data-dir", server.data_dir, "--peer-listen", server.peer_port.address)
+    run("restore", tmp_path / "backup", *place, "--initial-cluster-token", server.options.token)
+    for flags in ((), ("--ca-key-file", str(second))):
+        refusal = restart(server, *flags).get(LEAF + "web")
+        assert (refusal.status, "--ca-key-file" in refusal.text) == (500, True)
+
+    both = tmp_path / "both.key"
+    both.touch(0o600)
+    both.write_text(second.read_text() + first.read_text())
+    assert restart(server, "--ca-key-file", str(both)).output.wait_for("now encrypted", 20)
+    assert verifies(scene.identity(restart(server, "--ca-key-file", str(second)), "web")[0], roots)
+    consul(restart(server), "connect ca rotate", "-force-without-cross-signing")  # the key file is lost
+    assert verifies(*scene.identity(server, "web"))
+
+
+def test_root_has_no_key_until_the_feature_level_rises(scene, make_consul):
+    server = make_consul(1, "--max-feature-level=4")[0]
+    before = server.get("/v1/connect/ca/roots").json
+    assert "needs feature level 6" in server.get(LEAF + "web").text
+    restart(server)
+    eventually(lambda: server.get(LEAF + "web").status == 200)
+    after = server.get("/v1/connect/ca/roots").json
+    assert (after["TrustDomain"], len(after["Roots"])) == (before["TrustDomain"], 1)
+    assert after["ActiveRootID"] != before["ActiveRootID"]
+    assert verifies(*scene.identity(server, "web"))
+    assert harness.etcdctl(server.endpoint, "get", "/witan/ca-root").out == ""
+
+
+def test_sidecar_in_a_configuration_file_may_have_one_or_several_blocks(make_consul, tmp_path):
+    server, path = make_consul()[0], tmp_path / "web.hcl"
+    upstream = '{ destination_name = "db%d"\n local_bind_port = 919%d }'
+    one, two = upstream % (1, 1), upstream % (2, 2)
+    for blocks, count in [(f"= [{one}]", 1), (one, 1), (f"= [{one}, {two}]", 2), (f"{one}\n upstreams {two}", 2)]:
+        sidecar = f'checks = [{{ ttl = "1m" }}]\n proxy {{ upstreams {blocks} }}'
+        path.write_text(f'service {{ name = "web"\n port = 80\n connect {{ sidecar_service {{ {sidecar} }} }} }}')
+        consul(server, "services register", path)
+        assert len(server.get("/v1/agent/service/web-sidecar-proxy").json["Proxy"]["Upstreams"]) == count
+        assert [check["Type"] for check in server.get("/v1/health/checks/web-sidecar-proxy").json] == ["ttl"]
+
+
+def test_consul_snapshot_has_intentions_and_queries(make_consul, tmp_path):
+    source, target = make_consul()[0], make_consul()[0]
+    consul(source, "intention create", "-deny", "web", "db")
+    assert source.call("POST", "/v1/query", {"Name": "q", "Service": {"Service": "db"}}).status == 200
+    consul(target, "intention create", "other", "cache")
+    consul(source, "snapshot save", tmp_path / "snapshot")
+    consul(target, "snapshot restore", tmp_path / "snapshot")
+    assert [one["SourceName"] for one in target.get("/v1/connect/intentions").json] == ["web"]
+    assert target.get("/v1/query/q/execute").json["Service"] == "db"
+
+
+def test_tokens_decide_about_certificates_intentions_and_proxies(scene, tmp_path):
+    with access_consul.running(consul_agents.witan_as_consul(), tmp_path, MANAGER) as server:
+
+        def status(secret, method, path, body=None):
+            return access_consul.ask(server, secret, method, path, body).status
+
+        def token(**links):
+            return access_consul.ask(server, MANAGER, "PUT", "acl/token", links).json["SecretID"]
+
+        web, db = (token(ServiceIdentities=[{"ServiceName": name}]) for name in ("web", "db"))
+        rules = 'service "db" { policy = "read"\n intentions = "write" }'
+        assert status(MANAGER, "PUT", "acl/policy", {"Name": "owner", "Rules": rules}) == 200
+        owner = token(Policies=[{"Name": "owner"}])
+        impostor = {"Kind": "connect-proxy", "Name": "web", "Port": 1, "Proxy": {"DestinationServiceName": "db"}}
+        for request in [
+            (None, "GET", "agent/connect/ca/leaf/web"),
+            (web, "GET", "agent/connect/ca/leaf/db"),
+            (web, "PUT", "agent/service/register", impostor),
+            (web, "PUT", "connect/ca/rotate"),
+            (web, "GET", "connect/ca/configuration"),
+            (web, "POST", "query", {"Name": "q", "Service": {"Service": "db"}}),
+            (db, "PUT", "connect/intentions/exact?source=web&destination=db", {"Action": "allow"}),
+            (owner, "PUT", "connect/intentions/exact?source=web&destination=*", {"Action": "allow"}),
+            (owner, "PUT", "config", {"Kind": "proxy-defaults", "Name": "global"}),
+        ]:
+            assert status(*request) == 403, request
+        assert "403" in consul(server, "connect proxy", f"-token={web}", "-service=db", "-upstream=a:1", code=1)
+
+        scene.register(server, "db", scene.enter_context(mesh.Echo("db")).port, headers={"X-Consul-Token": db})
+        sidecar = scene.proxy([server], "-sidecar-for", "db", f"-token={db}").says("taking")
+        _, port = scene.upstream([server], "web", "db", f"-token={web}")
+        assert answer_at(port) == ""
+        sidecar.says("`consul intention create web db` allows it")
+        consul(server, "intention create", f"-token={owner}", "web", "db")
+        eventually(lambda: answer_at(port) == "db")
+        assert access_consul.ask(server, None, "GET", "connect/intentions").json == []
+
+
+def test_proxies_on_a_client_agent_restart_while_no_member_answers(scene, tmp_path):
+    with consul_agents.Datacenter(consul_agents.witan_as_consul(), tmp_path) as datacenter:
+        server, agent = datacenter.servers[0], datacenter.client("a1")
+        sidecar, _ = scene.service([agent], "db")
+        eventually(lambda: server.get("/v1/health/connect/db").json)
+        proxy, port = scene.upstream([agent], "web", "db")
+        eventually(lambda: answer_at(port) == "db")
+        assert consul_agents.dig(agent, "db.connect.consul", "A")["status"] == "NOERROR"
+        with mesh.Load(port):
+            consul(agent, "connect ca rotate")
+            eventually(lambda: sidecar.output.text().count("using a certificate") == 2)
+            eventually(lambda: proxy.output.text().count("using a certificate") == 2)
+            server.kill()
+        for one in (sidecar, proxy):
+            one.stop()
+            one.start()
+        eventually(lambda: answer_at(port) == "db")

@@ -1,0 +1,138 @@
+"""`witan mirror` between real clusters, from Witan and from Debian's etcd."""
+
+import random
+
+import pytest
+
+import client
+import harness
+import mesh
+from consul_server import call, eventually
+from mesh import run
+
+
+class Pair(mesh.Scene):
+    def __init__(self, directory, source, destination):
+        super().__init__(directory)
+        self.servers = source, destination
+        self.source, self.copy = (self.enter_context(client.Client(one.endpoint)) for one in self.servers)
+        self.words = ("mirror", "/a/", "--endpoints", source.endpoint, "--to", destination.endpoint)
+
+    def mirror(self, *flags):
+        return self.start("mirror", harness.require_witan(), *self.words, *flags)
+
+    def is_equal(self):
+        return pairs_of(self.source) == pairs_of(self.copy)
+
+
+def pairs_of(etcd, prefix=b"/a/"):
+    return [(one.key, one.value) for one in etcd.call("Range", key=prefix, range_end=client.prefix_end(prefix)).kvs]
+
+
+def put_all(etcd, pairs):
+    return etcd.call("Txn", success=[{"request_put": {"key": key, "value": value}} for key, value in pairs])
+
+
+@pytest.fixture
+def pair(request, make_cluster, tmp_path):
+    source = make_cluster(1, getattr(request, "param", "witan"))[0]
+    with Pair(tmp_path, source, make_cluster(1, "witan")[0]) as made:
+        yield made
+
+
+from_both = pytest.mark.parametrize("pair", ["witan", "etcd"], indirect=True)
+
+
+@from_both
+def test_copy_passes_only_through_states_of_the_source_while_mirrors_die(pair):
+    rng, states, state = random.Random(1), [{}], {}
+    mirrors = [pair.mirror("--ttl", "2s").says("following")]
+    mirrors.append(pair.mirror("--ttl", "2s").says("another mirror is active"))
+    seen = []
+    for step in range(300):
+        if step == 100:
+            harness.pause(mirrors[0].process)
+        if step == 200:
+            mirrors[1].says("continuing after revision")
+            mirrors[0].resume()
+            mirrors[0].says("another mirror is active")
+            mirrors[1].kill()
+        keys = [b"/a/%d" % number for number in rng.sample(range(8), 3)]
+        if rng.random() < 0.2:
+            pair.source.delete(keys[0])
+            state.pop(keys[0], None)
+        else:
+            put_all(pair.source, [(key, b"%d" % step) for key in keys])
+            state |= dict.fromkeys(keys, b"%d" % step)
+        states.append(dict(state))
+        seen.append(states.index(dict(pairs_of(pair.copy)), seen[-1] if seen else 0))
+    eventually(pair.is_equal)
+    assert "comparing" not in mirrors[1].output.text()
+
+
+@from_both
+def test_compaction_during_a_stop_leads_to_a_comparison_that_writes_only_differences(pair):
+    for batch in range(10):
+        put_all(pair.source, [(b"/a/%03d/%d" % (number, batch), b"\0\xff" * 50) for number in range(100)])
+    pair.source.put(b"/a/large", b"x" * 1_400_000)
+    pair.source.put(b"/b", b"other")
+    assert mesh.json_lines(run(*pair.words, "--once", "--json"))[0]["changes"] == 1001
+    assert pair.is_equal()
+    pair.source.delete(b"/a/005/5")
+    pair.source.put(b"/a/new")
+    pair.source.call("Compact", revision=pair.source.put(b"/a/999").header.revision)
+    printed = run(*pair.words, "--once")
+    assert ("compacted" in printed, "wrote 3 changes" in printed) == (True, True), printed
+    assert (pair.is_equal(), pair.copy.value(b"/b")) == (True, None)
+
+
+def test_lag_rises_while_the_destination_is_down(pair):
+    address = f"127.0.0.1:{pair.port()}"
+    mirror = pair.mirror("--metrics-listen", address).says("following")
+
+    def lag():
+        return mesh.metric(call(address, "GET", "/metrics").text, "witan_mirror_lag_seconds")
+
+    eventually(lambda: lag() < 1)
+    pair.servers[1].kill()
+    pair.source.put(b"/a/1")
+    eventually(lambda: lag() > 2)
+    pair.servers[1].start().wait_ready()
+    eventually(lambda: (lag() or 9) < 1 and pair.is_equal())
+    mirror.stop()
+    assert mirror.process.returncode == 0
+
+
+def test_foreign_keys_are_replaced_only_on_request(pair):
+    pair.source.put(b"/a/1", b"source")
+    pair.copy.put(b"/a/own", b"kept")
+    assert "--overwrite" in run(*pair.words, code=1)
+    run(*pair.words, "--once", "--to-prefix", "/dc1/")
+    assert (pairs_of(pair.copy), pairs_of(pair.copy, b"/dc1/")) == ([(b"/a/own", b"kept")], [(b"/dc1/1", b"source")])
+    assert "a copy of" in run("mirror", "/b/", *pair.words[2:], "--to-prefix", "/dc1/", code=1)
+    run(*pair.words, "--once", "--overwrite")
+    assert pair.is_equal()
+
+
+def test_mirror_refuses_to_copy_into_its_source_and_leaves_the_keys_of_witan(pair):
+    own = pair.servers[0].endpoint
+    assert "overlap" in run(*pair.words[:4], "--to", own, "--to-prefix", "/a/copy/", code=1)
+    assert "/witan/" in run("mirror", "/witan/nodes/", *pair.words[2:], code=1)
+    for key in (b"/witan/x", b"a", b"/a/1"):
+        pair.source.put(key)
+    run("mirror", "", *pair.words[2:], "--once")
+    assert [key for key in (b"/witan/x", b"a", b"/a/1") if pair.copy.value(key) is not None] == [b"a", b"/a/1"]
+
+
+def test_mirror_continues_after_a_full_quota(make_cluster, tmp_path):
+    source, destination = make_cluster(1, "witan")[0], make_cluster(1, "witan", quota_bytes=4 << 20)[0]
+    with Pair(tmp_path, source, destination) as pair:
+        mirror = pair.mirror().says("following")
+        for number in range(8):
+            pair.source.put(b"/a/%d" % number, b"x" * 1_000_000)
+        mirror.says("space exceeded")
+        destination.stop()
+        destination.options.quota_bytes = None
+        destination.start().wait_ready()
+        assert harness.etcdctl(destination.endpoint, "alarm", "disarm").code == 0
+        eventually(pair.is_equal, 30)
