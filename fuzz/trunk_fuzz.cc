@@ -29,7 +29,8 @@ void fuzz(std::string_view bytes, bool accepts) {
   std::map<size_t, Tunnel> tunnels;
   const auto pass_on = [&](std::unique_ptr<env::Connection> stream) {
     const size_t id = locals.size();
-    Tunnel& tunnel = tunnels.try_emplace(id, std::move(stream), [&tunnels, id] { tunnels.erase(id); }).first->second;
+    Tunnel& tunnel =
+        tunnels.try_emplace(id, loop, std::move(stream), [&tunnels, id] { tunnels.erase(id); }).first->second;
     tunnel.start(std::make_unique<FakeSocket>(locals.emplace_back(std::make_shared<Wire>())));
     locals.back()->handler->on_bytes("greeting");
     if (id % 2 == 1) locals.back()->handler->on_input_ended();

@@ -154,6 +154,21 @@ def test_proxy_reaches_another_datacenter_under_the_intentions_and_roots_of_the_
     assert answer_at(local) == "db"
 
 
+def test_primary_that_has_lost_its_data_does_not_erase_the_copy(federate, tmp_path):
+    one, two = federate(dc1=(), dc2=("--primary-datacenter=dc1",))
+    consul(one, "intention create", "-deny", "*", "*")
+    eventually(lambda: two.get("/v1/connect/intentions").json)
+    for server in (one, two):
+        server.stop()
+    one.data_dir = tmp_path / "empty"
+    for server in (one, two):
+        server.start().wait_ready()
+    assert two.output.wait_for("it has lost its data or is another cluster", 20)
+    consul(two, "intention check", "a", "b", code=1)
+    run("del", "/witan/primary", "--endpoints", two.endpoint)
+    eventually(lambda: not two.get("/v1/connect/intentions").json)
+
+
 def test_consuls_configuration_joins_datacenters_and_replicates_tokens(scene, tmp_path):
     def server(name, **settings):
         wan = scene.port()

@@ -9,7 +9,7 @@ import access_consul
 import consul_agents
 import harness
 import mesh
-from consul_server import eventually
+from consul_server import call, eventually
 from mesh import answer_at, consul, run
 
 MANAGER = "11111111-2222-3333-4444-555555555555"
@@ -46,6 +46,7 @@ def test_intention_commands(make_consul):
     assert "Meta[team]:" in consul(server, "intention get", "web", "db")
     listed = json.loads(consul(server, "intention list", "-format=json"))
     assert [one["Precedence"] for one in listed] == [9, 8, 6]
+    assert "not found" in consul(server, "intention delete", "wbe", "db", code=1)
     consul(server, "intention delete", listed[0]["ID"])
     entry = json.loads(consul(restart(server), "config read", "-kind=service-intentions", "-name=db"))
     assert [(one["Name"], one["Action"]) for one in entry["Sources"]] == [("*", "deny")]
@@ -136,7 +137,9 @@ def test_key_of_the_authority_leaves_only_in_a_backup_and_needs_the_key_file(sce
     place = ("--data-dir", server.data_dir, "--peer-listen", server.peer_port.address)
     run("restore", tmp_path / "backup", *place, "--initial-cluster-token", server.options.token)
     for flags in ((), ("--ca-key-file", str(second))):
-        refusal = restart(server, *flags).get(LEAF + "web")
+        assert restart(server, *flags).output.wait_for("this member cannot sign", 20)
+        assert mesh.metric(call(server.endpoint, "GET", "/metrics").text, "witan_mesh_can_sign") == 0
+        refusal = server.get(LEAF + "web")
         assert (refusal.status, "--ca-key-file" in refusal.text) == (500, True)
 
     both = tmp_path / "both.key"
@@ -214,7 +217,8 @@ def test_tokens_decide_about_certificates_intentions_and_proxies(scene, tmp_path
 
         scene.register(server, "db", scene.enter_context(mesh.Echo("db")).port, headers={"X-Consul-Token": db})
         sidecar = scene.proxy([server], "-sidecar-for", "db", f"-token={db}").says("taking")
-        _, port = scene.upstream([server], "web", "db", f"-token={web}")
+        (tmp_path / "token").write_bytes(f"\ufeff{web}\r\n".encode())
+        _, port = scene.upstream([server], "web", "db", f"-token-file={tmp_path}/token")
         assert answer_at(port) == ""
         sidecar.says("`consul intention create web db` allows it")
         consul(server, "intention create", f"-token={owner}", "web", "db")

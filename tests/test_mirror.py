@@ -114,6 +114,27 @@ def test_foreign_keys_are_replaced_only_on_request(pair):
     assert pair.is_equal()
 
 
+@pytest.mark.parametrize("is_running", [False, True])
+def test_source_that_has_lost_its_data_does_not_erase_the_copy(pair, tmp_path, is_running):
+    for number in range(5):
+        pair.source.put(b"/a/%d" % number)
+    mirror, source = pair.mirror().says("following"), pair.servers[0]
+    if not is_running:
+        mirror.stop()
+    source.stop()
+    source.data_dir = tmp_path / "empty"
+    source.start().wait_ready()
+    if not is_running:
+        mirror.start()
+    assert mirror.says("has lost its data").wait_exit() == 1
+    for _ in range(10):
+        run("put", "/a/new", "1", "--endpoints", source.endpoint)
+    assert "has lost its data" in run(*pair.words, code=1)
+    assert len(pairs_of(pair.copy)) == 5
+    run(*pair.words, "--once", "--overwrite")
+    assert pairs_of(pair.copy) == [(b"/a/new", b"1")]
+
+
 def test_mirror_refuses_to_copy_into_its_source_and_leaves_the_keys_of_witan(pair):
     own = pair.servers[0].endpoint
     assert "overlap" in run(*pair.words[:4], "--to", own, "--to-prefix", "/a/copy/", code=1)
@@ -130,7 +151,9 @@ def test_mirror_continues_after_a_full_quota(make_cluster, tmp_path):
         mirror = pair.mirror().says("following")
         for number in range(8):
             pair.source.put(b"/a/%d" % number, b"x" * 1_000_000)
-        mirror.says("space exceeded")
+        mirror.says("space exceeded").stop()
+        assert "quota" in run(*pair.words, "--once", code=1)
+        mirror.start()
         destination.stop()
         destination.options.quota_bytes = None
         destination.start().wait_ready()

@@ -6,6 +6,7 @@ import os
 import pathlib
 import re
 import socket
+import struct
 import subprocess
 import threading
 
@@ -103,6 +104,27 @@ def test_service_may_close_its_output_first(scene, servers):
         client.sendall(b"late")
         client.shutdown(socket.SHUT_WR)
         assert service.makefile("rb").read() == b"late"
+
+
+@pytest.mark.parametrize("breaker", ["service", "client", "sidecar", "proxy"])
+def test_break_arrives_as_a_reset_after_the_earlier_bytes(scene, servers, breaker):
+    listener = scene.enter_context(socket.create_server(("127.0.0.1", 0)))
+    scene.register(servers[0], "db", listener.getsockname()[1])
+    sidecar = scene.proxy(servers, "-sidecar-for", "db").says("taking")
+    proxy, port = scene.upstream(servers, "web", "db")
+    with mesh.connect(port) as client, listener.accept()[0] as service:
+        sender, reader = (client, service) if breaker == "client" else (service, client)
+        reader.sendall(b"?")
+        assert sender.recv(1) == b"?"  # the proxies have connected
+        sender.sendall(b"a part")
+        if breaker in ("service", "client"):
+            sender.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, struct.pack("ii", 1, 0))
+            sender.close()
+        assert reader.recv(100) == b"a part"
+        if breaker in ("sidecar", "proxy"):
+            (sidecar if breaker == "sidecar" else proxy).kill()
+        with pytest.raises(ConnectionResetError):
+            reader.recv(100)
 
 
 def test_reader_that_stalls_stops_the_sender_and_ended_connections_are_freed(scene, servers):

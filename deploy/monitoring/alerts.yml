@@ -97,6 +97,11 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "the certificate of the mesh's authority at {{ $labels.instance }} expires within 14 days"}
+      - alert: WitanMeshCannotSign
+        expr: witan_mesh_can_sign{job=~"witan.*"} == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} cannot sign certificates"}
       - alert: WitanMirrorBehind
         expr: witan_mirror_lag_seconds > 60
         for: 5m

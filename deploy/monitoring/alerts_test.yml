@@ -194,6 +194,16 @@ tests:
             exp_annotations: {summary: "the certificate of the mesh's authority at n1 expires within 14 days"}
   - interval: 1m
     input_series:
+      - series: 'witan_mesh_can_sign{job="witan", instance="n1"}'
+        values: 0x30
+    alert_rule_test:
+      - eval_time: 28m
+        alertname: WitanMeshCannotSign
+        exp_alerts:
+          - exp_labels: {severity: warning, job: witan, instance: n1}
+            exp_annotations: {summary: "n1 cannot sign certificates"}
+  - interval: 1m
+    input_series:
       - series: 'witan_mirror_lag_seconds{job="witan", instance="n1"}'
         values: 0+60x30
     alert_rule_test:
@@ -258,6 +268,8 @@ tests:
         values: 4x30
       - series: 'witan_mesh_signer_expiry_timestamp_seconds{job="witan", instance="n1"}'
         values: 9000000x30
+      - series: 'witan_mesh_can_sign{job="witan", instance="n1"}'
+        values: 1x30
       - series: 'witan_mirror_lag_seconds{job="witan", instance="n1"}'
         values: 0x30
     promql_expr_test:

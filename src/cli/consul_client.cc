@@ -99,7 +99,8 @@ Result<std::string> read_consul_token(const GoFlags& flags) {
   const bool has_flag = !flags.text("token").empty();
   const std::string file = flags.text("token-file", has_flag ? "" : variable_or("CONSUL_HTTP_TOKEN_FILE", ""));
   if (file.empty()) return has_flag ? flags.text("token") : variable_or("CONSUL_HTTP_TOKEN", "");
-  const Result<std::string> text = os::read_whole_file(file, 1);
+  Result<std::string> text = os::read_whole_file(file, 1);
+  if (text) text = os::normalize_text(*text);
   if (!text) return fail(Code::Invalid, fmt::format("Error loading token file {}: {}", file, text.error().message));
   return std::string(absl::StripAsciiWhitespace(*text));
 }

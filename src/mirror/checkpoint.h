@@ -10,6 +10,9 @@
 
 namespace witan::mirror {
 
+// In place of the id of a cluster: the source has lost revisions that the copy has.
+inline constexpr uint64_t kLostSource = 0;
+
 struct Checkpoint {
   uint64_t cluster = 0;           // the id of the source
   std::string prefix;             // in the source

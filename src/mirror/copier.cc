@@ -15,6 +15,12 @@ constexpr Duration kProbeInterval = milliseconds(250);
 constexpr Duration kQuietInterval = seconds(5);
 constexpr Duration kReportInterval = seconds(5);
 
+Error lost_source() {
+  return {Code::Invalid,
+          "its keys are newer than the source, which was restored, has lost its data or is another "
+          "cluster; save what you need from the copy, and then use --overwrite once"};
+}
+
 }  // namespace
 
 Copier::Copier(const Parts& parts, client::Compare leadership, bool& overwrite, Handlers handlers)
@@ -85,15 +91,15 @@ Result<> Copier::take_checkpoint(const client::TxnResponse& response, const clie
     return {};
   }
   const Checkpoint found = TRY(decode_checkpoint(stored.front().value));
+  if (found.cluster == kLostSource) return lost_source();
   if (found.cluster != source.cluster_id || found.prefix != prefixes.source) {
     return fail(Code::Invalid,
-                fmt::format("its keys are a copy of {} in the cluster {:x}, but the source is the cluster "
-                            "{:x}; use --overwrite to replace them",
-                            json_string(found.prefix), found.cluster, source.cluster_id));
+                fmt::format("its keys are a copy of {} in the cluster {:x}, and not of {} in the cluster "
+                            "{:x}; correct the command, or use --overwrite to replace them",
+                            json_string(found.prefix), found.cluster, json_string(prefixes.source), source.cluster_id));
   }
-  comparison_reason_ = found.revision == 0                ? "the last one is unfinished"
-                       : found.revision > source.revision ? "the source was restored"
-                                                          : "";
+  source_is_lost_ = found.revision > source.revision;
+  comparison_reason_ = found.revision == 0 ? "the last one is unfinished" : "";
   if (comparison_reason_.empty()) parts_.progress.revision = received_ = checkpoint_.revision = found.revision;
   return {};
 }
@@ -101,7 +107,8 @@ Result<> Copier::take_checkpoint(const client::TxnResponse& response, const clie
 // Two clusters may have the same id, so the key of the leadership shows whether both are one cluster.
 void Copier::check_overlap() {
   const auto start = [this] {
-    if (comparison_reason_.empty()) parts_.log.info("continuing after revision {} of the source", received_);
+    if (comparison_reason_.empty() && !source_is_lost_)
+      parts_.log.info("continuing after revision {} of the source", received_);
     busy_ = false;
     proceed();
     probe();
@@ -155,6 +162,7 @@ void Copier::on_batch(client::WatchBatch batch) {
 
 // Starts the next piece of work. The changes that have arrived come before a comparison, so that the order holds.
 void Copier::proceed() {
+  if (source_is_lost_) return give_up_source();
   if (!watch_ && !comparison_ && comparison_reason_.empty() && changes_.bytes() < kMaxWaitingBytes / 2) watch();
   if (busy_) return;
   const Instant now = parts_.source.loop().now();
@@ -169,6 +177,13 @@ void Copier::proceed() {
   note_progress(received_);
   const bool has_stood = quiet_.revision > checkpoint_.revision && now - quiet_.sent >= kQuietInterval;
   if (has_stood) commit({}, received_ = std::max(received_, std::exchange(quiet_, {}).revision));
+}
+
+// The mark in the checkpoint also stops a later mirror, for which the revision of the source may be high enough again.
+void Copier::give_up_source() {
+  if (busy_) return;
+  if (std::exchange(checkpoint_.cluster, kLostSource) == kLostSource) return fail_with("destination", lost_source());
+  commit({}, 0);
 }
 
 void Copier::start_comparison() {
@@ -225,7 +240,7 @@ void Copier::commit(std::vector<client::RequestOp> operations, client::Revision 
     overwrite_ = false;
     busy_ = false;
     parts_.progress.changes += count;
-    if (!comparison_) note_progress(checkpoint_.revision);
+    if (!comparison_ && !source_is_lost_) note_progress(checkpoint_.revision);
     proceed();
   }));
 }
@@ -238,7 +253,8 @@ void Copier::probe() {
     if (!probe_) probe_ = {sent, source.revision};
     timer_.start(kProbeInterval, [this] { probe(); });
     if (std::exchange(restores_, parts_.source.restores()) != parts_.source.restores() || source.revision < known) {
-      return begin_comparison("the source was restored");
+      source_is_lost_ = true;
+      watch_.reset();
     }
     if (watch_ && probe_->revision > received_) watch_->request_progress();
     proceed();

@@ -62,6 +62,7 @@ class Copier {
   Result<> take_checkpoint(const client::TxnResponse& response, const client::ResponseHeader& source);
   void check_overlap();
   void begin_comparison(std::string_view reason);
+  void give_up_source();
   void start_comparison();
   void continue_comparison();
   void watch();
@@ -81,6 +82,7 @@ class Copier {
   Checkpoint checkpoint_;           // as stored, after the transaction in progress
   client::Revision stored_at_ = 0;  // the revision of the checkpoint in the destination; 0: it does not exist
   uint64_t restores_ = 0;           // of the source
+  bool source_is_lost_ = false;     // it lacks revisions that the copy has
   bool busy_ = true;                // a read for the start or for a comparison, or a transaction, is in progress
   std::string comparison_reason_;   // not empty: a comparison begins after the work in progress
   std::optional<Comparison> comparison_;

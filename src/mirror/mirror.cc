@@ -17,6 +17,7 @@ constexpr env::Metric kChangesMetric{"witan_mirror_changes_total", MetricKind::C
 constexpr env::Metric kComparisonsMetric{"witan_mirror_comparisons_total", MetricKind::Counter,
                                          "Comparisons of all keys."};
 
+constexpr Duration kElectionPatience = seconds(5);  // without another candidate
 constexpr Duration kPauseAfterError = milliseconds(500);
 
 }  // namespace
@@ -41,6 +42,11 @@ Mirror::Mirror(client::Api& source, client::Api& destination, Options options, F
 // A read comes first, because a campaign waits without an error while the destination is unreachable.
 void Mirror::campaign() {
   auto on_place = guard_.wrap([this](Result<client::Place> place) {
+    if (!place && place.error().code == Code::Timeout) {
+      return on_error({Code::Unavailable,
+                       "the destination has no room for the election, or another mirror has won it; "
+                       "`witan status` shows a full quota"});
+    }
     if (!place) return on_error(place.error());
     leadership_ = std::move(*place);
     log_.info("this mirror is the active one");
@@ -48,15 +54,18 @@ void Mirror::campaign() {
   });
   const std::string name = election_.name() + '/';
   const client::RangeRequest others{.key = name, .range_end = client::prefix_end(name), .count_only = true};
-  destination_.range(others, kRequestTimeout,
-                     guard_.wrap([this, on_place = std::move(on_place)](const auto& response) mutable {
-                       if (!response) return on_error(described("destination", response.error()));
-                       if (response->count > 0) {
-                         log_.info("waiting, because another mirror is active");
-                         problem_.clear();
-                       }
-                       if (on_end_) election_.campaign(options_.name, Instant::never(), std::move(on_place));
-                     }));
+  destination_.range(
+      others, kRequestTimeout, guard_.wrap([this, on_place = std::move(on_place)](const auto& response) mutable {
+        if (!response) return on_error(described("destination", response.error()));
+        if (response->count > 0) {
+          log_.info("waiting, because another mirror is active");
+          problem_.clear();
+        }
+        if (on_end_)
+          election_.campaign(options_.name,
+                             response->count > 0 ? Instant::never() : source_.loop().now() + kElectionPatience,
+                             std::move(on_place));
+      }));
 }
 
 void Mirror::copy() {

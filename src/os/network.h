@@ -21,6 +21,9 @@ struct NetworkOptions {
   // the connection, and the peer would lose the last bytes sent. HTTP/2's windows let a client have less than this in
   // flight.
   size_t max_discarded = size_t{16} << 20;
+  // A connection that ends before its output was closed and flushed is reset, also if the process dies. So its peer
+  // cannot take a part of the bytes for all of them.
+  bool resets_unfinished = false;
   // Descriptors that listeners leave free. A new connection that would need one of them is closed at once, because a
   // member that cannot open the next file of its log stops. 0: listeners may use all descriptors.
   size_t spare_descriptors = 0;

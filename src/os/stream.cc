@@ -55,12 +55,21 @@ Stream::Stream(Loop& loop, asio::ip::tcp::socket socket, const NetworkOptions& o
   socket_.set_option(asio::ip::tcp::no_delay(true), ignored);
   // Keep-alive detects that a peer's machine has vanished, even if nothing is written to the peer.
   socket_.set_option(asio::socket_base::keep_alive(true), ignored);
+  if (options_.resets_unfinished) socket_.set_option(asio::socket_base::linger(true, 0), ignored);
 }
 
 Stream::~Stream() {
   loop_.impl().remove_stream(id_);
   loop_.cancel(linger_timer_);
+  close_socket();
+}
+
+void Stream::close_socket() {
   error_code ignored;
+  const bool is_finished = out_.empty() && (closing_ || output_ != Output::Open);
+  if (options_.resets_unfinished && is_finished && socket_.is_open()) {
+    socket_.set_option(asio::socket_base::linger(false, 0), ignored);
+  }
   socket_.close(ignored);
 }
 
@@ -271,11 +280,10 @@ void Stream::on_linger() {
 void Stream::end(std::string_view reason) {
   ended_ = true;
   end_reason_ = reason;
+  close_socket();
   out_.clear();
   held_ = 0;
   loop_.cancel(std::exchange(linger_timer_, 0));
-  error_code ignored;
-  socket_.close(ignored);
   report_end();
 }
 

@@ -42,6 +42,7 @@ class Stream final : public env::Connection, public TurnEndHandler {
   void on_input_ended();
   void deliver_held();
   void deliver(size_t n);
+  void close_socket();
   void flush_at_turn_end();
   void flush();
   bool send_some();

@@ -104,7 +104,8 @@ void Inbound::admit(const std::string& source, std::unique_ptr<env::Connection> 
         fmt::format("refused {} at {}: max_inbound_connections is {}", source, remote, limits.max_inbound_connections));
   }
   const uint64_t id = ++last_visit_;
-  visits_[id] = {source, std::make_unique<Tunnel>(std::move(connection), [this, id] { visits_.erase(id); })};
+  visits_[id] = {source,
+                 std::make_unique<Tunnel>(context_.loop, std::move(connection), [this, id] { visits_.erase(id); })};
   context_.plain.connect(context_.loop, plan_.local, limits.local_connect_timeout, guard_.wrap([this, id](auto local) {
     const auto visit = visits_.find(id);
     if (visit == visits_.end()) return;

@@ -190,8 +190,8 @@ void Trunk::open(Duration timeout, Connected done) {
 
 void Trunk::finish_opening(uint32_t id, const Result<>& result) {
   Opening opening = std::move(openings_.extract(id).mapped());
-  if (!result && result.error().code != Code::Timeout) opening.stream->detach();
-  result ? opening.done(std::unique_ptr<env::Connection>(std::move(opening.stream))) : opening.done(result.error());
+  if (!result && result.error().code != Code::Timeout) find(id)->detach();
+  result ? opening.done(std::move(opening.stream)) : opening.done(result.error());
 }
 
 void Trunk::retire() {

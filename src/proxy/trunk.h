@@ -54,7 +54,7 @@ class Trunk final : private env::ConnectionHandler {
   class Stream;
   enum class Frame : uint8_t { Open = 1, Accept, Data, Credit, End, Reset };
   struct Opening {
-    std::unique_ptr<Stream> stream;
+    std::unique_ptr<env::Connection> stream;
     Connected done;
     std::unique_ptr<env::Timer> timer;
   };

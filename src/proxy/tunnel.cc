@@ -1,10 +1,12 @@
 #include "proxy/tunnel.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace witan::proxy {
 
-Tunnel::Tunnel(std::unique_ptr<env::Connection> first, Task on_end) : on_end_(std::move(on_end)) {
+Tunnel::Tunnel(env::Loop& loop, std::unique_ptr<env::Connection> first, Task on_end)
+    : on_end_(std::move(on_end)), timer_(loop) {
   first_.connection = std::move(first);
 }
 
@@ -28,19 +30,25 @@ void Tunnel::Side::on_drained() {
 
 bool Tunnel::Side::on_input_ended() {
   input_ended = true;
-  if (other.closed) return false;
+  if (other.closed) return true;
   other.input_ended ? other.connection->close_after_flush() : other.connection->close_output();
   return !other.input_ended;
 }
 
-// A broken connection aborts the other one, so that its peer can tell the break from an end. Bytes that have already
-// arrived are sent first.
 void Tunnel::Side::on_closed(std::string_view /*reason*/) {
   closed = true;
-  const bool is_broken = !input_ended || !other.input_ended;
-  if (other.closed || (is_broken && other.connection->unsent() == 0)) return std::exchange(tunnel.on_end_, nullptr)();
-  other.connection->pause_reading(false);
-  other.connection->close_after_flush();
+  if (other.closed) return std::exchange(tunnel.on_end_, nullptr)();
+  input_ended&& other.input_ended ? other.connection->close_after_flush() : tunnel.end_when_sent(other, {});
+}
+
+// The bytes that arrived before a break are sent first. A connection does not report that it has sent all bytes.
+void Tunnel::end_when_sent(const Side& side, Duration waited) {
+  static constexpr Duration kPatience = seconds(60);
+  const Duration pause = std::clamp<Duration>(waited, milliseconds(1), milliseconds(250));
+  timer_.start(pause, [this, &side, waited = waited + pause] {
+    side.connection->unsent() > 0 && waited < kPatience ? end_when_sent(side, waited)
+                                                        : std::exchange(on_end_, nullptr)();
+  });
 }
 
 }  // namespace witan::proxy

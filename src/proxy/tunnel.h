@@ -6,17 +6,19 @@
 
 #include "base/function.h"
 #include "env/network.h"
+#include "env/timer.h"
 
 namespace witan::proxy {
 
-// The end of one connection's input closes only the output of the other one. The destructor aborts both.
+// The end of one connection's input closes only the output of the other one. A break of one, and the
+// destructor, abort the other one.
 class Tunnel {
  public:
   // A connection is not read while the other one has more unsent bytes. Must exceed the network's low-water mark.
   static constexpr size_t kHighWater = size_t{128} << 10;
 
   // Holds `first`, without reading it. `on_end` runs when both connections have ended, and should destroy the tunnel.
-  Tunnel(std::unique_ptr<env::Connection> first, Task on_end);
+  Tunnel(env::Loop& loop, std::unique_ptr<env::Connection> first, Task on_end);
   void start(std::unique_ptr<env::Connection> second);
 
  private:
@@ -35,9 +37,12 @@ class Tunnel {
     bool closed = false;
   };
 
+  void end_when_sent(const Side& side, Duration waited);
+
   Side first_{*this, second_};
   Side second_{*this, first_};
   Task on_end_;
+  env::Timer timer_;
 };
 
 }  // namespace witan::proxy

@@ -45,7 +45,7 @@ void Upstream::listen() {
   if (listener_ || context_.loop.now() < next_listen_) return;
   const auto accept = [this](std::unique_ptr<env::Connection> connection) {
     const uint64_t id = ++last_tunnel_;
-    tunnels_[id] = std::make_unique<Tunnel>(std::move(connection), [this, id] { tunnels_.erase(id); });
+    tunnels_[id] = std::make_unique<Tunnel>(context_.loop, std::move(connection), [this, id] { tunnels_.erase(id); });
     dial({id});
   };
   std::vector<env::AcceptTarget> targets;

@@ -128,7 +128,9 @@ class MemberClient::Call final : public env::Operation, private env::ConnectionH
   void on_closed(std::string_view reason) override { fail_with(reason); }
 
   void fail_with(std::string_view reason) {
-    finish(fail(line_ ? Code::Unknown : Code::Unavailable, fmt::format("{}: {}", client_.address_.text(), reason)));
+    const std::string address = client_.address_.text();
+    const std::string message = reason.contains(address) ? std::string(reason) : fmt::format("{}: {}", address, reason);
+    finish(fail(line_ ? Code::Unknown : Code::Unavailable, message));
   }
   // The callback may destroy this object.
   void finish(Result<wire::Http1Answer> result) {

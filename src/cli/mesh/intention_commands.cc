@@ -64,6 +64,8 @@ Result<int> consul_intention_create(const ConsulClient& client, const GoFlags& f
 
 Result<int> consul_intention_delete(const ConsulClient& client, const GoFlags& flags) {
   const ConsulUrl url = TRY(url_of_intention(flags));
+  // The API also reports success for a pair without an intention, which would hide a typing error.
+  TRY(in_context("Error deleting the intention", client.call("GET", url)));
   TRY(in_context("Error deleting the intention", client.call("DELETE", url)));
   return print_line("Intention deleted.");
 }

@@ -109,9 +109,13 @@ Result<std::string> register_proxy(const ConsulClient& client, const GoFlags& fl
 
 Result<> run_proxy(const ConsulClient& client, proxy::Options options, LogSink& sink) {
   // A reader may stall for a minute after both ends have closed, without losing the last bytes.
-  os::Network plain(
-      {.linger = seconds(60), .max_discarded = size_t{1} << 20, .spare_descriptors = 64, .log = {&sink, "network"}});
-  ApiNetwork api(plain, client.tls);
+  os::Network plain({.linger = seconds(60),
+                     .max_discarded = size_t{1} << 20,
+                     .resets_unfinished = true,
+                     .spare_descriptors = 64,
+                     .log = {&sink, "network"}});
+  os::Network for_api;
+  ApiNetwork api(for_api, client.tls);
   const auto credentials =
       std::make_shared<os::TlsCredentials>(os::CertificateFiles(), os::TlsUse::Server, std::vector<os::ClusterKey>());
   os::TlsPolicy policy{.ends = os::TlsPolicy::Ends::Group,

@@ -25,6 +25,9 @@ constexpr env::Metric kLeavesMetric{"witan_mesh_certificates_total", env::Metric
 constexpr env::Metric kSignerExpiryMetric{"witan_mesh_signer_expiry_timestamp_seconds", env::MetricKind::Gauge,
                                           "End of the certificate with which this datacenter signs."};
 
+constexpr env::Metric kCanSignMetric{"witan_mesh_can_sign", env::MetricKind::Gauge,
+                                     "1 if this member can decrypt the key of a valid signer."};
+
 struct Signing final : env::Operation {
   Guard guard;
 };
@@ -99,10 +102,18 @@ bool Authority::needs_work() const {
          is_due(roots_->active().certificate, now);
 }
 
+// Otherwise a wrong key file would show only when a certificate is due.
+void Authority::check_key() {
+  if (!signer_ || secrets().of_cluster.empty()) return;
+  const Result<std::string> key = signer_->unseal(secrets());
+  if (!std::exchange(lacks_key_, !key) && !key) context_.log.warn("this member cannot sign: {}", key.error().message);
+}
+
 void Authority::tick() {
   if (!roots_) return;
   timer_.start(kAuthorityTick, [this] { tick(); });
   for (Done& done : std::exchange(awaiting_roots_, {})) done({});
+  check_key();
   if (!context_.live.is_leader() || !waiting_.empty() || !needs_work()) return;
   maintain([this](const Result<>& maintained) {
     const std::string problem = maintained ? "" : printable(maintained.error().message.substr(0, 500));
@@ -295,6 +306,7 @@ std::unique_ptr<env::Operation> Authority::sign(Order order, Function<void(Resul
 
 void Authority::measure(env::MetricPage& page) const {
   if (!signer_) return;
+  page.add(kCanSignMetric, can_sign() && !lacks_key_ ? 1 : 0);
   page.add(kLeavesMetric, static_cast<double>(leaves_));
   page.add(kSignerExpiryMetric, static_cast<double>(signer_->certificate.end.ms) / 1000);
 }

@@ -46,6 +46,7 @@ class Authority final : public LeafSource, private ViewObserver {
   bool can_sign() const;
   bool needs_work() const;
   void tick();
+  void check_key();
   // Brings the keys of the authority up to date. One run serves all callers.
   void maintain(Done done);
   void store_secret();
@@ -66,6 +67,7 @@ class Authority final : public LeafSource, private ViewObserver {
   std::vector<Done> awaiting_roots_;
   WaitPtr roots_request_;
   std::string problem_;  // the last one that was logged
+  bool lacks_key_ = false;
   Instant second_begin_;
   int64_t signatures_ = 0;  // since `second_begin_`
   uint64_t leaves_ = 0;

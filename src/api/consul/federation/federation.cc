@@ -201,6 +201,11 @@ void Federation::greet(Server& server) {
 }
 
 Result<Greeting> Federation::read_answer(const Server& server, const Result<wire::Http1Answer>& answer) const {
+  if (!answer && !server.in_pool() && server.contact.name.empty() &&
+      answer.error().message.ends_with("closed by peer")) {
+    return fail(Code::Refused,
+                answer.error().message + "; --federate needs the etcd port, with https:// if it has TLS");
+  }
   if (!answer) return answer.error();
   const auto refusal = [&](std::string_view why) {
     return fail(Code::Refused, fmt::format("{}: {}", server.contact.address.text(), printable(why.substr(0, 300))));

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include <fmt/format.h>
+
 #include "mesh/config_entries.h"
 #include "mesh/roots.h"
 
@@ -132,7 +134,23 @@ class TableStep {
   size_t bytes_ = 0;
 };
 
+// Empty if the primary datacenter has no authority.
+std::string trust_domain_in(const wire::TextMap& primary) {
+  const auto roots = primary.find(std::string(mesh::kRootsKey));
+  return roots == primary.end() ? "" : wire::JsonDocument(roots->second).root()["trust_domain"].text();
+}
+
 }  // namespace
+
+Result<> check_lineage(const View& view, const wire::TextMap& primary) {
+  const store::VersionRef known = view.find(kPrimaryKey);
+  if (!known || known->value.view() == trust_domain_in(primary)) return {};
+  return fail(Code::Refused,
+              fmt::format("it has another trust domain than before, so it has lost its data or is another "
+                          "cluster: restore it, or make this datacenter the primary one. To replace the "
+                          "copy anyway, run `witan del {}` here",
+                          kPrimaryKey));
+}
 
 auth::Tables shared_tables(const auth::Tables& tables) {
   auth::Tables shared{.revision = tables.revision, .policies = tables.policies};
@@ -155,6 +173,10 @@ bool plan_key_step(Draft& draft, const wire::TextMap& primary) {
   const View& view = draft.view();
   size_t records = 0;
   size_t bytes = 0;
+  if (const std::string domain = trust_domain_in(primary); !domain.empty() && !view.find(kPrimaryKey)) {
+    draft.put(kPrimaryKey, domain);
+    ++records;
+  }
   for (const auto& [key, value] : primary) {
     const store::VersionRef present = view.find(key);
     if (!is_shared_key(key) || (present && present->value.view() == value)) continue;

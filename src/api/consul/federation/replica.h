@@ -17,6 +17,12 @@ auth::Tables shared_tables(const auth::Tables& tables);
 bool plan_table_step(const auth::Tables& own, const auth::Tables& primary, std::string_view datacenter,
                      auth::Change& change);
 
+// Has the trust domain of the primary datacenter from which this one has copied. An operator may delete the key.
+inline constexpr std::string_view kPrimaryKey = "/witan/primary";
+
+// Keeps a primary datacenter that has lost its data from erasing the copy. Error: Refused, with the next steps.
+Result<> check_lineage(const View& view, const wire::TextMap& primary);
+
 // True for the roots and the config entries.
 bool is_shared_key(std::string_view key);
 // The same as plan_table_step() for these keys. `primary` maps keys to values.

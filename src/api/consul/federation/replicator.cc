@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "api/consul/acl/gate.h"
+#include "api/consul/connect/authority.h"
 #include "api/consul/federation/forwarding.h"
 #include "api/consul/federation/replica.h"
 #include "api/consul/link/extract.h"
@@ -29,7 +30,9 @@ class ReplicaWait final : public Wait {
       : context_(context), credentials_(request.credentials), tables_version_(request.target.get("tables")),
         keys_version_(request.target.get("keys")), respond_(std::move(respond)),
         until_(context.loop.now() + kReplicaWait), timer_(context.loop) {
-    poll();
+    // The secondary datacenter recognizes this one by the trust domain.
+    Authority& authority = *context.authority;
+    authority.has_roots() ? poll() : authority.create_roots(guard_.wrap([this](const Result<>&) { poll(); }));
   }
   void end() override { until_ = Instant(); }
 
@@ -98,7 +101,7 @@ Replicator::Replicator(Context& context) : context_(context), current_at_(contex
 }
 
 void Replicator::fetch() {
-  if (!context_.live.is_leader()) {
+  if (!context_.live.is_leader() || !context_.live.view().ready()) {
     current_at_ = context_.loop.now();
     return timer_.start(milliseconds(100), [this] { fetch(); });
   }
@@ -130,7 +133,7 @@ Result<> Replicator::take(Result<Reply> reply) {
   if (in["keys"]) keys_ = std::move(keys);
   tables_version_ = in["tables_version"].text();
   keys_version_ = in["keys_version"].text();
-  return {};
+  return check_lineage(context_.live.view(), keys_);
 }
 
 void Replicator::apply_tables() {
