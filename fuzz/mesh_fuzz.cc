@@ -56,17 +56,20 @@ void fuzz_proxy(std::string_view text) {
   }
 }
 
+void fuzz_links(std::string_view text) {
+  check_round_trip(text, mirror::decode_checkpoint);
+  check_round_trip(text, api::consul::decode_greeting);
+  check_round_trip(text, api::consul::parse_query);
+  if (const auto part = dns::Part::parse(text)) CHECK(part->catalog.service_count() <= text.size());
+}
+
 }  // namespace
 }  // namespace witan
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
-  using namespace witan;
   const std::string_view text(reinterpret_cast<const char*>(data), size);
-  fuzz_mesh(text);
-  fuzz_proxy(text);
-  check_round_trip(text, mirror::decode_checkpoint);
-  check_round_trip(text, api::consul::decode_greeting);
-  check_round_trip(text, api::consul::parse_query);
-  if (const auto part = dns::Part::parse(text)) CHECK(part->catalog.service_count() <= size);
+  witan::fuzz_mesh(text);
+  witan::fuzz_proxy(text);
+  witan::fuzz_links(text);
   return 0;
 }

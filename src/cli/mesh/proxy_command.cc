@@ -87,7 +87,7 @@ Result<proxy::Options> proxy_options(const ConsulClient& client, const GoFlags& 
 // Returns the id of the instance. The check also removes the instance of a proxy that was killed.
 Result<std::string> register_proxy(const ConsulClient& client, const GoFlags& flags, const proxy::Plan& plan) {
   const std::string name = plan.service + "-proxy";
-  const std::string id = flags.text("register-id").empty() ? name : name + '-' + flags.text("register-id");
+  std::string id = flags.text("register-id").empty() ? name : name + '-' + flags.text("register-id");
   const bool is_wildcard = plan.listen->is_wildcard();
   const wire::JsonDocument self(is_wildcard ? client.call("GET", ConsulUrl("agent/self")).value_or(ConsulAnswer()).body
                                             : "");

@@ -36,7 +36,7 @@ Result<mesh::Signer> signer_in(Draft& draft) { return mesh::decode_signer(draft.
 
 // The trust domain of a root without a key stays, because clients may have stored it.
 std::string new_trust_domain(Draft& draft) {
-  const std::string old = wire::JsonDocument(draft.get(kCaRoot).value).root()["TrustDomain"].text();
+  std::string old = wire::JsonDocument(draft.get(kCaRoot).value).root()["TrustDomain"].text();
   if (old.ends_with(".consul") && discovery::is_uuid(old.substr(0, old.find('.')))) return old;
   return uuid_text(draft.view().membership().cluster_id, draft.rng().next()) + ".consul";
 }

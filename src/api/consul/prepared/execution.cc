@@ -56,7 +56,7 @@ Reply select_instances(const View& view, const Clearance& clearance, const Selec
     if (is_usable && clearance.sees(*one.service) && is_selected(selection, one)) found.push_back(std::move(one));
   }
   Rng(order.seed).shuffle(std::span(found));
-  std::ranges::stable_partition(
+  std::ranges::partition(
       found, [&](const registry::Instance& one) { return absl::EqualsIgnoreCase(one.node->name, order.near); });
   if (order.limit > 0 && found.size() > order.limit) found.resize(order.limit);
   if (order.for_dns) return records_reply(std::move(found));
