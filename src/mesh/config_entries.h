@@ -22,8 +22,8 @@ struct ConfigEntry {
   std::string name;
   wire::TextMap meta;
   std::vector<Intention> sources;  // of service-intentions
-  // Of service-defaults. The protocol is only kept, and 0 selects the default.
-  std::string protocol;
+  // Only the kind service-defaults has the next three fields. A limit of 0 selects the default limit.
+  std::string protocol;  // the API returns it; the proxy ignores it
   uint32_t max_inbound_connections = 0;
   uint32_t local_connect_timeout_ms = 0;
   std::string config;   // of proxy-defaults: a JSON object; may be empty
