@@ -3,8 +3,11 @@
 import concurrent.futures
 import contextlib
 import re
+import select
 import socket
+import socketserver
 import subprocess
+import threading
 import time
 
 import pytest
@@ -136,6 +139,39 @@ def test_query_fails_over_by_list_and_by_round_trip(federate, scene, tmp_path):
         assert executed(one, "nearest") == (name, 1, 1)
     register(one, "web", "10.0.0.1")
     assert (executed(one, "listed"), addresses(agent, "nearest.query.consul")) == (("dc1", 0, 1), ["10.0.0.1"])
+
+
+class SlowWay(socketserver.ThreadingTCPServer):
+    """Passes connections to a port, and delays each piece of both directions."""
+
+    daemon_threads = True
+
+    def __init__(self, port):
+        super().__init__(("127.0.0.1", 0), None)
+        self.port = port
+        threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
+
+    def finish_request(self, near, _):
+        with contextlib.suppress(OSError), mesh.connect(self.port) as far:
+            while piece := (source := select.select([near, far], [], [])[0][0]).recv(65536):
+                time.sleep(0.2)
+                (far if source is near else near).sendall(piece)
+
+    def __exit__(self, *_):
+        self.shutdown()
+        self.server_close()
+
+
+def test_nearest_datacenter_is_the_one_with_the_shorter_round_trip(make_consul):
+    far, near = (make_consul(1, f"--consul-datacenter={name}")[0] for name in ("dc2", "dc3"))
+    for server in (far, near):
+        register(server, "web", "10.0.0.2")
+    with SlowWay(far.client_port.number) as way:
+        one = make_consul(1, f"--federate=dc2=127.0.0.1:{way.server_address[1]}", f"--federate=dc3={near.endpoint}")[0]
+        eventually(lambda: len(reached_by(one)) == 2)
+        add_query(one, "nearest", NearestN=2)
+        assert one.get("/v1/catalog/datacenters").json == ["dc1", "dc3", "dc2"]
+        assert executed(one, "nearest") == ("dc3", 1, 1)
 
 
 def test_proxy_reaches_another_datacenter_under_the_intentions_and_roots_of_the_primary(federate, scene):

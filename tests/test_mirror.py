@@ -86,6 +86,25 @@ def test_compaction_during_a_stop_leads_to_a_comparison_that_writes_only_differe
     assert (pair.is_equal(), pair.copy.value(b"/b")) == (True, None)
 
 
+def test_write_is_refused_after_another_mirror_has_changed_the_checkpoint(pair):
+    mirror = pair.mirror().says("following")
+    pair.source.put(b"/a/first")
+    eventually(pair.is_equal)
+    pair.copy.put(b"/witan/mirrors/%2fa%2f*/checkpoint", b'{"version":1,"cluster":1,"prefix":"/b/","revision":1}')
+    pair.source.put(b"/a/late")
+    assert mirror.says("the leadership or the checkpoint has changed").wait_exit() == 1
+    assert pair.copy.value(b"/a/late") is None
+
+
+def test_write_is_refused_after_the_mirror_has_lost_its_key_in_the_election(pair):
+    mirror = pair.mirror().says("following")
+    ((key, _),) = pairs_of(pair.copy, b"/witan/mirrors/%2fa%2f*/election/")
+    pair.copy.delete(key)
+    pair.source.put(b"/a/late")
+    mirror.says("the leadership or the checkpoint has changed")
+    eventually(pair.is_equal)  # after a new election
+
+
 def test_lag_rises_while_the_destination_is_down(pair):
     address = f"127.0.0.1:{pair.port()}"
     mirror = pair.mirror("--metrics-listen", address).says("following")

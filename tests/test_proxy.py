@@ -172,13 +172,18 @@ def test_root_rotation_and_death_of_the_leader_fail_no_request(scene, make_consu
     other = servers[1]
     mesh.set_lifetimes(leader, "10s")
     consul(leader, "connect ca rotate", "-drop-old-roots")  # the first root would stay for its longer leaves
-    proxies = [scene.service(servers, "db", name)[0] for name in ("db1", "db2")]
+    proxies, ports = zip(*(scene.service(servers, "db", name) for name in ("db1", "db2")), strict=True)
+    first_roots = scene.identity(leader, "web")[1]
     _, port = scene.upstream(servers, "web", "db")
     first_root = leader.get("/v1/connect/ca/roots").json["ActiveRootID"]
     with mesh.Load(port) as load:
         consul(leader, "connect ca rotate")
         leader.kill()
         eventually(lambda: other.call("PUT", "/v1/connect/ca/rotate").status == 200)
+        # The load stays on its trunks, so a client with only the first root makes the handshakes.
+        renewals = proxies[0].output.text().count("using a certificate")
+        eventually(lambda: proxies[0].output.text().count("using a certificate") > renewals)
+        assert mesh.native_answer(ports[0], scene.identity(other, "web")[0], first_roots) == "db1"
         eventually(lambda: len(other.get("/v1/connect/ca/roots?stale").json["Roots"]) == 1, 40)
     assert other.get("/v1/connect/ca/roots").json["ActiveRootID"] != first_root
     assert set(load.answers) == {"db1", "db2"}
