@@ -10,4 +10,37 @@ command -v ccache > /dev/null || exec "$@"
 export CCACHE_BASEDIR="${0%/cmake/*}" CCACHE_NOHASHDIR=true
 # ccache needs this setting to cache files that use a precompiled header.
 export CCACHE_SLOPPINESS=pch_defines,time_macros,include_file_mtime,include_file_ctime
-exec ccache "$@"
+# A precompiled header differs in each folder, so ccache identifies it by the file HEADER.sum and not by its bytes.
+export CCACHE_PCH_EXTSUM=true
+
+previous= output=
+for word; do
+  shift
+  case "$previous $word" in
+    "-o "*) output=$word ;;
+    "-Xclang "*/cmake_pch.hxx) word=${word#"$PWD"/} ;; # ccache does not make this path relative
+  esac
+  set -- "$@" "$word"
+  previous=$word
+done
+case $output in
+  *.gch | *.pch) ;;
+  *) exec ccache "$@" ;;
+esac
+
+# Prints the code and the macros that the compiler command $@ precompiles.
+preprocess() {
+  for word; do
+    shift
+    case $word in
+      "$output") word=- ;;
+      "$output.d") word=/dev/null ;;
+      -c | -emit-pch) word=-E ;;
+    esac
+    set -- "$@" "$word"
+  done
+  "$@" -P -dD
+}
+text=$(preprocess "$@") || exit
+printf '%s' "$text" | sha256sum > "$output.sum"
+exec "$@"
