@@ -48,7 +48,7 @@ def pause(process):
         os.waitid(os.P_PID, process.pid, os.WSTOPPED | os.WEXITED | os.WNOWAIT)
 
 
-def some_for_ci(seeds, most=10):
+def some_for_ci(seeds, most=3):
     """Parameters for a test with random seeds: `./dev test --all` runs the first ones, and `./dev test NAME` all."""
     return [seed if number < most else pytest.param(seed, marks=pytest.mark.soak) for number, seed in enumerate(seeds)]
 

@@ -3,26 +3,27 @@
 import argparse
 import json
 import subprocess
-import sys
 
 import project
+import stages
 import suites
 from project import ROOT, Failed, say
 
 RELEASES = json.loads((ROOT / "tests" / "released" / "levels.json").read_text())
 
-# The marks of the tests of each part.
-PARTS = {
+# The marks of the black-box tests of each part.
+MARKS = {
     "upgrade": "accept and released",
     "install": "accept and not released and not agent and not etcd",
     "agent": "accept and agent",
     "etcd": "accept and etcd",
     "soak": "soak",
 }
+PARTS = ("code", *MARKS)
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
-    parser.add_argument("part", nargs="?", choices=list(PARTS), help="run only this part")
+    parser.add_argument("part", nargs="?", choices=PARTS, help="run only this part")
     parser.add_argument("name", nargs="?", help="run only tests whose name contains this text, such as a release")
 
 
@@ -42,16 +43,16 @@ def build_release(commit: str) -> None:
 
 
 def command(options: argparse.Namespace) -> None:
-    project.build("release", "witan_installable")
     tally = suites.Tally()
     for part in [options.part] if options.part else PARTS:
+        if part == "code":
+            stages.run(stages.BEYOND_CI, options.name, tally)
+            continue
+        project.build("release", "witan_installable")
         if part == "upgrade":
             for commit in [options.name] if options.name in RELEASES else RELEASES:
                 build_release(commit)
-        suites.run_pytest("tests", tally, name=options.name, marked=PARTS[part])
+        suites.run_pytest("tests", tally, name=options.name, marked=MARKS[part])
     if tally.total() == 0:
         raise Failed(f"no test of this part has a name that contains {options.name}")
-    for name in tally.failures:
-        print(f"FAILED {name}")
-    print(tally.summary(), flush=True)
-    sys.exit(1 if tally.failures else 0)
+    stages.exit_with(tally)

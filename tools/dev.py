@@ -14,7 +14,7 @@ import install
 import lint
 import project
 import sim
-import suites
+import stages
 import tidy
 from project import ROOT, Failed, say
 
@@ -26,10 +26,12 @@ examples:
   ./dev demo                      an application on three members, whose leaders are killed
   ./dev install ~/witan           the server, the command line, completions and the C++ client library
   ./dev package                   the same as Debian packages, in build/packages
-  ./dev test                      all tests that must pass before a commit (15 minutes)
+  ./dev test                      all tests that must pass before a commit
   ./dev test raft                 the unit tests of the module raft
   ./dev test Lease                every test whose name contains "Lease"
   ./dev test --all                everything: lint, sanitizers, fuzzers, deliberate bugs, long tests
+  ./dev test --ci                 the part of --all that CI runs
+  ./dev accept code               the rest of --all: the analyser, ThreadSanitizer, more worlds, deliberate bugs
   ./dev accept upgrade            build the releases, then upgrade and roll back their clusters under load
   ./dev accept agent              Patroni behind client agents while members are killed; more seeds against Consul
   ./dev sim                       random simulated worlds for one minute
@@ -77,7 +79,7 @@ def fmt(options):
 
 def tidy_command(options):
     tidy.require_clean()
-    if options.full and not lint.clang_tidy(lint.sources(".cc", ".h", under=options.paths), deep=True):
+    if options.full and not lint.clang_tidy(lint.sources(".cc", ".h", under=options.paths), lint.DEEP_ANALYSIS):
         raise Failed("clang-tidy found problems")
 
 
@@ -124,9 +126,10 @@ def parser():
     made.add_argument("directory", help="such as /usr/local, or ~/witan")
     made = command("package", install.package, "build release and replace the Debian packages in build/packages")
     made.add_argument("--version", help="version of the packages (default: from the project's version and the commit)")
-    made = command("test", suites.command, "build and run unit tests, a short simulation and short black-box tests")
+    made = command("test", stages.command, "build and run unit tests, a short simulation and short black-box tests")
     made.add_argument("name", nargs="?", help="a module of src/, to run its unit tests; or a part of test names")
     made.add_argument("--all", action="store_true", help="also run sanitizers, fuzzers, deliberate bugs, long tests")
+    made.add_argument("--ci", action="store_true", help="also run the part of --all that fits into the time of CI")
     accept.add_arguments(command("accept", accept.command, "run the long checks that CI leaves out"))
     made = command("fmt", fmt, "format every source file")
     made.add_argument("--check", action="store_true", help="change no file; fail if a file is not formatted")

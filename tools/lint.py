@@ -7,6 +7,7 @@ tests.
 import argparse
 import json
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -23,9 +24,14 @@ EXEMPT = "tools/lint_exempt.txt"
 REQUIREMENTS = ROOT / "tools" / "lint_requirements.txt"
 VENV = ROOT / "build" / "lint"
 BIOME_VERSION = "2.4.10"
+# Earlier versions also match every declaration of the system headers, which more than doubles the time.
+CLANG_TIDY = "clang-tidy-22"
 UNITS = "build/lint-units"
-# The deep analysis takes half a minute for a source and minutes for a test, which exceeds the time of CI.
+# The arguments for the path-sensitive analyser. Even the shallow mode takes longer than all other checks together. The
+# deep mode takes half a minute for a source and minutes for a test.
+NO_ANALYSIS = ["--checks=-clang-analyzer-*"]
 SHALLOW_ANALYSIS = [f"--extra-arg={word}" for word in ("-Xclang", "-analyzer-config", "-Xclang", "mode=shallow")]
+DEEP_ANALYSIS: list[str] = []
 # Copies from a release, which must never change.
 FROZEN = ("tests/released/include/", "tests/released/released_api.cc")
 
@@ -91,15 +97,27 @@ def compile_commands() -> Path:
     return folder
 
 
+def included_by(files: list[str]) -> set[str]:
+    """The headers of the project that `files` include, also through other headers."""
+    found: set[str] = set()
+    unread = list(files)
+    while unread:
+        included = re.findall(r'^#include "(.+)"', (ROOT / unread.pop()).read_text(), re.MULTILINE)
+        names = {f"{folder}/{name}" for name in included for folder in ("src", "include")}
+        unread += (new := [name for name in names - found if (ROOT / name).exists()])
+        found.update(new)
+    return found
+
+
 def units_of(files: list[str]) -> list[list[str]]:
     """Divides `files` into the units that clang-tidy parses. The standard headers cost more than most sources, so the
     sources of a folder of src/ are one unit, and its tests are another. A header is a unit if no source includes it."""
-    text = "".join((ROOT / name).read_text() for name in files if name.endswith(".cc"))
+    included = included_by([name for name in files if name.endswith(".cc")])
     units: dict[tuple[str, bool], list[str]] = {}
     for name in files:
         if name.startswith("src/") and name.endswith(".cc"):
             units.setdefault((os.path.dirname(name), name.endswith("_test.cc")), []).append(name)
-        elif f'#include "{name.split("/", 1)[-1]}"' not in text:
+        elif name not in included:
             units[name, False] = [name]
     return sorted(units.values(), key=len, reverse=True)
 
@@ -121,18 +139,18 @@ def write_units(units: list[list[str]], built: Path, folder: Path) -> list[Path]
     return paths
 
 
-def clang_tidy(files: list[str], deep: bool = False) -> bool:
-    """Reports findings in `files` only. With `deep`, the analyser follows long paths through functions."""
+def clang_tidy(files: list[str], analysis: Sequence[str]) -> bool:
+    """Reports findings in `files` only."""
     units = units_of(files)
     paths = write_units(units, compile_commands(), ROOT / UNITS)
-    command = ["env", "GLIBC_TUNABLES=glibc.malloc.hugetlb=1", "clang-tidy-19", f"-p={ROOT / UNITS}", "--quiet"]
+    command = ["env", "GLIBC_TUNABLES=glibc.malloc.hugetlb=1", CLANG_TIDY, f"-p={ROOT / UNITS}", "--quiet"]
     command += ["--header-filter=.*"]
     # clang-tidy guesses the flags of a file that the build does not compile. The builds check the warnings.
     folders = (ROOT / "src", ROOT / "include", ROOT / "build/tidy/generated", ROOT / "build/tidy/generated/proto/etcd")
     command += ["--extra-arg=-Wno-error", *(f"--extra-arg=-I{folder}" for folder in folders)]
-    command += [] if deep else SHALLOW_ANALYSIS
+    command += analysis
     cache = lint_cache.LintCache(lint_cache.default_folder(), ROOT, files)
-    program = Path(shutil.which("clang-tidy-19") or "").stat()
+    program = Path(shutil.which(CLANG_TIDY) or "").stat()
     settings = [command, program.st_size, program.st_mtime, (ROOT / ".clang-tidy").read_text()]
     entries = json.loads((ROOT / UNITS / "compile_commands.json").read_text())
     flags = {entry["file"]: entry["command"] for entry in entries}
@@ -162,7 +180,7 @@ def is_test(name: str) -> bool:
     return name.startswith("tests/") or Path(name).name.startswith("test_")
 
 
-def run(paths: Sequence[str] = ()) -> dict[str, bool]:
+def run(paths: Sequence[str] = (), analysis: Sequence[str] = SHALLOW_ANALYSIS) -> dict[str, bool]:
     """Checks the files under `paths`, and prints the findings. Returns for each check whether it passed."""
     exempt = {line for line in (ROOT / EXEMPT).read_text().splitlines() if line and not line.startswith("#")}
     missing = sorted(name for name in exempt if not (ROOT / name).exists())
@@ -179,7 +197,7 @@ def run(paths: Sequence[str] = ()) -> dict[str, bool]:
         results["biome"] = check_web()
         results["typescript"] = passes(["/usr/bin/tsc", "--project", "web"])
     if checked := [name for name in cpp if name not in exempt]:
-        results["clang-tidy"] = clang_tidy(checked)
+        results["clang-tidy"] = clang_tidy(checked, analysis)
     return results
 
 

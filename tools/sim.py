@@ -17,7 +17,7 @@ from concurrent.futures import FIRST_COMPLETED, ThreadPoolExecutor, wait
 import project
 from project import ROOT, Failed, say
 
-CHUNK = 50  # seeds per process
+CHUNK = 50  # most seeds per process
 # Worlds of ./dev test, and further ones of --all: (first seed, number of fixed seeds, number of random seeds). Failures
 # of random seeds are only reported, not counted, when CI is set.
 SHORT = (1, 100, 0)
@@ -195,7 +195,8 @@ class Runner:
 def run_seeds(first, count, jobs, summary, *, deadline=None, progress=False, preset="release", arguments=()):
     """Runs seeds first .. first + count - 1 (or until `deadline`), `jobs` at a time. Prints failures immediately."""
     end = first + min(count, MOST)
-    waiting = collections.deque((start, min(CHUNK, end - start)) for start in range(first, end, CHUNK))
+    chunk = min(CHUNK, count // (8 * jobs) + 1)  # so that few seeds also keep all cores busy
+    waiting = collections.deque((start, min(chunk, end - start)) for start in range(first, end, chunk))
     running = set()
     told = time.monotonic()
     with ThreadPoolExecutor(jobs) as pool:

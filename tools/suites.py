@@ -1,10 +1,7 @@
-"""./dev test: builds and runs the tests, and prints how many passed.
+"""Builds and runs suites of tests, and counts their results. stages.py has the order of the suites.
 
-Suites run one after the other, because black-box tests measure time and the machine may have only two cores. The short
-tests are tidy, the tests of tools/ and, with the release preset, unit tests, some simulated worlds and the short
-black-box tests. `--all` adds lint, the check of headers, more worlds, the long black-box tests, the deliberate bugs
-that the simulator must find, unit tests and fuzzers under asan, and the library, whole servers and clusters under tsan.
-`--all` skips the short tests if they have already passed on the same files.
+The short tests are tidy, the tests of tools/ and, with the release preset, unit tests, some simulated worlds and the
+short black-box tests.
 """
 
 import hashlib
@@ -13,21 +10,15 @@ import os
 import re
 import shutil
 import subprocess
-import sys
-import time
 import xml.etree.ElementTree as ElementTree
-from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 
-import fuzz
-import lint
 import project
 import sim
 import skips
 import tidy
 from project import ROOT, Failed, say
 
-FUZZ_SECONDS = 10
 SANITIZER_ENVIRONMENT = {
     # Debian's clang has no llvm-symbolizer, so use addr2line of binutils.
     "ASAN_OPTIONS": "external_symbolizer_path=/usr/bin/addr2line:detect_stack_use_after_return=1",
@@ -159,27 +150,6 @@ def run_pytest(folder, tally, *, name=None, marked=None, preset="release", at_on
         tally.failures.append(f"{folder}: pytest ended with status {code}")
 
 
-def run_fuzzers(names, tally):
-    """Runs each fuzzer for FUZZ_SECONDS, one per core at a time."""
-    environment = os.environ | SANITIZER_ENVIRONMENT
-
-    def run(name):
-        return name, subprocess.run(
-            fuzz.arguments(name, FUZZ_SECONDS, seeded=True), cwd=ROOT, env=environment, stdin=subprocess.DEVNULL,
-            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace",
-        )
-
-    if names:
-        say(f"fuzzing {', '.join(names)}, {FUZZ_SECONDS} s each")
-    with ThreadPoolExecutor(int(project.JOBS)) as pool:
-        for name, done in pool.map(run, names):
-            last = done.stdout.strip().splitlines()[-1:]
-            say(f"fuzz {name}: {last[0] if done.returncode == 0 and last else 'FAILED'}")
-            if done.returncode != 0:
-                print(done.stdout[-20000:], flush=True)
-            tally.add(f"fuzz {name}: {fuzz.finding(done.stdout)}", done.returncode == 0)
-
-
 def run_preset(preset, name, tally, *programs):
     """Builds `preset` and runs its unit tests. Returns False and counts a failure if the build fails."""
     try:
@@ -216,54 +186,6 @@ def run_short(options, tally):
         run_pytest("tests", tally, name=name, marked="not long and not accept", at_once=1 if name else 4)
 
 
-def run_rest(options, tally):
-    """Runs the tests that --all adds to the short tests."""
-    name = options.name
-    if name in (None, "lint"):
-        run_lint(tally)
-    if not names_module(name):
-        run_pytest("tools", tally, name=name, marked="long")
-        if not name:
-            build_extras(tally)
-        if not name or name in "simulator":
-            sim.test(tally, int(project.JOBS), sim.LONG, sim.LIBRARY_LONG, sim.CONSUL_LONG, sim.RECIPE_LONG)
-        marked = "long and not accept" + ("" if name else " and not soak")
-        run_pytest("tests", tally, name=name, marked=marked, at_once=1 if name else 2)
-    if not name or name in "planted":
-        sim.test_bugs(tally)
-    fuzzers = [f"fuzz_{fuzzer}" for fuzzer in chosen_fuzzers(name)]
-    if run_preset("asan", name, tally, *fuzzers):
-        run_fuzzers(chosen_fuzzers(name), tally)
-    # Only os and library use threads. Races between other modules are found by running whole servers.
-    if name in (None, "os", "threads") and run_preset("tsan", "os", tally, "witan"):
-        run_pytest("tests", tally, marked="threads and not long and not accept", preset="tsan")
-    if name in (None, "library", "threads"):
-        run_preset("tsan", "library", tally)
-
-
-def run_lint(tally):
-    try:
-        for check, passed in lint.run().items():
-            tally.add(f"lint: {check}", passed)
-    except Failed as failure:
-        say(str(failure))
-        tally.add("lint", False)
-
-
-def build_extras(tally):
-    """Compiles every header alone, and the benchmarks."""
-    try:
-        project.build("release", "extras")
-        tally.add("headers compile alone", True)
-    except Failed as failure:
-        say(str(failure))
-        tally.add("headers compile alone", False)
-
-
-def chosen_fuzzers(name):
-    return [fuzzer for fuzzer in fuzz.names() if not name or name in fuzzer]
-
-
 def digest_of_sources():
     """Hash of the names and contents of all files of the project, and of the rule for skipped tests."""
     digest = hashlib.sha256(b"CI" if skips.in_ci() else b"")
@@ -288,10 +210,10 @@ def passed_before(path, digest):
 
 
 def run_short_once(options, tally_path):
-    """Runs the short tests. With --all, reuses the result of an earlier run that passed on the same files."""
+    """Runs the short tests. With --all or --ci, reuses the result of an earlier run that passed on the same files."""
     whole = not options.name
     digest = digest_of_sources()
-    before = passed_before(tally_path, digest) if whole and options.all else None
+    before = passed_before(tally_path, digest) if whole and (options.all or options.ci) else None
     if before:
         say(f"the short tests have already passed on these files: {before.summary()}")
         return before
@@ -300,18 +222,3 @@ def run_short_once(options, tally_path):
     if whole and not tally.failures and digest == digest_of_sources():
         remember_passed(tally_path, digest, tally)
     return tally
-
-
-def command(options):
-    started = time.monotonic()
-    tally = run_short_once(options, ROOT / "build" / "short-tests.json")
-    if options.all:
-        run_rest(options, tally)
-    if tally.total() == 0:
-        raise Failed(f"no test has a name that contains {options.name}")
-    minutes, seconds = divmod(int(time.monotonic() - started), 60)
-    say(f"took {minutes} min {seconds} s")
-    for name in tally.failures:
-        print(f"FAILED {name}")
-    print(tally.summary(), flush=True)
-    sys.exit(1 if tally.failures else 0)

@@ -23,7 +23,7 @@ def failed_checks(tmp_path, monkeypatch):
     monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path / "cache"))
     monkeypatch.setattr(lint, "compile_commands", lambda: tmp_path)
 
-    def run(files, exempt=(), paths=()):
+    def run(files, exempt=(), paths=(), **options):
         for name, text in (files | {lint.EXEMPT: "\n".join(exempt)}).items():
             (tmp_path / name).parent.mkdir(exist_ok=True)
             (tmp_path / name).write_text(text)
@@ -31,7 +31,7 @@ def failed_checks(tmp_path, monkeypatch):
                     for name in files]
         (tmp_path / "compile_commands.json").write_text(json.dumps(commands))
         monkeypatch.setattr(project, "sources", lambda *suffixes: [name for name in files if name.endswith(suffixes)])
-        return [check for check, passed in lint.run(paths).items() if not passed]
+        return [check for check, passed in lint.run(paths, **options).items() if not passed]
 
     return run
 
@@ -53,11 +53,17 @@ def test_included_header_is_checked_unless_it_is_exempt(failed_checks):
     assert failed_checks(files, exempt=["src/a.h"]) == []
 
 
+def test_header_behind_an_exempt_header_is_checked_without_a_unit_of_its_own(failed_checks):
+    files = {"src/a.cc": '#include "a.h"\n', "src/a.h": '#include "b.h"\n', "src/b.h": ZERO_POINTER}
+    assert failed_checks(files, exempt=["src/a.h"]) == ["clang-tidy"]
+    assert lint.units_of(["src/a.cc", "src/b.h"]) == [["src/a.cc"]]
+
+
 def test_unit_that_passed_is_checked_again_only_after_a_change(failed_checks, monkeypatch, tmp_path):
     files = {"src/a.cc": '#include "a.h"\n', "src/b.cc": "int b;\n", "src/a.h": ZERO_POINTER}
     assert failed_checks(files, exempt=["src/a.h"]) == []
     with monkeypatch.context() as patch:
-        patch.setattr(lint, "passes", lambda command: "clang-tidy-19" not in command)
+        patch.setattr(lint, "passes", lambda command: lint.CLANG_TIDY not in command)
         assert failed_checks(files, exempt=["src/a.h"]) == []
         (tmp_path / ".clang-tidy").write_text((project.ROOT / ".clang-tidy").read_text() + "# edited\n")
         assert failed_checks(files, exempt=["src/a.h"]) == ["clang-tidy"]
@@ -73,6 +79,13 @@ def test_analyser_follows_every_source_of_a_folder(failed_checks, suffix):
     files = {f"src/a{suffix}": "int a;\n", f"src/b{suffix}": division, f"src/c{suffix}": "int c;\n"}
     assert failed_checks(files) == ["clang-tidy"]
     assert failed_checks(files, exempt=[f"src/b{suffix}"]) == []
+
+
+def test_pass_without_the_analyser_does_not_count_for_the_analyser(failed_checks):
+    division = {"src/a.cc": "int divide() {\n  int zero = 0;\n  return 1 / zero;\n}\n"}
+    assert failed_checks(division, analysis=lint.NO_ANALYSIS) == []
+    assert failed_checks(division) == ["clang-tidy"]
+    assert failed_checks({"src/a.cc": ZERO_POINTER}, analysis=lint.NO_ANALYSIS) == ["clang-tidy"]
 
 
 def test_exempt_file_must_be_formatted_and_exist(failed_checks):

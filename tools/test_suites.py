@@ -70,7 +70,7 @@ def test_all_reuses_short_tests_that_passed_on_the_same_files(tmp_path, monkeypa
     monkeypatch.setattr(suites, "run_short", run_short)
     monkeypatch.setattr(suites, "digest_of_sources", lambda: digest)
     kept = tmp_path / "build" / "kept.json"
-    short, everything = (SimpleNamespace(name=None, all=every) for every in (False, True))
+    short, everything = (SimpleNamespace(name=None, all=every, ci=False) for every in (False, True))
 
     digest, failures = "a", ["one"]
     suites.run_short_once(short, kept)

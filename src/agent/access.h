@@ -36,6 +36,7 @@ class Access final : public api::consul::RemoteAccess {
   const std::string& or_default(const std::string& token) const {
     return token.empty() ? settings_.default_token : token;
   }
+  const std::string& or_default(std::string&& token) const = delete;  // the result would dangle
   // Replaces the tokens of the services in the files.
   void set_definitions(const discovery::Definitions& definitions);
   // All tokens that may have the right on a service of this agent.

@@ -1,0 +1,135 @@
+"""./dev test: the short tests, and then the stages of --ci or --all.
+
+Stages run one after the other, because black-box tests measure time and the machine may have only two cores.
+"""
+
+import argparse
+import os
+import subprocess
+import sys
+import time
+from collections.abc import Callable, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from functools import partial
+from typing import NamedTuple, NoReturn
+
+import fuzz
+import lint
+import project
+import sim
+import suites
+from project import ROOT, Failed, say
+from suites import Tally
+
+FUZZ_SECONDS = 10
+
+
+class Stage(NamedTuple):
+    title: str
+    run: Callable[[str | None, Tally], None]  # the text selects tests, as in `./dev test NAME`; may raise Failed
+
+
+def run_lint(analysis: Sequence[str], name: str | None, tally: Tally) -> None:
+    if name in (None, "lint"):
+        for check, passed in lint.run(analysis=analysis).items():
+            tally.add(f"lint: {check}", passed)
+
+
+def run_long_tests(name: str | None, tally: Tally) -> None:
+    if not suites.names_module(name):
+        suites.run_pytest("tools", tally, name=name, marked="long")
+        marked = "long and not accept" + ("" if name else " and not soak")
+        suites.run_pytest("tests", tally, name=name, marked=marked, at_once=1 if name else 3)
+
+
+def run_fuzzer(name: str) -> subprocess.CompletedProcess[str]:
+    return subprocess.run(
+        fuzz.arguments(name, FUZZ_SECONDS, seeded=True), cwd=ROOT, env=os.environ | suites.SANITIZER_ENVIRONMENT,
+        stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace",
+        check=False,
+    )
+
+
+def run_asan(name: str | None, tally: Tally) -> None:
+    fuzzers = [fuzzer for fuzzer in fuzz.names() if not name or name in fuzzer]
+    if not suites.run_preset("asan", name, tally, *(f"fuzz_{fuzzer}" for fuzzer in fuzzers)):
+        return
+    with ThreadPoolExecutor(int(project.JOBS)) as pool:
+        for fuzzer, done in zip(fuzzers, pool.map(run_fuzzer, fuzzers), strict=True):
+            passed = done.returncode == 0
+            shown = done.stdout.strip().rpartition("\n")[2] if passed else "FAILED\n" + done.stdout[-20000:]
+            say(f"fuzz {fuzzer}: {shown}")
+            tally.add(f"fuzz {fuzzer}: {fuzz.finding(done.stdout)}", passed)
+
+
+def run_tsan(name: str | None, tally: Tally) -> None:
+    """Only os and library use threads. Races between other modules are found by running whole servers."""
+    if name in (None, "os", "threads") and suites.run_preset("tsan", "os", tally, "witan"):
+        suites.run_pytest("tests", tally, marked="threads and not long and not accept", preset="tsan")
+    if name in (None, "library", "threads"):
+        suites.run_preset("tsan", "library", tally)
+
+
+def build_extras(name: str | None, tally: Tally) -> None:
+    if name in (None, "headers"):
+        project.build("release", "extras")
+        tally.add("headers compile alone", True)
+
+
+def run_worlds(name: str | None, tally: Tally) -> None:
+    if not name or (name in "simulator" and not suites.names_module(name)):
+        project.build("release", "witan-sim")
+        sim.test(tally, int(project.JOBS), sim.LONG, sim.LIBRARY_LONG, sim.CONSUL_LONG, sim.RECIPE_LONG)
+
+
+def run_planted(name: str | None, tally: Tally) -> None:
+    if not name or name in "planted":
+        sim.test_bugs(tally)
+
+
+QUICK_LINT = Stage("lint without the analyser", partial(run_lint, lint.NO_ANALYSIS))
+# With the short tests, these stages must end within 70 minutes on two cores without any cache (docs/benchmarks.md).
+IN_CI = (QUICK_LINT, Stage("long tests", run_long_tests), Stage("AddressSanitizer and fuzzers", run_asan))
+BEYOND_CI = (
+    Stage("lint", partial(run_lint, lint.SHALLOW_ANALYSIS)),
+    Stage("headers alone, and benchmarks", build_extras),
+    Stage("ThreadSanitizer", run_tsan),
+    Stage("more simulated worlds", run_worlds),
+    Stage("deliberate bugs", run_planted),
+)
+ALL = tuple(stage for stage in IN_CI + BEYOND_CI if stage is not QUICK_LINT)
+
+
+def time_since(started: float) -> str:
+    minutes, seconds = divmod(int(time.monotonic() - started), 60)
+    return f"{minutes} min {seconds} s"
+
+
+def run(stages: Sequence[Stage], name: str | None, tally: Tally) -> None:
+    """A stage that fails does not stop the later stages."""
+    for stage in stages:
+        started, before = time.monotonic(), tally.total()
+        try:
+            stage.run(name, tally)
+        except Failed as failure:
+            say(str(failure))
+            tally.add(stage.title, False)
+        if tally.total() > before:
+            say(f"{stage.title}: took {time_since(started)}")
+
+
+def exit_with(tally: Tally) -> NoReturn:
+    for name in tally.failures:
+        print(f"FAILED {name}")
+    print(tally.summary(), flush=True)
+    sys.exit(1 if tally.failures else 0)
+
+
+def command(options: argparse.Namespace) -> None:
+    started = time.monotonic()
+    tally = suites.run_short_once(options, ROOT / "build" / "short-tests.json")
+    run(ALL if options.all else IN_CI if options.ci else (), options.name, tally)
+    if tally.total() == 0:
+        raise Failed(f"no test has a name that contains {options.name}")
+    say(f"took {time_since(started)}")
+    exit_with(tally)

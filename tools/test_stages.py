@@ -1,0 +1,57 @@
+"""No check of `./dev test --all` is lost between CI and `./dev accept`."""
+
+import subprocess
+
+import pytest
+
+import dev
+import lint
+import project
+import sim
+import stages
+import suites
+
+
+@pytest.fixture
+def work_of(monkeypatch):
+    """work_of(WORDS) returns the checks that `./dev WORDS` starts after the short tests."""
+    work = []
+
+    def note(entry, result=True):
+        work.append(entry)
+        return result
+
+    monkeypatch.setattr(suites, "run_short_once", lambda *_: suites.Tally(passed=1))
+    monkeypatch.setattr(suites, "run_pytest", lambda folder, _, marked, **__: note(f"{folder}: {marked}"))
+    monkeypatch.setattr(suites, "run_preset", lambda preset, name, *_: note(f"{preset} {name}"))
+    monkeypatch.setattr(project, "build", lambda _, target: target == "extras" and note(target))
+    monkeypatch.setattr(lint, "run", lambda analysis: note(analysis[-1], {"format": True}))
+    monkeypatch.setattr(sim, "test", lambda *_: note("worlds"))
+    monkeypatch.setattr(sim, "test_bugs", lambda _: note("bugs"))
+    monkeypatch.setattr(stages, "run_fuzzer", lambda name: note(name, subprocess.CompletedProcess([], 0, "")))
+
+    def run(*words):
+        work.clear()
+        options = dev.parser().parse_args(words)
+        with pytest.raises(SystemExit, match="0"):
+            options.action(options)
+        return set(work)
+
+    return run
+
+
+def test_ci_and_accept_together_run_all_checks(work_of):
+    in_ci, beyond = work_of("test", "--ci"), work_of("accept", "code")
+    assert in_ci | beyond == work_of("test", "--all") | set(lint.NO_ANALYSIS)
+    assert (in_ci & beyond, work_of("test")) == (set(), set())
+    assert {"asan None", "trunk", "tests: long and not accept and not soak"} < in_ci
+    assert {"tsan os", "tsan library", "worlds", "bugs", "extras", lint.SHALLOW_ANALYSIS[-1]} < beyond
+
+
+def test_stage_that_fails_is_counted_and_later_stages_run():
+    def fail(*_):
+        raise project.Failed("no compiler")
+
+    tally = suites.Tally()
+    stages.run([stages.Stage("first", fail), stages.Stage("second", lambda _, own: own.add("", True))], None, tally)
+    assert (tally.failures, tally.passed) == (["first"], 1)
