@@ -67,6 +67,12 @@ class Authority:
     def consul_flags(self, name):
         return (f"-ca-file={self.ca}", f"-client-cert={self.cert(name)}", f"-client-key={self.key(name)}")
 
+    def consul_settings(self, name):
+        """The block `tls` of Consul's files."""
+        files = {"ca_file": self.ca, "cert_file": self.cert(name), "key_file": self.key(name)}
+        return {"defaults": files | {"verify_incoming": True, "verify_outgoing": True},
+                "internal_rpc": {"verify_server_hostname": True}}
+
     def context(self, name=None):
         context = ssl.create_default_context(cafile=self.ca)
         if name:

@@ -109,6 +109,8 @@ def test_unknown_and_stopped_datacenters_and_loops_are_errors(federate):
 def test_bad_links_end_the_start(tmp_path):
     for flags, reason in [
         (("--federate=dc2=192.0.2.1:2379",), "without TLS"),
+        (("--federate=dc2=127.0.0.1.invalid:2379", "--primary-datacenter=dc3"), "without TLS"),
+        (("--federate=dc2=" + ",".join(f"127.0.0.1:{port}" for port in range(1, 258)),), "at most 256"),
         (("--federate=dc2=https://127.0.0.1:1",), "--trusted-ca-file"),
         (("--federate=127.0.0.1:1",), "NAME=ENDPOINTS"),
         (("--federate=DC 2=127.0.0.1:1",), "no name of a datacenter"),
@@ -190,6 +192,18 @@ def test_proxy_reaches_another_datacenter_under_the_intentions_and_roots_of_the_
     assert answer_at(local) == "db"
 
 
+def test_proxy_follows_a_query_to_another_datacenter_and_back(federate, scene):
+    one, two = federate(dc1=(), dc2=("--primary-datacenter=dc1",))
+    scene.service([one], "web", "near")
+    scene.service([two], "web", "far")
+    add_query(one, "any", NearestN=1)
+    _, port = scene.upstream([one], "api", "query:any")
+    with mesh.Load(port):
+        for enable, expected in (("true", "far"), ("false", "near")):
+            one.put(f"/v1/agent/service/maintenance/near?enable={enable}")
+            eventually(lambda name=expected: answer_at(port) == name)
+
+
 def test_primary_that_has_lost_its_data_does_not_erase_the_copy(federate, tmp_path):
     one, two = federate(dc1=(), dc2=("--primary-datacenter=dc1",))
     consul(one, "intention create", "-deny", "*", "*")
@@ -205,18 +219,35 @@ def test_primary_that_has_lost_its_data_does_not_erase_the_copy(federate, tmp_pa
     eventually(lambda: not two.get("/v1/connect/intentions").json)
 
 
-def test_consuls_configuration_joins_datacenters_and_replicates_tokens(scene, tmp_path):
+def wan_server(scene, name, **settings):
+    """Starts a datacenter from Consul's settings. Returns its server, and the value of retry_join_wan for others."""
+    wan = scene.port()
+    common = {"server": True, "bootstrap_expect": 1, "primary_datacenter": "dc1"}
+    agent = consul_agents.Agent(consul_agents.witan_as_consul(), name, scene.directory, datacenter=name, **common)
+    ports = {"http": agent.consul_port.number, "dns": -1, "serf_lan": agent.peer_port.number, "serf_wan": wan}
+    agent.settings |= settings | {"ports": ports | {"server": agent.client_port.number}}
+    scene.callback(agent.dispose)
+    assert agent.start().output.wait_for(harness.WitanServer.ready_line, 30)
+    return agent, [f"127.0.0.1:{wan}"]
+
+
+def test_only_servers_with_a_trusted_certificate_join_by_the_wan_port(scene, tmp_path):
+    names = [f"server.dc{number}.consul" for number in (1, 2, 3)]
+    ours, foreign = (certificates.Authority(tmp_path / name, names) for name in ("ours", "foreign"))
+    one, seed = wan_server(scene, "dc1", tls=ours.consul_settings(names[0]))
+    two, second = wan_server(scene, "dc2", tls=ours.consul_settings(names[1]), retry_join_wan=seed)
+    three, _ = wan_server(scene, "dc3", tls=foreign.consul_settings(names[2]), retry_join_wan=seed)
+    assert three.output.wait_for("its certificate is not valid", 20)
+    eventually(lambda: one.call("PUT", "/v1/kv/a?dc=dc2", "1").status == 200)
+    assert (two.get("/v1/kv/a?raw").text, one.get("/v1/catalog/datacenters").json) == ("1", ["dc1", "dc2"])
+    listed = one.get("/v1/agent/members?wan=1").json
+    assert [f"{member['Addr']}:{member['Port']}" for member in listed] == seed + second
+
+
+def test_consuls_configuration_joins_datacenters_and_replicates_tokens(scene):
     def server(name, **settings):
-        wan = scene.port()
         tokens = {"master": MANAGER, "agent": MANAGER, "replication": MANAGER}
-        acl = {"enabled": True, "default_policy": "deny", "tokens": tokens}
-        common = {"server": True, "bootstrap_expect": 1, "primary_datacenter": "dc1", "acl": acl}
-        agent = consul_agents.Agent(consul_agents.witan_as_consul(), name, tmp_path, datacenter=name, **common)
-        ports = {"http": agent.consul_port.number, "dns": -1, "serf_lan": agent.peer_port.number, "serf_wan": wan}
-        agent.settings |= settings | {"ports": ports | {"server": agent.client_port.number}}
-        scene.callback(agent.dispose)
-        assert agent.start().output.wait_for(harness.WitanServer.ready_line, 30)
-        return agent, [f"127.0.0.1:{wan}"]
+        return wan_server(scene, name, acl={"enabled": True, "default_policy": "deny", "tokens": tokens}, **settings)
 
     one, seed = server("dc1")
     two, three = (server(name, retry_join_wan=seed)[0] for name in ("dc2", "dc3"))

@@ -5,6 +5,7 @@ import subprocess
 
 import pytest
 
+import access
 import access_consul
 import consul_agents
 import harness
@@ -122,6 +123,8 @@ def test_rotation_keeps_old_and_new_certificates_valid_for_old_and_new_roots(sce
 def test_key_of_the_authority_leaves_only_in_a_backup_and_needs_the_key_file(scene, make_consul, tmp_path):
     first, second = tmp_path / "first.key", tmp_path / "second.key"
     for path in (first, second):
+        missing = run("serve", "--data-dir", tmp_path / "unused", "--ca-key-file", path, code=1)
+        assert f"--ca-key-file: the key file {path} cannot be read" in missing
         run("key", path)
     server = make_consul()[0]
     roots = scene.identity(server, "web")[1]
@@ -224,6 +227,37 @@ def test_tokens_decide_about_certificates_intentions_and_proxies(scene, tmp_path
         consul(server, "intention create", f"-token={owner}", "web", "db")
         eventually(lambda: answer_at(port) == "db")
         assert access_consul.ask(server, None, "GET", "connect/intentions").json == []
+
+
+def test_query_has_the_rights_of_its_token_and_keeps_the_token_secret(tmp_path):
+    with access.secured(tmp_path) as callers:
+        root, nobody = callers.root, callers.nobody
+        reader = callers.consul_token("reader", 'service_prefix "" { policy = "read" } node "a" { policy = "read" }')
+        for node in "ab":
+            instance = {"Node": node, "Address": "10.0.0.1", "Service": {"Service": "db"}}
+            assert root.consul("PUT", "catalog/register", instance).json
+        query = {"Name": "q", "Service": {"Service": "db"}}
+        path = "query/" + root.consul("POST", "query", query).json["ID"]
+        assert nobody.consul("GET", "query/q/execute").json["Nodes"] == []
+        assert root.consul("PUT", path, query | {"Token": reader.token}).status == 200
+        assert [one["Node"]["Node"] for one in nobody.consul("GET", "query/q/execute").json["Nodes"]] == ["a"]
+        (shown,) = root.consul("GET", path).json
+        assert shown["Token"] == "<hidden>"
+        assert "send its Token again" in root.consul("PUT", path, shown | {"Service": {"Service": "vault"}}).text
+        assert root.consul("DELETE", "acl/token/" + reader.accessor).json
+        assert nobody.consul("GET", "query/q/execute").status == 403
+
+
+def test_setting_of_a_proxy_that_is_no_number_is_refused(make_consul):
+    server = make_consul()[0]
+    for value, status in ((10, 200), ("10", 200), ("ten", 400), (-1, 400), ([1], 400), (1 << 32, 400)):
+        limits, timeout = {"max_inbound_connections": value, "other": "x"}, {"connect_timeout_ms": value}
+        answers = [server.call("PUT", "/v1/config", {"Kind": "proxy-defaults", "Name": "global", "Config": limits})]
+        upstream = {"DestinationName": "db", "LocalBindPort": 1, "Config": timeout}
+        for proxy in ({"Config": limits}, {"Upstreams": [upstream]}, {"Config": {"bind_port": value}}):
+            service = {"Name": "web", "Connect": {"SidecarService": {"Proxy": proxy, "Check": {"TTL": "1m"}}}}
+            answers.append(server.call("PUT", "/v1/agent/service/register", service))
+        assert {(one.status, "whole number" in one.text) for one in answers} == {(status, status == 400)}, value
 
 
 def test_proxies_on_a_client_agent_restart_while_no_member_answers(scene, tmp_path):

@@ -4,6 +4,7 @@ import random
 
 import pytest
 
+import access
 import client
 import harness
 import mesh
@@ -162,6 +163,32 @@ def test_mirror_refuses_to_copy_into_its_source_and_leaves_the_keys_of_witan(pai
         pair.source.put(key)
     run("mirror", "", *pair.words[2:], "--once")
     assert [key for key in (b"/witan/x", b"a", b"/a/1") if pair.copy.value(key) is not None] == [b"a", b"/a/1"]
+
+
+def test_mirror_needs_exactly_the_documented_rights(tmp_path):
+    with access.secured(tmp_path / "source") as source, access.secured(tmp_path / "copy") as copy:
+        source.root.put(b"/a/1", b"secret")
+        source.root.add_user("reader", b"/a/", kind=access.READ)
+        source.root.add_user("stranger", b"/b/")
+        copy.root.add_user("writer", b"/a/", b"/witan/mirrors/")
+        copy.root.add_user("data", b"/a/")
+        copy.root.add_user("checkpoint", b"/witan/mirrors/")
+
+        def words(*users):
+            first, second = (f"{name}:{access.password_of(name)}" for name in users)
+            ends = ("--endpoints", source.server.endpoint, "--to", copy.server.endpoint)
+            return "mirror", "/a/", *ends, "--user", first, "--to-user", second
+
+        assert "the source: etcdserver: permission denied" in run(*words("stranger", "writer"), code=1)
+        for user in ("data", "checkpoint"):
+            assert "the destination: etcdserver: permission denied" in run(*words("reader", user), code=1)
+        assert "authentication failed" in run(*words("reader", "unknown"), code=1)
+        with mesh.Scene(tmp_path) as scene:
+            mirror = scene.start("mirror", harness.require_witan(), *words("reader", "writer")).says("following")
+            source.root.put(b"/a/2", b"later")
+            eventually(lambda: pairs_of(copy.root) == [(b"/a/1", b"secret"), (b"/a/2", b"later")])
+            source.root.revoke("reader")
+            assert mirror.says("permission denied").wait_exit() == 1
 
 
 def test_mirror_continues_after_a_full_quota(make_cluster, tmp_path):

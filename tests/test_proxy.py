@@ -227,6 +227,11 @@ def test_proxy_registers_itself_until_it_is_stopped(scene, servers):
     proxy = scene.proxy(servers, "-service", "db", *flags)
     _, upstream = scene.upstream(servers, "web", "db")
     eventually(lambda: answer_at(upstream) == "db")
+    registered = servers[0].get("/v1/catalog/connect/db").json
+    for listen in (flags[1], f"127.0.0.1:{scene.port()}"):  # a second proxy with the same id fails to start
+        more = ("-listen", listen, *flags[2:], *(() if listen == flags[1] else ("-upstream", f"a:{echo.port}")))
+        assert "in use" in consul(servers[0], "connect proxy", "-service", "db", *more, code=1)
+        assert servers[0].get("/v1/catalog/connect/db").json == registered
     proxy.stop()
     assert (proxy.process.returncode, servers[0].get("/v1/health/connect/db").json) == (0, [])
 

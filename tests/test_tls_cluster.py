@@ -2,7 +2,6 @@
 
 import contextlib
 import dataclasses
-import functools
 import json
 import socket
 import subprocess
@@ -125,12 +124,6 @@ def test_witan_agent_uses_tls_on_both_sides(authority, tmp_path):
         assert "needs TLS" in witan("consul", "members", f"-http-addr={agent.consul_listen}").stderr
 
 
-def consul_tls(authority, name):
-    files = {"ca_file": authority.ca, "cert_file": authority.cert(name), "key_file": authority.key(name)}
-    return {"defaults": files | {"verify_incoming": True, "verify_outgoing": True},
-            "internal_rpc": {"verify_server_hostname": True}}
-
-
 def test_the_certificate_of_an_agent_gives_no_rights_of_a_member(authority, tmp_path):
     master = "11111111-1111-1111-1111-111111111111"
     acl = {"enabled": True, "default_policy": "deny"}
@@ -138,11 +131,11 @@ def test_the_certificate_of_an_agent_gives_no_rights_of_a_member(authority, tmp_
     program = consul_agents.witan_as_consul()
     with contextlib.ExitStack() as stack:
         server = consul_agents.Agent(program, "s1", tmp_path, server=True, bootstrap_expect=1,
-                                     tls=consul_tls(authority, "server.dc1.consul"),
+                                     tls=authority.consul_settings("server.dc1.consul"),
                                      acl=acl | {"tokens": {"initial_management": master}})
         stack.callback(server.dispose)
         agent = consul_agents.Agent(program, "a1", tmp_path, retry_join=[server.peer_port.address], acl=acl,
-                                    tls=consul_tls(authority, "client"))
+                                    tls=authority.consul_settings("client"))
         stack.callback(agent.dispose)
         server.start()
         agent.start()
@@ -153,7 +146,7 @@ def test_the_certificate_of_an_agent_gives_no_rights_of_a_member(authority, tmp_
 
 
 def test_consul_files_secure_a_server_and_its_agent(authority, tmp_path):
-    tls = functools.partial(consul_tls, authority)
+    tls = authority.consul_settings
     program = consul_agents.witan_as_consul()
     with contextlib.ExitStack() as stack:
         server = consul_agents.Agent(program, "s1", tmp_path, server=True, bootstrap_expect=1,

@@ -3,6 +3,7 @@
 #include <set>
 #include <utility>
 
+#include <absl/strings/numbers.h>
 #include <fmt/format.h>
 
 #include "base/json.h"
@@ -48,6 +49,21 @@ registry::Proxy read_proxy(wire::Json in, std::string_view& unsupported) {
   return proxy;
 }
 
+Result<> validate_proxy_config(std::string_view json) {
+  const wire::JsonDocument config(json.empty() ? "{}" : json);
+  for (const std::string_view name :
+       {"bind_port", "connect_timeout_ms", "local_connect_timeout_ms", "max_inbound_connections"}) {
+    const wire::Json value = config.root()[name];
+    const uint32_t most = name == "bind_port" ? UINT16_MAX : UINT32_MAX;
+    uint32_t number = 0;
+    if (!value || (absl::SimpleAtoi(value.is_text() ? value.text() : value.encoded(), &number) && number <= most)) {
+      continue;
+    }
+    return fail(Code::Invalid, fmt::format("Invalid proxy: {} must be a whole number from 0 to {}", name, most));
+  }
+  return {};
+}
+
 Result<> validate_proxy(const registry::Service& service) {
   const registry::Proxy& proxy = *service.proxy;
   const auto invalid = [](std::string_view why) { return fail(Code::Invalid, fmt::format("Invalid proxy: {}", why)); };
@@ -58,8 +74,10 @@ Result<> validate_proxy(const registry::Service& service) {
   if (service.native) return invalid("A Proxy cannot also be Connect Native, only typical services");
   if (service.port == 0 && !proxy.is_sidecar) return invalid("Port must be set for a Connect proxy");
   if (proxy.upstreams.size() > kMaxUpstreams) return invalid(fmt::format("more than {} upstreams", kMaxUpstreams));
+  TRY(validate_proxy_config(proxy.config));
   std::set<std::string> addresses;
   for (const registry::ProxyUpstream& one : proxy.upstreams) {
+    TRY(validate_proxy_config(one.config));
     if (one.name.empty()) return invalid("upstream destination name cannot be empty");
     if (one.listen.port == 0)
       return invalid(fmt::format("the upstream {} has no LocalBindPort", json_string(one.name)));

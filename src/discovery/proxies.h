@@ -17,6 +17,9 @@ inline constexpr size_t kMaxUpstreams = 256;
 
 // Sets `unsupported` to the name of a field for a feature that Witan lacks, unless the field is blank.
 registry::Proxy read_proxy(wire::Json in, std::string_view& unsupported);
+// Checks the numbers that the proxy reads in an object Config, which may be the empty text. Other fields have a free
+// form. Error: Invalid.
+Result<> validate_proxy_config(std::string_view json);
 // For an instance with a proxy. Error: Invalid, with Consul's text.
 Result<> validate_proxy(const registry::Service& service);
 std::string proxy_json(const registry::Proxy& proxy);

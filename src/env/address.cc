@@ -6,6 +6,13 @@
 
 namespace witan::env {
 
+bool Address::is_loopback() const {
+  constexpr std::string_view kMapped = "::ffff:";
+  const std::string_view ipv4 = std::string_view(host).substr(host.starts_with(kMapped) ? kMapped.size() : 0);
+  const bool is_numeric = ipv4.find_first_not_of("0123456789.") == std::string_view::npos;
+  return host == "localhost" || host == "::1" || (is_numeric && ipv4.starts_with("127."));
+}
+
 std::string Address::text() const {
   if (host.contains('/')) return "unix://" + host;
   return host.find(':') == std::string::npos ? fmt::format("{}:{}", host, port) : fmt::format("[{}]:{}", host, port);

@@ -54,15 +54,14 @@ std::unexpected<Error> io_error(std::string_view what, const std::string& path) 
   if (error == ENOENT) advice = "; all members need a copy of one file, which `witan key FILE` makes";
   if (error == EACCES) advice = "; it must belong to the user who runs the member";
   return fail(error == EEXIST ? Code::Exists : Code::Io,
-              fmt::format("the cluster key {} cannot be {}: {}{}", path, what, std::strerror(error), advice));
+              fmt::format("the key file {} cannot be {}: {}{}", path, what, std::strerror(error), advice));
 }
 
 Result<> check_mode(const std::string& path, mode_t mode) {
   if ((mode & (S_IRWXO | S_IWGRP)) == 0) return {};
-  return fail(Code::Refused,
-              fmt::format("the cluster key {} can be read or changed by other users of this machine (mode "
-                          "{:03o}): chmod 600 {}",
-                          path, mode & 0777u, path));
+  return fail(Code::Refused, fmt::format("the key file {} can be read or changed by other users of this machine (mode "
+                                         "{:03o}): chmod 600 {}",
+                                         path, mode & 0777u, path));
 }
 
 }  // namespace
@@ -112,8 +111,8 @@ Result<std::vector<ClusterKey>> read_cluster_keys(const std::string& path, const
   const Result<std::string> bytes = read_to_end(file.get());
   std::vector<std::string> warnings;
   auto keys = bytes ? parse_cluster_keys(*bytes, &warnings) : std::unexpected(bytes.error());
-  for (const std::string& warning : warnings) log.warn("the cluster key {}: {}", path, warning);
-  if (!keys) return fail(keys.error().code, fmt::format("the cluster key {}: {}", path, keys.error().message));
+  for (const std::string& warning : warnings) log.warn("the key file {}: {}", path, warning);
+  if (!keys) return fail(keys.error().code, fmt::format("the key file {}: {}", path, keys.error().message));
   return keys;
 }
 

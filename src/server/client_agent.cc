@@ -70,8 +70,7 @@ class AgentProcess {
     TRY(listen_everywhere());
     reloader_.emplace(config_, std::bind_front(&agent::Agent::reconfigure, agent_.get()), log_);
     signals_.emplace(loop_, [this](int number) { on_signal(number); }, true);
-    if (own.address == "127.0.0.1" && own.endpoints.front().host != "localhost" &&
-        !own.endpoints.front().host.starts_with("127.")) {
+    if (own.address == "127.0.0.1" && !own.endpoints.front().is_loopback()) {
       log_.warn("other machines cannot reach the services of this node at 127.0.0.1: set the address to advertise");
     }
     log_.info("ready to serve client requests: {}", fmt::join(served_, ", "));

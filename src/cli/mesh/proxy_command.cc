@@ -1,5 +1,7 @@
 // `consul connect proxy` and `witan proxy`
+#include <algorithm>
 #include <cstdlib>
+#include <iterator>
 #include <memory>
 #include <utility>
 
@@ -84,8 +86,23 @@ Result<proxy::Options> proxy_options(const ConsulClient& client, const GoFlags& 
               "-upstream, -listen and -register need -service; a registered proxy has them in its registration");
 }
 
+// A proxy that cannot start must not replace, and then delete, the registration of a running proxy with the same id.
+Result<> check_ports_are_free(const proxy::Plan& plan) {
+  os::Network network;
+  os::Loop loop("proxy");
+  std::vector<env::Address> addresses = {*plan.listen};
+  std::ranges::transform(plan.upstreams, std::back_inserter(addresses), &proxy::UpstreamPlan::listen);
+  for (const env::Address& address : addresses) {
+    std::vector<env::AcceptTarget> targets;
+    targets.push_back({&loop, [](std::unique_ptr<env::Connection>) {}});
+    TRY(network.listen(address, std::move(targets)));
+  }
+  return {};
+}
+
 // Returns the id of the instance. The check also removes the instance of a proxy that was killed.
 Result<std::string> register_proxy(const ConsulClient& client, const GoFlags& flags, const proxy::Plan& plan) {
+  TRY(check_ports_are_free(plan));
   const std::string name = plan.service + "-proxy";
   std::string id = flags.text("register-id").empty() ? name : name + '-' + flags.text("register-id");
   const bool is_wildcard = plan.listen->is_wildcard();

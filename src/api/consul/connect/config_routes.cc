@@ -4,6 +4,7 @@
 #include "api/consul/connect/guards.h"
 #include "api/consul/connect/stored_entries.h"
 #include "base/json.h"
+#include "discovery/proxies.h"
 
 namespace witan::api::consul {
 namespace {
@@ -59,6 +60,7 @@ Result<bool> meets_cas(const Request& request, Draft& draft, const std::string& 
 
 Result<Reply> write_config(const Request& request, Draft& draft) {
   mesh::ConfigEntry entry = TRY(mesh::parse_config_entry(request.body));
+  TRY(discovery::validate_proxy_config(entry.config));
   if (!TRY(meets_cas(request, draft, mesh::entry_key(entry.kind, entry.name)))) return flag_reply(false);
   TRY(put_config_entry(draft, std::move(entry)));
   return flag_reply(true);

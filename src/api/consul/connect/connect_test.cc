@@ -91,6 +91,18 @@ TEST_F(MeshRoutes, UnreadableIntentionAllowsNothing) {
   EXPECT_THAT(body("GET connect/intentions/check?source=web&destination=db"), ::testing::HasSubstr("true"));
 }
 
+TEST_F(MeshRoutes, ConfigEntriesAreLimitedInSizeAndNumber) {
+  const std::string large = fmt::format(R"({{"Kind":"proxy-defaults","Name":"global","Config":{{"a":"{}"}}}})",
+                                        std::string(mesh::kMaxEntryBytes, 'a'));
+  EXPECT_THAT(member.call("PUT config", large).body(), ::testing::HasSubstr("would exceed"));
+  for (int count = 1; count < 16'384; ++count) {
+    member.put(mesh::entry_key(mesh::kServiceDefaults, std::to_string(count)), "{}");
+  }
+  body("PUT connect/intentions/exact?source=web&destination=db", R"({"Action":"allow"})");
+  EXPECT_EQ(member.call("PUT config", R"({"Kind":"service-defaults","Name":"db"})").status(), 413);
+  body("PUT connect/intentions/exact?source=web&destination=db", R"({"Action":"deny"})");
+}
+
 TEST_F(MeshRoutes, IntentionKeepsItsIdThroughChangesOfItsEntry) {
   body("PUT connect/intentions/exact?source=web&destination=db", R"({"Action":"allow"})");
   const wire::Texts before = ids("GET connect/intentions", "");

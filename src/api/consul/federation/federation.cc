@@ -297,6 +297,14 @@ Federation::Datacenters Federation::datacenters() const {
   return all;
 }
 
+std::optional<env::Address> Federation::wan_address_of(std::string_view id) const {
+  if (id == server_id(context_, context_.member->member_id())) return links_.wan_address;
+  const auto found = std::ranges::find_if(servers_, [&](const Server& one) {
+    return one.datacenter == own_ && one.origin != Origin::Sibling && one.contact.id == id;
+  });
+  return found == servers_.end() ? std::nullopt : std::optional(found->contact.address);
+}
+
 std::unique_ptr<env::Operation> Federation::send(Call call, MemberClient::Done done) {
   return std::make_unique<Pending>(*this, std::move(call), std::move(done));
 }

@@ -52,6 +52,9 @@ class Federation {
   bool knows(std::string_view datacenter) const;
   // This datacenter, then the others by their round trip, then those that do not answer.
   Datacenters datacenters() const;
+  // The WAN port of the member of this cluster with this id. None: the port is closed, or not known yet.
+  std::optional<env::Address> wan_address_of(std::string_view id) const;
+
   // Tries each server that answers, the nearest first. `done` runs after this call has returned. Errors: Refused, if
   // the request was certainly not applied; Unknown; Exhausted. This object must outlive the operation.
   [[nodiscard]] std::unique_ptr<env::Operation> send(Call call, MemberClient::Done done);

@@ -33,6 +33,17 @@ std::string pool_member_json(const PoolMember& member, const std::string& dc, bo
   return out.field("DelegateMin", 2).field("DelegateMax", 5).field("DelegateCur", 4).close('}').take();
 }
 
+void add_wan(const Federation& federation, std::vector<PoolMember>& pool) {
+  for (PoolMember& member : pool) {
+    if (member.server) member.address = federation.wan_address_of(member.id).value_or(member.address);
+  }
+  for (const Federation::Datacenter& other : federation.datacenters()) {
+    for (const Federation::Contact& one : other.servers) {
+      if (!one.name.empty()) pool.push_back({one.name, one.id, one.address, true, !one.problem.empty(), other.name});
+    }
+  }
+}
+
 using Stats = std::map<std::string, wire::TextMap>;
 
 void add_server_stats(const View& view, const Federation* federation, Stats& stats) {
@@ -83,12 +94,7 @@ Stats stats_of(const View& view, const Federation* federation, const Request& re
 Result<Reply> agent_members(const Request& request, const View& view, const Federation* federation) {
   const bool wan = !request.target.get("wan").empty();
   std::vector<PoolMember> pool = pool_of(view);
-  const auto others = wan && federation != nullptr ? federation->datacenters() : Federation::Datacenters();
-  for (const Federation::Datacenter& other : others) {
-    for (const Federation::Contact& one : other.servers) {
-      if (!one.name.empty()) pool.push_back({one.name, one.id, one.address, true, !one.problem.empty(), other.name});
-    }
-  }
+  if (wan && federation != nullptr) add_wan(*federation, pool);
   std::erase_if(pool, [&](const PoolMember& member) {
     return (wan && !member.server) || !request.clearance.may_read(auth::Resource::Node, member.name);
   });

@@ -62,6 +62,27 @@ TEST_F(PreparedQueries, NameComesBeforeTheLongestTemplate) {
               ::testing::HasSubstr("unknown variable"));
 }
 
+TEST_F(PreparedQueries, InstanceOfTheNearNodeComesFirst) {
+  for (const char* const node : {"x", "y"}) {
+    member.call("PUT catalog/register",
+                fmt::format(R"({{"Node":"{0}","Address":"10.0.0.1","Service":{{"Service":"web","ID":"{0}"}}}})", node));
+  }
+  create(R"({"Name":"q","Service":{"Service":"web","Near":"x"}})");
+  for (int shuffle = 0; shuffle < 10; ++shuffle) {
+    member.loop.run_for(milliseconds(1));
+    EXPECT_EQ(execute("q", "?limit=1") + execute("q", "?limit=1&near=y"), "xy");
+  }
+}
+
+TEST_F(PreparedQueries, QueryAboveTheLimitIsRefusedUntilAnotherIsDeleted) {
+  constexpr std::string_view kQuery = R"({"Service":{"Service":"web"}})";
+  std::string last;
+  for (int count = 0; count < 4096; ++count) last = create(kQuery);
+  EXPECT_THAT(create(kQuery), ::testing::HasSubstr("there are 4096 prepared queries"));
+  EXPECT_EQ(member.call("DELETE query/" + last).status(), 200);
+  EXPECT_EQ(execute(create(kQuery)), "abc");
+}
+
 TEST_F(PreparedQueries, RenamedOrEndedQueryFreesItsName) {
   const std::string session = member.session("{}");
   const std::string id = create(R"({"Name":"old","Service":{"Service":"web"}})");
