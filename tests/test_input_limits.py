@@ -37,14 +37,18 @@ class SmallServer(consul_server.ConsulServer):
                 "--zookeeper-admin-listen", self.admin_port.address, "--zookeeper-max-packet", "2000000"]
 
 
+def assert_peak_below(server, limit_mib):
+    process = pathlib.Path(f"/proc/{server.pid}")
+    if "jemalloc" in (process / "maps").read_text():  # the allocator of a sanitizer keeps freed memory
+        assert int((process / "status").read_text().split("VmHWM:")[1].split()[0]) >> 10 < limit_mib
+
+
 @pytest.fixture
 def server(tmp_path):
     with harness.Cluster("witan", 1, tmp_path, harness.Options(), SmallServer) as cluster:
         yield cluster[0]
         cluster[0].put("/v1/kv/alive", "yes")
-        process = pathlib.Path(f"/proc/{cluster[0].pid}")
-        if "jemalloc" in (process / "maps").read_text():  # the allocator of a sanitizer keeps freed memory
-            assert int((process / "status").read_text().split("VmHWM:")[1].split()[0]) >> 10 < LIMIT_MIB
+        assert_peak_below(cluster[0], LIMIT_MIB)
 
 
 @pytest.fixture
@@ -171,3 +175,4 @@ def test_unread_answers_of_all_apis_share_the_limit(server, etcd):
             session.socket.recv(1)
         assert not zookeeper_answers()
     consul_server.eventually(zookeeper_answers)
+    assert_peak_below(server, LIMIT_MIB * 0.7)  # each thread reuses the memory that other threads have freed

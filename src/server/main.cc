@@ -29,6 +29,13 @@
 #include "server/restore.h"
 #include "server/serve.h"
 
+// Options for jemalloc. A loop moves between threads, and with an arena for each thread, each arena would keep the
+// freed memory of a large answer for ten seconds. The sizes of slabs, up to 14,336 bytes, get eight locks instead.
+extern "C" {
+[[gnu::visibility("default")]] extern const char* const malloc_conf;
+const char* const malloc_conf = "narenas:1,bin_shards:1-14336:8";
+}
+
 namespace witan::server {
 namespace {
 

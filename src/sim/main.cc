@@ -17,7 +17,7 @@
 
 // Options for jemalloc: there is only one thread, and a world reuses the memory that the previous world freed.
 extern "C" {
-extern const char* const malloc_conf;
+[[gnu::visibility("default")]] extern const char* const malloc_conf;
 const char* const malloc_conf = "narenas:1,dirty_decay_ms:-1,muzzy_decay_ms:-1";
 }
 
