@@ -31,7 +31,7 @@ examples:
   ./dev test Lease                every test whose name contains "Lease"
   ./dev test --all                everything: lint, sanitizers, fuzzers, deliberate bugs, long tests
   ./dev test --ci                 the part of --all that CI runs
-  ./dev accept code               the rest of --all: the analyser, ThreadSanitizer, more worlds, deliberate bugs
+  ./dev accept code               the rest of --all: the analyser, sanitizers, more worlds, deliberate bugs
   ./dev accept upgrade            build the releases, then upgrade and roll back their clusters under load
   ./dev accept agent              Patroni behind client agents while members are killed; more seeds against Consul
   ./dev sim                       random simulated worlds for one minute

@@ -50,16 +50,22 @@ def run_fuzzer(name: str) -> subprocess.CompletedProcess[str]:
     )
 
 
-def run_asan(name: str | None, tally: Tally) -> None:
+def run_fuzzers(name: str | None, tally: Tally) -> None:
     fuzzers = [fuzzer for fuzzer in fuzz.names() if not name or name in fuzzer]
-    if not suites.run_preset("asan", name, tally, *(f"fuzz_{fuzzer}" for fuzzer in fuzzers)):
+    if not fuzzers:
         return
+    project.build("asan", *(f"fuzz_{fuzzer}" for fuzzer in fuzzers))
     with ThreadPoolExecutor(int(project.JOBS)) as pool:
         for fuzzer, done in zip(fuzzers, pool.map(run_fuzzer, fuzzers), strict=True):
             passed = done.returncode == 0
             shown = done.stdout.strip().rpartition("\n")[2] if passed else "FAILED\n" + done.stdout[-20000:]
             say(f"fuzz {fuzzer}: {shown}")
             tally.add(f"fuzz {fuzzer}: {fuzz.finding(done.stdout)}", passed)
+
+
+def run_asan(name: str | None, tally: Tally) -> None:
+    if name not in ("lint", "headers", "threads", "simulator", "planted"):  # the names of other stages
+        suites.run_preset("asan", None if name == "asan" else name, tally)
 
 
 def run_tsan(name: str | None, tally: Tally) -> None:
@@ -89,10 +95,11 @@ def run_planted(name: str | None, tally: Tally) -> None:
 
 QUICK_LINT = Stage("lint without the analyser", partial(run_lint, lint.NO_ANALYSIS))
 # With the short tests, these stages must end within 70 minutes on two cores without any cache (docs/benchmarks.md).
-IN_CI = (QUICK_LINT, Stage("long tests", run_long_tests), Stage("AddressSanitizer and fuzzers", run_asan))
+IN_CI = (QUICK_LINT, Stage("long tests", run_long_tests), Stage("fuzzers", run_fuzzers))
 BEYOND_CI = (
     Stage("lint", partial(run_lint, lint.SHALLOW_ANALYSIS)),
     Stage("headers alone, and benchmarks", build_extras),
+    Stage("AddressSanitizer", run_asan),
     Stage("ThreadSanitizer", run_tsan),
     Stage("more simulated worlds", run_worlds),
     Stage("deliberate bugs", run_planted),

@@ -24,7 +24,7 @@ def work_of(monkeypatch):
     monkeypatch.setattr(suites, "run_short_once", lambda *_: suites.Tally(passed=1))
     monkeypatch.setattr(suites, "run_pytest", lambda folder, _, marked, **__: note(f"{folder}: {marked}"))
     monkeypatch.setattr(suites, "run_preset", lambda preset, name, *_: note(f"{preset} {name}"))
-    monkeypatch.setattr(project, "build", lambda _, target: target == "extras" and note(target))
+    monkeypatch.setattr(project, "build", lambda _, target, *__: target == "extras" and note(target))
     monkeypatch.setattr(lint, "run", lambda analysis: note(analysis[-1], {"format": True}))
     monkeypatch.setattr(sim, "test", lambda *_: note("worlds"))
     monkeypatch.setattr(sim, "test_bugs", lambda _: note("bugs"))
@@ -44,8 +44,8 @@ def test_ci_and_accept_together_run_all_checks(work_of):
     in_ci, beyond = work_of("test", "--ci"), work_of("accept", "code")
     assert in_ci | beyond == work_of("test", "--all") | set(lint.NO_ANALYSIS)
     assert (in_ci & beyond, work_of("test")) == (set(), set())
-    assert {"asan None", "trunk", "tests: long and not accept and not soak"} < in_ci
-    assert {"tsan os", "tsan library", "worlds", "bugs", "extras", lint.SHALLOW_ANALYSIS[-1]} < beyond
+    assert {"trunk", "tests: long and not accept and not soak"} < in_ci
+    assert {"asan None", "tsan os", "tsan library", "worlds", "bugs", "extras", lint.SHALLOW_ANALYSIS[-1]} < beyond
 
 
 def test_stage_that_fails_is_counted_and_later_stages_run():
