@@ -242,6 +242,7 @@ def test_only_servers_with_a_trusted_certificate_join_by_the_wan_port(scene, tmp
     assert (two.get("/v1/kv/a?raw").text, one.get("/v1/catalog/datacenters").json) == ("1", ["dc1", "dc2"])
     listed = one.get("/v1/agent/members?wan=1").json
     assert [f"{member['Addr']}:{member['Port']}" for member in listed] == seed + second
+    assert listed[0]["Tags"] == one.get("/v1/agent/members").json[0]["Tags"]
 
 
 def test_consuls_configuration_joins_datacenters_and_replicates_tokens(scene):

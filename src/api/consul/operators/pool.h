@@ -1,6 +1,7 @@
 // PoolMember: a server or a client agent, as Consul lists it from its gossip pool.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -14,7 +15,8 @@ struct PoolMember {
   env::Address address;  // a client agent has the port 0
   bool server = true;
   bool failed = false;
-  std::string datacenter;  // empty: this one
+  std::string datacenter;                   // empty: this one
+  std::optional<env::Address> wan_address;  // only in the list of the WAN, for a server of this datacenter
 };
 
 // The servers, and then the client agents. Takes time in proportion to the number of nodes.

@@ -26,8 +26,9 @@ std::string pool_member_json(const PoolMember& member, const std::string& dc, bo
                         {"vsn_max", "3"}};
   if (member.server)
     tags.insert({{"acls", acls ? "1" : "0"}, {"port", std::to_string(member.address.port)}, {"raft_vsn", "3"}});
+  const env::Address shown = member.wan_address.value_or(member.address);
   wire::JsonWriter out;
-  out.open('{').field("Name", member.name).field("Addr", member.address.host).field("Port", member.address.port);
+  out.open('{').field("Name", member.name).field("Addr", shown.host).field("Port", shown.port);
   out.field("Tags", tags).field("Status", member.failed ? 4 : 1);
   out.field("ProtocolMin", 1).field("ProtocolMax", 5).field("ProtocolCur", 2);
   return out.field("DelegateMin", 2).field("DelegateMax", 5).field("DelegateCur", 4).close('}').take();
@@ -35,7 +36,7 @@ std::string pool_member_json(const PoolMember& member, const std::string& dc, bo
 
 void add_wan(const Federation& federation, std::vector<PoolMember>& pool) {
   for (PoolMember& member : pool) {
-    if (member.server) member.address = federation.wan_address_of(member.id).value_or(member.address);
+    if (member.server) member.wan_address = federation.wan_address_of(member.id);
   }
   for (const Federation::Datacenter& other : federation.datacenters()) {
     for (const Federation::Contact& one : other.servers) {
