@@ -53,6 +53,24 @@ def test_intention_commands(make_consul):
     assert [(one["Name"], one["Action"]) for one in entry["Sources"]] == [("*", "deny")]
 
 
+def test_intentions_from_files_are_all_checked_before_the_first_is_created(make_consul, tmp_path):
+    def file(source, action):
+        text = json.dumps({"SourceName": source, "DestinationName": "db", "Action": action}, indent=1)
+        (tmp_path / source).write_text(text, encoding="utf-8-sig", newline="\r\n")
+        return tmp_path / source
+
+    def create(*words, code=0):
+        return consul(server, "intention create", "-file", *words, code=code)
+
+    server = make_consul()[0]
+    assert str(tmp_path / "b") in create(file("a", "allow"), file("b", "maybe"), code=1)
+    assert "excludes" in create("-deny", file("a", "allow"), code=1)
+    assert server.get("/v1/connect/intentions").json == []
+    assert create(*(file(name, "allow") for name in "abc")).count("Created") == 3
+    assert create("-replace", file("b", "deny")) == "Updated: b => db (deny)\n"
+    assert consul(server, "intention match", "db") == "a => db (allow)\nb => db (deny)\nc => db (allow)\n"
+
+
 def test_config_write_reads_hcl_and_json_with_any_line_ends(make_consul, tmp_path):
     server, path = make_consul()[0], tmp_path / "entry"
     hcl = 'Kind = "service-intentions"\nName = "db"\nSources = [\n  {\n    Name = "web"\n    Action = "deny"\n  },\n]\n'
@@ -217,6 +235,8 @@ def test_tokens_decide_about_certificates_intentions_and_proxies(scene, tmp_path
         ]:
             assert status(*request) == 403, request
         assert "403" in consul(server, "connect proxy", f"-token={web}", "-service=db", "-upstream=a:1", code=1)
+        flags = ("-service=db", f"-listen=127.0.0.1:{scene.port()}", "-service-addr=:1", "-register")
+        assert "Error registering the proxy" in consul(server, "connect proxy", f"-token={db}", *flags, code=1)
 
         scene.register(server, "db", scene.enter_context(mesh.Echo("db")).port, headers={"X-Consul-Token": db})
         sidecar = scene.proxy([server], "-sidecar-for", "db", f"-token={db}").says("taking")

@@ -236,6 +236,27 @@ def test_proxy_registers_itself_until_it_is_stopped(scene, servers):
     assert (proxy.process.returncode, servers[0].get("/v1/health/connect/db").json) == (0, [])
 
 
+@pytest.mark.threads
+def test_registration_of_a_proxy_outlasts_its_predecessor_and_a_deletion(scene, servers):
+    def start(host):
+        port = scene.port()
+        proxy = scene.proxy(servers, "-service", "db", "-listen", f"{host}:{port}", "-service-addr", ":1", "-register")
+        eventually(lambda: [one["ServicePort"] for one in instances()] == [port])
+        return proxy
+
+    def instances():
+        return servers[0].get("/v1/catalog/connect/db").json
+
+    predecessor, successor = start("127.0.0.1"), start("")
+    registered = instances()
+    predecessor.stop()
+    assert (predecessor.process.returncode, instances()) == (0, registered)
+    servers[0].put("/v1/agent/service/deregister/db-proxy")
+    eventually(instances)
+    successor.stop()
+    assert (successor.process.returncode, instances()) == (0, [])
+
+
 def test_mistakes_end_the_proxy_with_their_reason(scene, servers):
     taken = scene.enter_context(mesh.Echo("other")).port
     for flags, reason in [

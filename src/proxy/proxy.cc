@@ -16,16 +16,17 @@ constexpr Duration kStartTime = seconds(1);
 
 }  // namespace
 
-Proxy::Proxy(Environment environment, Options options, Function<void(Error)> on_fatal)
+Proxy::Proxy(Environment environment, Options options, Handlers handlers)
     : context_{environment.loop,           environment.api,          environment.plain,
                environment.secure,         environment.shared,       std::move(environment.log),
                std::move(options.servers), std::move(options.token), Rng(options.seed)},
-      use_(std::move(environment.use)), on_fatal_(std::move(on_fatal)), timer_(environment.loop) {
+      use_(std::move(environment.use)), handlers_(std::move(handlers)), timer_(environment.loop),
+      start_timer_(environment.loop) {
   roots_.emplace(context_, "/v1/agent/connect/ca/roots?", "the roots",
                  Follower::Handlers{[this](const auto& answer) { return take_roots(answer); }, failure_handler(true)});
   if (options.plan) {
     if (const Result<> usable = set_plan(std::move(*options.plan)); !usable) {
-      timer_.start({}, [this, error = usable.error()] { on_fatal_(error); });
+      timer_.start({}, [this, error = usable.error()] { handlers_.on_fatal(error); });
     }
     return;
   }
@@ -44,7 +45,10 @@ Proxy::Proxy(Environment environment, Options options, Function<void(Error)> on_
 Function<void(const Error&)> Proxy::failure_handler(bool is_logged) {
   return [this, is_logged](const Error& error) {
     if (error.code != Code::Invalid) return;
-    if (!opened_at_ || context_.loop.now() - *opened_at_ < kStartTime) return on_fatal_(error);
+    if (phase_ != Phase::Started) {
+      start_timer_.cancel();
+      return handlers_.on_fatal(error);
+    }
     if (!is_logged) context_.log.error("{}", error.message);
   };
 }
@@ -67,7 +71,7 @@ Result<> Proxy::set_plan(Plan plan) {
     leaf_.emplace(context_, "/v1/agent/connect/ca/leaf/" + plan_->service + '?', "the certificate of " + plan_->service,
                   Follower::Handlers{[this](const auto& answer) { return take_leaf(answer); }, failure_handler(true)});
   }
-  if (opened_at_) open_ports();
+  if (phase_ != Phase::WithoutCredentials) open_ports();
   return {};
 }
 
@@ -96,8 +100,12 @@ Result<> Proxy::take_leaf(const wire::Http1Answer& answer) {
 Result<> Proxy::use_credentials() {
   if (credentials_.roots.empty() || credentials_.certificate.empty()) return {};
   TRY(use_(credentials_));
-  if (opened_at_) return {};
-  opened_at_ = context_.loop.now();
+  if (phase_ != Phase::WithoutCredentials) return {};
+  phase_ = Phase::Starting;
+  start_timer_.start(kStartTime, [this] {
+    phase_ = Phase::Started;
+    handlers_.on_started();
+  });
   open_ports();
   return {};
 }

@@ -46,10 +46,16 @@ struct Options {
 
 class Proxy {
  public:
-  // `on_fatal` runs if the proxy cannot start for a lasting reason, such as a missing right or a port in use.
-  Proxy(Environment environment, Options options, Function<void(Error)> on_fatal);
+  struct Handlers {
+    Function<void(Error)> on_fatal;  // the proxy cannot start for a lasting reason, such as a port in use
+    Function<void()> on_started;     // runs once; `on_fatal` does not run afterwards
+  };
+
+  Proxy(Environment environment, Options options, Handlers handlers);
 
  private:
+  enum class Phase : uint8_t { WithoutCredentials, Starting, Started };
+
   void follow_registration(const std::string& id);
   Result<> set_plan(Plan plan);
   Result<> take_roots(const wire::Http1Answer& answer);
@@ -60,10 +66,10 @@ class Proxy {
 
   Context context_;
   Function<Result<>(const Credentials&)> use_;
-  Function<void(Error)> on_fatal_;
+  Handlers handlers_;
   std::optional<Plan> plan_;
   Credentials credentials_;
-  std::optional<Instant> opened_at_;  // when the credentials were first complete
+  Phase phase_ = Phase::WithoutCredentials;
   std::optional<Follower> search_;
   std::optional<Follower> registration_;
   std::optional<Follower> roots_;
@@ -71,6 +77,7 @@ class Proxy {
   std::optional<Inbound> inbound_;
   std::list<Upstream> upstreams_;
   env::Timer timer_;
+  env::Timer start_timer_;
 };
 
 }  // namespace witan::proxy

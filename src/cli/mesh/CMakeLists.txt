@@ -1,2 +1,3 @@
-witan_part(SOURCES config_commands.cc intention_commands.cc mirror_command.cc proxy_command.cc HEADERS actions.h
-           DEPS client mirror proxy api/common)
+witan_part(SOURCES config_commands.cc intention_commands.cc mirror_command.cc proxy_command.cc proxy_registration.cc
+           HEADERS actions.h proxy_registration.h
+           DEPS client mesh mirror proxy api/common)

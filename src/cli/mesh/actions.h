@@ -31,7 +31,7 @@ Result<int> consul_config_read(const ConsulClient& client, const GoFlags& flags)
 Result<int> consul_config_write(const ConsulClient& client, const GoFlags& flags, HclReader read);
 
 Result<int> consul_intention_check(const ConsulClient& client, const GoFlags& flags);
-Result<int> consul_intention_create(const ConsulClient& client, const GoFlags& flags);
+Result<int> consul_intention_create(const ConsulClient& client, const GoFlags& flags, HclReader read);
 Result<int> consul_intention_delete(const ConsulClient& client, const GoFlags& flags);
 Result<int> consul_intention_get(const ConsulClient& client, const GoFlags& flags);
 Result<int> consul_intention_list(const ConsulClient& client, const GoFlags& flags);

@@ -3,6 +3,7 @@
 
 #include "cli/mesh/actions.h"
 #include "cli/terminal.h"
+#include "mesh/intentions.h"
 #include "wire/json.h"
 
 namespace witan::cli {
@@ -10,8 +11,13 @@ namespace {
 
 constexpr std::string_view kIntentionsPath = "connect/intentions";
 
-Result<ConsulUrl> url_of_pair(std::string_view endpoint, const GoFlags& flags) {
+Result<> check_pair(const GoFlags& flags) {
   if (flags.arguments.size() != 2) return fail(Code::Invalid, "Must specify two arguments: source and destination");
+  return {};
+}
+
+Result<ConsulUrl> url_of_pair(std::string_view endpoint, const GoFlags& flags) {
+  TRY(check_pair(flags));
   ConsulUrl url(fmt::format("{}/{}", kIntentionsPath, endpoint));
   return url.with("source", flags.arguments[0]).with("destination", flags.arguments[1]);
 }
@@ -24,6 +30,37 @@ Result<ConsulUrl> url_of_intention(const GoFlags& flags) {
 
 std::string intention_line(wire::Json in) {
   return fmt::format("{} => {} ({})", in["SourceName"].text(), in["DestinationName"].text(), in["Action"].text());
+}
+
+Result<std::string> intention_of_flags(const GoFlags& flags) {
+  if (flags.is_on("allow") && flags.is_on("deny"))
+    return fail(Code::Invalid, "Only one of -allow or -deny may be specified.");
+  TRY(check_pair(flags));
+  wire::TextMap meta;
+  for (const std::string& pair : flags.all("meta")) {
+    const size_t equals = pair.find('=');
+    if (equals == std::string::npos) return fail(Code::Invalid, "-meta must have the form KEY=VALUE");
+    meta[pair.substr(0, equals)] = pair.substr(equals + 1);
+  }
+  wire::JsonWriter out;
+  out.open('{').field("SourceName", flags.arguments[0]).field("DestinationName", flags.arguments[1]);
+  return out.field("Action", flags.is_on("deny") ? "deny" : "allow").field("Meta", meta).close('}').take();
+}
+
+// Checks all files first, so that a mistake in a later file creates nothing.
+Result<std::vector<std::string>> intentions_in_files(const GoFlags& flags, HclReader read) {
+  if (flags.arguments.empty()) return fail(Code::Invalid, "-file needs at least one file");
+  if (flags.is_on("allow") || flags.is_on("deny") || !flags.all("meta").empty())
+    return fail(Code::Invalid, "-file excludes -allow, -deny and -meta; set Action and Meta in the file");
+  std::vector<std::string> bodies;
+  for (const std::string& path : flags.arguments) {
+    const std::string bytes = TRY(read_input(path, 1));
+    bodies.push_back(TRY(read.text(path, bytes)));
+    const wire::JsonDocument intention(bodies.back());
+    TRY(in_context(path, mesh::read_intention(intention.root())));
+    TRY(in_context(path, intention.check()));
+  }
+  return bodies;
 }
 
 }  // namespace
@@ -41,25 +78,20 @@ Result<int> consul_intention_check(const ConsulClient& client, const GoFlags& fl
   return allowed ? 0 : 1;
 }
 
-Result<int> consul_intention_create(const ConsulClient& client, const GoFlags& flags) {
-  if (flags.is_on("allow") && flags.is_on("deny"))
-    return fail(Code::Invalid, "Only one of -allow or -deny may be specified.");
-  const ConsulUrl exact = TRY(url_of_pair("exact", flags));
-  wire::TextMap meta;
-  for (const std::string& pair : flags.all("meta")) {
-    const size_t equals = pair.find('=');
-    if (equals == std::string::npos) return fail(Code::Invalid, "-meta must have the form KEY=VALUE");
-    meta[pair.substr(0, equals)] = pair.substr(equals + 1);
+Result<int> consul_intention_create(const ConsulClient& client, const GoFlags& flags, HclReader read) {
+  const std::vector<std::string> bodies =
+      flags.is_on("file") ? TRY(intentions_in_files(flags, read)) : std::vector{TRY(intention_of_flags(flags))};
+  for (const std::string& body : bodies) {
+    const wire::JsonDocument intention(body);
+    const wire::Json in = intention.root();
+    ConsulUrl exact(fmt::format("{}/exact", kIntentionsPath));
+    exact.with("source", in["SourceName"].text()).with("destination", in["DestinationName"].text());
+    const bool replaces = flags.is_on("replace") && client.call("GET", exact).has_value();
+    TRY(in_context(fmt::format("Error creating intention \"{}\"", intention_line(in)),
+                   replaces ? client.call("PUT", exact, body) : client.call("POST", ConsulUrl(kIntentionsPath), body)));
+    print_line((replaces ? "Updated: " : "Created: ") + intention_line(in));
   }
-  wire::JsonWriter out;
-  out.open('{').field("SourceName", flags.arguments[0]).field("DestinationName", flags.arguments[1]);
-  const std::string body =
-      out.field("Action", flags.is_on("deny") ? "deny" : "allow").field("Meta", meta).close('}').take();
-  const std::string line = intention_line(wire::JsonDocument(body).root());
-  const bool replaces = flags.is_on("replace") && client.call("GET", exact).has_value();
-  TRY(in_context(fmt::format("Error creating intention \"{}\"", line),
-                 replaces ? client.call("PUT", exact, body) : client.call("POST", ConsulUrl(kIntentionsPath), body)));
-  return print_line((replaces ? "Updated: " : "Created: ") + line);
+  return 0;
 }
 
 Result<int> consul_intention_delete(const ConsulClient& client, const GoFlags& flags) {

@@ -1,7 +1,5 @@
 // `consul connect proxy` and `witan proxy`
-#include <algorithm>
 #include <cstdlib>
-#include <iterator>
 #include <memory>
 #include <utility>
 
@@ -9,13 +7,13 @@
 #include <fmt/format.h>
 
 #include "cli/mesh/actions.h"
+#include "cli/mesh/proxy_registration.h"
 #include "os/log.h"
 #include "os/loop.h"
 #include "os/machine.h"
 #include "os/network.h"
 #include "os/signals.h"
 #include "proxy/proxy.h"
-#include "wire/json.h"
 
 namespace witan::cli {
 namespace {
@@ -86,45 +84,8 @@ Result<proxy::Options> proxy_options(const ConsulClient& client, const GoFlags& 
               "-upstream, -listen and -register need -service; a registered proxy has them in its registration");
 }
 
-// A proxy that cannot start must not replace, and then delete, the registration of a running proxy with the same id.
-Result<> check_ports_are_free(const proxy::Plan& plan) {
-  os::Network network;
-  os::Loop loop("proxy");
-  std::vector<env::Address> addresses = {*plan.listen};
-  std::ranges::transform(plan.upstreams, std::back_inserter(addresses), &proxy::UpstreamPlan::listen);
-  for (const env::Address& address : addresses) {
-    std::vector<env::AcceptTarget> targets;
-    targets.push_back({&loop, [](std::unique_ptr<env::Connection>) {}});
-    TRY(network.listen(address, std::move(targets)));
-  }
-  return {};
-}
-
-// Returns the id of the instance. The check also removes the instance of a proxy that was killed.
-Result<std::string> register_proxy(const ConsulClient& client, const GoFlags& flags, const proxy::Plan& plan) {
-  TRY(check_ports_are_free(plan));
-  const std::string name = plan.service + "-proxy";
-  std::string id = flags.text("register-id").empty() ? name : name + '-' + flags.text("register-id");
-  const bool is_wildcard = plan.listen->is_wildcard();
-  const wire::JsonDocument self(is_wildcard ? client.call("GET", ConsulUrl("agent/self")).value_or(ConsulAnswer()).body
-                                            : "");
-  const env::Address target{is_wildcard ? self.root()["Member"]["Addr"].text("127.0.0.1") : plan.listen->host,
-                            plan.listen->port};
-  wire::JsonWriter out;
-  out.open('{').field("Kind", "connect-proxy").field("Name", name).field("ID", id).field("Port", target.port);
-  out.field("Address", is_wildcard ? "" : target.host).key("Proxy").open('{');
-  out.field("DestinationServiceName", plan.service).field("LocalServiceAddress", plan.local.host);
-  out.field("LocalServicePort", plan.local.port).close('}').key("Check").open('{').field("TCP", target.text());
-  out.field("Name", "Proxy Listening")
-      .field("Interval", "2s")
-      .field("DeregisterCriticalServiceAfter", "10m")
-      .close('}');
-  TRY(in_context("Error registering the proxy",
-                 client.call("PUT", ConsulUrl("agent/service/register"), out.close('}').take())));
-  return id;
-}
-
-Result<> run_proxy(const ConsulClient& client, proxy::Options options, LogSink& sink) {
+Result<> run_proxy(const ConsulClient& client, proxy::Options options, std::optional<ProxyRegistration>& registration,
+                   LogSink& sink) {
   // A reader may stall for a minute after both ends have closed, without losing the last bytes.
   os::Network plain({.linger = seconds(60),
                      .max_discarded = size_t{1} << 20,
@@ -148,14 +109,20 @@ Result<> run_proxy(const ConsulClient& client, proxy::Options options, LogSink& 
   const auto use = [&](const proxy::Credentials& texts) {
     return credentials->replace({texts.roots, texts.certificate, texts.key});
   };
+  const auto on_fatal = [&](Error error) {
+    result = std::move(error);
+    loop.stop();
+  };
+  // Registers only now, so that a proxy that cannot start does not replace the instance of a running proxy.
+  const auto on_started = [&] {
+    if (registration) registration->start([&](const Error& error) { loop.post([&, error] { on_fatal(error); }); });
+  };
   const proxy::Proxy running({loop, api, plain, secure, shared, use, {&sink, "proxy"}}, std::move(options),
-                             [&](Error error) {
-                               result = std::move(error);
-                               loop.stop();
-                             });
+                             {on_fatal, on_started});
   const os::Signals signals(loop, [&](int /*number*/) { loop.stop(); });
   loop.run();
-  return result;
+  const Result<> left = registration ? in_context("Error deregistering the proxy", registration->finish()) : Result<>();
+  return result ? left : result;
 }
 
 }  // namespace
@@ -168,13 +135,11 @@ Result<int> consul_connect_proxy(const ConsulClient& client, const GoFlags& flag
   const auto sink = os::make_log_sink({.format = flags.is_on("log-json") ? os::LogFormat::Json : os::LogFormat::Text,
                                        .level = *level,
                                        .waiting_lines = 256});
-  const std::string id = flags.is_on("register") ? TRY(register_proxy(client, flags, *options.plan)) : "";
-  const Result<> ended = run_proxy(client, std::move(options), *sink);
-  ConsulClient brief = client;
-  brief.timeout = seconds(3);
-  if (!id.empty())
-    TRY(in_context("Error deregistering the proxy", brief.call("PUT", ConsulUrl("agent/service/deregister/" + id))));
-  TRY(Result<>(ended));
+  std::optional<ProxyRegistration> registration;
+  if (flags.is_on("register")) {
+    registration.emplace(client, *options.plan, flags.text("register-id"), Logger(sink.get(), "proxy"));
+  }
+  TRY(run_proxy(client, std::move(options), registration, *sink));
   return 0;
 }
 
