@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import random
+import struct
 
 import grpc
 import pytest
@@ -138,6 +139,13 @@ def test_import_with_defaults_starts_under_any_name_and_keeps_its_history(saved,
         assert etcd.call("MemberList").members[0].name == "other"
 
 
+def root_page_offset(database):
+    """The root is always in use. Any other page may be free, depending on when etcd has committed its batches."""
+    (page_size,) = struct.unpack_from("<I", database, 24)
+    _, root = max(struct.unpack_from("<Q24xQ", database, meta + 32)[::-1] for meta in (0, page_size))  # the newer one
+    return root * page_size
+
+
 def test_damaged_snapshots_are_refused_with_an_offset_and_nothing_is_written(saved, tmp_path):
     whole, middle = saved.read_bytes(), saved.stat().st_size // 8192 * 4096
 
@@ -147,12 +155,14 @@ def test_damaged_snapshots_are_refused_with_an_offset_and_nothing_is_written(sav
         assert not (tmp_path / "data").exists()
         return text
 
+    def flipped(offset):
+        return whole[:offset] + bytes([whole[offset] ^ 1]) + whole[offset + 1 :]
+
     for length in (0, 30, middle, middle + 32, len(whole) - 32, len(whole) - 1):
         assert f" at byte {length}: " in refusal(whole[:length])
-    assert f"at byte {len(whole) - 32}: the checksum" in refusal(whole[:middle] + b"x" + whole[middle + 1:])
-    assert f"at byte {middle}: the header" in refusal(
-        whole[:middle] + b"x" + whole[middle + 1 : -32], "--skip-hash-check"
-    )
+    assert f"at byte {len(whole) - 32}: the checksum" in refusal(flipped(middle))
+    root = root_page_offset(whole)
+    assert f"at byte {root}: the header" in refusal(flipped(root)[:-32], "--skip-hash-check")
     assert "no snapshot of etcd" in refusal(b"something else" * 1000)
     assert "is a directory" in witan("import", "etcd", tmp_path, "--dry-run", code=1)
 
