@@ -74,6 +74,10 @@ class Members:
             eventually(lambda: self.mode(self.dead), FAILOVER_S, f"{self.dead.name} does not serve")
         self.dead = None
 
+    def connect(self):
+        """Returns a new session on any member. A member that does not know the new leader yet refuses sessions."""
+        return _connect(self.endpoints)
+
     def client(self):
         """Returns a started kazoo client that reconnects without limit, and records whether its session was lost."""
         c = kazoo_client.KazooClient(self.hosts, timeout=SESSION_S, connection_retry=RETRY, command_retry=RETRY)
@@ -132,17 +136,20 @@ def three(members, request):
 # ---------------------------------------------------------------- sessions
 
 
-def _attach(endpoints, holder, timeout_s=FAILOVER_S, timeout_ms=SESSION_S * 1000):
-    """Attaches the session on any of the endpoints. Tries again while no member serves."""
+def _connect(endpoints, timeout_s=FAILOVER_S, **fields):
+    """Connects to any of the endpoints. Tries again while no member serves."""
     deadline = time.monotonic() + timeout_s
     while True:
         for endpoint in endpoints:
             try:
-                return zk.connect(
-                    endpoint, session=holder.session, password=holder.password, timeout_ms=timeout_ms)
+                return zk.connect(endpoint, **fields)
             except (OSError, zk.Closed):
                 assert time.monotonic() < deadline, "no member serves"
         time.sleep(0.05)
+
+
+def _attach(endpoints, holder, timeout_s=FAILOVER_S, timeout_ms=SESSION_S * 1000):
+    return _connect(endpoints, timeout_s, session=holder.session, password=holder.password, timeout_ms=timeout_ms)
 
 
 def test_session_continues_on_another_member(three):
@@ -546,13 +553,13 @@ def test_c_client_while_the_leader_is_killed(three):
     _need(C_CLIENT)
     with Typed([str(C_CLIENT), "-h", three.hosts]) as cli:
         cli.ask("create +e /c", "Creating [/c] node")
-        with zk.connect(three.endpoints[0]) as other:
+        with three.connect() as other:
             owner = eventually(lambda: other.call(zk.exists("/c")).value, 20, "/c is not there").ephemeral_owner
         three.kill_leader()
 
         def changed():
             cli.send("set /c after\n")
-            with zk.connect(three.endpoints[0]) as other:
+            with three.connect() as other:
                 other.value(zk.sync("/"))
                 data, stat = other.value(zk.get_data("/c"))
                 assert stat.ephemeral_owner == owner
@@ -565,7 +572,7 @@ def test_c_client_while_the_leader_is_killed(three):
 
 
 def _gone(three, path):
-    with zk.connect(three.endpoints[0]) as other:
+    with three.connect() as other:
         return other.error(zk.exists(path)) == zk.NO_NODE
 
 
