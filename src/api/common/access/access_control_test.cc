@@ -237,5 +237,22 @@ TEST_F(AccessControlTest, TheSetupRetriesUntilItsWishesAreStored) {
   EXPECT_FALSE(tables().settings.default_allow);
 }
 
+TEST_F(AccessControlTest, TheSetupWarnsOnlyWhenARetryFails) {
+  struct Warnings final : LogSink {
+    bool enabled(LogLevel level) const override { return level >= LogLevel::Warn; }
+    void write(LogLevel, std::string_view, std::string_view message) override { lines.emplace_back(message); }
+    std::vector<std::string> lines;
+  } warnings;
+  const node::NotApplied too_early{node::Refusal::Other, "needs feature level 6"};
+  client.next_outcome = too_early;
+  AccessSetup setup(loop, client, options, {true, true, "", "reset"}, Logger(&warnings, "server"));
+  loop.run_for(milliseconds(500));
+  EXPECT_THAT(warnings.lines, ElementsAre());
+  client.next_outcome = too_early;
+  loop.run_for(seconds(3));
+  EXPECT_THAT(warnings.lines, ElementsAre(HasSubstr("needs feature level 6"), HasSubstr("root has the password")));
+  EXPECT_TRUE(tables().settings.default_allow);
+}
+
 }  // namespace
 }  // namespace witan::api::access_control_test

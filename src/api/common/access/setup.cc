@@ -66,7 +66,9 @@ void AccessSetup::plan(const auth::Tables& tables, auth::Change& change) {
 
 void AccessSetup::on_changed(const Result<>& changed) {
   if (!changed) {
-    if (std::exchange(problem_, changed.error().message) != changed.error().message && !stopped_) {
+    // The first attempt of a new cluster can precede the mark of its feature level, so only a retry is logged.
+    const bool is_retry = std::exchange(has_failed_, true);
+    if (is_retry && std::exchange(problem_, changed.error().message) != changed.error().message && !stopped_) {
       log_.warn("the settings of access control are not stored yet: {}", problem_);
     }
     return retry_.start(seconds(1), [this] {

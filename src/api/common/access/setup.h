@@ -52,6 +52,7 @@ class AccessSetup final : public FrontEnd, private node::ChangeListener {
   env::Timer retry_;
   std::string problem_;
   bool is_first_ = true;
+  bool has_failed_ = false;
   bool busy_ = false;
   bool stopped_ = false;
 };
