@@ -54,7 +54,8 @@ Result<> read_decision(wire::Json in, std::string_view prefix, Intention& intent
   if (!field("Peer").empty() || !field("SamenessGroup").empty()) {
     return fail(Code::Invalid, "Witan does not support peering; link the datacenters with --federate");
   }
-  if (!in["Permissions"].items().empty() || !in["JWT"].is_blank()) {
+  // The reader of files turns a list of one object into that object.
+  if (in["Permissions"].is_object() || !in["Permissions"].items().empty() || !in["JWT"].is_blank()) {
     return fail(Code::Invalid, "Witan does not support Permissions and JWT, because its mesh carries TCP; use Action");
   }
   if (const std::string type = field("Type"); !type.empty() && type != "consul") {

@@ -42,6 +42,7 @@ TEST(ConfigEntries, StoredFormIsReadOnlyAtItsKey) {
 TEST(ConfigEntries, FeaturesThatWitanLacksAreRefused) {
   const std::pair<std::string_view, std::string_view> cases[] = {
       {R"("service-intentions","Sources":[{"Name":"a","Permissions":[{"Action":"deny"}]}])", "Permissions"},
+      {R"("service-intentions","Sources":[{"Name":"a","Permissions":{"Action":"deny"}}])", "support Permissions"},
       {R"("service-intentions","Sources":[{"Name":"a","Action":"allow","Peer":"p"}])", "peering"},
       {R"("service-intentions","Sources":[{"Name":"a*","Action":"allow"}])", "no name of a service"},
       {R"("service-intentions","Sources":[{"Name":"a","Action":"allow"},{"Name":"a","Action":"deny"}])", "more than"},
