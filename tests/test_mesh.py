@@ -1,5 +1,6 @@
 """The authority, the intentions and the config entries of the mesh: commands, rights, keys, backups and agents."""
 
+import contextlib
 import json
 import subprocess
 
@@ -69,6 +70,48 @@ def test_intentions_from_files_are_all_checked_before_the_first_is_created(make_
     assert create(*(file(name, "allow") for name in "abc")).count("Created") == 3
     assert create("-replace", file("b", "deny")) == "Updated: b => db (deny)\n"
     assert consul(server, "intention match", "db") == "a => db (allow)\nb => db (deny)\nc => db (allow)\n"
+
+
+def test_config_entries_of_the_files_are_created_when_missing_and_never_changed(tmp_path):
+    def intention(name, **fields):
+        return {"kind": "service-intentions", "name": name, "sources": [{"name": "*", "action": "deny"}], **fields}
+
+    def listed():
+        return sorted((one["DestinationName"], one["Action"]) for one in server.get("/v1/connect/intentions").json)
+
+    too_large = intention("large", sources=[{"name": f"s{i}", "action": "deny"} for i in range(4000)])
+    entries = [intention("a"), {"kind": "service-router", "name": "a"}, too_large, intention("b")]
+    program = consul_agents.witan_as_consul()
+    with consul_agents.Datacenter(program, tmp_path, 3, config_entries={"bootstrap": entries}) as datacenter:
+        server = datacenter.servers[0]
+        eventually(lambda: listed() == [("a", "deny"), ("b", "deny")])
+        for one in datacenter.servers:
+            assert one.output.wait_for("service-intentions/large: the config entry would exceed", 30)
+            assert any("service-router" in line and "is ignored" in line for line in one.output.text().splitlines())
+        for one in datacenter.servers[1:]:  # so that only the first server can create the deleted entry again
+            one.stop()
+            del one.settings["config_entries"]
+            one.start().wait_ready()
+        consul(server, "intention create", "-replace", "*", "a")
+        server.stop()
+        consul(datacenter.servers[1].wait_ready(), "intention delete", "*", "b")
+        assert server.start().output.wait_for("created the config entry service-intentions/b", 30)
+        assert listed() == [("a", "allow"), ("b", "deny")]
+        differing = [line for line in server.output.text().splitlines() if "exists with other contents" in line]
+        assert len(differing) == 1 and "service-intentions/a " in differing[0]
+
+
+def test_new_server_with_acls_creates_its_config_entries_without_a_token(tmp_path):
+    settings = {"acl": {"enabled": True, "default_policy": "deny", "tokens": {"master": MANAGER}}}
+    settings["config_entries"] = {"bootstrap": [{"kind": "service-defaults", "name": "db", "protocol": "http"}]}
+    program = consul_agents.witan_as_consul()
+    with contextlib.ExitStack() as stack:
+        server = consul_agents.Agent(program, "s1", tmp_path, server=True, bootstrap_expect=1, **settings)
+        stack.callback(server.dispose)
+        assert server.start().output.wait_for("created the config entry service-defaults/db", 30)
+        path = f"/v1/config/service-defaults/db?token={MANAGER}"
+        eventually(lambda: server.get(path).status == 200)
+        assert server.get(path).json["Protocol"] == "http"
 
 
 def test_config_write_reads_hcl_and_json_with_any_line_ends(make_consul, tmp_path):

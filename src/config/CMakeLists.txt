@@ -12,7 +12,7 @@ witan_module(
           consul_tls.h federation_config.h tls_config.h tls_settings.h zoo_tls.h
   TESTS address_template_test.cc consul_config_test.cc definitions_file_test.cc document_test.cc sasl_users_test.cc
         tls_settings_test.cc zoo_server_test.cc
-  DEPS base env store wire discovery api/zookeeper api/consul os cli
+  DEPS base env store wire mesh discovery api/zookeeper api/consul os cli
   TEST_DEPS env/testing
   TEST_LIBS witan_fake_client
   LIBS absl::strings witan::re2 tomlplusplus::tomlplusplus witan::yaml

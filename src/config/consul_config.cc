@@ -438,6 +438,10 @@ Result<Config> config_of_agent(AgentSettings agent, bool is_dev, const ConfigSou
   if (agent.server && agent.leave_on_terminate.value_or(false)) agent.without_effect.insert("leave_on_terminate");
   if (agent.server && !agent.skip_leave_on_interrupt.value_or(true))
     agent.without_effect.insert("skip_leave_on_interrupt");
+  const discovery::Options& options = config.consul.options;
+  if ((!agent.server || options.is_secondary()) && !options.mesh.initial_entries.empty())
+    agent.without_effect.insert("config_entries");
+  std::ranges::copy(agent.ignored_entries, std::back_inserter(config.warnings));
   if (!agent.without_effect.empty()) {
     config.warnings.push_back(fmt::format("settings without effect here: {}", fmt::join(agent.without_effect, ", ")));
   }

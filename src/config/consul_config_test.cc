@@ -71,6 +71,28 @@ TEST_F(ConsulAgentConfig, MergesFilesInLexicalOrderAndThenFlags) {
   EXPECT_EQ(config.warnings.at(0), "settings without effect here: -rejoin, ui");
 }
 
+TEST_F(ConsulAgentConfig, ReadsConfigEntriesInEachFormAndWarnsOfUnusableOnes) {
+  files_["c/a.hcl"] = R"(config_entries {
+    bootstrap { kind = "service-defaults", name = "a" }
+    bootstrap { kind = "service-router", name = "a" }
+    bootstrap { kind = "service-intentions", name = "*", sources { name = "*", action = "deny" } }
+  })";
+  files_["c/b.hcl"] = R"(config_entries { bootstrap = [{ kind = "service-defaults", name = "b" }] })";
+  files_["c/c.json"] = R"({"config_entries":[{"bootstrap":[{"Kind":"service-defaults","Name":"c"},7],"other":1}]})";
+  const Config config = *read("-dev -config-dir c");
+  EXPECT_THAT(
+      config.consul.options.mesh.initial_entries,
+      ::testing::ElementsAre(R"({"kind":"service-defaults","name":"a"})",
+                             R"({"kind":"service-intentions","name":"*","sources":[{"name":"*","action":"deny"}]})",
+                             R"({"kind":"service-defaults","name":"b"})", R"({"Kind":"service-defaults","Name":"c"})"));
+  EXPECT_THAT(config.warnings,
+              ::testing::ElementsAre(::testing::StartsWith("c/a.hcl, line 3: invalid config entry kind"),
+                                     ::testing::StartsWith("c/c.json, line 1: "),
+                                     "settings without effect here: config_entries.other"));
+  EXPECT_THAT(read("-data-dir d -bind 10.0.0.2 -join 10.0.0.1 -config-file c/b.hcl")->warnings,
+              ::testing::Contains("settings without effect here: config_entries"));
+}
+
 TEST_F(ConsulAgentConfig, RefusesUnknownKeysAndUnsupportedSecurity) {
   const std::pair<const char*, const char*> cases[] = {
       {R"({"nodename2":"a"})", R"(f.json, line 1: unknown field "nodename2")"},

@@ -6,6 +6,8 @@
 
 #include "cli/go_flags.h"
 #include "config/consul_acl.h"
+#include "discovery/proxies.h"
+#include "mesh/config_entries.h"
 #include "wire/json.h"
 
 namespace witan::config {
@@ -33,7 +35,7 @@ constexpr AgentKeys kAgentKeysWithoutEffect[] = {
     {"",
      "acl_agent_master_token acl_down_policy acl_enforce_version_8 "
      "acl_ttl advertise_addr_ipv4 advertise_addr_ipv6 advertise_reconnect_timeout "
-     "auto_reload_config autopilot cache check_output_max_size check_update_interval config_entries "
+     "auto_reload_config autopilot cache check_output_max_size check_update_interval "
      "default_query_time disable_anonymous_signature disable_coordinates disable_host_node_id "
      "disable_http_unprintable_char_filter disable_keyring_file disable_remote_exec disable_update_check "
      "discard_check_output discovery_max_stale enable_agent_tls_for_checks enable_central_service_config "
@@ -180,6 +182,31 @@ Result<> merge_agent_json(AgentSettings& settings, std::string_view json) {
   return document.check();
 }
 
+Result<> check_initial_entry(std::string_view json) {
+  return discovery::validate_proxy_config(TRY(mesh::parse_config_entry(json)).config);
+}
+
+// Releases without the mesh have accepted any value, so an unusable entry is only a warning.
+void merge_config_entries(AgentSettings& settings, const Document& document, const Value& block) {
+  if (block.kind != Value::Kind::Object) {
+    settings.without_effect.insert("config_entries");
+    return;
+  }
+  for (const Value& field : block.children) {
+    if (!field.has_name("bootstrap")) {
+      settings.without_effect.insert(fmt::format("config_entries.{:.64}", field.name));
+      continue;
+    }
+    for (const Value& entry : field.items()) {
+      if (const Result<> usable = document.read(entry, check_initial_entry)) {
+        settings.options.mesh.initial_entries.push_back(json_of(entry));
+      } else {
+        settings.ignored_entries.push_back(usable.error().message + "; the config entry is ignored");
+      }
+    }
+  }
+}
+
 }  // namespace
 
 std::string AgentSettings::where(std::string_view key) const {
@@ -190,6 +217,10 @@ std::string AgentSettings::where(std::string_view key) const {
 Result<> merge_agent_document(AgentSettings& settings, const Document& document) {
   for (const Value& entry : document.entries()) {
     if (TRY(read_definition_entry(document, entry, settings.definitions))) continue;
+    if (entry.has_name("configentries")) {
+      for (const Value& block : entry.items()) merge_config_entries(settings, document, block);
+      continue;
+    }
     note_places(settings, document, entry, "");
     const Value object{.kind = Value::Kind::Object, .line = entry.line, .children = {entry}};
     TRY(refuse_security_keys(settings, json_of(object)));

@@ -23,7 +23,7 @@ bool is_mesh_list(const Value& value) { return value.has_name("upstreams") || va
 bool is_definition_block(const Value& value) {
   const std::string key = plain_key(value.name);
   return is_mesh_list(value) || key == "service" || key == "services" || key == "check" || key == "checks" ||
-         key == "watches";
+         key == "watches" || key == "bootstrap";
 }
 
 void make_list(Value& value) {

@@ -25,9 +25,9 @@ class Document {
  public:
   // `text` has passed os::normalize_text(). A text with only blanks and comments is an empty object.
   //
-  // A list of one object becomes that object. In HCL, repeated blocks of services, checks and watches become a list,
-  // and other repeated blocks and lists are joined. Any other repeated key has its last value. Upstreams, sources and
-  // the checks of a sidecar are always lists.
+  // A list of one object becomes that object. In HCL, repeated blocks of services, checks, watches and `bootstrap`
+  // become a list, and other repeated blocks and lists are joined. Any other repeated key has its last value.
+  // Upstreams, sources and the checks of a sidecar are always lists.
   //
   // Errors: Invalid, with `source` and the line; also above the limits of wire/hcl.h.
   static Result<Document> parse(std::string source, std::string_view text, Syntax syntax);

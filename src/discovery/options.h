@@ -65,6 +65,8 @@ struct MeshOptions {
   uint16_t last_sidecar_port = 21255;
   // The operator's secrets for the key of the authority. The first encrypts, and each may decrypt.
   std::vector<std::string> secrets;
+  // Config entries in the JSON format of PUT /v1/config. At its start, a member creates those that are missing.
+  std::vector<std::string> initial_entries;
 };
 
 struct Options {

@@ -9,6 +9,7 @@
 #include "api/common/request_metrics.h"
 #include "api/consul/acl/gate.h"
 #include "api/consul/connect/authority.h"
+#include "api/consul/connect/initial_entries.h"
 #include "api/consul/connect/leaves.h"
 #include "api/consul/federation/forwarding.h"
 #include "api/consul/federation/replicator.h"
@@ -88,6 +89,7 @@ class Server::Impl final : public HttpHandler {
       context_.federation = &federation_.emplace(context_, std::move(parts_.links));
       context_.authority = &authority_.emplace(context_);
       if (options_.is_secondary()) context_.replicator = &replicator_.emplace(context_);
+      if (!options_.is_secondary()) initial_entries_.emplace(context_, options_.mesh.initial_entries);
       store_settings();
     }
     context_.leaves = &leaves_.emplace(context_, authority_ ? *authority_ : upstream_->leaf_source());
@@ -312,6 +314,7 @@ class Server::Impl final : public HttpHandler {
   std::optional<Federation> federation_;
   std::optional<Authority> authority_;
   std::optional<Replicator> replicator_;
+  std::optional<InitialEntries> initial_entries_;  // of a member of the primary datacenter
   std::optional<Leaves> leaves_;
   MemberAnswerer answerer_;
   dns::DnsServer dns_;
