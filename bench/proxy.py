@@ -28,7 +28,8 @@ import real_consul
 PAIRS = ("witan", "consul", "haproxy")
 BODY_BYTES = 256
 RATE_GOAL, MEMORY_GOAL = 1.5, 1 / 3
-HAPROXY_HEAD = "global\n  maxconn 3000\ndefaults\n  timeout connect 5s\n  timeout client 1m\n  timeout server 1m\n"
+# The timeout of a connection includes its handshake, and 1,000 handshakes at once take haproxy more than 5 s.
+HAPROXY_HEAD = "global\n  maxconn 3000\ndefaults\n  timeout connect 1m\n  timeout client 1m\n  timeout server 1m\n"
 
 
 @dataclasses.dataclass
@@ -65,6 +66,7 @@ def start_service(scene: mesh.Scene) -> int:
 
 class Pair:
     def __init__(self, name: str, scene: mesh.Scene, member: consul_server.ConsulServer, service: int) -> None:
+        self.name = name
         self.port = scene.port()
         sidecar = scene.register(member, name, service)
         if name == "haproxy":
@@ -97,7 +99,7 @@ class Pair:
         printed = subprocess.run(command, capture_output=True, text=True, timeout=600, check=False).stdout
         rate = re.search(r"finished in .*?, ([\d.]+) req/s", printed)
         if not rate or f" {requests} succeeded" not in printed or f"({requests * BODY_BYTES}) data" not in printed:
-            raise Failed(f"h2load: {printed[-2000:]}")
+            raise Failed(f"requests through the pair of {self.name} failed. h2load printed:\n{printed[-2000:]}")
         cpu = sum(_servers.cpu_seconds(one.pid) for one in self.processes) - before
         return {"rate": float(rate[1]), "cpu_us": cpu * 1e6 / requests}
 
