@@ -110,6 +110,10 @@ constexpr std::array kBugs = {
     BugInfo{Bug::ControllerNotFenced, "controller-not-fenced",
             "The controller of a placement writes without a check that it still leads."},
     BugInfo{Bug::DropBeforeAdd, "drop-before-add", "A planned move drops the old replica before the new one serves."},
+    BugInfo{Bug::HoldersIgnored, "holders-ignored",
+            "A replica becomes the primary although it does not have the data."},
+    BugInfo{Bug::CheckpointAheadOfCopy, "checkpoint-ahead-of-copy",
+            "A mirror stores a revision of its source without a proof that all earlier changes were copied."},
 };
 
 }  // namespace

@@ -65,6 +65,8 @@ enum class Bug : uint8_t {
   SlotNotCompared,
   ControllerNotFenced,
   DropBeforeAdd,
+  HoldersIgnored,
+  CheckpointAheadOfCopy,
 };
 
 struct BugInfo {
