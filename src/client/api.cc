@@ -19,6 +19,10 @@ constexpr Duration kShortestAttempt = milliseconds(500);
 // The channel pings a server that was silent for this time. Servers reject intervals below 5 s.
 constexpr Duration kPingAfter = seconds(6);
 
+// A call leaves a member that has refused so many tokens. Fewer refusals are common while an operator changes users,
+// and a new connection would make the outcomes of other writes unknown.
+constexpr int kRefusalsOfMember = 4;
+
 // Maximum timeout of the read for which writes wait, so that the pauses between its attempts stay short.
 constexpr Duration kLongestRevisionRead = seconds(5);
 
@@ -93,6 +97,7 @@ bool only_reads(const TxnRequest& request) {
 }  // namespace
 
 Error error_of(const RpcResult& result) {
+  if (result.rejected) return {Code::Invalid, result.error};
   if (result.outcome == RpcOutcome::NotSent) return {Code::Unavailable, result.error};
   if (result.outcome == RpcOutcome::Lost) return {Code::Unknown, result.error};
   for (const KnownError& known : kKnownErrors) {
@@ -261,20 +266,26 @@ void Api::release_held(const Result<>& result) {
 
 void Api::attempt(Call call) {
   if (login_ == nullptr || login_->ready()) return send(std::move(call));
-  const Duration rest = call.deadline - loop_.now();
+  // The login is a part of the attempt, so that on_error() leaves a member that does not answer the login.
+  call.sent = loop_.now();
+  const Duration rest = call.deadline - call.sent;
   login_->wait(rest, guard_.wrap([this, call = std::move(call)](Result<> result) mutable {
-    if (!result) return on_error(std::move(call), std::move(result).error());
-    send(std::move(call));
+    if (result) return attempt(std::move(call));
+    if (result.error().code != Code::Unavailable) troubles_.on_refusal(result.error());
+    on_error(std::move(call), std::move(result).error());
   }));
 }
 
 void Api::send(Call call) {
-  if (login_ != nullptr) call.token = login_->token();
+  if (login_ != nullptr) {
+    call.token = login_->token();
+    call.anonymous = !login_->has_token();
+  }
   call.sent = loop_.now();
   const Duration rest = call.deadline - call.sent;
   const Duration span = call.kind == Kind::Repeatable ? std::min(rest, std::max(rest / 2, kShortestAttempt)) : rest;
   std::string path(call.path);
-  std::string request = call.kind == Kind::Once ? std::move(call.request) : call.request;
+  std::string request = call.request;  // a copy, because every kind of call is repeated after a login
   channel_.call(std::move(path), std::move(request), span,
                 guard_.wrap([this, call = std::move(call)](RpcResult result) mutable {
                   on_result(std::move(call), std::move(result));
@@ -284,19 +295,38 @@ void Api::send(Call call) {
 void Api::on_result(Call call, RpcResult result) {
   if (result.ok()) {
     served_ = loop_.now();
+    troubles_.on_served();
     return call.done(std::move(result.message));
   }
   Error error = error_of(result);
-  if (login_ != nullptr && Login::is_refusal(error)) {
-    login_->on_refused(call.token);
-    return repeat(std::move(call), std::move(error), true);
-  }
+  if (needs_login(call, error)) return log_in_again(std::move(call), std::move(error));
+  if (result.rejected || Login::is_refusal(error) || Login::is_denial(error)) troubles_.on_refusal(error);
   on_error(std::move(call), std::move(error));
+}
+
+bool Api::needs_login(const Call& call, const Error& error) const {
+  if (login_ == nullptr) return false;
+  if (Login::is_refusal(error)) return true;
+  // After `auth enable`, a request without a token is judged by the name in the client's certificate.
+  return Login::is_denial(error) && call.anonymous && call.refusals == 0;
+}
+
+void Api::log_in_again(Call call, Error error) {
+  login_->on_refused(call.token);
+  ++call.refusals;
+  // The end of a token is no failure, so the first repetition needs no pause.
+  if (call.refusals == 1) return attempt(std::move(call));
+  // A new token was refused, too: the member lags, or users change quickly. Both causes pass.
+  error.code = Code::Unavailable;
+  troubles_.on_outage(error);
+  if (call.refusals % kRefusalsOfMember == 0) change_member();
+  repeat(std::move(call), std::move(error), true);
 }
 
 void Api::on_error(Call call, Error error) {
   const bool unavailable = error.code == Code::Unavailable;
   if (!unavailable && error.code != Code::Unknown) return call.done(std::unexpected(std::move(error)));
+  troubles_.on_outage(error);
   // The connection exists, but the member has no leader or does not answer in time. If the member has executed other
   // requests meanwhile, the connection stays, because retries of all its calls would add load to a slow member.
   if (channel_.connected() && served_ <= call.sent) change_member();

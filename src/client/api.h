@@ -17,6 +17,7 @@
 #include "client/channel.h"
 #include "client/login.h"
 #include "client/messages.h"
+#include "client/troubles.h"
 #include "env/address.h"
 #include "env/loop.h"
 #include "wire/grpc.h"
@@ -29,7 +30,7 @@ class WatchStream;
 // The code of an error tells what happened to the request:
 //   certainly not done   Unavailable (no connection, no leader), Exhausted, Refused (permissions, state), Exists
 //   certainly not done, and a retry fails in the same way
-//                        Invalid, NotFound (lease), OutOfRange (compacted or future revision)
+//                        Invalid (also password, TLS), NotFound (lease), OutOfRange (compacted or future revision)
 //   perhaps done         Unknown: the connection broke or the time was up after the request had been sent
 //   damaged cluster      Corrupt
 // The message is the server's text if the server answered.
@@ -45,7 +46,7 @@ Error error_of(const RpcResult& result);
 //
 // Retries, each after a pause (Backoff) and until `timeout` has passed:
 //   - requests that were certainly not executed because a member had no connection or no leader;
-//   - requests that were refused because their token had ended (set_user());
+//   - requests that were refused because their token had ended (set_user()). At the timeout they are Unavailable;
 //   - reads and revokes with any outcome but a final error. They may use half of the remaining time on one member.
 // After such an error the next attempt uses another member. A write with an unknown outcome is never sent again.
 class Api {
@@ -69,7 +70,8 @@ class Api {
   // A transaction that contains only ranges is retried like a read.
   void txn(const TxnRequest& request, Duration timeout, Done<TxnResponse> done);
 
-  // Grants and keep-alives are not retried, because callers compute deadlines from the time of the call.
+  // Grants and keep-alives are retried only for a new token, because callers compute deadlines from the time of the
+  // call.
   void grant(const LeaseGrantRequest& request, Duration timeout, Done<LeaseGrantResponse> done);
   // The response has the ttl 0 if the lease does not exist.
   void keep_alive(const LeaseKeepAliveRequest& request, Duration timeout, Done<LeaseKeepAliveResponse> done);
@@ -100,6 +102,7 @@ class Api {
   Channel& channel() const { return channel_; }
   WatchStream& watch_stream() const { return *watch_stream_; }  // used by Watch
   Login* login() const { return login_.get(); }                 // null without a user
+  Troubles& troubles() { return troubles_; }
   // The highest revision in any response so far. A state with a lower revision is stale.
   Revision revision() const { return revision_; }
   void saw(const ResponseHeader& header);
@@ -126,8 +129,10 @@ class Api {
     std::string request;
     Kind kind = Kind::Write;
     Instant deadline;
-    Instant sent;        // time of the last attempt
-    uint64_t token = 0;  // the number of the token that the last attempt used
+    Instant sent;            // time of the last attempt
+    uint64_t token = 0;      // the number of the token that the last attempt used
+    bool anonymous = false;  // the last attempt had no token, because authentication was disabled
+    int refusals = 0;        // attempts that needed a new token
     Backoff backoff;
     Function<void(Result<std::string>)> done;
   };
@@ -147,6 +152,10 @@ class Api {
   void attempt(Call call);
   void send(Call call);
   void on_result(Call call, RpcResult result);
+  // Whether a new login may cure the error of the last attempt.
+  bool needs_login(const Call& call, const Error& error) const;
+  // Repeats the call with a new token.
+  void log_in_again(Call call, Error error);
   void on_error(Call call, Error error);
   void repeat(Call call, Error error, bool repeatable);
 
@@ -168,6 +177,7 @@ class Api {
   uint64_t last_held_ = 0;
   bool reading_revision_ = false;
   std::unique_ptr<Login> login_;
+  Troubles troubles_{loop_};
   const std::unique_ptr<WatchStream> watch_stream_;
   Guard guard_;
 };

@@ -141,8 +141,12 @@ void Batcher::send() {
   if (entries_.empty()) return;
   Batch batch(entries_.size());
   size_t count = 0;
+  Instant deadline = now + kBatchTimeout;
   for (const Entry& entry : entries_) {
+    // A later write can have an earlier deadline. Such a write fails when it is first in line.
+    if (entry.deadline <= now) break;
     if (!batch.add(*entry.write)) break;
+    deadline = std::min(deadline, entry.deadline);
     ++count;
     if (entry.alone) break;
   }
@@ -153,9 +157,9 @@ void Batcher::send() {
     reads.push_back(batch.request.compare[i].key);
     batch.request.failure.push_back({RangeRequest{.key = reads.back(), .keys_only = true}});
   }
-  api_.txn(batch.request, std::min(entries_.front().deadline, now + kBatchTimeout) - now,
-           guard_.wrap(
-               [this, count, reads = std::move(reads)](const auto& response) { on_response(count, reads, response); }));
+  api_.txn(batch.request, deadline - now, guard_.wrap([this, count, reads = std::move(reads)](const auto& response) {
+    on_response(count, reads, response);
+  }));
 }
 
 void Batcher::on_response(size_t count, const std::vector<std::string>& keys, const Result<TxnResponse>& response) {

@@ -1,10 +1,13 @@
 #include "client/channel.h"
 
+#include <set>
 #include <string_view>
 #include <utility>
 
 #include "base/chain.h"
 #include "base/check.h"
+#include "client/grpc_timeout.h"
+#include "env/tls_rejection.h"
 
 namespace witan::client {
 namespace {
@@ -16,6 +19,23 @@ constexpr std::string_view kLearnerError = "etcdserver: rpc not supported for le
 
 // HTTP/2's error code of a stream that the server has certainly not processed (RFC 9113, 8.7).
 constexpr uint32_t kRefusedStream = 7;
+
+constexpr char kNoAnswerInTime[] = "no answer in time";
+
+// Whether the first bytes of a server are the answer of a TLS port to plain text: an alert (RFC 8446, 5.1), or an error
+// page that names HTTPS.
+bool demands_tls(std::string_view bytes) {
+  if (bytes.starts_with("\x15\x03")) return true;
+  const bool is_bad_request = bytes.starts_with("HTTP/1.0 400") || bytes.starts_with("HTTP/1.1 400");
+  return is_bad_request && (bytes.contains("https") || bytes.contains("HTTPS"));
+}
+
+// A user may name an endpoint twice.
+size_t count_distinct(const std::vector<env::Address>& endpoints) {
+  std::set<std::string> texts;
+  for (const env::Address& endpoint : endpoints) texts.insert(endpoint.text());
+  return texts.size();
+}
 
 }  // namespace
 
@@ -37,6 +57,7 @@ void Channel::set_endpoints(std::vector<env::Address> endpoints, Choice choice) 
 
 Channel::StreamKey Channel::add(Call call) {
   const StreamKey key = ++last_key_;
+  call.headers.insert(call.headers.begin(), common_headers_.begin(), common_headers_.end());
   calls_.emplace(key, std::move(call));
   loop_.post(guard_.wrap([this, key] {
     const auto found = calls_.find(key);
@@ -49,13 +70,17 @@ Channel::StreamKey Channel::add(Call call) {
   return key;
 }
 
-void Channel::call(std::string path, std::string request, Duration timeout, Function<void(RpcResult)> done) {
+void Channel::call(std::string path, std::string request, Duration timeout, Function<void(RpcResult)> done,
+                   Headers headers) {
+  const Instant deadline = loop_.now() + timeout;
   const StreamKey key = add(Call{.path = std::move(path),
                                  .request = std::move(request),
+                                 .headers = std::move(headers),
+                                 .deadline = deadline,
                                  .unary = true,
                                  .on_message = {},
                                  .done = std::move(done)});
-  calls_.at(key).timer = loop_.call_at(loop_.now() + timeout, [this, key] { on_timeout(key); });
+  calls_.at(key).timer = loop_.call_at(deadline, [this, key] { on_timeout(key); });
 }
 
 void Channel::on_timeout(StreamKey key) {
@@ -63,7 +88,7 @@ void Channel::on_timeout(StreamKey key) {
   call.timer = 0;
   const bool sent = call.started();
   if (sent) grpc_->abandon(call.stream);
-  end(key, {.outcome = sent ? RpcOutcome::Lost : RpcOutcome::NotSent, .error = "no answer in time", .message = {}});
+  end(key, {.outcome = sent ? RpcOutcome::Lost : RpcOutcome::NotSent, .error = kNoAnswerInTime, .message = {}});
   flush();
   if (server_is_leaving()) leave_with_server();
 }
@@ -113,8 +138,11 @@ void Channel::close(StreamKey key) {
 
 void Channel::start(StreamKey key, Call& call) {
   if (call.started()) return;
-  Headers headers = common_headers_;
-  headers.insert(headers.end(), call.headers.begin(), call.headers.end());
+  const Instant now = loop_.now();
+  // The timer of the call is due, for example after a pause of the process.
+  if (now >= call.deadline) return;
+  Headers headers = std::move(call.headers);
+  if (call.unary) headers.emplace_back("grpc-timeout", grpc_timeout_text(call.deadline - now));
   call.stream =
       call.unary || call.download ? grpc_->call(call.path, call.request, headers) : grpc_->start(call.path, headers);
   started_.emplace(call.stream, key);
@@ -153,7 +181,13 @@ void Channel::connect() {
 
 void Channel::on_connected(Result<std::unique_ptr<env::Connection>> connection) {
   connecting_ = false;
-  if (!connection) return disconnect(Unsent::Fail, connection.error().message);
+  if (!connection) {
+    const std::string& reason = connection.error().message;
+    if (env::is_tls_rejection(reason)) return on_rejected(reason);
+    rejections_.on_unreachable(endpoint_.text());
+    return disconnect(Unsent::Fail, reason);
+  }
+  answered_ = false;
   connection_ = std::move(*connection);
   grpc_ = std::make_unique<wire::GrpcClientConnection>();
   connection_->start(*this);
@@ -165,6 +199,14 @@ void Channel::on_connected(Result<std::unique_ptr<env::Connection>> connection) 
 }
 
 void Channel::on_bytes(std::string_view bytes) {
+  if (!answered_) {
+    if (demands_tls(bytes)) {
+      return on_rejected(
+          env::tls_rejection(endpoint_.text() + ": it requires TLS", "use https:// and name the authority (cacert)"));
+    }
+    answered_ = true;
+    rejections_.on_accepted();
+  }
   last_received_ = loop_.now();
   pinged_ = false;
   const bool valid = grpc_->on_bytes(bytes);
@@ -201,8 +243,31 @@ void Channel::check_connection() {
 }
 
 void Channel::on_closed(std::string_view reason) {
+  std::string text(reason);
+  if (!answered_ && env::is_tls_rejection(text)) return on_rejected(endpoint_.text() + ": " + text);
+  // etcd's TLS port closes a plain connection without an answer. So does a proxy whose servers are down.
+  if (!answered_ && !connection_->peer().encrypted) text += " before any answer; a port with TLS needs https://";
   deliver_all();
-  disconnect(Unsent::Retry, std::string(reason));
+  disconnect(Unsent::Retry, text);
+}
+
+void Channel::on_rejected(const std::string& reason) {
+  rejections_.on_rejected(endpoint_.text(), loop_.now());
+  const bool is_final = rejections_.are_final(count_distinct(endpoints_), loop_.now());
+  drop_connection();
+  for (const StreamKey key : keys()) {
+    end(key, {.outcome = RpcOutcome::NotSent, .error = reason, .message = {}, .rejected = is_final});
+  }
+}
+
+void Channel::drop_connection() {
+  if (connection_ != nullptr && !answered_) rejections_.on_dropped(endpoint_.text());
+  ++attempt_;
+  connecting_ = false;
+  connection_.reset();
+  grpc_.reset();
+  started_.clear();
+  loop_.cancel(std::exchange(keep_alive_timer_, 0));
 }
 
 void Channel::flush() {
@@ -228,12 +293,7 @@ void Channel::shut_down() {
 // Ends all calls that were sent on the connection. Unsent calls wait for the next connection or fail, depending on
 // `unsent`.
 void Channel::disconnect(Unsent unsent, const std::string& reason) {
-  ++attempt_;
-  connecting_ = false;
-  connection_.reset();
-  grpc_.reset();
-  started_.clear();
-  loop_.cancel(std::exchange(keep_alive_timer_, 0));
+  drop_connection();
   for (const StreamKey key : keys()) {
     const auto found = calls_.find(key);
     if (found == calls_.end()) continue;
@@ -276,6 +336,8 @@ void Channel::deliver(StreamKey key) {
     result.outcome = answer.reset_code == kRefusedStream ? RpcOutcome::NotSent : RpcOutcome::Lost;
     if (result.error.empty()) result.error = "the server closed the stream";
   }
+  // The server's timer for grpc-timeout can run before the timer of the call.
+  if (result.status == wire::GrpcStatus::DeadlineExceeded) result = {.error = kNoAnswerInTime, .message = {}};
   grpc_->forget(call.stream);
   end(key, std::move(result));
 }

@@ -16,6 +16,7 @@
 #include "base/result.h"
 #include "base/rng.h"
 #include "base/time.h"
+#include "client/rejections.h"
 #include "env/address.h"
 #include "env/loop.h"
 #include "env/network.h"
@@ -36,6 +37,7 @@ struct RpcResult {
   wire::GrpcStatus status = wire::GrpcStatus::Unknown;  // set by the server; only if Answered
   std::string error;                                    // the server's text for the status, or the reason of the client
   std::string message;                                  // the last message of the server
+  bool rejected = false;  // NotSent, and TLS fails until a file or a setting changes (Rejections)
 
   bool ok() const { return outcome == RpcOutcome::Answered && status == wire::GrpcStatus::Ok; }
 };
@@ -67,11 +69,13 @@ class Channel : private env::ConnectionHandler {
   bool connected() const { return connection_ != nullptr; }
 
   using Headers = wire::GrpcClientConnection::Headers;
-  // Sets headers that are added to all later calls and streams.
+  // Sets headers that are added to all later calls and streams. Earlier calls keep their headers, also if unsent.
   void set_common_headers(Headers headers) { common_headers_ = std::move(headers); }
 
-  // Sends a unary call. `done` runs once, after `timeout` at the latest.
-  void call(std::string path, std::string request, Duration timeout, Function<void(RpcResult)> done);
+  // Sends a unary call. `done` runs once, after `timeout` at the latest. The server learns the deadline, and the call
+  // is cancelled at the deadline and never started afterwards.
+  void call(std::string path, std::string request, Duration timeout, Function<void(RpcResult)> done,
+            Headers headers = {});
 
   // Opens a stream, which lives until the server ends it or the connection breaks. `on_end` runs once. `headers` are
   // sent in addition to gRPC's.
@@ -98,7 +102,8 @@ class Channel : private env::ConnectionHandler {
     std::string path;
     std::string request;              // of a unary call or a download
     std::vector<std::string> queued;  // messages for a stream that is not started yet
-    Headers headers;                  // of a stream
+    Headers headers;
+    Instant deadline = Instant::never();  // of a unary call
     bool unary = true;
     bool download = false;
     wire::StreamId stream{0};  // 0: not started
@@ -130,6 +135,10 @@ class Channel : private env::ConnectionHandler {
   void leave_with_server();
   enum class Unsent : uint8_t { Retry, Fail };
   void disconnect(Unsent unsent, const std::string& reason);
+  // Closes a connection on which TLS has failed, and ends all calls as NotSent.
+  void on_rejected(const std::string& reason);
+  // Drops the connection or the attempt to connect, without ending calls.
+  void drop_connection();
 
   env::Loop& loop_;
   env::Network& network_;
@@ -142,6 +151,8 @@ class Channel : private env::ConnectionHandler {
   std::unique_ptr<wire::GrpcClientConnection> grpc_;  // exists as long as connection_
   std::unique_ptr<env::Connection> connection_;
   bool connecting_ = false;
+  bool answered_ = false;  // the server has sent bytes on connection_
+  Rejections rejections_;
   bool shut_down_ = false;
   Duration keep_alive_{};
   env::TimerId keep_alive_timer_ = 0;  // runs as long as the connection exists

@@ -31,26 +31,36 @@ class Login {
   // Whether requests can be sent: the channel has a token, or authentication is disabled.
   bool ready() const { return ready_; }
   // Calls `done` when requests can be sent or the login has failed. Errors: Unavailable; Invalid if the password is
-  // wrong.
+  // wrong, or if TLS cannot succeed.
   void wait(Duration timeout, Function<void(Result<>)> done);
 
-  // The sequence number of the current token.
+  // The sequence number of the current login. A login that found authentication disabled has a number, too.
   uint64_t token() const { return token_; }
-  // Whether a request was refused, and certainly not executed, because it had no valid token.
+  // Whether requests carry a token now.
+  bool has_token() const { return has_token_; }
+  // Whether a request or a watch was refused, and certainly not executed, because it had no valid token.
   static bool is_refusal(const Error& error);
+  // Whether a request or a watch was refused because its caller lacks a right.
+  static bool is_denial(const Error& error);
   // Reports that a server rejected this token, so that the next request gets a new token.
   void on_refused(uint64_t token);
 
  private:
+  // Sends the password, unless an answer is due.
   void ask();
   void on_answer(const RpcResult& result);
+  // Converts a failed login to the error of the requests that wait for the login.
+  Error failure_of(const RpcResult& result) const;
+  // Has no effect if the wait has ended.
   void end_wait(uint64_t wait, Result<> result);
 
   env::Loop& loop_;
   Channel& channel_;
   const User user_;
   bool ready_ = false;
+  bool has_token_ = false;  // implies ready_
   bool asking_ = false;
+  bool needs_leader_ = false;  // a member has rejected the password since the last login
   uint64_t token_ = 0;
   std::map<uint64_t, Function<void(Result<>)>> waits_;
   uint64_t last_wait_ = 0;

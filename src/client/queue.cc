@@ -1,6 +1,7 @@
 #include "client/queue.h"
 
 #include <algorithm>
+#include <optional>
 #include <span>
 #include <utility>
 #include <variant>
@@ -140,7 +141,10 @@ class Queue::Attempt {
   env::Loop& loop() const { return api().loop(); }
   void finish() { queue_.finish(ticket_); }  // destroys this object
 
-  void time_out() { fail({Code::Timeout, rule_.obstacle + ", or no server answered in time"}); }
+  void time_out() {
+    const std::optional<Error>& cause = session().last_error();
+    fail({Code::Timeout, rule_.obstacle + ", or no server answered in time" + (cause ? ": " + cause->message : "")});
+  }
 
   void begin_step() {
     ++step_;
@@ -161,6 +165,13 @@ class Queue::Attempt {
       timer_ = 0;
       (this->*step)();
     });
+  }
+
+  // Repeats a step that must succeed before the key is certainly gone. A caller that still waits for its place gets an
+  // error that no retry can cure, and the attempt continues only to delete the key.
+  void repeat_cleanup(void (Attempt::*step)(), const Error& error) {
+    repeat(step);
+    if (!leaving_ && !is_transient(error) && error.code != Code::Exhausted) fail(error);
   }
 
   // The rivals with a create revision up to `last` (0: all), from the newest on.
@@ -228,7 +239,7 @@ class Queue::Attempt {
   void resolve() {
     unresolved_ = true;
     api().range({.key = key_}, kRequestTimeout, then([this](const Result<RangeResponse>& response) {
-                  if (!response) return repeat(&Attempt::resolve);
+                  if (!response) return repeat_cleanup(&Attempt::resolve, response.error());
                   revision_ = response->header.revision;
                   on_own_key(*response);
                 }));
@@ -326,7 +337,7 @@ class Queue::Attempt {
     request.compare = {Compare::create_revision(key_, CompareResult::Equal, created_)};
     request.success = {{DeleteRangeRequest{.key = key_, .range_end = {}}}};
     api().txn(request, kRequestTimeout, then([this](const Result<TxnResponse>& response) {
-                if (!response) return repeat(&Attempt::remove);
+                if (!response) return repeat_cleanup(&Attempt::remove, response.error());
                 revision_ = response->header.revision;
                 created_ = 0;
                 if (leaving_) return finish();
@@ -362,12 +373,14 @@ class Queue::Attempt {
 // ---- The attempts of a session ------------------------------------------------------------------
 
 Queue::Queue(Session& session) : session_(session) {
-  session.listen({.on_lost =
-                      [this](LeaseId lease) {
-                        doubts_.clear();
-                        for_each([&](Attempt& attempt) { attempt.on_lost(lease); });
-                      },
-                  .on_granted = [this](LeaseId) { for_each([](Attempt& attempt) { attempt.on_granted(); }); }});
+  session.listen(
+      {.on_lost =
+           [this](LeaseId lease) {
+             doubts_.clear();
+             for_each([&](Attempt& attempt) { attempt.on_lost(lease); });
+           },
+       .on_granted = [this](LeaseId) { for_each([](Attempt& attempt) { attempt.on_granted(); }); },
+       .on_refused = [this](const Error& error) { for_each([&](Attempt& attempt) { attempt.abandon(error); }); }});
 }
 
 Queue::~Queue() = default;

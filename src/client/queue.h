@@ -59,7 +59,7 @@ class Queue {
   //   Timeout      `limit` has passed; the key is deleted in the background
   //   Refused      another key below "<name>/" has no lease, so it would block the queue for ever; the message names it
   //   Unavailable  the session was closed
-  //   others       as returned by the server
+  //   others       as returned by the server, also for the grant of a lease (LeaseListener::on_refused)
   // With a limit in the past, the attempt waits for the servers but not for other holders. An attempt that loses its
   // lease enters again at the end of the queue with the next lease. Requests to unreachable servers are retried until
   // `limit`. An uncontended attempt takes one request.

@@ -81,6 +81,8 @@ class Registration::Writer {
     proceed();
   }
   void confirm(Duration timeout, Function<void(Result<>)> done);
+  // The session gets no lease.
+  void on_refused(const Error& error) { answer_up_to(wanted_, error); }
 
  private:
   struct Waiter {
@@ -266,7 +268,8 @@ void Registration::Writer::answer_up_to(uint64_t version, const Result<>& result
 Registration::Registration(Session& session, RegistrationEntry entry)
     : writer_(std::make_shared<Writer>(session, std::move(entry))) {
   const auto restart = [writer = writer_](LeaseId) { writer->restart(); };
-  writer_->start(session.listen({.on_lost = restart, .on_granted = restart, .on_renewed = {}}));
+  const auto refuse = [writer = writer_](const Error& error) { writer->on_refused(error); };
+  writer_->start(session.listen({.on_lost = restart, .on_granted = restart, .on_refused = refuse}));
 }
 
 Registration::~Registration() { writer_->close(); }

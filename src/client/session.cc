@@ -6,6 +6,7 @@
 
 #include "base/planted.h"
 #include "client/queue.h"
+#include "env/tls_rejection.h"
 
 namespace witan::client {
 namespace {
@@ -20,6 +21,9 @@ Duration span_of(int64_t ttl) { return std::clamp(seconds(ttl), seconds(0), kLon
 
 // The part of the TTL that the session relies on. The rest is a margin for clock drift.
 Duration usable(int64_t ttl) { return span_of(ttl) / 10 * 9; }
+
+// Whether a grant or renewal fails until an operator acts. A full quota or limit is not such a case, because leases end.
+bool needs_operator(const Error& error) { return error.code == Code::Invalid || error.code == Code::Refused; }
 
 }  // namespace
 
@@ -50,7 +54,10 @@ void Session::end_wait(uint64_t wait) {
   auto node = waits_.extract(wait);
   if (node.empty()) return;
   if (const LeaseId held = lease(); held != 0) return node.mapped()(held);
-  node.mapped()(fail(Code::Unavailable, closed_ ? "the session was closed" : "no server granted a lease in time"));
+  if (closed_) return node.mapped()(fail(Code::Unavailable, "the session was closed"));
+  if (last_error_ && needs_operator(*last_error_)) return node.mapped()(*last_error_);
+  const std::string cause = last_error_ ? ": " + last_error_->message : "";
+  node.mapped()(fail(Code::Unavailable, "no server granted a lease in time" + cause));
 }
 
 void Session::end_waits() {
@@ -76,12 +83,23 @@ void Session::on_granted(Instant sent, const Result<LeaseGrantResponse>& respons
   const bool useful = response && !closed_ && sent + usable(response->ttl) > now;
   if (response && !useful) revoke(response->id);
   if (closed_) return;
+  if (!response) return on_grant_failed(response.error());
+  last_error_.reset();
   if (!useful) return set_timer(now + api_.pause(backoff_), &Session::grant);
   backoff_.reset();
   lease_ = response->id;
   restores_ = api_.restores();
   extend(sent, response->ttl);
   notify(&LeaseListener::on_granted, lease_);
+  end_waits();
+}
+
+void Session::on_grant_failed(const Error& error) {
+  last_error_ = error;
+  set_timer(api_.loop().now() + api_.pause(backoff_), &Session::grant);
+  if (error.code == Code::Exhausted) api_.troubles().on_refusal(error);
+  if (!needs_operator(error)) return;
+  notify(&LeaseListener::on_refused, error);
   end_waits();
 }
 
@@ -101,9 +119,14 @@ void Session::keep_alive() {
 // `known` is Api::revision() at the time `sent`.
 void Session::on_kept_alive(Instant sent, Revision known, const Result<LeaseKeepAliveResponse>& response) {
   const Instant now = api_.loop().now();
+  last_error_ = response ? std::nullopt : std::optional(response.error());
   // The process was paused past the deadline. The renewal is ignored, because callers may have seen the loss.
   if (now >= deadline_) return lose(Revoke::Yes);
-  if (!response) return set_timer(now + api_.pause(backoff_), &Session::keep_alive);
+  if (!response) {
+    const Error& error = response.error();
+    if (needs_operator(error) || env::is_tls_rejection(error.message)) api_.troubles().on_refused_renewal(error);
+    return set_timer(now + api_.pause(backoff_), &Session::keep_alive);
+  }
   if (response->ttl <= 0) return lose(Revoke::No);
   if (restores_ != api_.restores()) return lose(Revoke::Yes);
   // A member that lags also reports a lower revision.
@@ -163,7 +186,9 @@ Session::ListenerId Session::listen(LeaseListener listener) {
 
 void Session::unlisten(ListenerId id) { listeners_.erase(id); }
 
-void Session::notify(Function<void(LeaseId)> LeaseListener::* callback, LeaseId lease) {
+template <class Callback, class Argument>
+// NOLINTNEXTLINE(performance-unnecessary-value-param): a listener may change the member that the caller passes
+void Session::notify(Callback LeaseListener::* callback, Argument argument) {
   // Callbacks add and remove listeners. A listener lives until its callback has returned.
   std::vector<ListenerId> ids;
   for (const auto& [id, listener] : listeners_) ids.push_back(id);
@@ -171,7 +196,7 @@ void Session::notify(Function<void(LeaseId)> LeaseListener::* callback, LeaseId 
     const auto found = listeners_.find(id);
     if (found == listeners_.end()) continue;
     const std::shared_ptr<LeaseListener> listener = found->second;
-    if ((*listener).*callback) ((*listener).*callback)(lease);
+    if ((*listener).*callback) ((*listener).*callback)(argument);
   }
 }
 

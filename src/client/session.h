@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 
 #include "base/function.h"
 #include "base/guard.h"
@@ -45,10 +46,12 @@ class Session {
   bool holds(LeaseId lease) const { return lease != 0 && this->lease() == lease; }
   // The local deadline of lease(); in the past if there is none.
   Instant deadline() const { return deadline_; }
+  // The error of the last grant or keep-alive; none after a success.
+  const std::optional<Error>& last_error() const { return last_error_; }
   // Asks a server at once whether the lease exists. Called after a server has reported the lease as not found.
   void check(LeaseId lease);
   // Calls `done` as soon as the session holds a lease. Errors: Unavailable after `timeout`, or if the session is
-  // closed. The destructor of the session drops `done`.
+  // closed; the error of LeaseListener::on_refused. The destructor of the session drops `done`.
   void with_lease(Duration timeout, Function<void(Result<LeaseId>)> done);
 
   // Listeners run in the order of their ids. A listener may add and remove listeners, but must not destroy the session.
@@ -56,6 +59,9 @@ class Session {
     Function<void(LeaseId)> on_lost;     // at the deadline at the latest, or as soon as the loop runs again
     Function<void(LeaseId)> on_granted;  // a new lease; not called for the lease that exists already
     Function<void(LeaseId)> on_renewed;  // deadline() has moved; optional
+    // A grant has failed, and only an operator can cure the cause: the password, the certificate or the rights. The
+    // session keeps asking, and calls this function after each such failure. Optional.
+    Function<void(const Error&)> on_refused = nullptr;
   };
   using ListenerId = uint64_t;  // never 0
   ListenerId listen(LeaseListener listener);
@@ -75,6 +81,8 @@ class Session {
  private:
   void grant();
   void on_granted(Instant sent, const Result<LeaseGrantResponse>& response);
+  // Plans the next grant, and passes an error that no retry can cure to the listeners and waiters.
+  void on_grant_failed(const Error& error);
   void keep_alive();
   void on_kept_alive(Instant sent, Revision known, const Result<LeaseKeepAliveResponse>& response);
   void extend(Instant sent, int64_t ttl);
@@ -83,7 +91,8 @@ class Session {
   void revoke(LeaseId lease);
   void set_timer(Instant when, void (Session::*step)());
   void cancel_timers();
-  void notify(Function<void(LeaseId)> LeaseListener::* callback, LeaseId lease);
+  template <class Callback, class Argument>
+  void notify(Callback LeaseListener::* callback, Argument argument);
   void end_wait(uint64_t wait);
   void end_waits();
 
@@ -98,6 +107,7 @@ class Session {
   env::TimerId timer_ = 0;       // for the next grant or keep-alive; 0: its answer is due
   env::TimerId loss_timer_ = 0;  // at deadline_
   Backoff backoff_;
+  std::optional<Error> last_error_;
   bool closed_ = false;
   std::map<ListenerId, std::shared_ptr<LeaseListener>> listeners_;
   ListenerId last_listener_ = 0;

@@ -19,7 +19,7 @@ WatchStream::WatchId WatchStream::add(Watcher& watcher) {
   const WatchId id = ++last_id_;
   watchers_.emplace(id, Entry{.watcher = &watcher});
   if (stream_ != 0) {
-    create(id, watcher);
+    create(id);
   } else if (timer_ == 0 && !logging_in_) {
     open();
   }
@@ -49,7 +49,7 @@ void WatchStream::open() {
   stream_ = api_.channel().open(
       "/etcdserverpb.Watch/Watch", [this](std::string_view bytes) { on_message(bytes); },
       [this](const RpcResult& result) { on_end(result); }, {{"hasleader", "true"}});
-  for (const auto& [id, entry] : watchers_) create(id, *entry.watcher);
+  for (const auto& [id, entry] : watchers_) create(id);
 }
 
 void WatchStream::log_in() {
@@ -59,12 +59,14 @@ void WatchStream::log_in() {
     if (watchers_.empty()) return;
     if (result) return open();
     if (is_final(result.error())) return refuse_all(result.error());
-    reopen();
+    on_outage(result.error());
   }));
 }
 
-void WatchStream::create(WatchId id, Watcher& watcher) {
-  WatchCreateRequest request = watcher.request();
+void WatchStream::create(WatchId id) {
+  Entry& entry = watchers_.at(id);
+  entry.accepted = false;
+  WatchCreateRequest request = entry.watcher->request();
   request.watch_id = id;
   unanswered_.push_back(id);
   api_.channel().send(stream_, encode(WatchRequest{std::move(request)}));
@@ -87,13 +89,27 @@ void WatchStream::reopen() {
 void WatchStream::on_end(const RpcResult& result) {
   stream_ = 0;
   const Error error = error_of(result);
-  if (!result.ok() && is_final(error) && !unanswered_.empty()) {
+  if (result.rejected) return refuse_all(error);
+  if (api_.login() != nullptr && Login::is_refusal(error)) return replace_token(error);
+  if (!is_final(error)) return on_outage(error);
+  if (!unanswered_.empty()) {
     // The error belongs to the first unanswered request, because the server reads requests in order.
     const WatchId first = unanswered_.front();
     reopen();
     return refuse(first, error);
   }
-  if (!is_final(error) && api_.channel().connected()) api_.change_member();
+  reopen();
+}
+
+void WatchStream::on_outage(const Error& error) {
+  api_.troubles().on_outage(error);
+  if (api_.channel().connected()) api_.change_member();
+  reopen();
+}
+
+void WatchStream::replace_token(const Error& refusal) {
+  api_.troubles().on_outage(refusal);
+  api_.login()->on_refused(token_);
   reopen();
 }
 
@@ -110,27 +126,54 @@ void WatchStream::on_message(std::string_view bytes) {
   if (response.watch_id == kAllWatches) return on_progress(response.header.revision);
   const auto found = watchers_.find(response.watch_id);
   if (found == watchers_.end()) return;  // removed meanwhile
-  Watcher& watcher = *found->second.watcher;
-  const bool refused = response.canceled && response.compact_revision == 0;
-  if (refused && api_.login() != nullptr && !std::exchange(found->second.refused, true)) {
-    // etcd 3.4 says "permission denied" also if the token of the stream has ended.
-    api_.login()->on_refused(token_);
-    return reopen();
+  if (response.canceled && response.compact_revision == 0) {
+    return on_canceled(response.watch_id, {Code::Refused, std::move(response.cancel_reason)});
   }
-  if (response.canceled) {
-    remove(response.watch_id);
-  } else {
-    found->second.refused = false;
-  }
+  api_.troubles().on_served();
+  Entry& entry = found->second;
+  entry.accepted = true;
+  // A server can accept a watch and then deny its history, so the acceptance alone does not end the denial.
+  if (!response.created) entry.denied = false;
+  Watcher& watcher = *entry.watcher;
+  if (response.canceled) remove(response.watch_id);
   watcher.on_response(std::move(response));
+}
+
+// etcd 3.4 says "permission denied" also if the token of the stream has ended. The answer to an empty transaction tells
+// the two cases apart, and the Api replaces a token that has ended. The other watches continue meanwhile.
+void WatchStream::on_canceled(WatchId id, Error reason) {
+  Login* const login = api_.login();
+  if (login == nullptr) return refuse(id, reason);
+  if (Login::is_refusal(reason)) return replace_token(reason);
+  Entry& entry = watchers_.at(id);
+  const bool was_accepted = std::exchange(entry.accepted, false);
+  if (!login->has_token() && (was_accepted || !entry.denied)) {
+    // Authentication may have been enabled since the login.
+    entry.denied = true;
+    return replace_token(reason);
+  }
+  auto checked = [this, id, stream = stream_, reason = std::move(reason)](const Result<TxnResponse>& check) {
+    if (stream == stream_ && watchers_.contains(id)) on_token_checked(id, reason, check);
+  };
+  api_.txn({}, kTokenTimeout, guard_.wrap(std::move(checked)));
+}
+
+void WatchStream::on_token_checked(WatchId id, const Error& reason, const Result<TxnResponse>& check) {
+  const Login& login = *api_.login();
+  const bool token_ended = !login.ready() || login.token() != token_;
+  const bool undecided = !check && !is_final(check.error());
+  if (token_ended || undecided) return reopen();
+  Entry& entry = watchers_.at(id);
+  if (entry.denied) return refuse(id, reason);
+  // The member may have lacked a new right, and has caught up for the transaction.
+  entry.denied = true;
+  create(id);
 }
 
 void WatchStream::on_progress(Revision revision) {
   std::vector<WatchId> ids;
   for (const auto& [id, entry] : watchers_) {
-    // The server has not created this watch or any later watch yet.
-    if (!unanswered_.empty() && id >= unanswered_.front()) break;
-    ids.push_back(id);
+    if (entry.accepted) ids.push_back(id);
   }
   for (const WatchId id : ids) {
     const auto found = watchers_.find(id);
@@ -143,6 +186,7 @@ void WatchStream::refuse(WatchId id, const Error& error) {
   if (found == watchers_.end()) return;
   Watcher& watcher = *found->second.watcher;
   remove(id);
+  api_.troubles().on_refusal(error);
   watcher.on_refused(error);
 }
 

@@ -29,8 +29,8 @@ class WatchStream {
   class Watcher {
    public:
     virtual ~Watcher() = default;
-    // Returns the request that creates the watch, without an id. Called for each new stream. No responses of earlier
-    // streams are delivered afterwards.
+    // Returns the request that creates the watch, without an id. Called for each attempt. No responses of earlier
+    // attempts are delivered afterwards.
     virtual WatchCreateRequest request() = 0;
     // Delivers a response for this watch. If `canceled` is set, the watch was removed from the stream.
     virtual void on_response(WatchResponse response) = 0;
@@ -55,17 +55,26 @@ class WatchStream {
  private:
   struct Entry {
     Watcher* watcher = nullptr;
-    bool refused = false;  // the last request was rejected, perhaps because of an expired token
+    bool accepted = false;  // the server has the watch on the present stream
+    bool denied = false;    // the watch was cancelled although its token was valid, and has delivered nothing since
   };
 
   void open();
   void log_in();
-  void create(WatchId id, Watcher& watcher);
+  void create(WatchId id);
   void close();
   void reopen();
   void on_message(std::string_view bytes);
   void on_progress(Revision revision);
   void on_end(const RpcResult& result);
+  // Opens a stream with a new token, after a server has refused the token of this stream.
+  void replace_token(const Error& refusal);
+  // Opens a stream to another member, after an error that may pass.
+  void on_outage(const Error& error);
+  // Finds out whether the server has cancelled the watch only because of the stream's token.
+  void on_canceled(WatchId id, Error reason);
+  // Repeats or ends a cancelled watch. `check` is the result of a request that needs only a valid token.
+  void on_token_checked(WatchId id, const Error& reason, const Result<TxnResponse>& check);
   void refuse(WatchId id, const Error& error);
   void refuse_all(const Error& error);
 

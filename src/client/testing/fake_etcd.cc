@@ -107,6 +107,7 @@ class FakeEtcd::Connection final : public env::ConnectionHandler, private wire::
   void on_call(const wire::GrpcCall& call) override {
     methods_[call.stream.value] = std::string(call.path.substr(call.path.rfind('/') + 1));
     tokens_[call.stream.value] = std::string(wire::find_metadata(call.metadata, "token").value_or(""));
+    etcd_.last_deadline_ = call.deadline;
   }
   void on_message(wire::StreamId stream, std::string_view message) override {
     if (methods_[stream.value] == "Watch") return watch(stream, parse<WatchRequest>(message));
@@ -127,6 +128,16 @@ class FakeEtcd::Connection final : public env::ConnectionHandler, private wire::
     return fault;
   }
 
+  // The status with which the fault ends a call that is not executed.
+  static std::optional<Reply> status_of(std::optional<Fault> fault) {
+    using enum wire::GrpcStatus;
+    if (fault == Fault::NoLeader) return Reply{Unavailable, "etcdserver: no leader"};
+    if (fault == Fault::OldToken) return Reply{Unauthenticated, "etcdserver: invalid auth token"};
+    if (fault == Fault::Denied) return Reply{PermissionDenied, "etcdserver: permission denied"};
+    if (fault != Fault::UnknownUser) return std::nullopt;
+    return Reply{InvalidArgument, "etcdserver: authentication failed, invalid user ID or password"};
+  }
+
   void answer(wire::StreamId stream, const std::string& method) {
     if (cut_) return;
     const std::optional<Fault> fault = count(method);
@@ -140,9 +151,8 @@ class FakeEtcd::Connection final : public env::ConnectionHandler, private wire::
       return;
     }
     if (fault == Fault::LoseRequest) return cut();
-    if (fault == Fault::NoLeader) {
-      return grpc_.finish(stream, wire::GrpcStatus::Unavailable, "etcdserver: no leader");
-    }
+    if (const std::optional<Reply> status = status_of(fault))
+      return grpc_.finish(stream, status->status, status->bytes);
     if (fault == Fault::Late) {
       etcd_.loop_.call_at(etcd_.loop_.now() + kLate,
                           etcd_.guard_.wrap([&etcd = etcd_, method, request] { etcd.execute(method, request); }));
@@ -178,9 +188,9 @@ class FakeEtcd::Connection final : public env::ConnectionHandler, private wire::
     if (create == nullptr) return answer_progress(stream);
     const std::optional<Fault> fault = count("Watch");
     if (fault == Fault::LoseRequest) return cut();
-    if (fault == Fault::NoLeader) {
+    if (const std::optional<Reply> status = status_of(fault)) {
       end_watches(stream);
-      return grpc_.finish(stream, wire::GrpcStatus::Unavailable, "etcdserver: no leader");
+      return grpc_.finish(stream, status->status, status->bytes);
     }
     if (fault == Fault::Late) {
       etcd_.loop_.call_at(etcd_.loop_.now() + kLate, guard_.wrap([this, stream, request] {
@@ -194,6 +204,9 @@ class FakeEtcd::Connection final : public env::ConnectionHandler, private wire::
     created.created = true;
     created.canceled = refused;
     if (refused) created.cancel_reason = "etcdserver: permission denied";
+    if (const auto refusal = etcd_.refusal(tokens_[stream.value]); refusal && etcd_.version_ != kOldVersion) {
+      created.cancel_reason = "rpc error: code = Unauthenticated desc = " + refusal->bytes;
+    }
     send(stream, created);
     if (refused) return;
     if (create->start_revision != 0 && create->start_revision < etcd_.compacted_) {
@@ -416,7 +429,7 @@ FakeEtcd::Reply FakeEtcd::authenticate(const AuthenticateRequest& request) const
 }
 
 std::optional<FakeEtcd::Reply> FakeEtcd::refusal(const std::string& token) const {
-  if (!user_ || token == valid_token()) return std::nullopt;
+  if (user_ ? token == valid_token() : token.empty()) return std::nullopt;
   if (token.empty()) return Reply{wire::GrpcStatus::InvalidArgument, "etcdserver: user name is empty"};
   return Reply{wire::GrpcStatus::Unauthenticated, "etcdserver: invalid auth token"};
 }

@@ -39,6 +39,9 @@ enum class Fault : uint8_t {
   TimedOut,      // executed, but the server says "request timed out"
   Silence,       // not executed; no response
   Slow,          // executed after 100 ms if the connection is still open; later requests overtake it
+  OldToken,      // not executed; "invalid auth token". Ends the stream of a watch
+  Denied,        // not executed; "permission denied"
+  UnknownUser,   // not executed; "authentication failed"
 };
 
 class FakeEtcd {
@@ -93,6 +96,9 @@ class FakeEtcd {
   void require_password(User user) { user_ = std::move(user); }
   // Expires all tokens that were issued so far.
   void end_tokens() { ++token_; }
+  void disable_authentication() { user_.reset(); }
+  // The deadline that the last call has named.
+  Instant last_deadline() const { return last_deadline_; }
 
   // Number of watches and of streams that carry them, on all connections.
   size_t watches() const;
@@ -168,6 +174,7 @@ class FakeEtcd {
   bool history_held_ = false;
   std::optional<User> user_;  // empty: authentication is not enabled
   int token_ = 1;
+  Instant last_deadline_;
   Guard guard_;
 };
 
