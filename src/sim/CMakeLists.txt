@@ -2,7 +2,7 @@ witan_module(
   NAME sim
   SOURCES channel.cc checkers.cc cluster_key.cc consul_client.cc consul_workloads.cc deaf_client.cc disk.cc etcd.cc
           journal.cc kv_client.cc leader_churn.cc lease_client.cc library_client.cc lock_client.cc member.cc nemesis.cc
-          observer.cc operator.cc plan.cc program.cc recorded_recipes.cc strangers.cc watcher.cc world.cc
+          observer.cc operator.cc plan.cc program.cc quota_filler.cc recorded_recipes.cc strangers.cc watcher.cc world.cc
           znode_client.cc znode_lock_client.cc zookeeper.cc zookeeper_client.cc ../api/zookeeper/testing/client_codec.cc
   HEADERS channel.h cluster_key.h consul_client.h disk.h etcd.h history.h journal.h leader_churn.h lease_holder.h
           member.h nemesis.h observer.h operator.h plan.h program.h recorded_recipes.h testing/scenario.h strangers.h

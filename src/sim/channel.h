@@ -29,6 +29,8 @@ class ClientProcess {
     clock_.set_drift(ppm);
     loop_.rearm();
   }
+  // Sets the difference between the machine's wall clock and the right time.
+  void set_skew(Duration skew) { clock_.set_skew(skew); }
   MachineId machine() const { return machine_; }
 
  protected:

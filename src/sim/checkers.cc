@@ -117,8 +117,8 @@ std::vector<verify::Violation> World::run_checkers() {
   };
   const verify::Truth& truth = observer_.truth();
   std::vector<std::string> internal;
-  for (const auto prefix :
-       {kLockPrefix, kElectionPrefix, kZnodeRoot, kLibraryPrefix, kConsulRoot, kRegistryRoot, kGuestPrefix}) {
+  for (const auto prefix : {kLockPrefix, kElectionPrefix, kZnodeRoot, kLibraryPrefix, kConsulRoot, kRegistryRoot,
+                            kGuestPrefix, kFillerPrefix}) {
     internal.emplace_back(prefix);
   }
   add(verify::check_linearizability(truth, history_.calls,
@@ -258,6 +258,10 @@ std::vector<verify::Violation> World::check_strangers() {
 
 void World::count_library() {
   count("library: leases", history_.counted_on.size());
+  if (history_.full_quotas > 0) count("fault: quota filled", history_.full_quotas);
+  for (const auto& [revision, user] : observer_.writers()) {
+    if (!user.empty()) count("path: writes of users");
+  }
   for (const auto& [name, queue] : history_.holdings) {
     count("library: locks and leaderships held", queue.holdings.size());
     for (const verify::Holding& holding : queue.holdings) count("library: fenced writes", holding.values.size());

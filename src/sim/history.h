@@ -5,9 +5,11 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
+#include "client/login.h"
 #include "sim/recipe_history.h"
 #include "verify/consul.h"
 #include "verify/counter.h"
@@ -43,7 +45,9 @@ struct History {
   std::vector<Grant> grants;
   std::map<std::string, std::vector<Observation>> observations;  // by stream
   verify::ConsulHistory consul;
-  std::string root_token;  // only in worlds with access control
+  std::string root_token;                    // only in worlds with guests
+  std::optional<client::User> program_user;  // for each client::Api; only with Plan::logins
+  uint64_t full_quotas = 0;                  // how often the filler has used up the quota
 
   // ---- Programs that use the client library
   std::map<std::string, verify::HoldingHistory> holdings;  // by lock or election

@@ -7,6 +7,7 @@
 
 #include "api/consul/server.h"
 #include "base/check.h"
+#include "sim/access/short_tokens.h"
 #include "sim/cluster_key.h"
 
 namespace witan::sim {
@@ -147,9 +148,8 @@ void Member::install(Process& process) {
     options.watch_buffer_bytes = context_.plan.settings.watch_buffer_bytes;
     options.progress_interval = seconds(2);
     options.seed = rng.next();
+    options.access = access_options(context_.plan);
     options.access.seed = Rng(options.seed).fork("access").next();
-    options.access.hash_cost = auth::kMinCost;
-    options.access.token_ttl = std::chrono::years(100);  // longer than the jumps of clocks, so that root logs in once
     api::zookeeper::Options zookeeper;
     zookeeper.tick = context_.plan.settings.zookeeper_tick;
     api->loop->post([&api = *api, options, zookeeper, log = context_.log] {

@@ -65,7 +65,7 @@ void Nemesis::record(const std::string& fault, MachineId machine) {
 void Nemesis::restart_later(MachineId machine) {
   const Duration after(rng_.chance(1, 3) ? rng_.between(0, 50'000'000) : rng_.between(0, 3'000'000'000));
   world_.scheduler().after(after, [this, machine] {
-    if (stopped_ || !world_.should_run(machine)) return;
+    if (stopped_ || !world_.should_run(machine) || world_.scheduler().now() < outage_end_) return;
     Member& member = world_.member(machine);
     if (!member.running()) member.start();
   });
@@ -80,6 +80,7 @@ void Nemesis::disturb_processes() {
     if (!world_.member(machine).running() && rng_.chance(1, 20)) restart_later(machine);
   }
   if (draw(rates.power_loss)) lose_power();
+  if (draw(rates.outage)) begin_outage();
   if (draw(rates.kill)) {
     if (Member* member = random_running_member()) {
       record("killed", member->machine());
@@ -115,6 +116,19 @@ void Nemesis::crash(MachineId machine) {
   record(power ? "power lost" : "killed", machine);
   power ? member.lose_power() : member.kill();
   restart_later(machine);
+}
+
+// Most programs have leases of 2 to 6 s, and the others of 10 s.
+void Nemesis::begin_outage() {
+  if (world_.scheduler().now() < outage_end_) return;
+  const Duration span = milliseconds(rng_.between(6000, 11'000));
+  outage_end_ = world_.scheduler().now() + span;
+  world_.count("fault: outage");
+  world_.journal().note("all members go down");
+  for (const MachineId machine : world_.members()) {
+    crash(machine);
+    world_.scheduler().after(span, [this, machine] { restart_later(machine); });
+  }
 }
 
 // Cuts the power of one machine or of all machines, at once or during a disk operation.
@@ -338,6 +352,11 @@ void Nemesis::disturb_client_machines() {
     Workload& client = random_client();
     record("client's clock changed", client.machine());
     client.set_drift(rng_.between(-kMaxDrift, kMaxDrift) * 1000);
+  }
+  if (draw(rates.client_wall_clock)) {
+    Workload& client = random_client();
+    record("client's wall clock changed", client.machine());
+    client.set_skew(rng_.chance(1, 3) ? Duration::zero() : random_clock_offset());
   }
 }
 

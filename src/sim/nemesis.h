@@ -51,6 +51,8 @@ class Nemesis {
   void send_stranger();  // a process that is not a member connects to a peer port
 
   void lose_power();
+  // Crashes all members, and keeps them down until outage_end_.
+  void begin_outage();
   void damage_disk();
   void copy_disk();
   void restore_old_copy();
@@ -65,6 +67,7 @@ class Nemesis {
   Rng rng_;
   LeaderChurn churn_;
   bool stopped_ = false;
+  Instant outage_end_{0};
   bool disk_damaged_ = false;  // a disk was damaged or replaced by an old copy, which happens at most once per world
   struct Copy {
     MachineId machine = 0;

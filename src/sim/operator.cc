@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "sim/access/short_tokens.h"
 #include "sim/world.h"
 
 namespace witan::sim {
@@ -22,10 +23,17 @@ Operator::Operator(World& world, Rng rng)
     : world_(world), rng_(std::move(rng)), channel_(world.make_channel()), to_leader_(world.make_channel()) {}
 Operator::~Operator() = default;
 
+void Operator::renew_token(Channel& channel) {
+  if (!world_.plan().logins) return;
+  ++tokens_;
+  channel.set_common_headers({{"token", sign_root_token(world_, tokens_)}});
+}
+
 void Operator::request(std::string path, std::string message, Function<void(RpcResult)> done) {
   std::vector<env::Address> endpoints;
   for (const MachineId machine : world_.members()) endpoints.push_back(world_.member(machine).client_address());
   channel_->set_endpoints(std::move(endpoints));
+  renew_token(*channel_);
   channel_->call(std::move(path), std::move(message), seconds(3),
                  [this, done = std::move(done)](RpcResult result) mutable {
                    if (!result.ok()) channel_->reconnect();
@@ -263,6 +271,7 @@ void Operator::remove_during_outage(MachineId machine, const std::vector<Machine
   world_.count("fault: removal during an outage");
   to_leader_->set_endpoints({world_.member(leader).client_address()});
   if (to_leader_->server() != leader) to_leader_->reconnect();
+  renew_token(*to_leader_);
   to_leader_->call("/etcdserverpb.Cluster/MemberRemove", etcd::encode_member_id(id), seconds(3),
                    [this, id, machine](const RpcResult& result) {
                      const auto finish = [this, machine](bool gone) {
@@ -297,6 +306,7 @@ bool Operator::move_leader(MachineId successor) {
   const uint64_t to = world_.member(successor).id();
   to_leader_->set_endpoints({world_.member(leader).client_address()});
   if (to_leader_->server() != leader) to_leader_->reconnect();
+  renew_token(*to_leader_);
   to_leader_->call("/etcdserverpb.Maintenance/MoveLeader", etcd::encode_move_leader(to), seconds(5),
                    [this](const RpcResult& result) {
                      if (result.ok()) world_.count("fault: leadership transferred");

@@ -75,10 +75,13 @@ class Operator {
   void check_removal(uint64_t id, Instant asked, const RpcResult& result);
 
   void request(std::string path, std::string message, Function<void(RpcResult)> done);
+  // Gives the next call of the channel a new token of root, in a world whose tokens expire.
+  void renew_token(Channel& channel);
   void later(Duration least, Duration most, Task task);
 
   World& world_;
   Rng rng_;
+  int64_t tokens_ = 0;  // signed so far
   std::unique_ptr<Channel> channel_;
   std::unique_ptr<Channel> to_leader_;
   bool busy_ = false;                     // a membership change is in progress

@@ -140,6 +140,47 @@ void limit_load(Plan& plan) {
   }
 }
 
+Plan draw_plan_with_failing_clients(uint64_t seed) {
+  Plan plan = draw_plan(seed);
+  Rng rng = Rng(seed).fork("library");
+  const Clients drawn = plan.clients;
+  plan.clients = {.kv = 1,
+                  .watchers = 0,
+                  .lease = 0,
+                  .lock = 0,
+                  .election = 0,
+                  .keys = drawn.keys,
+                  .library = 2 + rng.below(4),
+                  .think = drawn.think,
+                  .value_bytes = drawn.value_bytes};
+  plan.fault_period = seconds(30);
+  // As in draw_faults(), each fault also occurs without the others.
+  const auto draw = [&](int often) { return rng.chance(1, 2) ? 0 : static_cast<int>(rng.between(1, often)); };
+  plan.faults.client_pause = draw(30);
+  plan.faults.client_partition = draw(40);
+  plan.faults.client_clock = draw(30);
+  return plan;
+}
+
+// Each condition is drawn by itself, so that it occurs alone and together with each other one.
+void draw_conditions(Rng rng, Plan& plan) {
+  if (rng.chance(1, 2)) {
+    Logins& logins = plan.logins.emplace();
+    logins.token_ttl = seconds(rng.between(2, 8));
+    logins.jwt = rng.chance(1, 2);
+    if (rng.chance(1, 3)) logins.enabled_after = milliseconds(rng.between(1, 20'000));
+  }
+  if (rng.chance(1, 3)) {
+    // Several times what the programs of a world store, so that they have room whenever the filler's keys are gone.
+    plan.settings.memory_quota = int64_t{128} << 10;
+    // Smaller buffers would take seconds for one value of the filler.
+    plan.network.buffer_bytes = std::max<size_t>(plan.network.buffer_bytes, 20'000);
+  }
+  if (rng.chance(1, 4)) plan.faults.compaction = static_cast<int>(rng.between(40, 150));
+  if (rng.chance(1, 3)) plan.faults.client_wall_clock = static_cast<int>(rng.between(5, 40));
+  if (rng.chance(1, 3)) plan.faults.outage = static_cast<int>(rng.between(3, 8));
+}
+
 // ---- Describing a plan --------------------------------------------------------------------------
 
 double to_ms(Duration span) { return static_cast<double>(span.count()) / 1e6; }
@@ -176,6 +217,18 @@ std::string describe_consul(const Plan& plan) {
   if (!plan.settings.consul) return "";
   return fmt::format("; Consul: {} writers, {} readers, {} lockers, {} topics", plan.clients.consul_writers,
                      plan.clients.consul_readers, plan.clients.consul_lockers, plan.settings.consul_topics);
+}
+
+std::string describe_conditions(const Plan& plan) {
+  std::string text;
+  if (const auto& logins = plan.logins) {
+    text += fmt::format("; {} of {} ms, demanded after {} ms", logins->jwt ? "JWTs" : "simple tokens",
+                        to_ms(logins->token_ttl), to_ms(logins->enabled_after));
+  }
+  if (plan.settings.memory_quota > 0) text += fmt::format("; quota {}", plan.settings.memory_quota);
+  if (plan.faults.client_wall_clock > 0) text += fmt::format("; client wall clock {}", plan.faults.client_wall_clock);
+  if (plan.faults.outage > 0) text += fmt::format("; outage {}", plan.faults.outage);
+  return text;
 }
 
 struct NamedRate {
@@ -240,24 +293,8 @@ Plan draw_plan(uint64_t seed) {
 }
 
 Plan draw_library_plan(uint64_t seed) {
-  Plan plan = draw_plan(seed);
-  Rng rng = Rng(seed).fork("library");
-  const Clients drawn = plan.clients;
-  plan.clients = {.kv = 1,
-                  .watchers = 0,
-                  .lease = 0,
-                  .lock = 0,
-                  .election = 0,
-                  .keys = drawn.keys,
-                  .library = 2 + rng.below(4),
-                  .think = drawn.think,
-                  .value_bytes = drawn.value_bytes};
-  plan.fault_period = seconds(30);
-  // As in draw_faults(), each fault also occurs without the others.
-  const auto draw = [&](int often) { return rng.chance(1, 2) ? 0 : static_cast<int>(rng.between(1, often)); };
-  plan.faults.client_pause = draw(30);
-  plan.faults.client_partition = draw(40);
-  plan.faults.client_clock = draw(30);
+  Plan plan = draw_plan_with_failing_clients(seed);
+  draw_conditions(Rng(seed).fork("conditions"), plan);
   return plan;
 }
 
@@ -272,7 +309,7 @@ Plan draw_recipe_plan(uint64_t seed, Recipe recipe) {
 }
 
 Plan draw_consul_plan(uint64_t seed) {
-  Plan plan = draw_library_plan(seed);
+  Plan plan = draw_plan_with_failing_clients(seed);
   Rng rng = Rng(seed).fork("consul");
   plan.settings.consul = true;
   plan.settings.consul_topics = one_of(rng, std::array<size_t, 4>{1, 6, 100'000, 100'000});
@@ -286,7 +323,7 @@ Plan draw_consul_plan(uint64_t seed) {
 }
 
 Plan draw_access_plan(uint64_t seed) {
-  Plan plan = draw_library_plan(seed);
+  Plan plan = draw_plan_with_failing_clients(seed);
   plan.clients.library = 0;
   plan.clients.guests = 4 + Rng(seed).fork("access").below(4);
   plan.clients.think = std::max<Duration>(plan.clients.think, milliseconds(25));
@@ -295,11 +332,11 @@ Plan draw_access_plan(uint64_t seed) {
 }
 
 std::string describe(const Plan& plan) {
-  return fmt::format("{}, {}, {}; clients: {}; {}; {} deaf clients, {} clients with the library{}{}{}",
+  return fmt::format("{}, {}, {}; clients: {}; {}; {} deaf clients, {} clients with the library{}{}{}{}",
                      describe_members(plan), describe_machines(plan.machines), describe_network(plan.network),
                      describe_clients(plan.clients, plan.settings.zookeeper_tick), describe_faults(plan.faults),
                      plan.clients.deaf, plan.clients.library + plan.clients.with_recipe,
-                     plan.cluster_key ? ", members with a key" : "", describe_consul(plan),
+                     plan.cluster_key ? ", members with a key" : "", describe_consul(plan), describe_conditions(plan),
                      plan.clients.guests > 0 ? fmt::format("; {} guests", plan.clients.guests) : "");
 }
 

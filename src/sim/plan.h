@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "base/time.h"
@@ -29,6 +30,7 @@ struct MemberSettings {
 
   Duration auto_compaction = seconds(3600);
   int64_t history_bytes = int64_t{1} << 30;
+  int64_t memory_quota = 0;  // 0: none; otherwise a client fills the quota from time to time
 
   Duration zookeeper_tick = milliseconds(500);  // sessions may be as short as two ticks
 
@@ -81,6 +83,7 @@ struct FaultRates {
   int restart = 0;  // a clean stop, then a start
   int pause = 0;
   int slow_apply = 0;
+  int outage = 0;  // all members are down for longer than the leases of most programs last
 
   int slow_disk = 0;
   int stalled_disk = 0;
@@ -105,7 +108,15 @@ struct FaultRates {
   int client_pause = 0;  // pauses and partitions of clients can be longer than a lease lasts
   int client_partition = 0;
   int client_clock = 0;
-  int stranger = 0;  // a process that is no member connects to a member's peer port
+  int client_wall_clock = 0;  // jumps by seconds, hours or years, and is right again when the faults end
+  int stranger = 0;           // a process that is no member connects to a member's peer port
+};
+
+// Access control for the programs that use the library.
+struct Logins {
+  Duration token_ttl = seconds(2);
+  bool jwt = false;           // a token expires although it is in use
+  Duration enabled_after{0};  // above 0, access control is switched on under the running programs
 };
 
 struct Plan {
@@ -116,6 +127,7 @@ struct Plan {
   Machines machines;
   NetworkOptions network;
   Clients clients;
+  std::optional<Logins> logins;
 
   FaultRates faults;
   Duration fault_period = seconds(20);  // then all faults end, and the cluster must recover
@@ -124,12 +136,13 @@ struct Plan {
 };
 
 Plan draw_plan(uint64_t seed);
-// Draws the same cluster and faults, but nearly all clients use the C++ client library, and clients fail, too.
+// Draws the same cluster and faults, but nearly all clients use the C++ client library, and clients fail, too. Also
+// draws the conditions that programs meet: logins, a tight quota, frequent compactions, wrong clocks and outages.
 Plan draw_library_plan(uint64_t seed);
-// Draws the cluster and faults of draw_library_plan(), but nearly all clients use Consul's HTTP API.
-Plan draw_consul_plan(uint64_t seed);
 // The same, but nearly all clients use one recipe of the library.
 Plan draw_recipe_plan(uint64_t seed, Recipe recipe);
+// As draw_library_plan() without its conditions, but nearly all clients use Consul's HTTP API.
+Plan draw_consul_plan(uint64_t seed);
 // The same, but access control is on, and nearly all clients are guests.
 Plan draw_access_plan(uint64_t seed);
 // Formats the plan as one line.

@@ -32,6 +32,7 @@ Program::Program(Scheduler& scheduler, Channel& channel, History& history, Progr
     : scheduler_(scheduler), channel_(channel), history_(history), options_(std::move(options)),
       api_(channel.loop(), channel, options_.members, std::move(rng)),
       session_(api_, client::SessionOptions{.ttl = options_.ttl}) {
+  if (history.program_user) api_.set_user(*history.program_user);
   sample();
 }
 

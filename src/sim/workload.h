@@ -22,6 +22,8 @@ inline constexpr std::string_view kElectionPrefix = "election/";
 inline constexpr std::string_view kLibraryPrefix = "library/";
 // Keys of the guests in worlds with access control.
 inline constexpr std::string_view kGuestPrefix = "/g/";
+// Keys that use up the memory quota.
+inline constexpr std::string_view kFillerPrefix = "filler/";
 // The parent of all ZooKeeper nodes of a world. It exists before the first ZooKeeper client starts.
 inline constexpr std::string_view kZnodeRoot = "/n";
 // The keys of Consul's KV entries, and the keys of sessions, locks and services.
@@ -61,6 +63,7 @@ class Workload {
   void pause(Duration span) { channel_.pause(span); }
   void end_pause() { channel_.end_pause(); }
   void set_drift(int64_t ppm) { channel_.set_drift(ppm); }
+  void set_skew(Duration skew) { channel_.set_skew(skew); }
   MachineId machine() const { return channel_.machine(); }
 
  protected:
@@ -92,6 +95,8 @@ std::unique_ptr<Workload> make_configuration_client(Context context, MachineId m
                                                     Rng rng);
 std::unique_ptr<Workload> make_placement_client(Context context, MachineId machine, int number, History& history,
                                                 Rng rng);
+// Requires MemberSettings::memory_quota.
+std::unique_ptr<Workload> make_quota_filler(Context context, MachineId machine, int number, History& history, Rng rng);
 // Uses both protocols.
 std::unique_ptr<Workload> make_deaf_client(Context context, MachineId machine, int number, History& history, Rng rng);
 // Use the ZooKeeper protocol.

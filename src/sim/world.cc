@@ -8,6 +8,7 @@
 
 #include "base/check.h"
 #include "sim/access/clients.h"
+#include "sim/access/short_tokens.h"
 #include "sim/nemesis.h"
 #include "sim/operator.h"
 #include "sim/zookeeper_client.h"
@@ -69,6 +70,7 @@ node::Options World::member_options(MachineId machine) const {
   out.log_segment_bytes = settings.segment_bytes;
   out.auto_compaction = settings.auto_compaction;
   out.history_bytes = settings.history_bytes;
+  out.memory_quota = settings.memory_quota;
   out.max_append_bytes = settings.append_bytes;
   out.max_inflight_messages = settings.inflight_messages;
   out.max_tail_bytes = settings.tail_bytes;
@@ -176,6 +178,8 @@ void World::make_workloads() {
   make(plan_.clients.guests, make_guest);
   make(plan_.clients.guests / 3, make_zookeeper_guest);
   make(plan_.clients.guests > 0 ? 1 : 0, make_administrator);
+  make(plan_.settings.memory_quota > 0 ? 1 : 0, make_quota_filler);
+  make(plan_.logins && plan_.logins->enabled_after > Duration::zero() ? 1 : 0, make_access_enabler);
   update_endpoints();
 }
 
@@ -208,6 +212,9 @@ Verdict World::run() {
   if (plan_.clients.guests > 0) {
     setup_channel_ = make_channel();
     history_.root_token = set_up_access(*this, *setup_channel_);
+  } else if (plan_.logins) {
+    setup_channel_ = make_channel();
+    set_up_logins(*this, *setup_channel_);
   }
   make_workloads();
   for (const auto& workload : workloads_) workload->start();
@@ -275,7 +282,10 @@ void World::heal() {
     one.pace().stall_until(Instant{0});
     one.end_pause();
   }
-  for (const auto& workload : workloads_) workload->end_pause();
+  for (const auto& workload : workloads_) {
+    workload->end_pause();
+    workload->set_skew(Duration::zero());
+  }
   start_stopped_members();
 }
 

@@ -1,6 +1,5 @@
 // Administrator: the requests of etcd's Auth service, before and during the faults.
 #include <array>
-#include <optional>
 #include <utility>
 
 #include <fmt/format.h>
@@ -9,54 +8,19 @@
 #include "proto/etcd/rpc.pb.h"
 #include "sim/access/clients.h"
 #include "sim/access/record.h"
+#include "sim/access/requests.h"
 #include "sim/world.h"
 
 namespace witan::sim {
 namespace auth_requests {
 
-struct Request {
-  std::string method;
-  std::string message;
-
-  std::string path() const { return "/etcdserverpb.Auth/" + method; }
-};
-
-struct Keys {
-  const char* begin;
-  const char* end;
-};
 // Few ranges, so that a random revocation often meets a grant. They overlap and touch.
 constexpr std::array<Keys, 5> kRanges = {
     {{"/g/0", "/g/3"}, {"/g/3", "/g/6"}, {"/g/2", "/g/5"}, {"/g/1", ""}, {"/g/5", ""}}};
 
-// Fits all requests whose first two fields are these strings.
-Request of_names(std::string method, const std::string& first = "", const std::string& second = "") {
-  etcdserverpb::AuthUserGrantRoleRequest request;
-  request.set_user(first);
-  request.set_role(second);
-  return {std::move(method), request.SerializeAsString()};
-}
-
 Request with_new_password(std::string method, const std::string& user, AccessRecord& record) {
   std::vector<std::string>& sent = record.passwords[user];
   return of_names(std::move(method), user, sent.emplace_back(fmt::format("{}-{}", user, sent.size())));
-}
-
-Request grant(const std::string& role, Keys keys, authpb::Permission::Type type = authpb::Permission::READWRITE) {
-  etcdserverpb::AuthRoleGrantPermissionRequest request;
-  request.set_name(role);
-  request.mutable_perm()->set_permtype(type);
-  request.mutable_perm()->set_key(keys.begin);
-  request.mutable_perm()->set_range_end(keys.end);
-  return {"RoleGrantPermission", request.SerializeAsString()};
-}
-
-Request revoke(const std::string& role, Keys keys) {
-  etcdserverpb::AuthRoleRevokePermissionRequest request;
-  request.set_role(role);
-  request.set_key(keys.begin);
-  request.set_range_end(keys.end);
-  return {"RoleRevokePermission", request.SerializeAsString()};
 }
 
 std::vector<Request> first_requests(AccessRecord& record) {
@@ -79,7 +43,7 @@ Request draw(Rng& rng, AccessRecord& record) {
   const Keys keys = kRanges[rng.below(kRanges.size())];
   const uint64_t dice = rng.below(100);
   if (dice < 15) return grant(role, keys);
-  if (dice < 27) return grant(role, keys, rng.chance(1, 2) ? authpb::Permission::READ : authpb::Permission::WRITE);
+  if (dice < 27) return grant(role, keys, rng.chance(1, 2) ? Right::Read : Right::Write);
   if (dice < 52) return revoke(role, keys);
   if (dice < 66) return of_names("UserGrantRole", user, role);
   if (dice < 78) return of_names("UserRevokeRole", user, role);
@@ -127,20 +91,9 @@ class Administrator final : public Workload {
 std::string set_up_access(World& world, Channel& channel) {
   auto& record = world.history().recipe_as<AccessRecord>();
   record.observer = &world.observer();
-  std::optional<RpcResult> result;
-  for (const auth_requests::Request& request : auth_requests::first_requests(record)) {
-    // The feature level may rise only after the first tries. A repeated addition finds its own result.
-    for (int tries = 0; tries == 0 || !(result->ok() || result->error.contains("already exists")); ++tries) {
-      CHECK(tries < 100, "seed {}: {} fails without faults: {}", world.plan().seed, request.method, result->error);
-      if (tries > 0) world.run_for(milliseconds(200));
-      result.reset();
-      channel.call(request.path(), request.message, seconds(20), [&](RpcResult got) { result = std::move(got); });
-      CHECK(world.run_until([&] { return result.has_value(); }, seconds(30)));
-    }
-  }
+  const std::string login = auth_requests::send_all(world, channel, auth_requests::first_requests(record));
   etcdserverpb::AuthenticateResponse response;
-  CHECK(response.ParseFromString(result->message));
-  channel.quit();
+  CHECK(response.ParseFromString(login));
   return response.token();
 }
 

@@ -28,6 +28,7 @@ class ConfigClient final : public Workload {
     for (const Member* member : members) endpoints.push_back(member->client_address());
     if (api_) return channel_.set_endpoints(std::move(endpoints), Channel::Choice::InTurn);
     api_.emplace(channel_.loop(), channel_, std::move(endpoints), rng_.fork("api"));
+    if (history_.program_user) api_->set_user(*history_.program_user);
   }
   void start() override {
     for (Slot& slot : slots_) restart(slot);

@@ -40,6 +40,7 @@ class PlacementClient final : public Workload {
   void start() override {
     if (position_ == 0) {
       api_.emplace(channel_.loop(), channel_, endpoints_, rng_.fork("api"));
+      if (history_.program_user) api_->set_user(*history_.program_user);
       operator_.emplace(*api_, recorded_, rng_.fork("operator"));
     }
     if (participates_ || recorded_.scene.controllers != PlacementScene::Controllers::Participants) supervise();
@@ -90,7 +91,10 @@ class PlacementClient final : public Workload {
   }
 
   void start_program() {
-    if (!api_) api_.emplace(channel_.loop(), channel_, endpoints_, Rng(rng_.next()));
+    if (!api_) {
+      api_.emplace(channel_.loop(), channel_, endpoints_, Rng(rng_.next()));
+      if (history_.program_user) api_->set_user(*history_.program_user);
+    }
     if (!session_) session_.emplace(*api_, client::SessionOptions{.ttl = seconds(rng_.between(2, 6))});
     PlacementProgram::Surroundings surroundings{name_, *session_, recorded_, [this] { crash(); }, Rng(rng_.next())};
     if (!participates_) return void(program_ = std::make_unique<LoneController>(std::move(surroundings)));
