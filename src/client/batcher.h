@@ -54,6 +54,9 @@ class Batcher {
   // `api` must outlive the batcher.
   explicit Batcher(Api& api);
 
+  // Sets TxnRequest::use_reserve in all later transactions.
+  void use_reserve() { uses_reserve_ = true; }
+
   // Sends the write until a server has decided it, or until `deadline`. Errors: as Api::txn(). The error of one write
   // does not affect other writes.
   void add(Write write, Instant deadline, Api::Done<Written> done);
@@ -79,6 +82,7 @@ class Batcher {
   bool busy_ = false;             // a transaction is in flight, or pause_ runs
   bool expects_refusal_ = false;  // the last transaction was refused
   Error last_error_;              // for writes that reach their deadline
+  bool uses_reserve_ = false;
   Backoff backoff_;
   env::Timer pause_;
   env::OncePerTurn send_;

@@ -78,6 +78,7 @@ struct EtcdFormat : MessageFormat {
     v.field(1, m.compare);
     v.field(2, m.success);
     v.field(3, m.failure);
+    v.field(1000, m.use_reserve);
   }
   static void fields(auto& v, Is<TxnResponse> auto& m) {
     v.field(1, m.header);
@@ -88,6 +89,7 @@ struct EtcdFormat : MessageFormat {
   static void fields(auto& v, Is<LeaseGrantRequest> auto& m) {
     v.field(1, m.ttl);
     v.field(2, m.id);
+    v.field(1000, m.use_reserve);
   }
   static void fields(auto& v, Is<LeaseGrantResponse> auto& m) {
     v.field(1, m.header);

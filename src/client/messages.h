@@ -128,6 +128,7 @@ struct TxnRequest {
   std::vector<Compare> compare;
   std::vector<RequestOp> success;
   std::vector<RequestOp> failure;
+  bool use_reserve = false;  // Witan accepts the request for a while beyond its quota (core S3); etcd skips the field
 };
 struct TxnResponse {
   ResponseHeader header;
@@ -141,8 +142,9 @@ struct TxnResponse {
 // ---- Leases -------------------------------------------------------------------------------------
 
 struct LeaseGrantRequest {
-  int64_t ttl = 0;  // seconds
-  LeaseId id = 0;   // 0: the server chooses one
+  int64_t ttl = 0;           // seconds
+  LeaseId id = 0;            // 0: the server chooses one
+  bool use_reserve = false;  // as in TxnRequest
 };
 struct LeaseGrantResponse {
   ResponseHeader header;

@@ -189,6 +189,7 @@ class Queue::Attempt {
   // creation, so that a program with another limit never disturbs the programs that came first.
   void put() {
     TxnRequest request;
+    request.use_reserve = session().uses_reserve();
     request.compare = {Compare::create_revision(key_, CompareResult::Equal, 0)};
     request.success = {{PutRequest{.key = key_, .value = value_, .lease = lease_}}, {newest(0, rule_.depth + 1)}};
     request.failure = {{RangeRequest{.key = key_}}};

@@ -72,6 +72,10 @@ class Session {
   void close();
   bool closed() const { return closed_; }
 
+  // Sets `use_reserve` in later requests for a lease, and for a place in queue().
+  void use_reserve() { uses_reserve_ = true; }
+  bool uses_reserve() const { return uses_reserve_; }
+
   Api& api() const { return api_; }
   // The places of this session in the queues of locks and elections.
   Queue& queue() const { return *queue_; }
@@ -109,6 +113,7 @@ class Session {
   Backoff backoff_;
   std::optional<Error> last_error_;
   bool closed_ = false;
+  bool uses_reserve_ = false;
   std::map<ListenerId, std::shared_ptr<LeaseListener>> listeners_;
   ListenerId last_listener_ = 0;
   std::map<uint64_t, Function<void(Result<LeaseId>)>> waits_;  // calls of with_lease() without an answer

@@ -550,7 +550,16 @@ bool FakeEtcd::holds(const Compare& compare) const {
   return false;
 }
 
+std::optional<FakeEtcd::Reply> FakeEtcd::write_refusal(bool use_reserve) const {
+  if (writes_ == Writes::All || (writes_ == Writes::ReserveOnly && use_reserve)) return {};
+  if (writes_ == Writes::Denied) return Reply{wire::GrpcStatus::PermissionDenied, "etcdserver: permission denied"};
+  return Reply{wire::GrpcStatus::ResourceExhausted, "etcdserver: mvcc: database space exceeded"};
+}
+
 FakeEtcd::Reply FakeEtcd::txn(const TxnRequest& request) {
+  const auto is_put = [](const RequestOp& op) { return std::holds_alternative<PutRequest>(op.request); };
+  const std::optional<Reply> refused = write_refusal(request.use_reserve);
+  if (refused && std::ranges::any_of(request.success, is_put)) return *refused;
   TxnResponse response;
   response.succeeded = std::ranges::all_of(request.compare, [&](const Compare& each) { return holds(each); });
   const std::vector<RequestOp>& ops = response.succeeded ? request.success : request.failure;
@@ -579,6 +588,7 @@ FakeEtcd::Reply FakeEtcd::txn(const TxnRequest& request) {
 // ---- Leases -------------------------------------------------------------------------------------
 
 FakeEtcd::Reply FakeEtcd::grant(const LeaseGrantRequest& request) {
+  if (const std::optional<Reply> refused = write_refusal(request.use_reserve)) return *refused;
   const LeaseId id = request.id != 0 ? request.id : ++last_lease_;
   leases_[id].ttl = request.ttl;
   renew(id);

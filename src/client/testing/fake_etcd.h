@@ -80,6 +80,9 @@ class FakeEtcd {
   static constexpr Duration kLate = seconds(2);
   // Applies the fault to the next request of this method ("Txn"), after the faults that were set before.
   void fail_next(const std::string& method, Fault fault) { faults_[method].push_back(fault); }
+  // Selects the grants and the transactions with a put that the servers accept.
+  enum class Writes : uint8_t { All, ReserveOnly, NoSpace, Denied };
+  void set_writes(Writes writes) { writes_ = writes; }
   // The watches of a lagging member receive no new changes.
   void set_lag(size_t member, bool lags);
   // Whether responses of watches are split into one response for each event.
@@ -144,6 +147,8 @@ class FakeEtcd {
   static void add_to(RangeResponse& response, const KeyValue& kv, const RangeRequest& request);
   PutResponse put(const PutRequest& request);
   DeleteRangeResponse erase(const DeleteRangeRequest& request);
+  // The refusal that set_writes() asks for; nothing if the request is accepted.
+  std::optional<Reply> write_refusal(bool use_reserve) const;
   Reply txn(const TxnRequest& request);
   bool holds(const Compare& compare) const;
   Reply grant(const LeaseGrantRequest& request);
@@ -170,6 +175,7 @@ class FakeEtcd {
   std::map<std::string, size_t, std::less<>> counts_;
   size_t keys_read_ = 0;
   std::string version_{kOldVersion};
+  Writes writes_ = Writes::All;
   bool fragments_ = false;
   bool history_held_ = false;
   std::optional<User> user_;  // empty: authentication is not enabled
