@@ -104,14 +104,15 @@ function(witan_module)
   endif()
 endfunction()
 
-# witan_part(SOURCES <a.cc>... HEADERS <a.h>... TESTS <a_test.cc>... DEPS <modules>...)
+# witan_part(SOURCES <a.cc>... HEADERS <a.h>... TESTS <a_test.cc>... DEPS <modules>... LIBS <targets>...)
 #
 # Adds the files of a subfolder to the module that names the subfolder in PARTS. The sources of a part are one unit of
 # their own, and so are its tests, so that a change of the part compiles little.
 macro(witan_part)
-  cmake_parse_arguments(PART "" "" "SOURCES;HEADERS;TESTS;DEPS" ${ARGN})
+  cmake_parse_arguments(PART "" "" "SOURCES;HEADERS;TESTS;DEPS;LIBS" ${ARGN})
   witan_refuse_leftovers("witan_part(${ARG_NAME}/${part})" "${PART_UNPARSED_ARGUMENTS}")
   list(APPEND ARG_DEPS ${PART_DEPS})
+  list(APPEND ARG_LIBS ${PART_LIBS})
   foreach(kind SOURCES HEADERS TESTS)
     list(TRANSFORM PART_${kind} PREPEND "${part}/")
     if(WITAN_UNITY AND PART_${kind} AND NOT kind STREQUAL "HEADERS")

@@ -3,9 +3,11 @@
 //
 // Each line of the input is "<key below /q/state/> <value>"; a line without a value deletes the key.
 #include <algorithm>
+#include <chrono>
 #include <cstddef>
 #include <cstdint>
 #include <map>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <variant>
@@ -14,18 +16,32 @@
 #include "base/check.h"
 #include "tasks/planner.h"
 #include "tasks/records.h"
+#include "tasks/task_line.h"
 
 namespace witan::tasks {
 namespace {
 
 constexpr WallTime kNow{1'900'000'000'000};
 
+// Knows the zones whose names start with E. Their clocks change by an hour every three days.
+std::optional<Zone> find_zone(const std::string& name) {
+  if (!name.starts_with('E')) return {};
+  return [](WallTime time) -> milliseconds {
+    return std::chrono::hours(milliseconds(time.ms) / std::chrono::days(3) % 2);
+  };
+}
+
 void parse(std::string_view value) {
   if (const auto record = decode_record(value)) CHECK(decode_record(encode(*record)) == record);
   if (const auto worker = decode_worker(value)) CHECK(decode_worker(encode(*worker)) == worker);
   if (const auto schedule = decode_schedule(value)) CHECK(decode_schedule(encode(*schedule)) == schedule);
-  if (const auto timetable = Timetable::parse(value))
-    CHECK(timetable->latest(kNow) <= kNow && kNow < timetable->next(kNow));
+  if (const auto limit = decode_limit(value)) CHECK(decode_limit(encode_limit(*limit)) == limit);
+  if (const auto task = parse_task_line(value, {})) CHECK(task->data.size() <= value.size());
+  if (const auto timetable = Timetable::parse(value)) {
+    const Zone zone = timetable->zone_name().empty() ? Zone() : *find_zone("E");
+    CHECK(timetable->latest(kNow, zone) <= kNow && kNow < timetable->next(kNow, zone));
+    CHECK(Timetable::parse(timetable->portable_text()).value().next(kNow, zone) == timetable->next(kNow, zone));
+  }
 }
 
 // A store of keys with a planner that follows the store.
@@ -40,11 +56,12 @@ class Queue {
 
   // Commits the steps of one round. Returns whether there were any.
   bool plan() {
-    while (!planner_.settle(kNow, 10)) {
+    while (!planner_.settle({.steady = {}, .wall = kNow, .earliest = kNow, .is_confirmed = true}, 10)) {
     }
     Offer offer;
     std::vector<Step> steps = planner_.assign(3, Planner::Rule::Default, offer);
-    for (Step& step : planner_.maintain(3, kNow, revision_++)) steps.push_back(std::move(step));
+    for (Step& step : planner_.tick(3)) steps.push_back(std::move(step));
+    for (Step& step : planner_.maintain(3, revision_++)) steps.push_back(std::move(step));
     for (const Step& step : steps) {
       for (const client::RequestOp& op : step.write.changes) commit(op);
     }
@@ -62,7 +79,7 @@ class Queue {
     write(put->key, put->value, false);
   }
 
-  Planner planner_{keys};
+  Planner planner_{keys, find_zone};
   std::map<std::string, Revision> created_;
   Revision revision_ = 1;
 };

@@ -9,43 +9,8 @@ import pytest
 
 import harness
 import library_package
-from test_cluster import eventually
-
-LIMIT_S = 60
-
-
-class Queue:
-    """Runs the commands of one queue."""
-
-    def __init__(self, endpoints, name):
-        self.endpoints = endpoints
-        self.name = name
-        self.workers = []
-
-    def witan(self, *words, code=0, data=b""):
-        done = subprocess.run([harness.require_witan(), *words, "--endpoints", self.endpoints], input=data,
-                              capture_output=True, timeout=LIMIT_S)
-        assert done.returncode == code, done.stdout + done.stderr
-        return done
-
-    def __call__(self, command, *words, **options):
-        return self.witan("task", command, self.name, *words, **options)
-
-    def tasks(self):
-        return {task["id"]: task for task in map(json.loads, self("list", "--json").stdout.splitlines())}
-
-    def keys(self):
-        return self.witan("get", "--prefix", self.name + "/", "--json").stdout.splitlines()
-
-    def work(self, script, *flags):
-        self.workers.append(harness.RunningProcess(
-            [harness.require_witan(), "task", "work", self.name, "--endpoints", self.endpoints, *flags, "--",
-             "sh", "-c", script], interactive=False))
-        return self.workers[-1]
-
-    def close(self):
-        for worker in self.workers:
-            worker.close()
+from consul_server import eventually
+from task_queues import LIMIT_S, Queue
 
 
 @pytest.fixture(params=["subject", "reference"])
@@ -118,7 +83,6 @@ def test_cancellation_timeout_and_stop_end_the_program(queue):
 
 
 def test_second_signal_ends_the_grace_time(queue):
-    assert b"the queue has no tasks" in queue("wait").stderr
     worker = queue.work("echo started >&2; exec sleep 600", "--grace", "1h")
     queue("submit", "", "--id", "a")
     assert worker.line(LIMIT_S) == "started"
@@ -154,7 +118,99 @@ def test_schedule_ticks_and_retention_deletes_all_keys(queue):
     assert re.fullmatch(r"often@\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ\t1\tok", worker.line(LIMIT_S))
     queue("schedule", "often", "--remove")
     queue("schedule", "rare", "--remove")
-    eventually(lambda: len(queue.keys()) == 1, LIMIT_S, "keys other than the worker's remain")
+    eventually(lambda: len(queue.keys()) == 1, LIMIT_S)  # the worker's
+
+
+def test_wait_tells_a_missing_queue_from_an_empty_one(queue):
+    missing = queue("wait", code=4)
+    assert b"does not exist" in missing.stderr and missing.stdout == b""
+    queue("schedule", "rare", "--cron", "@annually")
+    assert b"the queue has no tasks" in queue("wait").stderr
+
+
+def test_zoned_schedule_waits_for_a_leader_that_has_the_zone(queue, monkeypatch, tmp_path):
+    assert b"no time zone Asia/Oz" in queue("schedule", "s", "--cron", "TZ=Asia/Oz @daily", code=1).stderr
+    assert b"no time zone" in queue("schedule", "s", "--every", "1s", "--time-zone", "UTC", code=1).stderr
+    queue("schedule", "s", "--cron", "@midnight", "--time-zone", "Asia/Kathmandu", "--overlap", "skip")
+    queue.miss_ticks("s")
+    with monkeypatch.context() as patch:
+        patch.setenv("TZDIR", str(tmp_path))
+        bare = queue.work("cat")
+    eventually(lambda: b"lacks the time zone Asia/Kathmandu" in queue("schedule").stderr, LIMIT_S)
+    assert bare.interrupt() == 0
+    assert queue.tasks() == {}
+    assert queue.work("cat").line(LIMIT_S).endswith("T18:15:00Z\t1\tok")
+    assert json.loads(queue("schedule", "--json").stdout) == {
+        "name": "s", "cron": "@midnight", "data": "", "time_zone": "Asia/Kathmandu", "overlap": "skip"}
+
+
+def test_file_is_checked_whole_and_submitted_in_order(queue, tmp_path):
+    good = '\ufeff{"id":"a","data":"é"}\r\n\r\n{"after":["a"],"priority":1}\r\n'.encode()
+    assert b"line 4" in queue("submit", "--from", "-", data=good + b'{"prio":1}', code=1).stderr
+    assert queue.tasks() == {}
+    (tmp_path / "tasks").write_bytes(good)
+    assert queue("submit", "--from", tmp_path / "tasks", "--id", "x", "--priority", "7").stdout == b"a\nx-3\n"
+    assert [task["priority"] for task in queue.tasks().values()] == [7, 1]
+    queue.work("cat")
+    assert queue("wait", "a").stdout == "é".encode()
+
+
+def test_bulk_stops_at_the_limit_and_can_be_repeated(queue):
+    submit = ("submit", "--lines", "-", "--id", "n")
+    ids = [f"n-{line}" for line in range(1, 1101)]
+    queue("limit", "100")
+    assert queue("limit").stdout == b"100\n"
+    refused = queue(*submit, data=b"x\n" * len(ids), code=1)
+    assert b"line 101: the queue is at its limit of 100" in refused.stderr
+    assert refused.stdout.decode().split() == ids[:100]
+    assert json.loads(queue("limit", "--remove", "--json").stdout) == {"limit": None}
+    assert b"1000 of 1100 tasks submitted, 100 existed" in queue(*submit, data=b"x\n" * len(ids)).stderr
+    assert list(queue.tasks()) == ids
+    assert queue("cancel", "--all").stdout.decode().split() == ids[::-1]
+    assert queue("purge", "--state", "cancelled").stdout == b"1100 deleted\n"
+    queue("wait", code=4)
+
+
+def test_backlog_that_fills_the_quota_is_cancelled_worked_off_and_purged(own_queue):
+    queue, server = own_queue(quota_bytes=16 << 20)
+    refused = queue("submit", "--lines", "-", data=(b"x" * 1_000_000 + b"\n") * 30, code=1)
+    assert b"--memory-quota" in refused.stderr
+    ids = refused.stdout.split()
+    server.kill()
+    server.start().wait_ready()
+    queue("cancel", ids[0])
+    queue.work("wc -c")
+    assert json.loads(queue("wait", "--json", code=1).stdout) == {"done": len(ids) - 1, "failed": 0, "cancelled": 1}
+    queue("submit", "x", code=1)
+    queue("purge", "--state", "done")
+    eventually(lambda: "NOSPACE" not in harness.etcdctl(queue.endpoints, "alarm", "list").out, LIMIT_S)
+    queue("submit", "x")
+
+
+def test_new_worker_reports_the_full_quota_of_etcd(make_cluster):
+    queue = Queue(make_cluster(1, kind="etcd", quota_bytes=2 << 20).endpoints, "/q")
+    queue("submit", "--lines", "-", data=(b"x" * 1_000_000 + b"\n") * 50, code=1)
+    with queue.work("cat") as worker:
+        assert worker.wait(LIMIT_S) == 1
+        assert "database space exceeded" in worker.line(LIMIT_S)
+
+
+def test_missing_rights_and_a_wrong_password_end_a_worker(own_queue):
+    queue, _ = own_queue()
+    for words in ("user add root:secret", "user grant-role root root", "user add ann:secret", "role add crew",
+                  "user grant-role ann crew", "role grant-permission crew readwrite /q/ --prefix", "auth enable"):
+        harness.etcdctl(queue.endpoints, *words.split())
+    stranger = queue.work("cat", "--user", "ann:wrong")
+    assert stranger.wait(LIMIT_S) == 1 and "authentication failed" in stranger.line(LIMIT_S)
+
+    worker = queue.work("cat", "--user", "ann:secret")
+    queue("submit", "", "--id", "a", "--user", "root:secret")
+    queue("wait", "--user", "root:secret")
+    harness.etcdctl(queue.endpoints, "--user", "root:secret", "role", "grant-permission", "crew", "read", "/q/",
+                    "--prefix")
+    queue("submit", "", "--id", "b", "--user", "root:secret")
+    assert worker.wait(LIMIT_S) == 1
+    assert "permission denied" in worker.read(2)[1]
 
 
 def test_bad_input_gets_a_clear_error_and_harms_no_other_task(queue):
@@ -166,7 +222,8 @@ def test_bad_input_gets_a_clear_error_and_harms_no_other_task(queue):
     assert b"no hour" in queue("schedule", "s", "--cron", "0 24 * * *", code=1).stderr
     assert b"unreadable" in queue("cancel", "damaged", code=1).stderr
     for words, code in (("cancel x", 4), ("retry x", 4), ("wait x", 4), ("schedule x --remove", 4), ("retry", 2),
-                        ("schedule x", 2), ("list --state lost", 2)):
+                        ("schedule x", 2), ("submit", 2), ("submit x --lines -", 2), ("cancel", 2), ("purge", 2),
+                        ("limit 1 --remove", 2), ("list --state lost", 2)):
         queue(*words.split(), code=code)
     queue("submit", "x", "--id", "a", "--attempts", "1")
     missing = subprocess.run([harness.require_witan(), "task", "work", queue.name, "--endpoints", queue.endpoints, "--",

@@ -58,8 +58,28 @@ struct SubmittedTask {
 struct TaskSchedule {
   std::string name{};                // 100 bytes at most
   std::chrono::nanoseconds every{};  // whole seconds; the ticks are its multiples since 1970
-  std::string cron{};                // five fields in UTC, such as "30 4 * * mon-fri"
+  std::string cron{};                // as in crontab(5), such as "30 4 * * mon-fri"; in UTC by default
   TaskSpec task{};                   // without id, after and delay; 64 KiB of data at most
+};
+
+// The effect of a tick while the task of the schedule's last tick is waiting or running.
+enum class TaskOverlap : uint8_t {
+  Allow,  // the tick makes a task
+  Skip,   // the tick makes none
+};
+
+struct TaskScheduleOptions {
+  // The zone of TaskSchedule::cron, such as "Europe/Berlin"; the same as the prefix "CRON_TZ=Europe/Berlin " there.
+  // Times that a change of the clocks skips make one tick at the change, and a repeated time ticks only the first time.
+  // An expression that names every hour ticks whenever the clocks show its minutes.
+  std::string time_zone{};
+  TaskOverlap overlap = TaskOverlap::Allow;
+};
+
+struct TaskScheduleInfo {
+  TaskSchedule schedule;
+  TaskScheduleOptions options;
+  std::string error;  // why the schedule does not tick: the leader lacks the zone, or is too old for the options
 };
 
 enum class TaskState : uint8_t { Waiting, Running, Done, Failed, Cancelled };
@@ -147,7 +167,8 @@ struct WorkOptions {
   // How long handlers may continue after the stop of work() was requested, before their stop tokens are asked to stop.
   std::chrono::nanoseconds grace{};
   // Used while this worker leads, so all workers should have the same rule. Runs on the thread of work(). Without a
-  // rule, a task goes to the worker with the most free capacity.
+  // rule, a task goes to the worker with the most free capacity, but retries prefer other workers, and a worker
+  // that keeps failing gets few tasks.
   TaskRule rule{};
 };
 
@@ -161,9 +182,29 @@ class WITAN_API TaskQueue {
 
   // Changes nothing if the queue has a task with the id, so a call with an id can be repeated after any error.
   // Submissions to one object take effect in their order and share transactions. Errors: Invalid above a limit;
-  // NotFound for an unknown dependency.
+  // NotFound for an unknown dependency; Exhausted at the queue's limit or at the cluster's quota.
   Result<SubmittedTask> submit(TaskSpec task) const;
   void submit(TaskSpec task, Callback<SubmittedTask> done) const;
+
+  // Submits any number of tasks in their order, and returns the result of submit() for each. The call is not atomic,
+  // and the client's timeout applies to each portion of 128 tasks. After an error other than Invalid and NotFound,
+  // later portions are not sent, and their tasks get that error.
+  std::vector<Result<SubmittedTask>> submit_all(std::vector<TaskSpec> tasks) const;
+  void submit_all(std::vector<TaskSpec> tasks, std::function<void(std::vector<Result<SubmittedTask>>)> done) const;
+
+  // Makes submit() refuse new tasks while this many are waiting or running; std::nullopt removes the limit. Producers
+  // that submit at the same moment can exceed the limit by the tasks that they have not yet seen of each other. Ticks
+  // and retries count, but are not refused.
+  Result<> set_limit(std::optional<uint64_t> most_unfinished) const;
+  void set_limit(std::optional<uint64_t> most_unfinished, Callback<void> done) const;
+  // Errors: Corrupt if the key of the limit is unreadable.
+  Result<std::optional<uint64_t>> limit() const;
+  void limit(Callback<std::optional<uint64_t>> done) const;
+
+  // Ends the retention of all tasks in the state now, and returns how many were deleted. Tasks that a dependant needs
+  // stay. Works without a worker and at a full quota. Errors: Invalid for Waiting and Running.
+  Result<size_t> purge(TaskState state) const;
+  void purge(TaskState state, Callback<size_t> done) const;
 
   // Errors: NotFound, also after the retention; Corrupt if the task's key is unreadable.
   Result<TaskInfo> get(std::string id) const;
@@ -186,6 +227,12 @@ class WITAN_API TaskQueue {
   // make one task. Errors: Invalid.
   Result<> schedule(TaskSchedule schedule) const;
   void schedule(TaskSchedule schedule, Callback<void> done) const;
+  // As schedule(), with options. Also Invalid if this machine lacks the time zone.
+  Result<> set_schedule(TaskSchedule schedule, const TaskScheduleOptions& options) const;
+  void set_schedule(TaskSchedule schedule, const TaskScheduleOptions& options, Callback<void> done) const;
+  // Reads the schedules with their options, in the order of their names.
+  Result<std::vector<TaskScheduleInfo>> schedules() const;
+  void schedules(Callback<std::vector<TaskScheduleInfo>> done) const;
   // The tasks of earlier ticks stay. Errors: NotFound.
   Result<> unschedule(std::string name) const;
   void unschedule(std::string name, Callback<void> done) const;
@@ -202,9 +249,9 @@ class WITAN_API TaskQueue {
 
   // Runs tasks until `stop` is requested, over any number of lost leases. Returns when all handlers have returned. A
   // handler that fails after the worker has asked it to stop spends no attempt. A handler that ignores the loss of its
-  // attempt keeps its thread, and the worker takes one task less meanwhile. Errors: Invalid for wrong options, and if
-  // the rule throws or returns a wrong index; Exhausted without threads or quota; Refused without permissions;
-  // Unavailable if the last outcomes could not be stored.
+  // attempt keeps its thread, and the worker takes one task less meanwhile. Errors: Invalid for wrong options or
+  // credentials, and if the rule throws or returns a wrong index; Exhausted without threads or quota; Refused without
+  // permissions; Unavailable if the last outcomes could not be stored.
   Result<> work(const std::stop_token& stop, const TaskHandler& handler, const WorkOptions& options = {}) const;
 
  private:

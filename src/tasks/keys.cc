@@ -35,6 +35,14 @@ std::string Keys::join(std::string_view folder, std::string_view name) const {
   return key;
 }
 
+Write Keys::deletion(std::string_view id, Revision modified, Revision seen) const {
+  Write write;
+  write.require(task(id), Condition::Kind::ModifiedAt, modified)
+      .require(pin(id), Condition::Kind::NotModifiedAfter, seen);
+  write.erase(task(id)).erase(data(id)).erase(result(id)).erase(pin(id));
+  return write;
+}
+
 ParsedKey Keys::parse(std::string_view key) const {
   using enum ParsedKey::Kind;
   if (!strip(key, root_) || !strip(key, "state/")) return {};

@@ -25,6 +25,9 @@ using client::Written;
 // Returns nothing if `worker` has another form.
 std::optional<LeaseId> lease_of(std::string_view worker);
 
+// The random part of a worker's name, which stays the same over all leases of one running worker.
+inline std::string_view process_of(std::string_view worker) { return worker.substr(0, worker.find('/')); }
+
 // The meaning of a key below Keys::state(). The views point into the key.
 struct ParsedKey {
   enum class Kind : uint8_t { Foreign, Task, Assignment, Worker, Schedule };
@@ -52,6 +55,10 @@ class Keys {
   std::string result(std::string_view id) const { return join("results/", id); }
   // Written with each dependant of the task, so that a leader that has not seen the dependant cannot delete the task.
   std::string pin(std::string_view id) const { return join("pins/", id); }
+  std::string limit() const { return join("limit", {}); }
+
+  // The write that deletes all keys of a task. The task and its dependants were read at the revision `seen`.
+  Write deletion(std::string_view id, Revision modified, Revision seen) const;
 
   ParsedKey parse(std::string_view key) const;
 

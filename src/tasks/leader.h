@@ -22,29 +22,43 @@ namespace witan::tasks {
 // A program's own assignment rule. Must call the callback once, on the loop, with a choice for each task of the offer.
 using AskRule = Function<void(Offer, Function<void(std::vector<Choice>)>)>;
 
+// The references must outlive the leader.
+struct LeaderOptions {
+  Condition fence;  // of each write
+  AskRule& rule;    // empty: the default
+  const QueueClock& clock;
+  FindZone find_zone = nullptr;
+  // Runs if the servers refuse to let this client read or write the queue. Must not destroy the leader.
+  Function<void(const Error&)> on_error;
+};
+
 // All calls and callbacks run on the loop of the Api.
 class Leader {
  public:
-  // Each write is conditional on `fence`. `api` and `rule` must outlive the leader; an empty `rule` selects the
-  // default. `on_error` runs if the servers refuse to let this client read the queue, and must not destroy the leader.
-  Leader(client::Api& api, const Keys& keys, Condition fence, AskRule& rule, Function<void(const Error&)> on_error);
+  // `api` must outlive the leader.
+  Leader(client::Api& api, const Keys& keys, LeaderOptions options);
   ~Leader();
   Leader(const Leader&) = delete;
   Leader& operator=(const Leader&) = delete;
 
  private:
+  // Commits the steps that are due, and sets the timer for the next ones.
   void plan();
+  // Replaces the planner, and reads the queue again.
   void start_again();
+  // Passes the offer to the rule, and its answer to the planner.
   void ask(Offer offer);
+  // Sends the steps, and counts them in `undecided` until their answers arrive.
   void commit(std::vector<Step> steps, size_t& undecided);
+  // Withdraws a step that has failed, so that the planner decides again after a pause.
   void on_written(const Subject& subject, const Result<Written>& written);
 
   client::Api& api_;
   const Keys keys_;
-  const Condition fence_;
-  AskRule& rule_;
+  LeaderOptions options_;
   std::unique_ptr<Planner> planner_;
-  Batcher batcher_;
+  Batcher batcher_;         // uses the reserve of the quota
+  Batcher tick_batcher_;    // does not, because ticks add tasks
   size_t assignments_ = 0;  // steps without an answer
   size_t chores_ = 0;       // likewise
   bool stale_ = false;      // the follower waits for restart()

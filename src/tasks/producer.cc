@@ -30,7 +30,20 @@ Error read_error(Error error) {
 
 Error lost_answer() { return {Code::Unknown, "the answer of the server was lost, and the key has changed since"}; }
 
+// Copies what leaders have noted in a schedule to the schedule that replaces it. `next.last` is the present time.
+void keep_progress(const std::string& name, const ScheduleRecord& old, ScheduleRecord& next) {
+  next.last = old.timetable == next.timetable ? old.last : std::max(old.last, next.last);
+  next.error = old.timetable.zone_name() == next.timetable.zone_name() ? old.error : "";
+  if (next.overlap == Overlap::Skip)
+    next.last_task = old.overlap == Overlap::Skip ? old.last_task : tick_id(name, old.last);
+}
+
 }  // namespace
+
+Result<> check(const Submission& task) {
+  TRY(check_name("the id of a task", task.id, kMaxId));
+  return check(Record{.policy = task.policy, .after = task.after, .data_size = task.data.size(), .delay = task.delay});
+}
 
 void read_task(client::Api& api, const Keys& keys, const std::string& id, Duration timeout,
                client::Api::Done<Stored> done) {
@@ -52,7 +65,10 @@ void read_task(client::Api& api, const Keys& keys, const std::string& id, Durati
 }
 
 Producer::Producer(client::Api& api, Keys keys, Duration timeout)
-    : api_(api), keys_(std::move(keys)), timeout_(timeout), batcher_(api) {}
+    : api_(api), keys_(std::move(keys)), timeout_(timeout), batcher_(api), reserve_batcher_(api),
+      intake_(api, batcher_, keys_, timeout) {
+  reserve_batcher_.use_reserve();
+}
 
 void Producer::depend(Write& write, const std::vector<std::string>& after) const {
   for (const std::string& id : after) {
@@ -68,25 +84,25 @@ Error Producer::missing_dependency(const std::string& key) const {
 }
 
 void Producer::submit(Submission task, Done<bool> done) {
+  if (Result<> valid = check(task); !valid) return done(std::move(valid).error());
   std::ranges::sort(task.policy.tags);
   const Record record{.policy = std::move(task.policy),
                       .after = std::move(task.after),
                       .sequence = sequence_++,
                       .data_size = task.data.size(),
-                      .not_before = task.delay > milliseconds(0) ? api_.loop().wall() + task.delay : WallTime()};
-  if (Result<> valid = check_name("the id of a task", task.id, kMaxId); !valid) return done(std::move(valid).error());
-  if (Result<> valid = check(record); !valid) return done(std::move(valid).error());
+                      .not_before = task.delay > milliseconds(0) ? api_.loop().wall() + task.delay : WallTime(),
+                      .delay = task.delay};
   Write write;
   write.require(keys_.task(task.id), Condition::Kind::ModifiedAt, 0).put(keys_.task(task.id), encode(record));
   if (!task.data.empty()) write.put(keys_.data(task.id), std::move(task.data));
   depend(write, record.after);
-  batcher_.add(std::move(write), api_.loop().now() + timeout_,
-               [this, after = record.after, done = std::move(done)](Result<Written> written) mutable {
-                 if (!written) return done(std::move(written).error());
-                 if (written->refused_by.value_or(0) == 0) return done(written->refused_by.has_value());
-                 if (written->repeated) return done(lost_answer());
-                 done(missing_dependency(keys_.task(after[*written->refused_by - 1])));
-               });
+  intake_.add(std::move(task.id), std::move(write),
+              [this, after = record.after, done = std::move(done)](Result<Written> written) mutable {
+                if (!written) return done(std::move(written).error());
+                if (written->refused_by.value_or(0) == 0) return done(written->refused_by.has_value());
+                if (written->repeated) return done(lost_answer());
+                done(missing_dependency(keys_.task(after[*written->refused_by - 1])));
+              });
 }
 
 void Producer::cancel(const std::string& id, Done<void> done) {
@@ -101,7 +117,7 @@ void Producer::cancel(const std::string& id, Done<void> done) {
     if (record.state == State::Running) write.erase(keys_.assignment(record.worker, id));
     return write;
   };
-  update(keys_.task(id), decide, std::move(done));
+  update(reserve_batcher_, keys_.task(id), decide, std::move(done));
 }
 
 void Producer::retry(const std::string& id, Done<void> done) {
@@ -117,13 +133,14 @@ void Producer::retry(const std::string& id, Done<void> done) {
     ++record.generation;
     record.attempts = 0;
     record.not_before = record.ended = {};
+    record.delay = {};
     record.error.clear();
     Write write;
     write.put(found->key, encode(record));
     depend(write, record.after);
     return write;
   };
-  update(keys_.task(id), decide, std::move(done));
+  update(batcher_, keys_.task(id), decide, std::move(done));
 }
 
 void Producer::schedule(const std::string& name, ScheduleRecord record, Done<void> done) {
@@ -133,12 +150,12 @@ void Producer::schedule(const std::string& name, ScheduleRecord record, Done<voi
   auto decide = [this, name, record = std::move(record)](const client::KeyValue* found) mutable -> Result<Write> {
     const Result<ScheduleRecord> old = decode_schedule(found != nullptr ? found->value : "");
     record.last = api_.loop().wall();
-    if (old) record.last = old->timetable == record.timetable ? old->last : std::max(old->last, record.last);
+    if (old) keep_progress(name, *old, record);
     Write write;
     if (!old || *old != record) write.put(keys_.schedule(name), encode(record));
     return write;
   };
-  update(keys_.schedule(name), std::move(decide), std::move(done));
+  update(batcher_, keys_.schedule(name), std::move(decide), std::move(done));
 }
 
 void Producer::unschedule(const std::string& name, Done<void> done) {
@@ -146,11 +163,37 @@ void Producer::unschedule(const std::string& name, Done<void> done) {
     if (found == nullptr) return fail(Code::NotFound, fmt::format("the queue has no schedule {}", name));
     return Write().erase(found->key);
   };
-  update(keys_.schedule(name), decide, std::move(done));
+  update(reserve_batcher_, keys_.schedule(name), decide, std::move(done));
 }
 
-void Producer::update(std::string key, Function<Result<Write>(const client::KeyValue*)> decide, Done<void> done) {
-  read({std::move(key), std::move(decide), api_.loop().now() + timeout_, std::move(done)});
+void Producer::set_limit(std::optional<uint64_t> most_unfinished, Done<void> done) {
+  const auto decide = [this, most_unfinished](const client::KeyValue* found) -> Result<Write> {
+    Write write;
+    if (most_unfinished) {
+      const std::string value = encode_limit(*most_unfinished);
+      if (found == nullptr || found->value != value) write.put(keys_.limit(), value);
+    } else if (found != nullptr) {
+      write.erase(found->key);
+    }
+    return write;
+  };
+  update(reserve_batcher_, keys_.limit(), decide, std::move(done));
+}
+
+void Producer::purge(State state, Done<size_t> done) {
+  if (!has_ended(state))
+    return done(Error{Code::Invalid, "only tasks that have ended can be purged: cancel the others first"});
+  const uint64_t number = ++last_purge_;
+  purges_.try_emplace(number, api_, keys_, state, timeout_,
+                      [this, number, done = std::move(done)](Result<size_t> deleted) mutable {
+                        purges_.erase(number);
+                        done(std::move(deleted));
+                      });
+}
+
+void Producer::update(Batcher& batcher, std::string key, Function<Result<Write>(const client::KeyValue*)> decide,
+                      Done<void> done) {
+  read({&batcher, std::move(key), std::move(decide), api_.loop().now() + timeout_, std::move(done)});
 }
 
 void Producer::read(Update update) {
@@ -169,6 +212,7 @@ void Producer::write(Update update, const client::KeyValue* found) {
   if (decided->changes.empty()) return update.done({});
   decided->require(update.key, Condition::Kind::ModifiedAt, found != nullptr ? found->mod_revision : 0);
   const Instant deadline = update.deadline;
+  Batcher& batcher = *update.batcher;
   auto next = [this, conditions = decided->conditions, update = std::move(update)](Result<Written> written) mutable {
     if (!written) return update.done(std::move(written).error());
     if (!written->refused_by) return update.done({});
@@ -177,7 +221,7 @@ void Producer::write(Update update, const client::KeyValue* found) {
     if (broken.kind == Condition::Kind::Exists) return update.done(missing_dependency(broken.key));
     read(std::move(update));
   };
-  batcher_.add(*std::move(decided), deadline, std::move(next));
+  batcher.add(*std::move(decided), deadline, std::move(next));
 }
 
 }  // namespace witan::tasks

@@ -1,7 +1,10 @@
-// Producer: submits, reads, cancels and retries the tasks of a queue, and sets its schedules. Needs no session.
+// Producer: submits, reads, cancels and retries the tasks of a queue, and sets its schedules and its limit. Needs no
+// session.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <vector>
@@ -12,7 +15,9 @@
 #include "base/time.h"
 #include "client/api.h"
 #include "client/batcher.h"
+#include "tasks/intake.h"
 #include "tasks/keys.h"
+#include "tasks/purge.h"
 #include "tasks/records.h"
 
 namespace witan::tasks {
@@ -24,6 +29,9 @@ struct Submission {
   std::vector<std::string> after{};
   milliseconds delay{};  // from 0 to 100 years
 };
+
+// Errors: Invalid, with the limit that is exceeded.
+Result<> check(const Submission& task);
 
 // A task as a read has found it.
 struct Stored {
@@ -48,7 +56,7 @@ class Producer {
   Producer(client::Api& api, Keys keys, Duration timeout);
 
   // Submissions take effect in the order of the calls. The result tells whether the id existed already. Errors: Invalid
-  // above a limit; NotFound for an unknown dependency.
+  // above a limit; NotFound for an unknown dependency; as Intake::add().
   void submit(Submission task, Done<bool> done);
   // Succeeds for a task that was cancelled before. Errors: as read_task(); Refused if the task is done or has failed.
   void cancel(const std::string& id, Done<void> done);
@@ -59,17 +67,23 @@ class Producer {
   void schedule(const std::string& name, ScheduleRecord record, Done<void> done);
   // Errors: NotFound.
   void unschedule(const std::string& name, Done<void> done);
+  // Sets or removes the limit of unfinished tasks.
+  void set_limit(std::optional<uint64_t> most_unfinished, Done<void> done);
+  // As Purge; the timeout applies to each request. Errors: Invalid for a state in which a task has not ended.
+  void purge(State state, Done<size_t> done);
 
  private:
   // Reads a key and commits a write that depends on its value, until no other write comes between. A write without
   // changes ends the update. Further conditions of the write name dependencies.
   struct Update {
+    Batcher* batcher;
     std::string key;
     Function<Result<Write>(const client::KeyValue*)> decide;  // gets null for an absent key
     Instant deadline;
     Done<void> done;
   };
-  void update(std::string key, Function<Result<Write>(const client::KeyValue*)> decide, Done<void> done);
+  void update(Batcher& batcher, std::string key, Function<Result<Write>(const client::KeyValue*)> decide,
+              Done<void> done);
   void read(Update update);
   void write(Update update, const client::KeyValue* found);
   void depend(Write& write, const std::vector<std::string>& after) const;
@@ -80,6 +94,10 @@ class Producer {
   const Duration timeout_;
   uint64_t sequence_ = 0;
   Batcher batcher_;
+  Batcher reserve_batcher_;  // uses the reserve of the quota, for the changes that reduce a backlog
+  Intake intake_;
+  std::map<uint64_t, Purge> purges_;
+  uint64_t last_purge_ = 0;
   Guard guard_;
 };
 

@@ -3,105 +3,16 @@
 
 #include <algorithm>
 #include <array>
-#include <deque>
-#include <map>
-#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 #include <fmt/format.h>
 
-#include "client/testing/fake_etcd.h"
-#include "env/testing/test_loop.h"
 #include "tasks/observers.h"
-#include "tasks/producer.h"
-#include "tasks/worker.h"
+#include "tasks/testing/queue_fixture.h"
 
 namespace witan::tasks::queue_test {
-
-using client::Fault;
-using Ids = std::vector<std::string>;
-using enum State;
-
-const Keys kKeys("/q");
-
-// A process with a worker whose handlers return when the test says so.
-struct TestWorker {
-  TestWorker(env::testing::TestLoop& loop, client::FakeEtcd& etcd, uint64_t seed, WorkerRecord record, AskRule rule)
-      : process(loop, etcd, seed), session(process.api, {.ttl = seconds(5)}),
-        worker(session, kKeys, {.random = seed, .record = std::move(record)},
-               {.on_run = [this](auto id, const Claim& claim, const std::string& bytes) { run(id, claim, bytes); },
-                .on_interrupt = [this](auto) { ++interrupted; },
-                .on_lost = [this](auto) { ++lost; },
-                .on_end = [this](Result<> result) { end = std::move(result); },
-                .rule = std::move(rule)}) {}
-
-  void run(Worker::RunId id, const Claim& claim, const std::string& bytes) {
-    started.push_back(claim.id);
-    runs[claim.id] = id;
-    data = bytes;
-    if (outcome) process.loop.post([this, id] { worker.finish(id, *outcome); });
-  }
-  void finish(const std::string& id, Outcome how = {}) { worker.finish(runs.at(id), std::move(how)); }
-
-  std::optional<Outcome> outcome;  // if set, each handler returns at once
-  Ids started;
-  std::map<std::string, Worker::RunId> runs;
-  std::string data;
-  int interrupted = 0;
-  int lost = 0;
-  std::optional<Result<>> end;
-  client::TestClient process;
-  client::Session session;
-  Worker worker;
-};
-
-class TaskQueueTest : public testing::Test {
- protected:
-  template <class T, class Begin>
-  Result<T> wait(Begin begin) {
-    std::optional<Result<T>> result;
-    begin([&](Result<T> each) { result = std::move(each); });
-    EXPECT_TRUE(loop_.run_until([&] { return result.has_value(); }));
-    return *result;
-  }
-  Result<bool> submit(Submission task) {
-    return wait<bool>([&](auto done) { producer_.submit(std::move(task), done); });
-  }
-  Result<> cancel(const std::string& id) {
-    return wait<void>([&](auto done) { producer_.cancel(id, done); });
-  }
-  Result<> retry(const std::string& id) {
-    return wait<void>([&](auto done) { producer_.retry(id, done); });
-  }
-  Result<> schedule(const char* when) {
-    return wait<void>([&](auto done) { producer_.schedule("s", {Timetable::parse(when).value(), {}, {}, "d"}, done); });
-  }
-  TestWorker& add_worker(int64_t capacity = 1, std::vector<std::string> tags = {}, AskRule rule = nullptr) {
-    const WorkerRecord record{fmt::format("w{}", workers_.size()), std::move(tags), capacity};
-    return workers_.emplace_back(loop_, etcd_, workers_.size() + 2, record, std::move(rule));
-  }
-  TestWorker& add_quick_worker(int64_t capacity = 1, std::vector<std::string> tags = {}) {
-    TestWorker& worker = add_worker(capacity, std::move(tags));
-    worker.outcome = Outcome();
-    return worker;
-  }
-  void run(Duration span = milliseconds(300)) { loop_.run_for(span); }
-  bool exists(const std::string& id) const { return etcd_.find(kKeys.task(id)) != nullptr; }
-  Record record(const std::string& id) const {
-    return decode_record(exists(id) ? etcd_.find(kKeys.task(id))->value : "").value();
-  }
-  bool reaches(const std::string& id, State state) {
-    return loop_.run_until([&] { return record(id).state == state; });
-  }
-
-  env::testing::TestLoop loop_;
-  client::FakeEtcd etcd_{loop_};
-  client::TestClient client_{loop_, etcd_, 1};
-  Producer producer_{client_.api, kKeys, seconds(5)};
-  std::deque<TestWorker> workers_;
-};
 
 TEST_F(TaskQueueTest, SecondSubmissionChangesNothing) {
   EXPECT_EQ(submit({"a", "first"}), false);
@@ -355,6 +266,30 @@ TEST_F(TaskQueueTest, LeaderThatHasNotSeenADependantCannotDeleteItsDependency) {
   EXPECT_TRUE(exists("a"));
   etcd_.hold_history(false);
   EXPECT_TRUE(reaches("b", Done));
+}
+
+TEST_F(TaskQueueTest, DoneDependencyStaysForTheRetryOfAFailedDependant) {
+  submit({"a", "", {.retention = seconds(1)}});
+  submit({"b"});
+  submit({.id = "c", .after = {"a", "b", "a"}});
+  cancel("b");
+  add_quick_worker();
+  run(seconds(5));
+  ASSERT_EQ(record("c").state, Failed);
+  ASSERT_TRUE(retry("b"));
+  ASSERT_TRUE(retry("c"));
+  ASSERT_TRUE(reaches("c", Done));
+  run();
+  EXPECT_FALSE(exists("a"));
+}
+
+TEST_F(TaskQueueTest, LeaderThatMayNotWriteEndsWithTheError) {
+  TestWorker& worker = add_worker();
+  submit({.id = "a", .delay = seconds(1)});
+  run();
+  etcd_.set_writes(client::FakeEtcd::Writes::Denied);
+  ASSERT_TRUE(loop_.run_until([&] { return worker.end.has_value(); }));
+  EXPECT_EQ(worker.end->error().code, Code::Refused);
 }
 
 TEST_F(TaskQueueTest, ScheduleMakesOneTaskPerTickAndOneForMissedTicks) {

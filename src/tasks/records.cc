@@ -13,7 +13,6 @@
 namespace witan::tasks {
 namespace {
 
-constexpr uint32_t kFormat = 1;
 constexpr std::array<std::string_view, 5> kStateNames = {"waiting", "running", "done", "failed", "cancelled"};
 constexpr milliseconds kLongestSpan = std::chrono::years(100);
 constexpr uint64_t kLatestTime = 253'402'300'799'999;  // the end of the year 9999, so that no sum overflows
@@ -78,11 +77,28 @@ Result<Policy> read_policy(const wire::Json& root) {
   return policy;
 }
 
-Result<> check_format(const wire::JsonDocument& document) {
+Result<> check_format(const wire::JsonDocument& document, uint32_t highest = kFormat) {
   const auto format = document.root()["format"].number<uint32_t>();
   TRY(document.check());
-  if (format == kFormat) return {};
-  return fail(Code::Invalid, fmt::format("the value has the format {}, and this program reads {}", format, kFormat));
+  if (format >= kFormat && format <= highest) return {};
+  return fail(Code::Invalid, fmt::format("the value has the format {}, and this program reads {}", format, highest));
+}
+
+// The pause after the last one of `record.attempts`.
+milliseconds backoff_of(const Record& record) {
+  // 22 doublings take even one millisecond above kLongestBackoff.
+  const milliseconds first = record.policy.backoff;
+  const uint32_t doublings = std::clamp(record.attempts, 1U, 23U) - 1;
+  const milliseconds doubled = std::min(first, kLongestBackoff) * (int64_t{1} << doublings);
+  return std::max(first, std::min(doubled, kLongestBackoff));
+}
+
+// `when` decides. The user's own spelling is taken only if its meaning is the same.
+Result<Timetable> read_timetable(const wire::Json& root) {
+  Result<Timetable> stored = Timetable::parse(root["when"].text());
+  Result<Timetable> written = Timetable::parse(root["written"].text());
+  if (stored && written && *stored == *written) return written;
+  return stored;
 }
 
 }  // namespace
@@ -93,11 +109,31 @@ bool fits(const WorkerRecord& worker, const std::vector<std::string>& tags) {
   return std::ranges::all_of(tags, [&](const std::string& tag) { return std::ranges::count(worker.tags, tag) > 0; });
 }
 
+bool ended_unstarted(const Record& record) {
+  return (record.state == State::Failed || record.state == State::Cancelled) && record.worker_name.empty();
+}
+
+std::optional<Period> period_of(const Record& record) {
+  if (has_ended(record.state)) return Period{record.ended + record.policy.retention, record.policy.retention};
+  if (record.state == State::Running || record.not_before == WallTime()) return {};
+  if (record.attempts > 0) return Period{record.not_before, backoff_of(record)};
+  if (record.delay > milliseconds(0)) return Period{record.not_before, record.delay};
+  return Period{record.not_before, std::nullopt};
+}
+
+uint32_t format_of(const ScheduleRecord& schedule) {
+  return schedule.timetable.zone_name().empty() && schedule.overlap == Overlap::Allow ? kFormat : kFormatOfOptions;
+}
+
+std::string tick_id(std::string_view schedule, WallTime tick) { return fmt::format("{}@{}", schedule, utc_text(tick)); }
+
 // ---- Limits -------------------------------------------------------------------------------------
 
 Result<> check(const Record& record) {
   TRY(check_policy(record.policy));
   TRY(check_size(record.data_size, kMaxData));
+  TRY(check_span("delay", record.delay, milliseconds(0)));
+  if (!record.lost_on.empty() && !lease_of(record.lost_on)) return fail(Code::Invalid, "lost_on names no worker");
   if (record.after.size() > kMaxDependencies) {
     return fail(Code::Invalid, fmt::format("a task can wait for {} tasks at most: wait for groups of tasks through "
                                            "tasks in between",
@@ -135,6 +171,7 @@ std::string encode(const Record& record) {
   out.optional("attempts", record.attempts);
   out.optional("not_before_ms", record.not_before.ms).optional("ended_ms", record.ended.ms);
   out.optional("worker", record.worker).optional("worker_name", record.worker_name).optional("error", record.error);
+  out.optional("delay_ms", record.delay.count()).optional("lost_on", record.lost_on);
   return out.close('}').take();
 }
 
@@ -157,7 +194,9 @@ Result<Record> decode_record(std::string_view bytes) {
                 .ended = {read_ms(root["ended_ms"])},
                 .worker = root["worker"].text(),
                 .worker_name = root["worker_name"].text(),
-                .error = root["error"].text()};
+                .error = root["error"].text(),
+                .delay = milliseconds(read_ms(root["delay_ms"])),
+                .lost_on = root["lost_on"].text()};
   TRY(document.check());
   TRY(check(record));
   return record;
@@ -166,15 +205,20 @@ Result<Record> decode_record(std::string_view bytes) {
 std::string encode(const WorkerRecord& worker) {
   wire::JsonWriter out;
   out.open('{').field("format", kFormat).field("name", worker.name).optional("tags", worker.tags);
-  return out.field("capacity", worker.capacity).close('}').take();
+  out.field("capacity", worker.capacity).optional("clock_ms", worker.clock.ms);
+  if (worker.reads != kFormat) out.field("reads", worker.reads);
+  return out.close('}').take();
 }
 
 Result<WorkerRecord> decode_worker(std::string_view bytes) {
   const wire::JsonDocument document(bytes);
   TRY(check_format(document));
   const wire::Json root = document.root();
-  WorkerRecord worker{
-      .name = root["name"].text(), .tags = root["tags"].texts(), .capacity = root["capacity"].number<uint32_t>()};
+  WorkerRecord worker{.name = root["name"].text(),
+                      .tags = root["tags"].texts(),
+                      .capacity = root["capacity"].number<uint32_t>(),
+                      .clock = {read_ms(root["clock_ms"])},
+                      .reads = root["reads"].number(kFormat)};
   TRY(document.check());
   TRY(check(worker));
   return worker;
@@ -182,16 +226,26 @@ Result<WorkerRecord> decode_worker(std::string_view bytes) {
 
 std::string encode(const ScheduleRecord& schedule) {
   wire::JsonWriter out;
-  out.open('{').field("format", kFormat).field("when", schedule.timetable.text()).field("last_ms", schedule.last.ms);
+  const Timetable& timetable = schedule.timetable;
+  out.open('{').field("format", format_of(schedule)).field("when", timetable.portable_text());
+  if (timetable.text() != timetable.portable_text()) out.field("written", timetable.text());
+  out.field("last_ms", schedule.last.ms);
+  if (schedule.overlap == Overlap::Skip) out.field("overlap", std::string_view("skip"));
+  out.optional("last_task", schedule.last_task).optional("error", schedule.error);
   write_policy(out, schedule.policy);
   return out.optional("data_base64", absl::Base64Escape(schedule.data)).close('}').take();
 }
 
 Result<ScheduleRecord> decode_schedule(std::string_view bytes) {
   const wire::JsonDocument document(bytes);
-  TRY(check_format(document));
+  TRY(check_format(document, kFormatOfOptions));
   const wire::Json root = document.root();
-  ScheduleRecord schedule{.timetable = TRY(Timetable::parse(root["when"].text())), .last = {read_ms(root["last_ms"])}};
+  ScheduleRecord schedule{.timetable = TRY(read_timetable(root)), .last = {read_ms(root["last_ms"])}};
+  const std::string overlap = root["overlap"].text("allow");
+  if (overlap != "allow" && overlap != "skip") return fail(Code::Invalid, "the overlap is neither allow nor skip");
+  schedule.overlap = overlap == "skip" ? Overlap::Skip : Overlap::Allow;
+  schedule.last_task = root["last_task"].text();
+  schedule.error = root["error"].text();
   schedule.policy = TRY(read_policy(root));
   if (!absl::Base64Unescape(root["data_base64"].text(), &schedule.data)) {
     return fail(Code::Invalid, "the data of the schedule is not base64");
@@ -201,11 +255,27 @@ Result<ScheduleRecord> decode_schedule(std::string_view bytes) {
   return schedule;
 }
 
+std::string encode_limit(uint64_t most_unfinished) {
+  wire::JsonWriter out;
+  return out.open('{').field("format", kFormat).field("unfinished", most_unfinished).close('}').take();
+}
+
+Result<uint64_t> decode_limit(std::string_view bytes) {
+  const wire::JsonDocument document(bytes);
+  TRY(check_format(document));
+  const wire::Json field = document.root()["unfinished"];
+  if (!field) return fail(Code::Invalid, "the field unfinished is missing");
+  const auto most_unfinished = field.number<uint64_t>();
+  TRY(document.check());
+  return most_unfinished;
+}
+
 // ---- Changes ------------------------------------------------------------------------------------
 
 Record ended(Record record, State state, WallTime now) {
   record.state = state;
   record.ended = now;
+  if (state != State::Cancelled) record.lost_on.clear();
   record.worker.clear();
   return record;
 }
@@ -217,18 +287,31 @@ Record failed(Record record, std::string_view error, WallTime now) {
 
 Record attempt_failed(Record record, std::string_view error, WallTime now) {
   if (record.attempts >= record.policy.max_attempts) return failed(std::move(record), error, now);
-  // 22 doublings take even one millisecond above kLongestBackoff.
-  const milliseconds first = record.policy.backoff;
-  const uint32_t doublings = std::clamp(record.attempts, 1U, 23U) - 1;
-  const milliseconds doubled = std::min(first, kLongestBackoff) * (int64_t{1} << doublings);
-  record.not_before = now + std::max(first, std::min(doubled, kLongestBackoff));
+  record.not_before = now + backoff_of(record);
+  record.lost_on.clear();
   record.state = State::Waiting;
   record.worker.clear();
   record.error = error.substr(0, kMaxError);
   return record;
 }
 
+Record attempt_lost(const Record& record, WallTime now) {
+  Record next = attempt_failed(record, fmt::format("the worker {} died or lost its session", record.worker_name), now);
+  next.lost_on = record.worker;
+  return next;
+}
+
+Record with_period_end(Record record, WallTime end) {
+  if (has_ended(record.state)) {
+    record.ended = end - record.policy.retention;
+  } else {
+    record.not_before = end;
+  }
+  return record;
+}
+
 Record given_back(Record record) {
+  record.not_before = {};
   record.state = State::Waiting;
   record.worker.clear();
   record.attempts -= std::min(record.attempts, 1U);

@@ -4,12 +4,14 @@
 #include <chrono>
 #include <cstddef>
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "base/result.h"
 #include "base/time.h"
+#include "tasks/clock.h"
 #include "tasks/keys.h"
 #include "tasks/timetable.h"
 
@@ -25,6 +27,10 @@ inline constexpr size_t kMaxError = 1200;                     // bytes; a longer
 inline constexpr size_t kMaxScheduleData = size_t{64} << 10;  // less than kMaxData, because the leader holds the data
 inline constexpr int64_t kMaxAttempts = 1'000'000;
 inline constexpr int64_t kMaxCapacity = 1024;
+
+inline constexpr uint32_t kFormat = 1;
+// The format of a schedule with a zone or with Overlap::Skip, so that programs without these options ignore it.
+inline constexpr uint32_t kFormatOfOptions = 2;
 
 enum class State : uint8_t { Waiting, Running, Done, Failed, Cancelled };
 
@@ -57,6 +63,9 @@ struct Record {
   std::string worker{};       // set exactly in State::Running
   std::string worker_name{};  // of the last attempt
   std::string error{};        // of the last attempt that failed
+  milliseconds delay{};       // from the submission to `not_before`
+  // The worker that has vanished during the last attempt. A running task with this field runs alone.
+  std::string lost_on{};
 
   friend bool operator==(const Record&, const Record&) = default;
 };
@@ -64,16 +73,24 @@ struct Record {
 struct WorkerRecord {
   std::string name{};
   std::vector<std::string> tags{};
-  int64_t capacity = 1;  // 0: takes no tasks now
+  int64_t capacity = 1;      // 0: takes no tasks now
+  WallTime clock{};          // the worker's time when it wrote the record; 0: unknown
+  uint32_t reads = kFormat;  // the highest format that the worker reads
 
   friend bool operator==(const WorkerRecord&, const WorkerRecord&) = default;
 };
+
+// The effect of a tick while the last task of its schedule has not ended.
+enum class Overlap : uint8_t { Allow, Skip };
 
 struct ScheduleRecord {
   Timetable timetable;
   WallTime last{};  // ticks up to this time make no further task
   Policy policy{};
   std::string data{};
+  Overlap overlap = Overlap::Allow;
+  std::string last_task{};  // an id; only with Overlap::Skip
+  std::string error{};      // why the leader cannot make the ticks
 
   friend bool operator==(const ScheduleRecord&, const ScheduleRecord&) = default;
 };
@@ -92,10 +109,21 @@ Result<Record> decode_record(std::string_view bytes);
 Result<WorkerRecord> decode_worker(std::string_view bytes);
 Result<ScheduleRecord> decode_schedule(std::string_view bytes);
 
+// The limit of a queue's unfinished tasks. Errors: Invalid.
+std::string encode_limit(uint64_t most_unfinished);
+Result<uint64_t> decode_limit(std::string_view bytes);
+
+uint32_t format_of(const ScheduleRecord& schedule);
+// The id of the task of a tick.
+std::string tick_id(std::string_view schedule, WallTime tick);
+
 // Whether the worker has all of the tags.
 bool fits(const WorkerRecord& worker, const std::vector<std::string>& tags);
 
-inline WallTime operator+(WallTime time, milliseconds span) { return {time.ms + span.count()}; }
+// Whether the task has ended before its first attempt, so that a retry needs its dependencies.
+bool ended_unstarted(const Record& record);
+// The delay or backoff of a waiting task, or the retention of a task that has ended.
+std::optional<Period> period_of(const Record& record);
 
 // ---- Changes of a record. Each function returns the next record.
 
@@ -103,6 +131,10 @@ Record ended(Record record, State state, WallTime now);
 Record failed(Record record, std::string_view error, WallTime now);
 // The task waits for its backoff, or fails if the attempt was the last one.
 Record attempt_failed(Record record, std::string_view error, WallTime now);
+// As attempt_failed(), for a running task whose worker has vanished.
+Record attempt_lost(const Record& record, WallTime now);
+// Moves the end of period_of().
+Record with_period_end(Record record, WallTime end);
 // The task waits again, and the attempt does not count.
 Record given_back(Record record);
 

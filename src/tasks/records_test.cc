@@ -35,6 +35,19 @@ TEST(TaskRecords, HaveTheDocumentedFormat) {
   EXPECT_EQ(decode_schedule(encode(schedule)), schedule);
 }
 
+TEST(TaskRecords, OnlySchedulesWithOptionsHaveTheSecondFormat) {
+  const auto stored = [](const char* when, Overlap overlap) {
+    const ScheduleRecord schedule{.timetable = Timetable::parse(when).value(), .overlap = overlap};
+    EXPECT_EQ(decode_schedule(encode(schedule)), schedule);
+    EXPECT_EQ(decode_schedule(encode(schedule))->timetable.text(), when);
+    return encode(schedule);
+  };
+  EXPECT_EQ(stored("@midnight", Overlap::Allow), R"({"format":1,"when":"@daily","written":"@midnight","last_ms":0})");
+  EXPECT_EQ(stored("@daily", Overlap::Skip), R"({"format":2,"when":"@daily","last_ms":0,"overlap":"skip"})");
+  EXPECT_EQ(stored("CRON_TZ=Japan @daily", Overlap::Allow),
+            R"({"format":2,"when":"CRON_TZ=Japan @daily","last_ms":0})");
+}
+
 TEST(TaskRecords, RejectOtherFormatsAndValuesOutOfRange) {
   for (const char* bytes : {"", "[]", R"({"format":2,"state":"waiting"})", R"({"format":1,"state":"lost"})",
                             R"({"format":1,"state":"running"})", R"({"format":1,"state":"done","priority":1e30})",

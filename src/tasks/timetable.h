@@ -1,43 +1,62 @@
-// Timetable: the ticks of a schedule, in UTC. No clock.
+// Timetable: the ticks of a schedule. No clock, and no database of time zones.
 #pragma once
 
-#include <array>
-#include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <string_view>
 
 #include "base/result.h"
 #include "base/time.h"
+#include "tasks/cron.h"
 
 namespace witan::tasks {
 
+// A time zone: returns by how much its clocks are ahead of UTC at a time. The offset changes at most once within a day,
+// and by a day at most. An empty function is UTC.
+using Zone = std::function<milliseconds(WallTime)>;
+// Returns the zone of a Timetable::zone_name(); nothing if this machine lacks the zone.
+using FindZone = std::optional<Zone> (*)(const std::string& name);
+
+// When the clocks of a zone change, a cron expression that names every hour ticks whenever the clocks show its minutes.
+// For any other expression, skipped times make one tick at the change, and a repeated time ticks only the first time.
 class Timetable {
  public:
-  // Accepts "@every 90s", whose ticks are the multiples of whole seconds since 1970; the five fields of cron, with
-  // lists, ranges, steps and names; and @hourly, @daily, @weekly, @monthly and @yearly. Errors: Invalid, also for a
-  // date that never comes.
+  static constexpr std::string_view kInterval = "@every ";
+  static constexpr std::string_view kZone = "CRON_TZ=";
+
+  // Accepts "@every 90s", whose ticks are the multiples of whole seconds since 1970, or a text for Cron::parse(), which
+  // may follow a zone: "CRON_TZ=Europe/Berlin 30 4 * * *". Errors: Invalid.
   static Result<Timetable> parse(std::string_view text);
 
   const std::string& text() const { return text_; }
-  // The first tick after `time`, and the last tick that is not after `time`. Require a time from 1970 on.
-  WallTime next(WallTime time) const;
-  WallTime latest(WallTime time) const;
+  // Equal for the spellings that differ only in what some release cannot read. Releases read no text with a zone.
+  const std::string& portable_text() const { return cron_ && zone_name_.empty() ? cron_->portable_text() : text_; }
+  const std::string& zone_name() const { return zone_name_; }    // empty: UTC
+  const std::string& expression() const { return expression_; }  // of cron, without the zone; empty for an interval
+  milliseconds interval() const { return interval_; }            // 0 for cron
 
-  friend bool operator==(const Timetable&, const Timetable&) = default;
+  // The first tick after `time`, and the last tick that is not after `time`. Require a time from 1970 on, and the zone
+  // of zone_name().
+  WallTime next(WallTime time, const Zone& zone = {}) const;
+  WallTime latest(WallTime time, const Zone& zone = {}) const;
+
+  friend bool operator==(const Timetable& a, const Timetable& b) { return a.portable_text() == b.portable_text(); }
 
  private:
   Timetable() = default;
-  Result<> parse_cron(std::string_view text);
-  bool has_day(int64_t day) const;
-  // Returns the first tick from `minute` on, in the direction `step` (1 or -1).
-  std::optional<WallTime> search(int64_t minute, int64_t step) const;
+  // The first time from `from` on at which clocks with this constant offset show a minute of the expression.
+  WallTime first_match(WallTime from, milliseconds offset) const;
 
   std::string text_;
-  int64_t interval_ms_ = 0;           // 0: cron
-  std::array<uint64_t, 5> fields_{};  // one bit for each minute, hour, day of the month, month and day of the week
-  bool either_day_ = false;           // both fields for days are restricted, so a day has to match only one of them
+  std::string zone_name_;
+  std::string expression_;
+  milliseconds interval_{};
+  std::optional<Cron> cron_;
 };
+
+// Errors: Invalid, also for names that mean different zones on different machines, such as paths.
+Result<> check_zone_name(std::string_view name);
 
 // "2030-01-31T12:00:00Z"
 std::string utc_text(WallTime time);

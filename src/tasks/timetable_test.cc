@@ -50,9 +50,40 @@ TEST(Timetable, NoTickLiesBetweenTheLatestAndTheNextOne) {
   }
 }
 
+TEST(Timetable, FurtherSpellingsAreStoredAsEveryReleaseReadsThem) {
+  const auto portable = [](const char* text) { return Timetable::parse(text).value().portable_text(); };
+  EXPECT_EQ(portable("@midnight"), "@daily");
+  EXPECT_EQ(portable(" @Annually "), "@yearly");
+  EXPECT_EQ(portable("*/60 */24 * * *"), "0 0 * * *");
+  EXPECT_EQ(portable("0 9 * January fri-sun"), "0 9 * 1 0,5,6,7");
+  EXPECT_EQ(portable("0 0 */10 * Monday"), "0 0 */31,1,11,21,31 * 1");
+  EXPECT_EQ(next_tick(portable("0 0 */10 * Monday")), next_tick("0 0 */10 * mon"));
+  EXPECT_EQ(portable("*/5  4 * * MON-fri"), "*/5  4 * * MON-fri");
+}
+
 TEST(Timetable, RejectsWrongFieldsAndDatesThatNeverCome) {
-  for (const char* text : {"", "* * * *", "60 * * * *", "* * 0 * *", "5-1 * * * *", "*/0 * * * *", "1, * * * *",
-                           "* * * * xyz", "* * * an *", "0 0 30 2 *", "@every 1.5s", "@every 0s", "@never"}) {
+  for (const char* text : {"",
+                           "* * * *",
+                           "60 * * * *",
+                           "* * 0 * *",
+                           "5-1 * * * *",
+                           "*/0 * * * *",
+                           "1, * * * *",
+                           "* * * * xyz",
+                           "* * * an *",
+                           "0 0 30 2 *",
+                           "@every 1.5s",
+                           "@every 0s",
+                           "@never",
+                           "@reboot",
+                           "*/61 * * * *",
+                           "* * * * mondays",
+                           "CRON_TZ=",
+                           "CRON_TZ=UTC",
+                           "TZ=/etc/passwd @daily",
+                           "TZ=Europe/../UTC @daily",
+                           "TZ=localtime @daily",
+                           "TZ=UTC @every 5s"}) {
     EXPECT_FALSE(Timetable::parse(text)) << text;
   }
 }

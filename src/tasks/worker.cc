@@ -17,6 +17,11 @@ constexpr Duration kWorkerReadTimeout = seconds(5);
 constexpr size_t kKeysOfDataRead = 128;  // the limit of servers for the operations of a transaction
 // A handler that runs this long after the end of its claim lowers the capacity of the worker.
 constexpr Duration kOverdueAfter = seconds(1);
+// Longer than the pause between two requests for a lease, so that the last refusal is one of a request with the
+// reserve.
+constexpr Duration kFirstLeaseCheck = client::Backoff::kLongest + seconds(1);
+// A reading of the clock can have reached the leader late, so the worker replaces the reading at this age.
+constexpr Duration kOldestReading = std::chrono::hours(1);
 
 // The second condition protects a record that an operator has changed or deleted.
 Write replacement(const Keys& keys, const Claim& claim, const Record& record) {
@@ -43,16 +48,20 @@ Write completion(const Keys& keys, const Claim& claim, std::string result, WallT
 Worker::Worker(client::Session& session, Keys keys, WorkerOptions options, Handlers handlers)
     : session_(session), api_(session.api()), keys_(std::move(keys)), options_(std::move(options)),
       name_(fmt::format("{:016x}", options_.random)), handlers_(std::move(handlers)),
-      listener_(session.listen({.on_lost = [this](LeaseId) { on_lease_lost(); }, .on_granted = {}, .on_renewed = {}})),
+      listener_(session.listen({.on_lost = [this](LeaseId) { on_lease_lost(); },
+                                .on_granted = {},
+                                .on_renewed = [this](LeaseId) { reconcile_.schedule(); }})),
       stop_timer_(api_.loop()), batcher_(api_), reconcile_(api_.loop(), [this] { reconcile(); }),
       registrations_(follow(keys_.worker(""), &Worker::on_member)),
       assignments_(follow(keys_.assignments(name_), &Worker::on_assignment)) {
   for (client::Cache* cache : {&registrations_, &assignments_}) {
-    cache->wait_for(0, Instant::never(), [this](const Result<>& read) {
-      if (!read) abort(read.error());
-    });
+    cache->on_refusal([this](const Error& error) { abort(error); });
   }
+  // A backlog that has filled the quota shrinks only if workers can join and store their outcomes.
+  session_.use_reserve();
+  batcher_.use_reserve();
   enter();
+  await_first_lease();
 }
 
 Worker::~Worker() {
@@ -78,10 +87,20 @@ void Worker::later(Task task) {
 // creates after the worker has left.
 void Worker::enter() {
   if (ticket_ != 0 || exit_ != Exit::Open) return;
-  WorkerRecord record = options_.record;
-  record.capacity = wanted_capacity();
+  WorkerRecord record = wanted_record();
+  // The time would be as old as the outage that has taken the lease. publish() adds the time afterwards.
+  if (was_registered_) record.clock = {};
   ticket_ = session_.queue().enter(keys_.worker(name_), encode(record), Instant::never(),
                                    [this](Result<client::Place> place) { on_entered(std::move(place)); });
+}
+
+void Worker::await_first_lease() {
+  session_.with_lease(kFirstLeaseCheck, guard_.wrap([this](const Result<LeaseId>& lease) {
+    if (lease || stopping_ || session_.closed()) return;
+    const std::optional<Error>& refusal = session_.last_error();
+    if (refusal && refusal->code == Code::Exhausted) return abort(*refusal);
+    await_first_lease();
+  }));
 }
 
 void Worker::on_entered(Result<client::Place> place) {
@@ -100,11 +119,17 @@ void Worker::on_entered(Result<client::Place> place) {
 void Worker::on_member(const client::TableChange& change) {
   const std::string key(change.item.key());
   if (const auto old = members_.extract(key)) ages_.erase({old.mapped().created, key});
-  if (change.deleted || keys_.parse(key).kind != ParsedKey::Kind::Worker) return;
-  if (const Result<WorkerRecord> record = decode_worker(change.item.value())) {
-    members_[key] = {change.item.create_revision(), change.item.mod_revision(), record->capacity};
-    ages_.emplace(change.item.create_revision(), key);
-  }
+  clock_.set(key, std::nullopt);
+  const ParsedKey parsed = keys_.parse(key);
+  if (change.deleted || parsed.kind != ParsedKey::Kind::Worker) return;
+  const Result<WorkerRecord> record = decode_worker(change.item.value());
+  if (!record) return;
+  // A leader is the oldest worker, so it has received the record of each other worker when that record was new.
+  std::optional<ClockReading> reading;
+  if (record->clock != WallTime()) reading = ClockReading{record->clock, api_.loop().now()};
+  if (process_of(parsed.worker) != name_) clock_.set(key, reading);
+  members_[key] = {change.item.create_revision(), change.item.mod_revision(), record->capacity, reading};
+  ages_.emplace(change.item.create_revision(), key);
 }
 
 void Worker::on_lease_lost() {
@@ -120,7 +145,7 @@ void Worker::on_lease_lost() {
 void Worker::reconcile() {
   if (exit_ == Exit::Ended) return;
   check_place();
-  publish_capacity();
+  publish();
   start_handlers();
   read_data();
   if (stopping_) wind_down();
@@ -137,8 +162,12 @@ void Worker::check_place() {
     return later([this] { enter(); });
   }
   if (leader_ != nullptr || *ages_.begin() != own) return;
-  leader_ = std::make_unique<Leader>(api_, keys_, Condition{own.second, Condition::Kind::CreatedAt, own.first},
-                                     handlers_.rule, [this](const Error& error) { abort(error); });
+  leader_ = std::make_unique<Leader>(api_, keys_,
+                                     LeaderOptions{.fence = {own.second, Condition::Kind::CreatedAt, own.first},
+                                                   .rule = handlers_.rule,
+                                                   .clock = clock_,
+                                                   .find_zone = options_.find_zone,
+                                                   .on_error = [this](const Error& error) { abort(error); }});
 }
 
 const Worker::Member* Worker::own_member() const {
@@ -146,17 +175,30 @@ const Worker::Member* Worker::own_member() const {
   return found != members_.end() && found->second.created == place_->create_revision ? &found->second : nullptr;
 }
 
-void Worker::publish_capacity() {
-  const Member* own = own_member();
-  if (own == nullptr || own->capacity == wanted_capacity() || own->modified == published_over_) return;
-  published_over_ = own->modified;
+WorkerRecord Worker::wanted_record() const {
   WorkerRecord record = options_.record;
   record.capacity = wanted_capacity();
+  record.clock = api_.loop().wall();
+  record.reads = kFormatOfOptions;
+  return record;
+}
+
+bool Worker::is_published(const Member& own) const {
+  if (own.capacity != wanted_capacity() || !own.clock) return false;
+  const Instant now = api_.loop().now();
+  return clocks_agree(own.clock->at(now), api_.loop().wall()) && now - own.clock->arrived < kOldestReading;
+}
+
+void Worker::publish() {
+  const Member* own = own_member();
+  if (own == nullptr || is_published(*own) || own->modified == published_over_) return;
+  published_over_ = own->modified;
   Write write;
   write.require(place_->key, Condition::Kind::ModifiedAt, own->modified)
-      .put(place_->key, encode(record), place_->lease);
+      .put(place_->key, encode(wanted_record()), place_->lease);
   batcher_.add(std::move(write), Instant::never(), [this](const Result<Written>& written) {
     if (written) return;  // The change of the key follows, also after a refusal.
+    if (written.error().code == Code::Refused) return abort(written.error());
     later([this] {
       published_over_ = 0;
       reconcile_.schedule();
@@ -371,6 +413,7 @@ void Worker::commit(RunId id, const std::shared_ptr<const Write>& write) {
       if (found == attempts_.end() || found->second.phase == Attempt::Phase::Ended) return;
       if (error.code == Code::Refused) return abort(error);
       if (error.code != Code::Invalid) return commit(id, write);
+      if (!error.message.contains("too large")) return abort(error);  // a wrong password, for example
       // The servers have a lower limit for requests than kMaxData.
       const std::string text = "the result cannot be stored: " + error.message;
       end_with(id, failed(found->second.claim.record, text, api_.loop().wall()));

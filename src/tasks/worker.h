@@ -54,6 +54,7 @@ struct WorkerOptions {
   WorkerRecord record{};          // must pass check()
   Duration grace{};               // between stop() and the interruption of the handlers
   Duration timeout = seconds(5);  // for the last writes of a worker that stops
+  FindZone find_zone = nullptr;   // null: the worker knows no time zone
 };
 
 // All calls and callbacks run on the loop of the session. Callbacks must not call or destroy the worker.
@@ -99,16 +100,24 @@ class Worker {
     Revision created = 0;
     Revision modified = 0;
     int64_t capacity = 0;
+    std::optional<ClockReading> clock;
   };
 
   // ---- The registration
   void enter();
+  // Ends a new worker whose session gets no lease because of a quota. The session itself would keep asking.
+  void await_first_lease();
   void on_entered(Result<client::Place> place);
   void on_member(const client::TableChange& change);
   void on_lease_lost();
   void reconcile();
   void check_place();
-  void publish_capacity();
+  // The record that the registration should have now.
+  WorkerRecord wanted_record() const;
+  // Whether the registration shows the capacity and the clock of this worker.
+  bool is_published(const Member& own) const;
+  // Writes wanted_record() unless the registration is up to date.
+  void publish();
   const Member* own_member() const;
   int64_t wanted_capacity() const { return stopping_ ? 0 : options_.record.capacity - overdue_; }
   void abort(const Error& error);
@@ -141,9 +150,10 @@ class Worker {
   client::Ticket ticket_ = 0;
   std::optional<client::Place> place_;  // the registration
   bool was_registered_ = false;
-  Revision published_over_ = 0;            // the registration's revision that a write of the capacity replaces
-  std::map<std::string, Member> members_;  // by key
+  Revision published_over_ = 0;                      // the registration's revision that publish() replaces
+  std::map<std::string, Member> members_;            // by key
   std::set<std::pair<Revision, std::string>> ages_;  // of members_
+  QueueClock clock_;                                 // of members_ except this worker
   std::unique_ptr<Leader> leader_;
 
   std::map<RunId, Attempt> attempts_;    // until the claim has ended and the handler has returned

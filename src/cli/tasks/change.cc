@@ -1,4 +1,4 @@
-// `witan task submit`, `cancel`, `retry` and `schedule`.
+// `witan task submit`, `cancel` and `retry`.
 #include <unistd.h>
 
 #include <cstdio>
@@ -12,11 +12,30 @@
 #include "cli/tasks/actions.h"
 #include "cli/terminal.h"
 #include "os/input_file.h"
+#include "tasks/intake.h"
 #include "tasks/records.h"
-#include "wire/json.h"
 
 namespace witan::cli {
 namespace {
+
+int retry_failed_tasks(const TaskQueue& queue, const ClientCommand& command) {
+  const Result<TaskListing> listing = queue.list();
+  if (!listing) return fail_reading(command, "list the tasks", listing.error());
+  int exit_code = kDone;
+  // The oldest task comes first, so each task follows its dependencies.
+  for (const TaskInfo& task : listing->tasks) {
+    if (task.state != TaskState::Failed) continue;
+    if (const Result<> retried = queue.retry(task.id); !retried) {
+      exit_code = fail_with(command, "retry " + one_line_of(task.id), retried.error());
+      if (retried.error().code != Code::NotFound && retried.error().code != Code::Refused) break;
+    } else if (print_task_id(command, task.id) != kDone) {
+      return kError;
+    }
+  }
+  return exit_code;
+}
+
+}  // namespace
 
 int fail_task_usage(std::string_view text) {
   print_error(fmt::format("witan: {}", text));
@@ -46,60 +65,44 @@ int print_task_change(const ClientCommand& command, std::string_view field, std:
   return command.json ? print_now(fmt::format("{{{}}}\n", json_field(field, name))) : kDone;
 }
 
-int retry_failed_tasks(const TaskQueue& queue, const ClientCommand& command) {
-  const Result<TaskListing> listing = queue.list();
-  if (!listing) return fail_reading(command, "list the tasks", listing.error());
-  int exit_code = kDone;
-  // The oldest task comes first, so each task follows its dependencies.
-  for (const TaskInfo& task : listing->tasks) {
-    if (task.state != TaskState::Failed) continue;
-    if (const Result<> retried = queue.retry(task.id); !retried) {
-      exit_code = fail_with(command, "retry " + one_line_of(task.id), retried.error());
-      if (retried.error().code != Code::NotFound && retried.error().code != Code::Refused) break;
-    } else if ((command.json ? print_task_change(command, "id", task.id) : print_now(task.id + "\n")) != kDone) {
-      return kError;
-    }
-  }
-  return exit_code;
+int print_task_id(const ClientCommand& command, const std::string& id) {
+  return command.json ? print_task_change(command, "id", id) : print_now(id + "\n");
 }
 
-int print_task_schedules(const TaskQueue& queue, const ClientCommand& command) {
-  const Result<TaskListing> listing = queue.list();
-  if (!listing) return fail_reading(command, "list the schedules", listing.error());
-  std::string lines;
-  for (const TaskSchedule& each : listing->schedules) {
-    const std::string kind = each.cron.empty() ? "every" : "cron";
-    const std::string when = each.cron.empty() ? wire::duration_text(each.every) : each.cron;
-    lines += command.json ? fmt::format("{{{},{},{}}}\n", json_field("name", each.name), json_field(kind, when),
-                                        json_field("data", each.task.data))
-                          : fmt::format("{}\t{} {}\t{}\n", one_line_of(each.name), kind, one_line_of(when),
-                                        one_line_of(each.task.data));
-  }
-  return print_now(lines);
+std::string submitted_line(const ClientCommand& command, const SubmittedTask& task) {
+  if (!command.json) return task.id + "\n";
+  return fmt::format("{{{},\"existed\":{}}}\n", json_field("id", task.id), task.existed);
 }
-
-}  // namespace
 
 int fail_with_task(const ClientCommand& command, std::string_view task, const Error& error) {
+  // The advice for Exhausted is about the limits of the servers.
+  if (error.message.starts_with(tasks::kQueueIsFull)) return fail_with(command, task, {Code::Refused, error.message});
   fail_with(command, task, error);
   return error.code == Code::NotFound ? kMissing : kError;
 }
 
 int submit_task(const Client& client, const ClientCommand& command, const Arguments& arguments) {
+  if (arguments.has("DATA") + arguments.has("--lines") + arguments.has("--from") != 1) {
+    return fail_task_usage("submit needs one of DATA, --lines and --from");
+  }
   Result<TaskSpec> task = task_of(arguments);
   if (!task) return fail_with(command, "read the data", task.error());
-  const Result<SubmittedTask> submitted = TaskQueue(client, arguments.text("QUEUE")).submit(*std::move(task));
+  const TaskQueue queue(client, arguments.text("QUEUE"));
+  if (!arguments.has("DATA")) return submit_task_file(queue, command, arguments, *std::move(task));
+  const Result<SubmittedTask> submitted = queue.submit(*std::move(task));
   if (!submitted) return fail_with_task(command, "submit the task", submitted.error());
-  if (command.json) {
-    return print_now(fmt::format("{{{},\"existed\":{}}}\n", json_field("id", submitted->id), submitted->existed));
+  if (submitted->existed && !command.json) {
+    print_error(fmt::format("The task {} exists already and was not changed.", submitted->id));
   }
-  if (submitted->existed) print_error(fmt::format("The task {} exists already and was not changed.", submitted->id));
-  return print_now(submitted->id + "\n");
+  return print_now(submitted_line(command, *submitted));
 }
 
 int cancel_task(const Client& client, const ClientCommand& command, const Arguments& arguments) {
+  if (arguments.has("ID") == arguments.has("--all")) return fail_task_usage("cancel needs either an ID or --all");
+  const TaskQueue queue(client, arguments.text("QUEUE"));
+  if (arguments.has("--all")) return cancel_all_tasks(queue, command);
   const std::string id = arguments.text("ID");
-  const Result<> cancelled = TaskQueue(client, arguments.text("QUEUE")).cancel(id);
+  const Result<> cancelled = queue.cancel(id);
   if (!cancelled) return fail_with_task(command, "cancel " + one_line_of(id), cancelled.error());
   return print_task_change(command, "id", id);
 }
@@ -112,25 +115,6 @@ int retry_tasks(const Client& client, const ClientCommand& command, const Argume
   const Result<> retried = queue.retry(id);
   if (!retried) return fail_with_task(command, "retry " + one_line_of(id), retried.error());
   return print_task_change(command, "id", id);
-}
-
-int schedule_tasks(const Client& client, const ClientCommand& command, const Arguments& arguments) {
-  const TaskQueue queue(client, arguments.text("QUEUE"));
-  const int actions = arguments.has("--every") + arguments.has("--cron") + arguments.has("--remove");
-  if (!arguments.has("NAME") && actions == 0) return print_task_schedules(queue, command);
-  if (!arguments.has("NAME") || actions != 1) {
-    return fail_task_usage("a schedule needs a NAME and one of --every, --cron and --remove");
-  }
-  const std::string name = arguments.text("NAME");
-  Result<TaskSpec> task = task_of(arguments);
-  if (!task) return fail_with(command, "read the data", task.error());
-  const Result<> changed = arguments.has("--remove") ? queue.unschedule(name)
-                                                     : queue.schedule({.name = name,
-                                                                       .every = arguments.duration("--every", {}),
-                                                                       .cron = arguments.text("--cron"),
-                                                                       .task = *std::move(task)});
-  if (!changed) return fail_with_task(command, "change the schedule " + one_line_of(name), changed.error());
-  return print_task_change(command, "name", name);
 }
 
 }  // namespace witan::cli

@@ -10,6 +10,7 @@
 #include <mutex>
 #include <optional>
 #include <string>
+#include <vector>
 
 #include <fmt/format.h>
 
@@ -23,8 +24,6 @@
 
 namespace witan::cli {
 namespace {
-
-constexpr Duration kTaskProgressInterval = seconds(1);
 
 // An object without its closing brace.
 std::string open_json_of(const TaskInfo& task) {
@@ -68,7 +67,7 @@ int fail_task_wait() {
 
 int wait_for_one_task(const TaskQueue& queue, const ClientCommand& command, const std::string& id, Duration limit) {
   Result<TaskInfo> task = queue.get(id);
-  if (task && (task->state == TaskState::Waiting || task->state == TaskState::Running)) {
+  if (task && is_unfinished(*task)) {
     print_error(fmt::format("The task {} is {}.", id, task_state_name(task->state)));
     task = queue.wait(id, limit);
   }
@@ -114,12 +113,25 @@ std::optional<Result<TaskCounts>> follow_tasks(const TaskQueue& queue, Duration 
   }
 }
 
+// For a queue without tasks and workers. Errors: NotFound if the queue has no schedule and no limit either.
+Result<> check_queue_exists(const TaskQueue& queue) {
+  const std::vector<TaskScheduleInfo> schedules = TRY(queue.schedules());
+  const std::optional<uint64_t> limit = TRY(queue.limit());
+  if (!schedules.empty() || limit) return {};
+  return fail(Code::NotFound,
+              "the queue has no tasks, workers, schedules or limit, so it does not exist: check its name");
+}
+
 int wait_for_all_tasks(const TaskQueue& queue, const ClientCommand& command, Duration limit) {
   const std::optional<Result<TaskCounts>> last =
       follow_tasks(queue, limit, Wait(command.connection.options.timeout).limit());
   if (!last) return fail_task_wait();
   if (!*last) return fail_reading(command, "follow the tasks", last->error());
   const TaskCounts& counts = **last;
+  if (counts == TaskCounts()) {
+    const Result<> exists = check_queue_exists(queue);
+    if (!exists) return fail_with_task(command, "wait for the tasks", exists.error());
+  }
   const int printed = print_now(command.json ? fmt::format("{{\"done\":{},\"failed\":{},\"cancelled\":{}}}\n",
                                                            counts.done, counts.failed, counts.cancelled)
                                              : task_progress(counts) + "\n");

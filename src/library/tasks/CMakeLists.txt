@@ -1,1 +1,2 @@
-witan_part(SOURCES conversions.cc queue.cc work.cc HEADERS conversions.h queue_state.h TESTS queue_test.cc DEPS tasks)
+witan_part(SOURCES backlog.cc conversions.cc queue.cc schedules.cc work.cc zones.cc
+           HEADERS conversions.h queue_state.h zones.h TESTS queue_test.cc zones_test.cc DEPS tasks LIBS absl::time)

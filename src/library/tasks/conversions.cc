@@ -14,8 +14,7 @@ namespace witan::library {
 namespace {
 
 static_assert(static_cast<int>(TaskState::Cancelled) == static_cast<int>(tasks::State::Cancelled));
-
-constexpr std::string_view kTaskInterval = "@every ";
+static_assert(static_cast<int>(TaskOverlap::Skip) == static_cast<int>(tasks::Overlap::Skip));
 
 milliseconds task_span(std::chrono::nanoseconds span) { return std::chrono::ceil<milliseconds>(Wait(span).limit()); }
 
@@ -29,18 +28,11 @@ tasks::Policy task_policy(const TaskSpec& spec) {
 }
 
 TaskSchedule task_schedule(std::string name, const tasks::ScheduleRecord& record) {
-  const tasks::Policy& policy = record.policy;
-  const bool is_interval = record.timetable.text().starts_with(kTaskInterval);
+  const tasks::Timetable& timetable = record.timetable;
   return {.name = std::move(name),
-          .every = milliseconds(is_interval ? record.timetable.next({}).ms : 0),
-          .cron = is_interval ? "" : record.timetable.text(),
-          .task = {.data = record.data,
-                   .priority = policy.priority,
-                   .tags = policy.tags,
-                   .max_attempts = static_cast<int>(policy.max_attempts),
-                   .timeout = policy.timeout,
-                   .backoff = policy.backoff,
-                   .retention = policy.retention}};
+          .every = timetable.interval(),
+          .cron = timetable.expression().empty() ? "" : timetable.text(),
+          .task = task_spec({.id = "", .data = record.data, .policy = record.policy})};
 }
 
 // Collects the keys of a queue in the order of the keys, in which assignments come before workers.
@@ -89,7 +81,20 @@ tasks::Submission task_submission(TaskSpec spec) {
           .delay = task_span(spec.delay)};
 }
 
-Result<tasks::ScheduleRecord> task_schedule_record(const TaskSchedule& schedule) {
+TaskSpec task_spec(tasks::Submission task) {
+  return {.id = std::move(task.id),
+          .data = std::move(task.data),
+          .priority = task.policy.priority,
+          .tags = std::move(task.policy.tags),
+          .after = std::move(task.after),
+          .delay = task.delay,
+          .max_attempts = static_cast<int>(task.policy.max_attempts),
+          .timeout = task.policy.timeout,
+          .backoff = task.policy.backoff,
+          .retention = task.policy.retention};
+}
+
+Result<tasks::ScheduleRecord> task_schedule_record(const TaskSchedule& schedule, const TaskScheduleOptions& options) {
   const TaskSpec& task = schedule.task;
   if ((schedule.every == Duration::zero()) == schedule.cron.empty()) {
     return fail(Code::Invalid, "a schedule needs either an interval or a cron expression");
@@ -97,9 +102,26 @@ Result<tasks::ScheduleRecord> task_schedule_record(const TaskSchedule& schedule)
   if (!task.id.empty() || !task.after.empty() || task.delay != Duration::zero()) {
     return fail(Code::Invalid, "the task of a schedule cannot have an id, dependencies or a delay");
   }
-  const std::string interval = fmt::format("{}{}ms", kTaskInterval, task_span(schedule.every).count());
-  tasks::Timetable timetable = TRY(tasks::Timetable::parse(schedule.cron.empty() ? interval : schedule.cron));
-  return tasks::ScheduleRecord{.timetable = std::move(timetable), .policy = task_policy(task), .data = task.data};
+  std::string text = schedule.cron;
+  if (text.empty()) text = fmt::format("{}{}ms", tasks::Timetable::kInterval, task_span(schedule.every).count());
+  if (!options.time_zone.empty()) {
+    TRY(tasks::check_zone_name(options.time_zone));
+    text = fmt::format("{}{} {}", tasks::Timetable::kZone, options.time_zone, text);
+  }
+  tasks::Timetable timetable = TRY(tasks::Timetable::parse(text));
+  return tasks::ScheduleRecord{.timetable = std::move(timetable),
+                               .policy = task_policy(task),
+                               .data = task.data,
+                               .overlap = static_cast<tasks::Overlap>(options.overlap)};
+}
+
+TaskScheduleInfo task_schedule_info(std::string name, const tasks::ScheduleRecord& record) {
+  TaskScheduleInfo info{
+      .schedule = task_schedule(std::move(name), record),
+      .options = {.time_zone = record.timetable.zone_name(), .overlap = static_cast<TaskOverlap>(record.overlap)},
+      .error = record.error};
+  info.schedule.cron = record.timetable.expression();
+  return info;
 }
 
 TaskInfo task_info(std::string id, tasks::Record record) {

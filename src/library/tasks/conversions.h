@@ -14,8 +14,10 @@ namespace witan::library {
 
 // Draws an id for a task without one.
 tasks::Submission task_submission(TaskSpec spec);
+TaskSpec task_spec(tasks::Submission task);
 // Errors: Invalid.
-Result<tasks::ScheduleRecord> task_schedule_record(const TaskSchedule& schedule);
+Result<tasks::ScheduleRecord> task_schedule_record(const TaskSchedule& schedule, const TaskScheduleOptions& options);
+TaskScheduleInfo task_schedule_info(std::string name, const tasks::ScheduleRecord& record);
 
 TaskInfo task_info(std::string id, tasks::Record record);
 Result<TaskInfo> task_info(std::string id, Result<tasks::Stored> stored);

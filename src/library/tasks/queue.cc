@@ -1,4 +1,4 @@
-// The calls of TaskQueue, except work().
+// The calls of TaskQueue that read, change and await tasks.
 #include <condition_variable>
 #include <memory>
 #include <mutex>
@@ -19,17 +19,6 @@ namespace witan {
 namespace library {
 namespace {
 
-using SharedTaskQueue = std::shared_ptr<TaskQueueState>;
-
-// Holds the queue until the call completes, because the producer's destructor would drop the call.
-template <class T, class Start>
-Call<T> producer_call(SharedTaskQueue state, Start start) {
-  return [state = std::move(state), start = std::move(start)](client::Api&, Done<T> done) mutable {
-    start(state->producer.object(),
-          [state, done = std::move(done)](Result<T> result) mutable { done(std::move(result)); });
-  };  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): the destructor of Function frees the closure
-}
-
 Call<SubmittedTask> submit_task_call(SharedTaskQueue state, TaskSpec spec) {
   auto start = [task = task_submission(std::move(spec))](tasks::Producer& producer, Done<SubmittedTask> done) mutable {
     auto report = [id = task.id, done = std::move(done)](Result<bool> existed) mutable {
@@ -48,16 +37,6 @@ Call<void> change_task_call(SharedTaskQueue state, TaskChange change, std::strin
                              [change, id = std::move(id)](tasks::Producer& producer, Done<void> done) {
                                (producer.*change)(id, std::move(done));
                              });
-}
-
-Call<void> schedule_task_call(SharedTaskQueue state, TaskSchedule schedule) {
-  Result<tasks::ScheduleRecord> record = task_schedule_record(schedule);
-  auto start = [name = std::move(schedule.name), record = std::move(record)](tasks::Producer& producer,
-                                                                             Done<void> done) mutable {
-    if (!record) return done(std::move(record).error());
-    producer.schedule(name, *std::move(record), std::move(done));
-  };
-  return producer_call<void>(std::move(state), std::move(start));
 }
 
 Call<TaskInfo> get_task_call(const TaskQueueState& state, std::string id) {
@@ -194,13 +173,6 @@ Result<> TaskQueue::retry(std::string id) const {
 }
 void TaskQueue::retry(std::string id, Callback<void> done) const {
   state_->engine->begin(library::change_task_call(state_, &tasks::Producer::retry, std::move(id)), std::move(done));
-}
-
-Result<> TaskQueue::schedule(TaskSchedule schedule) const {
-  return state_->engine->wait(library::schedule_task_call(state_, std::move(schedule)));
-}
-void TaskQueue::schedule(TaskSchedule schedule, Callback<void> done) const {
-  state_->engine->begin(library::schedule_task_call(state_, std::move(schedule)), std::move(done));
 }
 
 Result<> TaskQueue::unschedule(std::string name) const {

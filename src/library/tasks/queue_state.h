@@ -27,4 +27,15 @@ class TaskQueueState {
   OnLoop<tasks::Producer> producer;
 };
 
+using SharedTaskQueue = std::shared_ptr<TaskQueueState>;
+
+// Holds the queue until the call completes, because the producer's destructor would drop the call.
+template <class T, class Start>
+Call<T> producer_call(SharedTaskQueue state, Start start) {
+  return [state = std::move(state), start = std::move(start)](client::Api&, Done<T> done) mutable {
+    start(state->producer.object(),
+          [state, done = std::move(done)](Result<T> result) mutable { done(std::move(result)); });
+  };  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): the destructor of Function frees the closure
+}
+
 }  // namespace witan::library

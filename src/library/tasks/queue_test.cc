@@ -154,6 +154,30 @@ TEST_F(LibraryTaskTest, CallbacksFollowTasksOverARestartOfTheServer) {
   EXPECT_EQ(queue.wait("unknown", 60s).error().code, Code::NotFound);
 }
 
+TEST_F(LibraryTaskTest, BulkSubmissionReportsEachTask) {
+  ASSERT_TRUE(queue.set_limit(2));
+  EXPECT_EQ(queue.limit().value(), 2U);
+  std::promise<std::vector<Result<SubmittedTask>>> answer;
+  queue.submit_all({{.id = "a"}, {.id = "\n"}, {.after = {"a"}}, {.id = "a"}, {.id = "third"}},
+                   [&](std::vector<Result<SubmittedTask>> all) { answer.set_value(std::move(all)); });
+  const std::vector<Result<SubmittedTask>> results = answer.get_future().get();
+  ASSERT_EQ(results.size(), 5U);
+  EXPECT_FALSE(results[0].value().existed);
+  EXPECT_EQ(results[1].error().code, Code::Invalid);
+  EXPECT_TRUE(queue.get(results[2].value().id));
+  EXPECT_TRUE(results[3].value().existed);
+  EXPECT_EQ(results[4].error().code, Code::Exhausted);
+  EXPECT_TRUE(queue.submit_all({}).empty());
+}
+
+TEST_F(LibraryTaskTest, ListedScheduleKeepsItsZoneWhenItIsSetAgain) {
+  ASSERT_TRUE(queue.set_schedule({.name = "s", .cron = "@daily"}, {.time_zone = "Asia/Tokyo"}));
+  ASSERT_TRUE(queue.schedule(queue.list()->schedules.at(0)));
+  const TaskScheduleInfo info = queue.schedules()->at(0);
+  EXPECT_EQ(info.schedule.cron, "@daily");
+  EXPECT_EQ(info.options.time_zone, "Asia/Tokyo");
+}
+
 TEST_F(LibraryTaskTest, ExtremeDurationsAreCut) {
   constexpr auto kMax = std::chrono::nanoseconds::max();
   ASSERT_TRUE(queue.submit({.id = "never", .delay = kMax}));

@@ -19,6 +19,7 @@
 #include "library/signals_blocked.h"
 #include "library/tasks/conversions.h"
 #include "library/tasks/queue_state.h"
+#include "library/tasks/zones.h"
 #include "library/transaction_state.h"
 #include "library/user_code.h"
 #include "os/machine.h"
@@ -261,6 +262,7 @@ Transaction TaskAttempt::completion(std::string result) const {
   request.compare.clear();
   for (const client::Condition& condition : write.conditions) request.compare.push_back(condition.compare());
   request.success = std::move(write.changes);
+  request.use_reserve = true;
   return made;
 }
 
@@ -272,7 +274,8 @@ Result<> TaskQueue::work(const std::stop_token& stop, const TaskHandler& handler
                                           .tags = options.tags,
                                           .capacity = options.capacity > 0 ? options.capacity : -1},
                                .grace = Wait(options.grace).limit(),
-                               .timeout = state_->engine->timeout()};
+                               .timeout = state_->engine->timeout(),
+                               .find_zone = library::find_system_zone};
   TRY(tasks::check(checked.record));
   if (stop.stop_requested()) return {};
   auto session = state_->session;

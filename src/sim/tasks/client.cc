@@ -1,5 +1,5 @@
-// TaskClient: a process that submits, cancels and retries tasks, and runs one worker after the other. Its handlers
-// succeed, fail and hang, and its workers crash or stop in order.
+// TaskClient: a process that submits, cancels, retries and purges tasks, and runs one worker after the other. Its
+// handlers succeed, fail and hang, and its workers fail everything, crash or stop in order.
 #include <map>
 #include <memory>
 #include <optional>
@@ -9,6 +9,7 @@
 
 #include "client/api.h"
 #include "client/session.h"
+#include "env/testing/loop.h"
 #include "sim/tasks/recorded.h"
 #include "sim/workload.h"
 #include "tasks/producer.h"
@@ -18,6 +19,11 @@ namespace witan::sim {
 namespace {
 
 constexpr Duration kTaskCallTimeout = seconds(5);
+
+// The zone of RecordedTasks::kZonedSchedule.
+std::optional<tasks::Zone> find_simulated_zone(const std::string& /*name*/) {
+  return [](WallTime) -> milliseconds { return seconds(30); };
+}
 
 // One worker with its handlers, from its start to its end or crash.
 class SimulatedTaskWorker {
@@ -74,6 +80,8 @@ class SimulatedTaskWorker {
 
   void start(RunId id, const tasks::Claim& claim, std::string data) {
     ++recorded_.counts["tasks: attempts"];
+    if (!claim.record.lost_on.empty()) ++recorded_.counts["path: task retried alone"];
+    if (claim.id.starts_with(RecordedTasks::kZonedSchedule)) ++recorded_.counts["path: task of a zoned schedule"];
     runs_.emplace(id, Run{.claim = claim, .call = recorded_.told.calls.size()});
     recorded_.told.calls.push_back({.id = claim.id, .token = claim.place.create_revision, .data = std::move(data)});
     const Duration most = calm_ ? milliseconds(5) : rng_.chance(1, 12) ? seconds(5) : milliseconds(200);
@@ -84,7 +92,7 @@ class SimulatedTaskWorker {
     const Run& run = runs_.at(id);
     verify::TaskCall& call = recorded_.told.calls[run.call];
     if (run.lost) ++recorded_.counts["path: task handler outlived its claim"];
-    if (run.interrupted || rng_.chance(1, 6)) {
+    if (run.interrupted || (is_broken_ && !calm_) || rng_.chance(1, 6)) {
       call.interrupted = run.interrupted && !run.lost;
       if (call.interrupted) ++recorded_.counts["path: task given back"];
       return finish(id, {tasks::Outcome::Kind::Failed, "no luck"});
@@ -93,7 +101,7 @@ class SimulatedTaskWorker {
     // As TaskAttempt::completion(). A lost claim is sent, too, because a paused program does not know of the loss.
     client::Write write = tasks::completion(recorded_.keys, run.claim, "result", api_.loop().wall());
     write.put(std::string(RecordedTasks::kEffects) + call.id, std::to_string(call.token));
-    client::TxnRequest request{.compare = {}, .success = std::move(write.changes), .failure = {}};
+    client::TxnRequest request{.compare = {}, .success = std::move(write.changes), .failure = {}, .use_reserve = true};
     for (const client::Condition& condition : write.conditions) request.compare.push_back(condition.compare());
     api_.txn(request, kTaskCallTimeout,
              guard_.wrap([this, id](const auto&) { finish(id, {tasks::Outcome::Kind::Failed, "no commit"}); }));
@@ -108,6 +116,7 @@ class SimulatedTaskWorker {
   RecordedTasks& recorded_;
   const bool& calm_;  // the faults have ended, and the handlers are quick
   Rng rng_;
+  const bool is_broken_ = rng_.chance(1, 8);  // fails all tasks until the faults end
   std::map<RunId, Run> runs_;
   bool ended_ = false;
   tasks::Worker worker_;
@@ -119,7 +128,10 @@ class TaskClient final : public Workload {
   TaskClient(Context context, MachineId machine, int number, History& history, Rng rng)
       : Workload(context, machine, fmt::format("tasks{}", number), history, rng),
         recorded_(history.recipe_as<RecordedTasks>()), first_(recorded_.programs++ == 0) {
-    if (first_) recorded_.told.has_rule = rng_.chance(1, 4);
+    if (!first_) return;
+    recorded_.told.has_rule = rng_.chance(1, 4);
+    recorded_.told.skips_ticks = rng_.chance(1, 2);
+    recorded_.told.has_wrong_clocks = context.plan.faults.client_wall_clock > 0;
   }
 
   void set_members(const std::vector<const Member*>& members) override {
@@ -137,12 +149,17 @@ class TaskClient final : public Workload {
     produce();
     if (!first_) return;
     tasks::ScheduleRecord schedule{.timetable = tasks::Timetable::parse("@every 2s").value(), .policy = draw_policy()};
+    if (recorded_.told.skips_ticks) schedule.overlap = tasks::Overlap::Skip;
     producer_->schedule(std::string(RecordedTasks::kSchedule), std::move(schedule), counted("tasks: schedules"));
+    tasks::ScheduleRecord zoned{.timetable = tasks::Timetable::parse("CRON_TZ=Simulated * * * * *").value()};
+    producer_->schedule(std::string(RecordedTasks::kZonedSchedule), std::move(zoned), counted("tasks: schedules"));
+    if (rng_.chance(1, 3)) change_limit();
   }
 
   std::string unfinished(const verify::Truth& truth) const override {
     if (recorded_.drained) return session_ ? name_ + ": the end of its worker" : "";
-    const std::string open = recorded_.calls > 0 ? "calls of producers" : recorded_.open_task(truth);
+    std::string open = recorded_.calls > 0 ? "calls of producers" : recorded_.open_task(truth);
+    if (open.empty()) open = recorded_.stalled_schedule(truth, env::testing::Clock::right(now()));
     recorded_.drained = open.empty();
     return name_ + ": " + open;
   }
@@ -170,15 +187,27 @@ class TaskClient final : public Workload {
                                  .record = {.name = name_, .capacity = rng_.between(1, 4)},
                                  .grace = milliseconds(rng_.chance(1, 2) ? 0 : 100)};
     if (first_ || rng_.chance(1, 3)) options.record.tags = {kTag};
+    if (rng_.chance(2, 3)) options.find_zone = find_simulated_zone;
     worker_.emplace(*session_, recorded_, std::move(options), stopping_, Rng(rng_.next()));
   }
 
+  // Sets or removes the limit of the queue, again and again.
+  void change_limit() {
+    if (stopping_) return;
+    std::optional<uint64_t> limit;
+    if (rng_.chance(3, 4)) limit = rng_.below(20);
+    producer_->set_limit(limit, counted("tasks: limits"));
+    later(seconds(1), seconds(10), [this] { change_limit(); });
+  }
+
   tasks::Policy draw_policy() {
+    // The tasks that outlive the world must leave room in a tight quota.
+    const bool stays = rng_.chance(1, context_.plan.settings.memory_quota > 0 ? 10 : 2);
     tasks::Policy policy{.priority = static_cast<int32_t>(rng_.between(-1, 1)),
                          .max_attempts = rng_.between(1, 4),
                          .timeout = milliseconds(rng_.between(500, 8000)),
                          .backoff = milliseconds(rng_.between(0, 300)),
-                         .retention = seconds(rng_.chance(1, 2) ? rng_.between(1, 3) : 1000)};
+                         .retention = seconds(stays ? 1000 : rng_.between(1, 3))};
     if (rng_.chance(1, 6)) policy.tags = {kTag};
     return policy;
   }
@@ -208,6 +237,11 @@ class TaskClient final : public Workload {
     } else {
       producer_->retry(recent_id(), counted("tasks: retried"));
     }
+    if (rng_.chance(1, 100)) {
+      producer_->purge(tasks::State::Done, [this](const Result<size_t>& deleted) {
+        recorded_.counts["tasks: purged"] += deleted.value_or(0);
+      });
+    }
     later(milliseconds(20), milliseconds(700), [this] { produce(); });
   }
 
@@ -228,6 +262,8 @@ class TaskClient final : public Workload {
     const bool is_new = task.data != "again";
     auto done = [this, id = task.id, earliest, is_new](const Result<bool>& existed) {
       --recorded_.calls;
+      if (!existed && existed.error().message.starts_with(tasks::kQueueIsFull))
+        ++recorded_.counts["path: task above the limit"];
       if (!existed) return;
       ++recorded_.counts[*existed ? "tasks: submitted again" : "tasks: submitted"];
       // Another program may have submitted the id first, without a delay.

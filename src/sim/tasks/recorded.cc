@@ -2,12 +2,22 @@
 
 #include <algorithm>
 #include <map>
+#include <optional>
 #include <utility>
 
 #include "tasks/records.h"
 
 namespace witan::sim {
 namespace {
+
+// Whether a leader has only replaced the time that a wrong clock has stored in a record.
+bool corrects_task_time(const verify::Change& change) {
+  if (!change.before || !change.after) return false;
+  const tasks::Record before = tasks::decode_record(change.before->value).value();
+  const tasks::Record after = tasks::decode_record(change.after->value).value();
+  const std::optional<tasks::Period> period = tasks::period_of(after);
+  return period && before != after && tasks::with_period_end(before, period->end) == after;
+}
 
 // Turns the changes of the queue's keys into the terms of the checker.
 class TaskHistoryReader {
@@ -17,7 +27,8 @@ class TaskHistoryReader {
 
   void read(int64_t revision, const verify::Change& change) {
     const tasks::ParsedKey key = keys_.parse(change.key);
-    if (key.kind == tasks::ParsedKey::Kind::Task) read_task(revision, std::string(key.id), change);
+    if (key.kind == tasks::ParsedKey::Kind::Task && !corrects_task_time(change))
+      read_task(revision, std::string(key.id), change);
     if (key.kind == tasks::ParsedKey::Kind::Worker) {
       const tasks::WorkerRecord worker =
           change.after ? tasks::decode_worker(change.after->value).value() : tasks::WorkerRecord{.capacity = 0};
@@ -62,15 +73,17 @@ class TaskHistoryReader {
 
   void begin_life(const std::string& id, const tasks::Record& record, const std::string& data) {
     indexes_[id] = history_.lives.size();
-    history_.lives.push_back({.id = id,
-                              .priority = record.policy.priority,
-                              .sequence = record.sequence,
-                              .max_attempts = record.policy.max_attempts,
-                              .tags = {record.policy.tags.begin(), record.policy.tags.end()},
-                              .after = record.after,
-                              .is_delayed = record.not_before.ms != 0,
-                              .needs_effect = data.starts_with(RecordedTasks::kWithEffect),
-                              .is_tick = id.starts_with(RecordedTasks::kSchedule)});
+    history_.lives.push_back(
+        {.id = id,
+         .priority = record.policy.priority,
+         .sequence = record.sequence,
+         .max_attempts = record.policy.max_attempts,
+         .tags = {record.policy.tags.begin(), record.policy.tags.end()},
+         .after = record.after,
+         .is_delayed = record.not_before.ms != 0,
+         .needs_effect = data.starts_with(RecordedTasks::kWithEffect),
+         .is_tick = id.starts_with(RecordedTasks::kSchedule),
+         .is_in_wrong_zone = id.starts_with(RecordedTasks::kZonedSchedule) && !id.ends_with("30Z")});
   }
 
   const tasks::Keys& keys_;
@@ -97,6 +110,12 @@ std::string RecordedTasks::open_task(const verify::Truth& truth) const {
     if (!tasks::has_ended(tasks::decode_record(kv.version.value)->state)) return kv.key + " " + kv.version.value;
   }
   return "";
+}
+
+std::string RecordedTasks::stalled_schedule(const verify::Truth& truth, WallTime now) const {
+  const auto stored = truth.at(keys.schedule(kSchedule), truth.revision());
+  if (!stored || tasks::clocks_agree(tasks::decode_schedule(stored->value)->last, now)) return "";
+  return "a tick of " + stored->value;
 }
 
 }  // namespace witan::sim

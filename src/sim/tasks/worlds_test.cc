@@ -29,4 +29,6 @@ TEST(TaskWorlds, AHandlerThatOutlivesItsClaimCompletesNothing) {
 
 TEST(TaskWorlds, ACrashSpendsAnAttempt) { run_worlds({3, 4}, "fault: task worker crashes"); }
 
+TEST(TaskWorlds, ATaskOfACrashIsRetriedAlone) { run_worlds({5, 6}, "path: task retried alone"); }
+
 }  // namespace witan::sim::tasks_test

@@ -16,9 +16,11 @@ class TaskChecker {
   }
 
   std::vector<Violation> check() {
-    std::string last_tick;
+    const TaskLife* last_tick = nullptr;
     for (const TaskLife& life : history_.lives) {
-      if (life.is_tick && std::exchange(last_tick, life.id) >= life.id) add("ticks", life, life.versions[0], "is late");
+      if (life.is_tick && last_tick != nullptr) check_tick(life, *last_tick);
+      if (life.is_tick) last_tick = &life;
+      if (life.is_in_wrong_zone) add("ticks", life, life.versions[0], "is made in a wrong zone");
       for (size_t i = 1; i < life.versions.size(); ++i) check_change(life, life.versions[i - 1], life.versions[i]);
     }
     for (const int64_t revision : history_.stray_effects) {
@@ -61,6 +63,33 @@ class TaskChecker {
     }
     findings_.add(rule, fmt::format("{} {} in revision {}", printable(life.id), what, version.revision),
                   std::move(window));
+  }
+
+  void check_tick(const TaskLife& life, const TaskLife& previous) {
+    const TaskVersion& first = life.versions[0];
+    if (!history_.has_wrong_clocks && previous.id >= life.id) add("ticks", life, first, "is late");
+    if (history_.skips_ticks && is_open(at(previous.versions, first.revision)))
+      add("ticks", life, first, "is not skipped");
+  }
+
+  // Whether the attempt before `start` has ended with its worker, whose process has had no other lease.
+  bool follows_a_crash(const TaskLife& life, const TaskVersion& start) const {
+    const auto index = static_cast<size_t>(&start - life.versions.data());
+    if (index < 2 || life.versions[index - 2].state != Running || life.versions[index - 1].had_claim) return false;
+    const std::string& dead = life.versions[index - 2].worker;
+    const std::string process = dead.substr(0, dead.find('/'));
+    return std::ranges::none_of(history_.workers, [&](const auto& worker) {
+      return worker.first != dead && worker.first.starts_with(process) && at(worker.second, start.revision) != nullptr;
+    });
+  }
+
+  // Checks the start of a task on a worker that runs several tasks.
+  void check_company(const TaskLife& life, const TaskVersion& now) {
+    for (const TaskLife& each : history_.lives) {
+      const TaskVersion* version = at(each.versions, now.revision);
+      if (version == nullptr || version->worker != now.worker || !follows_a_crash(each, *version)) continue;
+      add("alone", life, now, fmt::format("starts on a worker that {} should have for itself", each.id));
+    }
   }
 
   void check_change(const TaskLife& life, const TaskVersion& before, const TaskVersion& now) {
@@ -113,6 +142,7 @@ class TaskChecker {
     if (worker == nullptr || running > worker->capacity || !std::ranges::includes(worker->tags, life.tags)) {
       add("assigned", life, now, "starts on a worker without room or tags");
     }
+    if (running > 1) check_company(life, now);
     if (&*std::ranges::find(life.versions, Running, &TaskVersion::state) != &now) return;
     for (const std::string& id : life.after) {
       const TaskLife* dependency = life_at(id, life.versions[0].revision);
@@ -154,6 +184,7 @@ class TaskChecker {
       return findings_.add("acknowledged",
                            fmt::format("{} was acknowledged, but not stored", printable(submission.id)));
     }
+    if (history_.has_wrong_clocks) return;
     const TaskLife& life = *first->second;
     const auto start = std::ranges::find(life.versions, Running, &TaskVersion::state);
     if (start != life.versions.end() && start->generation == 1 && start->when < submission.earliest) {

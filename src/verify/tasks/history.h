@@ -10,7 +10,8 @@
 //                 that stops in order does not
 //   dependencies  a task starts after its dependencies are done, and these stay until the task has ended
 //   delay         a task does not start before its time
-//   ticks         each tick of the schedule makes one task at most
+//   ticks         each tick of the schedule makes one task at most, in its zone, and with skipping none beside an open
+//   one alone         the attempt after the crash of a worker shares its new worker with no other task
 #pragma once
 
 #include <cstdint>
@@ -51,6 +52,7 @@ struct TaskLife {
   bool is_delayed = false;
   bool needs_effect = false;  // the handler completes the task with a write of its own
   bool is_tick = false;       // the ids of ticks are in the order of their times
+  bool is_in_wrong_zone = false;
 };
 
 struct TaskWorkerVersion {
@@ -81,6 +83,9 @@ struct TaskHistory {
   std::vector<TaskSubmission> submissions;
   std::vector<TaskCall> calls;
   bool has_rule = false;  // a program's own rule decides, which may let tasks overtake
+  bool skips_ticks = false;
+  // Any number of wall clocks can be wrong at once, so tasks may start early, and ticks may come in any order.
+  bool has_wrong_clocks = false;
 };
 
 std::vector<Violation> check_tasks(const TaskHistory& history);

@@ -144,4 +144,20 @@ TEST_F(TaskCheckerTest, RejectsASecondTaskOfOneTick) {
   expect_broken("ticks");
 }
 
+TEST_F(TaskCheckerTest, RejectsATickThatIsNotSkipped) {
+  history_.lives.push_back({.id = "tick1", .versions = {{20, Waiting}}, .is_tick = true});
+  history_.lives.push_back({.id = "tick2", .versions = {{30, Waiting}}, .is_tick = true});
+  EXPECT_EQ(told(check_tasks(history_)), "");
+  history_.skips_ticks = true;
+  expect_broken("ticks");
+}
+
+TEST_F(TaskCheckerTest, RejectsCompanyAfterACrashButNotAfterALostSession) {
+  history_.workers["x"][0].capacity = 2;
+  history_.lives.push_back({.id = "c", .versions = {{7, Waiting}, {8, Running, 1, 1, "x"}}});
+  expect_broken("alone");
+  history_.workers["w/2"] = {{8, 1}};
+  EXPECT_EQ(told(check_tasks(history_)), "");
+}
+
 }  // namespace witan::verify::tasks_test
