@@ -3,6 +3,7 @@
 import random
 
 import protos
+import random_access
 
 pb = protos.compile_file(protos.REPOSITORY / "src" / "store" / "command.proto")
 
@@ -16,6 +17,7 @@ class Commands:
     def __init__(self, seed, level):
         self.rng, self.level = random.Random(seed), level
         self.generations = {}  # of the sessions; wrong after a failed attach, which then causes further failures
+        self.access = random_access.Access(self.rng)
 
     def rarely(self, one_in=8):
         return self.rng.randrange(one_in) == 0
@@ -97,9 +99,23 @@ class Commands:
             {"lease_cleanup": {"id": LARGE_LEASE}} if self.level >= 3 else {"compact": {"revision": 10**6}},
         ])
 
+    def with_newer_fields(self, command):
+        """Adds the fields of the levels 5 and 6 to some commands, and replaces a few by changes of rights."""
+        if self.level < 6:
+            return command
+        if self.rarely(30):
+            return self.access.change()
+        if "txn" in command:
+            command["txn"]["despite_quota"] = self.rarely(2)
+        if "lease_grant" in command:
+            command["lease_grant"] |= {"despite_quota": self.rarely(2), "max_owned": self.rng.randrange(3)}
+        if "session_attach" in command:
+            command["session_attach"]["proven"] = not self.rarely()
+        return self.access.with_caller(command) if self.rarely(2) else command
+
     def some(self, count):
         makers = [self.operation, self.znode_txn, self.housekeeping, self.session_change]
-        return [make() for make in self.rng.choices(makers, [8, 10, 4, 1], k=count)]
+        return [self.with_newer_fields(make()) for make in self.rng.choices(makers, [8, 10, 4, 1], k=count)]
 
     def round(self):
         puts = [{"put": {"key": b"/large/%d" % i, "lease": LARGE_LEASE}} for i in range(self.rng.randint(995, 1100))]
@@ -115,8 +131,10 @@ class Commands:
     def encoded(self, rounds=4):
         quota = [{"create": {"path": QUOTA + name}} for name in (b"", b"/zookeeper_limits", b"/zookeeper_stats")]
         commands = [{"znode_txn": {"operations": quota}}, *(c for _ in range(rounds) for c in self.round())]
+        if self.level >= 5:
+            commands.insert(0, {"nothing": {}})  # the mark of the level
         header = {"format": 1, "feature_level": self.level, "origin_member": 0, "origin_incarnation": 0}
         return [
-            pb.Command(**header, origin_request=0, stamp_ms=1000 + number, **command).SerializeToString()
+            pb.Command(**(header | command), origin_request=0, stamp_ms=1000 + number).SerializeToString()
             for number, command in enumerate(commands)
         ]

@@ -1,7 +1,8 @@
 """Writes the files of a release in tests/released/: /usr/bin/python3 tests/record_release.py RELEASE [KIND...]
 
-The kinds are `data` (directories, a backup, and their dump), `log` (random commands and their state) and `alarm` (a
-directory that does not show its release). The release must be in levels.json, and built by `./dev accept upgrade`.
+The kinds are `data` (directories, a backup, and their dump), `log` (random commands and their state), `library` (its
+symbols and the forms of its recipes' keys) and `alarm` (a directory that does not show its release). The release must
+be in levels.json, and built by `./dev accept upgrade`.
 """
 
 import contextlib
@@ -11,7 +12,9 @@ import sys
 import tempfile
 
 import client
+import library_package
 import random_commands
+import released_library
 import released_state as state
 import releases
 import replay
@@ -48,6 +51,20 @@ def record_log(release, directory):
     releases.pack(f"{release}-log", directory, "commands", "state")
 
 
+def record_library(release, directory):
+    build, prefix, program = pathlib.Path(releases.program(release)).parent, directory / "prefix", directory / "program"
+    library_package.run("ninja", "-C", build, "witan_installable", timeout=None)
+    library_package.run("cmake", "--install", build, "--prefix", prefix, "--component", "client")
+    library_package.compile_program(prefix, releases.FILES / "released_recipes.cc", program)
+    runs = []
+    for _ in range(20):  # so that keys which depend on a race are left out
+        with releases.members(1, directory) as (member,):
+            library_package.run(program, member.run(release).wait_ready().endpoint)
+            runs.append(released_library.key_forms(member))
+    found = {"keys": sorted(set.intersection(*runs)), "symbols": sorted(released_library.symbols(prefix))}
+    (releases.FILES / f"{release}-library.json").write_text(json.dumps(found, indent=0) + "\n")
+
+
 def record_alarm(release, directory):
     """The oldest release founds the cluster. Then a ZooKeeper client connects to `release` during NOSPACE."""
     with releases.members(1, directory, *state.FLAGS, "--memory-quota=1GiB") as (member,):
@@ -63,7 +80,7 @@ def record_alarm(release, directory):
 
 
 if __name__ == "__main__":
-    recorders = {"data": record_data, "log": record_log, "alarm": record_alarm}
-    for kind in sys.argv[2:] or ["data", "log"]:
+    recorders = {"data": record_data, "log": record_log, "library": record_library, "alarm": record_alarm}
+    for kind in sys.argv[2:] or ["data", "log", "library"]:
         with tempfile.TemporaryDirectory() as temporary:
             recorders[kind](sys.argv[1], pathlib.Path(temporary))

@@ -96,6 +96,14 @@ def tree(connection, path):
     return found
 
 
+def without_new_fields(got, expected):
+    if isinstance(got, dict) and isinstance(expected, dict):
+        return {name: without_new_fields(got[name], expected[name]) for name in got.keys() & expected.keys()}
+    if isinstance(got, list) and isinstance(expected, list) and len(got) == len(expected):
+        return list(map(without_new_fields, got, expected))
+    return got
+
+
 def dump(server, facts):
     keys = ctl(server, "get", "", "--from-key")["kvs"]
     kept = sorted({key["lease"] for key in keys if b"/kept" in base64.b64decode(key["key"])})

@@ -2,6 +2,7 @@
 
 import contextlib
 import json
+import lzma
 import shutil
 import subprocess
 
@@ -21,6 +22,14 @@ def program(release):
 
 def has_consul(release):
     return release != "a93e439"
+
+
+def recorded(release):
+    """The facts and the dump of the release's data."""
+    found = json.loads((FILES / f"{release}-expected.json").read_text())
+    if "sessions" not in found["facts"]:
+        found["facts"]["sessions"] = json.loads(lzma.decompress((FILES / f"{release}-sessions.xz").read_bytes()))
+    return found
 
 
 def unpack(name, directory):

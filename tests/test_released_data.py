@@ -30,14 +30,6 @@ def witan(*words):
     return subprocess.run([harness.require_witan(), *words], capture_output=True, text=True, check=False)
 
 
-def without_new_fields(got, expected):
-    if isinstance(got, dict) and isinstance(expected, dict):
-        return {name: without_new_fields(got[name], expected[name]) for name in got.keys() & expected.keys()}
-    if isinstance(got, list) and isinstance(expected, list) and len(got) == len(expected):
-        return list(map(without_new_fields, got, expected))
-    return got
-
-
 def check_znodes_behave(member, part, session, password):
     """No dump shows that sessions continue, access lists bind, counters go on and znodes keep their kind."""
     with zk.connect(member.zookeeper_listen, session=session, password=bytes.fromhex(password)) as connection:
@@ -62,7 +54,7 @@ def check_registry_behaves(member, part):
 @each_release
 @pytest.mark.parametrize("kind", ["stopped", "killed", "backup"])
 def test_released_data_opens_whole(member, release, kind):
-    recorded = json.loads((releases.FILES / f"{release}-expected.json").read_text())
+    recorded = releases.recorded(release)
     releases.unpack(f"{release}-{kind}", member.directory)
     if kind == "backup":
         assert witan("restore", member.directory / "backup.db", "--data-dir", member.data_dir).returncode == 0
@@ -72,7 +64,8 @@ def test_released_data_opens_whole(member, release, kind):
         assert member.level() == releases.NEWEST_LEVEL
         dump = state.dump(member, recorded["facts"])
         for name, expected in recorded["dump"].items():
-            assert (without_new_fields(dump[name], expected) if name in state.CONSUL_READS else dump[name]) == expected
+            shown = state.without_new_fields(dump[name], expected) if name in state.CONSUL_READS else dump[name]
+            assert shown == expected
     for part, session in recorded["facts"]["sessions"].items():
         check_znodes_behave(member, part, *session)
         if recorded["facts"]["consul"]:

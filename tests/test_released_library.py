@@ -1,5 +1,6 @@
-"""A program of release 0.1.0 works with today's library. Its source and headers in tests/released/ never change."""
+"""Programs of the releases work with today's library. Their sources and headers in tests/released/ never change."""
 
+import json
 import os
 import shutil
 
@@ -7,6 +8,7 @@ import pytest
 
 import harness
 import library_package
+import released_library
 from library_package import run
 
 RELEASED = library_package.TESTS / "released"
@@ -25,7 +27,30 @@ def test_released_program_passes(make_consul, tmp_path, headers, standard):
     assert printed.split()[1:] == ["checks", "passed"]
 
 
-@pytest.mark.parametrize("version, found", [("0.1", 1), ("0.1.0", 1), ("0.999", 0)])
+@pytest.mark.parametrize("headers", ["released", "new"])
+def test_released_recipes_pass_and_keep_their_keys(make_cluster, tmp_path, headers):
+    prefix, program = tmp_path / "prefix", tmp_path / "program"
+    library_package.install(prefix)
+    if headers == "released":
+        shutil.rmtree(prefix / "include")
+        shutil.copytree(RELEASED / "d5b3b0e" / "include", prefix / "include")
+    library_package.compile_program(prefix, RELEASED / "released_recipes.cc", program)
+    server = make_cluster()[0]
+    run(program, server.endpoint)
+    recorded = json.loads((RELEASED / "d5b3b0e-library.json").read_text())
+    assert set(recorded["symbols"]) - released_library.symbols(prefix) == set()
+    assert set(recorded["keys"]) - released_library.key_forms(server) == set()
+
+
+@pytest.mark.long
+def test_released_classes_keep_their_layout():
+    released = released_library.layouts(RELEASED / "d5b3b0e" / "include")
+    present = released_library.layouts(harness.REPOSITORY / "include")
+    assert "witan::PlacementSpec" in released
+    assert {name: present.get(name) for name in released} == released
+
+
+@pytest.mark.parametrize("version, found", [("0.1", 1), ("0.2", 1), ("0.1.0", 1), ("0.999", 0)])
 def test_find_package_accepts_released_versions(tmp_path, version, found):
     library_package.install(tmp_path / "prefix")
     (tmp_path / "CMakeLists.txt").write_text(f"""

@@ -12,7 +12,9 @@ import releases
 import zk_client as zk
 from consul_server import eventually
 
-pytestmark = [pytest.mark.accept, pytest.mark.released, pytest.mark.parametrize("release", releases.LEVELS)]
+pytestmark = [pytest.mark.accept, pytest.mark.released]
+each_release = pytest.mark.parametrize("release", releases.LEVELS)
+WITHOUT_MARKS = ("a93e439", "2e35ca0")  # these releases state neither their level nor their version
 
 
 @contextlib.contextmanager
@@ -60,6 +62,7 @@ def check_equal(cluster):
         assert [(kv.lease, kv.mod_revision) for kv in call(member, "Range", key=b"probe").kvs] == [(lease, revision)]
 
 
+@each_release
 def test_rolling_upgrade_and_rollback_under_load(tmp_path, release):
     level = releases.LEVELS[release]
     with (
@@ -75,11 +78,15 @@ def test_rolling_upgrade_and_rollback_under_load(tmp_path, release):
                 progress()
         eventually(lambda: all(member.level() == releases.NEWEST_LEVEL for member in cluster))
 
-        assert cluster[0].run(release).wait_exit() == 1
-        assert "newer" in cluster[0].output.text()
+        if level < releases.NEWEST_LEVEL:
+            assert cluster[0].run(release).wait_exit() == 1
+            assert "newer" in cluster[0].output.text()
+        else:
+            cluster[0].run(release).wait_ready()
         cluster[0].run(None).wait_ready()
 
 
+@each_release
 def test_mixed_members_apply_alike_and_so_does_a_later_member(tmp_path, release):
     with released_cluster(release, tmp_path) as cluster:
         for member in cluster:
@@ -96,6 +103,7 @@ def test_mixed_members_apply_alike_and_so_does_a_later_member(tmp_path, release)
         check_equal(cluster)
 
 
+@pytest.mark.parametrize("release", WITHOUT_MARKS)
 def test_member_with_the_wrong_release_stops_before_it_serves(tmp_path, release):
     with released_cluster(release, tmp_path) as cluster:
         member = cluster[0]
@@ -108,6 +116,7 @@ def test_member_with_the_wrong_release_stops_before_it_serves(tmp_path, release)
         check_equal(cluster)
 
 
+@each_release
 def test_snapshots_cross_the_versions_in_both_directions(tmp_path, release):
     with released_cluster(release, tmp_path, "--snapshot-entries=500") as cluster:
         new, old = cluster[0].run(None).wait_ready(), cluster[1]
@@ -124,6 +133,7 @@ def test_snapshots_cross_the_versions_in_both_directions(tmp_path, release):
             check_equal(cluster)
 
 
+@each_release
 def test_console_counts_released_members_as_reachable(tmp_path, release):
     with released_cluster(release, tmp_path) as cluster:
         new = cluster[0].run(None).wait_ready()
@@ -132,7 +142,8 @@ def test_console_counts_released_members_as_reachable(tmp_path, release):
             return consul_server.call(new.endpoint, "POST", "/ui/api/cluster").json["status"]
 
         seen = consul_server.eventually(lambda: (now := status())["healthy"] and now)
-        assert ["witan_version" in member for member in seen["members"]] == [True, False, False]
+        known = release not in WITHOUT_MARKS
+        assert ["witan_version" in member for member in seen["members"]] == [True, known, known]
         assert seen["failures_survived"] == 1
         cluster[2].kill()
         consul_server.eventually(lambda: status()["failures_survived"] == 0, 30)

@@ -33,7 +33,7 @@ NO_ANALYSIS = ["--checks=-clang-analyzer-*"]
 SHALLOW_ANALYSIS = [f"--extra-arg={word}" for word in ("-Xclang", "-analyzer-config", "-Xclang", "mode=shallow")]
 DEEP_ANALYSIS: list[str] = []
 # Copies from a release, which must never change.
-FROZEN = ("tests/released/include/", "tests/released/released_api.cc")
+FROZEN = ("tests/released/",)
 
 
 def sources(*suffixes: str, under: Sequence[str] = ()) -> list[str]:

@@ -1,0 +1,52 @@
+"""Random changes of the tables of access control, and random callers, for log entries (docs/formats/access.md)."""
+
+from replay import varint
+
+NAMES = [b"a", b"b", b"c"]
+RANGES = [(b"/", b"0"), (b"/a", b"/b"), (b"/a/b", b""), (b"/e", b"\0"), (b"k", b"")]
+
+
+def message(*fields):
+    """Encodes the fields 1, 2 and so on in protobuf's wire format. A field is a number, bytes, or a list of bytes."""
+    encoded = b""
+    for number, value in enumerate(fields, start=1):
+        for item in value if isinstance(value, list) else filter(None, [value]):
+            if isinstance(item, bytes):
+                encoded += varint(number << 3 | 2) + varint(len(item)) + item
+            else:
+                encoded += varint(number << 3) + varint(item)
+    return encoded
+
+
+class Access:
+    def __init__(self, rng):
+        self.rng = rng
+        self.revision = 1  # of the tables
+
+    def some_names(self):
+        return sorted(self.rng.sample(NAMES, self.rng.randrange(3)))
+
+    def change(self):
+        """A command of the member itself that replaces one record of each table."""
+        rng, name, created = self.rng, self.rng.choice(NAMES), self.revision + 1
+        settings = message(rng.randrange(4) > 0, rng.randrange(2), 0, b"secret")
+        user = message(name, b"", self.some_names() or [b"root"], created, created)
+        grants = [message(*keys, rng.randrange(3)) for keys in sorted(rng.sample(RANGES, 3))]
+        role = message(rng.choice([*NAMES, b"anonymous"]), b"", b"", grants, message(self.some_names()))
+        rules = [message(resource, rng.choice(NAMES), rng.randrange(2), rng.randrange(4)) for resource in range(1, 5)]
+        policy = message(name, name, b"", b"", rules)
+        expires_ms = rng.choice([0, 0, 4000])
+        token = message(name, name, b"", self.some_names(), message(self.some_names()), 0, 0, expires_ms, created)
+        tables = message(self.revision, settings, [user], [role], [policy], [token])
+        removed = [self.some_names() if rng.randrange(8) == 0 else [] for _ in range(4)]
+        self.revision += 1
+        return {"access_change": {"change": message(tables, *removed)}}
+
+    def with_caller(self, command):
+        """The same command, sent by a client."""
+        rng, name = self.rng, self.rng.choice(NAMES)
+        subjects = rng.choice([[], [b"user:0:" + name], [b"user:%d:%s" % (self.revision, name)], [b"token:" + name]])
+        command = command | {"origin_member": 1, "principals": command.get("principals", [])[:1] + subjects}
+        if command.keys() & {"txn", "lease_grant"} and rng.randrange(3) == 0:
+            command["needs"] = [{"resource": rng.randint(1, 4), "verb": rng.randrange(3), "name": rng.choice(NAMES)}]
+        return command

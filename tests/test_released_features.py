@@ -1,0 +1,123 @@
+"""The users, tokens, mesh, queries and recipes' keys that release d5b3b0e has stored open whole, and still work.
+
+Each thing exists twice: the part "snap" is in a snapshot, and the part "log" only in the log. The recorded dump has
+what commands and routes showed, so formats may migrate. Passwords and tokens are made up.
+"""
+
+import contextlib
+import json
+import subprocess
+import uuid
+
+import pytest
+
+import access
+import harness
+import released_state as state
+import releases
+import zk_client as zk
+from consul_server import eventually
+
+RECORDED = json.loads((releases.FILES / "d5b3b0e-features.json").read_text())
+
+
+class Installation(contextlib.ExitStack):
+    """The commands and routes of a member. The programs of start() end with the context."""
+
+    def __init__(self, member):
+        super().__init__()
+        self.member = member
+
+    def argv(self, words, user="root:fixture"):
+        credentials = ["--user", user] if user else []
+        return [harness.require_witan(), *words.split(), "--endpoints", self.member.endpoint, *credentials]
+
+    def is_refused(self, words, user):
+        return access.run(*self.argv(words, user)).returncode == 1
+
+    def output(self, words, **caller):
+        done = access.run(*self.argv(words, **caller), "--timeout=30s")
+        assert done.returncode == 0, done
+        return done.stdout
+
+    def rows(self, words):
+        return [json.loads(line) for line in self.output(f"{words} --json").splitlines()]
+
+    def start(self, words, program):
+        process = self.enter_context(subprocess.Popen([*self.argv(words), "--", program]))
+        self.callback(process.kill)
+
+    def consul(self, path, owner="root", method="GET"):
+        headers = {"X-Consul-Token": str(uuid.uuid5(uuid.NAMESPACE_OID, f"fixture {owner}"))} if owner else {}
+        return self.member.call(method, f"/v1/{path}", headers=headers)
+
+
+def check_rights(installation, part):
+    user, key = f"{part}:fixture", f"/{part}/own/key"
+    assert installation.output(f"get {key}", user=user) == "mine"
+    assert installation.is_refused(f"get {key}", None)
+    assert installation.is_refused(f"get {key}", f"{part}:earlier")
+    assert installation.is_refused("put /revoked x", user)
+    with zk.connect(installation.member.zookeeper_listen) as connection:
+        assert connection.error(zk.get_data(key)) == zk.NO_AUTH
+        connection.value(zk.auth("digest", user.encode()))
+        assert connection.value(zk.get_data(key))[0] == b"mine"
+    for name, owner, status in (("open", part, 200), ("closed", part, 403), ("open", None, 403)):
+        assert installation.consul(f"kv/{part}/{name}", owner, "PUT").status == status
+
+
+def check_mesh(installation, part):
+    for source, allowed in (("web", True), ("other", False)):
+        verdict = installation.consul(f"connect/intentions/check?source={source}&destination={part}").json
+        assert verdict["Allowed"] == allowed
+    assert installation.consul(f"query/{part}/execute").json["Nodes"][0]["Service"]["Port"] == 5432
+    leaf = installation.consul(f"agent/connect/ca/leaf/{part}", part).json["CertPEM"]
+    root = installation.member.directory / "root.pem"
+    assert access.run("openssl", "verify", "-no_check_time", "-CAfile", root, stdin=leaf).returncode == 0
+
+
+def check_tasks(installation, part):
+    installation.start(f"task work /{part}/tasks --tag late", "cat")
+    installation.start(f"task work /{part}/timed", "cat")
+    assert installation.output(f"task wait /{part}/tasks after").strip() == "after data"
+    states = {task["id"]: task["state"] for task in installation.rows(f"task list /{part}/tasks")}
+    assert states == {"done": "done", "failed": "failed", "waiting": "done", "after": "done", "cancelled": "cancelled"}
+    eventually(lambda: any("often" in task["id"] for task in installation.rows(f"task list /{part}/timed")))
+
+
+def check_configuration(installation, part):
+    installation.output(f"config rollback /{part}/config 1")
+    assert installation.output(f"config get /{part}/config") == "größe = 1\n"
+
+
+def check_placement(installation, part):
+    def preferred_primary():
+        (status,) = installation.rows(f"placement show /{part}/placement")
+        if not status["settled"] or sum(each["replicas"] for each in status["participants"]) != 8:
+            return []
+        replicas = status["partitions"][0]["replicas"]
+        return [each for each in replicas if (each["participant"], each["state"]) == ("b", "primary")]
+
+    for name in "ab":
+        installation.start(f"placement join /{part}/placement --id {name} --zone {name}", "true")
+    (primary,) = eventually(preferred_primary)
+    assert primary["fencing_token"] > RECORDED["fencing"][part]
+
+
+@pytest.mark.parametrize("kind", ["killed", "backup"])
+def test_released_features_open_whole(tmp_path, kind):
+    with releases.members(1, tmp_path, *state.FLAGS) as (member,), Installation(member) as installation:
+        releases.unpack(f"d5b3b0e-features-{kind}", member.directory)
+        if kind == "backup":
+            restore = ("restore", member.directory / "backup.db", "--data-dir", member.data_dir)
+            assert access.run(harness.require_witan(), *restore).returncode == 0
+        for _ in range(2):  # the second start reads what this program has written
+            member.kill()
+            member.run(None, "--snapshot-entries=20").wait_ready()
+            for request, expected in RECORDED["dump"].items():
+                is_command = " " in request
+                shown = installation.rows(request) if is_command else installation.consul(request).json
+                assert state.without_new_fields(shown, expected) == expected, request
+        for part in ("snap", "log"):
+            for check in (check_rights, check_mesh, check_tasks, check_configuration, check_placement):
+                check(installation, part)
