@@ -202,6 +202,8 @@ TEST_F(LoginTest, WatchSurvivesAStreamThatFailsForItsToken) {
   const auto watching = watch("a");
   loop_.run_for(seconds(1));
   fail_often("Watch", Fault::OldToken, 3);
+  etcd_.fail_next("Authenticate", Fault::RateLimit);
+  etcd_.fail_next("Watch", Fault::RateLimit);
   client_.network.cut_all();
   etcd_.put("a", "1");
   loop_.run_for(seconds(10));

@@ -22,8 +22,7 @@ Duration span_of(int64_t ttl) { return std::clamp(seconds(ttl), seconds(0), kLon
 // The part of the TTL that the session relies on. The rest is a margin for clock drift.
 Duration usable(int64_t ttl) { return span_of(ttl) / 10 * 9; }
 
-// Whether a grant or renewal fails until an operator acts. A full quota or limit is not such a case, because leases
-// end.
+// Whether a grant or renewal fails until an operator acts. A full quota or limit can pass, because leases end.
 bool needs_operator(const Error& error) { return error.code == Code::Invalid || error.code == Code::Refused; }
 
 }  // namespace

@@ -11,6 +11,11 @@ constexpr int64_t kAllWatches = -1;  // the id in the answer to a request for pr
 
 bool is_final(const Error& error) { return error.code != Code::Unavailable && error.code != Code::Unknown; }
 
+// Exhausted also stands for a request that is too large, which is final.
+bool is_rate_limit(const Error& error) {
+  return error.code == Code::Exhausted && error.message.contains("too many requests");
+}
+
 }  // namespace
 
 WatchStream::~WatchStream() { close(); }
@@ -92,7 +97,7 @@ void WatchStream::on_end(const RpcResult& result) {
   if (result.rejected) return refuse_all(error);
   if (api_.login() != nullptr && Login::is_refusal(error)) return replace_token(error);
   if (!is_final(error)) return on_outage(error);
-  if (!unanswered_.empty()) {
+  if (!unanswered_.empty() && !is_rate_limit(error)) {
     // The error belongs to the first unanswered request, because the server reads requests in order.
     const WatchId first = unanswered_.front();
     reopen();
@@ -161,7 +166,7 @@ void WatchStream::on_canceled(WatchId id, Error reason) {
 void WatchStream::on_token_checked(WatchId id, const Error& reason, const Result<TxnResponse>& check) {
   const Login& login = *api_.login();
   const bool token_ended = !login.ready() || login.token() != token_;
-  const bool undecided = !check && !is_final(check.error());
+  const bool undecided = !check && (!is_final(check.error()) || is_rate_limit(check.error()));
   if (token_ended || undecided) return reopen();
   Entry& entry = watchers_.at(id);
   if (entry.denied) return refuse(id, reason);

@@ -8,6 +8,7 @@
 
 #include "base/chain.h"
 #include "base/check.h"
+#include "client/grpc_timeout.h"
 
 namespace witan::messaging {
 namespace {
@@ -19,13 +20,6 @@ constexpr int kIdleChecks = 12;  // a link without calls ends after a minute
 // HTTP/2 has 2^31 stream ids, so a busy link is replaced after some hours.
 constexpr wire::StreamId kLastStream{1 << 30};
 constexpr uint32_t kStreamRefused = 7;  // the server has not processed the stream (RFC 9113, 8.7)
-
-// The value of the header grpc-timeout, which has at most eight digits.
-std::string timeout_text(Duration left) {
-  constexpr int64_t kLargest = 99'999'999;
-  const int64_t in_ms = std::max<int64_t>(std::chrono::ceil<milliseconds>(left).count(), 1);
-  return in_ms <= kLargest ? std::to_string(in_ms) + 'm' : std::to_string(std::min(in_ms / 1000 + 1, kLargest)) + 'S';
-}
 
 Outcome outcome_of_answer(const wire::GrpcAnswer& answer) {
   if (answer.too_large) {
@@ -76,7 +70,7 @@ void Link::send(CallId call, Blob request, Instant deadline) {
 }
 
 void Link::start(CallId id, Call& call) {
-  headers_[0].second = timeout_text(call.deadline - loop_.now());
+  headers_[0].second = client::grpc_timeout_text(call.deadline - loop_.now());
   call.stream = grpc_.call(kCallPath, std::exchange(call.request, {}), headers_);
   streams_.emplace_hint(streams_.end(), call.stream, id);
   if (call.stream >= kLastStream) retired_ = true;

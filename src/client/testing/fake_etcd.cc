@@ -134,6 +134,7 @@ class FakeEtcd::Connection final : public env::ConnectionHandler, private wire::
     if (fault == Fault::NoLeader) return Reply{Unavailable, "etcdserver: no leader"};
     if (fault == Fault::OldToken) return Reply{Unauthenticated, "etcdserver: invalid auth token"};
     if (fault == Fault::Denied) return Reply{PermissionDenied, "etcdserver: permission denied"};
+    if (fault == Fault::RateLimit) return Reply{ResourceExhausted, "etcdserver: too many requests"};
     if (fault != Fault::UnknownUser) return std::nullopt;
     return Reply{InvalidArgument, "etcdserver: authentication failed, invalid user ID or password"};
   }

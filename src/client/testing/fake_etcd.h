@@ -41,6 +41,7 @@ enum class Fault : uint8_t {
   Slow,          // executed after 100 ms if the connection is still open; later requests overtake it
   OldToken,      // not executed; "invalid auth token". Ends the stream of a watch
   Denied,        // not executed; "permission denied"
+  RateLimit,     // not executed; "too many requests"
   UnknownUser,   // not executed; "authentication failed"
 };
 
