@@ -7,7 +7,7 @@ witan_module(
   HEADERS actions.h client_command.h consul_actions.h consul_client.h consul_command.h consul_contender.h ending.h
           go_flags.h key_text.h program.h send_requests.h signal_queue.h status.h terminal.h watchdog.h
           descendants.h job.h key_listener.h subcommand.h
-          client_tls.h consul_tls.h
+          consul_tls.h
   TESTS job_test.cc key_text_test.cc program_test.cc signal_queue_test.cc status_test.cc
   DEPS base env wire proto health registry os library
   LIBS absl::strings

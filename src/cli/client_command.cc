@@ -13,6 +13,10 @@
 #include "cli/access/auth_calls.h"
 #include "cli/actions.h"
 #include "cli/terminal.h"
+#include "env/tls_rejection.h"
+#include "library/access.h"
+#include "library/engine.h"
+#include "witan/troubles.h"
 
 namespace witan::cli {
 namespace {
@@ -31,6 +35,12 @@ constexpr const char* kHowToLogIn = "\n--user NAME:PASSWORD names a user of the 
 std::string advice_for(const Connection& connection, const Error& error) {
   if (error.message.ends_with("user name is empty")) return kHowToLogIn;
   if (error.message.ends_with("invalid auth token")) return "\n`witan auth login` prints a new token.";
+  if (error.message.ends_with("permission denied")) {
+    const std::string_view log_in = connection.options.user.empty() ? kHowToLogIn : "";
+    return fmt::format("{}\n`witan auth check` explains the rights of a user, and `witan auth role grant` adds rights.",
+                       log_in);
+  }
+  if (env::is_tls_rejection(error.message)) return "\n--cacert, --cert and --key name the files with certificates.";
   switch (error.code) {
     case Code::Unavailable:
       return how_to_connect(connection) + "\nMembers also cannot answer while most of the cluster is down.";
@@ -39,10 +49,18 @@ std::string advice_for(const Connection& connection, const Error& error) {
     case Code::Exhausted:
       return "\nThe servers limit each request (--max-request-bytes) and all data (--memory-quota)."
              " `witan status` shows sizes, quotas and alarms.";
-    case Code::Refused:
-      return connection.options.user.empty() && error.message.ends_with("permission denied") ? kHowToLogIn : "";
     default: return {};
   }
+}
+
+// Prints the failures that the client retries in the background. The command itself prints an error of its flags.
+Watch print_troubles(const Client& client, const Connection& connection) {
+  if (library::Access::engine(client)->refusal()) return {};
+  return watch_troubles(client, [connection](const Error& error) {
+    const std::string text =
+        fmt::format("witan: requests keep failing: {}{}\n", printable(error.message), advice_for(connection, error));
+    std::fputs(text.c_str(), stderr);
+  });
 }
 
 }  // namespace
@@ -76,6 +94,7 @@ int run(const ClientCommand& command) {
   const Client client(command.connection.endpoints, command.connection.options);
   const std::string& token = command.connection.token;
   if (!token.empty() && command.connection.options.user.empty()) use_token(client, token);
+  const Watch troubles = print_troubles(client, command.connection);
   return std::visit([&](const auto& action) { return act(client, command, action); }, command.action);
 }
 

@@ -10,9 +10,9 @@
 
 #include "base/result.h"
 #include "base/time.h"
-#include "cli/client_tls.h"
 #include "cli/go_flags.h"
 #include "env/address.h"
+#include "os/tls_client.h"
 
 namespace witan::cli {
 
@@ -60,7 +60,7 @@ struct ConsulClient {
   bool stale = false;
   Duration timeout = seconds(60);  // of one request
   std::stop_token stop;            // cancels a request
-  ClientTls tls{};
+  os::TlsClient tls{};
   std::vector<env::Address> others;  // follow `address` in a list; only a proxy uses them
 
   // Also reads CONSUL_HTTP_ADDR, CONSUL_HTTP_TOKEN and the settings of read_consul_tls(). Error: Invalid.

@@ -22,10 +22,9 @@ Result<bool> tls_switch(const char* name, bool fallback) {
 
 }  // namespace
 
-Result<ClientTls> read_consul_tls(const GoFlags& flags, std::string_view address) {
-  ClientTls out;
+Result<os::TlsClient> read_consul_tls(const GoFlags& flags, std::string_view address) {
   const bool by_variable = TRY(tls_switch("CONSUL_HTTP_SSL", false));
-  if (!by_variable && !address.starts_with("https://")) return out;
+  if (!by_variable && !address.starts_with("https://")) return os::TlsClient();
   os::CertificateFiles files{.authorities = flags.text("ca-file", tls_variable("CONSUL_CACERT")),
                              .certificate = flags.text("client-cert", tls_variable("CONSUL_CLIENT_CERT")),
                              .key = flags.text("client-key", tls_variable("CONSUL_CLIENT_KEY"))};
@@ -33,11 +32,10 @@ Result<ClientTls> read_consul_tls(const GoFlags& flags, std::string_view address
   if (files.certificate.empty() != files.key.empty()) {
     return fail(Code::Invalid, "-client-cert and -client-key must be set together");
   }
-  out.credentials = TRY(os::TlsCredentials::load(std::move(files), os::TlsUse::Client));
-  out.policy.server_name = flags.text("tls-server-name", tls_variable("CONSUL_TLS_SERVER_NAME"));
-  out.policy.verifies_server = TRY(tls_switch("CONSUL_HTTP_SSL_VERIFY", true));
-  out.policy.reloads_on_use = true;  // a lock or a watch may outlive a certificate
-  return out;
+  os::TlsPolicy policy;
+  policy.server_name = flags.text("tls-server-name", tls_variable("CONSUL_TLS_SERVER_NAME"));
+  policy.verifies_server = TRY(tls_switch("CONSUL_HTTP_SSL_VERIFY", true));
+  return os::TlsClient::load(std::move(files), std::move(policy));
 }
 
 }  // namespace witan::cli

@@ -4,8 +4,8 @@
 #include <string_view>
 
 #include "base/result.h"
-#include "cli/client_tls.h"
 #include "cli/go_flags.h"
+#include "os/tls_client.h"
 
 namespace witan::cli {
 
@@ -13,6 +13,6 @@ inline constexpr std::string_view kConsulTlsFlags =
     "ca-file=FILE ca-path=DIRECTORY client-cert=FILE client-key=FILE tls-server-name=NAME";
 
 // As in Consul, TLS is used only if `address` begins with https:// or CONSUL_HTTP_SSL is true. Error: Invalid.
-Result<ClientTls> read_consul_tls(const GoFlags& flags, std::string_view address);
+Result<os::TlsClient> read_consul_tls(const GoFlags& flags, std::string_view address);
 
 }  // namespace witan::cli

@@ -98,7 +98,8 @@ Answer decode_reply(const env::Address& address, const Reply& reply) {
   return out;
 }
 
-std::vector<Answer> query(const std::vector<env::Address>& addresses, const ClientTls& tls, const std::string& token) {
+std::vector<Answer> query(const std::vector<env::Address>& addresses, const os::TlsClient& tls,
+                          const std::string& token) {
   const std::vector<Reply> replies = send_requests(addresses, status_requests(token), kRoundTimeout, tls);
   std::vector<Answer> out;
   for (size_t i = 0; i < replies.size(); ++i) out.push_back(decode_reply(addresses[i], replies[i]));
@@ -165,7 +166,7 @@ Result<env::Address> parse_client_url(std::string_view url) {
   return env::parse_address(url.substr(url.starts_with(kScheme) ? kScheme.size() : 0));
 }
 
-Result<std::string> token_for_status(const std::vector<env::Address>& endpoints, const ClientTls& tls,
+Result<std::string> token_for_status(const std::vector<env::Address>& endpoints, const os::TlsClient& tls,
                                      std::string_view user) {
   etcdserverpb::AuthenticateRequest login;
   const size_t colon = user.find(':');
@@ -183,7 +184,7 @@ Result<std::string> token_for_status(const std::vector<env::Address>& endpoints,
   return "";
 }
 
-ClusterStatus query_cluster(const std::vector<env::Address>& endpoints, const ClientTls& tls,
+ClusterStatus query_cluster(const std::vector<env::Address>& endpoints, const os::TlsClient& tls,
                             const std::string& token) {
   std::vector<Answer> answers = query(endpoints, tls, token);
   const auto with_members = std::ranges::find_if(answers, [](const Answer& answer) { return !answer.members.empty(); });

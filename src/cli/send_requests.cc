@@ -88,7 +88,7 @@ class ServerConnection final : private env::ConnectionHandler {
 }  // namespace
 
 std::vector<Reply> send_requests(const std::vector<env::Address>& servers, const std::vector<Request>& requests,
-                                 Duration timeout, const ClientTls& tls) {
+                                 Duration timeout, const os::TlsClient& tls) {
   if (servers.empty()) return {};
   os::Network network;
   os::Loop loop("requests");

@@ -5,8 +5,8 @@
 #include <vector>
 
 #include "base/time.h"
-#include "cli/client_tls.h"
 #include "env/address.h"
+#include "os/tls_client.h"
 #include "wire/grpc_client.h"
 
 namespace witan::cli {
@@ -28,6 +28,6 @@ struct Reply {
 
 // Sends all requests to all servers at the same time and returns one reply per server. Blocks for at most `timeout`.
 std::vector<Reply> send_requests(const std::vector<env::Address>& servers, const std::vector<Request>& requests,
-                                 Duration timeout, const ClientTls& tls = {});
+                                 Duration timeout, const os::TlsClient& tls = {});
 
 }  // namespace witan::cli

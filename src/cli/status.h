@@ -5,9 +5,9 @@
 #include <string_view>
 #include <vector>
 
-#include "cli/client_tls.h"
 #include "env/address.h"
 #include "health/cluster_status.h"
+#include "os/tls_client.h"
 
 namespace witan::cli {
 
@@ -19,12 +19,12 @@ using health::MemberStatus;
 std::string text_of(const ClusterStatus& cluster);
 
 // Queries the endpoints, and then all other members that they report. Blocks for a few seconds at most.
-ClusterStatus query_cluster(const std::vector<env::Address>& endpoints, const ClientTls& tls = {},
+ClusterStatus query_cluster(const std::vector<env::Address>& endpoints, const os::TlsClient& tls = {},
                             const std::string& token = {});
 
 // Returns a token for query_cluster(), or the refusal of a member. The token is empty if no member has judged the
 // password, also because access control is off. `user` is NAME:PASSWORD.
-Result<std::string> token_for_status(const std::vector<env::Address>& endpoints, const ClientTls& tls,
+Result<std::string> token_for_status(const std::vector<env::Address>& endpoints, const os::TlsClient& tls,
                                      std::string_view user);
 
 // As env::parse_address(), but also accepts https://.

@@ -36,20 +36,18 @@ std::shared_ptr<Engine> Engine::start(const std::string& endpoints, const Client
 
 Engine::Engine(Result<ClientConfig> config, Duration timeout) : process_(::getpid()), timeout_(timeout) {
   if (Result<> started = start_threads(); !started) config = std::move(started).error();
-  if (config && config->certificates) {
-    auto network = os::TlsNetwork::with_certificates(network_, *config->certificates);
-    if (network) {
-      tls_network_ = std::move(network).value();
-    } else {
-      config = std::move(network).error();
-    }
-  }
   if (!config) {
     start_error_ = std::move(config).error();
     return;
   }
+  Result<os::TlsClient> tls = os::TlsClient::load_for_grpc(config->certificates);
+  if (!tls) {
+    start_error_ = std::move(tls).error();
+    return;
+  }
+  network_.emplace(plain_, *std::move(tls));
   boot_loop_.emplace(loop_->loop());
-  boot_network_.emplace(tls_network_ != nullptr ? static_cast<env::Network&>(*tls_network_) : network_, loop_->loop());
+  boot_network_.emplace(*network_, loop_->loop());
   loop_->loop().post([this, config = std::move(config).value()]() mutable {
     Rng rng(os::random_seed());
     channel_ = std::make_unique<client::Channel>(*boot_loop_, *boot_network_, rng.fork("channel"));

@@ -26,7 +26,7 @@
 #include "library/lease_stops.h"
 #include "os/loop.h"
 #include "os/network.h"
-#include "os/tls_network.h"
+#include "os/tls_client.h"
 #include "witan/client.h"
 
 namespace witan::library {
@@ -125,7 +125,7 @@ class Engine {
   LeaseStops& stops() { return stops_; }
 
   // ---- For library/engines.cc
-  bool uses_tls() const { return tls_network_ != nullptr; }
+  bool uses_tls() const { return network_ && network_->uses_tls(); }
   std::vector<std::thread::id> threads_with_user_code() const;
   // Waits until the servers have received all earlier requests, for a second at most.
   void flush();
@@ -148,8 +148,8 @@ class Engine {
   std::atomic<bool> exiting_ = false;
   std::shared_ptr<os::LoopThread> callbacks_;  // null if the thread could not be started
   LeaseStops stops_;
-  os::Network network_;
-  std::unique_ptr<os::TlsNetwork> tls_network_;  // null: connections without TLS
+  os::Network plain_{{.drops_undelivered = true}};
+  std::optional<os::ClientNetwork> network_;  // none if the client could not be started
   std::optional<os::LoopThread> loop_;
   std::optional<BootLoop> boot_loop_;
   std::optional<BootNetwork> boot_network_;

@@ -100,19 +100,6 @@ std::unexpected<Error> unusable_file(const std::string& path, std::string_view c
 
 constexpr std::string_view kNoneFound = "none found (expected PEM without a pass phrase, or PKCS#12)";
 
-// Returns the regular files of a directory, or `path` if it is no directory.
-std::vector<std::string> authority_files(const std::string& path) {
-  std::error_code error;
-  std::filesystem::directory_iterator entry(path, error);
-  if (error) return {path};
-  std::vector<std::string> out;
-  for (; entry != std::filesystem::directory_iterator(); entry.increment(error)) {
-    if (entry->is_regular_file(error)) out.push_back(entry->path());
-  }
-  std::ranges::sort(out);
-  return out;
-}
-
 Result<> use_authorities(SSL_CTX* context, const CertificateFiles& files, TlsUse use) {
   constexpr std::string_view kContent = "the certificates of authorities";
   int added = 0;
@@ -158,6 +145,18 @@ Result<> use_own_certificate(SSL_CTX* context, const CertificateFiles& files, Tl
 }
 
 }  // namespace
+
+std::vector<std::string> authority_files(const std::string& path) {
+  std::error_code error;
+  std::filesystem::directory_iterator entry(path, error);
+  if (error) return {path};
+  std::vector<std::string> out;
+  for (; entry != std::filesystem::directory_iterator(); entry.increment(error)) {
+    if (entry->is_regular_file(error)) out.push_back(entry->path());
+  }
+  std::ranges::sort(out);
+  return out;
+}
 
 Result<> load_certificate_files(SSL_CTX* context, const CertificateFiles& files, TlsUse use) {
   if (!files.authorities.empty()) {

@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "base/result.h"
 
@@ -28,6 +29,9 @@ struct CertificateTexts {
 };
 
 enum class TlsUse : uint8_t { Client, Server };  // a server may also connect to other servers
+
+// Returns the regular files of a directory, or `path` if it is no directory.
+std::vector<std::string> authority_files(const std::string& path);
 
 // Loads all files but the revocation lists into an SSL_CTX. Error: Invalid, with the file and the cause.
 Result<> load_certificate_files(ssl_ctx_st* context, const CertificateFiles& files, TlsUse use);

@@ -17,8 +17,8 @@ constexpr Duration kAlertLinger = seconds(1);  // a refused connection stays ope
 
 TlsStream::Role current_role(const std::shared_ptr<TlsCredentials>& credentials,
                              const std::shared_ptr<const TlsPolicy>& policy) {
-  if (policy->reloads_on_use && credentials->has_changed()) {
-    if (const Result<> done = credentials->reload(); !done) policy->log.warn("{}", done.error().message);
+  if (policy->reloads_on_use) {
+    if (const Result<> done = credentials->refresh(); !done) policy->log.warn("{}", done.error().message);
   }
   const uint64_t generation = credentials->generation();  // before the context, so that no reload is missed
   std::shared_ptr<const TlsContext> context = credentials->context();

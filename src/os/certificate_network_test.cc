@@ -19,6 +19,7 @@
 #include "os/authority.h"
 #include "os/loop.h"
 #include "os/network.h"
+#include "os/tls_client.h"
 #include "os/tls_network.h"
 
 namespace witan::os::certificate_network_test {
@@ -275,6 +276,43 @@ TEST_F(CertificateNetworkTest, BadFilesKeepTheOldContents) {
   issue(Kind::Member, "n1", 3);
   ASSERT_TRUE(credentials->reload());
   EXPECT_GT(credentials->expiry().certificate, end);
+}
+
+TEST_F(CertificateNetworkTest, ClientIsServedAtEachStepOfARenewal) {
+  listen();
+  const auto copy = [&](const char* from, const char* to) {
+    std::filesystem::copy_file(directory + from, directory + to, std::filesystem::copy_options::overwrite_existing);
+  };
+  copy("/alice.pem", "/alice.key");
+  // The paths are relative, and the process leaves their directory.
+  const std::filesystem::path before = std::filesystem::current_path();
+  std::filesystem::current_path(directory);
+  ClientNetwork network(plain, TlsClient::load(CertificateFiles{"ca.pem", "alice.pem", "alice.key"}, {}).value());
+  std::filesystem::current_path(before);
+  const auto served_name = [&] {
+    return is_served(connect_through(network)) ? accepted.back().connection->peer().common_name : "";
+  };
+  const std::string renewed = issue(Kind::Client, "bob");
+  std::filesystem::remove(directory + "/alice.pem");
+  EXPECT_EQ(served_name(), "alice");
+  write("alice.pem", renewed.substr(0, renewed.size() / 2));
+  EXPECT_EQ(served_name(), "alice");
+  write("alice.pem", renewed);
+  EXPECT_EQ(served_name(), "alice");
+  copy("/bob.pem", "/alice.key");
+  EXPECT_EQ(served_name(), "bob");
+}
+
+TEST_F(CertificateNetworkTest, ClientReadsAChangedFileInItsDirectoryOfAuthorities) {
+  listen();
+  std::filesystem::create_directory(directory + "/trusted");
+  write("trusted/ca.pem", issue(Kind::Client, "stranger"));
+  CertificateFiles files = files_of("alice");
+  files.authorities = directory + "/trusted";
+  ClientNetwork network(plain, TlsClient::load(files, {}).value());
+  EXPECT_FALSE(is_served(connect_through(network)));
+  write("trusted/ca.pem", authority.certificate);
+  EXPECT_TRUE(is_served(connect_through(network)));
 }
 
 TEST_F(CertificateNetworkTest, OldestSilentConnectionIsClosedAtTheLimit) {

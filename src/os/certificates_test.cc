@@ -1,4 +1,4 @@
-// Tests of TlsNetwork with certificates.
+// Tests of TlsClient.
 
 #include <unistd.h>
 
@@ -23,7 +23,7 @@
 
 #include "os/loop.h"
 #include "os/network.h"
-#include "os/tls_network.h"
+#include "os/tls_client.h"
 
 namespace witan::os::certificates_test {
 
@@ -149,11 +149,11 @@ class CertificatesTest : public testing::Test {
     EXPECT_TRUE(done()) << "timed out";
   }
   Connected connect(const CertificateFiles& files, const std::string& host = "127.0.0.1") {
-    network_ = TlsNetwork::with_certificates(plain_, files).value();
+    const TlsClient client = TlsClient::load_for_grpc(files).value();
     std::optional<Connected> made;
     loop_.post([&] {
-      network_->connect(loop_, {.host = host, .port = listener_->local().port}, seconds(10),
-                        [&](Connected result) { made = std::move(result); });
+      client.connect(plain_, loop_, {.host = host, .port = listener_->local().port}, seconds(10),
+                     [&](Connected result) { made = std::move(result); });
     });
     until([&] { return made.has_value(); });
     return std::move(*made);
@@ -165,7 +165,6 @@ class CertificatesTest : public testing::Test {
   SSL_CTX* context_ = SSL_CTX_new(TLS_server_method());
   bool speaks_tls_ = true;
   Network plain_{{.linger = milliseconds(200)}};
-  std::unique_ptr<TlsNetwork> network_;
   Loop loop_{"test"};
   std::unique_ptr<env::Listener> listener_;
   std::vector<std::unique_ptr<EchoEnd>> ends_;
@@ -212,7 +211,7 @@ TEST_F(CertificatesTest, ServerWithoutTlsIsReported) {
 
 TEST_F(CertificatesTest, UnusableFilesAreNamed) {
   const auto error = [&](const CertificateFiles& files) {
-    const auto network = TlsNetwork::with_certificates(plain_, files);
+    const auto network = TlsClient::load_for_grpc(files);
     EXPECT_FALSE(network);
     return network ? Error{} : network.error();
   };

@@ -46,7 +46,10 @@ class SystemDialer final : public env::Dialer {
 
   // Created at the first use, because reading the system's authorities takes many milliseconds.
   Result<const TlsContext*> tls_context() {
-    if (!tls_context_) tls_context_ = TRY(TlsContext::with_certificates({}));
+    if (tls_context_ == nullptr) {
+      const std::shared_ptr<TlsCredentials> credentials = TRY(TlsCredentials::load({}, TlsUse::Client));
+      tls_context_ = credentials->context();
+    }
     return tls_context_.get();
   }
 
@@ -54,7 +57,7 @@ class SystemDialer final : public env::Dialer {
   const int descriptors_;
   const NetworkOptions stream_options_{};
   Resolver resolver_;
-  std::unique_ptr<const TlsContext> tls_context_;
+  std::shared_ptr<const TlsContext> tls_context_;
 };
 
 class SystemDialer::Dial final : public env::Operation {

@@ -24,6 +24,9 @@ struct NetworkOptions {
   // A connection that ends before its output was closed and flushed is reset, also if the process dies. So its peer
   // cannot take a part of the bytes for all of them.
   bool resets_unfinished = false;
+  // A connection that is destroyed drops the bytes that its peer has not acknowledged. Otherwise the kernel keeps
+  // sending these bytes, so that a request could arrive long after its caller has given up.
+  bool drops_undelivered = false;
   // Descriptors that listeners leave free. A new connection that would need one of them is closed at once, because a
   // member that cannot open the next file of its log stops. 0: listeners may use all descriptors.
   size_t spare_descriptors = 0;

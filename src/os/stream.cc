@@ -1,5 +1,7 @@
 #include "os/stream.h"
 
+#include <linux/sockios.h>
+#include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <sys/uio.h>
 
@@ -37,6 +39,11 @@ std::string remote_of(const asio::ip::tcp::socket& socket) {
   return env::Address{.host = endpoint.address().to_string(), .port = endpoint.port()}.text();
 }
 
+bool has_undelivered_bytes(asio::ip::tcp::socket& socket) {
+  int bytes = 0;
+  return socket.is_open() && ::ioctl(socket.native_handle(), SIOCOUTQ, &bytes) == 0 && bytes > 0;
+}
+
 }  // namespace
 
 // Returns a callback that calls `member` of this connection in a turn of its own, unless the connection was destroyed.
@@ -69,6 +76,9 @@ void Stream::close_socket() {
   const bool is_finished = out_.empty() && (closing_ || output_ != Output::Open);
   if (options_.resets_unfinished && is_finished && socket_.is_open()) {
     socket_.set_option(asio::socket_base::linger(false, 0), ignored);
+  }
+  if (options_.drops_undelivered && has_undelivered_bytes(socket_)) {
+    socket_.set_option(asio::socket_base::linger(true, 0), ignored);
   }
   socket_.close(ignored);
 }

@@ -106,19 +106,10 @@ class TlsListener final : public env::Listener {
 TlsNetwork::TlsNetwork(env::Network& below, std::vector<ClusterKey> keys, TlsOptions options)
     : below_(below), options_(std::move(options)), context_(std::make_unique<const TlsContext>(std::move(keys))) {}
 
-TlsNetwork::TlsNetwork(env::Network& below, std::unique_ptr<const TlsContext> context)
-    : below_(below), context_(std::move(context)) {}
-
 TlsNetwork::~TlsNetwork() = default;
-
-Result<std::unique_ptr<TlsNetwork>> TlsNetwork::with_certificates(env::Network& below, const CertificateFiles& files) {
-  auto context = TRY(TlsContext::with_certificates(files));
-  return std::unique_ptr<TlsNetwork>(new TlsNetwork(below, std::move(context)));
-}
 
 Result<std::unique_ptr<env::Listener>> TlsNetwork::listen(const env::Address& address,
                                                           std::vector<env::AcceptTarget> targets) {
-  CHECK(!context_->keys().empty(), "servers with certificates use CertificateNetwork");
   CHECK(targets.size() == 1, "a TLS listener serves one loop");
   auto listener = std::make_unique<TlsListener>(*context_, options_, std::move(targets.front()));
   TRY(listener->listen(below_, address));

@@ -1,5 +1,4 @@
-// TlsNetwork: an env::Network whose connections are encrypted, and authenticated with a cluster key or with
-// certificates.
+// TlsNetwork: an env::Network whose connections are encrypted, and authenticated with a cluster key.
 #pragma once
 
 #include <cstddef>
@@ -9,7 +8,6 @@
 
 #include "base/log.h"
 #include "env/network.h"
-#include "os/certificate_files.h"
 #include "os/cluster_key.h"
 
 namespace witan::os {
@@ -33,9 +31,6 @@ class TlsNetwork final : public env::Network {
  public:
   // Requires: at least one key.
   TlsNetwork(env::Network& below, std::vector<ClusterKey> keys, TlsOptions options);
-  // For clients of servers with certificates: the network can connect, but not listen. A server must prove that it has
-  // the host name or the IP address to which the client connects. Errors: Invalid, naming the file that cannot be used.
-  static Result<std::unique_ptr<TlsNetwork>> with_certificates(env::Network& below, const CertificateFiles& files);
   ~TlsNetwork() override;
   TlsNetwork(const TlsNetwork&) = delete;
   TlsNetwork& operator=(const TlsNetwork&) = delete;
@@ -46,8 +41,6 @@ class TlsNetwork final : public env::Network {
                Function<void(Result<std::unique_ptr<env::Connection>>)> done) override;
 
  private:
-  TlsNetwork(env::Network& below, std::unique_ptr<const TlsContext> context);
-
   env::Network& below_;
   const TlsOptions options_;
   const std::unique_ptr<const TlsContext> context_;

@@ -14,6 +14,8 @@
 #include <openssl/x509v3.h>
 
 #include "base/check.h"
+#include "env/tls_rejection.h"
+#include "os/tls_advice.h"
 #include "os/tls_rules.h"
 
 namespace witan::os {
@@ -280,7 +282,9 @@ void TlsStream::advance_handshake() {
                           "--cluster-key-file must have a key in common");
   }
   if (error != SSL_ERROR_NONE) {
-    if (uses_certificates()) return fail_handshake(Code::Unavailable, certificate_error());
+    if (uses_certificates()) {
+      return fail_handshake(Code::Unavailable, with_tls_advice(certificate_error(), ssl_, role_));
+    }
     if (!was_refused()) return fail_handshake(Code::Unavailable, openssl_error_text());
     return fail_handshake(Code::Refused,
                           "it does not know this member's cluster key: the files of --cluster-key-file "
@@ -366,6 +370,10 @@ void TlsStream::on_first_bytes() {
   Chain answer;
   answer.append(answer_to_plain_);
   if (!answer.empty()) below_->write(std::move(answer));
+  if (role_.is_client_of_files()) {
+    return fail_handshake(Code::Unavailable,
+                          env::tls_rejection("it speaks without TLS: use http://", "give the server a certificate"));
+  }
   const bool among_members = role_.policy != nullptr && role_.policy->ends == TlsPolicy::Ends::Members;
   const std::string_view advice = !uses_certificates()
                                       ? ": it has no cluster key; start it with the same --cluster-key-file"
@@ -391,7 +399,7 @@ void TlsStream::deliver() {
       input_ended_ = input_ended_ || (error == SSL_ERROR_ZERO_RETURN && stays_half_open());
       if (error == SSL_ERROR_WANT_READ || error == SSL_ERROR_ZERO_RETURN) break;  // on_closed follows
       in_ = {};
-      return end(openssl_error_text());
+      return end(with_tls_advice(openssl_error_text(), ssl_, role_));
     }
     if (!deliver_plain({plain.data(), n})) return;
   }
@@ -544,6 +552,12 @@ void TlsStream::close_output() {
 
 void TlsStream::on_closed(std::string_view reason) {
   if (state_ == State::Handshake) {
+    // etcd's plain port closes the connection without an answer. So does a proxy whose servers are down.
+    if (role_.is_client_of_files() && !has_received_) {
+      return fail_handshake(
+          Code::Unavailable,
+          fmt::format("the connection ended during the TLS handshake: {}; a port without TLS needs http://", reason));
+    }
     const bool explained = has_received_ || uses_certificates();
     return fail_handshake(Code::Unavailable,
                           explained

@@ -31,9 +31,8 @@ class TlsContext {
   // Requires: at least one key.
   explicit TlsContext(std::vector<ClusterKey> keys);
   // Errors: Invalid, naming the file that cannot be used.
-  static Result<std::unique_ptr<const TlsContext>> with_certificates(const CertificateFiles& files,
-                                                                     TlsUse use = TlsUse::Client,
-                                                                     std::vector<ClusterKey> keys = {});
+  static Result<std::unique_ptr<const TlsContext>> with_certificates(const CertificateFiles& files, TlsUse use,
+                                                                     std::vector<ClusterKey> keys);
   // For both ends. Error: Invalid.
   static Result<std::unique_ptr<const TlsContext>> with_texts(const CertificateTexts& texts);
   ~TlsContext();
@@ -77,6 +76,10 @@ class TlsStream final : public env::Connection, private env::ConnectionHandler {
     uint64_t generation = 0;                    // of the credentials whose revocations were last checked
 
     bool uses_certificates() const { return policy != nullptr || context.keys().empty(); }
+    // Whether this end is the client of a server, and has certificates from the files of a user.
+    bool is_client_of_files() const {
+      return is_client && policy != nullptr && policy->ends == TlsPolicy::Ends::ClientAndServer;
+    }
   };
 
   TlsStream(env::Loop& loop, std::unique_ptr<env::Connection> below, Role role);

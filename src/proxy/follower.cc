@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "base/printable.h"
+#include "env/tls_rejection.h"
 #include "wire/url.h"
 
 namespace witan::proxy {
@@ -79,8 +80,12 @@ void Follower::finish(const Result<>& result) {
   const Error error{result.error().code,
                     printable(fmt::format("cannot read {} from {}: {}", subject_, context_.servers[server_].text(),
                                           result.error().message))};
-  if (problem_.empty()) context_.log.warn("{}; trying again", error.message);
-  problem_ = error.message;
+  // A rejection of TLS often follows the restart of a server, whose error would otherwise be the only one in the log.
+  const bool is_new_rejection = env::is_tls_rejection(error.message) && !env::is_tls_rejection(problem_);
+  if (problem_.empty() || is_new_rejection) {
+    context_.log.warn("{}; trying again", error.message);
+    problem_ = error.message;
+  }
   server_ = (server_ + 1) % context_.servers.size();
   const bool is_new_round = ++failures_ % context_.servers.size() == 0;
   timer_.start(is_new_round ? milliseconds(context_.rng.between(250, 750)) : kLeastInterval, [this] { ask(); });

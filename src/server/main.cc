@@ -99,16 +99,12 @@ int make_certificates(CertCommand command) {
 }
 
 int show_status(const ShowStatus& options) {
-  cli::ClientTls tls{.policy = {.protocols = {"h2"}}};
-  if (options.certificates) {
-    auto loaded = os::TlsCredentials::load(*options.certificates, os::TlsUse::Client);
-    if (!loaded) return print_failure(loaded.error());
-    tls.credentials = std::move(*loaded);
-  }
+  const Result<os::TlsClient> tls = os::TlsClient::load_for_grpc(options.certificates);
+  if (!tls) return print_failure(tls.error());
   const Result<std::string> token =
-      options.user.empty() ? options.token : cli::token_for_status(options.endpoints, tls, options.user);
+      options.user.empty() ? options.token : cli::token_for_status(options.endpoints, *tls, options.user);
   if (!token) return print_failure(token.error());
-  const cli::ClusterStatus cluster = cli::query_cluster(options.endpoints, tls, *token);
+  const cli::ClusterStatus cluster = cli::query_cluster(options.endpoints, *tls, *token);
   const auto refusing = std::ranges::find_if(cluster.members, &cli::MemberStatus::refuses_caller);
   if (cluster.id == 0 && refusing != cluster.members.end()) {
     return print_failure(

@@ -10,12 +10,12 @@ namespace {
 
 // The watches are clients of this process, whose certificate need not have the host of the port. If the port demands
 // a certificate, the watches show the certificate of the port.
-cli::ClientTls tls_of_watches(const config::Config& config, const Logger& log) {
+os::TlsClient tls_of_watches(const config::Config& config, const Logger& log) {
   const config::ServerTls* const tls = config.tls.of(config::ClientPort::Consul, *config.consul.listen);
   if (tls == nullptr || tls->accepts_plain) return {};
-  auto credentials = os::TlsCredentials::load(tls->files, os::TlsUse::Server);
-  if (!credentials) log.warn("the watches cannot use TLS: {}", credentials.error().message);
-  return {credentials.value_or(nullptr), {.verifies_server = false, .reloads_on_use = true}};
+  const Result<os::TlsClient> client = os::TlsClient::load(tls->files, {.verifies_server = false});
+  if (!client) log.warn("the watches cannot use TLS: {}", client.error().message);
+  return client.value_or(os::TlsClient());
 }
 
 }  // namespace

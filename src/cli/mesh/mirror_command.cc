@@ -16,7 +16,7 @@
 #include "os/machine.h"
 #include "os/network.h"
 #include "os/signals.h"
-#include "os/tls_network.h"
+#include "os/tls_client.h"
 
 namespace witan::cli {
 namespace {
@@ -33,16 +33,17 @@ The mirror deletes the keys below the destination's prefix that the source lacks
 struct MirrorEnd {
   Result<> open(os::Loop& loop, os::Network& plain, const Connection& connection) {
     library::ClientConfig config = TRY(library::parse_client_config(connection.endpoints, connection.options));
-    if (config.certificates) tls = TRY(os::TlsNetwork::with_certificates(plain, *config.certificates));
+    os::TlsClient tls = TRY(os::TlsClient::load_for_grpc(config.certificates));
+    network.emplace(plain, std::move(tls));
     Rng rng(os::random_seed());
-    channel.emplace(loop, tls ? static_cast<env::Network&>(*tls) : plain, rng.fork("channel"));
+    channel.emplace(loop, *network, rng.fork("channel"));
     api.emplace(loop, *channel, std::move(config.endpoints), rng.fork("api"));
     if (!config.user && !connection.token.empty()) channel->set_common_headers({{"token", connection.token}});
     if (config.user) api->set_user(std::move(*config.user));
     return {};
   }
 
-  std::unique_ptr<os::TlsNetwork> tls;
+  std::optional<os::ClientNetwork> network;
   std::optional<client::Channel> channel;
   std::optional<client::Api> api;
 };

@@ -8,6 +8,7 @@
 
 #include "cli/mesh/actions.h"
 #include "cli/mesh/proxy_registration.h"
+#include "os/certificate_network.h"
 #include "os/log.h"
 #include "os/loop.h"
 #include "os/machine.h"
@@ -17,25 +18,6 @@
 
 namespace witan::cli {
 namespace {
-
-// For the API: the TLS of the command's flags.
-class ApiNetwork final : public env::Network {
- public:
-  ApiNetwork(env::Network& plain, ClientTls tls) : plain_(plain), tls_(std::move(tls)) {}
-
-  Result<std::unique_ptr<env::Listener>> listen(const env::Address& address,
-                                                std::vector<env::AcceptTarget> targets) override {
-    return plain_.listen(address, std::move(targets));
-  }
-  void connect(env::Loop& loop, const env::Address& address, Duration timeout,
-               Function<void(Result<std::unique_ptr<env::Connection>>)> done) override {
-    tls_.connect(plain_, loop, address, timeout, std::move(done));
-  }
-
- private:
-  env::Network& plain_;
-  const ClientTls tls_;
-};
 
 std::string flag_or_variable(const GoFlags& flags, std::string_view flag, const char* variable) {
   const char* const value = std::getenv(variable);  // NOLINT(concurrency-mt-unsafe): no thread runs yet
@@ -93,7 +75,7 @@ Result<> run_proxy(const ConsulClient& client, proxy::Options options, std::opti
                      .spare_descriptors = 64,
                      .log = {&sink, "network"}});
   os::Network for_api;
-  ApiNetwork api(for_api, client.tls);
+  os::ClientNetwork api(for_api, client.tls);
   const auto credentials =
       std::make_shared<os::TlsCredentials>(os::CertificateFiles(), os::TlsUse::Server, std::vector<os::ClusterKey>());
   os::TlsPolicy policy{.ends = os::TlsPolicy::Ends::Group,

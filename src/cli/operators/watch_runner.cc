@@ -53,7 +53,7 @@ struct WatchRunner::Running {
   std::jthread thread;
 };
 
-WatchRunner::WatchRunner(env::Address http, Logger log, ClientTls tls)
+WatchRunner::WatchRunner(env::Address http, Logger log, os::TlsClient tls)
     : http_(std::move(http)), log_(std::move(log)), tls_(std::move(tls)) {}
 
 WatchRunner::~WatchRunner() { set({}); }

@@ -5,9 +5,9 @@
 #include <vector>
 
 #include "base/log.h"
-#include "cli/client_tls.h"
 #include "cli/operators/watch.h"
 #include "env/address.h"
+#include "os/tls_client.h"
 
 namespace witan::cli {
 
@@ -16,7 +16,7 @@ namespace witan::cli {
 class WatchRunner {
  public:
   // `http` is an address of Consul's HTTP API of this process. It need not be open yet.
-  WatchRunner(env::Address http, Logger log, ClientTls tls = {});
+  WatchRunner(env::Address http, Logger log, os::TlsClient tls = {});
   // Ends all handlers: SIGTERM, and SIGKILL after half a second.
   ~WatchRunner();
   WatchRunner(const WatchRunner&) = delete;
@@ -31,7 +31,7 @@ class WatchRunner {
 
   const env::Address http_;
   const Logger log_;
-  const ClientTls tls_;
+  const os::TlsClient tls_;
   std::vector<std::unique_ptr<Running>> running_;
   std::vector<std::unique_ptr<Running>> ending_;  // were asked to stop
 };
