@@ -12,16 +12,17 @@
 #include <vector>
 
 #include "base/function.h"
-#include "base/guard.h"
 #include "base/result.h"
 #include "base/time.h"
 #include "client/api.h"
 #include "client/backoff.h"
 #include "client/messages.h"
+#include "client/pager.h"
 #include "client/table.h"
-#include "client/watch.h"
+#include "client/view_watch.h"
 #include "env/loop.h"
 #include "env/once_per_turn.h"
+#include "env/timer.h"
 
 namespace witan::client {
 
@@ -77,31 +78,32 @@ class Cache {
     Function<void(Result<>)> done;
   };
 
+  // Drops all unfinished work, and reads the range from its first key.
   void list();
-  void read_page();
-  void on_page(const RangeResponse& page);
-  void on_page_error(const Error& error);
+  // Adds a page to listed_, and starts the comparison after the last page.
+  void on_page(const Result<RangeResponse>& page);
+  // Compares one slice of the listing with table_. Shows the listing and starts the watch after the last slice.
   void compare_listing();
+  // Frees the states and changes that are not shown, in slices.
   void drop_unfinished();
+  // Reports a refusal, and lists again after a pause.
+  void on_failure(const Error& error);
 
+  // Continues the listing by a watch.
   void watch();
-  void on_batch(WatchBatch batch);
+  // Appends a batch to the backlog, and pauses the watch if the backlog is full.
+  void on_batch(ViewBatch batch);
+  // Applies one slice of the backlog to next_, and shows each complete state.
   void apply_backlog();
   void apply(const Event& event);
+  // Makes next_ the state, reports update_, and ends the waits that are satisfied. revision_ must be that of next_.
   void show_next();
-  void on_progress(Revision revision);
-  void check();
-  void on_checked(const ResponseHeader& header, Instant sent, Revision before);
-  void catch_up();
-  void poll();
-  void poll_by(Instant when);
 
-  void report(CacheUpdate update);
+  // Tells the watch the lowest revision for which a caller waits.
+  void hurry();
+  // Calls the callback of a wait, unless the wait has ended.
   void finish_waiter(WaitId id, const Result<>& result);
   void fail_waiters(const Error& error);
-  template <class Next>
-  auto in_this_phase(Next next);
-  void set_timer(Duration pause, void (Cache::*step)());
 
   Api& api_;
   const std::string key_;
@@ -112,39 +114,25 @@ class Cache {
   Table table_;
   Revision revision_ = 0;
   Instant confirmed_;
-  uint64_t restores_ = 0;  // Api::restores() at the end of the listing
-  uint64_t cluster_ = 0;   // the id of the cluster that the state comes from
-
-  // Each listing and each watch starts a new phase. Responses to requests of earlier phases are ignored.
-  uint64_t phase_ = 0;
-  env::TimerId timer_ = 0;  // for the next page or check()
+  env::Timer pause_;  // before the next listing
   Backoff backoff_;
 
   Table next_;          // the state that is being built
   CacheUpdate update_;  // the changes from table_ to next_ so far
   env::OncePerTurn next_slice_;
 
+  std::optional<Pager> pager_;
   TableBuilder listed_;                        // the pages so far
-  std::string page_key_;                       // the first key of the next page
   std::optional<TableDifference> difference_;  // after the last page, until the listing is shown
-  ResponseHeader list_header_;                 // header of the first page; all pages have its revision
   Instant list_begun_;
-  int64_t page_limit_;  // keys
 
-  std::deque<WatchBatch> backlog_;  // received, but not in table_
-  size_t applied_ = 0;              // events of the first batch that are in next_
+  std::deque<ViewBatch> backlog_;  // received, but not in table_
+  size_t applied_ = 0;             // events of the first batch that are in next_
   size_t backlog_events_ = 0;
-  bool paused_ = false;           // the watch was ended because of the backlog
-  std::unique_ptr<Watch> watch_;  // null during a listing or a pause
-  Revision newest_ = 0;           // the cluster's revision at `newest_at_`; 0: the cache has caught up
-  Instant newest_at_;
-  env::TimerId poll_timer_ = 0;
-  Instant poll_at_;      // of poll_timer_
-  Duration poll_pause_;  // before the next poll
+  std::unique_ptr<ViewWatch> watch_;  // null during a listing, and before it
 
   std::map<WaitId, Waiter> waiters_;
   WaitId last_waiter_ = 0;
-  Guard guard_;
 };
 
 }  // namespace witan::client

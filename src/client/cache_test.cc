@@ -76,7 +76,7 @@ class CacheTest : public testing::Test {
 TEST_F(CacheTest, ReadsTheRangeInPagesAndFollowsItsChanges) {
   for (int i = 1000; i < 3000; ++i) etcd_.put("/a/" + std::to_string(i), "0");
   open();
-  EXPECT_EQ(etcd_.requests("Range"), 3);
+  EXPECT_EQ(etcd_.requests("Range"), 4);
   expect_current();
   seen();
   etcd_.put("/a/1", "1");
@@ -155,9 +155,29 @@ TEST_F(CacheTest, AnswerAboutProgressAheadOfChangesIsIgnored) {
   open();
   etcd_.hold_history(true);
   etcd_.put("/a/1", "1");
-  loop_.call_at(loop_.now() + milliseconds(200), [this] { etcd_.hold_history(false); });
+  loop_.call_at(loop_.now() + seconds(8), [this] { etcd_.hold_history(false); });
   EXPECT_EQ(wait_for(etcd_.revision()), Result<>());
   EXPECT_NE(cache_->table().find("/a/1"), nullptr);
+}
+
+TEST_F(CacheTest, LateEventsOfAShortLivedKeyAreReportedWithoutAnOlderState) {
+  open();
+  etcd_.hold_history(true);
+  etcd_.put("/a/1", "1");
+  etcd_.erase("/a/1");
+  EXPECT_EQ(wait_for(etcd_.revision()), Result<>());
+  etcd_.hold_history_after(etcd_.revision() - 1);
+  EXPECT_EQ(seen(), "");
+  EXPECT_EQ(cache_->table().size(), 0u);
+  etcd_.hold_history(false);
+  EXPECT_EQ(seen(), "11 1- | ");
+}
+
+TEST_F(CacheTest, PagesShrinkToTheLimitOfAResponse) {
+  for (int i = 0; i < 100; ++i) etcd_.put("/a/" + std::to_string(i), std::string(1000, 'x'));
+  etcd_.set_limits({.response_bytes = 3000});
+  open();
+  expect_current();
 }
 
 TEST_F(CacheTest, KeepsItsStateWhileNoServerAnswers) {
@@ -229,7 +249,7 @@ TEST_F(CacheTest, NoticesThatTheClusterWasRestoredToAnOlderState) {
 
 TEST_F(CacheTest, WaitEndsWhenTheRevisionIsReached) {
   open();
-  loop_.run_for(seconds(1));  // answers about the progress of a new watch are ignored
+  loop_.run_for(milliseconds(100));
   for (int i = 0; i < 10; ++i) {
     etcd_.put(i % 2 == 0 ? "/a/1" : "/b", "1");
     const Instant start = loop_.now();

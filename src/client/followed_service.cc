@@ -12,19 +12,14 @@ namespace {
 constexpr Duration kServiceReadTimeout = seconds(5);
 constexpr size_t kMostRanges = 128;  // etcd's limit for the operations of a transaction
 
-// The number of keys in a read doubles or halves after each read, until a response has about kServicePageBytes.
-constexpr size_t kFirstServicePage = 512;
-constexpr size_t kLargestServicePage = 4096;
-constexpr size_t kServicePageBytes = size_t{1} << 20;
-
 // Changes that may wait for the next round: about 50 MB with small values.
 constexpr size_t kMostNews = 250'000;
 
 }  // namespace
 
 FollowedService::FollowedService(Api& api, std::string name, Function<void(const Result<Roster>&)> on_change)
-    : api_(api), name_(std::move(name)), on_change_(std::move(on_change)), page_keys_(kFirstServicePage),
-      pause_(api.loop()), next_slice_(api.loop(), [this] { proceed(); }) {}
+    : api_(api), name_(std::move(name)), on_change_(std::move(on_change)), pause_(api.loop()),
+      next_slice_(api.loop(), [this] { proceed(); }) {}
 
 FollowedService::~FollowedService() {
   stop();
@@ -114,9 +109,10 @@ bool FollowedService::read() {
   }
   if (unread_.empty()) return false;
   TxnRequest request;
-  const size_t count = std::min({unread_.size(), kMostRanges, page_keys_});
+  const auto page_keys = static_cast<size_t>(page_size_.keys());
+  const size_t count = std::min({unread_.size(), kMostRanges, page_keys});
   for (; request.success.size() < count; unread_.pop_front()) {
-    unread_.front().limit = static_cast<int64_t>(page_keys_ / count);
+    unread_.front().limit = static_cast<int64_t>(page_keys / count);
     unread_.front().revision = revision_;
     request.success.push_back({std::move(unread_.front())});
   }
@@ -147,17 +143,18 @@ void FollowedService::on_read(const std::vector<RequestOp>& ranges, TxnResponse 
       fetched_.push_back(std::move(kv));
     }
   }
-  page_keys_ =
-      bytes > kServicePageBytes ? std::max<size_t>(page_keys_ / 2, 1) : std::min(page_keys_ * 2, kLargestServicePage);
+  page_size_.on_page(static_cast<int64_t>(fetched_.size()), bytes);
   busy_ = false;
   next_slice_.schedule();
 }
 
 void FollowedService::on_error(const std::vector<RequestOp>& ranges, const Error& error) {
   const bool compacted = error.code == Code::OutOfRange;
-  if (!compacted && error.code != Code::Unavailable && error.code != Code::Unknown) refuse(error);
+  const bool may_be_too_large = error.code == Code::Exhausted && page_size_.keys() > 1;
+  const bool is_unanswered = error.code == Code::Unavailable || error.code == Code::Unknown;
+  if (!compacted && !may_be_too_large && !is_unanswered) refuse(error);
   for (const RequestOp& range : ranges) unread_.push_back(std::get<RangeRequest>(range.request));
-  page_keys_ = std::max<size_t>(page_keys_ / 2, 1);  // the response may have been too large
+  page_size_.on_error(error);
   pause_.start(api_.pause(backoff_), [this, compacted] {
     busy_ = false;
     compacted ? start(settings_) : proceed();

@@ -16,6 +16,7 @@
 #include "client/api.h"
 #include "client/backoff.h"
 #include "client/messages.h"
+#include "client/pager.h"
 #include "client/roster.h"
 #include "client/service_index.h"
 #include "client/table.h"
@@ -78,7 +79,7 @@ class FollowedService {
 
   std::deque<RangeRequest> unread_;
   std::vector<KeyValue> fetched_;  // read, but not applied
-  size_t page_keys_;               // the limit for all ranges of a read together
+  PageSize page_size_;             // the limit for all ranges of a read together
   bool busy_ = false;              // a read or a pause is in progress
   bool refused_ = false;           // the last call of on_change_ had an error
 

@@ -12,7 +12,6 @@ namespace witan::client {
 namespace {
 
 constexpr Duration kGroupTimeout = seconds(5);  // of one request
-constexpr Duration kGroupCheckInterval = seconds(3);
 
 std::string member_key(const std::string& prefix, LeaseId lease) { return fmt::format("{}{:x}", prefix, lease); }
 
@@ -40,10 +39,9 @@ void apply(const std::string& prefix, const Event& event, std::vector<GroupMembe
   members.insert(place, *std::move(member));
 }
 
-// NotFound: the lease has ended. Exhausted: the cluster is overloaded or full.
+// NotFound: the lease has ended. OutOfRange: the revision of a read was compacted.
 bool may_succeed_later(const Error& error) {
-  return error.code == Code::Unavailable || error.code == Code::Unknown || error.code == Code::Exhausted ||
-         error.code == Code::NotFound;
+  return is_passing(error) || error.code == Code::NotFound || error.code == Code::OutOfRange;
 }
 
 }  // namespace
@@ -56,16 +54,19 @@ Group::Group(Api& api, const std::string& name, Handlers handlers)
 Group::Group(Api& api, const std::string& name, GroupEntry entry, Handlers handlers)
     : api_(api), prefix_(name + "/"), entry_(std::move(entry)), handlers_(std::move(handlers)),
       session_(std::make_unique<Session>(api, SessionOptions{.ttl = entry_.ttl})) {
-  // on_change runs later, because on_change may destroy the session and a listener must not.
+  // The handlers run later, because a handler may destroy the session and a listener must not.
+  const auto on_refused = [this](const Error& error) {
+    api_.loop().post(guard_.wrap([this, error] {
+      if (joins()) end(error);
+    }));
+  };
   listener_ = session_->listen({.on_lost = [this](LeaseId) { api_.loop().post(guard_.wrap([this] { notify(); })); },
                                 .on_granted = [this](LeaseId) { restart(); },
-                                .on_renewed = {}});
+                                .on_renewed = {},
+                                .on_refused = on_refused});
 }
 
-Group::~Group() {
-  api_.loop().cancel(timer_);
-  api_.loop().cancel(check_timer_);
-}
+Group::~Group() { api_.loop().cancel(timer_); }
 
 std::optional<size_t> Group::self() const {
   if (session_ == nullptr || !session_->holds(own_.lease)) return std::nullopt;
@@ -89,8 +90,6 @@ void Group::leave() {
 
 // ---- Requests -----------------------------------------------------------------------------------
 
-RangeRequest Group::all_keys() const { return {.key = prefix_, .range_end = prefix_end(prefix_)}; }
-
 // Wraps the callback of a request, so that the callback does nothing after another request has started.
 template <class Next>
 auto Group::then(Next next) {
@@ -107,7 +106,7 @@ auto Group::then(Next next) {
 void Group::proceed() {
   if (busy_) return;
   if (!joins()) {
-    if (watch_ == nullptr) read();
+    if (watch_ == nullptr) read(0, api_.loop().now());
     return;
   }
   const LeaseId lease = session_->lease();
@@ -116,9 +115,10 @@ void Group::proceed() {
   if (watch_ == nullptr || own_.value != value()) write(lease);
 }
 
-// Joins with a new lease, without waiting for requests that used the old one.
+// Proceeds without waiting for earlier requests, such as those with an old lease.
 void Group::restart() {
   ++step_;
+  pager_.reset();
   api_.loop().cancel(std::exchange(timer_, 0));
   busy_ = false;
   proceed();
@@ -133,21 +133,31 @@ void Group::retry() {
   });
 }
 
-void Group::read() {
-  api_.range(all_keys(), kGroupTimeout, then([this, sent = api_.loop().now()](const RangeResponse& response) {
-               backoff_.reset();
-               adopt(response, response.header, sent);
-             }));
+void Group::read(Revision revision, Instant sent) {
+  busy_ = true;
+  listed_.clear();
+  pager_.emplace(api_, RangeRequest{.key = prefix_, .range_end = prefix_end(prefix_), .revision = revision});
+  pager_->read_rest([this, sent](const Result<RangeResponse>& page) { on_page(page, sent); });
+}
+
+void Group::on_page(const Result<RangeResponse>& page, Instant sent) {
+  if (!page) return on_failure(page.error());
+  for (const KeyValue& kv : page->kvs) {
+    if (auto member = parse_member(prefix_, kv)) listed_.push_back(*std::move(member));
+  }
+  if (page->more) return;
+  busy_ = false;
+  if (!joins()) backoff_.reset();
+  adopt(sent);
 }
 
 // Writes the key of this member if nothing has changed the key since it was last seen. A late copy of an earlier
-// request therefore has no effect. Also reads all keys while there is no watch.
+// request therefore has no effect.
 void Group::write(LeaseId lease) {
   std::string written = value();
   TxnRequest request;
   request.compare = {Compare::mod_revision(own_.key, CompareResult::Equal, own_.mod_revision)};
   request.success = {{PutRequest{.key = own_.key, .value = written, .lease = lease}}};
-  if (watch_ == nullptr) request.success.push_back({all_keys()});
   request.failure = {{RangeRequest{.key = own_.key}}};
   api_.txn(request, kGroupTimeout,
            then([this, written = std::move(written), sent = api_.loop().now()](const TxnResponse& response) mutable {
@@ -167,8 +177,7 @@ void Group::on_write(const TxnResponse& response, std::string written, Instant s
   const Instant now = api_.loop().now();
   if (now - std::exchange(last_write_, now) > 2 * Backoff::kLongest) backoff_.reset();
   learn(revision, {.mod_revision = revision, .value = std::move(written), .lease = own_.lease});
-  const RangeResponse* keys = response.range(1);
-  if (keys != nullptr) return adopt(*keys, response.header, sent);
+  if (watch_ == nullptr) return read(revision, sent);
   proceed();
 }
 
@@ -180,35 +189,26 @@ void Group::on_failure(const Error& error) {
 
 // ---- Views --------------------------------------------------------------------------------------
 
-void Group::adopt(const RangeResponse& keys, const ResponseHeader& header, Instant sent) {
-  view_ = {.number = header.revision, .members = {}};
-  for (const KeyValue& kv : keys.kvs) {
-    if (auto member = parse_member(prefix_, kv)) view_.members.push_back(*std::move(member));
-  }
+void Group::adopt(Instant sent) {
+  view_ = {.number = pager_->revision(), .members = std::exchange(listed_, {})};
   std::ranges::sort(view_.members, joined_before);
-  cluster_ = header.cluster_id;
-  restores_ = api_.restores();
-  newest_ = header.revision;
-  newest_at_ = confirmed_ = sent;
-  Watch::Handlers handlers;
-  handlers.on_batch = [this](const WatchBatch& batch) { on_batch(batch); };
-  handlers.on_end = [this](const WatchEnd& end_of_watch) { on_watch_end(end_of_watch); };
-  handlers.on_progress = [this](Revision reached) {
-    if (reached >= newest_) confirmed_ = std::max(confirmed_, newest_at_);
-  };
-  const RangeRequest all = all_keys();
-  watch_ = std::make_unique<Watch>(
-      api_, WatchOptions{.key = all.key, .range_end = all.range_end, .start = header.revision + 1, .own_stream = true},
-      std::move(handlers));
-  check_later();
+  confirmed_ = sent;
+  const ViewOptions options{.key = prefix_,
+                            .range_end = prefix_end(prefix_),
+                            .start = ViewStart::after(*pager_),
+                            .completeness = Completeness::State};
+  pager_.reset();
+  watch_ = std::make_unique<ViewWatch>(
+      api_, options,
+      ViewWatch::Handlers{.on_batch = [this](const ViewBatch& batch) { on_batch(batch); },
+                          .on_end = [this](const ViewEnd& end_of_watch) { on_watch_end(end_of_watch); }});
   proceed();  // the data may have been replaced during the request
   notify();
 }
 
-void Group::on_batch(const WatchBatch& batch) {
+void Group::on_batch(const ViewBatch& batch) {
+  confirmed_ = batch.confirmed.value_or(confirmed_);
   if (batch.events.empty()) return;
-  // The changes of a restored cluster do not continue this view.
-  if (restores_ != api_.restores()) return read_again();
   for (const Event& event : batch.events) {
     apply(prefix_, event, view_.members);
     if (event.kv.key != own_.key) continue;
@@ -220,38 +220,12 @@ void Group::on_batch(const WatchBatch& batch) {
   notify();
 }
 
-void Group::on_watch_end(const WatchEnd& end_of_watch) {
+void Group::on_watch_end(const ViewEnd& end_of_watch) {
   watch_.reset();
-  if (end_of_watch.error.code != Code::OutOfRange) return end(end_of_watch.error);
-  proceed();
-}
-
-// Compares the watch with the cluster to detect a restore to an older state. A watch cannot detect a restore, because
-// the watch only waits for changes above its revision.
-void Group::check_later() {
-  api_.loop().cancel(check_timer_);
-  check_timer_ = api_.loop().call_at(api_.loop().now() + kGroupCheckInterval, [this] {
-    check_timer_ = 0;
-    const auto done = [this, sent = api_.loop().now(), before = newest_](const Result<RangeResponse>& response) {
-      if (watch_ == nullptr) return;  // the next view begins new checks
-      check_later();
-      if (response) on_checked(response->header, sent, before);
-    };
-    api_.range({.key = prefix_, .count_only = true}, kGroupTimeout, guard_.wrap(done));
-  });
-}
-
-void Group::read_again() {
-  own_ = {};
-  watch_.reset();
-  proceed();
-}
-
-void Group::on_checked(const ResponseHeader& header, Instant sent, Revision before) {
-  if (header.cluster_id != cluster_ || header.revision < before) return read_again();
-  newest_ = header.revision;
-  newest_at_ = sent;
-  watch_->request_progress();
+  if (end_of_watch.reason == ViewEnd::Reason::Refused) return end(end_of_watch.error);
+  if (end_of_watch.reason == ViewEnd::Reason::Restored) own_ = {};
+  // A write in progress may be older than the view, so its revision must not number the next view.
+  restart();
 }
 
 // Notes the state of this member's key at `revision`; `own` is empty if the key does not exist.
@@ -274,6 +248,7 @@ void Group::end(Error error) {
   busy_ = true;
   ++step_;
   api_.loop().cancel(std::exchange(timer_, 0));
+  pager_.reset();
   watch_.reset();
   if (joins()) {
     session_->unlisten(listener_);

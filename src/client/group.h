@@ -19,8 +19,9 @@
 #include "client/api.h"
 #include "client/backoff.h"
 #include "client/messages.h"
+#include "client/pager.h"
 #include "client/session.h"
-#include "client/watch.h"
+#include "client/view_watch.h"
 #include "env/loop.h"
 
 namespace witan::client {
@@ -57,7 +58,7 @@ struct GroupEntry {
 // skipped.
 //
 // A range read does not show the revision of the last deletion, so a view from a read is numbered with the revision of
-// the read. A member writes its key in the same transaction, so that this revision is also the group's last change. An
+// the read. A member writes its key and reads at that revision, so that this revision is the group's last change. An
 // observer does not write. Its first view, and its first view after a compaction, can therefore have a higher number
 // than the equal view of the members.
 //
@@ -110,23 +111,25 @@ class Group {
 
   bool joins() const { return session_ != nullptr && !session_->closed(); }
   std::string value() const { return entry_.address + "\n" + entry_.data; }
-  RangeRequest all_keys() const;
 
   template <class Next>
   auto then(Next next);
   void proceed();
   void restart();
   void retry();
-  void read();
+  // Reads all keys at `revision` (0: the latest), which has all changes that were acknowledged before `sent`.
+  void read(Revision revision, Instant sent);
+  // Collects the members of a page, and adopts them after the last page.
+  void on_page(const Result<RangeResponse>& page, Instant sent);
   void write(LeaseId lease);
   void on_write(const TxnResponse& response, std::string written, Instant sent);
   void on_failure(const Error& error);
-  void adopt(const RangeResponse& keys, const ResponseHeader& header, Instant sent);
-  void on_batch(const WatchBatch& batch);
-  void on_watch_end(const WatchEnd& end_of_watch);
-  void check_later();
-  void read_again();
-  void on_checked(const ResponseHeader& header, Instant sent, Revision before);
+  // Makes listed_ the view, and starts the watch.
+  void adopt(Instant sent);
+  // Applies changes to the view, and repairs the key of this member.
+  void on_batch(const ViewBatch& batch);
+  // Reads the group again, or ends after a refusal.
+  void on_watch_end(const ViewEnd& end_of_watch);
   void learn(Revision revision, const KeyValue& own);
   void notify();
   void end(Error error);
@@ -139,17 +142,14 @@ class Group {
   std::unique_ptr<Session> session_;  // null for an observer
   Session::ListenerId listener_ = 0;
   Own own_;
-  bool busy_ = false;      // a request or a backoff is in progress, or the group has ended
-  uint64_t step_ = 0;      // number of the last request; the results of earlier requests are ignored
-  Instant last_write_;     // when a write last succeeded
-  uint64_t cluster_ = 0;   // the id of the cluster that the view comes from
-  uint64_t restores_ = 0;  // Api::restores() at the time of the read
-  Revision newest_ = 0;    // the cluster had this revision at newest_at_
-  Instant newest_at_;
+  bool busy_ = false;   // a request or a backoff is in progress, or the group has ended
+  uint64_t step_ = 0;   // number of the last request; the results of earlier requests are ignored
+  Instant last_write_;  // when a write last succeeded
   Instant confirmed_;
-  env::TimerId timer_ = 0;        // ends the backoff
-  env::TimerId check_timer_ = 0;  // starts the next check of the cluster's id and revision
-  std::unique_ptr<Watch> watch_;  // of all keys below the name; null until they were read
+  env::TimerId timer_ = 0;            // ends the backoff
+  std::optional<Pager> pager_;        // during a read
+  std::vector<GroupMember> listed_;   // of its pages so far
+  std::unique_ptr<ViewWatch> watch_;  // of all keys below the name; null until they were read
   Backoff backoff_;
   Guard guard_;
 };

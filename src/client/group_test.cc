@@ -145,6 +145,24 @@ TEST_F(GroupTest, MemberLearnsItsRemovalBeforeTheOthers) {
   EXPECT_EQ(a_.group->view(), b_.group->view());
 }
 
+TEST_F(GroupTest, ViewIsNotConfirmedWhileAChangeIsLate) {
+  join_all();
+  etcd_.hold_history(true);
+  b_.group.reset();
+  loop_.run_for(seconds(30));
+  EXPECT_LT(c_.group->confirmed(), loop_.now() - seconds(29));
+  etcd_.hold_history(false);
+  EXPECT_EQ(c_.members(), "a1 ");
+  EXPECT_GT(c_.group->confirmed(), loop_.now() - seconds(6));
+}
+
+TEST_F(GroupTest, GroupAboveTheLimitOfAResponseIsReadInPages) {
+  for (int i = 0; i < 20; ++i) etcd_.put("/g/" + std::to_string(i), std::string(1000, 'x'));
+  etcd_.set_limits({.response_bytes = 5000});
+  join_all();
+  EXPECT_EQ(a_.group->view(), b_.group->view());
+}
+
 TEST_F(GroupTest, PausedMemberLearnsItsRemovalFromTheFirstCall) {
   join_all();
   a_.client.pause(true);
@@ -214,6 +232,15 @@ TEST_F(GroupTest, MemberJoinsOnceDespiteLostAnswers) {
     a_.group.reset();
     EXPECT_EQ(c_.members(), "");
   }
+}
+
+TEST_F(GroupTest, RefusedLeaseEndsTheGroup) {
+  etcd_.deny("LeaseGrant");
+  std::vector<Code> ends;
+  Group group(a_.client.api, "/g", GroupEntry{.address = "a", .data = {}},
+              {.on_change = [] {}, .on_end = [&](const Error& error) { ends.push_back(error.code); }});
+  loop_.run_for(seconds(20));
+  EXPECT_EQ(ends, std::vector{Code::Refused});
 }
 
 TEST_F(GroupTest, CallbackMayDestroyTheGroup) {

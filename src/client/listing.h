@@ -15,11 +15,10 @@ struct Listing {
   Revision revision = 0;      // of the store that was read. A watch that starts at revision + 1 misses nothing
 };
 
-// Reads the keys from `key` to `range_end` (as in RangeRequest) in pages, because servers and proxies limit the size of
-// a response. All pages have the revision of the first one. If the history of that revision is compacted in between,
-// the call begins again. Passes the complete listing to `done`, or an error:
+// Reads the keys from `key` to `range_end` (as in RangeRequest) with a Pager. If the history of the pages' revision is
+// compacted in between, the call begins again. Passes the complete listing to `done`, or an error:
 //   OutOfRange   the history was compacted during each of several attempts
-//   others       as Api::range(); all pages together must arrive within `timeout`
+//   others       as Pager::read_page(); all pages together must arrive within `timeout`
 void read_all(Api& api, std::string key, std::string range_end, Duration timeout, Api::Done<Listing> done);
 
 }  // namespace witan::client

@@ -72,6 +72,30 @@ TEST_F(ListingTest, LargeValuesMakeSmallPages) {
   EXPECT_GE(etcd_.requests("Range"), 10);
 }
 
+TEST_F(ListingTest, PagesShrinkToTheLimitOfAResponse) {
+  etcd_.set_limits({.response_bytes = 5000});
+  begin();
+  EXPECT_EQ(finish().value().kvs.size(), kKeys);
+}
+
+TEST_F(ListingTest, KeyAboveTheLimitOfAResponseIsAFinalError) {
+  etcd_.put("/a/0007", std::string(6000, 'x'));
+  etcd_.set_limits({.response_bytes = 5000});
+  begin();
+  const Result<Listing> listing = finish();
+  ASSERT_FALSE(listing);
+  EXPECT_EQ(listing.error().code, Code::Invalid);
+  EXPECT_TRUE(listing.error().message.contains("/a/0006")) << listing.error().message;
+}
+
+TEST_F(ListingTest, PagesOfTwoClustersAreNotMixed) {
+  begin();
+  run_to_page(2);
+  etcd_.restore(etcd_.revision() - 1, 2);
+  etcd_.erase("/a/0000");
+  EXPECT_EQ(finish().value().kvs.size(), kKeys - 1);
+}
+
 TEST_F(ListingTest, EmptyRangeHasARevision) {
   begin("/nothing/");
   const Result<Listing> listing = finish();

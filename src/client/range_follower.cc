@@ -5,9 +5,7 @@
 namespace witan::client {
 namespace {
 
-constexpr int64_t kChangesOfSlice = 1000;  // a few milliseconds; also the keys of a page
-constexpr Duration kFollowerTimeout = seconds(5);
-constexpr Duration kCheckEvery = seconds(3);
+constexpr int64_t kChangesOfSlice = 1000;  // a few milliseconds; also the most keys of a page
 
 }  // namespace
 
@@ -18,44 +16,29 @@ RangeFollower::RangeFollower(Api& api, std::string key, std::string range_end, H
 }
 
 void RangeFollower::restart() {
-  guard_ = std::make_unique<Guard>();
-  next_key_ = key_;
   revision_ = 0;
-  read_page();
-}
-
-void RangeFollower::read_page() {
-  api_.range({.key = next_key_, .range_end = range_end_, .limit = kChangesOfSlice, .revision = revision_},
-             kFollowerTimeout, guard_->wrap([this](Result<RangeResponse> page) { on_page(std::move(page)); }));
+  pager_.emplace(api_, RangeRequest{.key = key_, .range_end = range_end_, .limit = kChangesOfSlice});
+  pager_->read_rest([this](Result<RangeResponse> page) { on_page(std::move(page)); });
 }
 
 void RangeFollower::on_page(Result<RangeResponse> page) {
-  if (!page) {
-    if (!is_passing(page.error())) return stop(page.error());
-    return timer_.start(api_.pause(backoff_), [this] { read_page(); });
-  }
-  if (revision_ == 0) {
-    revision_ = page->header.revision;
-    cluster_ = page->header.cluster_id;
-  }
-  if (!page->kvs.empty()) next_key_ = page->kvs.back().key + '\0';
+  if (!page) return stop(page.error());
+  revision_ = pager_->revision();
   for (KeyValue& kv : page->kvs) handlers_.on_change({.kv = std::move(kv), .prev_kv = {}});
-  page->more ? read_page() : watch();
+  if (page->more) return;
+  watch_ = std::make_unique<ViewWatch>(
+      api_, ViewOptions{.key = key_, .range_end = range_end_, .start = ViewStart::after(*pager_), .own_stream = false},
+      ViewWatch::Handlers{.on_batch = [this](ViewBatch batch) { on_batch(std::move(batch)); },
+                          .on_end = [this](const ViewEnd& end) { stop(end.error); }});
+  handlers_.on_current();
 }
 
-void RangeFollower::watch() {
-  Watch::Handlers handlers;
-  handlers.on_batch = [this](WatchBatch batch) {
-    revision_ = batch.revision;
-    for (Event& event : batch.events) backlog_.push_back(std::move(event));
-    deliver();
-  };
-  // The next read shows whether the servers refuse the range for good.
-  handlers.on_end = [this](const WatchEnd& end) { stop({Code::OutOfRange, end.error.message}); };
-  watch_ = std::make_unique<Watch>(api_, WatchOptions{.key = key_, .range_end = range_end_, .start = revision_ + 1},
-                                   std::move(handlers));
-  timer_.start(kCheckEvery, [this] { check(); });
-  handlers_.on_current();
+void RangeFollower::on_batch(ViewBatch batch) {
+  backoff_.reset();
+  if (batch.revision == revision_) return;  // only the time has risen
+  revision_ = batch.revision;
+  for (Event& event : batch.events) backlog_.push_back(std::move(event));
+  deliver();
 }
 
 void RangeFollower::deliver() {
@@ -67,26 +50,14 @@ void RangeFollower::deliver() {
   backlog_.empty() ? handlers_.on_current() : deliver_.schedule();
 }
 
-// A watch cannot detect a restore to an older state. A failed read also moves the Api away from a member that is cut
-// off.
-void RangeFollower::check() {
-  const auto compare = [this, before = revision_](const Result<RangeResponse>& response) {
-    if (response && (response->header.cluster_id != cluster_ || response->header.revision < before)) {
-      return stop({Code::OutOfRange, "the cluster was restored"});
-    }
-    backoff_.reset();
-    timer_.start(kCheckEvery, [this] { check(); });
-  };
-  api_.range({.key = key_, .count_only = true}, kFollowerTimeout, guard_->wrap(compare));
-}
-
 // The pause keeps a follower that is slower than the compactions from reading without a break.
 void RangeFollower::stop(const Error& error) {
-  guard_.reset();
   watch_.reset();
   backlog_.clear();
-  timer_.start(api_.pause(backoff_),
-               [this, error] { error.code == Code::OutOfRange ? handlers_.on_stale() : handlers_.on_error(error); });
+  timer_.start(api_.pause(backoff_), [this, error] {
+    if (error.code == Code::OutOfRange || is_passing(error)) return handlers_.on_stale();
+    handlers_.on_error(error);
+  });
 }
 
 }  // namespace witan::client

@@ -5,24 +5,20 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <optional>
 #include <string>
 
 #include "base/function.h"
-#include "base/guard.h"
 #include "base/result.h"
 #include "client/api.h"
 #include "client/backoff.h"
 #include "client/messages.h"
-#include "client/watch.h"
+#include "client/pager.h"
+#include "client/view_watch.h"
 #include "env/once_per_turn.h"
 #include "env/timer.h"
 
 namespace witan::client {
-
-// Whether a read that has failed with the error may succeed later.
-inline bool is_passing(const Error& error) {
-  return error.code == Code::Unavailable || error.code == Code::Unknown || error.code == Code::Exhausted;
-}
 
 // Keeps trying while no server answers. All calls and callbacks run on the loop of the Api. Callbacks must not destroy
 // the follower.
@@ -47,26 +43,26 @@ class RangeFollower {
   Revision revision() const { return revision_; }
 
  private:
-  void read_page();
+  // Delivers the keys of a page, and starts the watch after the last page.
   void on_page(Result<RangeResponse> page);
-  void watch();
+  // Appends the events to the backlog.
+  void on_batch(ViewBatch batch);
+  // Delivers one slice of the backlog.
   void deliver();
-  void check();
+  // Drops the watch and the backlog, and calls on_stale or on_error after a pause.
   void stop(const Error& error);
 
   Api& api_;
   const std::string key_;
   const std::string range_end_;
   Handlers handlers_;
-  std::string next_key_;   // of the next page
   Revision revision_ = 0;  // of all pages, and then of the last change in backlog_; 0: no page has arrived
-  uint64_t cluster_ = 0;
-  std::unique_ptr<Watch> watch_;  // null until the last page has arrived
+  std::optional<Pager> pager_;
+  std::unique_ptr<ViewWatch> watch_;  // null until the last page has arrived
   std::deque<Event> backlog_;
   Backoff backoff_;
   env::Timer timer_;
   env::OncePerTurn deliver_;
-  std::unique_ptr<Guard> guard_;  // of the requests since restart()
 };
 
 }  // namespace witan::client

@@ -5,14 +5,12 @@
 #include <utility>
 
 #include "base/planted.h"
+#include "client/pager.h"
+#include "client/server_version.h"
 
 namespace witan::client {
 namespace {
 
-// Age at which a progress notification is trusted as a resume point.
-constexpr Duration kSettled = seconds(5);
-// Time that a server is given to send the history to a new watch.
-constexpr Duration kHistorySent = milliseconds(500);
 constexpr Duration kStatusTimeout = seconds(5);
 
 }  // namespace
@@ -34,7 +32,9 @@ Watch::~Watch() {
 // its deletions. on_response() drops the repeated events.
 WatchCreateRequest Watch::request() {
   pending_.clear();
-  progress_ = 0;
+  ++requests_;
+  answers_ = Answers::NoMember;
+  awaits_progress_ = false;
   const bool late = planted(Bug::WatchResumesLate) && next_ > options_.start;
   const Revision last = next_ > 1 && next_ != compacted_ ? next_ - 1 : next_;
   from_now_ = next_ == 0;
@@ -59,28 +59,40 @@ void Watch::on_response(WatchResponse response) {
   if (!pending_.empty()) deliver(pending_.back().back().kv.mod_revision);
 }
 
-// An old etcd server can send a progress notification before the events that the notification covers (etcd #15220). A
-// watch that resumed after the notified revision would miss these events. There are two defences:
-// 1. Notifications are ignored for kHistorySent, because etcd sends history to new watches only every 100 ms.
-// 2. A notification advances next_ only after the stream has worked for another kSettled.
+void Watch::request_progress() {
+  if (answers_ == Answers::NotAsked) return read_version();
+  if (answers_ != Answers::Ordered) return;
+  awaits_progress_ = true;
+  stream_.request_progress();
+}
+
+// The members of a cluster have different versions during an upgrade, so only the answer of the watch's member counts.
+// A member that refuses the call counts as old.
+void Watch::read_version() {
+  answers_ = Answers::Asking;
+  auto done = [this, request = requests_](const Result<std::string>& status) {
+    if (request != requests_) return;
+    if (!status) {
+      answers_ = is_passing(status.error()) ? Answers::NotAsked : Answers::Early;
+      return;
+    }
+    const ServerVersion version = ServerVersion::from_status(*status);
+    answers_ = version.member == member_ && version.orders_progress() ? Answers::Ordered : Answers::Early;
+    request_progress();
+  };
+  api_.call(ServerVersion::kPath, {}, Api::Effect::Reads, kStatusTimeout, guard_.wrap(done));
+}
+
+// An answer reaches all watches of the stream, also those that have not checked the version.
 void Watch::on_progress(Revision revision) {
-  const Instant now = api_.loop().now();
-  if (now - accepted_ < kHistorySent) return;
-  if (progress_ == 0 || now - progress_at_ > kSettled) {
-    if (next_ != 0) next_ = std::max(next_, progress_ + 1);
-    progress_ = revision;
-    progress_at_ = now;
-  }
-  if (!handlers_.on_progress) return;
-  // The callback may destroy the watch, which owns the handlers.
-  const auto alive = guard_.watch();
-  auto on_progress = std::move(handlers_.on_progress);
-  on_progress(revision);
-  if (!alive.expired()) handlers_.on_progress = std::move(on_progress);
+  if (!awaits_progress_ || !pending_.empty()) return;
+  awaits_progress_ = false;
+  deliver(revision);
 }
 
 void Watch::on_created(const ResponseHeader& header) {
-  accepted_ = api_.loop().now();
+  member_ = header.member_id;
+  answers_ = Answers::NotAsked;
   api_.saw(header);
   // The header of a lagging member may have a lower revision than this client has already seen.
   if (next_ == 0) next_ = api_.revision() + 1;

@@ -1,6 +1,7 @@
 // Watch: the changes of a key or of a range of keys, in order and without gaps, over any number of connections.
 #pragma once
 
+#include <cstdint>
 #include <memory>
 #include <string>
 #include <utility>
@@ -21,7 +22,7 @@ struct WatchOptions {
   std::string range_end;  // as in RangeRequest
   Revision start = 0;     // the first revision to deliver; 0: from now on, with all later writes of the Api
   bool prev_kv = false;   // events contain the state before the change
-  // Needed for request_progress(), because servers send no progress while any watch of the same stream is behind.
+  // Speeds up request_progress(), because servers send no progress while any watch of the same stream is behind.
   bool own_stream = false;
   // A batch that the server sends in fragments is delivered in these parts, because joining them takes linear time.
   bool in_parts = false;
@@ -54,8 +55,6 @@ class Watch final : private WatchStream::Watcher {
     Function<void(WatchEnd)> on_end;  // the last callback
     // A server has accepted the watch: all changes above `revision` will be delivered. Optional; called once.
     Function<void(Revision revision)> on_start;
-    // The answer to request_progress(): all changes up to `revision` were delivered. Optional.
-    Function<void(Revision revision)> on_progress = nullptr;
   };
 
   // `api` must outlive the watch.
@@ -65,12 +64,19 @@ class Watch final : private WatchStream::Watcher {
   Watch(const Watch&) = delete;
   Watch& operator=(const Watch&) = delete;
 
-  // Requests a progress notification. The caller must retry, because a server does not answer while it sends older
-  // changes. Answers in the first half second of a stream are ignored, because etcd before 3.4.25 and 3.5.8 can answer
-  // too early (etcd #15220).
-  void request_progress() { stream_.request_progress(); }
+  // Requests a batch without events that has the member's revision. The caller must retry, because a server does not
+  // answer while it sends older changes. Has no effect if lacks_progress().
+  void request_progress();
+  // Whether request_progress() has found that the present member may answer ahead of its events, as an old etcd does
+  // (etcd #15220). The periodic notifications of such a member are in order, and are delivered.
+  bool lacks_progress() const { return answers_ == Answers::Early; }
 
  private:
+  // The knowledge about the answers of the present member to requests for progress.
+  enum class Answers : uint8_t { NoMember, NotAsked, Asking, Ordered, Early };
+
+  // Sets answers_ by the version of the member.
+  void read_version();
   WatchCreateRequest request() override;
   void on_response(WatchResponse response) override;
   void on_progress(Revision revision) override;
@@ -89,10 +95,11 @@ class Watch final : private WatchStream::Watcher {
   Api::StartId start_ = 0;  // sets next_ before the Api's next write
   bool from_now_ = false;   // the request on the present stream has no revision
   Revision compacted_ = 0;  // a revision at which the history was compacted, and whose changes all exist
-  std::vector<std::vector<Event>> pending_;        // fragments of a response that is not complete; none is empty
-  Instant accepted_;                               // when a server accepted the watch on the present stream
-  Revision progress_ = 0;                          // an answer to request_progress() on this stream; 0: none
-  Instant progress_at_;                            // when progress_ arrived
+  std::vector<std::vector<Event>> pending_;  // fragments of a response that is not complete; none is empty
+  uint64_t requests_ = 0;                    // counts the calls of request(), each of which may reach another member
+  uint64_t member_ = 0;                      // has accepted the last request
+  Answers answers_ = Answers::NoMember;
+  bool awaits_progress_ = false;                   // only with Answers::Ordered
   const std::unique_ptr<WatchStream> own_stream_;  // null: the watch uses the stream of the Api
   WatchStream& stream_;
   WatchStream::WatchId id_ = 0;

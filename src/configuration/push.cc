@@ -16,7 +16,6 @@ namespace {
 using client::Compare;
 using client::CompareResult;
 
-constexpr size_t kChangesOfSlice = 500;  // about a millisecond
 constexpr Duration kProgressInterval = seconds(1);
 // The time for the other answers after a rejection, so that the result shows who accepts the version.
 constexpr Duration kLastAnswers = seconds(1);
@@ -47,7 +46,7 @@ Push::Push(client::Api& api, Keys keys, PushRequest request, Function<void(const
            Function<void(PushEnd)> done)
     : api_(api), keys_(std::move(keys)), request_(std::move(request)), on_progress_(std::move(on_progress)),
       done_(std::move(done)), phase_timer_(api.loop()), progress_timer_(api.loop()), setup_timer_(api.loop()),
-      pause_(api.loop()), next_slice_(api.loop(), [this] { apply_changes(); }) {
+      pause_(api.loop()) {
   pause_.start(Duration::zero(), [this] { start(); });
 }
 
@@ -81,63 +80,52 @@ void Push::take_lease() {
     lease_ = *lease;
     const auto on_lost = [this](client::LeaseId) { end({Code::Unavailable, "the push has lost its lease"}); };
     session_->listen({.on_lost = on_lost, .on_granted = {}, .on_renewed = {}});
-    list();
+    follow();
   });
 }
 
 // ---- The view -----------------------------------------------------------------------------------
 
-// Only the first listing must succeed, so that a push without servers fails soon.
-void Push::list() {
-  auto done = [this](Result<client::Listing> listing) {
-    if (ending_) return;
-    const bool first = watch_ == nullptr;
-    if (!listing && first) return end(after_read(std::move(listing).error()));
-    if (!listing) return setup_timer_.start(api_.pause(backoff_), [this] { list(); });
-    if (first) {
-      phase_timer_.start(request_.patience, [this] { on_timeout(); });
-      progress_timer_.start(kProgressInterval, [this] { report_progress(); });
-    }
-    replace_view(*std::move(listing));
+// A client::Cache does not keep the leases of keys, which tell live followers from foreign keys.
+void Push::follow() {
+  // Only the first listing has a time limit, so that a push without servers fails soon.
+  setup_timer_.start(request_.request_timeout, [this] {
+    end({Code::Unavailable, fmt::format("no server has sent the state of {} in time", keys_.name())});
+  });
+  client::RangeFollower::Handlers handlers;
+  handlers.on_change = [this](const client::Event& event) { apply(event); };
+  handlers.on_current = [this] { on_current(); };
+  handlers.on_stale = [this] {
+    stale_ = true;
+    follower_->restart();
   };
-  client::read_all(api_, keys_.state(), client::prefix_end(keys_.state()), request_.request_timeout,
-                   guard_.wrap(std::move(done)));
+  handlers.on_error = [this](const Error& error) { end(error); };
+  follower_.emplace(api_, keys_.state(), client::prefix_end(keys_.state()), std::move(handlers));
 }
 
-// A client::Cache does not keep the leases of keys, which tell live followers from foreign keys.
-void Push::replace_view(client::Listing listing) {
-  changes_.clear();
+void Push::drop_stale_view() {
+  if (!stale_) return;
+  stale_ = false;
   history_key_ = offer_key_ = {};
   history_ = History();
   tally_.take_reports();
-  for (client::KeyValue& kv : listing.kvs) changes_.push_back({.kv = std::move(kv)});
-  revision_ = listing.revision;
-  client::Watch::Handlers handlers;
-  handlers.on_batch = [this](client::WatchBatch batch) {
-    for (client::Event& event : batch.events) changes_.push_back(std::move(event));
-    revision_ = batch.revision;
-    next_slice_.schedule();
-  };
-  handlers.on_end = [this](const client::WatchEnd& ended) {
-    revision_ = 0;
-    ended.error.code == Code::OutOfRange ? list() : end(ended.error);
-  };
-  const client::WatchOptions options{
-      .key = keys_.state(), .range_end = client::prefix_end(keys_.state()), .start = revision_ + 1};
-  watch_ = std::make_unique<client::Watch>(api_, options, std::move(handlers));
-  next_slice_.schedule();
 }
 
-void Push::apply_changes() {
+void Push::on_current() {
   if (ending_) return;
-  for (size_t count = 0; count < kChangesOfSlice && !changes_.empty(); ++count) {
-    apply(changes_.front());
-    changes_.pop_front();
+  drop_stale_view();
+  if (revision_ == 0) {
+    setup_timer_.cancel();
+    phase_timer_.start(request_.patience, [this] { on_timeout(); });
+    progress_timer_.start(kProgressInterval, [this] { report_progress(); });
   }
-  changes_.empty() ? step() : next_slice_.schedule();
+  revision_ = follower_->revision();
+  step();
 }
 
 void Push::apply(const client::Event& event) {
+  if (ending_) return;
+  drop_stale_view();
   const client::KeyValue& kv = event.kv;
   const bool deleted = event.type == client::EventType::Delete;
   if (const std::string prefix = keys_.reports(); kv.key.starts_with(prefix)) {
@@ -156,7 +144,7 @@ void Push::apply(const client::Event& event) {
 
 // Derives the next write from the view.
 void Push::step() {
-  if (ending_ || sending_ || !changes_.empty() || revision_ < needed_) return;
+  if (ending_ || sending_ || !follower_->is_current() || revision_ < needed_) return;
   if (!history_) return end(history_.error());
   const bool offered = offer_key_.lease == lease_;
   if (phase_ == Phase::Waiting && offered) {
@@ -361,9 +349,9 @@ void Push::finish(Result<> outcome) {
   phase_timer_.cancel();
   progress_timer_.cancel();
   setup_timer_.cancel();
-  watch_.reset();
-  // A timer, because the session may be calling, and because cancel() must return before `done` runs.
+  // A timer, because the session or the follower may be calling, and because cancel() must return before `done` runs.
   pause_.start(Duration::zero(), [this, outcome = std::move(outcome)] {
+    follower_.reset();
     if (session_) session_->close();
     done_({.outcome = outcome,
            .version = phase_ == Phase::Waiting ? VersionId() : offer_.id,

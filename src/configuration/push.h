@@ -3,9 +3,7 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <deque>
 #include <map>
-#include <memory>
 #include <optional>
 #include <string>
 
@@ -14,12 +12,10 @@
 #include "base/result.h"
 #include "base/time.h"
 #include "client/backoff.h"
-#include "client/listing.h"
+#include "client/range_follower.h"
 #include "client/session.h"
-#include "client/watch.h"
 #include "configuration/format.h"
 #include "configuration/tally.h"
-#include "env/once_per_turn.h"
 #include "env/timer.h"
 
 namespace witan::configuration {
@@ -81,9 +77,12 @@ class Push {
  private:
   void start();
   void take_lease();
-  void list();
-  void replace_view(client::Listing listing);
-  void apply_changes();
+  // Starts to read and watch the keys of the view.
+  void follow();
+  // Empties a stale view when the first result of the next listing arrives, so that the reports stay during an outage.
+  void drop_stale_view();
+  // Starts the timers with the first complete view, and takes the next step with each.
+  void on_current();
   void apply(const client::Event& event);
 
   void step();
@@ -111,14 +110,14 @@ class Push {
   std::optional<client::Session> session_;
   client::LeaseId lease_ = 0;
 
-  // The view: the keys below Keys::state() at revision_, once changes_ is empty.
-  client::Revision revision_ = 0;  // 0: a listing is in progress
-  std::deque<client::Event> changes_;
+  // The view: the keys below Keys::state(), which are those of revision_ while the follower is current.
+  client::Revision revision_ = 0;  // 0: the first listing is in progress
+  bool stale_ = false;
   client::KeyValue history_key_;
   Result<History> history_;  // in history_key_
   client::KeyValue offer_key_;
   Tally tally_;
-  std::unique_ptr<client::Watch> watch_;
+  std::optional<client::RangeFollower> follower_;
 
   Phase phase_ = Phase::Waiting;
   Offer offer_;                     // the value that the key should have
@@ -133,7 +132,6 @@ class Push {
   env::Timer setup_timer_;  // until the push has a lease and a view
   env::Timer pause_;
   client::Backoff backoff_;
-  env::OncePerTurn next_slice_;
   Guard guard_;
 };
 

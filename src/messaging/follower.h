@@ -1,18 +1,17 @@
 // Follower: reads and watches the keys of a group, and delivers its events in order (rule G5).
 #pragma once
 
-#include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
 #include "base/function.h"
-#include "base/guard.h"
 #include "base/result.h"
 #include "client/api.h"
 #include "client/backoff.h"
-#include "client/listing.h"
-#include "client/watch.h"
+#include "client/pager.h"
+#include "client/view_watch.h"
 #include "env/timer.h"
 #include "messaging/event.h"
 #include "messaging/roster.h"
@@ -39,23 +38,26 @@ class Follower {
   Revision revision() const { return revision_; }
 
  private:
+  // Reads the keys from the first one.
   void list();
-  void on_listing(const client::Listing& listing);
+  // Collects the keys of a page.
+  void on_page(Result<client::RangeResponse> page);
+  // Replaces the roster by listed_, delivers the View or a Gap, and starts the watch.
+  void adopt_listing();
+  // Applies changes to the roster, and delivers their events.
+  void on_batch(const client::ViewBatch& batch);
+  // Reports a refusal, and lists again after a pause.
   void on_failure(const Error& error);
-  void check_later();
-  void on_checked(const client::ResponseHeader& header, Revision before);
 
   client::Api& api_;
   Handlers handlers_;
   Roster roster_;
   Revision revision_ = 0;
-  Revision newest_ = 0;                   // the highest revision that the cluster is known to have reached
-  uint64_t restores_ = 0;                 // Api::restores() at the last listing
-  uint64_t listings_ = 0;                 // the answers to checks of earlier listings are ignored
-  std::unique_ptr<client::Watch> watch_;  // null during a listing
+  std::optional<client::Pager> pager_;
+  std::vector<client::KeyValue> listed_;      // the pages so far
+  std::unique_ptr<client::ViewWatch> watch_;  // null during a listing
   client::Backoff backoff_;
-  env::Timer timer_;  // for the next listing or check
-  Guard guard_;
+  env::Timer timer_;  // for the next listing
 };
 
 }  // namespace witan::messaging

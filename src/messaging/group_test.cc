@@ -194,7 +194,18 @@ TEST_F(MessagingGroup, CompactionOfMissedEventsGivesAGap) {
   EXPECT_EQ(q.seen, "view: gap:a !seen ");
 }
 
+TEST_F(MessagingGroup, EarlyProgressOfAnOldEtcdSkipsNoBroadcast) {
+  settle();
+  etcd.hold_history(true);
+  p.send("late");
+  loop.run_for(seconds(30));
+  etcd.hold_history(false);
+  settle();
+  EXPECT_THAT(q.seen, HasSubstr("!late"));
+}
+
 TEST_F(MessagingGroup, QuietGroupGetsNoGapAfterACompaction) {
+  etcd.set_version(client::FakeEtcd::kNewVersion);
   for (int i = 0; i < 5; ++i) etcd.put("/elsewhere", "1");
   loop.run_for(seconds(20));
   etcd.compact(etcd.revision());

@@ -48,8 +48,10 @@ const client::KeyValue* first_key(const client::TxnResponse& response, size_t op
 
 Membership::Membership(client::Session& session, const Follower& follower, Member self, Rng rng, Handlers handlers)
     : session_(session), follower_(follower), self_(std::move(self)), rng_(rng), handlers_(std::move(handlers)),
-      listener_(
-          session.listen({.on_lost = [](LeaseId) {}, .on_granted = [this](LeaseId) { proceed(); }, .on_renewed = {}})),
+      listener_(session.listen({.on_lost = [](LeaseId) {},
+                                .on_granted = [this](LeaseId) { proceed(); },
+                                .on_renewed = {},
+                                .on_refused = [this](const Error& error) { handlers_.on_refused(error); }})),
       timer_(session.api().loop()) {
   timer_.start(Duration::zero(), [this] { proceed(); });
 }

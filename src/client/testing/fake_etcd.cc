@@ -226,6 +226,7 @@ class FakeEtcd::Connection final : public env::ConnectionHandler, private wire::
 
   // As etcd, is silent while a watch of the stream begins in the future.
   void answer_progress(wire::StreamId stream) {
+    if (etcd_.version_ != kOldVersion && etcd_.held_after_ < etcd_.applied(member_)) return;
     const auto is_future = [&](const auto& each) {
       return each.first.first == stream && each.second.request.start_revision > etcd_.applied(member_);
     };
@@ -240,8 +241,7 @@ class FakeEtcd::Connection final : public env::ConnectionHandler, private wire::
   }
 
   void pump(Watcher& watcher) {
-    if (etcd_.history_held_) return;
-    const Revision applied = etcd_.applied(member_);
+    const Revision applied = std::min(etcd_.applied(member_), etcd_.held_after_);
     std::vector<Event> events;
     const auto revision = [](const Event& event) { return event.kv.mod_revision; };
     const auto begin = std::ranges::lower_bound(etcd_.history_, watcher.next, {}, revision);
@@ -321,8 +321,8 @@ void FakeEtcd::set_lag(size_t member, bool lags) {
   for (const auto& connection : connections_) connection->pump();
 }
 
-void FakeEtcd::hold_history(bool held) {
-  history_held_ = held;
+void FakeEtcd::hold_history_after(Revision revision) {
+  held_after_ = revision;
   for (const auto& connection : connections_) connection->pump();
 }
 
@@ -385,13 +385,20 @@ void FakeEtcd::commit() {
 
 FakeEtcd::Reply FakeEtcd::execute(std::string_view method, std::string_view request) {
   Reply reply;
+  if (denied_.contains(method)) return {wire::GrpcStatus::PermissionDenied, "etcdserver: permission denied"};
   if (method == "Authenticate") return authenticate(parse<AuthenticateRequest>(request));
   if (method == "Range") {
     const auto read = parse<RangeRequest>(request);
     if (read.revision != 0 && read.revision < compacted_) {
       return {wire::GrpcStatus::OutOfRange, kCompactedText};
     }
+    if (read.revision > revision_) {
+      return {wire::GrpcStatus::OutOfRange, "etcdserver: mvcc: required revision is a future revision"};
+    }
     reply.bytes = encode(range(read));
+    if (reply.bytes.size() > limits_.response_bytes) {
+      return {wire::GrpcStatus::ResourceExhausted, "grpc: trying to send message larger than max"};
+    }
   } else if (method == "Put") {
     PutResponse response = put(parse<PutRequest>(request));
     commit();
@@ -403,8 +410,12 @@ FakeEtcd::Reply FakeEtcd::execute(std::string_view method, std::string_view requ
     response.header = header();
     reply.bytes = encode(response);
   } else if (method == "Txn") {
+    if (request.size() > limits_.request_bytes) {
+      return {wire::GrpcStatus::InvalidArgument, "etcdserver: request is too large"};
+    }
     return txn(parse<TxnRequest>(request));
   } else if (method == "Status") {
+    reply.bytes = encode(LeaseRevokeResponse{.header = header()});  // a message with only the header
     FieldWriter(reply.bytes).bytes(2, version_);
   } else if (method == "LeaseGrant") {
     return grant(parse<LeaseGrantRequest>(request));
@@ -457,7 +468,7 @@ RangeResponse FakeEtcd::range(const RangeRequest& request) const {
   for (auto it = keys.lower_bound(request.key); it != keys.end() && in_range(it->first, request.key, request.range_end);
        ++it) {
     ++response.count;
-    add_to(response, it->second, request);
+    if (!request.count_only) add_to(response, it->second, request);
   }
   return response;
 }
@@ -561,6 +572,9 @@ FakeEtcd::Reply FakeEtcd::txn(const TxnRequest& request) {
   const auto is_put = [](const RequestOp& op) { return std::holds_alternative<PutRequest>(op.request); };
   const std::optional<Reply> refused = write_refusal(request.use_reserve);
   if (refused && std::ranges::any_of(request.success, is_put)) return *refused;
+  if (std::max({request.compare.size(), request.success.size(), request.failure.size()}) > limits_.operations) {
+    return {wire::GrpcStatus::InvalidArgument, "etcdserver: too many operations in txn request"};
+  }
   TxnResponse response;
   response.succeeded = std::ranges::all_of(request.compare, [&](const Compare& each) { return holds(each); });
   const std::vector<RequestOp>& ops = response.succeeded ? request.success : request.failure;

@@ -70,7 +70,9 @@ class FakeEtcd {
   // Deletes the history: watches and reads from below `revision` fail.
   void compact(Revision revision) { compacted_ = revision; }
   // With the default version, a watch from the compacted revision lacks its deletions (etcd #18089).
+  // Requests for progress are also answered ahead of events (etcd #15220).
   static constexpr std::string_view kOldVersion = "3.4.23";
+  static constexpr std::string_view kNewVersion = "3.7.1";
   void set_version(std::string_view version) { version_ = version; }
   void end_lease(LeaseId lease);
   // Returns to the state of an earlier revision, as a cluster that is restored from a backup, and breaks all
@@ -88,8 +90,19 @@ class FakeEtcd {
   void set_lag(size_t member, bool lags);
   // Whether responses of watches are split into one response for each event.
   void set_fragments(bool fragments) { fragments_ = fragments; }
-  // While the history is held, watches receive nothing, but requests for progress are answered (etcd #15220).
-  void hold_history(bool held);
+  // While the history is held, watches receive nothing. Only kOldVersion answers requests for progress meanwhile.
+  void hold_history(bool held) { hold_history_after(held ? 0 : INT64_MAX); }
+  // The same, but watches receive the changes up to `revision`.
+  void hold_history_after(Revision revision);
+  // Requests above a limit get etcd's error.
+  struct Limits {
+    size_t operations = SIZE_MAX;      // of a transaction
+    size_t request_bytes = SIZE_MAX;   // of a transaction
+    size_t response_bytes = SIZE_MAX;  // of a range
+  };
+  void set_limits(Limits limits) { limits_ = limits; }
+  // Answers all later requests of a unary method ("Range") with "permission denied".
+  void deny(const std::string& method) { denied_.insert(method); }
   // Sends a progress notification on every watch.
   void send_progress();
 
@@ -178,7 +191,9 @@ class FakeEtcd {
   std::string version_{kOldVersion};
   Writes writes_ = Writes::All;
   bool fragments_ = false;
-  bool history_held_ = false;
+  Revision held_after_ = INT64_MAX;
+  Limits limits_;
+  std::set<std::string, std::less<>> denied_;
   std::optional<User> user_;  // empty: authentication is not enabled
   int token_ = 1;
   Instant last_deadline_;
