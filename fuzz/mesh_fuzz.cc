@@ -8,6 +8,7 @@
 #include "api/consul/federation/greeting.h"
 #include "api/consul/prepared/definition.h"
 #include "base/check.h"
+#include "client/server_version.h"
 #include "dns/part.h"
 #include "mesh/config_entries.h"
 #include "mesh/signer.h"
@@ -58,6 +59,10 @@ void fuzz_proxy(std::string_view text) {
 
 void fuzz_links(std::string_view text) {
   check_round_trip(text, mirror::decode_checkpoint);
+  for (const auto& version :
+       {client::ServerVersion::from_status(text), client::ServerVersion{.text = std::string(text)}}) {
+    CHECK(version.orders_progress() || !version.keeps_compacted_deletions());
+  }
   check_round_trip(text, api::consul::decode_greeting);
   check_round_trip(text, api::consul::parse_query);
   if (const auto part = dns::Part::parse(text)) CHECK(part->catalog.service_count() <= text.size());

@@ -1,6 +1,8 @@
 """`witan mirror` between real clusters, from Witan and from Debian's etcd."""
 
+import json
 import random
+import threading
 
 import pytest
 
@@ -8,8 +10,11 @@ import access
 import client
 import harness
 import mesh
+import releases
 from consul_server import call, eventually
 from mesh import run
+
+CHECKPOINT = b"/witan/mirrors/%2fa%2f*/checkpoint"
 
 
 class Pair(mesh.Scene):
@@ -21,6 +26,9 @@ class Pair(mesh.Scene):
 
     def mirror(self, *flags):
         return self.start("mirror", harness.require_witan(), *self.words, *flags)
+
+    def verify(self, *flags, code=0):
+        return mesh.json_lines(run(*self.words, "--verify", "--json", *flags, code=code))[0]
 
     def is_equal(self):
         return pairs_of(self.source) == pairs_of(self.copy)
@@ -91,7 +99,7 @@ def test_write_is_refused_after_another_mirror_has_changed_the_checkpoint(pair):
     mirror = pair.mirror().says("following")
     pair.source.put(b"/a/first")
     eventually(pair.is_equal)
-    pair.copy.put(b"/witan/mirrors/%2fa%2f*/checkpoint", b'{"version":1,"cluster":1,"prefix":"/b/","revision":1}')
+    pair.copy.put(CHECKPOINT, b'{"version":1,"cluster":1,"prefix":"/b/","revision":1}')
     pair.source.put(b"/a/late")
     assert mirror.says("the leadership or the checkpoint has changed").wait_exit() == 1
     assert pair.copy.value(b"/a/late") is None
@@ -171,6 +179,7 @@ def test_mirror_needs_exactly_the_documented_rights(tmp_path):
         source.root.add_user("reader", b"/a/", kind=access.READ)
         source.root.add_user("stranger", b"/b/")
         copy.root.add_user("writer", b"/a/", b"/witan/mirrors/")
+        copy.root.add_user("auditor", b"/a/", b"/witan/mirrors/", kind=access.READ)
         copy.root.add_user("data", b"/a/")
         copy.root.add_user("checkpoint", b"/witan/mirrors/")
 
@@ -187,6 +196,7 @@ def test_mirror_needs_exactly_the_documented_rights(tmp_path):
             mirror = scene.start("mirror", harness.require_witan(), *words("reader", "writer")).says("following")
             source.root.put(b"/a/2", b"later")
             eventually(lambda: pairs_of(copy.root) == [(b"/a/1", b"secret"), (b"/a/2", b"later")])
+            assert "the copy equals" in run(*words("reader", "auditor"), "--verify")
             source.root.revoke("reader")
             assert mirror.says("permission denied").wait_exit() == 1
 
@@ -205,3 +215,119 @@ def test_mirror_continues_after_a_full_quota(make_cluster, tmp_path):
         destination.start().wait_ready()
         assert harness.etcdctl(destination.endpoint, "alarm", "disarm").code == 0
         eventually(pair.is_equal, 30)
+
+
+def write_revisions(server, count):
+    """Writes each key in a revision of its own. etcd 3.4 sends such a history at 1,000 revisions in 100 ms."""
+
+    def write(first):
+        with client.Client(server.endpoint) as etcd:
+            for number in range(first, count, 4):
+                etcd.put(b"/a/%d" % number)
+
+    threads = [threading.Thread(target=write, args=(first,)) for first in range(4)]
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join()
+
+
+@pytest.fixture
+def fast_etcd_pair(make_cluster, tmp_path):
+    source = make_cluster(1, "etcd", extra=("--unsafe-no-fsync",))[0]
+    with Pair(tmp_path, source, make_cluster(1, "witan")[0]) as made:
+        yield made
+
+
+def test_once_ends_only_with_the_whole_history_of_an_old_etcd(fast_etcd_pair):
+    pair = fast_etcd_pair
+    run(*pair.words, "--once")
+    write_revisions(pair.servers[0], 12_000)
+    pair.source.put(b"/b")  # no event proves the last revision
+    assert "wrote 12000 changes" in run(*pair.words, "--once")
+    assert pair.is_equal()
+
+
+@pytest.mark.accept
+@pytest.mark.etcd
+def test_running_mirror_copies_a_long_history_of_an_old_etcd(fast_etcd_pair):
+    pair = fast_etcd_pair
+    run(*pair.words, "--once")
+    write_revisions(pair.servers[0], 70_000)
+    pair.mirror().says("continuing")
+    found = pair.verify()
+    assert (found["keys"], found["at_checkpoint"]) == (70_000, True)
+
+
+@pytest.mark.parametrize("kind", ["witan", "etcd"])
+def test_mirror_fits_the_destination_and_waits_for_a_key_that_cannot_fit(make_cluster, tmp_path, kind):
+    destination = make_cluster(1, kind, max_request_bytes=20_000, extra=("--max-txn-ops=16",))[0]
+    with Pair(tmp_path, make_cluster(1, "witan")[0], destination) as pair:
+        put_all(pair.source, [(b"/a/%03d" % number, b"x" * 50 * number) for number in range(120)])
+        run(*pair.words, "--once")
+        assert pair.is_equal()
+        pair.source.put(b"/a/large", b"x" * 1_000_000)
+        pair.source.put(b"/a/later")
+        assert '"/a/large"' in run(*pair.words, "--once", code=1)
+        mirror = pair.mirror().says('"/a/large"')
+        pair.source.delete(b"/a/large")
+        mirror.says("up to date again")
+        assert pair.is_equal()
+
+
+def test_waiting_mirror_with_overwrite_does_not_erase_the_copy_of_a_lost_source(pair, tmp_path):
+    for number in range(5):
+        pair.source.put(b"/a/%d" % number)
+    pair.copy.put(b"/a/foreign")
+    mirrors = [pair.mirror("--overwrite").says("following"), pair.mirror("--overwrite").says("waiting")]
+    source = pair.servers[0]
+    source.stop()
+    source.data_dir = tmp_path / "empty"
+    source.start().wait_ready()
+    assert [mirror.says("has lost its data").wait_exit() for mirror in mirrors] == [1, 1]
+    assert len(pairs_of(pair.copy)) == 5
+
+
+@from_both
+def test_verify_names_the_differences_and_repairs_them_beside_a_running_mirror(pair):
+    put_all(pair.source, [(b"/a/%d" % number, b"1") for number in range(100)])
+    pair.mirror().says("following")
+    assert pair.verify()["equal"]
+    pair.copy.delete(b"/a/1")
+    put_all(pair.copy, [(b"/a/2", b"other"), (b"/a/x\x1b[2J\xff", b"")])
+    found = pair.verify(code=3)
+    assert [found[field] for field in ("equal", "keys", "missing", "different", "extra")] == [False, 100, 1, 1, 1]
+    assert found["examples"][0] == {"kind": "missing", "key": "/a/1"}
+    printed = run(*pair.words, "--verify", code=3)
+    assert ("different  /a/2" in printed, "--repair" in printed, "\x1b" in printed) == (True, True, False)
+    assert pair.verify("--repair")["repair"]["changes"] == 3
+    assert pair.is_equal()
+    pair.source.put(b"/a/later")
+    eventually(pair.is_equal)
+
+
+def test_repair_replaces_no_foreign_keys(pair):
+    pair.copy.put(b"/a/own")
+    assert "--verify" in run(*pair.words, "--repair", code=2)
+    assert "--repair" in run(*pair.words, "--verify", "--overwrite", code=2)
+    assert "--overwrite" in run(*pair.words, "--verify", "--repair", code=1)
+    assert pair.verify(code=3)["extra"] == 1
+
+
+@pytest.mark.accept
+@pytest.mark.released
+def test_incomplete_copy_of_a_released_mirror_is_repaired_and_both_programs_continue(fast_etcd_pair):
+    pair = fast_etcd_pair
+    released = pair.start("released", releases.program("d5b3b0e"), *pair.words).says("following")
+    eventually(lambda: json.loads(pair.copy.value(CHECKPOINT))["revision"] > 0)
+    released.stop()
+    write_revisions(pair.servers[0], 90_000)
+    released.start().says("continuing")
+    assert pair.verify(code=3)["missing"] > 0
+    pair.verify("--repair")
+    pair.source.put(b"/a/by the release")
+    eventually(lambda: pair.copy.value(b"/a/by the release") is not None)
+    released.stop()
+    pair.source.put(b"/a/by this program")
+    assert "comparing" not in run(*pair.words, "--once")
+    assert pair.verify()["keys"] == 90_002

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstddef>
+#include <cstdint>
 #include <deque>
 #include <optional>
 #include <string>
@@ -13,6 +14,8 @@
 
 namespace witan::mirror {
 
+inline constexpr std::string_view kOwnKeys = "/witan/";  // belong to their cluster, and are never copied
+
 struct Prefixes {
   std::string source;
   std::string destination;
@@ -21,6 +24,8 @@ struct Prefixes {
   Result<> check() const;
   // Nullopt for a key that is not copied, because it is below /witan/ in one of the clusters. `key` is of the source.
   std::optional<std::string> copy_of(std::string_view key) const;
+  // The reverse of copy_of().
+  std::string original_of(const std::string& copy) const { return source + copy.substr(destination.size()); }
   bool overlap() const { return source.starts_with(destination) || destination.starts_with(source); }
 };
 
@@ -30,6 +35,19 @@ struct Change {
   client::Revision revision = 0;     // in the source; 0: found by a comparison
 };
 
+// The first changes of the queue, which make one transaction.
+struct Portion {
+  size_t changes = 0;
+  size_t bytes = 0;
+  std::optional<client::Revision> next_revision;  // of the first change that remains
+  bool divides_revision = false;                  // the portion has changes of that revision, too
+};
+
+enum class Limit : uint8_t { Operations, Bytes };
+// Returns the limit of a transaction that an error of a server names.
+std::optional<Limit> exceeded_limit(const Error& error);
+
+// No request tells the limits of a server, so the queue learns them from refusals.
 class Changes {
  public:
   // With the checkpoint, a transaction stays within etcd's default limits of 128 operations and 1.5 MiB.
@@ -41,14 +59,33 @@ class Changes {
   bool empty() const { return queue_.empty(); }
   size_t bytes() const { return bytes_; }
   // Requires a change.
-  client::Revision first_revision() const { return queue_.front().revision; }
+  const Change& front() const { return queue_.front(); }
+  // Drops all changes, and keeps the limits.
+  void clear();
 
-  // Removes the writes of the next transaction: whole revisions with different keys, or else a part of the first one.
-  std::vector<client::RequestOp> take();
+  // Chooses whole revisions with different keys, or else a part of the first revision. Empty only without changes.
+  Portion next_portion() const;
+  std::vector<client::RequestOp> operations(const Portion& portion) const;
+  // The destination has written the portion.
+  void remove(const Portion& portion);
+  // The destination has refused a portion of several changes. The next portion is smaller.
+  void on_refused(const Portion& portion, Limit limit);
 
  private:
+  struct Size {
+    size_t changes = kMaxOperations;
+    size_t bytes = kMaxBytes;
+  };
+
+  // Returns how many of the first changes have different keys and fit into `size`. The first change always fits.
+  size_t count_fitting(Size size) const;
+  // Whether the first `count` changes end with the last change of a revision. Requires count > 0.
+  bool ends_revision(size_t count) const;
+
   std::deque<Change> queue_;
   size_t bytes_ = 0;
+  Size usual_;    // half of a refused size, so that few refusals follow
+  Size largest_;  // just below a refused size; for a revision that would otherwise be divided. usual_ <= largest_
 };
 
 }  // namespace witan::mirror

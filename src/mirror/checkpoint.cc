@@ -23,10 +23,9 @@ std::string election_name(std::string_view prefix) { return mirror_key(prefix, "
 std::string encode(const Checkpoint& checkpoint) {
   wire::JsonWriter out;
   out.open('{').field("version", kCheckpointVersion).field("cluster", checkpoint.cluster);
-  return out.field("prefix", wire::url_encode(checkpoint.prefix, "/"))
-      .field("revision", checkpoint.revision)
-      .close('}')
-      .take();
+  out.field("prefix", wire::url_encode(checkpoint.prefix, "/")).field("revision", checkpoint.revision);
+  out.optional("comparing", checkpoint.comparing).optional("partial", checkpoint.partial);
+  return out.close('}').take();
 }
 
 Result<Checkpoint> decode_checkpoint(std::string_view value) {
@@ -35,10 +34,17 @@ Result<Checkpoint> decode_checkpoint(std::string_view value) {
   const std::optional<std::string> prefix = wire::url_decode(in["prefix"].text());
   const auto cluster = in["cluster"].number<uint64_t>();
   const auto revision = in["revision"].number<uint64_t>();
-  if (in["version"].number<uint32_t>() != kCheckpointVersion || !document.check() || !prefix || revision >= INT64_MAX) {
+  const auto comparing = in["comparing"].number<uint64_t>();
+  const bool partial = in["partial"].flag();
+  if (in["version"].number<uint32_t>() != kCheckpointVersion || !document.check() || !prefix ||
+      std::max(revision, comparing) >= INT64_MAX) {
     return fail(Code::Corrupt, "the checkpoint is unreadable; a newer release may have written it");
   }
-  return Checkpoint{cluster, *prefix, static_cast<client::Revision>(revision)};
+  return Checkpoint{.cluster = cluster,
+                    .prefix = *prefix,
+                    .revision = static_cast<client::Revision>(revision),
+                    .comparing = static_cast<client::Revision>(comparing),
+                    .partial = partial};
 }
 
 }  // namespace witan::mirror

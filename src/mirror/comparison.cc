@@ -1,83 +1,83 @@
 #include "mirror/comparison.h"
 
-#include <algorithm>
-#include <map>
 #include <optional>
 #include <utility>
+
+#include "base/check.h"
 
 namespace witan::mirror {
 namespace {
 
-constexpr int64_t kMostKeysInPage = 2048;
-constexpr size_t kWantedPageBytes = size_t{2} << 20;
+// A page of large values may exceed its time on a slow link. After this many losses, the pager requests a single key.
+constexpr int kMostLostPages = 3;
 
-size_t page_bytes(const client::RangeResponse& page) {
-  size_t bytes = 0;
-  for (const client::KeyValue& one : page.kvs) bytes += one.key.size() + one.value.size();
-  return bytes;
+client::Pager pager_of(client::Api& api, const std::string& prefix, client::Revision revision) {
+  client::RangeRequest range = range_of(prefix);
+  range.revision = revision;
+  return {api, std::move(range), revision == 0 ? client::Pager::Revisions::Latest : client::Pager::Revisions::One};
+}
+
+// Removes and returns the first of `keys` if it is `key`.
+std::optional<client::KeyValue> take_key(std::deque<client::KeyValue>& keys, const std::string& key) {
+  if (keys.empty() || keys.front().key != key) return std::nullopt;
+  client::KeyValue first = std::move(keys.front());
+  keys.pop_front();
+  return first;
 }
 
 }  // namespace
 
-client::RangeRequest range_of(const std::string& prefix, const std::string& from) {
-  const std::string key = prefix + from;
-  return {.key = key.empty() ? std::string(1, '\0') : key, .range_end = client::prefix_end(prefix)};
+Comparison::Comparison(const Clusters& clusters, Revisions revisions)
+    : prefixes_(clusters.prefixes), source_{.name = "source",
+                                            .prefix_size = prefixes_.source.size(),
+                                            .pager = pager_of(clusters.source, prefixes_.source, revisions.source)},
+      destination_{.name = "destination",
+                   .prefix_size = prefixes_.destination.size(),
+                   .pager = pager_of(clusters.destination, prefixes_.destination, revisions.destination)} {
+  CHECK(revisions.source > 0);
 }
 
-void Comparison::step(Changes& changes, Function<void(Result<>)> done) {
-  client::RangeRequest request = range_of(prefixes_.source, next_);
-  request.limit = limit_;
-  request.revision = revision_;
-  // A page of unexpectedly large values may exceed the limit of an answer, or its time.
-  auto finish = guard_.wrap([this, &changes, done = std::move(done)](Result<> result) mutable {
-    const bool is_too_large =
-        !result && (result.error().code == Code::Exhausted || result.error().code == Code::Unknown);
-    if (!is_too_large || limit_ == 1) return done(std::move(result));
-    limit_ = std::max<int64_t>(limit_ / 16, 1);
-    step(changes, std::move(done));
-  });
-  source_.range(request, kRequestTimeout,
-                guard_.wrap([this, &changes, finish = std::move(finish)](auto source) mutable {
-                  if (!source) return finish(Result<>(source.error()));
-                  client::RangeRequest copies = range_of(prefixes_.destination, next_);
-                  copies.limit = limit_;
-                  destination_.range(copies, kRequestTimeout,
-                                     guard_.wrap([this, &changes, source = std::move(*source),
-                                                  finish = std::move(finish)](auto destination) mutable {
-                                       if (!destination) return finish(Result<>(destination.error()));
-                                       merge(std::move(source), std::move(*destination), changes);
-                                       finish(Result<>());
-                                     }));
-                }));
+void Comparison::step(Done done) {
+  Side& side = source_.needs_page() ? source_ : destination_;
+  CHECK(side.needs_page(), "merge() leaves a side without keys");
+  side.pager.read_page(kRequestTimeout,
+                       [this, &side, done = std::move(done)](Result<client::RangeResponse> page) mutable {
+                         if (!page && page.error().code == Code::Unknown && lost_pages_ < kMostLostPages) {
+                           ++lost_pages_;
+                           return step(std::move(done));
+                         }
+                         if (!page) return done(described(side.name, page.error()));
+                         lost_pages_ = 0;
+                         for (client::KeyValue& kv : page->kvs) {
+                           kv.key.erase(0, side.prefix_size);
+                           side.keys.push_back(std::move(kv));
+                         }
+                         done(merge());
+                       });
 }
 
-// Both pages are complete up to the lower one of their last keys.
-void Comparison::merge(client::RangeResponse source, client::RangeResponse destination, Changes& changes) {
-  const size_t bytes = std::max(page_bytes(source), page_bytes(destination));
-  limit_ = std::clamp<int64_t>(bytes < kWantedPageBytes ? limit_ * 2 : limit_ / 2, 1, kMostKeysInPage);
-  std::optional<std::string> last;
-  std::map<std::string, std::pair<client::KeyValue*, client::KeyValue*>> pairs;  // by suffix
-  for (client::RangeResponse* const page : {&source, &destination}) {
-    const size_t length = (page == &source ? prefixes_.source : prefixes_.destination).size();
-    for (client::KeyValue& one : page->kvs) {
-      auto& pair = pairs[one.key.substr(length)];
-      (page == &source ? pair.first : pair.second) = &one;
-    }
-    if (!page->more || page->kvs.empty()) continue;
-    const std::string suffix = page->kvs.back().key.substr(length);
-    last = std::min(last.value_or(suffix), suffix);
+std::vector<Difference> Comparison::merge() {
+  std::vector<Difference> differences;
+  while (!finished() && !source_.needs_page() && !destination_.needs_page()) {
+    std::optional<Difference> difference = compare_lowest_key();
+    if (difference) differences.push_back(*std::move(difference));
   }
-  for (auto& [suffix, pair] : pairs) {
-    if (last && suffix > *last) break;
-    const auto [original, copy] = pair;
-    keys_ += original != nullptr ? 1 : 0;
-    std::optional<std::string> key = prefixes_.copy_of(prefixes_.source + suffix);
-    if (!key || (original != nullptr && copy != nullptr && original->value == copy->value && copy->lease == 0))
-      continue;
-    changes.add({std::move(*key), original != nullptr ? std::optional(std::move(original->value)) : std::nullopt});
-  }
-  finished_ = !last;
-  if (last) next_ = *last + '\0';
+  return differences;
+}
+
+std::optional<Difference> Comparison::compare_lowest_key() {
+  const bool source_is_lower =
+      destination_.has_ended() || (!source_.has_ended() && source_.keys.front().key < destination_.keys.front().key);
+  const std::string suffix = (source_is_lower ? source_ : destination_).keys.front().key;
+  std::optional<client::KeyValue> original = take_key(source_.keys, suffix);
+  const std::optional<client::KeyValue> copy = take_key(destination_.keys, suffix);
+
+  std::optional<std::string> key = prefixes_.copy_of(prefixes_.source + suffix);
+  if (!key) return std::nullopt;
+  if (!original) return Difference{.kind = Difference::Kind::Extra, .repair = {.key = *std::move(key)}};
+  if (copy && copy->value == original->value && copy->lease == 0) return std::nullopt;
+  return Difference{.kind = copy ? Difference::Kind::Different : Difference::Kind::Missing,
+                    .repair = {.key = *std::move(key), .value = std::move(original->value)}};
 }
 
 }  // namespace witan::mirror

@@ -1,46 +1,69 @@
-// Comparison: reads the source at one revision and the destination, page by page, and finds the writes that make the
-// destination equal.
+// Comparison: reads the source at one revision and the destination, page by page, and finds their differences.
 #pragma once
 
 #include <cstdint>
+#include <deque>
+#include <optional>
 #include <string>
+#include <string_view>
+#include <vector>
 
-#include "base/guard.h"
-#include "client/api.h"
+#include "client/pager.h"
+#include "client/view_watch.h"
 #include "mirror/changes.h"
+#include "mirror/clusters.h"
 
 namespace witan::mirror {
 
-inline constexpr Duration kRequestTimeout = seconds(10);
+struct Difference {
+  enum class Kind : uint8_t {
+    Missing,    // only the source has the key
+    Different,  // the copy has another value, or a lease
+    Extra,      // only the copy has the key
+  };
+  Kind kind = Kind::Missing;
+  Change repair;  // the write that removes the difference
+};
 
-// The request for the keys of a prefix from the suffix `from` on.
-client::RangeRequest range_of(const std::string& prefix, const std::string& from = {});
-
+// Holds at most one page of each side.
 class Comparison {
  public:
-  // All references must outlive this object.
-  Comparison(client::Api& source, client::Api& destination, const Prefixes& prefixes, client::Revision revision)
-      : source_(source), destination_(destination), prefixes_(prefixes), revision_(revision) {}
+  struct Revisions {
+    client::Revision source = 0;
+    client::Revision destination = 0;  // 0: each page has the latest one, which suits the only writer of the copy
+  };
+  using Done = client::Api::Done<std::vector<Difference>>;
 
-  // Adds the writes of the next page to `changes`. `done` runs later, unless this object has ended. Errors: those of
-  // Api::range(); OutOfRange means that the revision was compacted.
-  void step(Changes& changes, Function<void(Result<>)> done);
-  bool finished() const { return finished_; }
-  client::Revision revision() const { return revision_; }
-  uint64_t keys() const { return keys_; }  // of the source, so far
+  Comparison(const Clusters& clusters, Revisions revisions);
+
+  // Reads one page, and passes the differences that are now certain, in the order of their keys. `done` runs later,
+  // unless this object has ended, and may destroy it. Errors: those of Pager::read_page(), with the name of the
+  // cluster.
+  void step(Done done);
+  bool finished() const { return source_.has_ended() && destination_.has_ended(); }
+  // The keys of the source that were read so far, with their revision.
+  client::ViewStart source() const { return client::ViewStart::after(source_.pager); }
 
  private:
-  void merge(client::RangeResponse source, client::RangeResponse destination, Changes& changes);
+  struct Side {
+    bool needs_page() const { return keys.empty() && !pager.finished(); }
+    bool has_ended() const { return keys.empty() && pager.finished(); }
 
-  client::Api& source_;
-  client::Api& destination_;
-  const Prefixes& prefixes_;
-  const client::Revision revision_;
-  std::string next_;    // the first suffix that is not compared yet
-  int64_t limit_ = 16;  // keys of a page; follows the size of the values
-  bool finished_ = false;
-  uint64_t keys_ = 0;
-  Guard guard_;
+    std::string_view name;
+    size_t prefix_size = 0;
+    client::Pager pager;
+    std::deque<client::KeyValue> keys;  // read, but not compared; without the prefix
+  };
+
+  // Compares keys until a side needs its next page.
+  std::vector<Difference> merge();
+  // Removes the lowest key from the sides that have it. Returns its difference, if there is one.
+  std::optional<Difference> compare_lowest_key();
+
+  const Prefixes prefixes_;
+  Side source_;
+  Side destination_;
+  int lost_pages_ = 0;  // in a row
 };
 
 }  // namespace witan::mirror

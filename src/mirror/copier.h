@@ -8,13 +8,13 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <utility>
 
 #include "base/log.h"
-#include "client/watch.h"
+#include "client/view_watch.h"
 #include "env/timer.h"
 #include "mirror/checkpoint.h"
 #include "mirror/comparison.h"
+#include "mirror/inspection.h"
 
 namespace witan::mirror {
 
@@ -26,72 +26,86 @@ struct Progress {
   uint64_t comparisons = 0;
 };
 
-// Names the cluster in the message of an error. A missing right becomes Invalid, because no further attempt gains it.
-Error described(std::string_view cluster, const Error& error);
-
 class Copier {
  public:
-  // All references must outlive the copier.
-  struct Parts {
-    client::Api& source;
-    client::Api& destination;
-    const Prefixes& prefixes;
-    Progress& progress;
-    const Logger& log;
+  struct Start {
+    client::Compare leadership;     // the condition of the election
+    Inspection found;               // under this leadership
+    Checkpoint checkpoint;          // from which the copier continues; names the source that was found
+    std::string comparison_reason;  // not empty: the copier begins with a comparison
   };
+  // No callback runs inside the constructor.
   struct Handlers {
-    // The last callback, which may destroy the copier. The codes Invalid and Corrupt mean that another attempt would
+    // The last callback, which must destroy the copier. The codes Invalid and Corrupt mean that another attempt would
     // fail, too.
     Function<void(Error)> on_error;
-    Task on_current;  // Progress::current_at has risen; must not destroy the copier
+    // A key does not fit into the destination, and the copier waits. Called repeatedly; must not destroy the copier.
+    Function<void(const Error&)> on_blocked;
+    Task on_current;  // Progress::current_at has risen; may destroy the copier
   };
 
-  // `leadership` is the condition of the election. With `overwrite`, the copier begins with a comparison, whatever
-  // the destination has, and resets the flag after its first transaction.
-  Copier(const Parts& parts, client::Compare leadership, bool& overwrite, Handlers handlers);
+  // All references must outlive the copier.
+  Copier(const Clusters& clusters, Start start, Progress& progress, const Logger& log, Handlers handlers);
 
  private:
-  // The revision of the source at a time.
-  struct Probe {
-    Instant sent;
+  // The revision has all changes that the source acknowledged before the time.
+  struct Milestone {
+    Instant time;
     client::Revision revision = 0;
   };
 
-  void read_source(Function<void(const client::ResponseHeader&)> done);
-  void read_checkpoint(const client::ResponseHeader& source);
-  Result<> take_checkpoint(const client::TxnResponse& response, const client::ResponseHeader& source);
-  void check_overlap();
-  void begin_comparison(std::string_view reason);
-  void give_up_source();
-  void start_comparison();
-  void continue_comparison();
-  void watch();
-  void on_batch(client::WatchBatch batch);
+  // Starts the next piece of work, unless one is in progress.
   void proceed();
-  void commit(std::vector<client::RequestOp> operations, client::Revision revision);
-  void probe();
-  void note_quiet(client::Revision revision);
-  void note_progress(client::Revision revision);
-  void fail_with(std::string_view cluster, const Error& error);
+  // Calls on_error.
+  void fail_with(const Error& error);
+  // Records the revision of a linearizable read, or the loss of the source. `known` is the source's revision before.
+  void note_source(const client::ResponseHeader& source, client::Revision known);
+  // Marks the checkpoint, and ends the attempt after that write.
+  void give_up_source();
 
-  const Parts parts_;
+  // Follows the source from the state that the copy and the waiting changes add up to.
+  void watch(const client::ViewStart& start);
+  // Queues the changes of a batch.
+  void on_batch(client::ViewBatch batch);
+  // Chooses between a new watch, a comparison and the end.
+  void on_watch_end(const client::ViewEnd& end);
+  // Publishes that the copy has reached `revision`. May destroy the copier.
+  void note_progress(client::Revision revision);
+
+  // Reads the revision to compare with, and marks the checkpoint as unfinished.
+  void start_comparison();
+  // Queues the differences of the next page, or starts the watch after the last page.
+  void continue_comparison();
+
+  // Writes the next changes, which may be none, with the checkpoint that they lead to.
+  void commit();
+  // Returns the checkpoint that describes the copy after `portion`.
+  Checkpoint checkpoint_after(const Portion& portion) const;
+  // Continues with smaller transactions if the error names a limit.
+  void on_commit_error(const Portion& portion, const Error& error);
+  // The first change does not fit alone. Reads whether the source still has such a value.
+  void check_large_key(const Error& refusal);
+  // Waits and writes again, or passes over the key by a comparison.
+  void on_large_key(const client::RangeResponse& original, const Error& refusal);
+
+  const Clusters& clusters_;
   const client::Compare leadership_;
-  bool& overwrite_;
+  Progress& progress_;
+  const Logger& log_;
   Handlers handlers_;
-  const std::string checkpoint_key_;
-  Checkpoint checkpoint_;           // as stored, after the transaction in progress
-  client::Revision stored_at_ = 0;  // the revision of the checkpoint in the destination; 0: it does not exist
-  uint64_t restores_ = 0;           // of the source
-  bool source_is_lost_ = false;     // it lacks revisions that the copy has
-  bool busy_ = true;                // a read for the start or for a comparison, or a transaction, is in progress
-  std::string comparison_reason_;   // not empty: a comparison begins after the work in progress
+  Checkpoint checkpoint_;          // as stored, or as in Start before the first transaction
+  client::Revision stored_at_;     // the revision of the checkpoint in the destination; 0: it does not exist
+  Instant committed_at_;           // the end of the last transaction, or the start
+  bool source_is_lost_;            // it lacks revisions that it had
+  bool busy_ = false;              // a read, a transaction or the pause after a large key is in progress
+  std::string comparison_reason_;  // not empty: a comparison begins after the waiting changes
   std::optional<Comparison> comparison_;
   Instant reported_at_;  // the last line about the comparison
   Changes changes_;
-  std::unique_ptr<client::Watch> watch_;  // null during a comparison, and while `changes_` is full
-  client::Revision received_ = 0;         // `changes_` or the copy have all changes up to this revision
-  Probe quiet_;                           // the source has no further change up to this revision
-  std::optional<Probe> probe_;            // the copy has not reached it yet
+  std::unique_ptr<client::ViewWatch> watch_;  // null during a comparison
+  client::Revision watched_from_ = 0;         // the start of watch_
+  client::Revision received_ = 0;             // the copy and changes_ add up to the source at this revision
+  std::optional<Milestone> milestone_;        // the copy has not reached it yet
   env::Timer timer_;
   Guard guard_;
 };

@@ -4,6 +4,8 @@
 #include <chrono>
 #include <utility>
 
+#include "base/check.h"
+
 namespace witan::mirror {
 namespace {
 
@@ -19,77 +21,166 @@ constexpr env::Metric kComparisonsMetric{"witan_mirror_comparisons_total", Metri
 
 constexpr Duration kElectionPatience = seconds(5);  // without another candidate
 constexpr Duration kPauseAfterError = milliseconds(500);
+constexpr Duration kDisplacePause = milliseconds(100);  // about the time to enter the election
 
 }  // namespace
 
 Mirror::Mirror(client::Api& source, client::Api& destination, Options options, Function<void(Result<>)> on_end,
                Logger log)
-    : source_(source), destination_(destination), options_(std::move(options)), on_end_(std::move(on_end)),
+    : clusters_{source, destination, options.prefixes}, options_(std::move(options)), on_end_(std::move(on_end)),
       log_(std::move(log)), started_(source.loop().now()), session_(destination, {options_.ttl}),
       election_(session_, election_name(options_.prefixes.destination)), timer_(source.loop()) {
-  session_.listen({.on_lost =
-                       [this](client::LeaseId lease) {
-                         if (!leadership_ || leadership_->lease != lease) return;
-                         leadership_.reset();
-                         on_error(
-                             {Code::Unavailable,
-                              "this mirror has lost the election, because the destination did not answer in time"});
-                       },
-                   .on_granted = [](client::LeaseId) {}});
-  campaign();
+  CHECK(options_.once || options_.intent != Intent::Repair, "two lasting repairs would displace each other for ever");
+  const auto on_lost = [this](client::LeaseId lease) {
+    if (!leadership_ || leadership_->lease != lease) return;
+    leadership_.reset();
+    on_error({Code::Unavailable, "this mirror has lost the election, because the destination did not answer in time"});
+  };
+  listener_ = session_.listen({.on_lost = on_lost, .on_granted = [](client::LeaseId) {}});
+  begin();
 }
 
+void Mirror::begin() {
+  attempt_.emplace();
+  if (options_.intent == Intent::Continue || overwritable_) return read_election();
+  inspect(clusters_, attempt_->wrap([this](const Result<Inspection>& found) {
+    if (!found) return on_error(found.error());
+    const Result<Checkpoint> checkpoint = found->continuable_checkpoint(options_.prefixes);
+    if (options_.intent == Intent::Overwrite) {
+      overwritable_ = Overwritable{.stored_at = found->stored.mod_revision, .is_foreign = !checkpoint};
+    } else if (!checkpoint) {
+      return on_error(checkpoint.error());  // before a wrong repair displaces the right mirror
+    }
+    read_election();
+  }));
+}
+
+// ---- The election
+
 // A read comes first, because a campaign waits without an error while the destination is unreachable.
-void Mirror::campaign() {
-  auto on_place = guard_.wrap([this](Result<client::Place> place) {
+void Mirror::read_election() {
+  client::RangeRequest others = range_of(election_.name() + '/');
+  others.count_only = true;
+  auto done = [this](const Result<client::RangeResponse>& response) {
+    if (!response) return on_error(described("destination", response.error()));
+    if (response->count == 0 || options_.intent == Intent::Repair) {
+      return campaign(clusters_.loop().now() + kElectionPatience);
+    }
+    log_.info("waiting, because another mirror is active");
+    problem_.clear();
+    campaign(Instant::never());
+  };
+  clusters_.destination.range(others, kRequestTimeout, attempt_->wrap(done));
+}
+
+void Mirror::campaign(Instant limit) {
+  election_.campaign(options_.name, limit, attempt_->wrap([this](Result<client::Place> place) {
     if (!place && place.error().code == Code::Timeout) {
       return on_error({Code::Unavailable,
                        "the destination has no room for the election, or another mirror has won it; "
                        "`witan status` shows a full quota"});
     }
-    if (!place) return on_error(place.error());
+    if (!place) return on_error(described("destination", place.error()));
+    timer_.cancel();
     leadership_ = std::move(*place);
     log_.info("this mirror is the active one");
-    copy();
-  });
-  const std::string name = election_.name() + '/';
-  const client::RangeRequest others{.key = name, .range_end = client::prefix_end(name), .count_only = true};
-  destination_.range(
-      others, kRequestTimeout, guard_.wrap([this, on_place = std::move(on_place)](const auto& response) mutable {
-        if (!response) return on_error(described("destination", response.error()));
-        if (response->count > 0) {
-          log_.info("waiting, because another mirror is active");
-          problem_.clear();
-        }
-        if (on_end_)
-          election_.campaign(options_.name,
-                             response->count > 0 ? Instant::never() : source_.loop().now() + kElectionPatience,
-                             std::move(on_place));
-      }));
+    check_overlap();
+  }));
+  if (options_.intent == Intent::Repair) displace_others();
+}
+
+// A displaced mirror is fenced. Its next transaction fails, and it enters the election again, behind this mirror.
+void Mirror::displace_others() {
+  auto done = [this](const Result<client::RangeResponse>& queue) {
+    if (leadership_) return;
+    if (!queue) return on_error(described("destination", queue.error()));
+    timer_.start(kDisplacePause, [this] { displace_others(); });
+    const auto own = std::ranges::find(queue->kvs, session_.lease(), &client::KeyValue::lease);
+    if (own == queue->kvs.end()) return;
+    for (const client::KeyValue& other : queue->kvs) {
+      if (other.create_revision >= own->create_revision) continue;
+      // The next round repeats a deletion that has failed.
+      clusters_.destination.delete_range({.key = other.key}, kRequestTimeout, [](const auto&) {});
+    }
+  };
+  clusters_.destination.range(range_of(election_.name() + '/'), kRequestTimeout, attempt_->wrap(done));
+}
+
+// ---- The start of the copier
+
+// Two clusters may have the same id, so the key of the leadership shows whether both are one cluster.
+void Mirror::check_overlap() {
+  if (!options_.prefixes.overlap()) return copy();
+  const client::TxnRequest request{.compare = {leadership_->owns()},
+                                   .success = {{client::RangeRequest{.key = leadership_->key}}}};
+  clusters_.source.txn(request, kRequestTimeout, attempt_->wrap([this](const Result<client::TxnResponse>& response) {
+    if (!response && response.error().code != Code::Refused) return on_error(described("source", response.error()));
+    if (!response || !response->succeeded) return copy();
+    on_error({Code::Invalid, "the destination: it is the source, and the prefixes overlap; check --to"});
+  }));
 }
 
 void Mirror::copy() {
-  if (!on_end_) return;
-  auto on_current = [this] {
-    if (!std::exchange(problem_, "").empty()) log_.info("the copy is up to date again");
-    if (options_.once) timer_.start({}, [this] { stop({}); });
-  };
-  copier_ = std::make_unique<Copier>(Copier::Parts{source_, destination_, options_.prefixes, progress_, log_},
-                                     leadership_->owns(), options_.overwrite,
-                                     Copier::Handlers{[this](const Error& error) { on_error(error); }, on_current});
+  inspect(clusters_, attempt_->wrap([this](const Result<Inspection>& found) {
+    if (!found) return on_error(found.error());
+    Result<Copier::Start> start = plan_start(*found);
+    if (!start) return on_error(start.error());
+    Copier::Handlers handlers;
+    handlers.on_error = [this](const Error& error) { on_error(error); };
+    handlers.on_blocked = [this](const Error& error) {
+      if (!options_.once) return warn(error);
+      timer_.start(Duration::zero(), [this, error] { stop(error); });
+    };
+    handlers.on_current = [this] {
+      if (!problem_.empty()) log_.info("the copy is up to date again");
+      problem_.clear();
+      options_.intent = Intent::Continue;
+      if (options_.once) stop({});
+    };
+    copier_ = std::make_unique<Copier>(clusters_, *std::move(start), progress_, log_, std::move(handlers));
+  }));
+}
+
+Result<Copier::Start> Mirror::plan_start(const Inspection& found) {
+  if (options_.intent == Intent::Overwrite && found.stored.mod_revision != overwritable_->stored_at) {
+    log_.info("--overwrite is spent, because a mirror has written the copy since the start of this one");
+    options_.intent = Intent::Continue;
+  }
+  Copier::Start start{.leadership = leadership_->owns(), .found = found};
+  if (options_.intent == Intent::Overwrite && overwritable_->is_foreign) {
+    start.checkpoint = {.cluster = found.source.cluster_id, .prefix = options_.prefixes.source};
+  } else {
+    start.checkpoint = TRY(found.own_checkpoint(options_.prefixes));
+  }
+  if (options_.intent != Intent::Continue) {
+    start.comparison_reason = options_.intent == Intent::Overwrite ? "--overwrite" : "--repair";
+  } else if (start.checkpoint.revision == 0) {
+    start.comparison_reason = found.stored.mod_revision == 0 ? "there is no checkpoint" : "the last one is unfinished";
+  }
+  return start;
+}
+
+// ---- Errors
+
+void Mirror::warn(const Error& error) {
+  if (problem_ != error.message) log_.warn("{}; trying again", error.message);
+  problem_ = error.message;
 }
 
 // After an error of the source, another mirror may have a better path to it, so each error gives up the leadership.
 void Mirror::on_error(const Error& error) {
   if (!on_end_) return;
   if (error.code == Code::Invalid || error.code == Code::Corrupt || options_.once) return stop(error);
-  if (std::exchange(problem_, error.message) != error.message) log_.warn("{}; trying again", error.message);
+  warn(error);
+  attempt_.reset();
   copier_.reset();
-  if (leadership_) election_.resign(std::exchange(leadership_, std::nullopt)->ticket);
-  timer_.start(kPauseAfterError, [this] { campaign(); });
+  if (leadership_) election_.resign(leadership_->ticket);
+  leadership_.reset();
+  timer_.start(kPauseAfterError, [this] { begin(); });
 }
 
 void Mirror::stop(Result<> result) {
+  attempt_.reset();
   copier_.reset();
   timer_.cancel();
   if (on_end_) std::exchange(on_end_, nullptr)(std::move(result));
@@ -102,7 +193,7 @@ void Mirror::measure(env::MetricPage& page) const {
   page.add(kComparisonsMetric, static_cast<double>(progress_.comparisons));
   if (!leadership_ && problem_.empty()) return;
   page.add(kLagMetric,
-           std::chrono::duration<double>(source_.loop().now() - progress_.current_at.value_or(started_)).count());
+           std::chrono::duration<double>(clusters_.loop().now() - progress_.current_at.value_or(started_)).count());
   page.add(kLagRevisionsMetric,
            static_cast<double>(std::max<client::Revision>(progress_.source_revision - progress_.revision, 0)));
 }

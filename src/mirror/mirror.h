@@ -4,6 +4,7 @@
 // error.
 #pragma once
 
+#include <cstdint>
 #include <memory>
 #include <optional>
 #include <string>
@@ -14,18 +15,31 @@
 
 namespace witan::mirror {
 
+enum class Intent : uint8_t {
+  Continue,  // from the checkpoint
+  // Compares all keys, whatever the destination has at the start of this mirror. The next write of any mirror spends
+  // this intent, so that the intent cannot erase the copy of a source that is lost later.
+  Overwrite,
+  // Takes the leadership from other mirrors, and compares all keys of a copy that could be continued. Requires `once`.
+  Repair,
+};
+
 struct Options {
   Prefixes prefixes;  // check() must accept them
   std::string name;   // the value in the election
   Duration ttl = seconds(10);
-  bool overwrite = false;  // see Copier
-  bool once = false;       // the mirror ends when the copy has all changes from before its start, and at any error
+  Intent intent = Intent::Continue;
+  bool once = false;  // the mirror ends when the copy has all changes from before its start, and at any error
 };
 
 class Mirror {
  public:
   // Both Apis have one loop, and must outlive the mirror. `on_end` runs once, and must not destroy the mirror.
   Mirror(client::Api& source, client::Api& destination, Options options, Function<void(Result<>)> on_end, Logger log);
+  // Leaves the election in the background, without a call of `on_end`.
+  ~Mirror() { session_.unlisten(listener_); }
+  Mirror(const Mirror&) = delete;
+  Mirror& operator=(const Mirror&) = delete;
 
   // Calls `on_end` with `result`, unless the mirror has ended.
   void stop(Result<> result);
@@ -33,24 +47,48 @@ class Mirror {
   void measure(env::MetricPage& page) const;
 
  private:
-  void campaign();
+  // The destination as a mirror with Intent::Overwrite has first seen it.
+  struct Overwritable {
+    client::Revision stored_at = 0;  // the revision of the checkpoint; 0: none
+    bool is_foreign = false;         // no mirror of this source could continue the copy
+  };
+
+  // The steps of an attempt, in their order.
+  // Inspects the clusters if the intent depends on their state before the election.
+  void begin();
+  // Reads whether other mirrors run.
+  void read_election();
+  // Waits for the leadership until `limit`.
+  void campaign(Instant limit);
+  // Deletes the keys that are ahead in the election, until this mirror leads.
+  void displace_others();
+  // Refuses to copy a prefix into itself.
+  void check_overlap();
+  // Inspects the clusters, and starts the copier.
   void copy();
+  // Applies the intent to the state of the copy.
+  Result<Copier::Start> plan_start(const Inspection& found);
+
+  // Logs a problem, unless it was the last one.
+  void warn(const Error& error);
+  // Ends the attempt, and begins another one if that can help.
   void on_error(const Error& error);
 
-  client::Api& source_;
-  client::Api& destination_;
-  Options options_;
+  const Clusters clusters_;
+  Options options_;  // a spent intent becomes Intent::Continue
+  std::optional<Overwritable> overwritable_;
   Function<void(Result<>)> on_end_;  // null after the end
   const Logger log_;
   const Instant started_;
   client::Session session_;
+  client::Session::ListenerId listener_ = 0;
   client::Election election_;
   std::optional<client::Place> leadership_;
   Progress progress_;
   std::unique_ptr<Copier> copier_;
   std::string problem_;  // the last one that was logged
   env::Timer timer_;
-  Guard guard_;
+  std::optional<Guard> attempt_;  // disables the callbacks of an attempt that has ended
 };
 
 }  // namespace witan::mirror

@@ -16,7 +16,8 @@ constexpr std::string_view kExitCodesHelp = R"(Exit codes:
   1    an error, which is printed
   2    wrong usage
   3    status: the cluster serves its clients, but has a problem; services --problems: a key is unreadable;
-       config: a follower does not use the active version, or a key is unreadable
+       config: a follower does not use the active version, or a key is unreadable;
+       mirror --verify: the copy differs from its source
   4    get, delete, task, config: the key, task or version does not exist; services: the service has no instance;
        placement: the placement or the participant does not exist; auth: the user or role does not exist;
        member: the member does not exist

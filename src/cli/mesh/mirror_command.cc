@@ -8,6 +8,7 @@
 
 #include "api/common/http_server.h"
 #include "cli/actions.h"
+#include "cli/mesh/mirror_report.h"
 #include "cli/terminal.h"
 #include "library/client_config.h"
 #include "mirror/mirror.h"
@@ -24,9 +25,11 @@ namespace {
 constexpr std::string_view kMirrorHelp = R"(Examples:
   witan mirror /config/ --endpoints a:2379 --to b:2379
   witan mirror /config/ --to b:2379 --to-prefix /dc1/config/ --metrics-listen 127.0.0.1:9379
+  witan mirror /config/ --endpoints a:2379 --to b:2379 --verify
 
 The source is at --endpoints; either cluster may be etcd. Several mirrors of one prefix elect the active one.
 The mirror deletes the keys below the destination's prefix that the source lacks.
+--verify only reads, also while mirrors run. It exits with 3 if the copy differs and is not repaired.
 )";
 
 // One cluster as the mirror reaches it.
@@ -86,46 +89,102 @@ Connection destination_of(const Arguments& arguments) {
            .user = arguments.text("--to-user", user == nullptr ? "" : user)}};
 }
 
-Result<mirror::Progress> mirror_until_end(const ClientCommand& command, const Arguments& arguments) {
-  const std::string prefix = arguments.text("PREFIX");
-  const mirror::Options options{{prefix, arguments.text("--to-prefix", prefix)},
-                                os::describe_host().name,
-                                arguments.duration("--ttl", seconds(10)),
-                                arguments.has("--overwrite"),
-                                arguments.has("--once")};
-  TRY(options.prefixes.check());
-  const auto sink =
-      os::make_log_sink({.format = command.json ? os::LogFormat::Json : os::LogFormat::Text, .waiting_lines = 256});
+// The loop, the log and the connections of one mirror or verification.
+struct MirrorProcess {
+  Result<> open(const ClientCommand& command, const Arguments& arguments) {
+    const std::string prefix = arguments.text("PREFIX");
+    prefixes = {.source = prefix, .destination = arguments.text("--to-prefix", prefix)};
+    TRY(prefixes.check());
+    sink =
+        os::make_log_sink({.format = command.json ? os::LogFormat::Json : os::LogFormat::Text, .waiting_lines = 256});
+    TRY(source.open(loop, network, command.connection));
+    return destination.open(loop, network, destination_of(arguments));
+  }
+  Logger log() const { return {sink.get(), "mirror"}; }
+
+  mirror::Prefixes prefixes;
+  std::unique_ptr<LogSink> sink;
   os::Network network;
-  os::Loop loop("mirror");
+  os::Loop loop{"mirror"};
   MirrorEnd source;
   MirrorEnd destination;
-  TRY(source.open(loop, network, command.connection));
-  TRY(destination.open(loop, network, destination_of(arguments)));
+};
+
+Result<mirror::Progress> mirror_until_end(const ClientCommand& command, const Arguments& arguments,
+                                          mirror::Intent intent) {
+  MirrorProcess process;
+  TRY(process.open(command, arguments));
+  const mirror::Options options{.prefixes = process.prefixes,
+                                .name = os::describe_host().name,
+                                .ttl = arguments.duration("--ttl", seconds(10)),
+                                .intent = intent,
+                                .once = arguments.has("--once") || intent == mirror::Intent::Repair};
+  client::Api& destination = *process.destination.api;
   Result<> result;
   // The end of the session lets the next mirror take over at once.
   const auto end = [&](Result<> ended) {
     result = std::move(ended);
-    destination.api->close_sessions();
-    destination.api->flush(seconds(1), [&] { loop.stop(); });
+    destination.close_sessions();
+    destination.flush(seconds(1), [&] { process.loop.stop(); });
   };
-  mirror::Mirror running(*source.api, *destination.api, options, end, {sink.get(), "mirror"});
-  MetricsPort metrics(loop, running);
-  if (arguments.has("--metrics-listen")) TRY(metrics.open(network, arguments.text("--metrics-listen")));
-  const os::Signals signals(loop, [&](int /*number*/) {
+  mirror::Mirror running(*process.source.api, destination, options, end, process.log());
+  MetricsPort metrics(process.loop, running);
+  if (arguments.has("--metrics-listen")) TRY(metrics.open(process.network, arguments.text("--metrics-listen")));
+  const os::Signals signals(process.loop, [&](int /*number*/) {
     running.stop(options.once ? fail(Code::Unavailable, "it was stopped before the copy was complete") : Result<>());
   });
-  loop.run();
+  process.loop.run();
   TRY(std::move(result));
   return running.progress();
 }
 
-int run_mirror(const Client& /*client*/, const ClientCommand& command, const Arguments& arguments) {
-  const Result<mirror::Progress> progress = mirror_until_end(command, arguments);
-  if (!progress) {
-    print_error("witan: cannot mirror: " + progress.error().message);
-    return kError;
+Result<mirror::Findings> verify_copy(const ClientCommand& command, const Arguments& arguments) {
+  MirrorProcess process;
+  TRY(process.open(command, arguments));
+  Result<mirror::Findings> result = fail(Code::Unavailable, "it was stopped before all keys were compared");
+  const auto end = [&](Result<mirror::Findings> findings) {
+    result = std::move(findings);
+    process.loop.stop();
+  };
+  mirror::Verification running({*process.source.api, *process.destination.api, process.prefixes}, end, process.log());
+  const os::Signals signals(process.loop, [&](int /*number*/) { process.loop.stop(); });
+  process.loop.run();
+  return result;
+}
+
+int fail_mirror(std::string_view task, const Error& error) {
+  print_error(fmt::format("witan: cannot {}: {}", task, error.message));
+  return kError;
+}
+
+int run_verification(const ClientCommand& command, const Arguments& arguments) {
+  constexpr int kCopyDiffers = 3;  // as other commands that work and find a problem
+  if (arguments.has("--overwrite")) {
+    print_error("witan: --verify does not go with --overwrite; use --verify --repair, or --overwrite --once");
+    return kUsage;
   }
+  const Result<mirror::Findings> findings = verify_copy(command, arguments);
+  if (!findings) return fail_mirror("verify the copy", findings.error());
+  std::optional<mirror::Progress> repair;
+  if (!findings->equal() && arguments.has("--repair")) {
+    const Result<mirror::Progress> progress = mirror_until_end(command, arguments, mirror::Intent::Repair);
+    if (!progress) return fail_mirror("repair the copy", progress.error());
+    repair = *progress;
+  }
+  const int printed = print_now(command.json ? findings_json(*findings, repair) : findings_text(*findings, repair));
+  if (printed != kDone || findings->equal() || repair) return printed;
+  return kCopyDiffers;
+}
+
+int run_mirror(const Client& /*client*/, const ClientCommand& command, const Arguments& arguments) {
+  if (arguments.has("--verify")) return run_verification(command, arguments);
+  if (arguments.has("--repair")) {
+    print_error("witan: --repair needs --verify");
+    return kUsage;
+  }
+  const mirror::Intent intent = arguments.has("--overwrite") ? mirror::Intent::Overwrite : mirror::Intent::Continue;
+  const Result<mirror::Progress> progress = mirror_until_end(command, arguments, intent);
+  if (!progress) return fail_mirror("mirror", progress.error());
   if (!command.json) {
     return print_now(fmt::format("wrote {} changes; the copy has revision {} of the source\n", progress->changes,
                                  progress->revision));
@@ -148,6 +207,8 @@ CommandFamily mirror_command() {
       {"--to-user", Kind::Name, "the user in the destination (default: WITAN_TO_USER)", "NAME:PASSWORD"},
       {"--overwrite", Kind::Switch, "compare all keys first, and replace keys that came from elsewhere"},
       {"--once", Kind::Switch, "end when the copy has all earlier changes"},
+      {"--verify", Kind::Switch, "compare the copy with the source, print the differences, and end"},
+      {"--repair", Kind::Switch, "with --verify: remove the differences"},
       {"--ttl", Kind::Duration, "the time after which another mirror replaces a silent one (default 10s)", "DURATION",
        false, 1000},
       {"--metrics-listen", Kind::Name, "serve the lag and other metrics at /metrics", "ADDRESS"}};
