@@ -29,7 +29,13 @@ LIBRARY_LONG = (41, 200, 50)
 CONSUL_SHORT = (1, 20, 0)
 CONSUL_LONG = (21, 80, 20)
 # The same for the worlds of each recipe, and for those with access control.
-RECIPES = {"--messages": "messages", "--tasks": "tasks", "--config": "configuration", "--placement": "placement"}
+RECIPES = {
+    "--messages": "messages",
+    "--tasks": "tasks",
+    "--config": "configuration",
+    "--placement": "placement",
+    "--mirror": "mirror",
+}
 RECIPE_SHORT = (1, 15, 0)
 RECIPE_LONG = (16, 85, 20)
 KINDS = ("--library", "--consul", "--access", *RECIPES)
@@ -105,6 +111,7 @@ FOUND_WITH_RECIPE_WITHIN = {
     "completion-not-fenced": (200, ["--tasks"]),
     "crash-spends-no-attempt": (200, ["--tasks"]),
     "activation-ignores-newcomer": (200, ["--config"]),
+    "checkpoint-ahead-of-copy": (200, ["--mirror"]),
     "slot-not-compared": (200, ["--placement"]),
     "controller-not-fenced": (200, ["--placement"]),
     "drop-before-add": (200, ["--placement"]),

@@ -33,6 +33,7 @@ constexpr const char* kUsage =
     "  --consul   runs worlds whose clients use Consul's HTTP API\n"
     "  --access   runs worlds in which an administrator changes the rights of the clients\n"
     "  --messages, --tasks, --config, --placement  run worlds whose clients use that recipe of the library\n"
+    "  --mirror   runs worlds with competing mirrors of one prefix\n"
     "  --twice N  runs every Nth world twice and compares the events of both runs\n"
     "  --trace    prints the log lines of all members\n"
     "  --json     prints one line of JSON per world\n"
@@ -56,6 +57,7 @@ constexpr Kind kKinds[] = {
     {" --tasks", [](uint64_t seed) { return draw_recipe_plan(seed, Recipe::Tasks); }},
     {" --config", [](uint64_t seed) { return draw_recipe_plan(seed, Recipe::Configuration); }},
     {" --placement", [](uint64_t seed) { return draw_recipe_plan(seed, Recipe::Placement); }},
+    {" --mirror", [](uint64_t seed) { return draw_recipe_plan(seed, Recipe::Mirror); }},
 };
 
 struct Options {

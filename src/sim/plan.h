@@ -45,7 +45,7 @@ struct Machines {
   Duration disk_time = std::chrono::microseconds(300);  // average time of a disk operation
 };
 
-enum class Recipe : uint8_t { Messages, Tasks, Configuration, Placement };
+enum class Recipe : uint8_t { Messages, Tasks, Configuration, Placement, Mirror };
 
 // The number of clients of each kind, and their load.
 struct Clients {

@@ -95,6 +95,7 @@ std::unique_ptr<Workload> make_configuration_client(Context context, MachineId m
                                                     Rng rng);
 std::unique_ptr<Workload> make_placement_client(Context context, MachineId machine, int number, History& history,
                                                 Rng rng);
+std::unique_ptr<Workload> make_mirror_client(Context context, MachineId machine, int number, History& history, Rng rng);
 // Requires MemberSettings::memory_quota.
 std::unique_ptr<Workload> make_quota_filler(Context context, MachineId machine, int number, History& history, Rng rng);
 // Uses both protocols.

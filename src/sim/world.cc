@@ -170,7 +170,7 @@ void World::make_workloads() {
   make(plan_.clients.deaf, make_deaf_client);
   make(plan_.clients.library, make_library_client);
   constexpr std::array kRecipeMakers = {make_messaging_client, make_task_client, make_configuration_client,
-                                        make_placement_client};
+                                        make_placement_client, make_mirror_client};
   make(plan_.clients.with_recipe, kRecipeMakers[static_cast<size_t>(plan_.clients.recipe)]);
   make(plan_.clients.consul_writers, make_consul_writer);
   make(plan_.clients.consul_readers, make_consul_reader);

@@ -104,7 +104,7 @@ struct MirrorProcess {
 
   mirror::Prefixes prefixes;
   std::unique_ptr<LogSink> sink;
-  os::Network network;
+  os::Network network{os::NetworkOptions{.drops_undelivered = true}};
   os::Loop loop{"mirror"};
   MirrorEnd source;
   MirrorEnd destination;

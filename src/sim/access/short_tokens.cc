@@ -67,6 +67,7 @@ void set_up_logins(World& world, Channel& channel) {
       of_names("RoleAdd", "programs"),
       grant("programs", {"k/", "k0"}),
       grant("programs", {"library/", "library0"}),
+      grant("programs", {"/witan/mirrors/", "/witan/mirrors0"}),
       of_names("UserGrantRole", user.name, "programs"),
   };
   if (world.plan().logins->enabled_after == Duration::zero()) requests.push_back(of_names("AuthEnable"));
