@@ -94,7 +94,8 @@ void run(std::string_view input) {
     input.remove_prefix(std::min(line.size() + 1, input.size()));
     const size_t space = line.find(' ');
     const std::string_view value = space == std::string_view::npos ? "" : line.substr(space + 1);
-    parse<Definition, Profile, Order, Report, IdList, DrainRecord, ControllerRecord>(value);
+    parse<Definition, Profile, Order, Report, IdList, Holders, DrainRecord, ControllerRecord>(value);
+    if (const Result<Ticket> ticket = parse_ticket(value)) CHECK(parse_ticket(ticket_text(*ticket)).has_value());
     [[maybe_unused]] const Result<> read = store.write(store.keys.all().append(line.substr(0, space)), value);
     store.control();
     rounds += 10;

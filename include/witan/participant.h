@@ -26,7 +26,8 @@ namespace witan {
 
 namespace library {
 class ParticipantState;
-}
+struct TransitionData;
+}  // namespace library
 
 // A replica in a state. Read the comment of Holding first. In a state with a bound, no more roles of the partition are
 // held at any time than the bound allows, and each has a higher fencing token than the roles that ended before it. Such
@@ -50,7 +51,7 @@ class WITAN_API Role : public Holding {
 enum class TransitionReason : uint8_t {
   Assigned,  // the controller changes the state
   Dropped,   // on the way offline: the partition has all its replicas elsewhere, so its data here may be deleted
-  Stopped,   // on the way offline: the participant stops or is drained, and may get the replica back
+  Stopped,   // on the way offline: the participant stops, is drained or has to copy again, and keeps the data
   Lost,      // the role has ended already, and another participant may have it
   Reset,     // from "error", by an operator
 };
@@ -88,6 +89,54 @@ class WITAN_API Transition {
 // An error, an exception or the timeout puts the replica into the state "error", until Placement::reset(). Handlers run
 // on threads of the participant, several at once, but one at a time for a partition.
 using TransitionHandler = std::function<Result<>(Transition&)>;
+
+// The origin of the data of a replica that goes up.
+enum class DataOrigin : uint8_t {
+  None,          // the transition goes down
+  Own,           // this participant is a holder
+  Copy,          // this participant is no holder, so it must copy from an online holder
+  NewPartition,  // the partition has never had data. The replica begins epoch 1
+  NewEpoch,      // no holder is left. The replica begins a new epoch with the data that it has, if any
+};
+
+// "none", "own", "copy", "new-partition" or "new-epoch"
+WITAN_API std::string_view data_origin_name(DataOrigin origin);
+
+// A transition of Participant::run_with_data(). The holders are read just before a transition up. A transition down
+// must run without the servers, so its results here are zero or empty.
+//
+// In a strict placement, a replica on its way up sends ticket() to primary(), which copies the data and admits the
+// replica. If that fails, the handler should still return success: a replica that is up but no holder, also after its
+// removal, goes offline after a second (reason Stopped) and up again.
+class WITAN_API DataTransition : public Transition {
+ public:
+  DataOrigin origin() const;
+  // The epoch of the partition, or the epoch that this replica begins.
+  int64_t epoch() const;
+  // The epoch in which this participant was last a holder; 0 if none is recorded. If that is an earlier epoch, the data
+  // here may have writes that the partition has lost, so save the data before a copy replaces it.
+  int64_t held_epoch() const;
+  // The other holders that are online, the primary first.
+  const std::vector<Holder>& online_holders() const;
+  // The primary among online_holders(); null if there is none.
+  const Holder* primary() const;
+  // Names this replica for HolderSet::admit(), until the replica's next order. One line of text.
+  const std::string& ticket() const;
+
+ private:
+  friend class library::ParticipantState;
+  DataTransition(Transition transition, std::shared_ptr<const library::TransitionData> data);
+
+  std::shared_ptr<const library::TransitionData> data_;
+};
+
+using DataTransitionHandler = std::function<Result<>(DataTransition&)>;
+
+struct DataOptions {
+  // The identity of the storage, such as a random text that is created with the data directory; a new one at each start
+  // if the data is in memory. Under another identity the participant holds nothing. Up to 100 bytes, as a zone.
+  std::string storage{};
+};
 
 struct ParticipantOptions {
   // As in ParticipantInfo.
@@ -130,9 +179,12 @@ class WITAN_API Participant {
   // takes all replicas offline and joins again. After `stop`, hands the replicas over. Returns when all replicas are
   // offline and all handlers have returned. Errors: Invalid for wrong options; NotFound if the placement does not exist
   // or is removed; Corrupt if its definition is unreadable at the start; Exists if another program has the id for
-  // longer than the session's TTL and two seconds; Refused without permissions, or during another call of run();
-  // Exhausted without threads or quota.
+  // longer than the session's TTL and two seconds; Refused without permissions, during another call of run(), or for a
+  // strict placement; Exhausted without threads or quota.
   Result<> run(const std::stop_token& stop, const TransitionHandler& handler) const;
+  // As run(), for replicas that keep data, in any placement.
+  Result<> run_with_data(const std::stop_token& stop, const DataTransitionHandler& handler,
+                         const DataOptions& options = {}) const;
 
   // Returns the role of a replica that is in `state` or in an earlier state of the model, and in no transition. An
   // empty state means the first one. The next transition of the replica waits until the result is destroyed, so keep

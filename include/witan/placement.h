@@ -30,6 +30,10 @@
 
 namespace witan {
 
+namespace library {
+class HolderSetState;
+}
+
 // ---- The definition -----------------------------------------------------------------------------
 
 // The states of a replica, and the legal transitions between them. `states` lists, in this order:
@@ -80,6 +84,25 @@ struct PlacementSpec {
   bool own_planner = false;
 
   friend bool operator==(const PlacementSpec&, const PlacementSpec&) = default;
+};
+
+// The holders of a partition are the participants that have its data. These settings say who maintains that set.
+struct Durability {
+  // false: the controller records each finished copy, and a partition without holders starts again after the delay.
+  // true: the primary maintains the holders (HolderSet), and only a holder becomes the primary. Needs a model with one
+  // primary, no other bound, and a state for the other replicas. Cannot change.
+  bool strict = false;
+  // In a strict placement, the fewest holders of an acknowledged write, with the primary; 1 to `replicas`.
+  int min_holders = 1;
+
+  friend bool operator==(const Durability&, const Durability&) = default;
+};
+
+struct PlacementSettings {
+  PlacementSpec spec{};
+  Durability durability{};
+
+  friend bool operator==(const PlacementSettings&, const PlacementSettings&) = default;
 };
 
 // Ids, zones and tags have 1 to 100 bytes of UTF-8 without control characters. An id has no '/' or ','.
@@ -175,6 +198,44 @@ struct PlacementStatus {
   std::vector<std::string> problems;  // unplaced replicas, unreadable keys, and failures of the planner
 };
 
+// A participant that has the data of a partition.
+struct Holder {
+  std::string id;
+  std::string storage;   // DataOptions::storage
+  std::string address;   // empty unless `present`
+  std::string state;     // in which the replica serves; empty if the holder is not online
+  bool present = false;  // the participant runs, with this storage
+  bool primary = false;
+
+  friend bool operator==(const Holder&, const Holder&) = default;
+};
+
+// A participant that was a holder, and was not told to delete its data.
+struct FormerHolder {
+  std::string id;
+  std::string storage;
+  int64_t epoch = 0;  // if below the partition's epoch, the participant may have writes that the partition has lost
+
+  friend bool operator==(const FormerHolder&, const FormerHolder&) = default;
+};
+
+struct PartitionData {
+  // 0: the partition is new. Rises with each start without a holder, so above 1, data may have been lost.
+  int64_t epoch = 0;
+  std::vector<Holder> holders;
+  std::vector<FormerHolder> former;  // the latest first; 32 at most
+};
+
+struct DataStatus {
+  struct Partition {
+    PartitionData data;
+    std::string waiting;  // if the partition has no primary for lack of a holder: the cause and the remedy
+  };
+  PlacementStatus placement;
+  Durability durability;
+  std::vector<Partition> partitions;
+};
+
 struct DrainProgress {
   size_t replicas = 0;  // that the participant still has
 
@@ -194,20 +255,27 @@ struct ControlOptions {
   std::function<void(bool leads)> on_leading{};
 };
 
-// The name of a placement. Its keys are below "<name>/". Except for create() and remove(), all functions fail with
-// NotFound if the placement does not exist, and with Corrupt if its definition is unreadable.
+// The name of a placement. Its keys are below "<name>/". Except for create(), ensure() and remove(), all functions
+// fail with NotFound if the placement does not exist, and with Corrupt if its definition is unreadable.
 class WITAN_API Placement {
  public:
   Placement(const Client& client, std::string name);
 
-  // Changes nothing if the placement exists with an equal spec, so a program may call this at every start. Errors:
+  // Creates a placement that is not strict. Changes nothing if the placement exists with an equal spec. Errors:
   // Invalid, with the limit or the missing path of the model; Exists with another spec; Refused while participants of
   // a removed placement of this name still run.
   Result<> create(const PlacementSpec& spec) const;
+  // Creates the placement unless it exists, and returns the stored settings. A program may call this at every start,
+  // because an operator's changes stay. Errors: as create(), but Exists only for a difference that no update can make:
+  // in the partitions, the model or `strict`.
+  Result<PlacementSettings> ensure(const PlacementSpec& spec, const Durability& durability = {}) const;
   Result<PlacementSpec> spec() const;
+  Result<PlacementSettings> settings() const;
   // Calls `change` with the stored spec, and stores the result; again if someone else was faster. Errors: Invalid;
   // Refused, unless `force`, if the participants would have room for fewer of the wanted replicas than before.
   Result<> update(const std::function<void(PlacementSpec&)>& change, bool force = false) const;
+  // As update(), with the durability.
+  Result<> update_settings(const std::function<void(PlacementSettings&)>& change, bool force = false) const;
   // Gives a partition to the first participants of `ids` that are live, or absent within the delay, whatever their
   // zones, tags and capacities. An empty list returns the partition to the planner. Errors: Invalid for an unknown
   // partition, a repeated id or more than 32 ids; Refused, unless `force`, for an id that is not known.
@@ -216,8 +284,9 @@ class WITAN_API Placement {
   // are participants.
   Result<> remove(bool force = false) const;
 
-  // Both functions read the whole placement at one revision.
+  // These three functions read the whole placement at one revision.
   Result<PlacementStatus> status() const;
+  Result<DataStatus> data_status() const;
   // The moves from the present assignment to the built-in planner's. Changes nothing. Errors: Refused for a placement
   // with its own planner; NotFound for an unknown id.
   Result<PlacementPlan> plan(const PlanQuery& query = {}) const;
@@ -234,7 +303,13 @@ class WITAN_API Placement {
   // An empty id means all participants. Errors: NotFound for an unknown id; Invalid for an unknown partition.
   Result<size_t> reset(const std::string& id = {}, std::optional<int> partition = {}) const;
   // Gives up the absent participants now, so that their replicas are built anew on others. Returns their ids.
+  // The partitions of a strict placement still wait for their holders.
   Result<std::vector<std::string>> accept_loss() const;
+  // Gives up the holders of one or all partitions of a strict placement that wait (DataStatus::Partition::waiting).
+  // Acknowledged writes may be lost: each partition begins a new epoch, on the latest former holder that is present, or
+  // else empty. Returns these partitions. Errors: Invalid for an unknown partition; Refused if the placement is not
+  // strict, or if the named partition does not wait.
+  Result<std::vector<int>> accept_data_loss(std::optional<int> partition = {}) const;
 
   // Takes part in the election of the controller, without being a participant, until `stop` is requested. Errors:
   // NotFound, also when the placement is removed; Invalid if the placement needs a planner; Refused without
@@ -242,8 +317,48 @@ class WITAN_API Placement {
   Result<> control(const Session& session, const std::stop_token& stop, const ControlOptions& options = {}) const;
 
  private:
+  friend class HolderSet;
+
   std::shared_ptr<library::Engine> engine_;
   std::string name_;
+};
+
+// The holders of one partition of a strict placement, as its primary maintains them. No acknowledged write is lost if
+//   - the primary acknowledges a write only after it has stored the write and replicate() has succeeded;
+//   - no write runs between the last step of a copy and the return of admit();
+//   - a replica confirms a write only if it has stored that write and all earlier ones;
+//   - a replica rejects writes and copies with a lower fencing token than it has seen, or has had as the primary, also
+//   after
+//     Dropped. It also rejects those for another Holder::storage, and a late copy that is older than its data;
+//   - a replica keeps its data until a copy is complete, or until a transition has the reason Dropped.
+//
+// Use one object for a fencing token, because replicate() remembers the holders. Copies share that memory. All
+// functions may be called from any thread, and run one at a time. Errors of all functions: Refused with is_lost() if
+// the token is not the primary's; Invalid for an unknown partition, or a placement that is not strict; those of the
+// servers.
+class WITAN_API HolderSet {
+ public:
+  // Sends no request. `fencing_token` is the primary's, and is valid from the start of the transition to the primary.
+  HolderSet(const Placement& placement, int partition, Revision fencing_token);
+
+  // Calls `send` for each holder other than the primary, and removes the holders for which `send` fails. `send` must
+  // not call this object. Needs the servers only at the first call, and after a failure or a change. After an error,
+  // the write must not be acknowledged, but may survive. Errors: Refused if fewer than `min_holders` have the write.
+  Result<> replicate(const std::function<Result<>(const Holder&)>& send) const;
+
+  // Makes a replica a holder. The replica must have all earlier writes. `ticket` is its DataTransition::ticket(). A
+  // program without replicate() must treat the replica as a holder after an error, too, until remove() succeeds.
+  // Errors: Refused if the replica has restarted or has another order by now; Invalid for a text that is no ticket.
+  Result<> admit(std::string_view ticket) const;
+  // After a success, `id` is no holder, and no earlier admit() can take effect. Errors: Refused if fewer than
+  // `min_holders` would remain; Invalid for the primary's own id.
+  Result<> remove(const std::string& id) const;
+  // Reads the holders from the servers. replicate() obeys a higher `min_holders` only after read(), admit() or
+  // remove().
+  Result<PartitionData> read() const;
+
+ private:
+  std::shared_ptr<library::HolderSetState> state_;
 };
 
 }  // namespace witan

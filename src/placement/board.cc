@@ -1,12 +1,14 @@
 #include "placement/board.h"
 
 #include <algorithm>
-#include <tuple>
 
 #include "base/check.h"
 
 namespace witan::placement {
 namespace {
+
+// The pause before a replica that is no holder copies again, so that a copy that always fails makes no busy loop.
+constexpr Duration kRepeatCopyAfter = seconds(1);
 
 bool has(const Members& members, const MemberRef& member) { return std::ranges::count(members, member) > 0; }
 
@@ -17,8 +19,32 @@ const ReplicaKeys* find_orphan(const Partition& partition) {
   return found == partition.replicas.end() ? nullptr : &*found;
 }
 
+// A partition without a first step needs no record.
+bool are_holders_due(const Partition& partition, const std::optional<Holders>& holders) {
+  if (!holders) return false;
+  if (partition.holders_damaged) return true;
+  if (!partition.holders) return *holders != Holders();
+  return holders != partition.holders || !partition.tracks_holders;
+}
+
 bool has_chore(const Board::Entry& entry) {
-  return entry.next_owners != entry.owners || entry.owners_damaged || find_orphan(entry) != nullptr;
+  return entry.next_owners != entry.owners || entry.owners_damaged || entry.holders_due ||
+         find_orphan(entry) != nullptr;
+}
+
+// Converts a directive to the record of an order. `replica` has the last order, and may be null.
+Order order_of(const Directive& directive, const Scene& scene, const ReplicaKeys* replica, const Model& model) {
+  Order order{model.name(directive.state), directive.slot, directive.reason};
+  if (directive.retire) order.retire = scene.holders->current.at(*directive.retire).id;
+  const Candidate& candidate = scene.situation.candidates[directive.candidate];
+  if (candidate.holder || directive.state >= candidate.state) return order;
+  if (scene.situation.may_begin_epoch) {
+    order.epoch = scene.holders->next_epoch();
+  } else if (replica != nullptr && !model.has_primary()) {
+    // Several replicas begin the epoch together, and the slower ones may need further orders for their path.
+    order.epoch = replica->epoch;
+  }
+  return order;
 }
 
 }  // namespace
@@ -41,6 +67,7 @@ Result<> Board::apply(const client::Event& change) {
     case Kind::Drain: return roster_.apply(key, change);
     case Kind::Preference:
     case Kind::Owners:
+    case Kind::Holders:
     case Kind::Order:
     case Kind::Report:
     case Kind::Slot: break;
@@ -71,6 +98,11 @@ void Board::touch_all() {
 }
 
 std::vector<client::Write> Board::review(Instant now) {
+  now_ = now;
+  while (!pauses_.empty() && pauses_.begin()->first <= now) {
+    touch(pauses_.begin()->second);
+    pauses_.erase(pauses_.begin());
+  }
   const bool redefined = std::exchange(definition_changed_, false);
   if (!redefined && now < roster_.next_due()) return {};
   Roster::Review review = roster_.review(definition_, now);
@@ -79,6 +111,10 @@ std::vector<client::Write> Board::review(Instant now) {
   if (redefined || review.hosts_changed || review.fitness_changed) touch_all();
   for (const auto& [id, member] : roster_.members()) relist(*member);
   return std::move(review.writes);
+}
+
+Instant Board::next_due() const {
+  return pauses_.empty() ? roster_.next_due() : std::min(roster_.next_due(), pauses_.begin()->first);
 }
 
 bool Board::settle(size_t limit) {
@@ -98,80 +134,42 @@ void Board::forget(PartitionId partition, uint64_t step) {
 }
 
 bool Board::is_idle() const {
-  return dirty_.empty() && urgent_.empty() && pending_ == 0 && waiting_ == 0 &&
+  return dirty_.empty() && urgent_.empty() && pauses_.empty() && pending_ == 0 && waiting_ == 0 &&
          (is_frozen() || !(plan_due_ || planning_));
 }
 
 // ---- Examination of a partition -----------------------------------------------------------------
 
-Board::Scene Board::scene_of(const Entry& entry) const {
-  const Members& target = target_of(entry);
-  Scene scene{.situation = {.taken = entry.taken_slots(definition_.model),
-                            .targets = target.size(),
-                            .planning = !is_frozen() && (plan_due_ || planning_)}};
-  const bool is_final = !is_frozen() && !scene.situation.planning && std::ranges::all_of(target, &Member::is_usable);
-  const auto add = [&](const MemberRef& member) {
-    if (has(scene.members, member)) return;
-    Candidate& candidate = scene.situation.candidates.emplace_back(entry.candidate(*member, definition_.model));
-    if (const auto found = std::ranges::find(target, member); found != target.end()) {
-      candidate.position = static_cast<size_t>(found - target.begin());
-    }
-    // Other replicas stay if the planner has found no place for their successors.
-    candidate.yields =
-        is_final && !target.empty() && !candidate.position && member->is_usable() && member->profile()->capacity > 0;
-    scene.members.push_back(member);
-  };
-  for (const MemberRef& member : target) {
-    if (member->is_usable()) add(member);
-  }
-  for (const ReplicaKeys& replica : entry.replicas) {
-    if (replica.is_current()) add(replica.member);
-  }
-  // Without a target that is away, the planner has found no room, and a search for a stand-in would find none either.
-  if (is_frozen() || scene.situation.planning || is_final) return scene;
-  // With several replicas the data is in the replicas, so an empty stand-in must not become the primary before the end
-  // of the delay.
-  if (definition_.replicas > 1 && scene.members.empty()) return scene;
-  for (size_t missing = shortage(definition_, scene.situation); missing > 0; --missing) {
-    if (const MemberRef stand_in = find_stand_in(entry, scene)) add(stand_in);
-  }
-  return scene;
+Scene Board::scene_of(const Entry& entry) const {
+  TargetState state = plan_due_ || planning_ ? TargetState::Planning : TargetState::Planned;
+  if (is_frozen()) state = TargetState::Frozen;
+  return make_scene(entry, target_of(entry), state, roster_, definition_);
 }
 
-// The next one of the preference, or else the participant with the fewest replicas, in another zone if possible.
-MemberRef Board::find_stand_in(const Entry& entry, const Scene& scene) const {
-  const auto is_spare = [&](const MemberRef& member) { return member->is_usable() && !has(scene.members, member); };
-  if (!entry.preference.empty()) {
-    const auto found = std::ranges::find_if(entry.preference, is_spare);
-    return found == entry.preference.end() ? nullptr : *found;
+std::vector<Directive> Board::due_orders(PartitionId partition, const Scene& scene) {
+  std::optional<Instant>& repeats_at = entries_[partition].repeats_at;
+  std::vector<Directive> orders = decide(definition_, scene.situation);
+  if (std::ranges::none_of(orders, &Directive::repeats_copy)) {
+    if (repeats_at) pauses_.erase({*repeats_at, partition});
+    repeats_at.reset();
+    return orders;
   }
-  if (definition_.own_planner) return nullptr;
-  MemberRef best;
-  std::pair<bool, double> best_rank;
-  for (const auto& [id, member] : roster_.members()) {
-    if (!is_spare(member)) continue;
-    const Profile& profile = *member->profile();
-    const auto has_tag = [&](const std::string& tag) { return std::ranges::count(profile.tags, tag) > 0; };
-    const bool is_full = profile.capacity > 0 && std::cmp_greater_equal(member->replicas, profile.capacity);
-    if (is_full || !std::ranges::all_of(definition_.tags, has_tag)) continue;
-    const auto in_zone = [&](const MemberRef& other) {
-      return other->is_usable() && other->profile()->zone == profile.zone;
-    };
-    const std::pair rank(!profile.zone.empty() && std::ranges::any_of(scene.members, in_zone),
-                         static_cast<double>(member->replicas) / static_cast<double>(profile.weight));
-    if (best == nullptr || rank < best_rank) std::tie(best, best_rank) = std::tie(member, rank);
+  if (!repeats_at) {
+    repeats_at = now_ + kRepeatCopyAfter;
+    pauses_.emplace(*repeats_at, partition);
   }
-  return best;
+  if (now_ < *repeats_at) std::erase_if(orders, [](const Directive& order) { return order.repeats_copy; });
+  return orders;
 }
 
 // A target becomes an owner with its first order, and then displaces an owner that is no target.
 Members Board::owners_after(const Entry& entry, const Scene& scene) const {
   const Members& target = target_of(entry);
-  Members holders;
+  Members occupied;
   MemberRef primary;
   for (size_t i = 0; i < scene.members.size(); ++i) {
     const StateId heading = scene.situation.candidates[i].heading();
-    if (heading != definition_.model.initial()) holders.push_back(scene.members[i]);
+    if (heading != definition_.model.initial()) occupied.push_back(scene.members[i]);
     if (heading == 0 && definition_.model.has_primary()) primary = scene.members[i];
   }
   Members owners;
@@ -180,10 +178,10 @@ Members Board::owners_after(const Entry& entry, const Scene& scene) const {
     if (has_place && (member->counted || (is_frozen() && member->profile() != nullptr))) owners.push_back(member);
   };
   for (const MemberRef& member : target) {
-    if (has(holders, member) || has(entry.owners, member)) add(member);
+    if (has(occupied, member) || has(entry.owners, member)) add(member);
   }
   std::ranges::for_each(entry.owners, add);
-  std::ranges::for_each(holders, add);
+  std::ranges::for_each(occupied, add);
   if (const auto found = std::ranges::find(owners, primary);
       found != owners.end() && (target.empty() || !has(owners, target[0]))) {
     std::rotate(owners.begin(), found, found + 1);
@@ -195,7 +193,7 @@ void Board::examine(PartitionId partition) {
   Entry& entry = entries_[partition];
   if (entry.step != 0) return;
   const Scene scene = scene_of(entry);
-  account(partition, scene, decide(definition_, scene.situation));
+  account(partition, scene, due_orders(partition, scene));
   if (has_chore(entry)) chores_.insert(partition);
 }
 
@@ -235,6 +233,7 @@ void Board::account(PartitionId partition, const Scene& scene, const std::vector
     relist(*member);
   }
   entry.next_owners = owners_after(entry, scene);
+  entry.holders_due = are_holders_due(entry, scene.holders);
 }
 
 void Board::relist(Member& member) {
@@ -271,18 +270,24 @@ std::optional<Step> Board::step_of(PartitionId partition) {
   Entry& entry = entries_[partition];
   CHECK(entry.step == 0, "a partition with an undecided step is queued");
   Scene scene = scene_of(entry);
-  const std::vector<Directive> wanted = decide(definition_, scene.situation);
+  const std::vector<Directive> wanted = due_orders(partition, scene);
   Step step{.partition = partition, .number = last_step_ + 1};
   step.write.require(keys_.owners(partition), client::Condition::Kind::ModifiedAt, entry.owners_modified);
+  step.write.require(keys_.holders(partition), client::Condition::Kind::ModifiedAt, entry.holders_modified);
   size_t pending = pending_;
   bool takes_away = false;
   for (const Directive& order : wanted) {
     const Member& member = *scene.members[order.candidate];
     const bool fits = std::cmp_less(pending, definition_.total_throttle) && has_room(member, order.urgency);
     if ((order.urgency != Urgency::Immediate && !fits) || step.write.changes.size() == kMaxReplicas) continue;
-    add_order(step.write, partition, member, order);
+    add_order(step.write, partition, scene, order);
+    // The holder leaves the set together with the order to delete its data. A strict primary has retired the holder.
+    if (order.reason == Reason::Dropped && scene.situation.candidates[order.candidate].holder) {
+      CHECK(!definition_.is_strict(), "a holder of a strict placement is dropped");
+      scene.holders->retire(member.id);
+    }
     Candidate& candidate = scene.situation.candidates[order.candidate];
-    takes_away = takes_away || order.state > candidate.state || candidate.stuck;
+    takes_away = takes_away || order.state > candidate.state || candidate.stuck || order.retire;
     candidate.ordered = order.state;
     candidate.pending = true;
     ++pending;
@@ -303,22 +308,31 @@ std::optional<Step> Board::step_of(PartitionId partition) {
     step.write.erase(keys_.order({orphan->member->id, orphan->incarnation}, partition));
   }
   account(partition, scene, {});
-  IdList owners{.ids = {}, .controller = controller_};
-  for (const MemberRef& member : entry.next_owners) owners.ids.push_back(member->id);
-  step.write.put(keys_.owners(partition), encode(owners));
+  add_records(step.write, partition, scene);
   entry.step = ++last_step_;
   return step;
 }
 
+void Board::add_records(client::Write& write, PartitionId partition, const Scene& scene) const {
+  const Entry& entry = entries_[partition];
+  if (scene.holders && (scene.holders != entry.holders || entry.holders_damaged)) {
+    write.put(keys_.holders(partition), encode(*scene.holders));
+  }
+  IdList owners{.ids = {}, .controller = controller_, .tracks_holders = true};
+  for (const MemberRef& member : entry.next_owners) owners.ids.push_back(member->id);
+  write.put(keys_.owners(partition), encode(owners));
+}
+
 // The conditions ensure that a participant gets no replica after it was drained or has begun to leave.
-void Board::add_order(client::Write& write, PartitionId partition, const Member& member, const Directive& order) const {
+void Board::add_order(client::Write& write, PartitionId partition, const Scene& scene, const Directive& order) const {
   using enum client::Condition::Kind;
+  const Member& member = *scene.members[order.candidate];
   const ReplicaKeys* replica = entries_[partition].replica_of(member);
   const std::string key = keys_.order({member.id, member.incarnation()}, partition);
   write.require(key, ModifiedAt, replica != nullptr ? replica->order_modified : 0)
       .require(member.live()->key, ModifiedAt, member.live()->modified)
       .require(keys_.drain(member.id), ModifiedAt, member.drain_modified)
-      .put(key, encode(Order{definition_.model.name(order.state), order.slot, order.reason}), member.live()->lease);
+      .put(key, encode(order_of(order, scene, replica, definition_.model)), member.live()->lease);
 }
 
 // ---- Plans --------------------------------------------------------------------------------------

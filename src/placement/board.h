@@ -19,11 +19,12 @@
 #include "placement/planner/planner.h"
 #include "placement/records.h"
 #include "placement/roster.h"
+#include "placement/scene.h"
 
 namespace witan::placement {
 
-// The orders of one partition, with its owners. The first condition is that the key of the owners is unchanged, so at
-// most one of the steps that were derived from one state commits.
+// The orders of one partition, with its owners and holders. The first condition is that the key of the owners is
+// unchanged, so at most one of the steps that were derived from one state commits.
 struct Step {
   PartitionId partition = 0;
   uint64_t number = 0;
@@ -56,6 +57,8 @@ class Board {
     std::vector<Load> loads;
     std::vector<std::pair<MemberRef, Urgency>> wants;  // in Member::waiting
     uint64_t step = 0;                                 // of the undecided step; 0: none
+    std::optional<Instant> repeats_at;                 // from then on, replicas that are no holders may copy again
+    bool holders_due = false;                          // the holders are to be stored
     bool dirty = false;
   };
 
@@ -70,6 +73,8 @@ class Board {
   // The next functions require that the applied changes add up to the state of one revision.
   // Reviews the participants if that is due. Returns the writes of their records.
   std::vector<client::Write> review(Instant now);
+  // The time of the next review.
+  Instant next_due() const;
   // Examines up to `limit` partitions. Returns whether none is left.
   bool settle(size_t limit);
   // Returns up to `limit` steps, most urgent first. Until settle() has returned true, these are only immediate ones.
@@ -104,12 +109,6 @@ class Board {
   std::vector<Entry> dismantle() { return std::move(entries_); }
 
  private:
-  // A situation, with the member of each candidate.
-  struct Scene {
-    Situation situation;
-    Members members;
-  };
-
   bool is_frozen() const { return !roster_.frozen().empty(); }
   const Members& target_of(const Entry& entry) const { return planned_ ? entry.target : entry.owners; }
   Result<> apply_definition(const client::Event& change);
@@ -117,14 +116,17 @@ class Board {
   void touch_all();
 
   Scene scene_of(const Entry& entry) const;
-  MemberRef find_stand_in(const Entry& entry, const Scene& scene) const;
+  // Returns the orders of decide(), without the repetitions of copies whose pause has not ended.
+  std::vector<Directive> due_orders(PartitionId partition, const Scene& scene);
   Members owners_after(const Entry& entry, const Scene& scene) const;
   void examine(PartitionId partition);
   void account(PartitionId partition, const Scene& scene, const std::vector<Directive>& wanted);
   void relist(Member& member);
   bool has_room(const Member& member, Urgency urgency) const;
   std::optional<Step> step_of(PartitionId partition);
-  void add_order(client::Write& write, PartitionId partition, const Member& member, const Directive& order) const;
+  void add_order(client::Write& write, PartitionId partition, const Scene& scene, const Directive& order) const;
+  // Adds the changes of the owners and the holders to a step.
+  void add_records(client::Write& write, PartitionId partition, const Scene& scene) const;
 
   const Keys keys_;
   const Revision controller_;  // IdList::controller
@@ -134,12 +136,14 @@ class Board {
   Roster roster_;
   std::vector<Entry> entries_;
 
-  std::deque<PartitionId> dirty_;  // to be examined
-  std::set<PartitionId> urgent_;   // have an immediate order
-  std::multiset<Want> heads_;      // Member::head of all members
-  std::set<PartitionId> chores_;   // their owners are to be stored
-  size_t pending_ = 0;             // the sum of Member::pending
-  size_t waiting_ = 0;             // the size of all Member::waiting
+  std::deque<PartitionId> dirty_;                     // to be examined
+  std::set<PartitionId> urgent_;                      // have an immediate order
+  std::multiset<Want> heads_;                         // Member::head of all members
+  std::set<PartitionId> chores_;                      // their owners or holders are to be stored
+  std::set<std::pair<Instant, PartitionId>> pauses_;  // each Entry::repeats_at after now_
+  Instant now_;                                       // of the last review
+  size_t pending_ = 0;                                // the sum of Member::pending
+  size_t waiting_ = 0;                                // the size of all Member::waiting
   uint64_t last_step_ = 0;
 
   bool planned_ = false;  // Entry::target is valid

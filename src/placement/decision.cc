@@ -1,6 +1,7 @@
 #include "placement/decision.h"
 
 #include <algorithm>
+#include <functional>
 #include <tuple>
 #include <utility>
 
@@ -15,7 +16,8 @@ class Decision {
  public:
   Decision(const Definition& definition, const Situation& situation)
       : model_(definition.model), replicas_(static_cast<size_t>(definition.replicas)),
-        least_(definition.least_replicas()), situation_(situation), all_(situation.candidates), intents_(all_.size()),
+        least_(definition.least_replicas()), min_holders_(static_cast<size_t>(definition.min_holders)),
+        strictness_(definition.strictness), situation_(situation), all_(situation.candidates), intents_(all_.size()),
         taken_(situation.taken) {}
 
   std::vector<Directive> run() && {
@@ -28,9 +30,12 @@ class Decision {
     }
     repair();
     promote();
-    demote();
+    start();
     add();
+    demote();
     drop();
+    repeat_copies();
+    retire_idle_holders();
     return std::move(orders_);
   }
 
@@ -62,9 +67,19 @@ class Decision {
   bool is_free(size_t i) const { return !is_busy(i) && !all_[i].failed; }
   bool is_usable(size_t i) const { return all_[i].standing == Standing::Usable; }
   // Whether the replica serves, and is not told to stop serving.
-  bool is_up(size_t i) const { return model_.serves(all_[i].state) && model_.serves(heading(i)); }
+  bool serves(size_t i) const { return model_.serves(all_[i].state) && model_.serves(heading(i)); }
+  // Only a replica with the data counts for the partition.
+  bool is_up(size_t i) const { return serves(i) && all_[i].holder; }
+  size_t count_up() const {
+    return count([&](size_t i) { return is_up(i); });
+  }
+  bool is_strict() const { return strictness_ == Strictness::Strict; }
+  // The replica that is the primary, and is not told to step down.
+  std::optional<size_t> primary() const {
+    return best([&](size_t i) { return is_up(i) && all_[i].state == 0 && heading(i) == 0; }, std::identity());
+  }
   bool has_replica(size_t i) const { return all_[i].state != model_.initial() || is_busy(i); }
-  bool has_standby() const { return model_.serves(model_.resting()); }
+  bool has_standby() const { return model_.has_standby(); }
   // Whether waiting can give the partition more usable replicas.
   bool has_prospect() const {
     return situation_.planning ||
@@ -78,16 +93,17 @@ class Decision {
     for (size_t i = 0; i < all_.size(); ++i) intents_[i].wanted = is_usable(i) && all_[i].position;
     for (size_t have = count([&](size_t i) { return intents_[i].wanted; }); have < least_; ++have) {
       const auto stand_in = best([&](size_t i) { return is_usable(i) && !intents_[i].wanted && !all_[i].yields; },
-                                 [&](size_t i) { return std::pair(!is_up(i), heading(i)); });
+                                 [&](size_t i) { return std::tuple(!is_up(i), heading(i), !all_[i].holder); });
       if (!stand_in) return;
       intents_[*stand_in].wanted = true;
     }
   }
 
-  // A replica that has to be copied first is not ready, so that the present holder keeps the state until then.
+  // A replica that has to be copied first is not ready, so that the present occupant keeps the state until then.
   bool is_ready(size_t i, StateId state) const {
     const Candidate& each = all_[i];
     if (each.failed || intents_[i].role) return false;
+    if (model_.promotes_holders() && !each.holder && !each.founder) return false;
     if (each.heading() == state) return each.standing != Standing::Leaving || has_prospect();
     if (each.standing == Standing::Leaving) return false;
     if (!has_standby()) return intents_[i].wanted && !each.pending;
@@ -96,8 +112,8 @@ class Decision {
     return is_on_its_way || (model_.serves(each.state) && !each.pending);
   }
 
-  // The targets at the state's positions get the state if they are ready. Otherwise the present holders keep it, or the
-  // nearest replicas stand in.
+  // The targets at the state's positions get the state if they are ready. Otherwise the present occupants keep it, or
+  // the nearest replicas stand in.
   void give(StateId state, size_t position, size_t places) {
     const auto rank = [&](size_t i) {
       const Candidate& each = all_[i];
@@ -118,12 +134,21 @@ class Decision {
     orders_.push_back({i, state, slot, reason, is_usable(i) ? urgency : Urgency::Immediate});
   }
 
+  // Whether a failed replica would be started again for its data, and so would fail again and again if it were reset.
+  bool is_needed_for_data(size_t i) const {
+    if (!has_standby()) return false;
+    if (all_[i].holder) return count_up() < (is_strict() ? least_ : 1);
+    return all_[i].former && is_usable(i) && count_up() == 0;
+  }
+
+  // Replaces the orders that cannot be followed, and takes away the failed replicas that are not wanted.
   void repair() {
     for (size_t i = 0; i < all_.size(); ++i) {
       const Candidate& each = all_[i];
       if (each.stuck) {
         tell(i, each.failed ? model_.resting() : each.state, Urgency::Immediate);
-      } else if (each.failed && !each.pending && !intents_[i].wanted && each.ordered != model_.initial()) {
+      } else if (each.failed && !each.pending && !intents_[i].wanted && each.ordered != model_.initial() &&
+                 !is_needed_for_data(i)) {
         tell(i, model_.initial(), Urgency::Balance, Reason::Stopped);
       }
     }
@@ -152,45 +177,98 @@ class Decision {
     }
   }
 
-  // One holder at a time, so that a partition never gives up more than one place. A holder that should have another
-  // state with a bound steps down, too, because two such holders could wait for each other's slots.
+  // One replica at a time, so that a partition never gives up more than one place. A replica that should have another
+  // state with a bound steps down, too, because two such replicas could wait for each other's slots.
   void demote() {
     const auto changes_place = [&](size_t i) {
       return is_busy(i) && (model_.is_bounded(all_[i].state) || model_.is_bounded(heading(i)));
     };
     if (count(changes_place) > 0) return;
-    const auto holder = best(
+    const auto next = best(
         [&](size_t i) { return is_free(i) && model_.is_bounded(all_[i].state) && intents_[i].role != all_[i].state; },
         [&](size_t i) { return std::pair(is_usable(i), all_[i].state); });
-    if (!holder) return;
-    const StateId hop = model_.next(all_[*holder].state, model_.resting());
-    tell(*holder, hop, Urgency::Balance, hop == model_.initial() ? Reason::Stopped : Reason::Assigned);
+    if (!next) return;
+    // A hand-over for evenness can wait, so that the running copies keep their source.
+    const auto copies = [&](size_t i) { return intents_[i].wanted && is_busy(i) && !all_[i].holder; };
+    if (next == primary() && is_usable(*next) && count(copies) > 0) return;
+    const StateId hop = model_.next(all_[*next].state, model_.resting());
+    tell(*next, hop, Urgency::Balance, hop == model_.initial() ? Reason::Stopped : Reason::Assigned);
   }
 
-  // Brings replicas to the resting state. In a partition without replicas the primary goes first, because another
-  // replica that finished earlier would stand in and hand over again. That replica gets the order for its whole path.
+  // The holder that comes online first, whatever the target says. The holders of a strict placement are equally good.
+  // Elsewhere the first holder was the last primary.
+  std::optional<size_t> first_holder() const {
+    const auto can_start = [&](size_t i) {
+      return all_[i].holder && is_free(i) && all_[i].standing != Standing::Leaving;
+    };
+    return best(can_start, [&](size_t i) {
+      const bool has_latest = !is_strict() && model_.has_primary() && all_[i].holder == 0U;
+      return std::tuple(!has_latest, !has_replica(i), all_[i].standing, all_[i].position.value_or(kMaxReplicas));
+    });
+  }
+
+  // The replica that begins an epoch: the latest former holder, or else the replica that has come the farthest.
+  std::optional<size_t> founder() const {
+    const auto can_start = [&](size_t i) {
+      if (all_[i].failed || all_[i].standing == Standing::Leaving) return false;
+      return intents_[i].wanted || serves(i) || (all_[i].former && is_usable(i));
+    };
+    return best(can_start, [&](size_t i) {
+      return std::tuple(all_[i].former.value_or(kMaxHolders), is_busy(i), !serves(i), !has_replica(i),
+                        all_[i].position.value_or(kMaxReplicas));
+    });
+  }
+
+  // Brings up the first replica of a partition in which no holder is up. That replica gets the order for its whole path
+  // to the primary, and the other replicas wait, because they copy from the primary.
+  void start() {
+    if (!has_standby() || count_up() > 0) return;
+    const auto is_starting = [&](size_t i) {
+      const bool rises = intents_[i].role || (is_busy(i) && heading(i) != model_.initial());
+      return all_[i].founder || (all_[i].holder && !all_[i].failed && rises);
+    };
+    if (count(is_starting) > 0) return;
+    if (situation_.may_begin_epoch && !model_.has_primary()) return;  // add() starts all replicas at once.
+    const std::optional<size_t> first = situation_.may_begin_epoch ? founder() : first_holder();
+    if (!first || !is_free(*first) || model_.is_bounded(all_[*first].state)) return;
+    intents_[*first].wanted = true;
+    if (const std::optional<uint32_t> slot = take_slot(0)) {
+      tell(*first, 0, serves(*first) ? Urgency::Immediate : Urgency::Offline, Reason::Assigned, *slot);
+    } else if (all_[*first].holder) {
+      tell(*first, model_.resting(), Urgency::Offline);
+    }
+  }
+
+  // Whether a replica that goes up now finds a holder to copy from.
+  bool has_source() const {
+    if (!model_.has_primary()) return count_up() > 0;
+    // A primary that is drained or leaves steps down as soon as another replica is ready.
+    if (const std::optional<size_t> source = primary()) return is_usable(*source) || intents_[*source].role == 0;
+    // Holders that leave are not promoted, but can still be copied from where no primary has to admit the copy.
+    return !is_strict() && count_up() > 0 && count([&](size_t i) { return intents_[i].role == 0; }) == 0;
+  }
+
+  // Brings replicas to the resting state.
   void add() {
-    if (!has_standby()) return;
-    const size_t up = count([&](size_t i) { return is_up(i); });
+    if (!has_standby() || (model_.has_primary() && !has_source())) return;
+    const size_t up = count_up();
     const size_t staying = count([&](size_t i) { return is_up(i) && is_usable(i); });
     const Urgency urgency = up == 0 ? Urgency::Offline : staying < replicas_ ? Urgency::Short : Urgency::Balance;
-    const bool one_by_one = up == 0 && model_.has_primary();
     const auto is_due = [&](size_t i) {
-      return intents_[i].wanted && !intents_[i].role && is_free(i) && !model_.serves(all_[i].state);
+      // A drained holder would still be up without an outage, and the primary may need the holder for its minimum.
+      const bool is_recalled = is_strict() && all_[i].holder && all_[i].standing == Standing::Drained && up < least_;
+      return (intents_[i].wanted || is_recalled) && !intents_[i].role && is_free(i) && !model_.serves(all_[i].state);
     };
     const auto rank = [&](size_t i) { return std::pair(!has_replica(i), all_[i].position.value_or(kMaxReplicas)); };
     while (const std::optional<size_t> next = best(is_due, rank)) {
-      if (one_by_one && count([&](size_t i) { return intents_[i].wanted && is_busy(i); }) > 0) return;
       if (!has_replica(*next) && count([&](size_t i) { return has_replica(i); }) > replicas_) return;
-      const std::optional<uint32_t> slot = one_by_one ? take_slot(0) : std::nullopt;
-      tell(*next, slot ? 0 : model_.next(all_[*next].state, model_.resting()), urgency, Reason::Assigned,
-           slot.value_or(0));
+      tell(*next, model_.next(all_[*next].state, model_.resting()), urgency);
     }
   }
 
   // The replicas that must serve elsewhere before this one goes.
   size_t needed_without(size_t i) const {
-    if (all_[i].yields) return situation_.targets;
+    if (all_[i].yields) return std::max(situation_.targets, min_holders_);
     if (is_usable(i) || situation_.planning) return replicas_;
     return all_[i].position ? least_ : std::max(least_, situation_.targets);
   }
@@ -210,15 +288,48 @@ class Decision {
       const bool is_replaced = staying >= needed_without(i) || planted(Bug::DropBeforeAdd);
       const bool cannot_wait = each.standing == Standing::Leaving && (others >= replicas_ || !has_prospect());
       if (model_.serves(each.state) && !(roles_filled && (is_replaced || cannot_wait))) continue;
-      const bool for_good = !each.position && (lasting >= replicas_ || planted(Bug::DropBeforeAdd));
+      // A former holder may have writes that the partition has lost.
+      const bool for_good = !each.position && !each.former && (lasting >= replicas_ || planted(Bug::DropBeforeAdd));
+      if (for_good && is_strict() && each.holder) {
+        retire(*each.holder);
+        continue;
+      }
       tell(i, model_.next(each.state, model_.initial()), Urgency::Balance,
            for_good ? Reason::Dropped : Reason::Stopped);
+    }
+  }
+
+  // A replica that serves without being a holder can only become a holder by another transition up.
+  void repeat_copies() {
+    if (!has_standby() || !has_source()) return;
+    for (size_t i = 0; i < all_.size(); ++i) {
+      if (all_[i].holder || !is_free(i) || all_[i].state != model_.resting()) continue;
+      tell(i, model_.initial(), Urgency::Short, Reason::Stopped);
+      orders_.back().repeats_copy = true;
+    }
+  }
+
+  // Asks the primary to take a holder out of the set. The order starts no transition, so it needs no throttle.
+  void retire(size_t holder) {
+    const std::optional<size_t> writer = primary();
+    if (!writer || !is_free(*writer)) return;
+    tell(*writer, 0, Urgency::Immediate);
+    orders_.back().retire = holder;
+  }
+
+  // Without writes, the primary has no reason of its own to remove a holder that is gone.
+  void retire_idle_holders() {
+    const size_t staying = count([&](size_t i) { return is_up(i) && all_[i].standing != Standing::Leaving; });
+    for (const Situation::IdleHolder& idle : situation_.idle_holders) {
+      if (staying >= idle.needed) retire(idle.holder);
     }
   }
 
   const Model& model_;
   const size_t replicas_;
   const size_t least_;
+  const size_t min_holders_;
+  const Strictness strictness_;
   const Situation& situation_;
   const std::vector<Candidate>& all_;
   std::vector<Intent> intents_;  // for each candidate

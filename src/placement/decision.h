@@ -1,4 +1,4 @@
-// The controller's rule for one partition: the next orders, from the target and the present replicas (rules P4, P5).
+// The controller's rule for one partition: the next orders, from the target and the present replicas (P4, P5, P7).
 #pragma once
 
 #include <cstddef>
@@ -18,7 +18,7 @@ enum class Standing : uint8_t {
   Leaving,  // stops soon in any case
 };
 
-// A live participant that has a replica of the partition, or is usable and may get one.
+// A live participant that has a replica or the data of the partition, or is usable and may get a replica.
 struct Candidate {
   Standing standing = Standing::Usable;
   std::optional<size_t> position{};  // in the target
@@ -26,9 +26,12 @@ struct Candidate {
   bool failed = false;               // the error state
   std::optional<StateId> ordered{};  // the last order
   bool pending = false;              // the replica has not carried out `ordered` yet
-  bool stuck = false;                // the replica cannot follow its order, which is unreadable or needs a taken slot
+  bool stuck = false;                // the replica cannot follow its order, which is unreadable or needs a denied slot
   bool yields = false;               // the planner has given the replica's room to another partition
   double primaries = 0;              // of all partitions, divided by the weight
+  std::optional<size_t> holder{};    // the index in Holders::current
+  std::optional<size_t> former{};    // the index in Holders::former
+  bool founder = false;              // the pending order lets the replica begin the next epoch
 
   // The state that the replica has or is entering.
   StateId heading() const { return pending && ordered ? *ordered : state; }
@@ -41,10 +44,17 @@ struct Situation {
 
     friend bool operator==(const Slot&, const Slot&) = default;
   };
+  // A holder of a strict placement that has no replica, and is not meant to get a replica back soon.
+  struct IdleHolder {
+    size_t holder = 0;  // the index in Holders::current
+    size_t needed = 0;  // the holders that must be up before this holder is retired
+  };
   std::vector<Candidate> candidates;
   std::vector<Slot> taken;  // held, or named by a pending order
   size_t targets = 0;       // also the absent ones
   bool planning = false;    // the target is about to change
+  std::vector<IdleHolder> idle_holders{};
+  bool may_begin_epoch = false;  // no holder is present or awaited
 };
 
 // Most urgent first.
@@ -61,6 +71,8 @@ struct Directive {
   uint32_t slot = 0;
   Reason reason = Reason::Assigned;
   Urgency urgency = Urgency::Balance;
+  std::optional<size_t> retire{};  // Order::retire, as an index in Holders::current
+  bool repeats_copy = false;       // takes a replica offline because the replica has not become a holder
 };
 
 // The number of further usable candidates that the partition needs for Definition::least_replicas(). A failed replica

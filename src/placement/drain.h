@@ -1,4 +1,4 @@
-// Drainer: drains a participant, and waits until it has no replica (rule P5).
+// Drainer: drains a participant, and waits until it has no replica and is no holder (rules P5, P7).
 #pragma once
 
 #include <cstddef>
@@ -11,6 +11,7 @@
 #include "client/api.h"
 #include "client/backoff.h"
 #include "env/timer.h"
+#include "placement/holder_reads.h"
 #include "placement/keys.h"
 #include "placement/records.h"
 
@@ -32,7 +33,13 @@ class Drainer {
 
  private:
   void read();
-  void on_read(const Result<client::TxnResponse>& response);
+  void on_read(const Result<Ranges>& ranges);
+  // Reports the progress of a drain that has begun, and ends the drain or reads again.
+  void follow(const Ranges& ranges);
+  // Whether the drain must wait until the participant has left the holders of all partitions.
+  bool waits_for_holders(const client::RangeResponse& controllers) const;
+  // Calls on_progress if the number has changed.
+  void report(size_t replicas);
   void write(Revision definition, Revision over);
   void on_error(const Error& error);
 
@@ -43,6 +50,9 @@ class Drainer {
   Handlers handlers_;
   bool begun_ = false;  // a read has found the drain
   std::optional<size_t> replicas_;
+  Definition definition_;                    // at the beginning of the drain
+  bool was_live_ = false;                    // the participant was registered at some read
+  std::optional<std::string> next_holders_;  // the first key of the next page; none while replicas are left
   client::Backoff backoff_;
   env::Timer timer_;
   Guard guard_;

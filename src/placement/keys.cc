@@ -57,10 +57,12 @@ std::string Keys::report(const Incarnation& of, PartitionId partition) const {
 std::string Keys::order(const Incarnation& of, PartitionId partition) const {
   return fmt::format("{}/orders/{}/{}/{}", name_, of.id, of.number, partition);
 }
+std::string Keys::slots(PartitionId partition) const { return fmt::format("{}/slots/{}/", name_, partition); }
 std::string Keys::slot(PartitionId partition, std::string_view state, uint32_t slot) const {
   return fmt::format("{}/slots/{}/{}/{}", name_, partition, state, slot);
 }
 std::string Keys::owners(PartitionId partition) const { return fmt::format("{}/control/owners/{}", name_, partition); }
+std::string Keys::holders(PartitionId partition) const { return fmt::format("{}{}", holders(), partition); }
 std::string Keys::preference(PartitionId partition) const {
   return fmt::format("{}/control/preferences/{}", name_, partition);
 }
@@ -81,6 +83,7 @@ ParsedKey Keys::parse(std::string_view key) const {
                         in.number(out.slot) && in.done());
   }
   if (in.skip("/control/owners/")) return as(Owners, in.partition(out.partition) && in.done());
+  if (in.skip("/control/holders/")) return as(Holders, in.partition(out.partition) && in.done());
   if (in.skip("/control/preferences/")) return as(Preference, in.partition(out.partition) && in.done());
   if (in.skip("/control/members/")) return as(Member, in.id(out.id) && in.done());
   if (in.skip("/control/drains/")) return as(Drain, in.id(out.id) && in.done());

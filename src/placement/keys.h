@@ -31,6 +31,7 @@ struct ParsedKey {
     Order,       // id, incarnation, partition
     Slot,        // partition, state, slot
     Owners,      // partition
+    Holders,     // partition
     Preference,  // partition
     Member,      // id
     Drain,       // id
@@ -70,12 +71,15 @@ class Keys {
   std::string orders(std::string_view id) const { return orders().append(id).append("/"); }
   std::string orders(const Incarnation& of) const;
   std::string order(const Incarnation& of, PartitionId partition) const;
+  std::string slots(PartitionId partition) const;
   std::string slot(PartitionId partition, std::string_view state, uint32_t slot) const;
 
-  // Only controllers and operators use these keys.
+  // Only controllers and operators use these keys, except that participants also use the holders and read the owners.
   std::string controls() const { return name_ + "/control/"; }
   std::string election() const { return controls() + "controllers"; }  // the name of a client::Queue
   std::string owners(PartitionId partition) const;
+  std::string holders() const { return controls() + "holders/"; }
+  std::string holders(PartitionId partition) const;
   std::string preference(PartitionId partition) const;
   std::string member(std::string_view id) const { return controls().append("members/").append(id); }
   std::string drain(std::string_view id) const { return controls().append("drains/").append(id); }

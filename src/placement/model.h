@@ -48,6 +48,10 @@ class Model {
   bool has_primary() const { return resting_ > 0; }
   // Whether a replica in the state counts as one of its partition's replicas.
   bool serves(StateId state) const { return state <= resting_ && state != initial(); }
+  // Whether a replica can serve without a slot, and so can copy from the replica that it replaces.
+  bool has_standby() const { return serves(resting_); }
+  // Whether a replica must be a holder, or begin an epoch, to enter a state with a bound.
+  bool promotes_holders() const { return has_primary() && has_standby(); }
   size_t most_replicas() const;
   // One for each state with a bound.
   std::vector<uint32_t> bounds() const;

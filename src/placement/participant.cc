@@ -4,11 +4,15 @@
 
 #include <fmt/format.h>
 
+#include "base/check.h"
+
 namespace witan::placement {
 namespace {
 
 constexpr Duration kRegistrationTimeout = seconds(5);
 constexpr Duration kCheckForTwin = milliseconds(500);
+// After a loss, the participant joins again when its replicas are offline, but at the latest after this time.
+constexpr Duration kRejoinAfter = seconds(1);
 
 }  // namespace
 
@@ -17,7 +21,11 @@ Participant::Participant(client::Session& session, Keys keys, ParticipantOptions
       handlers_(std::move(handlers)),
       listener_(session.listen({.on_lost = [this](LeaseId) { lose("its lease has ended"); }})), batcher_(api_),
       timer_(api_.loop()), hand_over_(api_.loop()), reconcile_(api_.loop(), [this] { reconcile(); }),
-      definition_watch_(api_, keys_, [this](const Result<Definition>& definition) { on_definition(definition); }) {}
+      definition_watch_(api_, keys_, [this](const Result<Definition>& definition) { on_definition(definition); }) {
+  ledger_.on_change = [this](PartitionId partition) {
+    for (Replicas* each : all_replicas()) each->wake(partition);
+  };
+}
 
 Participant::~Participant() {
   session_.unlisten(listener_);
@@ -25,7 +33,19 @@ Participant::~Participant() {
   session_.queue().leave(ticket_);
 }
 
-void Participant::finish(PartitionId partition, const Result<>& outcome) { replicas_->finish(partition, outcome); }
+std::vector<Replicas*> Participant::all_replicas() const {
+  std::vector<Replicas*> all;
+  if (replicas_) all.push_back(replicas_.get());
+  for (const auto& each : superseded_) all.push_back(each.get());
+  return all;
+}
+
+void Participant::finish(PartitionId partition, const Result<>& outcome) {
+  const std::vector<Replicas*> all = all_replicas();
+  const auto owner = std::ranges::find_if(all, [&](const Replicas* each) { return each->runs_handler(partition); });
+  CHECK(owner != all.end(), "a handler has returned twice");
+  (*owner)->finish(partition, outcome);
+}
 
 void Participant::release(Revision incarnation, PartitionId partition, uint64_t role) {
   if (replicas_ && incarnation == this->incarnation()) replicas_->release(partition, role);
@@ -34,6 +54,11 @@ void Participant::release(Revision incarnation, PartitionId partition, uint64_t 
 void Participant::on_definition(const Result<Definition>& definition) {
   if (!definition) return abort(definition.error());
   if (!result_ || phase_ == Phase::Ended) return;
+  if (definition->is_strict() && !options_.keeps_data) {
+    return abort({Code::Refused, fmt::format("the placement {} is strict, so its participants must maintain the "
+                                             "holders: use run_with_data()",
+                                             keys_.name())});
+  }
   const bool is_first = !definition_;
   definition_ = *definition;
   if (is_first) {
@@ -66,19 +91,22 @@ void Participant::abort(const Error& error) {
   if (result_) result_ = error;
   stop();
   reconcile_.schedule();
+  if (error.code != Code::NotFound) {
+    for (Replicas* each : all_replicas()) each->give_up_writes();
+  }
   if (replicas_ == nullptr) return;
   phase_ = Phase::Falling;
   replicas_->step_down(Reason::Stopped);
-  if (error.code != Code::NotFound) replicas_->give_up_writes();
 }
 
 void Participant::reconcile() {
   if (!result_) controller_.reset();
+  std::erase_if(superseded_, [](const auto& each) { return each->empty(); });
   const bool has_left = phase_ == Phase::In && stopping_ && announced_;
   if ((has_left || phase_ == Phase::Falling) && replicas_->empty()) return deregister();
   if (!stopping_) return;
   if (phase_ == Phase::Entering) return deregister();
-  if (phase_ != Phase::Out) return;
+  if (phase_ != Phase::Out || !superseded_.empty()) return;
   phase_ = Phase::Ended;
   timer_.cancel();
   controller_.reset();
@@ -113,7 +141,8 @@ void Participant::on_entered(const Result<client::Place>& place) {
   place_ = *place;
   session_.held_keys().add(place_.key, place_.create_revision, [this] { lose("its key was deleted"); });
   replicas_ = std::make_unique<Replicas>(
-      session_, keys_, Replicas::Registration{options_.id, place_}, *definition_, handlers_.replicas,
+      session_, keys_, Replicas::Registration{options_.id, place_, options_.profile.storage, ledger_}, *definition_,
+      handlers_.replicas,
       [this](const Result<>& progress) { progress ? reconcile_.schedule() : abort(progress.error()); });
   handlers_.on_notice(fmt::format("{} has joined {}", options_.id, keys_.name()));
 }
@@ -145,14 +174,24 @@ void Participant::on_twins(const client::RangeResponse& registrations) {
 }
 
 void Participant::lose(const std::string& why) {
+  // A superseded registration whose key was deleted may still wait for its writes.
+  if (!session_.holds(place_.lease)) {
+    for (Replicas* each : all_replicas()) each->give_up_writes();
+  }
   if (phase_ == Phase::Deregistering) return on_deregistered();
   if (replicas_ == nullptr) return;
   if (std::exchange(phase_, Phase::Falling) == Phase::In) {
     handlers_.on_notice(fmt::format("{} has lost its replicas, because {}", options_.id, why));
   }
   replicas_->step_down(Reason::Lost);
-  if (!session_.holds(place_.lease)) replicas_->give_up_writes();
   reconcile_.schedule();
+  timer_.start(kRejoinAfter, [this] { supersede(); });
+}
+
+void Participant::supersede() {
+  replicas_->supersede();
+  superseded_.push_back(std::move(replicas_));
+  deregister();
 }
 
 // If the write fails, the participant steps down by itself at the end of the hand-over.
@@ -163,7 +202,7 @@ void Participant::announce_leaving() {
   write.require(place_.key, client::Condition::Kind::CreatedAt, place_.create_revision)
       .put(place_.key, encode(profile), place_.lease);
   batcher_.add(std::move(write), Instant::never(), [this](const Result<client::Written>& written) {
-    if (!written && written.error().code == Code::Refused) abort(written.error());
+    if (!written && is_lasting(written.error())) abort(written.error());
     announced_ = true;
     reconcile_.schedule();
   });
@@ -171,12 +210,14 @@ void Participant::announce_leaving() {
 
 // The orders are deleted last, because the controller can write orders as long as the registration exists.
 void Participant::deregister() {
-  const bool was_in = std::exchange(replicas_, nullptr) != nullptr;
+  const bool was_in = phase_ != Phase::Entering;
+  replicas_.reset();
+  timer_.cancel();
   phase_ = Phase::Deregistering;
   phase_guard_ = std::make_unique<Guard>();
   session_.held_keys().remove(place_.key, place_.create_revision);
   // The orders would stay as long as the lease, so only its loss or a refusal ends the attempts to delete them.
-  const bool is_refused = !result_ && result_.error().code == Code::Refused;
+  const bool is_refused = !result_ && is_lasting(result_.error());
   if (!was_in || is_refused || !session_.holds(place_.lease))
     timer_.start(kRegistrationTimeout, [this] { on_deregistered(); });
   session_.queue().leave(std::exchange(ticket_, 0),

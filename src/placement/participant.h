@@ -7,6 +7,7 @@
 #include <optional>
 #include <string>
 #include <utility>
+#include <vector>
 
 #include "base/function.h"
 #include "base/guard.h"
@@ -33,6 +34,7 @@ struct ParticipantOptions {
   Duration hand_over = seconds(10);               // between stop() and stepping down without orders
   Duration patience = seconds(12);                // for another registration of the id
   std::optional<ControllerOptions> controller{};  // none: does not stand for election
+  bool keeps_data = true;                         // false: refuses a strict placement
 };
 
 // All calls and callbacks run on the loop of the session. Callbacks must not call or destroy the participant.
@@ -67,12 +69,16 @@ class Participant {
   void on_definition(const Result<Definition>& definition);
   void abort(const Error& error);
   void reconcile();
+  // The replicas of the present registration, and those of superseded registrations.
+  std::vector<Replicas*> all_replicas() const;
 
   void enter();
   void on_entered(const Result<client::Place>& place);
   void check_for_twin();
   void on_twins(const client::RangeResponse& registrations);
   void lose(const std::string& why);
+  // Ends the lost registration without waiting for its handlers, so that the other partitions can return.
+  void supersede();
   void announce_leaving();
   void deregister();
   void delete_orders();
@@ -92,13 +98,15 @@ class Participant {
     Entering,
     In,
     Falling,        // the replicas step down, because the registration is lost or the participant ends
-    Deregistering,  // no replica is left
+    Deregistering,  // no replica is left, except for superseded ones
     Ended,
   } phase_ = Phase::Out;
   client::Ticket ticket_ = 0;
   client::Place place_;                               // of the last registration
   std::optional<std::pair<Revision, Instant>> twin_;  // the registration that has the id, and since when it is known
-  std::unique_ptr<Replicas> replicas_;                // in the phases In and Falling
+  HandlerLedger ledger_;
+  std::vector<std::unique_ptr<Replicas>> superseded_;  // of lost registrations, until they are offline
+  std::unique_ptr<Replicas> replicas_;                 // in the phases In and Falling
   bool stopping_ = false;
   bool announced_ = false;  // the registration says that the participant leaves
   Result<> result_;

@@ -12,16 +12,19 @@ bool is_deleted(const client::Event& change) { return change.type == client::Eve
 Revision revision_of(const client::Event& change) { return is_deleted(change) ? 0 : change.kv.mod_revision; }
 
 Result<> apply_order(ReplicaKeys& replica, const client::Event& change, const Model& model) {
+  replica.order_created = change.kv.create_revision;
   replica.order_modified = revision_of(change);
   replica.ordered.reset();
   if (is_deleted(change)) return {};
   const Order order = TRY(decode<Order>(change.kv.value));
   replica.ordered = model.find(order.state, order.slot);
   replica.slot = order.slot;
+  replica.epoch = order.epoch;
   return replica.ordered ? Result<>() : fail(Code::Invalid, "the model has no such state or slot");
 }
 
 Result<> apply_report(ReplicaKeys& replica, const client::Event& change, const Model& model) {
+  replica.report_created = change.kv.create_revision;
   replica.report_modified = revision_of(change);
   replica.state = model.initial();
   replica.acknowledged = replica.token = 0;
@@ -37,11 +40,36 @@ Result<> apply_report(ReplicaKeys& replica, const client::Event& change, const M
   return {};
 }
 
-// An unreadable value leaves the earlier list in force.
-Result<> apply_ids(Members& members, const client::Event& change, Roster& roster) {
-  const IdList list = is_deleted(change) ? IdList() : TRY(decode<IdList>(change.kv.value));
-  members.clear();
+Members members_of(const IdList& list, Roster& roster) {
+  Members members;
   for (const std::string& id : list.ids) members.push_back(roster.get(id));
+  return members;
+}
+
+// In the next three functions, an unreadable value leaves the earlier value in force.
+Result<> apply_preference(Partition& partition, const client::Event& change, Roster& roster) {
+  const IdList list = is_deleted(change) ? IdList() : TRY(decode<IdList>(change.kv.value));
+  partition.preference = members_of(list, roster);
+  return {};
+}
+
+Result<> apply_owners(Partition& partition, const client::Event& change, Roster& roster) {
+  partition.owners_modified = revision_of(change);
+  partition.owners_damaged = true;
+  if (is_deleted(change)) return {};
+  const IdList list = TRY(decode<IdList>(change.kv.value));
+  partition.owners = members_of(list, roster);
+  partition.tracks_holders = list.tracks_holders;
+  partition.owners_damaged = false;
+  return {};
+}
+
+Result<> apply_holders(Partition& partition, const client::Event& change) {
+  partition.holders_modified = revision_of(change);
+  partition.holders_damaged = true;
+  if (is_deleted(change)) return {};
+  partition.holders = TRY(decode<Holders>(change.kv.value));
+  partition.holders_damaged = false;
   return {};
 }
 
@@ -49,13 +77,9 @@ Result<> apply_ids(Members& members, const client::Event& change, Roster& roster
 
 Result<> Partition::apply(const ParsedKey& key, const client::Event& change, const Model& model, Roster& roster) {
   using Kind = ParsedKey::Kind;
-  if (key.kind == Kind::Preference) return apply_ids(preference, change, roster);
-  if (key.kind == Kind::Owners) {
-    owners_modified = revision_of(change);
-    Result<> read = is_deleted(change) ? Result<>() : apply_ids(owners, change, roster);
-    owners_damaged = is_deleted(change) || !read;
-    return read;
-  }
+  if (key.kind == Kind::Preference) return apply_preference(*this, change, roster);
+  if (key.kind == Kind::Owners) return apply_owners(*this, change, roster);
+  if (key.kind == Kind::Holders) return apply_holders(*this, change);
   if (key.kind == Kind::Slot) {
     const std::optional<StateId> state = model.find(key.state, key.slot);
     if (!state || !model.is_bounded(*state)) return fail(Code::Invalid, "the model has no such slot");

@@ -24,12 +24,17 @@ struct ReplicaKeys {
   bool is_pending() const {
     return order_modified == 0 || acknowledged != order_modified || (error.empty() && state != ordered);
   }
+  // Whether the replica serves, and is not told to stop serving.
+  bool is_up(const Model& model) const { return model.serves(state) && (!ordered || model.serves(*ordered)); }
 
   MemberRef member;
   Revision incarnation = 0;
+  Revision order_created = 0;
   Revision order_modified = 0;
   std::optional<StateId> ordered{};  // none: absent or unreadable
   uint32_t slot = 0;
+  Epoch epoch = 0;  // Order::epoch
+  Revision report_created = 0;
   Revision report_modified = 0;
   StateId state = 0;  // the initial state without a readable report, and in the error state
   Revision acknowledged = 0;
@@ -43,7 +48,8 @@ struct Partition {
     std::string holder;
   };
 
-  // Takes a change of an order, a report, a slot, the owners or the preference. Errors: the value is unreadable.
+  // Takes a change of an order, a report, a slot, the owners, the holders or the preference. Errors: the value is
+  // unreadable.
   Result<> apply(const ParsedKey& key, const client::Event& change, const Model& model, Roster& roster);
   // Null if the member's present registration has no order and no report.
   const ReplicaKeys* replica_of(const Member& member) const;
@@ -56,7 +62,11 @@ struct Partition {
   // replicas back after an absence, even in a frozen placement.
   Members owners;
   Revision owners_modified = 0;
-  bool owners_damaged = false;  // the key does not hold `owners`
+  bool owners_damaged = false;     // the key does not hold `owners`
+  bool tracks_holders = false;     // IdList::tracks_holders of the owners
+  std::optional<Holders> holders;  // the last readable value
+  Revision holders_modified = 0;
+  bool holders_damaged = false;  // the key does not hold `holders`
   Members preference;
 };
 

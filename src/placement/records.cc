@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <type_traits>
 #include <utility>
 
 #include <fmt/format.h>
@@ -14,6 +15,8 @@ namespace witan::placement {
 namespace {
 
 constexpr uint32_t kFormat = 1;
+// Programs that know no holders reject this format of a definition, so they stay out of strict placements.
+constexpr uint32_t kStrictFormat = 2;
 constexpr std::array<std::string_view, 5> kReasonNames = {"assigned", "dropped", "stopped", "lost", "reset"};
 constexpr int64_t kLongestMs = milliseconds(std::chrono::years(100)).count();
 constexpr int64_t kMaxThrottle = 1000;  // a participant has a thread for each transition
@@ -31,9 +34,32 @@ Result<> check_tags(const std::vector<std::string>& tags) {
   return {};
 }
 
-wire::JsonWriter begin_record() {
+Result<> check_storage(std::string_view storage) {
+  if (storage.empty()) return {};
+  return client::check_name("the identity of the storage", storage, kMaxName);
+}
+
+Result<> check_holder(const Holder& holder) {
+  TRY(check_id(holder.id));
+  return check_storage(holder.storage);
+}
+
+Result<> check_durability(const Definition& definition) {
+  if (!definition.is_strict()) {
+    if (definition.min_holders == 1) return {};
+    return fail(Code::Invalid, "only a strict placement has a minimum of holders");
+  }
+  if (!definition.model.has_standby() || definition.model.bounds() != std::vector<uint32_t>{1}) {
+    return fail(Code::Invalid,
+                "a strict placement needs a model with one primary, no other state with a bound, and a "
+                "state for the other replicas");
+  }
+  return check_range("the minimum of holders", definition.min_holders, 1, definition.replicas);
+}
+
+wire::JsonWriter begin_record(uint32_t format = kFormat) {
   wire::JsonWriter out;
-  out.open('{').field("format", kFormat);
+  out.open('{').field("format", format);
   return out;
 }
 
@@ -62,6 +88,10 @@ Result<> read(const wire::Json& in, Definition& out) {
   out.max_absent_percent = read_number(in["max_absent_percent"], out.max_absent_percent);
   out.maintenance = in["maintenance"].flag();
   out.own_planner = in["own_planner"].flag();
+  if (in["format"].number<uint32_t>() == kStrictFormat) {
+    out.strictness = Strictness::Strict;
+    out.min_holders = read_number(in["min_holders"], out.min_holders);
+  }
   return check(out);
 }
 
@@ -71,6 +101,7 @@ Result<> read(const wire::Json& in, Profile& out) {
          .weight = read_number(in["weight"], 1),
          .capacity = read_number(in["capacity"]),
          .tags = in["tags"].texts(),
+         .storage = in["storage"].text(),
          .leaving = in["leaving"].flag(),
          .expired = in["expired"].flag()};
   return check(out);
@@ -80,7 +111,9 @@ Result<> read(const wire::Json& in, Order& out) {
   const auto* reason = std::ranges::find(kReasonNames, in["reason"].text(kReasonNames[0]));
   out = {in["state"].text(), in["slot"].number<uint32_t>(), static_cast<Reason>(reason - kReasonNames.begin())};
   if (reason == kReasonNames.end() || out.reason == Reason::Lost) return fail(Code::Invalid, "the reason is unknown");
-  return {};
+  out.epoch = read_number(in["epoch"]);
+  out.retire = in["retire"].text();
+  return out.retire.empty() ? Result<>() : check_id(out.retire);
 }
 
 Result<> read(const wire::Json& in, Report& out) {
@@ -95,6 +128,18 @@ Result<> read(const wire::Json& in, Report& out) {
 Result<> read(const wire::Json& in, IdList& out) {
   out.ids = in["ids"].texts();
   out.controller = read_number(in["controller"]);
+  out.tracks_holders = in["tracks_holders"].flag();
+  return check(out);
+}
+
+Holder read_holder(const wire::Json& in) { return {in["id"].text(), in["storage"].text()}; }
+
+Result<> read(const wire::Json& in, Holders& out) {
+  out.epoch = read_number(in["epoch"]);
+  for (const wire::Json& each : in["holders"].items()) out.current.push_back(read_holder(each));
+  for (const wire::Json& each : in["former"].items()) {
+    out.former.push_back({read_holder(each), read_number(each["epoch"])});
+  }
   return check(out);
 }
 
@@ -104,7 +149,10 @@ Result<> read(const wire::Json& in, DrainRecord& out) {
 }
 
 Result<> read(const wire::Json& in, ControllerRecord& out) {
-  out = {.name = in["name"].text(), .problem = shortened(in["problem"].text()), .idle = in["idle"].flag()};
+  out = {.name = in["name"].text(),
+         .problem = shortened(in["problem"].text()),
+         .idle = in["idle"].flag(),
+         .tracks_holders = in["tracks_holders"].flag()};
   return client::check_name("the name", out.name, kMaxName);
 }
 
@@ -113,7 +161,8 @@ Result<> read(const wire::Json& in, ControllerRecord& out) {
 std::string_view reason_name(Reason reason) { return kReasonNames[static_cast<size_t>(reason)]; }
 
 size_t Definition::least_replicas() const {
-  return static_cast<size_t>(min_replicas > 0 ? min_replicas : std::max<int64_t>(replicas - 1, 1));
+  const int64_t wanted = min_replicas > 0 ? min_replicas : replicas - 1;
+  return static_cast<size_t>(std::max(wanted, min_holders));
 }
 
 std::string shortened(std::string_view error) {
@@ -150,6 +199,12 @@ Result<> check_id(std::string_view id) {
                                          kMaxName));
 }
 
+Result<> check_partition(const Definition& definition, int64_t partition) {
+  if (partition >= 0 && partition < definition.partitions) return {};
+  return fail(Code::Invalid, fmt::format("there is no partition {}: the numbers go from 0 to {}", partition,
+                                         definition.partitions - 1));
+}
+
 Result<> check(const Definition& definition) {
   const auto most = static_cast<int64_t>(definition.model.most_replicas());
   TRY(check_range("the number of partitions", definition.partitions, 1, kMaxPartitions));
@@ -162,6 +217,7 @@ Result<> check(const Definition& definition) {
   TRY(check_range("the total throttle", definition.total_throttle, 1, INT32_MAX));
   TRY(check_range("the transition timeout in milliseconds", definition.transition_timeout.count(), 1, kLongestMs));
   TRY(check_range("the percentage of absent participants", definition.max_absent_percent, 0, 100));
+  TRY(check_durability(definition));
   return check_tags(definition.tags);
 }
 
@@ -170,6 +226,7 @@ Result<> check(const Profile& profile) {
   if (!profile.address.empty()) TRY(client::check_name("the address", profile.address, kMaxAddress));
   TRY(check_range("the weight", profile.weight, 1, kMaxWeight));
   TRY(check_range("the capacity", profile.capacity, 0, INT32_MAX));
+  TRY(check_storage(profile.storage));
   return check_tags(profile.tags);
 }
 
@@ -184,10 +241,24 @@ Result<> check(const IdList& list) {
   return {};
 }
 
+Result<> check(const Holders& holders) {
+  if (holders.current.size() > kMaxHolders || holders.former.size() > kMaxHolders) {
+    return fail(Code::Invalid, fmt::format("a list has more than {} holders", kMaxHolders));
+  }
+  for (const Holder& each : holders.current) {
+    TRY(check_holder(each));
+    if (std::ranges::count(holders.current, each.id, &Holder::id) > 1) {
+      return fail(Code::Invalid, fmt::format("the holders have {} twice", each.id));
+    }
+  }
+  for (const FormerHolder& each : holders.former) TRY(check_holder(each.holder));
+  return {};
+}
+
 // ---- Encoding -----------------------------------------------------------------------------------
 
 std::string encode(const Definition& definition) {
-  wire::JsonWriter out = begin_record();
+  wire::JsonWriter out = begin_record(definition.is_strict() ? kStrictFormat : kFormat);
   out.field("partitions", definition.partitions).field("replicas", definition.replicas).key("states").open('[');
   for (const ModelState& state : definition.model.states()) {
     out.open('{').field("name", state.name).optional("bound", state.bound).close('}');
@@ -200,13 +271,14 @@ std::string encode(const Definition& definition) {
   out.field("throttle", definition.throttle).field("total_throttle", definition.total_throttle);
   out.field("max_absent_percent", definition.max_absent_percent);
   out.optional("maintenance", definition.maintenance).optional("own_planner", definition.own_planner);
+  if (definition.is_strict()) out.field("min_holders", definition.min_holders);
   return out.close('}').take();
 }
 
 std::string encode(const Profile& profile) {
   wire::JsonWriter out = begin_record();
   out.optional("zone", profile.zone).optional("address", profile.address).field("weight", profile.weight);
-  out.optional("capacity", profile.capacity).optional("tags", profile.tags);
+  out.optional("capacity", profile.capacity).optional("tags", profile.tags).optional("storage", profile.storage);
   return out.optional("leaving", profile.leaving).optional("expired", profile.expired).close('}').take();
 }
 
@@ -214,6 +286,7 @@ std::string encode(const Order& order) {
   wire::JsonWriter out = begin_record();
   out.field("state", order.state).optional("slot", order.slot);
   if (order.reason != Reason::Assigned) out.field("reason", reason_name(order.reason));
+  out.optional("epoch", order.epoch).optional("retire", order.retire);
   return out.close('}').take();
 }
 
@@ -227,7 +300,22 @@ std::string encode(const Report& report) {
 }
 
 std::string encode(const IdList& list) {
-  return begin_record().field("ids", list.ids).optional("controller", list.controller).close('}').take();
+  wire::JsonWriter out = begin_record();
+  out.field("ids", list.ids).optional("controller", list.controller).optional("tracks_holders", list.tracks_holders);
+  return out.close('}').take();
+}
+
+std::string encode(const Holders& holders) {
+  wire::JsonWriter out = begin_record();
+  out.field("epoch", holders.epoch).key("holders").open('[');
+  for (const Holder& each : holders.current) {
+    out.open('{').field("id", each.id).optional("storage", each.storage).close('}');
+  }
+  out.close(']').key("former").open('[');
+  for (const auto& [holder, epoch] : holders.former) {
+    out.open('{').field("id", holder.id).optional("storage", holder.storage).field("epoch", epoch).close('}');
+  }
+  return out.close(']').close('}').take();
 }
 
 std::string encode(const DrainRecord& drain) {
@@ -237,6 +325,7 @@ std::string encode(const DrainRecord& drain) {
 std::string encode(const ControllerRecord& controller) {
   wire::JsonWriter out = begin_record();
   out.field("name", controller.name).optional("problem", controller.problem).optional("idle", controller.idle);
+  out.optional("tracks_holders", controller.tracks_holders);
   return out.close('}').take();
 }
 
@@ -245,7 +334,8 @@ Result<Record> decode(std::string_view bytes) {
   const wire::JsonDocument document(bytes);
   const auto format = document.root()["format"].number<uint32_t>();
   TRY(document.check());
-  if (format != kFormat) {
+  const bool is_strict_definition = std::is_same_v<Record, Definition> && format == kStrictFormat;
+  if (format != kFormat && !is_strict_definition) {
     return fail(Code::Invalid, fmt::format("the value has the format {}, and this program reads {}", format, kFormat));
   }
   Record record;
@@ -259,6 +349,7 @@ template Result<Profile> decode(std::string_view);
 template Result<Order> decode(std::string_view);
 template Result<Report> decode(std::string_view);
 template Result<IdList> decode(std::string_view);
+template Result<Holders> decode(std::string_view);
 template Result<DrainRecord> decode(std::string_view);
 template Result<ControllerRecord> decode(std::string_view);
 

@@ -50,9 +50,6 @@ void Reign::work() {
   if (board_.definition_modified() == 0) return;
   const Instant now = api_.loop().now();
   for (client::Write& write : board_.review(now)) commit(std::move(write), {});
-  if (const Instant due = board_.roster().next_due(); due != Instant::never()) {
-    review_.start(due - now, [this] { work(); });
-  }
   if (!board_.settle(kPartitionsOfSlice)) work_.schedule();
   // After an error, such as a full quota, other steps would fail in the same way.
   if (!waits_for_plan() && (!retrying_ || refuted_)) {
@@ -62,6 +59,7 @@ void Reign::work() {
   }
   if (board_.wants_plan() && (basis_.options.has_planner || !board_.definition().own_planner)) begin_plan();
   publish();
+  if (const Instant due = board_.next_due(); due != Instant::never()) review_.start(due - now, [this] { work(); });
 }
 
 bool Reign::waits_for_plan() {
@@ -93,7 +91,7 @@ void Reign::commit(client::Write write, std::optional<std::pair<PartitionId, uin
 
 // The board would repeat a write at once if the change that refutes the write has not arrived.
 void Reign::on_failure(const Result<client::Written>& written) {
-  if (!written && written.error().code == Code::Refused) return end(written.error());
+  if (!written && is_lasting(written.error())) return end(written.error());
   // NotFound: the lease of a participant has ended, and its keys are about to vanish.
   refuted_ = written || written.error().code == Code::NotFound;
   if (!std::exchange(retrying_, true)) retry_.start(api_.pause(backoff_), [this] { retry(); });

@@ -1,6 +1,7 @@
 #include "placement/replicas.h"
 
 #include <algorithm>
+#include <memory>
 #include <ranges>
 
 #include <fmt/format.h>
@@ -26,8 +27,11 @@ constexpr Duration kRewriteAfter = milliseconds(250);
 Replicas::Replicas(client::Session& session, const Keys& keys, Registration registration, const Definition& definition,
                    ReplicaHandlers& handlers, Function<void(Result<>)> on_progress)
     : session_(session), keys_(keys), incarnation_{std::move(registration.id), registration.place.create_revision},
-      registration_(std::move(registration.place)), definition_(definition), model_(definition.model),
-      handlers_(handlers), on_progress_(std::move(on_progress)), batcher_(session.api()), retry_(session.api().loop()),
+      registration_(std::move(registration.place)), self_{incarnation_.id, std::move(registration.storage)},
+      ledger_(registration.ledger), definition_(definition),
+      first_definition_(std::make_shared<const Definition>(definition)), model_(definition.model), handlers_(handlers),
+      on_progress_(std::move(on_progress)), batcher_(session.api()),
+      holder_reads_(session.api(), keys, definition.strictness), retry_(session.api().loop()),
       reconcile_(session.api().loop(), [this] { reconcile(); }),
       orders_(follow(keys.orders(incarnation_), &Replicas::on_order)),
       reports_(follow(keys.reports(incarnation_), &Replicas::on_report)) {
@@ -59,6 +63,7 @@ client::Cache Replicas::follow(const std::string& prefix,
 
 Replicas::Replica& Replicas::replica_of(PartitionId partition) {
   const auto [found, added] = replicas_.try_emplace(partition);
+  found->second.partition = partition;
   if (added) found->second.state = model_.initial();
   return found->second;
 }
@@ -68,6 +73,7 @@ void Replicas::on_order(PartitionId partition, const client::TableChange& change
   const Revision before = std::exchange(replica.order_created, change.deleted ? 0 : change.item.create_revision());
   replica.order_modified = change.deleted ? 0 : change.item.mod_revision();
   replica.command.reset();
+  replica.holders.reset();
   if (const Result<Order> order = decode<Order>(change.item.value())) {
     if (const auto state = model_.find(order->state, order->slot)) replica.command = {*state, *order};
   }
@@ -89,7 +95,7 @@ void Replicas::on_report(PartitionId partition, const client::TableChange& chang
   replica.stored = *std::move(report);
   const std::optional<StateId> state = claim ? model_.find(claim->state, claim->slot) : std::nullopt;
   if (!state || !model_.is_bounded(*state) || !session_.holds(registration_.lease)) return;
-  const RoleGrant role{.id = ++last_role_,
+  const RoleGrant role{.id = ++ledger_.last_role,
                        .partition = partition,
                        .bounded_state = claim->state,
                        .place = {.key = keys_.slot(partition, claim->state, claim->slot),
@@ -115,8 +121,10 @@ void Replicas::reconcile() {
     Replica& replica = found->second;
     replica.dirty = false;
     examine(found->first, replica);
+    if (replica.is_leftover) publish_leftover(replica);
     const bool has_keys = replica.order_modified != 0 || replica.report_modified != 0 || replica.freeing > 0;
-    if (is_offline(replica) && replica.slots.empty() && !(can_write() && (has_keys || replica.writing))) {
+    if (is_offline(replica) && replica.slots.empty() && !replica.dirty &&
+        !(can_write() && (has_keys || replica.writing))) {
       replicas_.erase(found);
     }
   }
@@ -139,7 +147,7 @@ void Replicas::examine(PartitionId partition, Replica& replica) {
   }
   if (!can_write() || replica.writing) return;
   if (replica.written_over == std::pair(replica.order_modified, replica.report_modified)) return;
-  if (std::optional<client::Write> write = next_write(partition, replica)) send(partition, replica, *std::move(write));
+  write_next(partition, replica);
 }
 
 // ---- Roles --------------------------------------------------------------------------------------
@@ -247,7 +255,7 @@ Replicas::Goal Replicas::goal_of(Replica& replica) const {
 }
 
 std::optional<Replicas::Goal> Replicas::next_hop(Replica& replica) const {
-  if (replica.running) return {};
+  if (replica.running || is_blocked(replica)) return {};
   const Goal goal = goal_of(replica);
   if (!replica.error) {
     if (model_.distance(replica.state, goal.state) == 0) return {};
@@ -261,7 +269,8 @@ std::optional<Replicas::Goal> Replicas::next_hop(Replica& replica) const {
 // A replica in the error state answers an order that it cannot follow with the error, so that the order takes no room
 // of the throttle.
 void Replicas::acknowledge(Replica& replica) const {
-  if (!replica.command) return;
+  if (!replica.command || must_retire(replica)) return;
+  if (is_blocked(replica) && error_of(replica)) replica.acknowledged = replica.order_modified;
   const bool arrived = !replica.running && replica.state == replica.command->state;
   if (replica.error ? !arrived && (!replica.running || replica.running->overdue) : arrived) {
     replica.acknowledged = replica.order_modified;
@@ -269,7 +278,7 @@ void Replicas::acknowledge(Replica& replica) const {
 }
 
 void Replicas::start_hops() {
-  while (!due_.empty() && running_ < static_cast<size_t>(definition_.throttle) + kExtraHandlers) {
+  while (!due_.empty() && ledger_.running < static_cast<size_t>(definition_.throttle) + kExtraHandlers) {
     const auto found = replicas_.find(due_.extract(due_.begin()).value().second);
     if (found == replicas_.end()) continue;
     const std::optional<Goal> hop = next_hop(found->second);
@@ -279,14 +288,14 @@ void Replicas::start_hops() {
 
 void Replicas::start_hop(PartitionId partition, Replica& replica, Goal hop) {
   if (replica.error) replica.was_reset = stepping_down_ || replica.falls;
-  if (overdue_ == kMostOverdue) {
+  if (ledger_.overdue >= kMostOverdue) {
     replica.acknowledged = replica.order_modified;
-    fail_replica(replica,
-                 fmt::format("{} handlers have not returned after their timeout: restart the participant", overdue_));
+    fail_replica(replica, fmt::format("{} handlers have not returned after their timeout: restart the participant",
+                                      ledger_.overdue));
     return touch(partition);
   }
   if (is_offline(replica)) {
-    replica.role = {.id = ++last_role_,
+    replica.role = {.id = ++ledger_.last_role,
                     .partition = partition,
                     .place = {.key = keys_.order(incarnation_, partition),
                               .lease = registration_.lease,
@@ -298,13 +307,23 @@ void Replicas::start_hop(PartitionId partition, Replica& replica, Goal hop) {
   replica.running = {.to = hop.state, .order = replica.order_modified};
   replica.running->timer =
       loop.call_at(loop.now() + definition_.transition_timeout, [this, partition] { time_out(partition); });
-  ++running_;
+  ++ledger_.running;
   const Slot* slot = slot_of(replica, model_.is_bounded(hop.state) ? hop.state : replica.state);
+  // The goal decides, because a path upwards can begin with a state that is only passed through.
+  const Goal goal = goal_of(replica);
+  std::optional<Ascent> ascent;
+  if (!replica.error && replica.command && goal.reason == Reason::Assigned && goal.state < replica.state) {
+    ascent = {.ticket = {incarnation_, replica.order_modified},
+              .definition = first_definition_,
+              .epoch = replica.command->order.epoch,
+              .is_first_attempt = replica.acknowledged != replica.order_modified};
+  }
   handlers_.on_hop({.partition = partition,
                     .from = replica.error ? std::string(kErrorName) : model_.name(replica.state),
                     .to = model_.name(hop.state),
                     .reason = hop.reason,
-                    .role = slot != nullptr ? slot->role : replica.role});
+                    .role = slot != nullptr ? slot->role : replica.role,
+                    .ascent = std::move(ascent)});
 }
 
 // A hop downwards is never pointless, because the replica has to take the hop anyway.
@@ -324,12 +343,18 @@ void Replicas::time_out(PartitionId partition) {
   Running& running = *replica.running;
   running.overdue = true;
   running.timer = 0;
-  --running_;
-  ++overdue_;
+  --ledger_.running;
+  ++ledger_.overdue;
+  ledger_.on_change(partition);
   replica.acknowledged = running.order;
   fail_replica(replica, fmt::format("the transition to {} timed out after {}", model_.name(running.to),
                                     wire::duration_text(definition_.transition_timeout)));
   touch(partition);
+}
+
+bool Replicas::runs_handler(PartitionId partition) const {
+  const auto found = replicas_.find(partition);
+  return found != replicas_.end() && found->second.running;
 }
 
 void Replicas::finish(PartitionId partition, const Result<>& outcome) {
@@ -337,8 +362,9 @@ void Replicas::finish(PartitionId partition, const Result<>& outcome) {
   CHECK(replica.running.has_value(), "a handler has returned twice");
   const Running running = *std::exchange(replica.running, std::nullopt);
   touch(partition);
-  if (running.overdue) return void(--overdue_);
-  --running_;
+  ledger_.on_change(partition);
+  if (running.overdue) return void(--ledger_.overdue);
+  --ledger_.running;
   session_.api().loop().cancel(running.timer);
   if (!outcome) {
     // The program has only obeyed if the role was lost meanwhile, so the replica starts again without an operator.
@@ -360,6 +386,106 @@ void Replicas::fail_replica(Replica& replica, std::string_view error) {
   end_roles(replica);
 }
 
+// ---- Leftovers ----------------------------------------------------------------------------------
+
+void Replicas::supersede() {
+  CHECK(stepping_down_.has_value(), "replicas that follow their orders are superseded");
+  for (auto& [partition, replica] : replicas_) {
+    if (is_offline(replica)) continue;
+    CHECK(!ledger_.leftovers.contains(partition), "two registrations have the same partition");
+    ledger_.leftovers.emplace(partition, std::nullopt);
+    replica.is_leftover = true;
+    touch(partition);
+  }
+}
+
+void Replicas::wake(PartitionId partition) {
+  if (replicas_.contains(partition)) touch(partition);
+  reconcile_.schedule();
+}
+
+bool Replicas::is_blocked(const Replica& replica) const {
+  return !replica.is_leftover && ledger_.leftovers.contains(replica.partition);
+}
+
+std::optional<std::string> Replicas::error_of(const Replica& replica) const {
+  return is_blocked(replica) ? ledger_.leftovers.at(replica.partition) : replica.error;
+}
+
+// Only an overdue handler counts as a failure. The controller would give up the data of a replica that is merely slow.
+void Replicas::publish_leftover(Replica& replica) {
+  std::optional<std::string>& published = ledger_.leftovers.at(replica.partition);
+  if (is_offline(replica)) {
+    replica.is_leftover = false;
+    ledger_.leftovers.erase(replica.partition);
+    ledger_.on_change(replica.partition);
+  } else if (!published && replica.running && replica.running->overdue) {
+    published = replica.error;
+    ledger_.on_change(replica.partition);
+  }
+}
+
+// ---- Holders ------------------------------------------------------------------------------------
+
+void Replicas::read_holders(Replica& replica) {
+  if (replica.reads_holders) return;
+  replica.reads_holders = true;
+  const PartitionId partition = replica.partition;
+  holder_reads_.read(partition, [this, partition, order = replica.order_modified](Result<StoredHolders> stored) {
+    const auto found = replicas_.find(partition);
+    if (found == replicas_.end()) return;
+    found->second.reads_holders = false;
+    if (!stored) {
+      on_holders_error(stored.error());
+      return retry_later(partition);
+    }
+    if (found->second.order_modified == order) found->second.holders = *std::move(stored);
+    touch(partition);
+  });
+}
+
+// Outside strict placements, a participant needs no rights below Keys::controls(): the controller records its epochs.
+void Replicas::on_holders_error(const Error& error) {
+  if (error.code != Code::Refused || definition_.is_strict()) return on_write_error(error);
+  holders_denied_ = true;
+}
+
+bool Replicas::must_retire(Replica& replica) const {
+  if (!replica.command || replica.command->order.retire.empty() || !definition_.is_strict()) return false;
+  if (replica.acknowledged == replica.order_modified || replica.state != 0 || lacks_slot(replica, 0)) return false;
+  if (!replica.holders) return true;
+  // The controller has counted the holders of its order's revision. After a later change, it must decide again.
+  const std::optional<Holders>& record = replica.holders->record;
+  if (!record || replica.holders->modified > replica.order_modified) return false;
+  return replica.command->order.retire != self_.id && std::ssize(record->current) > definition_.min_holders;
+}
+
+client::Write Replicas::retirement(Replica& replica) const {
+  const std::string key = keys_.holders(replica.partition);
+  const client::Place& slot = slot_of(replica, 0)->role.place;
+  Holders next = *replica.holders->record;
+  next.retire(replica.command->order.retire);
+  client::Write write;
+  write.require(key, ModifiedAt, replica.holders->modified).require(slot.key, CreatedAt, slot.create_revision);
+  write.put(key, encode(next));
+  return write;
+}
+
+bool Replicas::add_holders_to_claim(const Replica& replica, client::Write& claim) const {
+  const std::string key = keys_.holders(replica.partition);
+  const std::optional<Holders>& record = replica.holders->record;
+  claim.require(key, ModifiedAt, replica.holders->modified);
+  if (!record) return !definition_.is_strict();
+  if (record->find(self_, definition_.strictness)) return true;
+  if (replica.command->order.epoch != record->next_epoch()) return false;
+  // Only an operator gives up the holders of a strict placement, whatever the order says.
+  if (definition_.is_strict() && !record->current.empty() && !planted(Bug::HoldersIgnored)) return false;
+  Holders next = *record;
+  next.begin_epoch(self_);
+  claim.put(key, encode(next));
+  return true;
+}
+
 // ---- Writes -------------------------------------------------------------------------------------
 
 bool Replicas::can_write() const { return !gave_up_ && session_.holds(registration_.lease); }
@@ -370,70 +496,105 @@ bool Replicas::is_offline(const Replica& replica) const {
 
 Report Replicas::report_of(Replica& replica) const {
   const Slot* slot = slot_of(replica, replica.state);
-  return {.state = replica.error ? std::string(kErrorName) : model_.name(replica.state),
+  const std::optional<std::string> error = error_of(replica);
+  return {.state = error ? std::string(kErrorName) : model_.name(replica.state),
           .order = replica.acknowledged,
           .token = slot != nullptr ? slot->role.place.create_revision : 0,
-          .error = replica.error.value_or("")};
+          .error = error.value_or("")};
 }
 
 // Each write that creates the report also requires the order. A late copy of the write therefore fails after the
 // deletion of both keys.
-std::optional<client::Write> Replicas::next_write(PartitionId partition, Replica& replica) const {
-  if (replica.order_modified == 0 && replica.report_modified == 0) return {};
+void Replicas::write_next(PartitionId partition, Replica& replica) {
+  if (replica.order_modified == 0 && replica.report_modified == 0) return;
   const std::optional<Goal> hop = next_hop(replica);
   const bool is_wanted = !stepping_down_ && !leaving_ && replica.order_modified != 0 &&
                          (!replica.command || replica.command->state != model_.initial());
   const bool ends = is_offline(replica) && !is_wanted;
-  Report report = report_of(replica);
-  const bool is_silent = replica.report_modified == 0 && replica.state == model_.initial() && !replica.error;
+  const Report report = report_of(replica);
+  const bool is_silent = replica.report_modified == 0 && replica.state == model_.initial() && report.error.empty();
   const bool is_reported = is_silent || replica.stored == report;
   // A change of the report goes first, because a taken slot rejects the claim, and the controller needs the state to
   // see that.
   const bool claims =
       (is_reported || replica.report_modified == 0) && hop && lacks_slot(replica, hop->state) && replica.freeing == 0;
-  if (!claims && !ends && is_reported) return {};
+  if (!claims && !ends && is_reported) {
+    if (!must_retire(replica)) return;
+    if (!replica.holders) return read_holders(replica);
+    return send(partition, replica, retirement(replica));
+  }
 
   const std::string report_key = keys_.report(incarnation_, partition);
   const std::string order_key = keys_.order(incarnation_, partition);
   client::Write write;
   write.require(report_key, ModifiedAt, replica.report_modified);
   if (claims || ends || replica.report_modified == 0) write.require(order_key, ModifiedAt, replica.order_modified);
-  if (ends) return std::move(write.erase(report_key).erase(order_key));
-  if (claims) {
+  if (ends) {
+    write.erase(report_key).erase(order_key);
+  } else if (claims) {
     CHECK(replica.command && replica.command->state == hop->state, "a path passes through a state with a bound");
-    report.claim = {replica.command->order.state, replica.command->order.slot};
-    const std::string slot = keys_.slot(partition, report.claim->state, report.claim->slot);
-    write.require(registration_.key, CreatedAt, registration_.create_revision);
-    if (!planted(Bug::SlotNotCompared)) write.require(slot, CreatedAt, 0);
-    write.put(slot, incarnation_.id, registration_.lease);
+    return claim(replica, std::move(write));
+  } else {
+    write.put(report_key, encode(report), registration_.lease);
   }
-  return std::move(write.put(report_key, encode(report), registration_.lease));
+  send(partition, replica, std::move(write));
+}
+
+void Replicas::claim(Replica& replica, client::Write write) {
+  if (model_.promotes_holders() && !holders_denied_) {
+    if (!replica.holders) return read_holders(replica);
+    const bool allowed = add_holders_to_claim(replica, write);
+    if (!allowed) return retry_later(replica.partition);
+  }
+  Report report = report_of(replica);
+  report.claim = {replica.command->order.state, replica.command->order.slot};
+  const std::string slot = keys_.slot(replica.partition, report.claim->state, report.claim->slot);
+  write.require(registration_.key, CreatedAt, registration_.create_revision);
+  if (!planted(Bug::SlotNotCompared)) write.require(slot, CreatedAt, 0);
+  write.put(slot, incarnation_.id, registration_.lease);
+  write.put(keys_.report(incarnation_, replica.partition), encode(report), registration_.lease);
+  send(replica.partition, replica, std::move(write));
 }
 
 void Replicas::send(PartitionId partition, Replica& replica, client::Write write) {
   replica.writing = true;
   replica.written_over = {replica.order_modified, replica.report_modified};
-  batcher_.add(std::move(write), Instant::never(), [this, partition](const Result<client::Written>& written) {
+  const auto sent = std::make_shared<const client::Write>(std::move(write));
+  batcher_.add(sent, Instant::never(), [this, partition, sent](const Result<client::Written>& written) {
     if (!can_write()) return;
-    if (!written) on_write_error(written.error());
-    replicas_.at(partition).writing = false;
+    const std::string holders = keys_.holders(partition);
+    const bool uses_holders = std::ranges::count(sent->conditions, holders, &client::Condition::key) > 0;
+    if (!written) uses_holders ? on_holders_error(written.error()) : on_write_error(written.error());
+    Replica& writer = replicas_.at(partition);
+    writer.writing = false;
+    // No watch shows a change of the holders. They have changed if they have refuted the write, or if they are the
+    // first condition, and so the subject, of a committed write.
+    if (written && sent->conditions[written->refused_by.value_or(0)].key == holders) {
+      writer.holders.reset();
+      writer.written_over.reset();
+    }
     touch(partition);
-    const bool is_first = retries_.empty();
-    retries_.insert(partition);
-    if (!is_first) return;
-    retry_.start(kRewriteAfter, [this] {
-      for (const PartitionId each : std::exchange(retries_, {})) {
-        if (!replicas_.contains(each)) continue;
-        replicas_.at(each).written_over.reset();
-        touch(each);
-      }
-    });
+    retry_later(partition);
+  });
+}
+
+void Replicas::retry_later(PartitionId partition) {
+  const bool is_first = retries_.empty();
+  retries_.insert(partition);
+  if (!is_first) return;
+  retry_.start(kRewriteAfter, [this] {
+    for (const PartitionId each : std::exchange(retries_, {})) {
+      if (!replicas_.contains(each)) continue;
+      replicas_.at(each).written_over.reset();
+      replicas_.at(each).holders.reset();
+      touch(each);
+    }
   });
 }
 
 void Replicas::on_write_error(const Error& error) {
   if (error.code == Code::NotFound) session_.check(registration_.lease);
-  if (error.code == Code::Refused || error.code == Code::Invalid) on_progress_(error);
+  if (is_lasting(error)) on_progress_(error);
 }
 
 }  // namespace witan::placement

@@ -8,7 +8,8 @@
 namespace witan::placement {
 namespace {
 
-Profile without_flags(Profile profile) {
+Profile lasting_part(Profile profile) {
+  profile.storage.clear();
   profile.leaving = profile.expired = false;
   return profile;
 }
@@ -19,6 +20,11 @@ const MemberRef& Roster::get(std::string_view id) {
   const auto found = members_.lower_bound(id);
   if (found != members_.end() && found->first == id) return found->second;
   return members_.emplace_hint(found, id, std::make_shared<Member>(Member{.id = std::string(id)}))->second;
+}
+
+MemberRef Roster::find(std::string_view id) const {
+  const auto found = members_.find(id);
+  return found == members_.end() ? nullptr : found->second;
 }
 
 // An unreadable value leaves the earlier one in force, so that the assignment stays.
@@ -82,7 +88,7 @@ std::optional<Profile> Roster::wanted_record(Member& member, const Definition& d
   if (member.live() != nullptr) member.left_in_order = member.live()->profile.leaving;
   if (member.is_usable() || !frozen_.empty()) member.away_since.reset();
   if (member.profile() == nullptr) return {};
-  Profile record = without_flags(*member.profile());
+  Profile record = lasting_part(*member.profile());
   if (member.is_usable()) return record;
   record.expired = member.record && member.record->expired;
   if (!frozen_.empty()) return record;
@@ -93,7 +99,21 @@ std::optional<Profile> Roster::wanted_record(Member& member, const Definition& d
     if (due > now) next_due_ = std::min(next_due_, due);
   }
   record.expired = record.expired || now >= expiry;
-  return member.live() == nullptr && now >= end ? std::nullopt : std::optional(record);
+  return member.live() == nullptr && now >= end && !member.awaited ? std::nullopt : std::optional(record);
+}
+
+bool Roster::review_absence(Member& member, const Definition& definition, Instant now) {
+  if (member.live() != nullptr && member.standing() != Standing::Leaving) {
+    member.absent_since.reset();
+    return false;
+  }
+  if (!member.absent_since) member.absent_since = now;
+  const Instant end = *member.absent_since + definition.delay;
+  // The record of a drained participant expires while the participant still runs.
+  const bool given_up = !member.record || (member.record->expired && !member.drain);
+  if (given_up || now >= end) return false;
+  next_due_ = std::min(next_due_, end);
+  return true;
 }
 
 Roster::Review Roster::review(const Definition& definition, Instant now) {
@@ -108,6 +128,9 @@ Roster::Review Roster::review(const Definition& definition, Instant now) {
   });
   std::vector<std::pair<std::string, Profile>> hosts;
   for (const auto& [id, member] : members_) {
+    const bool awaited = review_absence(*member, definition, now);
+    if (member->awaited != awaited) review.fitness_changed = true;
+    member->awaited = awaited;
     const std::optional<Profile> record = wanted_record(*member, definition, now);
     const bool counted = record && !record->expired && !(member->drain && member->drain->evacuate);
     const std::pair seen(member->incarnation(), member->live() != nullptr ? member->standing() : Standing::Usable);

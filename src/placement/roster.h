@@ -45,6 +45,8 @@ struct Member {
   Standing standing() const {
     return live()->profile.leaving ? Standing::Leaving : drain ? Standing::Drained : Standing::Usable;
   }
+  // Requires live().
+  Holder as_holder() const { return {id, live()->profile.storage}; }
   bool is_usable() const { return live() != nullptr && standing() == Standing::Usable; }
 
   std::string id;
@@ -56,9 +58,11 @@ struct Member {
   Revision drain_modified = 0;
 
   // ---- Set by Roster::review()
-  bool counted = false;                  // the planner gives it replicas: it is usable, or away within the delay
-  std::pair<Revision, Standing> seen{};  // the incarnation and its standing
-  std::optional<Instant> away_since{};   // on this controller's clock
+  bool counted = false;                   // the planner gives it replicas: it is usable, or away within the delay
+  std::pair<Revision, Standing> seen{};   // the incarnation and its standing
+  std::optional<Instant> away_since{};    // on this controller's clock
+  std::optional<Instant> absent_since{};  // or leaving. Unlike `away_since`, also in a frozen placement
+  bool awaited = false;                   // has been absent or leaving for less than the delay
   bool left_in_order = false;
   bool writing = false;  // a write of the record has changed nothing so far
 
@@ -83,6 +87,8 @@ class Roster {
 
   // A member is forgotten when no key and no MemberRef names it.
   const MemberRef& get(std::string_view id);
+  // Null for an unknown id.
+  MemberRef find(std::string_view id) const;
   const std::map<std::string, MemberRef, std::less<>>& members() const { return members_; }
 
   // Takes a change of a registration, a member's key or a drain. Errors: the value is unreadable.
@@ -108,6 +114,8 @@ class Roster {
  private:
   Result<> apply_registration(Member& member, const client::Event& change);
   std::optional<Profile> wanted_record(Member& member, const Definition& definition, Instant now);
+  // Follows the time of the member's absence, and returns the new Member::awaited.
+  bool review_absence(Member& member, const Definition& definition, Instant now);
 
   const Keys& keys_;
   std::map<std::string, MemberRef, std::less<>> members_;

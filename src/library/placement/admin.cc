@@ -6,7 +6,9 @@
 
 #include "library/access.h"
 #include "library/placement/conversions.h"
+#include "library/placement/data_status.h"
 #include "library/placement/survey.h"
+#include "placement/loss.h"
 #include "witan/placement.h"
 
 namespace witan {
@@ -35,6 +37,34 @@ client::RequestOp erase_below(const std::string& prefix) {
 
 client::RequestOp put_key(std::string key, std::string value, client::LeaseId lease = 0) {
   return {client::PutRequest{.key = std::move(key), .value = std::move(value), .lease = lease}};
+}
+
+// Returns the stored definition.
+Result<placement::Definition> create_unless_exists(Engine& engine, const placement::Keys& keys,
+                                                   const placement::Definition& definition) {
+  // The read goes first, so that a program can start under a full quota, and without the right to write the definition.
+  const Result<StoredDefinition> existing = read_definition(engine, keys);
+  if (existing) return existing->definition;
+  if (existing.error().code != Code::NotFound) return existing.error();
+  const client::TxnRequest request{
+      .compare = {Compare::create_revision(keys.definition(), CompareResult::Equal, 0), none_below(keys.lives())},
+      .success = {erase_below(keys.controls()), put_key(keys.definition(), encode(definition))}};
+  if (TRY(run_placement_txn(engine, request)).succeeded) return definition;
+  const Result<StoredDefinition> stored = read_definition(engine, keys);
+  if (!stored && stored.error().code == Code::NotFound) {
+    return fail(Code::Refused,
+                fmt::format("participants of an earlier placement {} are still registered: try again when "
+                            "they have ended",
+                            keys.name()));
+  }
+  return TRY(stored).definition;
+}
+
+// Describes a stored setting that differs from the wanted one and cannot change. Requires that there is such a setting.
+std::string fixed_difference(const placement::Definition& stored, const placement::Definition& wanted) {
+  if (stored.partitions != wanted.partitions) return fmt::format("has {} partitions", stored.partitions);
+  if (stored.model != wanted.model) return "has another state model";
+  return stored.is_strict() ? "is strict" : "is not strict";
 }
 
 Result<> check_room(Engine& engine, const placement::Keys& keys, const placement::Definition& present,
@@ -76,35 +106,40 @@ Placement::Placement(const Client& client, std::string name)
 Result<> Placement::create(const PlacementSpec& spec) const {
   const placement::Keys keys = TRY(placement_keys(name_));
   const placement::Definition definition = TRY(library::placement_definition(spec));
-  const client::TxnRequest request{
-      .compare = {client::Compare::create_revision(keys.definition(), client::CompareResult::Equal, 0),
-                  library::none_below(keys.lives())},
-      .success = {library::erase_below(keys.controls()), library::put_key(keys.definition(), encode(definition))}};
-  if (TRY(run_placement_txn(*engine_, request)).succeeded) return {};
-  const Result<library::StoredDefinition> stored = library::read_definition(*engine_, keys);
-  if (!stored && stored.error().code == Code::NotFound) {
-    return fail(Code::Refused,
-                fmt::format("participants of an earlier placement {} are still registered: try again when "
-                            "they have ended",
-                            keys.name()));
-  }
-  if (TRY(stored).definition == definition) return {};
+  const placement::Definition stored = TRY(library::create_unless_exists(*engine_, keys, definition));
+  if (stored == definition) return {};
   return fail(Code::Exists,
               fmt::format("the placement {} exists with other settings: change these, or delete it", keys.name()));
 }
 
-Result<PlacementSpec> Placement::spec() const {
+Result<PlacementSettings> Placement::ensure(const PlacementSpec& spec, const Durability& durability) const {
   const placement::Keys keys = TRY(placement_keys(name_));
-  return library::placement_spec(TRY(library::read_definition(*engine_, keys)).definition);
+  const placement::Definition wanted = TRY(library::placement_definition(spec, durability));
+  const placement::Definition stored = TRY(library::create_unless_exists(*engine_, keys, wanted));
+  if (wanted.continues(stored)) return library::placement_settings(stored);
+  return fail(Code::Exists, fmt::format("the placement {} exists and {}, which cannot change: use another name, or "
+                                        "delete the placement",
+                                        keys.name(), library::fixed_difference(stored, wanted)));
+}
+
+Result<PlacementSpec> Placement::spec() const { return TRY(settings()).spec; }
+
+Result<PlacementSettings> Placement::settings() const {
+  const placement::Keys keys = TRY(placement_keys(name_));
+  return library::placement_settings(TRY(library::read_definition(*engine_, keys)).definition);
 }
 
 Result<> Placement::update(const std::function<void(PlacementSpec&)>& change, bool force) const {
+  return update_settings([&](PlacementSettings& stored) { change(stored.spec); }, force);
+}
+
+Result<> Placement::update_settings(const std::function<void(PlacementSettings&)>& change, bool force) const {
   const placement::Keys keys = TRY(placement_keys(name_));
   while (true) {
     const library::StoredDefinition stored = TRY(library::read_definition(*engine_, keys));
-    PlacementSpec spec = library::placement_spec(stored.definition);
-    change(spec);
-    const placement::Definition next = TRY(library::next_definition(stored.definition, spec));
+    PlacementSettings changed = library::placement_settings(stored.definition);
+    change(changed);
+    const placement::Definition next = TRY(library::next_definition(stored.definition, changed));
     if (next == stored.definition) return {};
     if (!force) TRY(library::check_room(*engine_, keys, stored.definition, next));
     const client::TxnRequest request{
@@ -119,7 +154,7 @@ Result<> Placement::prefer(int partition, const std::vector<std::string>& ids, b
   const placement::IdList list{ids};
   TRY(placement::check(list));
   const library::StoredDefinition stored = TRY(library::read_definition(*engine_, keys));
-  TRY(library::check_partition(stored.definition, partition));
+  TRY(placement::check_partition(stored.definition, partition));
   for (size_t i = 0; i < ids.size() && !force; ++i) {
     const client::TxnRequest unknown{
         .compare = {library::none_below(keys.live(ids[i]) + "/"),
@@ -157,6 +192,18 @@ Result<PlacementStatus> Placement::status() const {
   return TRY(PlacementSurvey::take(*engine_, keys))->status();
 }
 
+Result<DataStatus> Placement::data_status() const {
+  const placement::Keys keys = TRY(placement_keys(name_));
+  const std::unique_ptr<PlacementSurvey> survey = TRY(PlacementSurvey::take(*engine_, keys));
+  const placement::Board& board = survey->board();
+  DataStatus made{.placement = survey->status(),
+                  .durability = library::placement_settings(board.definition()).durability};
+  for (placement::PartitionId each = 0; each < board.partitions().size(); ++each) {
+    made.partitions.push_back(library::partition_data_status(board, each));
+  }
+  return made;
+}
+
 Result<PlacementPlan> Placement::plan(const PlanQuery& query) const {
   const placement::Keys keys = TRY(placement_keys(name_));
   return TRY(PlacementSurvey::take(*engine_, keys))->plan(query);
@@ -180,7 +227,7 @@ Result<size_t> Placement::reset(const std::string& id, std::optional<int> partit
   const std::unique_ptr<PlacementSurvey> survey = TRY(PlacementSurvey::take(*engine_, keys));
   const placement::Definition& definition = survey->board().definition();
   if (!id.empty()) TRY(survey->member(id));
-  if (partition) TRY(library::check_partition(definition, *partition));
+  if (partition) TRY(placement::check_partition(definition, *partition));
   const std::string order =
       encode(placement::Order{definition.model.name(definition.model.initial()), 0, placement::Reason::Reset});
   client::TxnRequest all;
@@ -208,6 +255,31 @@ Result<std::vector<std::string>> Placement::accept_loss() const {
     if (TRY(run_placement_txn(*engine_, request)).succeeded) ids.push_back(id);
   }
   return ids;
+}
+
+Result<std::vector<int>> Placement::accept_data_loss(std::optional<int> partition) const {
+  const placement::Keys keys = TRY(placement_keys(name_));
+  const std::unique_ptr<PlacementSurvey> survey = TRY(PlacementSurvey::take(*engine_, keys));
+  const placement::Definition& definition = survey->board().definition();
+  if (partition) TRY(placement::check_partition(definition, *partition));
+  if (!definition.is_strict()) {
+    return fail(Code::Refused, fmt::format("the placement {} is not strict, so its partitions start again after the "
+                                           "delay, or when the absent participants are given up",
+                                           keys.name()));
+  }
+  std::vector<int> accepted;
+  for (placement::PartitionId each = 0; each < definition.partitions; ++each) {
+    if (partition && std::cmp_not_equal(each, *partition)) continue;
+    const auto request = placement::loss_acceptance(survey->board(), keys, each, survey->revision());
+    if (!request) continue;
+    const client::TxnResponse response = TRY(run_placement_txn(*engine_, *request));
+    if (response.succeeded) accepted.push_back(static_cast<int>(each));
+  }
+  if (partition && accepted.empty()) {
+    return fail(Code::Refused,
+                fmt::format("nothing was changed, because partition {} does not wait for a holder", *partition));
+  }
+  return accepted;
 }
 
 }  // namespace witan

@@ -65,24 +65,27 @@ Result<placement::Keys> placement_keys(const std::string& name) {
   return placement::Keys(bare);
 }
 
-Result<placement::Definition> placement_definition(const PlacementSpec& spec) {
+Result<placement::Definition> placement_definition(const PlacementSpec& spec, const Durability& durability) {
   std::vector<placement::ModelState> states;
   states.reserve(spec.model.states.size());
   for (const StateModel::State& state : spec.model.states)
     states.push_back({state.name, static_cast<uint32_t>(state.bound)});
   placement::Model model = TRY(placement::Model::make(std::move(states), spec.model.transitions));
-  placement::Definition definition{.partitions = spec.partitions,
-                                   .replicas = spec.replicas,
-                                   .model = std::move(model),
-                                   .tags = spec.tags,
-                                   .min_replicas = spec.min_replicas,
-                                   .delay = placement_span(spec.delay),
-                                   .throttle = spec.throttle,
-                                   .total_throttle = spec.total_throttle,
-                                   .transition_timeout = placement_span(spec.transition_timeout),
-                                   .max_absent_percent = spec.max_absent_percent,
-                                   .maintenance = spec.maintenance,
-                                   .own_planner = spec.own_planner};
+  placement::Definition definition{
+      .partitions = spec.partitions,
+      .replicas = spec.replicas,
+      .model = std::move(model),
+      .tags = spec.tags,
+      .min_replicas = spec.min_replicas,
+      .delay = placement_span(spec.delay),
+      .throttle = spec.throttle,
+      .total_throttle = spec.total_throttle,
+      .transition_timeout = placement_span(spec.transition_timeout),
+      .max_absent_percent = spec.max_absent_percent,
+      .maintenance = spec.maintenance,
+      .own_planner = spec.own_planner,
+      .strictness = durability.strict ? placement::Strictness::Strict : placement::Strictness::Automatic,
+      .min_holders = durability.min_holders};
   TRY(placement::check(definition));
   return definition;
 }
@@ -93,12 +96,6 @@ Result<placement::Profile> placement_profile(const ParticipantInfo& info) {
   TRY(placement::check_id(info.id));
   TRY(placement::check(profile));
   return profile;
-}
-
-Result<> check_partition(const placement::Definition& definition, int partition) {
-  if (partition >= 0 && partition < definition.partitions) return {};
-  return fail(Code::Invalid, fmt::format("there is no partition {}: the numbers go from 0 to {}", partition,
-                                         definition.partitions - 1));
 }
 
 Result<placement::StateId> serving_state(const placement::Model& model, std::string_view name) {
@@ -121,6 +118,26 @@ PlacementSpec placement_spec(const placement::Definition& definition) {
           .max_absent_percent = static_cast<int>(definition.max_absent_percent),
           .maintenance = definition.maintenance,
           .own_planner = definition.own_planner};
+}
+
+PlacementSettings placement_settings(const placement::Definition& definition) {
+  return {placement_spec(definition), {definition.is_strict(), static_cast<int>(definition.min_holders)}};
+}
+
+Holder public_holder(const placement::LocatedHolder& located) {
+  return {.id = located.holder.id,
+          .storage = located.holder.storage,
+          .address = located.address,
+          .state = located.state,
+          .present = located.incarnation != 0,
+          .primary = located.primary};
+}
+
+PartitionData partition_data(const placement::Holders& record, const std::vector<placement::LocatedHolder>& holders) {
+  PartitionData data{.epoch = record.epoch};
+  for (const placement::LocatedHolder& each : holders) data.holders.push_back(public_holder(each));
+  for (const auto& [holder, epoch] : record.former) data.former.push_back({holder.id, holder.storage, epoch});
+  return data;
 }
 
 ParticipantInfo participant_info(std::string id, const placement::Profile& profile) {

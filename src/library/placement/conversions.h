@@ -3,8 +3,10 @@
 
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "base/result.h"
+#include "placement/holder_lookup.h"
 #include "placement/keys.h"
 #include "placement/planner/planner.h"
 #include "placement/records.h"
@@ -14,13 +16,15 @@ namespace witan::library {
 
 // Errors: Invalid, with the limit that is exceeded.
 Result<placement::Keys> placement_keys(const std::string& name);
-Result<placement::Definition> placement_definition(const PlacementSpec& spec);
+Result<placement::Definition> placement_definition(const PlacementSpec& spec, const Durability& durability = {});
 Result<placement::Profile> placement_profile(const ParticipantInfo& info);
-Result<> check_partition(const placement::Definition& definition, int partition);
 // An empty name means the first state.
 Result<placement::StateId> serving_state(const placement::Model& model, std::string_view name);
 
 PlacementSpec placement_spec(const placement::Definition& definition);
+PlacementSettings placement_settings(const placement::Definition& definition);
+Holder public_holder(const placement::LocatedHolder& located);
+PartitionData partition_data(const placement::Holders& record, const std::vector<placement::LocatedHolder>& holders);
 ParticipantInfo participant_info(std::string id, const placement::Profile& profile);
 
 // Runs a program's planner. Errors: those of the planner; Invalid for an exception or a wrong result.

@@ -5,6 +5,7 @@
 #include <utility>
 
 #include "library/access.h"
+#include "library/placement/data_transition.h"
 #include "library/placement/desk.h"
 #include "library/placement/participant_state.h"
 #include "library/placement/transition_threads.h"
@@ -20,10 +21,12 @@ static_assert(static_cast<int>(TransitionReason::Reset) == static_cast<int>(plac
 // Beyond the TTL, for the end of the lease of a crashed program with the same id.
 constexpr Duration kExpirySlack = seconds(2);
 
+using HopHandler = std::function<Result<>(const placement::Hop&, Transition&)>;
+
 // One call of run().
 class ParticipantRun {
  public:
-  ParticipantRun(const ParticipantState& state, const TransitionHandler& handler) : state_(state), handler_(handler) {}
+  ParticipantRun(const ParticipantState& state, const HopHandler& handler) : state_(state), handler_(handler) {}
 
   Result<> run(const std::stop_token& stop, placement::ParticipantOptions options) {
     TRY(threads_.start());
@@ -97,28 +100,28 @@ class ParticipantRun {
     if (held == holdings_.end()) holding->release();
     const std::stop_token stop = (stops_[hop.partition] = std::stop_source()).get_token();
     const std::string& state = hop.role.bounded_state.empty() ? resting_ : hop.role.bounded_state;
-    threads_.run([this, partition = hop.partition,
-                  transition = ParticipantState::transition(hop, holding, state, stop)]() mutable {
-      tell([this, partition, outcome = call_handler(transition)](placement::Participant& participant) {
+    threads_.run([this, hop, transition = ParticipantState::transition(hop, holding, state, stop)]() mutable {
+      tell([this, partition = hop.partition,
+            outcome = call_handler(hop, transition)](placement::Participant& participant) {
         stops_.erase(partition);
         participant.finish(partition, outcome);
       });
     });
   }
 
-  Result<> call_handler(Transition& transition) const {
+  Result<> call_handler(const placement::Hop& hop, Transition& transition) const {
     if (!state_.gate->wait_until_empty(transition.partition(), transition.stop_token())) {
       return fail(Code::Timeout, "requests of the replica were still running");
     }
     // During exit(), the objects that the handler uses may be destroyed already.
     if (auto refused = session().engine().refusal()) return *std::move(refused);
     Result<> outcome;
-    const auto thrown = exception_of([&] { outcome = handler_(transition); });
+    const auto thrown = exception_of([&] { outcome = handler_(hop, transition); });
     return thrown ? fail(Code::Unknown, "the handler threw: " + *thrown) : outcome;
   }
 
   const ParticipantState& state_;
-  const TransitionHandler& handler_;
+  const HopHandler& handler_;
   PlacementDesk desk_;
 
   // Used on the loop only
@@ -129,6 +132,29 @@ class ParticipantRun {
 
   TransitionThreads threads_;  // the last member, because its threads use the others
 };
+
+// Participant::run_with_data(), or Participant::run() without `data`.
+Result<> run_participant(ParticipantState& state, const std::stop_token& stop, const HopHandler& handler,
+                         const std::optional<DataOptions>& data) {
+  const ParticipantOptions& given = state.options;
+  if (auto refused = state.session->engine().refusal()) return *std::move(refused);
+  TRY(state.keys);
+  placement::Profile profile =
+      TRY(placement_profile({given.id, given.zone, given.address, given.weight, given.capacity, given.tags}));
+  if (data) profile.storage = data->storage;
+  TRY(placement::check(profile));
+  placement::ParticipantOptions options{.id = given.id,
+                                        .profile = std::move(profile),
+                                        .hand_over = Wait(given.hand_over).limit(),
+                                        .patience = state.session->ttl() + kExpirySlack,
+                                        .keeps_data = data.has_value()};
+  if (given.controls) options.controller = TRY(controller_options(given.control, given.id));
+  if (stop.stop_requested()) return {};
+  if (state.runs.exchange(true)) return fail(Code::Refused, "the participant runs already");
+  const Result<> result = ParticipantRun(state, handler).run(stop, std::move(options));
+  state.runs = false;
+  return result;
+}
 
 }  // namespace
 }  // namespace library
@@ -149,21 +175,24 @@ Participant::Participant(const Session& session, const std::string& name, Partic
 
 Result<> Participant::run(const std::stop_token& stop, const TransitionHandler& handler) const {
   const std::shared_ptr<library::ParticipantState> state = state_;
-  const ParticipantOptions& given = state->options;
-  if (auto refused = state->session->engine().refusal()) return *std::move(refused);
-  TRY(state->keys);
-  placement::Profile profile =
-      TRY(library::placement_profile({given.id, given.zone, given.address, given.weight, given.capacity, given.tags}));
-  placement::ParticipantOptions options{.id = given.id,
-                                        .profile = std::move(profile),
-                                        .hand_over = Wait(given.hand_over).limit(),
-                                        .patience = state->session->ttl() + library::kExpirySlack};
-  if (given.controls) options.controller = TRY(library::controller_options(given.control, given.id));
-  if (stop.stop_requested()) return {};
-  if (state->runs.exchange(true)) return fail(Code::Refused, "the participant runs already");
-  const Result<> result = library::ParticipantRun(*state, handler).run(stop, std::move(options));
-  state->runs = false;
-  return result;
+  const auto on_hop = [&](const placement::Hop&, Transition& transition) { return handler(transition); };
+  return library::run_participant(*state, stop, on_hop, std::nullopt);
+}
+
+Result<> Participant::run_with_data(const std::stop_token& stop, const DataTransitionHandler& handler,
+                                    const DataOptions& options) const {
+  const std::shared_ptr<library::ParticipantState> state = state_;
+  const placement::Holder self{state->options.id, options.storage};
+  const auto on_hop = [&](const placement::Hop& hop, Transition& plain) -> Result<> {
+    library::Engine& engine = state->session->engine();
+    library::TransitionData data = TRY(read_transition_data(engine, *state->keys, hop, self, plain.stop_token()));
+    // exit() may have begun during the read.
+    if (auto refused = engine.refusal()) return *std::move(refused);
+    DataTransition transition = library::ParticipantState::with_data(
+        std::move(plain), std::make_shared<const library::TransitionData>(std::move(data)));
+    return handler(transition);
+  };
+  return library::run_participant(*state, stop, on_hop, options);
 }
 
 }  // namespace witan

@@ -29,6 +29,9 @@ class ParticipantState {
     return {role(std::move(holding), static_cast<int>(hop.partition), std::move(state)), hop.from, hop.to,
             static_cast<TransitionReason>(hop.reason), std::move(stop)};
   }
+  static DataTransition with_data(Transition transition, std::shared_ptr<const TransitionData> data) {
+    return {std::move(transition), std::move(data)};
+  }
   // As Participant::enter().
   Result<Role> enter(int partition, std::string_view state) const;
 

@@ -119,6 +119,93 @@ TEST_F(LibraryPlacementTest, CallsReachTheReplicasOfTheirKeys) {
   EXPECT_TRUE(fresh.scatter(caller, {}, "who", "", 60s)->parts.empty());
 }
 
+TEST_F(LibraryPlacementTest, EnsureKeepsWhatAnOperatorHasSet) {
+  const PlacementSpec spec{.partitions = 2, .replicas = 2};
+  ASSERT_TRUE(placement.ensure(spec, {.strict = true}));
+  ASSERT_TRUE(placement.update_settings([](PlacementSettings& stored) { stored.durability.min_holders = 2; }));
+  ASSERT_TRUE(placement.update([](PlacementSpec& stored) { stored.replicas = 3; }));
+  EXPECT_EQ(placement.ensure(spec, {.strict = true}).value(),
+            (PlacementSettings{{.partitions = 2, .replicas = 3}, {.strict = true, .min_holders = 2}}));
+  EXPECT_THAT(placement.ensure(spec).error().message, HasSubstr("is strict"));
+  EXPECT_THAT(placement.ensure({.partitions = 3}, {.strict = true}).error().message, HasSubstr("has 2 partitions"));
+  EXPECT_EQ(placement.update_settings([](PlacementSettings& stored) { stored.durability = {}; }).error().code,
+            Code::Invalid);
+  EXPECT_THAT(Participant(Session(client), "/p", {.id = "a"}).run({}, obey).error().message,
+              HasSubstr("run_with_data"));
+}
+
+// A participant that passes on its first transition, and then keeps that transition open if the replica has to copy.
+struct DataNode {
+  DataNode(const Client& client, const std::string& id, const std::string& storage)
+      : me(Session(client), "/p", {.id = id, .address = id + ":1"}),
+        runner([this, storage](const std::stop_token& stop) {
+          EXPECT_TRUE(me.run_with_data(stop, [this](DataTransition& t) { return take(t); }, {.storage = storage}));
+        }) {}
+
+  Result<> take(DataTransition& transition) {
+    if (std::exchange(has_begun, true)) return {};
+    const std::stop_token stop = transition.stop_token();
+    const bool copies = transition.origin() == DataOrigin::Copy;
+    promise.set_value(std::move(transition));
+    if (copies) wait_for_stop(stop);
+    return {};
+  }
+
+  bool has_begun = false;
+  std::promise<DataTransition> promise;
+  std::shared_future<DataTransition> first = promise.get_future();
+  Participant me;
+  std::jthread runner;
+};
+
+TEST_F(LibraryPlacementTest, ReplicateReachesAllHoldersAndRemovesThoseThatFail) {
+  ASSERT_TRUE(placement.ensure({.partitions = 1, .replicas = 3}, {.strict = true, .min_holders = 2}));
+  const DataNode a(client, "a", "disk a");
+  EXPECT_EQ(a.first.get().origin(), DataOrigin::NewPartition);
+  const Revision token = settled(1).partitions[0].replicas.at(0).fencing_token;
+  const HolderSet holders(placement, 0, token);
+  std::string failing;
+  std::string sent;
+  const auto send = [&](const Holder& holder) -> Result<> {
+    sent += holder.id;
+    if (holder.id == failing) return Error{Code::Io, "disk"};
+    return {};
+  };
+  EXPECT_THAT(holders.replicate(send).error().message, HasSubstr("1 of the 2 holders"));
+
+  const DataNode b(client, "b", "disk b");
+  const DataNode c(client, "c", "disk c");
+  EXPECT_EQ(*b.first.get().primary(), (Holder{"a", "disk a", "a:1", "primary", true, true}));
+  for (const DataNode* each : {&b, &c}) ASSERT_TRUE(holders.admit(each->first.get().ticket()));
+  failing = "b";
+  EXPECT_TRUE(holders.replicate(send));
+  failing = "c";
+  EXPECT_THAT(holders.replicate(send).error().message, HasSubstr("c stays a holder"));
+  EXPECT_EQ(sent, "bcc");
+  EXPECT_THAT(holders.read()->former, ElementsAre(FormerHolder{"b", "disk b", 1}));
+  EXPECT_TRUE(is_lost(HolderSet(placement, 0, token - 1).remove("c").error()));
+  EXPECT_EQ(HolderSet(placement, 1, token).read().error().code, Code::Invalid);
+}
+
+TEST_F(LibraryPlacementTest, StrictPartitionWaitsUntilTheLossIsAccepted) {
+  ASSERT_TRUE(placement.ensure({.partitions = 1}, {.strict = true}));
+  {
+    const DataNode before(client, "a", "old disk");
+    settled(1);
+    EXPECT_EQ(placement.accept_data_loss(0).error().code, Code::Refused);
+  }
+  ASSERT_TRUE(placement.accept_loss());
+  const DataNode after(client, "a", "new disk");
+  EXPECT_THAT(settled(1).problems, Contains(HasSubstr("a runs with another storage")));
+  EXPECT_THAT(placement.accept_data_loss().value(), ElementsAre(0));
+  EXPECT_EQ(after.first.get().origin(), DataOrigin::NewEpoch);
+  settled(1);
+  const DataStatus::Partition partition = placement.data_status().value().partitions[0];
+  EXPECT_EQ(partition.waiting, "");
+  EXPECT_EQ(partition.data.epoch, 2);
+  EXPECT_THAT(partition.data.former, ElementsAre(FormerHolder{"a", "old disk", 1}));
+}
+
 TEST_F(LibraryPlacementTest, WrongCallsFailAtOnce) {
   EXPECT_EQ(router.call(caller, "k", "who", "", 60s).error().code, Code::NotFound);
   ASSERT_TRUE(placement.create({.partitions = 1}));

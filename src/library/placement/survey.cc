@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "library/placement/conversions.h"
+#include "library/placement/data_status.h"
 #include "placement/planner/moves.h"
 
 namespace witan::library {
@@ -68,8 +69,11 @@ Result<StoredDefinition> read_definition(Engine& engine, const placement::Keys& 
   return StoredDefinition{*std::move(definition), kv.create_revision, kv.mod_revision, response.header.revision};
 }
 
-Result<placement::Definition> next_definition(const placement::Definition& present, const PlacementSpec& next) {
-  placement::Definition definition = TRY(placement_definition(next));
+Result<placement::Definition> next_definition(const placement::Definition& present, const PlacementSettings& next) {
+  placement::Definition definition = TRY(placement_definition(next.spec, next.durability));
+  if (definition.strictness != present.strictness) {
+    return fail(Code::Invalid, "whether a placement is strict cannot change: create another placement");
+  }
   if (definition.continues(present)) return definition;
   return fail(Code::Invalid,
               "the partitions and the state model of a placement cannot change: create another placement");
@@ -160,6 +164,12 @@ PlacementStatus PlacementSurvey::status() {
   board_.settle(SIZE_MAX);
   status.settled =
       board_.is_idle() && (!definition.own_planner || (controller_ && controller_->idle && records_are_current_));
+  // A finished copy survives the loss of its source only when the controller has recorded the copy.
+  const bool records_holders = controller_ && controller_->tracks_holders;
+  if (records_holders && std::ranges::any_of(board_.partitions(), &placement::Board::Entry::holders_due)) {
+    status.settled = false;
+  }
+  if (const std::optional<std::string> waiting = waiting_problem(board_)) status.problems.push_back(*waiting);
   if (controller_) status.controller = controller_->name;
   if (controller_ && !controller_->problem.empty()) status.problems.push_back(controller_->problem);
   if (!plan.problem.empty()) status.problems.push_back(plan.problem);
@@ -195,8 +205,9 @@ void PlacementSurvey::add_preference_moves(std::vector<PlacementPlan::Move>& mov
 }
 
 Result<PlacementPlan> PlacementSurvey::plan(const PlanQuery& query) {
+  const Durability durability = placement_settings(stored_.definition).durability;
   const placement::Definition definition =
-      query.spec ? TRY(next_definition(stored_.definition, *query.spec)) : stored_.definition;
+      query.spec ? TRY(next_definition(stored_.definition, {*query.spec, durability})) : stored_.definition;
   if (definition.own_planner) {
     return fail(Code::Refused,
                 fmt::format("{} has a planner of its own, whose moves only its controller knows", keys_.name()));

@@ -35,6 +35,7 @@ class PlacementSurvey {
   PlacementSurvey(placement::Keys keys, StoredDefinition stored);
 
   const placement::Board& board() const { return board_; }
+  client::Revision revision() const { return stored_.read_at; }
   // Errors: NotFound if no key names the id.
   Result<const placement::Member*> member(const std::string& id) const;
   // The input of the planner if the definition were `definition`.
@@ -61,6 +62,6 @@ class PlacementSurvey {
 };
 
 // Errors: Invalid if `next` breaks a limit, or changes what cannot change.
-Result<placement::Definition> next_definition(const placement::Definition& present, const PlacementSpec& next);
+Result<placement::Definition> next_definition(const placement::Definition& present, const PlacementSettings& next);
 
 }  // namespace witan::library

@@ -76,6 +76,7 @@ std::optional<stored::Change> stored_change(const RecordedPlacement& recorded, c
       auto owners = record_after<placement::IdList>(change);
       return stored::Owners{key.partition, std::move(owners.ids), owners.controller};
     }
+    case Kind::Holders:
     case Kind::Preference:
     case Kind::Member: return {};
     case Kind::Foreign: break;
