@@ -54,9 +54,18 @@ stored::Change stored_replica(const placement::Model& model, const placement::Pa
                                                                      : Stopped};
 }
 
-stored::Registration::Status registration_status(const verify::Change& change) {
+stored::Registration stored_registration(const std::string& id, int64_t created, const verify::Change& change) {
   using enum stored::Registration::Status;
-  return !change.after ? Deleted : record_after<placement::Profile>(change).leaving ? Leaving : Live;
+  if (!change.after) return {id, created, Deleted};
+  const auto profile = record_after<placement::Profile>(change);
+  return {id, created, profile.leaving ? Leaving : Live, profile.storage};
+}
+
+stored::Holders holder_names(placement::PartitionId partition, const placement::Holders& record) {
+  stored::Holders names{partition};
+  for (const placement::Holder& each : record.current) names.current.insert(each.id + each.storage);
+  for (const placement::FormerHolder& each : record.former) names.former.insert(each.holder.id + each.holder.storage);
+  return names;
 }
 
 std::optional<stored::Change> stored_change(const RecordedPlacement& recorded, const verify::Change& change) {
@@ -68,7 +77,7 @@ std::optional<stored::Change> stored_change(const RecordedPlacement& recorded, c
     case Kind::Definition: return stored_definition(record_after<placement::Definition>(change));
     case Kind::Order:
     case Kind::Report: return stored_replica(recorded.scene.definition.model, key, change);
-    case Kind::Live: return stored::Registration{std::string(key.id), created, registration_status(change)};
+    case Kind::Live: return stored_registration(std::string(key.id), created, change);
     case Kind::Drain: return stored::Drain{std::string(key.id), exists};
     case Kind::Controller: return stored::Candidate{created, exists};
     case Kind::Slot: return stored::Slot{key.partition, std::string(key.state), created, exists};
@@ -76,7 +85,7 @@ std::optional<stored::Change> stored_change(const RecordedPlacement& recorded, c
       auto owners = record_after<placement::IdList>(change);
       return stored::Owners{key.partition, std::move(owners.ids), owners.controller};
     }
-    case Kind::Holders:
+    case Kind::Holders: return holder_names(key.partition, record_after<placement::Holders>(change));
     case Kind::Preference:
     case Kind::Member: return {};
     case Kind::Foreign: break;

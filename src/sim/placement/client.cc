@@ -90,6 +90,16 @@ class PlacementClient final : public Workload {
     returns_ = now() + milliseconds(rng_.between(0, rng_.chance(1, 2) ? 500 : 8000));
   }
 
+  // Keeps the participant's disk, or replaces the disk by an empty one.
+  void mount_disk() {
+    ShardDisk& disk = recorded_.disks[name_];
+    const bool is_lost = !disk.identity.empty() && !recorded_.calm && rng_.chance(recorded_.scene.lost_disks, 100);
+    if (is_lost) ++recorded_.counts["fault: placement disk lost"];
+    if (is_lost || disk.identity.empty())
+      disk = {.identity = fmt::format("@{}", ++recorded_.counts["placement: disks"])};
+    profile_.storage = disk.identity;
+  }
+
   void start_program() {
     if (!api_) {
       api_.emplace(channel_.loop(), channel_, endpoints_, Rng(rng_.next()));
@@ -98,6 +108,7 @@ class PlacementClient final : public Workload {
     if (!session_) session_.emplace(*api_, client::SessionOptions{.ttl = seconds(rng_.between(2, 6))});
     PlacementProgram::Surroundings surroundings{name_, *session_, recorded_, [this] { crash(); }, Rng(rng_.next())};
     if (!participates_) return void(program_ = std::make_unique<LoneController>(std::move(surroundings)));
+    mount_disk();
     placement::ParticipantOptions options{
         .id = name_, .profile = profile_, .hand_over = milliseconds(rng_.chance(1, 4) ? 100 : 3000)};
     if (recorded_.scene.controllers != PlacementScene::Controllers::Alone) options.controller = {.name = name_};

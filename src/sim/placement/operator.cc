@@ -3,6 +3,9 @@
 #include <algorithm>
 #include <utility>
 
+#include "placement/board.h"
+#include "placement/loss.h"
+
 namespace witan::sim {
 namespace {
 
@@ -31,6 +34,7 @@ void PlacementOperator::read() {
     if (!keys.contains(recorded_.keys.definition())) return define(keys, recorded_.scene.definition);
     recorded_.created = true;
     recorded_.calm ? repair(keys) : act(keys);
+    if (recorded_.scene.definition.is_strict()) accept_losses(keys, response->header.revision);
   };
   api_.range({.key = all, .range_end = client::prefix_end(all)}, kPlacementCallTimeout, guard_.wrap(on_read));
 }
@@ -81,6 +85,8 @@ void PlacementOperator::drain(const std::string& id) {
       recorded_.drains.push_back({id, began, recorded_.now()});
     } else if (result.error().code == Code::Refused) {
       ++recorded_.counts["path: placement drain ended by enable"];
+    } else if (result.error().code == Code::Exhausted) {
+      ++recorded_.counts["path: placement drain refused at the quota"];
     } else if (result.error().code != Code::NotFound) {  // The participant may never have run.
       recorded_.add_error("a drain", result.error());
     }
@@ -103,6 +109,28 @@ void PlacementOperator::reset(const Snapshot& keys) {
     if (!key.starts_with(recorded_.keys.reports())) continue;
     if (placement::decode<placement::Report>(kv.value).value().state != placement::kErrorName) continue;
     order(keys, kv, {.state = model.name(model.initial()), .reason = placement::Reason::Reset}, "placement: resets");
+  }
+}
+
+void PlacementOperator::accept_losses(const Snapshot& keys, placement::Revision revision) {
+  placement::Board board(recorded_.keys, recorded_.scene.definition);
+  for (const auto& [key, kv] : keys) {
+    // The board rejects some orders of the rogue controller.
+    [[maybe_unused]] const Result<> applied = board.apply({.kv = kv, .prev_kv = {}});
+  }
+  const auto has_disk = [this](const placement::Holder& each) {
+    return recorded_.disks.at(each.id).identity == each.storage;
+  };
+  const auto count = [this](const Result<client::TxnResponse>& response) {
+    if (response && response->succeeded) ++recorded_.counts["placement: losses accepted"];
+  };
+  for (placement::PartitionId partition = 0; partition < board.partitions().size(); ++partition) {
+    std::optional<client::TxnRequest> request = loss_acceptance(board, recorded_.keys, partition, revision);
+    if (!request) continue;
+    const bool is_impatient = !recorded_.calm && rng_.chance(1, 100);
+    if (!is_impatient && std::ranges::any_of(board.partitions()[partition].holders.value().current, has_disk)) continue;
+    request->success.push_back({client::PutRequest{.key = std::string(RecordedPlacement::kOperatorMark)}});
+    api_.txn(*request, kPlacementCallTimeout, guard_.wrap(count));
   }
 }
 

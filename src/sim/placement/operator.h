@@ -1,6 +1,6 @@
-// PlacementOperator: creates the placement of a world, and then drains, enables, resets, changes the definition and
-// deposes controllers. In some worlds it also acts as a rogue controller. After the faults, it undoes what keeps the
-// placement from converging.
+// PlacementOperator: creates the placement of a world, and then drains, enables, resets, accepts losses, changes the
+// definition and deposes controllers. In some worlds it also acts as a rogue controller. After the faults, it undoes
+// what keeps the placement from converging.
 #pragma once
 
 #include <map>
@@ -33,6 +33,8 @@ class PlacementOperator {
   void drain(const std::string& id);
   void enable(const Snapshot& keys, const std::string& id);
   void reset(const Snapshot& keys);
+  // Gives up the holders whose disks are all lost, and rarely those of another partition that waits.
+  void accept_losses(const Snapshot& keys, placement::Revision revision);
   void depose(const Snapshot& keys);
   void give_rogue_order(const Snapshot& keys);
   void order(const Snapshot& keys, const client::KeyValue& report, const placement::Order& order, const char* what);

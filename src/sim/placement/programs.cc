@@ -65,7 +65,9 @@ void LoneController::stop() {
 SimulatedParticipant::SimulatedParticipant(Surroundings surroundings, placement::ParticipantOptions options)
     : PlacementProgram(std::move(surroundings)),
       name_(fmt::format("{}#{}", options.id, ++recorded_.counts["placement: participants started"])),
-      participant_(session_, recorded_.keys, std::move(options), handlers()) {}
+      participant_(session_, recorded_.keys, std::move(options), handlers()) {
+  if (recorded_.scene.definition.is_strict()) shards_.emplace(session_.api(), recorded_, process_, Rng(rng_.next()));
+}
 
 SimulatedParticipant::~SimulatedParticipant() {
   for (const auto& [id, role] : roles_) recorded_.end_role(role);
@@ -126,22 +128,24 @@ void SimulatedParticipant::on_hop(const placement::Hop& hop) {
   recorded_.told.hops.push_back({name_, hop.partition, hop.from, hop.to, hop.role.bounded_state, recorded_.now()});
   const bool hangs = !recorded_.calm && rng_.chance(recorded_.scene.bad_handlers, 200);
   const Duration most = hangs ? seconds(6) : recorded_.calm ? milliseconds(5) : recorded_.scene.handler_time;
-  after(most, [this, partition = hop.partition, index, began = session_.api().loop().now()] {
-    finish(partition, index, began);
-  });
+  if (shards_) shards_->begin(hop);
+  after(most, [this, hop, index, began = session_.api().loop().now()] { finish(hop, index, began); });
 }
 
-void SimulatedParticipant::finish(placement::PartitionId partition, size_t hop, Instant began) {
+void SimulatedParticipant::finish(const placement::Hop& hop, size_t index, Instant began) {
   using enum verify::PlacementHop::Outcome;
   const bool fails = !recorded_.calm && rng_.chance(recorded_.scene.bad_handlers, 200);
   // The participant starts its timer a moment before or after the handler.
   const bool late = session_.api().loop().now() - began > recorded_.scene.definition.transition_timeout * 9 / 10;
   if (fails) ++recorded_.counts["fault: placement handler fails"];
   if (late) ++recorded_.counts["path: placement handler outlived its timeout"];
-  verify::PlacementHop& told = recorded_.told.hops[hop];
+  verify::PlacementHop& told = recorded_.told.hops[index];
   told.ended = recorded_.now();
   told.outcome = fails ? Failed : late ? Late : Done;
-  participant_.finish(partition, fails ? fail(Code::Refused, "no luck") : Result<>());
+  if (hop.ascent && !session_.holds(hop.role.place.lease))
+    ++recorded_.counts["path: placement lease lost during a move"];
+  if (shards_ && !fails) shards_->end(hop);
+  participant_.finish(hop.partition, fails ? fail(Code::Refused, "no luck") : Result<>());
 }
 
 void SimulatedParticipant::on_end(const Result<>& result) {
@@ -149,6 +153,9 @@ void SimulatedParticipant::on_end(const Result<>& result) {
   if (result) return void(++recorded_.counts["placement: participants stopped"]);
   // Changes of the cluster's leader can extend the lease of an earlier program beyond the participant's patience.
   if (result.error().code == Code::Exists) return void(++recorded_.counts["path: placement id still in use"]);
+  // A participant that has never joined reports a full quota.
+  if (result.error().code == Code::Exhausted)
+    return void(++recorded_.counts["path: placement quota full at the start"]);
   recorded_.add_error(name_, result.error());
 }
 

@@ -15,6 +15,7 @@
 #include "placement/definition_watch.h"
 #include "placement/participant.h"
 #include "sim/placement/recorded.h"
+#include "sim/placement/shards.h"
 
 namespace witan::sim {
 
@@ -76,11 +77,12 @@ class SimulatedParticipant final : public PlacementProgram {
   void on_role_ended(const placement::RoleGrant& role);
   void write_with(const placement::RoleGrant& role, int times);
   void on_hop(const placement::Hop& hop);
-  void finish(placement::PartitionId partition, size_t hop, Instant began);
+  void finish(const placement::Hop& hop, size_t index, Instant began);
   void on_end(const Result<>& result);
 
   const std::string name_;
   std::map<uint64_t, size_t> roles_;  // by RoleGrant::id: the index of the recorded role
+  std::optional<Shards> shards_;      // in a strict placement
   placement::Participant participant_;
 };
 

@@ -23,6 +23,7 @@ void RecordedPlacement::begin(const Scheduler& scheduler, PlacementScene drawn) 
   scheduler_ = &scheduler;
   scene = std::move(drawn);
   store_.emplace(scene.definition.partitions);
+  data.resize(static_cast<size_t>(scene.definition.partitions));
   const placement::Model& model = scene.definition.model;
   for (const placement::ModelState& state : model.states()) {
     if (state.bound > 0) told.bounds.emplace(state.name, state.bound);
@@ -59,6 +60,7 @@ std::string RecordedPlacement::advance(const verify::Truth& truth) {
     store_->expect_stillness();
     if (!still_since_) still_since_ = now();
     if (now() - *still_since_ < kStillness) return "the placement does not stand still";
+    record_final_copies();
     phase = Phase::Stopping;
   }
   if (!programs.empty()) return programs.begin()->first + " does not end";
@@ -81,6 +83,14 @@ std::string RecordedPlacement::unconverged(const verify::Truth& truth) const {
   if (registrations != hosts.size()) return fmt::format("{} of {} participants run", registrations, hosts.size());
   const std::string missing = store_->unconverged();
   return !missing.empty() || is_planned() ? missing : "the planner would move replicas";
+}
+
+void RecordedPlacement::record_final_copies() {
+  for (placement::PartitionId partition = 0; partition < data.size(); ++partition) {
+    for (const std::string& id : store_->owners()[partition]) {
+      data[partition].copies.push_back({id, replayed_ + 1, disks.at(id).files[partition].writes});
+    }
+  }
 }
 
 // Requires that all owners are participants.
@@ -107,6 +117,10 @@ std::vector<verify::Violation> RecordedPlacement::check(const verify::Truth& tru
   std::vector<verify::Violation> all = verify::Findings(errors_).take();
   std::ranges::move(verify::check_placement_programs(told), std::back_inserter(all));
   std::ranges::move(store.check(drains), std::back_inserter(all));
+  std::vector<verify::PartitionWrites> writes = data;
+  for (placement::PartitionId each = 0; each < writes.size(); ++each)
+    writes[each].accepted_losses = store.accepted_losses(each);
+  std::ranges::move(verify::check_placement_data(writes), std::back_inserter(all));
   return all;
 }
 

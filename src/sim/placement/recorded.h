@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -16,14 +17,27 @@
 #include "sim/placement/scene.h"
 #include "sim/recipe_history.h"
 #include "sim/system.h"
+#include "verify/placement/data.h"
 #include "verify/placement/programs.h"
 #include "verify/placement/store.h"
 
 namespace witan::sim {
 
+class Shards;
+
+// The storage of a participant, which outlives its programs. Only strict placements store data.
+struct ShardDisk {
+  struct File {
+    std::set<uint64_t> writes;
+    placement::Revision token = 0;  // the highest one so far
+  };
+  std::string identity{};
+  std::map<placement::PartitionId, File> files{};
+};
+
 class RecordedPlacement final : public RecipeHistory {
  public:
-  // Each transaction with an order of the operator writes this key, too.
+  // Each transaction with an order or an accepted loss of the operator writes this key, too.
   static constexpr std::string_view kOperatorMark = "library/operator";
 
   // Must be called first. `scheduler` must outlive this object.
@@ -50,6 +64,9 @@ class RecordedPlacement final : public RecipeHistory {
   std::map<std::string, const client::Session*> programs;  // that run now, by process
   verify::PlacementPrograms told;
   std::vector<verify::PlacementDrain> drains;
+  std::map<std::string, ShardDisk> disks;     // by participant
+  std::map<std::string, Shards*> shards;      // that run now, by participant
+  std::vector<verify::PartitionWrites> data;  // by partition; without the accepted losses
 
   Instant plans_until;   // all calls of the planner so far have returned by this time
   bool created = false;  // the definition exists
@@ -68,6 +85,8 @@ class RecordedPlacement final : public RecipeHistory {
 
   std::string unconverged(const verify::Truth& truth) const;
   bool is_planned() const;
+  // Records the data of all replicas of the converged placement, which are its holders.
+  void record_final_copies();
 
   const Scheduler* scheduler_ = nullptr;
   std::map<size_t, OpenRole> open_roles_;  // by the index in PlacementPrograms::roles

@@ -34,11 +34,19 @@ placement::Model draw_state_model(Rng& rng) {
   }
 }
 
+placement::Model draw_strict_model(Rng& rng) {
+  if (rng.chance(2, 3)) return placement::Model::chain("replica", "primary");
+  const placement::ModelTransitions transitions{{"offline", "copying"}, {"copying", "replica"}, {"copying", "offline"},
+                                                {"replica", "primary"}, {"primary", "replica"}, {"replica", "offline"}};
+  return placement::Model::make({{"primary", 1}, {"replica"}, {"copying"}, {"offline"}}, transitions).value();
+}
+
 }  // namespace
 
 void draw_replicas(placement::Definition& definition, Rng& rng) {
   definition.replicas = rng.between(1, std::min<int64_t>(static_cast<int64_t>(definition.model.most_replicas()), 4));
   definition.min_replicas = rng.chance(2, 3) ? 0 : rng.between(1, definition.replicas);
+  if (definition.is_strict()) definition.min_holders = rng.between(1, std::min<int64_t>(definition.replicas, 2));
 }
 
 PlacementScene draw_scene(Rng& rng) {
@@ -64,7 +72,13 @@ PlacementScene draw_scene(Rng& rng) {
                        .releases = often(15),
                        .drains = often(20),
                        .changes = often(10),
-                       .deposals = often(10)};
+                       .deposals = often(10),
+                       .lost_disks = often(20),
+                       .lost_messages = often(10)};
+  if (rng.chance(2, 5)) {
+    scene.definition.strictness = placement::Strictness::Strict;
+    scene.definition.model = draw_strict_model(rng);
+  }
   draw_replicas(scene.definition, rng);
   return scene;
 }

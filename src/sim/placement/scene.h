@@ -25,10 +25,12 @@ struct PlacementScene {
   uint64_t drains = 0;              // in each round of the operator
   uint64_t changes = 0;             // of the definition, likewise
   uint64_t deposals = 0;            // of the controller, likewise
+  uint64_t lost_disks = 0;          // at each start of a participant
+  uint64_t lost_messages = 0;       // between the replicas of a strict placement
 };
 
 PlacementScene draw_scene(Rng& rng);
-// Changes the number of replicas and their minimum.
+// Changes the number of replicas and the minimums.
 void draw_replicas(placement::Definition& definition, Rng& rng);
 
 }  // namespace witan::sim

@@ -26,6 +26,8 @@ void PlacementStore::apply(const PlacementRevision& revision) {
   for (const stored::Change& change : revision.changes) {
     const auto* order = std::get_if<stored::Order>(&change);
     if (order != nullptr && order->value && !by_operator_) orders.push_back(order);
+    // The orders of a step rely on the holders of the same step.
+    if (const auto* holders = std::get_if<stored::Holders>(&change)) take(*holders);
   }
   check_controller(revision);
   for (const stored::Order* order : orders) check_order(*order, orders);
@@ -49,7 +51,15 @@ void PlacementStore::take(const stored::Report& change) {
   if (change.acknowledged == replica.pending) replica.pending = 0;
 }
 
+void PlacementStore::take(const stored::Holders& change) {
+  const bool loses_all = change.current.empty() && !holders_.at(change.partition).current.empty();
+  if (loses_all && by_operator_) accepted_losses_[change.partition].push_back(revision_);
+  if (loses_all && !by_operator_) add("holders", change.partition, "the last holder leaves");
+  holders_.at(change.partition) = change;
+}
+
 void PlacementStore::take(const stored::Registration& change) {
+  storages_.try_emplace({change.participant, change.incarnation}, change.storage);
   registrations_[{change.participant, change.incarnation}] = change.status;
   if (change.status == RegistrationStatus::Deleted) registrations_.erase({change.participant, change.incarnation});
 }
@@ -113,7 +123,11 @@ void PlacementStore::check_order(const stored::Order& order, std::span<const sto
   const Replica before = replica(order.replica);
   if (still_) add("still", partition, fmt::format("{} gets an order without a reason", participant));
   const bool is_new = !before.order && !before.report && order.value->kind != StateKind::Initial;
-  if (definition_.maintenance && is_new && std::ranges::count(owners_.at(partition), participant) == 0) {
+  const bool has_data = is_holder(order.replica) || holders_.at(partition).former.contains(holder_name(order.replica));
+  if (order.reason == OrderReason::Dropped && has_data) {
+    add("holders", partition, fmt::format("{} is told to delete data that the record still names", participant));
+  }
+  if (definition_.maintenance && is_new && !has_data && std::ranges::count(owners_.at(partition), participant) == 0) {
     add("maintenance", partition, fmt::format("{} gets a replica that it did not own", participant));
   }
   if (order.value->serves() || !before.report || !before.report->serves()) return;
@@ -121,13 +135,13 @@ void PlacementStore::check_order(const stored::Order& order, std::span<const sto
     const auto told = std::ranges::find(given, each.first, [](const stored::Order* other) { return other->replica; });
     const std::optional<stored::State>& next = told == given.end() ? each.second.order : (*told)->value;
     return each.first.partition == order.replica.partition && each.second.report && each.second.report->serves() &&
-           (!next || next->serves());
+           (!next || next->serves()) && is_holder(each.first);
   }));
   if (order.reason == OrderReason::Dropped && others < definition_.states.size()) {
     add("dropped", partition,
         fmt::format("{} drops its replica while {} of {} others serve", participant, others,
                     definition_.states.size()));
-  } else if (before.report->kind == StateKind::Resting && others < definition_.least &&
+  } else if (before.report->kind == StateKind::Resting && others < definition_.least && is_holder(order.replica) &&
              status_of(order.replica) != RegistrationStatus::Leaving) {
     add("minimum", partition,
         fmt::format("{} stops its replica while {} of {} others serve", participant, others, definition_.least));
@@ -195,12 +209,14 @@ std::string PlacementStore::unconverged(uint32_t partition) const {
     if (id.partition != partition) continue;
     ++replicas;
     if (each.pending != 0) return "an order is pending";
+    if (!is_holder(id)) return id.participant + " is no holder";
     const auto position = static_cast<size_t>(std::ranges::find(owners, id.participant) - owners.begin());
     if (position >= std::min(owners.size(), definition_.states.size()) || !status_of(id) || !each.report ||
         each.report->name != definition_.states[position]) {
       return fmt::format("the replica on {} has the wrong state", id.participant);
     }
   }
+  if (holders_[partition].current.size() != replicas) return "a holder has no replica";
   const size_t wanted = std::min(definition_.states.size(), registrations_.size());
   return replicas == wanted && owners.size() == wanted ? "" : fmt::format("{} of {} replicas exist", replicas, wanted);
 }
@@ -224,14 +240,25 @@ std::optional<RegistrationStatus> PlacementStore::status_of(const stored::Replic
   return found == registrations_.end() ? std::nullopt : std::optional(found->second);
 }
 
+std::vector<int64_t> PlacementStore::accepted_losses(uint32_t partition) const {
+  const auto found = accepted_losses_.find(partition);
+  return found == accepted_losses_.end() ? std::vector<int64_t>() : found->second;
+}
+
+std::string PlacementStore::holder_name(const stored::ReplicaId& id) const {
+  const auto storage = storages_.find({id.participant, id.incarnation});
+  return storage == storages_.end() ? id.participant : id.participant + storage->second;
+}
+
 PlacementStore::Replica PlacementStore::replica(const stored::ReplicaId& id) const {
   const auto found = replicas_.find(id);
   return found == replicas_.end() ? Replica() : found->second;
 }
 
 std::vector<std::string> PlacementStore::describe_partition(uint32_t partition) const {
-  std::vector<std::string> lines{
-      fmt::format("partition {}, owners {}", partition, fmt::join(owners_.at(partition), " "))};
+  std::vector<std::string> lines{fmt::format("partition {}, owners {}, holders {}", partition,
+                                             fmt::join(owners_.at(partition), " "),
+                                             fmt::join(holders_.at(partition).current, " "))};
   for (const auto& [id, each] : replicas_) {
     if (id.partition != partition) continue;
     lines.push_back(fmt::format("{}/{} reports {}, order {}{}", id.participant, id.incarnation,

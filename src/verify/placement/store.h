@@ -3,13 +3,14 @@
 //   fenced       a write that is fenced by a role commits only while the role's slot exists
 //   controller   each write of a partition's owners or orders comes from the controller that leads at its revision
 //   dropped      a serving replica is dropped only while `replicas` others serve
-//   minimum      a resting replica is stopped only while `least` others serve, unless its participant leaves
+//   holders      a dropped replica is no holder afterwards, and no former holder; only the operator removes the last
+//   holder minimum      a resting holder is stopped only while `least` others serve, unless its participant leaves
 //   throttle     a throttled order is given only while fewer orders than each limit are pending
-//   maintenance  during maintenance, only an owner of a partition gets a replica
+//   maintenance  during maintenance, only an owner, a holder or a former holder of a partition gets a replica
 //   drained      after a drain has ended successfully, the participant has no replica until it is enabled
 //   still        the controller gives no order in a placement that has converged
 //
-// A replica that has an order to stop serving does not count as one that serves.
+// A replica that has an order to stop serving, or is no holder, does not count as one that serves.
 #pragma once
 
 #include <cstddef>
@@ -67,10 +68,17 @@ struct Owners {
   std::vector<std::string> ids;
   int64_t controller = 0;  // the create revision of the writer's key in the election
 };
+// Each name is a participant, followed by its storage.
+struct Holders {
+  uint32_t partition = 0;
+  std::set<std::string> current{};
+  std::set<std::string> former{};
+};
 struct Registration {
   std::string participant;
   int64_t incarnation = 0;
   enum class Status : uint8_t { Live, Leaving, Deleted } status = Status::Live;
+  std::string storage{};
 };
 struct Drain {
   std::string participant;
@@ -91,7 +99,8 @@ struct FencedWrite {
   std::string state;
   int64_t token = 0;
 };
-using Change = std::variant<Definition, Order, Report, Owners, Registration, Drain, Candidate, Slot, FencedWrite>;
+using Change =
+    std::variant<Definition, Order, Report, Owners, Holders, Registration, Drain, Candidate, Slot, FencedWrite>;
 
 }  // namespace stored
 
@@ -111,7 +120,7 @@ struct PlacementDrain {
 
 class PlacementStore {
  public:
-  explicit PlacementStore(size_t partitions) : owners_(partitions) {}
+  explicit PlacementStore(size_t partitions) : owners_(partitions), holders_(partitions) {}
 
   // Requires ascending revisions.
   void apply(const PlacementRevision& revision);
@@ -121,6 +130,8 @@ class PlacementStore {
   // Declares that only a change of the participants or of the definition can be a reason for the next order.
   void expect_stillness() { still_ = true; }
   const std::vector<std::vector<std::string>>& owners() const { return owners_; }
+  // The revisions in which the operator has given up the holders of a partition.
+  std::vector<int64_t> accepted_losses(uint32_t partition) const;
   size_t replicas() const { return definition_.states.size(); }
 
   // Returns the violations so far, with those of the drains.
@@ -148,6 +159,7 @@ class PlacementStore {
   void take(const stored::Order& change);
   void take(const stored::Report& change);
   void take(const stored::Owners& change) { owners_.at(change.partition) = change.ids; }
+  void take(const stored::Holders& change);
   void take(const stored::Registration& change);
   void take(const stored::Drain& change);
   void take(const stored::Candidate& change);
@@ -160,6 +172,11 @@ class PlacementStore {
   void check_throttles(const std::vector<const stored::Order*>& orders);
   bool is_throttled(const stored::Order& order) const;
   std::optional<stored::Registration::Status> status_of(const stored::ReplicaId& replica) const;
+  // The name of the replica in stored::Holders.
+  std::string holder_name(const stored::ReplicaId& id) const;
+  bool is_holder(const stored::ReplicaId& id) const {
+    return holders_.at(id.partition).current.contains(holder_name(id));
+  }
   Replica replica(const stored::ReplicaId& id) const;
   std::vector<std::string> describe_partition(uint32_t partition) const;
   std::string unconverged(uint32_t partition) const;
@@ -167,7 +184,10 @@ class PlacementStore {
 
   stored::Definition definition_;
   std::vector<std::vector<std::string>> owners_;
-  std::map<stored::ReplicaId, Replica> replicas_;  // with an order or a report
+  std::vector<stored::Holders> holders_;
+  std::map<uint32_t, std::vector<int64_t>> accepted_losses_;
+  std::map<std::pair<std::string, int64_t>, std::string> storages_;  // of all registrations so far
+  std::map<stored::ReplicaId, Replica> replicas_;                    // with an order or a report
   std::map<std::pair<std::string, int64_t>, stored::Registration::Status> registrations_;
   std::map<std::string, Drained> drained_;
   std::set<int64_t> candidates_;

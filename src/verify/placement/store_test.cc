@@ -34,11 +34,20 @@ class PlacementStoreTest : public testing::Test {
     ++revision_;
     store_.apply({revision_, at_ms(revision_), std::move(changes), by_operator});
   }
-  void give(const Order& order) { commit({order, stored::Owners{order.replica.partition, {"a", "b"}, kLeader}}); }
+  void give(const Order& order) {
+    stored::Holders& holders = holders_.at(order.replica.partition);
+    if (order.reason == Dropped) holders.current.erase(order.replica.participant);
+    commit({order, holders, stored::Owners{order.replica.partition, {"a", "b"}, kLeader}});
+  }
   void move(const Order& order) {
     give(order);
-    if (order.value->kind == Initial) return commit({Order{order.replica}, Report{order.replica}});
-    commit({Report{order.replica, order.value, revision_}});
+    stored::Holders& holders = holders_.at(order.replica.partition);
+    if (order.value->kind == Initial) {
+      holders.current.erase(order.replica.participant);
+      return commit({Order{order.replica}, Report{order.replica}, holders});
+    }
+    holders.current.insert(order.replica.participant);
+    commit({Report{order.replica, order.value, revision_}, holders});
   }
   void drain_b() {
     commit({stored::Drain{"b"}});
@@ -48,6 +57,7 @@ class PlacementStoreTest : public testing::Test {
 
   stored::Definition definition_{.states = {"primary", "replica"}, .least = 1, .throttle = 1, .total_throttle = 2};
   PlacementStore store_{2};
+  std::vector<stored::Holders> holders_{{0}, {1}};
   std::vector<PlacementDrain> drains_;
   int64_t revision_ = 0;
 };
@@ -64,6 +74,28 @@ TEST_F(PlacementStoreTest, RejectsADropBeforeTheNewReplicaServes) {
   EXPECT_BROKEN(check(), "dropped");
 }
 
+TEST_F(PlacementStoreTest, RejectsADropBeforeTheNewReplicaIsAHolder) {
+  move({{0, "c", 1}, kReplica});
+  holders_[0].current.erase("c");
+  give({{0, "b", 1}, kOffline, Dropped});
+  EXPECT_BROKEN(check(), "dropped");
+}
+
+TEST_F(PlacementStoreTest, RejectsTheDropOfAFormerHolder) {
+  move({{0, "c", 1}, kReplica});
+  holders_[0].former.insert("b");
+  give({{0, "b", 1}, kOffline, Dropped});
+  EXPECT_BROKEN(check(), "holders");
+}
+
+TEST_F(PlacementStoreTest, RejectsTheRemovalOfAllHoldersUnlessTheOperatorDoesIt) {
+  commit({stored::Holders{0}}, true);
+  EXPECT_ACCEPTED(check());
+  EXPECT_EQ(store_.accepted_losses(0), std::vector{revision_});
+  commit({stored::Holders{1}});
+  EXPECT_BROKEN(check(), "holders");
+}
+
 TEST_F(PlacementStoreTest, RejectsTwoDropsThatCountOnEachOther) {
   move({{0, "c", 1}, kReplica});
   give({{0, "b", 1}, kOffline, Dropped});
@@ -73,8 +105,8 @@ TEST_F(PlacementStoreTest, RejectsTwoDropsThatCountOnEachOther) {
 
 TEST_F(PlacementStoreTest, RejectsTwoSuchDropsInOneRevision) {
   move({{0, "c", 1}, kReplica});
-  commit(
-      {Order{{0, "b", 1}, kOffline, Dropped}, Order{{0, "c", 1}, kOffline, Dropped}, stored::Owners{0, {}, kLeader}});
+  commit({Order{{0, "b", 1}, kOffline, Dropped}, Order{{0, "c", 1}, kOffline, Dropped}, stored::Owners{0, {}, kLeader},
+          stored::Holders{0, {"a"}}});
   EXPECT_BROKEN(check(), "dropped");
 }
 
