@@ -9,6 +9,7 @@
 namespace witan::cli {
 
 int create_placement(const Client& client, const ClientCommand& command, const Arguments& arguments);
+int ensure_placement(const Client& client, const ClientCommand& command, const Arguments& arguments);
 int set_placement(const Client& client, const ClientCommand& command, const Arguments& arguments);
 int delete_placement(const Client& client, const ClientCommand& command, const Arguments& arguments);
 int show_placement(const Client& client, const ClientCommand& command, const Arguments& arguments);
@@ -18,6 +19,9 @@ int enable_participant(const Client& client, const ClientCommand& command, const
 int reset_replicas(const Client& client, const ClientCommand& command, const Arguments& arguments);
 int join_placement(const Client& client, const ClientCommand& command, const Arguments& arguments);
 int control_placement(const Client& client, const ClientCommand& command, const Arguments& arguments);
+int list_holders(const Client& client, const ClientCommand& command, const Arguments& arguments);
+int admit_holder(const Client& client, const ClientCommand& command, const Arguments& arguments);
+int remove_holder(const Client& client, const ClientCommand& command, const Arguments& arguments);
 
 // As fail_with() and fail_reading(), but return kMissing for a placement or participant that does not exist.
 int fail_with_placement(const ClientCommand& command, std::string_view task, const Error& error);

@@ -1,4 +1,5 @@
-// `witan placement create`, `set`, `delete`, `enable` and `reset`.
+// `witan placement create`, `ensure`, `set`, `delete`, `enable` and `reset`.
+#include <cstdint>
 #include <cstdio>
 #include <optional>
 #include <string>
@@ -44,6 +45,26 @@ Result<std::vector<PreferFlag>> read_prefer_flags(const Arguments& arguments) {
   return flags;
 }
 
+// The losses that an operator accepts.
+struct LossFlags {
+  bool participants = false;     // --accept-loss
+  bool data = false;             // --accept-data-loss
+  std::optional<int> partition;  // of `data`; none: all partitions that wait
+};
+
+Result<LossFlags> read_loss_flags(const Arguments& arguments) {
+  LossFlags flags{.participants = arguments.has("--accept-loss"), .data = arguments.has("--accept-data-loss")};
+  const std::string text = arguments.text("--accept-data-loss");
+  if (!flags.data || text == "all") return flags;
+  int partition = 0;
+  const bool is_number = absl::SimpleAtoi(text, &partition);
+  if (!is_number || partition < 0) {
+    return fail(Code::Invalid, fmt::format("--accept-data-loss {}: expected the number of a partition, or all", text));
+  }
+  flags.partition = partition;
+  return flags;
+}
+
 // Names the flag for a refusal that the library's `force` overrides.
 Result<> with_force_advice(Result<> result, bool force) {
   if (result || force || result.error().code != Code::Refused) return result;
@@ -59,35 +80,64 @@ class PlacementSetter {
       : name_(arguments.text("NAME")), placement_(client, name_), force_(arguments.has("--force")) {}
 
   // Changes nothing if a flag does not fit the stored spec.
-  Result<> run(const SpecFlags& flags, const std::vector<PreferFlag>& preferences, bool accept_loss) {
-    spec_ = TRY(placement_.spec());
-    TRY(flags.check_change(spec_));
+  Result<> run(const SpecFlags& flags, const std::vector<PreferFlag>& preferences, const LossFlags& losses) {
+    settings_ = TRY(placement_.settings());
+    TRY(flags.check_change(settings_));
+    const int partitions = settings_.spec.partitions;
     for (const PreferFlag& each : preferences) {
-      if (each.partition < spec_.partitions) continue;
+      if (each.partition < partitions) continue;
       return fail(Code::Invalid,
-                  fmt::format("--prefer {}: the partitions are 0 to {}", each.partition, spec_.partitions - 1));
+                  fmt::format("--prefer {}: the partitions are 0 to {}", each.partition, partitions - 1));
     }
     if (!flags.empty()) {
-      const auto change = [&](PlacementSpec& spec) { spec_ = spec = flags.applied_to(spec); };
-      TRY(with_force_advice(placement_.update(change, force_), force_));
-      done_ += spec_text(name_, spec_);
+      const auto change = [&](PlacementSettings& settings) {
+        settings = flags.applied_to(settings);
+        settings_ = settings;
+      };
+      TRY(with_force_advice(placement_.update_settings(change, force_), force_));
+      done_ += spec_text(name_, settings_);
     }
     for (const PreferFlag& each : preferences) TRY(prefer(each));
-    if (!accept_loss) return {};
-    given_up_ = TRY(placement_.accept_loss());
-    done_ += given_up_.empty()
-                 ? "No participant is absent.\n"
-                 : fmt::format("Gave up {}.\n", one_line_of(fmt::format("{}", fmt::join(given_up_, ", "))));
+    if (losses.participants) TRY(give_up_participants());
+    if (losses.data) TRY(give_up_holders(losses.partition));
     return {};
   }
 
   // The changes that are stored, in complete lines.
   const std::string& done() const { return done_; }
   std::string json() const {
-    return open_placement_json(name_, spec_).field("given_up", given_up_).close('}').take() + "\n";
+    wire::JsonWriter out = open_placement_json(name_, settings_);
+    out.field("given_up", given_up_);
+    if (lost_partitions_) out.key("lost_partitions").raw(fmt::format("[{}]", fmt::join(*lost_partitions_, ",")));
+    return out.close('}').take() + "\n";
   }
 
  private:
+  // Carries out --accept-loss.
+  Result<> give_up_participants() {
+    given_up_ = TRY(placement_.accept_loss());
+    if (given_up_.empty()) {
+      done_ += "No participant is absent.\n";
+    } else {
+      done_ += fmt::format("Gave up {}.\n", one_line_of(fmt::format("{}", fmt::join(given_up_, ", "))));
+    }
+    if (settings_.durability.strict) done_ += "A partition without a holder waits until --accept-data-loss.\n";
+    return {};
+  }
+
+  // Carries out --accept-data-loss.
+  Result<> give_up_holders(std::optional<int> partition) {
+    lost_partitions_ = TRY(placement_.accept_data_loss(partition));
+    if (lost_partitions_->empty()) {
+      done_ += "No partition waits for a holder.\n";
+    } else {
+      done_ += fmt::format("Gave up the holders of {}: {}. Acknowledged writes may be lost.\n",
+                           counted(lost_partitions_->size(), "partition"), fmt::join(*lost_partitions_, ", "));
+    }
+    return {};
+  }
+
+  // Carries out one --prefer.
   Result<> prefer(const PreferFlag& flag) {
     TRY(with_force_advice(placement_.prefer(flag.partition, flag.ids, force_), force_));
     const std::string ids = one_line_of(fmt::format("{}", fmt::join(flag.ids, ", ")));
@@ -98,10 +148,37 @@ class PlacementSetter {
   const std::string name_;
   const Placement placement_;
   const bool force_;
-  PlacementSpec spec_;
+  PlacementSettings settings_;
   std::vector<std::string> given_up_;
+  std::optional<std::vector<int>> lost_partitions_;  // only after --accept-data-loss
   std::string done_;
 };
+
+// The treatment of an existing placement whose settings an operator has changed.
+enum class OtherSettings : uint8_t { Refuse, Keep };
+
+// Creates the placement unless it exists, and prints the stored settings.
+int define_placement(const Client& client, const ClientCommand& command, const Arguments& arguments,
+                     OtherSettings other_settings) {
+  const Result<SpecFlags> flags = SpecFlags::read(arguments);
+  if (!flags) return fail_placement_usage(flags.error().message);
+  if (arguments.has("--min-holders") && !arguments.has("--strict")) {
+    return fail_placement_usage("--min-holders needs --strict");
+  }
+  const std::string name = arguments.text("NAME");
+  const PlacementSettings wanted = flags->applied_to({});
+  Result<PlacementSettings> stored = Placement(client, name).ensure(wanted.spec, wanted.durability);
+  if (stored && other_settings == OtherSettings::Refuse && *stored != wanted) {
+    stored = fail(Code::Exists, "the placement exists with other settings, which `witan placement ensure` would keep");
+  }
+  if (!stored && stored.error().code == Code::Exists) {
+    stored.error().message += "; `witan placement show` prints the settings";
+    if (other_settings == OtherSettings::Refuse) stored.error().message += ", and `set` changes them";
+  }
+  if (!stored) return fail_with_placement(command, "create " + one_line_of(name), stored.error());
+  return print_now(command.json ? open_placement_json(name, *stored).close('}').take() + "\n"
+                                : spec_text(name, *stored));
+}
 
 }  // namespace
 
@@ -121,16 +198,11 @@ int fail_placement_usage(std::string_view text) {
 }
 
 int create_placement(const Client& client, const ClientCommand& command, const Arguments& arguments) {
-  const Result<SpecFlags> flags = SpecFlags::read(arguments);
-  if (!flags) return fail_placement_usage(flags.error().message);
-  const std::string name = arguments.text("NAME");
-  const PlacementSpec spec = flags->applied_to({});
-  Result<> created = Placement(client, name).create(spec);
-  if (!created && created.error().code == Code::Exists) {
-    created.error().message += "; `witan placement show` prints the settings, and `set` changes them";
-  }
-  if (!created) return fail_with_placement(command, "create " + one_line_of(name), created.error());
-  return print_now(command.json ? open_placement_json(name, spec).close('}').take() + "\n" : spec_text(name, spec));
+  return define_placement(client, command, arguments, OtherSettings::Refuse);
+}
+
+int ensure_placement(const Client& client, const ClientCommand& command, const Arguments& arguments) {
+  return define_placement(client, command, arguments, OtherSettings::Keep);
 }
 
 int set_placement(const Client& client, const ClientCommand& command, const Arguments& arguments) {
@@ -138,11 +210,13 @@ int set_placement(const Client& client, const ClientCommand& command, const Argu
   if (!flags) return fail_placement_usage(flags.error().message);
   const Result<std::vector<PreferFlag>> preferences = read_prefer_flags(arguments);
   if (!preferences) return fail_placement_usage(preferences.error().message);
-  if (flags->empty() && preferences->empty() && !arguments.has("--accept-loss")) {
+  const Result<LossFlags> losses = read_loss_flags(arguments);
+  if (!losses) return fail_placement_usage(losses.error().message);
+  if (flags->empty() && preferences->empty() && !losses->participants && !losses->data) {
     return fail_placement_usage("set needs a flag, such as --replicas 3; see witan placement set --help");
   }
   PlacementSetter setter(client, arguments);
-  const Result<> changed = setter.run(*flags, *preferences, arguments.has("--accept-loss"));
+  const Result<> changed = setter.run(*flags, *preferences, *losses);
   if (changed) return print_now(command.json ? setter.json() : setter.done());
   if (!setter.done().empty())
     std::fprintf(stderr, "These earlier changes of the command are stored:\n%s", setter.done().c_str());

@@ -1,4 +1,5 @@
 // The arguments and help texts of `witan placement`.
+#include <cstdint>
 #include <utility>
 #include <vector>
 
@@ -12,12 +13,40 @@ namespace {
 constexpr std::string_view kPlacementCreateHelp = R"(Examples:
   witan placement create /placement/db --partitions 64 --replicas 3
       each partition gets a primary and two other replicas; a second command with equal flags changes nothing
+  witan placement create /placement/db --partitions 64 --replicas 3 --strict --min-holders 2
+      only a replica with all acknowledged writes becomes the primary; see `witan placement admit --help`
   witan placement create /placement/index --partitions 8 --replicas 2 --model-file model.json
 A model file lists the states with a bound, the state of all other replicas, the states that a replica only passes
 through, and last the state of a participant without a replica:
   {"states": [{"name": "writer", "bound": 1}, {"name": "reader"}, {"name": "offline"}],
    "transitions": [{"from": "offline", "to": "reader"}, {"from": "reader", "to": "writer"},
                    {"from": "writer", "to": "reader"}, {"from": "reader", "to": "offline"}]}
+)";
+
+constexpr std::string_view kPlacementEnsureHelp = R"(Examples:
+  witan placement ensure /placement/db --partitions 64 --replicas 3
+      creates the placement if it is missing, and otherwise keeps the settings that an operator has changed
+The command suits each start of a service. It fails if the partitions, the model or --strict differ.
+)";
+
+constexpr std::string_view kPlacementHoldersHelp = R"(Examples:
+  witan placement holders /placement/db --partition 7 --fencing-token 4697
+      prints the id, a tab and the address of each holder; all of them must have a write before it is acknowledged
+The exit code is 3 with fewer holders than --min-holders, and 125 if the token is no longer the primary's.
+)";
+
+constexpr std::string_view kPlacementAdmitHelp = R"(Examples:
+  witan placement admit /placement/db "$ticket" --partition 7 --fencing-token 4697
+      makes the replica that has sent its WITAN_TICKET a holder, so that the replica can become the primary
+The replica must have all earlier writes, and no write may run between the end of the copy and the end of this command.
+After an error, the replica counts as a holder until `witan placement remove-holder` succeeds.
+The exit code is 125 if the token is no longer the primary's.
+)";
+
+constexpr std::string_view kPlacementRemoveHolderHelp = R"(Examples:
+  witan placement remove-holder /placement/db db2 --partition 7 --fencing-token 4697
+      after a success, the primary may acknowledge writes without db2; db2 goes offline, and copies again
+The exit code is 1 if fewer holders than --min-holders would remain, and 125 if the token is no longer the primary's.
 )";
 
 constexpr std::string_view kPlacementJoinHelp = R"(Examples:
@@ -29,6 +58,13 @@ The program gets these variables:
   WITAN_REASON                assigned; dropped (the data may be deleted); stopped; lost (the role has ended); reset
   WITAN_FENCING_TOKEN         to or from primary: higher for each new primary of the partition
   WITAN_FENCING_KEY           a key whose create revision equals the token as long as the role lasts
+In a transition upwards, these variables say who has the data:
+  WITAN_ORIGIN                own; copy (from a holder); new-partition; new-epoch (no holder is left)
+  WITAN_EPOCH                 1 at first, and one more with each start of the partition without a holder
+  WITAN_HELD_EPOCH            the epoch in which this participant was last a holder, or 0
+  WITAN_HOLDERS               a line for each other holder that is online: the id, a tab and the address
+  WITAN_PRIMARY               the id of the primary, if there is one; WITAN_PRIMARY_ADDRESS is its address
+  WITAN_TICKET                in a strict placement, the primary needs this text for `witan placement admit`
 Several programs run at once, but one at a time for a partition. An exit code other than 0 puts the replica into the
 error state, with the end of standard error as the text. After the transition timeout, the program gets SIGTERM, and
 SIGKILL two seconds later. Processes that stay in the program's process group end with the program.
@@ -40,9 +76,11 @@ constexpr std::string_view kPlacementShowHelp = R"(Examples:
       prints a summary, the participants, and a grid of the partitions; a long list keeps the rows that need attention
   witan placement show /placement/db --wait 1m --json
       waits until no transition runs or is due, and prints everything as one object
+  witan placement show /placement/db --wait 1m --ready
+      also waits until each partition has a primary; without --ready, a missing primary is only a warning
   witan placement show /placement/db --for-key user-17
-      prints the replicas of the partition of this key, with their addresses
-The exit code is 4 if the placement does not exist, and 124 if the placement is not settled after --wait.
+      prints the replicas of the partition of this key, with their addresses, and the holders of its data
+The exit code is 4 if the placement does not exist, and 124 if the time of --wait has passed.
 )";
 
 constexpr std::string_view kPlacementPlanHelp = R"(Examples:
@@ -60,6 +98,8 @@ constexpr std::string_view kPlacementSetHelp = R"(Examples:
       gives partition 7 to these participants, with db2 as the primary; --prefer 7= ends the preference
   witan placement set /placement/db --accept-loss
       builds the replicas of the absent participants anew on others, also if the placement is frozen
+  witan placement set /placement/db --accept-data-loss 7
+      starts partition 7 of a strict placement without the holders that it waits for; acknowledged writes may be lost
 )";
 
 constexpr std::string_view kPlacementDrainHelp = R"(Examples:
@@ -121,6 +161,8 @@ Subcommand placement_join_command() {
                       "the replicas of a partition get different zones (default: a zone of its own)", "ZONE"},
                      kPlacementTtl,
                      {"--address", PlacementKind::Name, "tells routers how to reach this participant", "ADDRESS"},
+                     {"--storage", PlacementKind::Name,
+                      "the identity of the data directory; with another one, this participant holds nothing", "TEXT"},
                      {"--weight", PlacementKind::Number, "the share of the replicas and primaries (default 1)", "N",
                       false, 1},
                      {"--capacity", PlacementKind::Number, "the most replicas (default 0: no limit)", "N"},
@@ -140,6 +182,7 @@ Subcommand placement_show_command() {
                          kPlacementAll,
                          {"--wait", PlacementKind::Limit,
                           "first wait until the placement is settled, at most for this time", "[DURATION]"},
+                         {"--ready", PlacementKind::Switch, "with --wait: also until each partition can take writes"},
                          {"--for-key", PlacementKind::Text, "only the partition of this key", "KEY"},
                          kOnlyPartition},
           .run = show_placement};
@@ -154,6 +197,8 @@ Subcommand placement_set_command() {
                {"--prefer", PlacementKind::Texts, "the participants of a partition, the primary first; may be repeated",
                 "PARTITION=ID,ID"},
                {"--accept-loss", PlacementKind::Switch, "give up the absent participants now"},
+               {"--accept-data-loss", PlacementKind::Name,
+                "start partitions of a strict placement without the holders that they wait for", "PARTITION|all"},
                {"--force", PlacementKind::Switch, "accept settings that leave replicas without room, and unknown ids"}},
               false),
           .run = set_placement};
@@ -171,6 +216,34 @@ Subcommand placement_drain_command() {
       .run = drain_participant};
 }
 
+// The commands of the primary of a strict placement.
+std::vector<Subcommand> placement_holder_commands() {
+  constexpr Parameter kPartition{"--partition", PlacementKind::Number, "the partition of the primary", "N", true};
+  constexpr Parameter kToken{.name = "--fencing-token",
+                             .kind = PlacementKind::Number,
+                             .help = "WITAN_FENCING_TOKEN of the transition to the primary",
+                             .value = "TOKEN",
+                             .required = true,
+                             .least = 1,
+                             .most = INT64_MAX};
+  constexpr Parameter kTicket{"TICKET", PlacementKind::Name, "WITAN_TICKET of the replica", {}, true};
+  return {{.name = "holders",
+           .summary = "As a primary, print the replicas that must get each write.",
+           .help = kPlacementHoldersHelp,
+           .parameters = {kPlacementName, kPartition, kToken},
+           .run = list_holders},
+          {.name = "admit",
+           .summary = "As a primary, record that a replica has all writes.",
+           .help = kPlacementAdmitHelp,
+           .parameters = {kPlacementName, kTicket, kPartition, kToken},
+           .run = admit_holder},
+          {.name = "remove-holder",
+           .summary = "As a primary, record that a replica misses a write.",
+           .help = kPlacementRemoveHolderHelp,
+           .parameters = {kPlacementName, kParticipantId, kPartition, kToken},
+           .run = remove_holder}};
+}
+
 }  // namespace
 
 CommandFamily placement_commands() {
@@ -179,6 +252,11 @@ CommandFamily placement_commands() {
                     .help = kPlacementCreateHelp,
                     .parameters = with_spec_flags({kPlacementName}, true),
                     .run = create_placement};
+  Subcommand ensure{.name = "ensure",
+                    .summary = "Create a placement unless it exists, whatever its settings are by now.",
+                    .help = kPlacementEnsureHelp,
+                    .parameters = with_spec_flags({kPlacementName}, true),
+                    .run = ensure_placement};
   Subcommand plan{.name = "plan",
                   .summary = "Print what would move, and why.",
                   .help = kPlacementPlanHelp,
@@ -212,11 +290,14 @@ CommandFamily placement_commands() {
                      kPlacementTtl,
                      {"--name", PlacementKind::Name, "the name that `show` prints (default HOST:PID)", "TEXT"}},
       .run = control_placement};
-  return {.name = "placement",
-          .summary = "Place partitions and their replicas on a group of programs.",
-          .subcommands = {std::move(create), placement_join_command(), placement_show_command(), std::move(plan),
-                          placement_set_command(), placement_drain_command(), std::move(enable), std::move(reset),
-                          std::move(remove), std::move(controller)}};
+  CommandFamily family{
+      .name = "placement",
+      .summary = "Place partitions and their replicas on a group of programs.",
+      .subcommands = {std::move(create), std::move(ensure), placement_join_command(), placement_show_command(),
+                      std::move(plan), placement_set_command(), placement_drain_command(), std::move(enable),
+                      std::move(reset), std::move(remove), std::move(controller)}};
+  for (Subcommand& each : placement_holder_commands()) family.subcommands.push_back(std::move(each));
+  return family;
 }
 
 }  // namespace witan::cli

@@ -55,29 +55,47 @@ struct DrainObstacles {
   std::string error;
 };
 
+// Describes the first replica that must become a holder before `id` can leave a strict placement; empty if none must.
+std::string missing_admission(const DataStatus& data, const std::string& id) {
+  if (!data.durability.strict) return {};
+  for (size_t number = 0; number < data.partitions.size(); ++number) {
+    const std::vector<Holder>& holders = data.partitions[number].data.holders;
+    if (std::ranges::count(holders, id, &Holder::id) == 0) continue;
+    for (const PlacementStatus::Replica& replica : data.placement.partitions[number].replicas) {
+      if (std::ranges::count(holders, replica.participant, &Holder::id) > 0) continue;
+      return fmt::format("the primary of partition {} has not admitted {} as a holder", number, replica.participant);
+    }
+  }
+  return {};
+}
+
 // Returns why the drain of `id` does not advance, with the next step.
 std::string drain_diagnosis(const Placement& placement, const std::string& name, const std::string& id) {
-  const Result<PlacementStatus> status = placement.status();
-  if (!status) return "the placement cannot be read: " + status.error().message;
-  const PlacementSpec& spec = status->spec;
-  if (status->controller.empty()) return "there is no controller: " + no_controller_advice(name, spec);
-  const DrainObstacles obstacles(*status, id);
+  const Result<DataStatus> data = placement.data_status();
+  if (!data) return "the placement cannot be read: " + data.error().message;
+  const PlacementStatus& status = data->placement;
+  const PlacementSpec& spec = status.spec;
+  if (status.controller.empty()) return "there is no controller: " + no_controller_advice(name, spec);
+  const DrainObstacles obstacles(status, id);
   if (!obstacles.transition.empty()) return obstacles.transition;
   if (!obstacles.error.empty()) {
     return fmt::format("{}: after the repair, run `witan placement reset {}`", obstacles.error, name);
   }
-  const int least = spec.min_replicas > 0 ? spec.min_replicas : std::max(spec.replicas - 1, 1);
+  const int min_replicas = spec.min_replicas > 0 ? spec.min_replicas : std::max(spec.replicas - 1, 1);
+  const int least = std::max(min_replicas, data->durability.min_holders);
   const auto others =
-      std::ranges::count_if(status->participants, [&](const auto& member) { return takes_replicas(spec, member); });
+      std::ranges::count_if(status.participants, [&](const auto& member) { return takes_replicas(spec, member); });
   if (others < least) {
+    const std::string flag = others < min_replicas ? "--min-replicas" : "--min-holders";
     return fmt::format(
         "too few participants: each partition must keep {}, and {} can take one; start or enable a "
         "participant{}",
         counted(static_cast<size_t>(least), "replica"), counted(static_cast<size_t>(others), "other participant"),
-        others > 0 ? ", or lower --min-replicas" : "");
+        others > 0 ? ", or lower " + flag : "");
   }
-  if (!status->frozen.empty()) return "the placement is frozen: " + frozen_advice(name, spec, status->frozen);
-  return status->problems.empty() ? activity_text(*status) : status->problems.front();
+  if (std::string admission = missing_admission(*data, id); !admission.empty()) return admission;
+  if (!status.frozen.empty()) return "the placement is frozen: " + frozen_advice(name, spec, status.frozen);
+  return status.problems.empty() ? activity_text(*data) : status.problems.front();
 }
 
 // A drain, as its callbacks report it.

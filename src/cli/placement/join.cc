@@ -23,6 +23,7 @@
 #include "cli/job.h"
 #include "cli/key_text.h"
 #include "cli/placement/actions.h"
+#include "cli/placement/data_text.h"
 #include "cli/signal_queue.h"
 #include "cli/terminal.h"
 #include "os/descriptor.h"
@@ -47,15 +48,21 @@ class PlacementLog {
     if (json_) return print(fmt::format("{{\"controller\":{}}}", leads));
     print(leads ? "this process is the controller now" : "this process is no longer the controller");
   }
-  void transition(const Transition& done, const std::string& error) {
+  void transition(const DataTransition& done, const std::string& error) {
     const std::string_view reason = transition_reason_name(done.reason());
     if (!json_) {
+      if (done.origin() == DataOrigin::NewEpoch) {
+        print(fmt::format("partition {} has no holder left, so epoch {} begins here", done.partition(), done.epoch()));
+      }
       return print(fmt::format("partition {}: {} -> {} ({}): {}", done.partition(), done.from(), done.to(), reason,
                                error.empty() ? "ok" : one_line_of(error)));
     }
     wire::JsonWriter out;
     out.open('{').field("partition", done.partition()).field("from", done.from()).field("to", done.to());
     out.field("reason", reason).field("fencing_token", done.fencing_token()).field("ok", error.empty());
+    if (done.origin() != DataOrigin::None) {
+      out.field("origin", data_origin_name(done.origin())).field("epoch", done.epoch());
+    }
     print(out.optional("error", error).close('}').take());
   }
 
@@ -86,14 +93,27 @@ std::string transition_failure(JobResult job) {
   return job.failure();
 }
 
+// Each variable is always set, so that a command never inherits a value from the environment of this process.
+std::vector<std::string> transition_variables(DataTransition& transition) {
+  const Holder primary = transition.primary() != nullptr ? *transition.primary() : Holder{};
+  return {fmt::format("WITAN_PARTITION={}", transition.partition()),
+          "WITAN_FROM=" + transition.from(),
+          "WITAN_TO=" + transition.to(),
+          fmt::format("WITAN_REASON={}", transition_reason_name(transition.reason())),
+          fmt::format("WITAN_FENCING_TOKEN={}", transition.fencing_token()),
+          "WITAN_FENCING_KEY=" + transition.role().key(),
+          fmt::format("WITAN_ORIGIN={}", data_origin_name(transition.origin())),
+          fmt::format("WITAN_EPOCH={}", transition.epoch()),
+          fmt::format("WITAN_HELD_EPOCH={}", transition.held_epoch()),
+          "WITAN_HOLDERS=" + holder_lines(transition.online_holders()),
+          "WITAN_PRIMARY=" + primary.id,
+          "WITAN_PRIMARY_ADDRESS=" + primary.address,
+          "WITAN_TICKET=" + transition.ticket()};
+}
+
 // Runs on several threads at once. Returns the text of the failure; empty after a success.
-std::string run_transition(Job job, const StateModel& model, Transition& transition) {
-  job.variables.insert(
-      job.variables.end(),
-      {fmt::format("WITAN_PARTITION={}", transition.partition()), "WITAN_FROM=" + transition.from(),
-       "WITAN_TO=" + transition.to(), fmt::format("WITAN_REASON={}", transition_reason_name(transition.reason())),
-       fmt::format("WITAN_FENCING_TOKEN={}", transition.fencing_token()),
-       "WITAN_FENCING_KEY=" + transition.role().key()});
+std::string run_transition(Job job, const StateModel& model, DataTransition& transition) {
+  for (std::string& variable : transition_variables(transition)) job.variables.push_back(std::move(variable));
   job.stop = transition.stop_token();
   // A promotion ends with its role, even while this process is paused, because another participant may get the role.
   const auto to = std::ranges::find(model.states, transition.to(), &StateModel::State::name);
@@ -156,8 +176,12 @@ int join_placement(const Client& client, const ClientCommand& command, const Arg
   const std::string name = arguments.text("NAME");
   const std::string task = "take part in " + one_line_of(name);
   if (const Result<> found = find_program(arguments.program[0]); !found) return fail_program(found.error());
-  const Result<PlacementSpec> spec = Placement(client, name).spec();
-  if (!spec) return fail_reading_placement(command, task, spec.error());
+  const Result<PlacementSettings> settings = Placement(client, name).settings();
+  if (!settings) return fail_reading_placement(command, task, settings.error());
+  const DataOptions data{.storage = arguments.text("--storage")};
+  if (settings->durability.strict && data.storage.empty()) {
+    print_error("witan: warning: without --storage, this participant stays a holder even if its data is deleted");
+  }
 
   const auto log = std::make_shared<PlacementLog>(command.json);
   const Session session(client, arguments.duration("--ttl", seconds(10)));
@@ -165,14 +189,15 @@ int join_placement(const Client& client, const ClientCommand& command, const Arg
   const Job job{.words = arguments.program,
                 .variables = {"WITAN_ID=" + arguments.text("--id")},
                 .output_to = command.json ? stderr : stdout};
-  const TransitionHandler handler = [&](Transition& transition) -> Result<> {
-    const std::string error = run_transition(job, spec->model, transition);
+  const DataTransitionHandler handler = [&](DataTransition& transition) -> Result<> {
+    const std::string error = run_transition(job, settings->spec.model, transition);
     log->transition(transition, error);
     if (!error.empty()) return fail(Code::Io, error);
     return {};
   };
-  const Result<> result = run_until_signal(signals, log->stop, "witan: handing over; a second signal ends at once",
-                                           [&] { return participant.run(log->stop.get_token(), handler); });
+  const Result<> result =
+      run_until_signal(signals, log->stop, "witan: handing over; a second signal ends at once",
+                       [&] { return participant.run_with_data(log->stop.get_token(), handler, data); });
   return result ? log->exit_code.load() : fail_with_placement(command, task, result.error());
 }
 

@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cstdint>
 #include <ranges>
 #include <string>
 #include <thread>
@@ -36,24 +37,32 @@ PlacementView placement_view(std::string_view name, const Arguments& arguments) 
   return view;
 }
 
-std::string settle_progress(std::string_view name, const Result<PlacementStatus>& status) {
+std::string settle_progress(std::string_view name, const Result<DataStatus>& status) {
   if (!status) return "no server answers: " + status.error().message;
-  if (!status->controller.empty()) return activity_text(*status);
-  return "there is no controller: " + no_controller_advice(name, status->spec);
+  if (!status->placement.controller.empty()) return activity_text(*status);
+  return "there is no controller: " + no_controller_advice(name, status->placement.spec);
 }
 
-// Returns the first status that is settled, or the last result within `limit`. Continues while no server answers.
-Result<PlacementStatus> wait_until_settled(const Placement& placement, std::string_view name, Duration limit) {
+// The condition of --wait.
+enum class SettleGoal : uint8_t { Settled, SettledAndReady };
+
+bool has_reached(const DataStatus& status, SettleGoal goal) {
+  return status.placement.settled && (goal == SettleGoal::Settled || is_placement_ready(status));
+}
+
+// Returns the first status that reaches `goal`, or the last result within `limit`. Continues while no server answers.
+Result<DataStatus> wait_until_settled(const Placement& placement, std::string_view name, SettleGoal goal,
+                                      Duration limit) {
   const Instant start = library::boot_now();
   Instant next_progress = start + kSettleProgressInterval;
   std::string shown;
   for (Duration pause = kShortestSettlePause;; pause = std::min(pause * 3 / 2, kLongestSettlePause)) {
     const Instant before = library::boot_now();
-    Result<PlacementStatus> status = placement.status();
+    Result<DataStatus> status = placement.data_status();
     const Instant now = library::boot_now();
     const Code code = status ? Code::Unavailable : status.error().code;
     const bool may_pass = code == Code::Unavailable || code == Code::Timeout || code == Code::Unknown;
-    if (!may_pass || (status && status->settled) || now - start >= limit) return status;
+    if (!may_pass || (status && has_reached(*status, goal)) || now - start >= limit) return status;
     if (now >= next_progress) {
       const std::string progress = settle_progress(name, status);
       if (std::exchange(shown, progress) != progress) print_error(progress);
@@ -80,20 +89,22 @@ int show_placement(const Client& client, const ClientCommand& command, const Arg
   if (arguments.has("--for-key") && arguments.has("--partition")) {
     return fail_placement_usage("--for-key and --partition exclude each other: remove one of them");
   }
+  if (arguments.has("--ready") && !arguments.has("--wait")) return fail_placement_usage("--ready needs --wait");
   if (const ClientOptions& tls = command.connection.options; !tls.key.empty() && tls.cert.empty()) {
     return fail_placement_usage("--key is the private key of --cert; --for-key KEY shows the partition of a key");
   }
   const std::string name = arguments.text("NAME");
   const Placement placement(client, name);
-  Result<PlacementStatus> status = placement.status();
-  if (status && !status->settled && arguments.has("--wait")) {
-    status = wait_until_settled(placement, name, arguments.duration("--wait", Wait::kForever));
+  Result<DataStatus> status = placement.data_status();
+  const SettleGoal goal = arguments.has("--ready") ? SettleGoal::SettledAndReady : SettleGoal::Settled;
+  if (status && !has_reached(*status, goal) && arguments.has("--wait")) {
+    status = wait_until_settled(placement, name, goal, arguments.duration("--wait", Wait::kForever));
   }
   if (!status) return fail_reading_placement(command, "show " + one_line_of(name), status.error());
 
   std::string text;
   if (arguments.has("--for-key") || arguments.has("--partition")) {
-    const int count = status->spec.partitions;
+    const int count = status->placement.spec.partitions;
     const auto number =
         static_cast<size_t>(arguments.number("--partition", partition_of(arguments.text("--for-key"), count)));
     if (number >= status->partitions.size()) {
@@ -105,9 +116,16 @@ int show_placement(const Client& client, const ClientCommand& command, const Arg
     text = command.json ? placement_json(name, *status) : placement_text(placement_view(name, arguments), *status);
   }
   const int printed = print_now(text);
-  if (status->settled || !arguments.has("--wait")) return printed;
-  print_error("witan: the time of --wait has passed; " + settle_progress(name, status));
-  return kNotObtained;
+  if (!arguments.has("--wait")) return printed;
+  if (!has_reached(*status, goal)) {
+    print_error("witan: the time of --wait has passed; " + settle_progress(name, status));
+    return kNotObtained;
+  }
+  if (!is_placement_ready(*status)) {
+    print_error(fmt::format("witan: warning: {} is not ready: {}. --ready waits for all partitions", name,
+                            activity_text(*status)));
+  }
+  return printed;
 }
 
 int show_placement_plan(const Client& client, const ClientCommand& command, const Arguments& arguments) {
@@ -116,14 +134,14 @@ int show_placement_plan(const Client& client, const ClientCommand& command, cons
   const std::string name = arguments.text("NAME");
   const std::string task = "plan " + one_line_of(name);
   const Placement placement(client, name);
-  const Result<PlacementSpec> stored = placement.spec();
+  const Result<PlacementSettings> stored = placement.settings();
   if (!stored) return fail_reading_placement(command, task, stored.error());
   if (const Result<> valid = flags->check_change(*stored); !valid) return fail_with(command, task, valid.error());
   PlanQuery query;
   for (const std::string& ids : arguments.all("--without")) {
     for (const auto id : ids | std::views::split(',')) query.without.emplace_back(id.begin(), id.end());
   }
-  if (!flags->empty()) query.spec = flags->applied_to(*stored);
+  if (!flags->empty()) query.spec = flags->applied_to(*stored).spec;
   const Result<PlacementPlan> plan = placement.plan(query);
   if (!plan) return fail_reading_placement(command, task, plan.error());
   return print_now(command.json ? plan_json(*plan) : plan_text(placement_view(name, arguments), *plan));

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <chrono>
 #include <cstdint>
 #include <utility>
 
@@ -35,6 +36,9 @@ std::vector<Parameter> spec_flags() {
           {"--model", Choice, "the states of a replica, which cannot change (default primary-replica)",
            "primary-replica|leader-standby|online-offline"},
           {"--model-file", Name, "a file with a state model in JSON, in place of --model", "FILE"},
+          {"--strict", Switch, "only a replica with all acknowledged writes becomes the primary; cannot change"},
+          {"--min-holders", Number, "in a strict placement, the fewest replicas with an acknowledged write (default 1)",
+           "N", false, 1, placement::kMaxReplicas},
           {"--tag", Texts, "a tag that participants must have; may be repeated; '' for none", "TAG"},
           {"--min-replicas", Number, "replicas that a drain leaves to a partition; 0: R - 1, at least 1 (default 0)",
            "N", false, 0, placement::kMaxReplicas},
@@ -113,7 +117,8 @@ bool SpecFlags::empty() const {
   return std::ranges::none_of(spec_flags(), [this](const Parameter& flag) { return arguments_->has(flag.name); });
 }
 
-PlacementSpec SpecFlags::applied_to(PlacementSpec spec) const {
+PlacementSettings SpecFlags::applied_to(PlacementSettings settings) const {
+  PlacementSpec& spec = settings.spec;
   const Arguments& in = *arguments_;
   const auto number = [&in](std::string_view flag, int& field) { field = static_cast<int>(in.number(flag, field)); };
   number("--partitions", spec.partitions);
@@ -122,23 +127,33 @@ PlacementSpec SpecFlags::applied_to(PlacementSpec spec) const {
   number("--throttle", spec.throttle);
   number("--total-throttle", spec.total_throttle);
   number("--max-absent", spec.max_absent_percent);
-  spec.delay = in.duration("--delay", spec.delay);
-  spec.transition_timeout = in.duration("--transition-timeout", spec.transition_timeout);
+  // Durations are rounded as they are stored, so that `create` finds its own settings equal.
+  const auto duration = [&in](std::string_view flag, Duration& field) {
+    field = std::chrono::ceil<std::chrono::milliseconds>(in.duration(flag, field));
+  };
+  duration("--delay", spec.delay);
+  duration("--transition-timeout", spec.transition_timeout);
   if (in.has("--maintenance")) spec.maintenance = in.text("--maintenance") == "on";
   if (in.has("--own-planner")) spec.own_planner = in.text("--own-planner") == "on";
   if (in.has("--tag")) spec.tags = in.all("--tag");
   std::erase(spec.tags, "");
   if (model_) spec.model = *model_;
-  return spec;
+  if (in.has("--strict")) settings.durability.strict = true;
+  number("--min-holders", settings.durability.min_holders);
+  return settings;
 }
 
-Result<> SpecFlags::check_change(const PlacementSpec& stored) const {
-  const PlacementSpec changed = applied_to(stored);
-  if (changed.partitions == stored.partitions && changed.model == stored.model) return {};
-  return fail(Code::Invalid,
-              fmt::format("the partitions and the model cannot change ({}, {}): create a placement with another name, "
-                          "or delete this one first",
-                          counted(static_cast<size_t>(stored.partitions), "partition"), model_text(stored.model)));
+Result<> SpecFlags::check_change(const PlacementSettings& stored) const {
+  if (!stored.durability.strict && (arguments_->has("--strict") || arguments_->has("--min-holders"))) {
+    return fail(Code::Invalid, "the placement is not strict, which cannot change: create another one with --strict");
+  }
+  const PlacementSpec changed = applied_to(stored).spec;
+  if (changed.partitions == stored.spec.partitions && changed.model == stored.spec.model) return {};
+  return fail(
+      Code::Invalid,
+      fmt::format("the partitions and the model cannot change ({}, {}): create a placement with another name, "
+                  "or delete this one first",
+                  counted(static_cast<size_t>(stored.spec.partitions), "partition"), model_text(stored.spec.model)));
 }
 
 std::string counted(size_t count, std::string_view one, std::string_view many) {
@@ -146,11 +161,13 @@ std::string counted(size_t count, std::string_view one, std::string_view many) {
   return many.empty() ? fmt::format("{} {}s", count, one) : fmt::format("{} {}", count, many);
 }
 
-std::string spec_text(std::string_view name, const PlacementSpec& spec) {
-  std::string out = fmt::format("{}: {} with {} each, {}\n", one_line_of(name),
+std::string spec_text(std::string_view name, const PlacementSettings& settings) {
+  const auto& [spec, durability] = settings;
+  std::string out = fmt::format("{}: {} with {} each, {}", one_line_of(name),
                                 counted(static_cast<size_t>(spec.partitions), "partition"),
                                 counted(static_cast<size_t>(spec.replicas), "replica"), model_text(spec.model));
-  out += fmt::format("settings:    delay {}, throttle {} ({} in all), transition timeout {}, max absent {}%",
+  if (durability.strict) out += fmt::format(", strict, min holders {}", durability.min_holders);
+  out += fmt::format("\nsettings:    delay {}, throttle {} ({} in all), transition timeout {}, max absent {}%",
                      wire::duration_text(spec.delay), spec.throttle, spec.total_throttle,
                      wire::duration_text(spec.transition_timeout), spec.max_absent_percent);
   if (spec.min_replicas > 0) out += fmt::format(", min replicas {}", spec.min_replicas);
@@ -158,7 +175,8 @@ std::string spec_text(std::string_view name, const PlacementSpec& spec) {
   return out + (spec.maintenance ? ", maintenance" : "") + (spec.own_planner ? ", own planner" : "") + "\n";
 }
 
-wire::JsonWriter open_placement_json(std::string_view name, const PlacementSpec& spec) {
+wire::JsonWriter open_placement_json(std::string_view name, const PlacementSettings& settings) {
+  const auto& [spec, durability] = settings;
   wire::JsonWriter out;
   out.open('{').field("name", name).key("spec").open('{');
   out.field("partitions", spec.partitions).field("replicas", spec.replicas).key("model").open('{');
@@ -173,7 +191,9 @@ wire::JsonWriter open_placement_json(std::string_view name, const PlacementSpec&
   out.field("throttle", spec.throttle).field("total_throttle", spec.total_throttle);
   out.field("transition_timeout_ms", spec.transition_timeout / milliseconds(1));
   out.field("max_absent_percent", spec.max_absent_percent).field("maintenance", spec.maintenance);
-  out.field("own_planner", spec.own_planner).close('}');
+  out.field("own_planner", spec.own_planner);
+  if (durability.strict) out.field("strict", true).field("min_holders", durability.min_holders);
+  out.close('}');
   return out;
 }
 

@@ -1,4 +1,4 @@
-// The spec of a placement: from the flags of `create`, `set` and `plan`, and as text and JSON.
+// The settings of a placement: from the flags of `create`, `ensure`, `set` and `plan`, and as text and JSON.
 #pragma once
 
 #include <optional>
@@ -12,7 +12,7 @@
 
 namespace witan::cli {
 
-// Returns `own` with a flag for each field of a spec. Without `creates`, the help names no defaults.
+// Returns `own` with a flag for each setting. Without `creates`, the help names no defaults.
 std::vector<Parameter> with_spec_flags(std::vector<Parameter> own, bool creates);
 
 // The flags of with_spec_flags() that a command has.
@@ -22,10 +22,10 @@ class SpecFlags {
   static Result<SpecFlags> read(const Arguments& arguments);
 
   bool empty() const;
-  // Returns `spec` with the values of the flags.
-  PlacementSpec applied_to(PlacementSpec spec) const;
-  // Errors: Invalid if the flags would change the partitions or the model of `stored`.
-  Result<> check_change(const PlacementSpec& stored) const;
+  // Returns `settings` with the values of the flags.
+  PlacementSettings applied_to(PlacementSettings settings) const;
+  // Errors: Invalid if the flags would change the partitions, the model or the strictness of `stored`.
+  Result<> check_change(const PlacementSettings& stored) const;
 
  private:
   explicit SpecFlags(const Arguments& arguments) : arguments_(&arguments) {}
@@ -38,8 +38,8 @@ class SpecFlags {
 std::string counted(size_t count, std::string_view one, std::string_view many = {});
 
 // Two lines for people, with the name of the placement and all fields.
-std::string spec_text(std::string_view name, const PlacementSpec& spec);
+std::string spec_text(std::string_view name, const PlacementSettings& settings);
 // Opens an object, and writes its fields "name" and "spec".
-wire::JsonWriter open_placement_json(std::string_view name, const PlacementSpec& spec);
+wire::JsonWriter open_placement_json(std::string_view name, const PlacementSettings& settings);
 
 }  // namespace witan::cli

@@ -9,8 +9,10 @@
 
 namespace witan::cli {
 
-std::string placement_json(std::string_view name, const PlacementStatus& status);
+std::string placement_json(std::string_view name, const DataStatus& data);
 // One partition of `status`, with the addresses of its participants.
-std::string partition_json(const PlacementStatus& status, size_t partition);
+std::string partition_json(const DataStatus& status, size_t partition);
+// The result of `witan placement holders`.
+std::string holders_json(const PartitionData& data, const Durability& durability);
 
 }  // namespace witan::cli

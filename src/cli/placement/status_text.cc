@@ -1,6 +1,7 @@
 #include "cli/placement/status_text.h"
 
 #include <algorithm>
+#include <cstdint>
 #include <functional>
 #include <map>
 #include <numeric>
@@ -13,6 +14,7 @@
 
 #include "base/printable.h"
 #include "cli/key_text.h"
+#include "cli/placement/data_text.h"
 #include "cli/placement/spec.h"
 #include "cli/status.h"
 #include "placement/model.h"
@@ -81,7 +83,6 @@ struct ReplicaCounts {
     }
     lacks_replicas = std::cmp_less(serving, spec.replicas);
   }
-  int urgency() const { return failed > 0 ? 4 : lacks_primary ? 3 : moving > 0 ? 2 : lacks_replicas ? 1 : 0; }
 
   size_t serving = 0;
   size_t moving = 0;
@@ -90,11 +91,27 @@ struct ReplicaCounts {
   bool lacks_replicas = false;
 };
 
-std::string partition_remark(const PlacementSpec& spec, const PlacementStatus::Partition& partition) {
+// The conditions of a partition, by rising need of attention.
+enum class PartitionUrgency : uint8_t { None, NewEpoch, LacksReplicas, Moving, TakesNoWrites, Failed, Waiting };
+
+PartitionUrgency partition_urgency(const DataStatus& data, size_t number) {
+  const ReplicaCounts counts(data.placement.spec, data.placement.partitions[number]);
+  if (!data.partitions[number].waiting.empty()) return PartitionUrgency::Waiting;
+  if (counts.failed > 0) return PartitionUrgency::Failed;
+  if (counts.lacks_primary || lacks_holders(data, number)) return PartitionUrgency::TakesNoWrites;
+  if (counts.moving > 0) return PartitionUrgency::Moving;
+  if (counts.lacks_replicas) return PartitionUrgency::LacksReplicas;
+  return has_new_epoch(data.partitions[number].data) ? PartitionUrgency::NewEpoch : PartitionUrgency::None;
+}
+
+std::string partition_remark(const DataStatus& data, size_t number) {
+  const PlacementSpec& spec = data.placement.spec;
+  const PlacementStatus::Partition& partition = data.placement.partitions[number];
   const ReplicaCounts counts(spec, partition);
   std::vector<std::string> remarks;
   if (counts.lacks_primary) remarks.push_back("no " + spec.model.states.front().name);
   if (counts.lacks_replicas) remarks.push_back(fmt::format("{} of {} replicas", counts.serving, spec.replicas));
+  for (std::string& remark : data_remarks(data, number)) remarks.push_back(std::move(remark));
   if (!partition.preference.empty()) remarks.push_back(fmt::format("prefers {}", fmt::join(partition.preference, ",")));
   return fmt::format("{}", fmt::join(remarks, "; "));
 }
@@ -154,8 +171,8 @@ struct GridColumns {
   bool numbered = false;
 };
 
-std::string partition_grid(const PlacementStatus& status, const GridColumns& columns,
-                           const std::vector<size_t>& shown) {
+std::string partition_grid(const DataStatus& data, const GridColumns& columns, const std::vector<size_t>& shown) {
+  const PlacementStatus& status = data.placement;
   const StateSymbols symbols(status.spec.model);
   PlacementRows rows{{"PARTITION"}};
   rows[0].insert(rows[0].end(), columns.heads.begin(), columns.heads.end());
@@ -166,21 +183,22 @@ std::string partition_grid(const PlacementStatus& status, const GridColumns& col
       const PlacementStatus::Member* member = find_participant(status, replica.participant);
       if (member != nullptr) row[1 + static_cast<size_t>(member - status.participants.data())] = symbols.cell(replica);
     }
-    row.push_back(partition_remark(status.spec, status.partitions[number]));
+    row.push_back(partition_remark(data, number));
   }
   return placement_table(std::move(rows)) + cut_hint(shown.size(), status.partitions.size(), "partitions") +
          symbols.legend();
 }
 
-std::string partition_list(const PlacementStatus& status, const std::vector<size_t>& shown) {
+std::string partition_list(const DataStatus& data, const std::vector<size_t>& shown) {
+  const PlacementStatus& status = data.placement;
   PlacementRows rows{{"PARTITION", "REPLICAS"}};
   for (const size_t number : shown) {
     std::vector<std::string> replicas;
     for (const PlacementStatus::Replica& replica : status.partitions[number].replicas) {
       replicas.push_back(fmt::format("{} ({})", replica.participant, replica_state_text(replica)));
     }
-    rows.push_back({std::to_string(number), fmt::format("{}", fmt::join(replicas, ", ")),
-                    partition_remark(status.spec, status.partitions[number])});
+    rows.push_back(
+        {std::to_string(number), fmt::format("{}", fmt::join(replicas, ", ")), partition_remark(data, number)});
   }
   return placement_table(std::move(rows)) + cut_hint(shown.size(), status.partitions.size(), "partitions");
 }
@@ -229,13 +247,14 @@ std::string participant_table(const PlacementView& view, const PlacementStatus& 
 
 }  // namespace
 
-std::string placement_text(const PlacementView& view, const PlacementStatus& status) {
+std::string placement_text(const PlacementView& view, const DataStatus& data) {
+  const PlacementStatus& status = data.placement;
   const std::string name = one_line_of(view.name);
-  std::string out = spec_text(view.name, status.spec);
+  std::string out = spec_text(view.name, {status.spec, data.durability});
   out += fmt::format("controller:  {}\n", status.controller.empty()
                                               ? "none; " + no_controller_advice(view.name, status.spec)
                                               : one_line_of(status.controller));
-  out += fmt::format("state:       {}\n", activity_text(status));
+  out += fmt::format("state:       {}\n", activity_text(data));
   if (!status.frozen.empty()) {
     out += fmt::format("frozen:      {}\n", frozen_advice(view.name, status.spec, status.frozen));
   }
@@ -244,18 +263,21 @@ std::string placement_text(const PlacementView& view, const PlacementStatus& sta
         fmt::format("\nThere is no participant. Start one with `witan placement join {} --id ID -- COMMAND`.\n", name);
   } else {
     const GridColumns columns(view, status);
-    const auto urgency = [&](size_t number) { return ReplicaCounts(status.spec, status.partitions[number]).urgency(); };
+    const auto urgency = [&](size_t number) { return static_cast<int>(partition_urgency(data, number)); };
     const std::vector<size_t> shown = items_to_show(view, status.partitions.size(), kPlacementTableLimit, urgency);
     out += fmt::format("\n{}\n{}", participant_table(view, status, columns.numbered),
-                       columns.heads.empty() ? partition_list(status, shown) : partition_grid(status, columns, shown));
+                       columns.heads.empty() ? partition_list(data, shown) : partition_grid(data, columns, shown));
   }
   const std::string title = fmt::format("Errors (after the repair, run `witan placement reset {}`)", name);
   out += placement_notes(view, title, replica_errors(status), "errors");
+  out += placement_notes(view, "Waiting for a holder", waiting_notes(data), "partitions");
+  out += placement_notes(view, "New epochs", epoch_notes(data), "partitions");
   return out + placement_notes(view, "Problems", status.problems, "problems");
 }
 
-std::string partition_text(const PlacementStatus& status, size_t partition) {
-  const std::string remark = one_line_of(partition_remark(status.spec, status.partitions[partition]));
+std::string partition_text(const DataStatus& data, size_t partition) {
+  const PlacementStatus& status = data.placement;
+  const std::string remark = one_line_of(partition_remark(data, partition));
   std::string out = fmt::format("partition {}{}{}\n", partition, remark.empty() ? "" : ": ", remark);
   PlacementRows rows{{"PARTICIPANT", "STATE", "TOKEN", "ADDRESS"}};
   for (const PlacementStatus::Replica& replica : status.partitions[partition].replicas) {
@@ -263,7 +285,8 @@ std::string partition_text(const PlacementStatus& status, size_t partition) {
                     replica.fencing_token != 0 ? std::to_string(replica.fencing_token) : "",
                     address_of(status, replica.participant), replica.error});
   }
-  return rows.size() == 1 ? out : out + placement_table(std::move(rows));
+  if (rows.size() > 1) out += placement_table(std::move(rows));
+  return out + "\n" + partition_data_text(data.partitions[partition]);
 }
 
 std::string plan_text(const PlacementView& view, const PlacementPlan& plan) {
@@ -285,7 +308,8 @@ std::string plan_text(const PlacementView& view, const PlacementPlan& plan) {
   return out + placement_notes(view, "Problems", plan.problems, "problems");
 }
 
-std::string activity_text(const PlacementStatus& status) {
+std::string activity_text(const DataStatus& data) {
+  const PlacementStatus& status = data.placement;
   size_t moving = 0;
   size_t failed = 0;
   size_t without_primary = 0;
@@ -305,7 +329,7 @@ std::string activity_text(const PlacementStatus& status) {
   }
   if (incomplete > 0) out += fmt::format("; {} with too few replicas", counted(incomplete, "partition"));
   if (failed > 0) out += fmt::format("; {} in the error state", counted(failed, "replica"));
-  return out;
+  return out + data_summary(data);
 }
 
 std::string no_controller_advice(std::string_view name, const PlacementSpec& spec) {
@@ -317,6 +341,16 @@ std::string frozen_advice(std::string_view name, const PlacementSpec& spec, std:
   return fmt::format(
       "{}; `witan placement set {} {}", printable(reason), one_line_of(name),
       spec.maintenance ? "--maintenance off` ends the maintenance" : "--accept-loss` gives up the absent participants");
+}
+
+bool is_placement_ready(const DataStatus& data) {
+  const std::string& first_state = data.placement.spec.model.states.front().name;
+  for (size_t number = 0; number < data.partitions.size(); ++number) {
+    const std::vector<PlacementStatus::Replica>& replicas = data.placement.partitions[number].replicas;
+    const bool is_served = std::ranges::count(replicas, first_state, &PlacementStatus::Replica::state) > 0;
+    if (!is_served || lacks_holders(data, number)) return false;
+  }
+  return true;
 }
 
 bool replica_serves(const StateModel& model, const PlacementStatus::Replica& replica) {

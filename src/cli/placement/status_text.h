@@ -16,19 +16,21 @@ struct PlacementView {
 };
 
 // The summary, the participants, the partitions, the errors and the problems, in complete lines.
-std::string placement_text(const PlacementView& view, const PlacementStatus& status);
-// The replicas of one partition of `status`, with their tokens and addresses, in complete lines.
-std::string partition_text(const PlacementStatus& status, size_t partition);
+std::string placement_text(const PlacementView& view, const DataStatus& data);
+// The replicas of one partition with their tokens and addresses, and its holders, in complete lines.
+std::string partition_text(const DataStatus& data, size_t partition);
 std::string plan_text(const PlacementView& view, const PlacementPlan& plan);
 
 // The next three functions return a part of a line.
-// "settled", or the transitions that run; then the partitions that lack replicas.
-std::string activity_text(const PlacementStatus& status);
+// "settled", or the transitions that run; then the partitions that lack replicas or holders.
+std::string activity_text(const DataStatus& data);
 // How to get a controller.
 std::string no_controller_advice(std::string_view name, const PlacementSpec& spec);
 // `reason`, and how to end the freeze.
 std::string frozen_advice(std::string_view name, const PlacementSpec& spec, std::string_view reason);
 
+// Whether each partition has a replica in the first state of the model, and enough holders for a write.
+bool is_placement_ready(const DataStatus& data);
 // Whether the replica is in one of the states that count as a replica of its partition.
 bool replica_serves(const StateModel& model, const PlacementStatus::Replica& replica);
 // Returns null for an unknown id.
