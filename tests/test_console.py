@@ -18,6 +18,7 @@ import client
 import consul_server
 import harness
 import library_package
+import placements
 from consul_server import eventually
 
 pytestmark = pytest.mark.long
@@ -370,6 +371,23 @@ def test_placement_shows_failed_transitions_and_a_freeze(page, make_cluster):
         assert "frozen" not in page.text()
         participant.process.kill()
         page.sees("the placement is frozen", "No controller runs", "a absent")
+
+
+def test_strict_placement_shows_holders_a_wait_and_a_new_epoch(page, subject, tmp_path):
+    with placements.Placement(subject.endpoints, "/strict", tmp_path) as db:
+        db("create", "--partitions 3 --replicas 2 --strict --min-holders 2")
+        first = db.start("join", "--id", "dä", "--storage", MARKUP, "--hand-over", "0s", "--", "true")
+        page.open(db.endpoints, "placements").click("/strict").sees("0 1 dä 1 1 dä 2 1 dä", within=".holders")
+        page.sees("Strict: a write needs 2 holders.", "Too few holders are online for writes in 3 partitions (0, 1, 2)")
+        assert first.interrupt() == 0
+        page.sees("Waiting for a holder: 3 partitions", "dä (absent)", "set /strict --accept-data-loss all")
+
+        db.join("dä", "--storage new-disk")
+        page.sees("dä (storage replaced)")
+        db("set", "--accept-data-loss 1")
+        page.sees("Waiting for a holder: 2 partitions (0, 2)", "A new epoch began without a holder in 1 partition (1)")
+        page.sees(f"1 2 dä dä (epoch 1, storage {MARKUP})", within=".holders")
+        picture(page, "holders")
 
 
 def test_login_gives_exactly_the_users_rights_over_tls(page, tmp_path):

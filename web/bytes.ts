@@ -52,11 +52,11 @@ export function quoted(bytes: Bytes): string {
 
 export type Fields = Record<string, unknown>;
 
-/** The object in a value of a recipe; undefined if the value is not an object of JSON with format 1. */
-export function recordOf(bytes: Bytes): Fields | undefined {
+/** The object in a value of a recipe; undefined if the value is not an object of JSON in one of the formats. */
+export function recordOf(bytes: Bytes, formats = [1]): Fields | undefined {
   try {
     const record = JSON.parse(decode(bytes) ?? "");
-    return record?.format === 1 ? record : undefined;
+    return formats.includes(record?.format) ? record : undefined;
   } catch {
     return undefined;
   }

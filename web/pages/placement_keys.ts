@@ -1,6 +1,6 @@
 // Reads the keys of a placement (docs/formats/placement.md).
 import { type Key, listKeys } from "../api";
-import { asFields, asList, asNumber, asText, type Bytes, type Fields, recordOf } from "../bytes";
+import { asFields, asList, asNumber, asText, type Bytes, type Fields, recordOf, utf8 } from "../bytes";
 
 export interface Replica {
   state: string; // "error" after a failed transition
@@ -16,26 +16,75 @@ export interface Participant {
   replicas: Map<number, Replica>; // by partition
 }
 
+export interface Holder {
+  id: Bytes;
+  storage: string;
+  epoch: number; // only of a former holder
+}
+
+export interface PartitionData {
+  epoch: number;
+  holders: Holder[];
+  former: Holder[];
+}
+
 export interface Placement {
   definition: Key;
   partitions: number;
   replicas: number;
   states: string[]; // the one of a primary first, and "offline" last
+  serving: string[]; // the states that count as a replica
+  hasPrimaries: boolean;
+  strict: boolean;
+  minHolders: number;
+  data: Map<number, PartitionData>; // by partition; only those with a valid record
   maintenance: boolean;
   maxAbsentPercent: number;
   controller?: Fields;
   participants: Participant[];
+  byId: Map<Bytes, Participant>;
   complete: boolean;
 }
 
 /** The key with the lowest create revision counts, so this order lets it overwrite the others. */
 const newestFirst = (a: Key, b: Key): number => b.created - a.created;
 
+const STRICT_FORMAT = 2; // of the definition
+
+interface Stored {
+  key: Key;
+  path: string[]; // below the folder
+  record: Fields; // empty if the value is unreadable
+}
+
+function holderOf(entry: unknown): Holder {
+  const { id, storage, epoch } = asFields(entry);
+  return { id: utf8(asText(id)), storage: asText(storage), epoch: asNumber(epoch) };
+}
+
+/** Leaves out the holders that are outdated, because a controller that knows no holders has changed the partition. */
+function dataOf(spec: Fields, holders: Stored[], owners: Stored[]): Map<number, PartitionData> {
+  const tracked = new Set(owners.filter(({ record }) => record.tracks_holders === true).map(({ path }) => path[0]));
+  const data = new Map<number, PartitionData>();
+  for (const { path, record } of holders) {
+    const partition = Number(path[0]);
+    const isPartition = /^(0|[1-9]\d*)$/.test(path.join("/")) && partition < asNumber(spec.partitions);
+    const isCurrent = spec.format === STRICT_FORMAT || tracked.has(path[0]);
+    if (!isPartition || !isCurrent || record.format === undefined) continue;
+    data.set(partition, {
+      epoch: asNumber(record.epoch),
+      holders: asList(record.holders).map(holderOf),
+      former: asList(record.former).map(holderOf),
+    });
+  }
+  return data;
+}
+
 /** Returns undefined if there is no readable definition. */
 export async function readPlacement(name: Bytes): Promise<Placement | undefined> {
   const lists = await Promise.all(["view", "control", "orders"].map((part) => listKeys(`${name}/${part}/`)));
   const keys = lists.flatMap((list) => list.keys);
-  const below = (folder: string): { key: Key; path: string[]; record: Fields }[] =>
+  const below = (folder: string): Stored[] =>
     keys
       .filter(({ key }) => key.startsWith(`${name}/${folder}/`))
       .sort(newestFirst)
@@ -45,9 +94,10 @@ export async function readPlacement(name: Bytes): Promise<Placement | undefined>
         record: recordOf(key.value) ?? {},
       }));
   const definition = keys.find(({ key }) => key === `${name}/view/definition`);
-  const spec = definition && recordOf(definition.value);
+  const spec = definition && recordOf(definition.value, [1, STRICT_FORMAT]);
   if (!definition || !spec) return undefined;
   const states = asList(spec.states).map((state) => asText(asFields(state).name));
+  const bounded = asList(spec.states).filter((state) => asNumber(asFields(state).bound) > 0).length;
 
   const byId = new Map<Bytes, Participant>();
   const participant = (id = ""): Participant => {
@@ -79,10 +129,16 @@ export async function readPlacement(name: Bytes): Promise<Placement | undefined>
     partitions: asNumber(spec.partitions),
     replicas: asNumber(spec.replicas, 1),
     states,
+    serving: states.slice(0, Math.min(bounded + 1, states.length - 1)),
+    hasPrimaries: bounded > 0,
+    strict: spec.format === STRICT_FORMAT,
+    minHolders: asNumber(spec.min_holders, 1),
+    data: dataOf(spec, below("control/holders"), below("control/owners")),
     maxAbsentPercent: asNumber(spec.max_absent_percent, 50),
     maintenance: spec.maintenance === true,
     controller: below("control/controllers").pop()?.record,
     participants: [...byId.values()].sort((a, b) => (a.id < b.id ? -1 : 1)),
+    byId,
     complete: lists.every((list) => list.complete),
   };
 }

@@ -6,6 +6,7 @@ import { counted, number } from "../format";
 import { useLive } from "../live";
 import { Badge, Confirm, Empty, Loaded, Notice, Table, type Tone, useAction } from "../parts";
 import { href, type Query } from "../route";
+import { HolderNotices, HolderTable } from "./placement_holders";
 import { type Participant, type Placement, type Replica, readPlacement } from "./placement_keys";
 import { Heading, Names } from "./recipes";
 
@@ -40,12 +41,16 @@ function Cell({ replica, states }: { replica?: Replica; states: string[] }): JSX
   );
 }
 
+/** The partitions of one page. */
+const partitionsFrom = (first: number, { partitions }: Placement): number[] =>
+  Array.from({ length: Math.max(Math.min(COLUMNS, partitions - first), 0) }, (_, place) => first + place);
+
 function Grid({ placement, name, first }: { placement: Placement; name: Bytes; first: number }): JSX.Element {
   const { partitions, states } = placement;
-  const shown = Array.from({ length: Math.max(Math.min(COLUMNS, partitions - first), 0) }, (_, place) => first + place);
+  const shown = partitionsFrom(first, placement);
   const from = (partition: number): string => href("placements", { name, first: String(partition) });
-  const holders = placement.participants.filter(({ replicas }) => shown.some((partition) => replicas.has(partition)));
-  const rows = placement.participants.length <= ROWS ? placement.participants : holders;
+  const involved = placement.participants.filter(({ replicas }) => shown.some((partition) => replicas.has(partition)));
+  const rows = placement.participants.length <= ROWS ? placement.participants : involved;
   return (
     <>
       <div className="scroll">
@@ -103,6 +108,7 @@ function Problems({ placement, name }: { placement: Placement; name: Bytes }): J
       {placement.maintenance && <Notice tone="warn">The placement is in maintenance, so no data moves.</Notice>}
       {!controller && participants.length > 0 && <Notice tone="bad">No controller runs, so nothing moves.</Notice>}
       {asText(controller?.problem) && <Notice tone="bad">{visible(asText(controller?.problem))}</Notice>}
+      {placement.complete && <HolderNotices placement={placement} name={name} served={served} />}
       {placement.complete && served.size < partitions && participants.length > 0 && (
         <Notice tone="warn">
           No replica is {visible(states[0] ?? "")} in {counted(partitions - served.size, "partition")}.
@@ -191,6 +197,7 @@ function PlacementPage({ name, first }: { name: Bytes; first: number }): JSX.Ele
     <>
       <p className="dim">
         {counted(placement.partitions, "partition")} with {counted(placement.replicas, "replica")} each.{" "}
+        {placement.strict && `Strict: a write needs ${counted(placement.minHolders, "holder")}. `}
         {placement.controller && `The controller is ${visible(asText(placement.controller.name))}.`}
       </p>
       <Problems placement={placement} name={name} />
@@ -214,6 +221,12 @@ function PlacementPage({ name, first }: { name: Bytes; first: number }): JSX.Ele
           >
             {placement.participants.map((one) => row(one, placement))}
           </Table>
+        </>
+      )}
+      {placement.data.size > 0 && (
+        <>
+          <h2>Who has the data</h2>
+          <HolderTable placement={placement} shown={partitionsFrom(first, placement)} />
         </>
       )}
       {drained && <Drain name={name} placement={placement} of={drained} onClose={closeDrain} />}

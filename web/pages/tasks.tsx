@@ -145,15 +145,25 @@ function Workers({ queue, workers }: { queue: Bytes; workers: Key[] }): JSX.Elem
   );
 }
 
+function ScheduleRow({ queue, schedule }: { queue: Bytes; schedule: Key }): JSX.Element {
+  // A schedule has format 2 if it has a time zone or skips ticks.
+  const record = recordOf(schedule.value, [1, 2]) ?? {};
+  const skips = record.overlap === "skip" ? "skips a tick while the last task is unfinished" : "";
+  return (
+    <tr>
+      <td className="code">{show(schedule.key.slice(`${queue}/state/schedules/`.length))}</td>
+      <td className="code">{visible(asText(record.written) || asText(record.when))}</td>
+      <td>{visible([asText(record.error), skips].filter(Boolean).join("; "))}</td>
+    </tr>
+  );
+}
+
 const Schedules = ({ queue, schedules }: { queue: Bytes; schedules: Key[] }): JSX.Element => (
   <>
     <h2>Schedules</h2>
-    <Table columns={["Schedule", "When"]}>
+    <Table columns={["Schedule", "When", "Details"]}>
       {schedules.slice(0, 200).map((key) => (
-        <tr key={key.key}>
-          <td className="code">{show(key.key.slice(`${queue}/state/schedules/`.length))}</td>
-          <td className="code">{visible(asText(recordOf(key.value)?.when))}</td>
-        </tr>
+        <ScheduleRow key={key.key} queue={queue} schedule={key} />
       ))}
     </Table>
   </>

@@ -1,0 +1,85 @@
+// The holders and epochs on the page Placements: who has the data of a partition, and which partitions wait for it.
+import { asText, type Bytes, quoted, show, visible } from "../bytes";
+import { counted } from "../format";
+import { Notice, Table } from "../parts";
+import type { Holder, PartitionData, Placement } from "./placement_keys";
+
+const NAMED = 10; // partitions in one notice
+
+type Presence = "online" | "not online" | "failed" | "drained" | "absent" | "storage replaced";
+
+function presenceOf(placement: Placement, partition: number, holder: Holder): Presence {
+  const participant = placement.byId.get(holder.id);
+  if (participant?.incarnation === undefined) return "absent";
+  const matchesAnyStorage = !placement.strict && holder.storage === "";
+  if (!matchesAnyStorage && holder.storage !== asText(participant.profile.storage)) return "storage replaced";
+  const state = participant.replicas.get(partition)?.state ?? "";
+  if (placement.serving.includes(state)) return "online";
+  if (state === "error") return "failed";
+  return participant.drain ? "drained" : "not online";
+}
+
+/** "2 partitions (3, 7)" */
+function named(partitions: number[]): string {
+  const first = [...partitions].sort((a, b) => a - b).slice(0, NAMED);
+  return `${counted(partitions.length, "partition")} (${first.join(", ")}${partitions.length > NAMED ? ", …" : ""})`;
+}
+
+/** `served` has the partitions with a primary. */
+export function HolderNotices(props: { placement: Placement; name: Bytes; served: Set<number> }): JSX.Element {
+  const { placement, name, served } = props;
+  const waiting: number[] = [];
+  const lacking: number[] = [];
+  const restarted: number[] = [];
+  for (const [partition, { epoch, holders }] of placement.data) {
+    const presences = holders.map((holder) => presenceOf(placement, partition, holder));
+    const online = presences.filter((presence) => presence === "online").length;
+    const canStart = holders.length === 0 || online > 0 || presences.includes("not online");
+    if (placement.hasPrimaries && !served.has(partition) && !canStart) waiting.push(partition);
+    else if (placement.strict && online < placement.minHolders) lacking.push(partition);
+    if (epoch > 1) restarted.push(partition);
+  }
+  return (
+    <>
+      {waiting.length > 0 && (
+        <Notice tone="bad">
+          Waiting for a holder: {named(waiting)}. Start, reset or enable one of the holders below.{" "}
+          {placement.strict && (
+            <>
+              If their data is gone for good, this command starts without it, and may lose acknowledged writes:{" "}
+              <code>witan placement set {quoted(name)} --accept-data-loss all</code>
+            </>
+          )}
+        </Notice>
+      )}
+      {lacking.length > 0 && <Notice tone="bad">Too few holders are online for writes in {named(lacking)}.</Notice>}
+      {restarted.length > 0 && (
+        <Notice tone="warn">A new epoch began without a holder in {named(restarted)}, so writes may be lost.</Notice>
+      )}
+    </>
+  );
+}
+
+export function HolderTable({ placement, shown }: { placement: Placement; shown: number[] }): JSX.Element {
+  const row = (partition: number, data?: PartitionData): JSX.Element => {
+    const holderText = (holder: Holder): string => {
+      const presence = presenceOf(placement, partition, holder);
+      return presence === "online" ? show(holder.id) : `${show(holder.id)} (${presence})`;
+    };
+    const formerText = ({ id, storage, epoch }: Holder): string =>
+      `${show(id)} (epoch ${epoch}${storage && `, storage ${visible(storage)}`})`;
+    return (
+      <tr key={partition}>
+        <th scope="row">{partition}</th>
+        <td className="n">{data?.epoch === 0 ? "new" : data?.epoch}</td>
+        <td>{data ? data.holders.map(holderText).join(", ") : "not recorded"}</td>
+        <td>{data?.former.map(formerText).join(", ")}</td>
+      </tr>
+    );
+  };
+  return (
+    <Table columns={["Partition", "#Epoch", "Holders", "Former holders"]} className="holders">
+      {shown.map((partition) => row(partition, placement.data.get(partition)))}
+    </Table>
+  );
+}
