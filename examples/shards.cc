@@ -1,72 +1,357 @@
-// A sharded service of counters. The primary of a partition counts in memory, and stores each count under its fence.
+// A sharded service of counters that loses no acknowledged increment. The counts are only on the disks of the replicas
+// (counter_file.h). The cluster records which replicas have all of them: the holders of a strict placement.
 //
-//   shards ENDPOINTS --id ID     runs a participant until SIGINT or SIGTERM
-//   shards ENDPOINTS             adds 1 to the counter of each line of the standard input, and prints the count
+//   1. The primary of a partition stores a write, sends the write to the other holders, and then acknowledges it.
+//      A holder that does not confirm the write is removed before the acknowledgement.
+//   2. A replica that comes online catches up: the primary sends a copy, and then admits the replica as a holder.
+//   3. Only a holder is promoted, so each primary has all acknowledged writes. Without a holder, the partition waits.
 #include <witan/participant.h>
 #include <witan/router.h>
 
-#include <array>
+#include <deque>
+#include <iomanip>
 #include <iostream>
 #include <map>
 #include <mutex>
+#include <optional>
+#include <sstream>
 #include <string>
+#include <thread>
 
+#include "counter_file.h"
 #include "stop_on_signals.h"
 
 using namespace std::chrono_literals;
+using witan::Code;
+using witan::Error;
+using witan::Result;
 
+constexpr const char* kUsage = R"(usage:
+  shards ENDPOINTS --id ID [--data DIRECTORY] [--listen HOST:PORT] [--ttl SECONDS]
+      runs a participant until SIGINT or SIGTERM; start at least two
+  shards ENDPOINTS
+      adds 1 to the counter that each line of the standard input names, and prints the count
+Both take --cacert FILE, --cert FILE, --key FILE and --user NAME:PASSWORD. With --cert, their calls use TLS, too.
+)";
+
+constexpr const char* kPlacement = "/placement/counters";
+constexpr const char* kGroup = "/groups/counters";
 constexpr int kPartitions = 24;
-constexpr const char* kName = "/placement/counters";
+constexpr int kReplicas = 3;
+constexpr int kMinHolders = 2;  // an acknowledged write survives the loss of one disk
 
-struct Shard {
-  std::mutex mutex;  // requests run on several threads, but never beside a transition of their partition
-  std::map<std::string, long> counts;
+// A copy is one message, so a partition must fit into witan::kMaxCallBody.
+constexpr size_t kMaxName = 100;
+constexpr size_t kMaxCounters = 30'000;
+
+constexpr auto kReplicaWait = 5s;   // a holder that confirms no write in this time is removed
+constexpr auto kPrimaryWait = 20s;  // covers a failover, and the primary's wait for its replicas
+
+// The body of a call between two replicas of a partition.
+struct Message {
+  int partition = 0;
+  std::string storage{};  // of the replica that gets the data
+  std::string line{};     // "write" and "copy": Counters::line(). "catch-up": the ticket
+
+  std::string text() const {
+    std::ostringstream out;
+    out << partition << ' ' << std::quoted(storage) << ' ' << std::quoted(line);
+    return out.str();
+  }
+
+  static Result<Message> parse(const std::string& text) {
+    std::istringstream in(text);
+    Message message;
+    in >> message.partition >> std::quoted(message.storage) >> std::quoted(message.line);
+    if (in.fail() || message.partition < 0 || message.partition >= kPartitions) {
+      return Error{Code::Invalid, "the body is not a message of a replica"};
+    }
+    return message;
+  }
 };
 
-witan::Result<> serve(const witan::Client& client, const witan::Session& session, const witan::Messenger& node,
-                      const std::string& id) {
-  const std::stop_token stop = stop_on_signals();
-  auto created = witan::Placement(client, kName).create({.partitions = kPartitions, .replicas = 2});
-  if (!created && created.error().code != witan::Code::Exists) return created;
+// The parts of a participant that its replicas share.
+struct Host {
+  const witan::Placement& placement;
+  const witan::Messenger& messenger;
+  std::string directory;
+  std::string storage;  // the identity of the directory
+};
 
-  std::array<Shard, kPartitions> shards;
-  const witan::Participant me(session, kName, {.id = id});
-  me.handle(node, "add", [&](const witan::PartitionRequest& request, witan::Role& role) -> witan::Result<std::string> {
-    Shard& shard = shards[role.partition()];
-    const std::string key = "/counters/" + request.keys[0];
-    const std::lock_guard lock(shard.mutex);
-    if (!shard.counts.contains(key)) {
-      const auto stored = client.get(key);
-      if (!stored && stored.error().code != witan::Code::NotFound) return stored.error();
-      shard.counts[key] = stored ? std::stol(stored->value) : 0;
+// This participant's replica of one partition. The public functions run on any thread.
+class Replica {
+ public:
+  Replica(const Host& host, int partition)
+      : host_(host), partition_(partition), file_(partition_path(host.directory, partition)) {}
+
+  Result<> change_state(const witan::DataTransition& transition) {
+    if (transition.to() == "primary") return promote(transition.fencing_token());
+    if (transition.to() == "offline") {
+      go_offline(transition.reason());
+    } else if (transition.from() == "primary") {
+      demote();
+    } else {
+      go_online(transition);
+      catch_up(transition);
     }
-    std::string count = std::to_string(++shard.counts[key]);
-    const auto written = role.transaction().put(key, count).commit();  // fails if another one is the primary by now
-    if (!written) return shard.counts.erase(key), written.error();
-    return count;
-  });
-  if (const auto joined = node.start(stop); !joined) return joined.error();
-  witan::Result<> ended = me.run(stop, [&](witan::Transition& t) -> witan::Result<> {
-    if (t.from() == "primary" || t.from() == "error") shards[t.partition()].counts.clear();
     return {};
+  }
+
+  // At the primary: adds 1 to a counter, and returns the count.
+  Result<std::string> add(const std::string& name, witan::Revision token) {
+    if (name.empty() || name.size() > kMaxName || name.find_first_of(" \t\n\v\f\r") != std::string::npos) {
+      return Error{Code::Invalid, "a name has 1 to " + std::to_string(kMaxName) + " bytes, without white space"};
+    }
+    const std::lock_guard lock(mutex_);
+    const Counters& all = file_.all();
+    if (!holders_ || all.version.token != token) return Error{Code::Refused, "the partition has a newer primary"};
+    const bool is_new = !all.counts.contains(name);
+    if (is_new && all.counts.size() >= kMaxCounters) return Error{Code::Refused, "the partition is full"};
+
+    const int64_t count = is_new ? 1 : all.counts.at(name) + 1;
+    const Counters write{.version = {token, all.version.sequence + 1}, .counts = {{name, count}}};
+    file_.append(write);
+    const Result<> replicated = holders_->replicate([&](const witan::Holder& to) { return send_write(to, write); });
+    if (!replicated) return Error{Code::Unknown, "the increment may or may not count: " + replicated.error().message};
+    return std::to_string(count);
+  }
+
+  // At the primary: makes the caller a holder. The lock covers both steps, so that the caller misses no write between
+  // the copy and the admission.
+  Result<> on_catch_up(const std::string& caller, const Message& message) {
+    const std::lock_guard lock(mutex_);
+    if (!holders_) return Error{Code::Refused, "this replica is not the primary"};
+    const Result<> copied = send(caller, message.storage, "copy", file_.all());
+    if (!copied) return copied.error();
+    return holders_->admit(message.line);
+  }
+
+  // At another replica: stores the next write. A confirmation stands for all earlier writes, so a gap is an error.
+  Result<> on_write(const Message& message) {
+    const std::lock_guard lock(mutex_);
+    const Result<Counters> write = check(message);
+    if (!write) return write.error();
+    const Version last = file_.all().version;
+    if (write->version != Version{last.token, last.sequence + 1}) return Error{Code::OutOfRange, "a copy is needed"};
+    file_.append(*write);
+    return {};
+  }
+
+  // At another replica: replaces all counters. This also discards the unacknowledged writes of an earlier primary.
+  Result<> on_copy(const Message& message) {
+    const std::lock_guard lock(mutex_);
+    const Result<Counters> copy = check(message);
+    if (!copy) return copy.error();
+    file_.replace(*copy);
+    return {};
+  }
+
+ private:
+  // Accepts data from now on.
+  void go_online(const witan::DataTransition& transition) {
+    const std::lock_guard lock(mutex_);
+    // An operator has given this holder up, so the file may be the last one with some acknowledged writes.
+    if (transition.held_epoch() > 0 && transition.held_epoch() < transition.epoch()) {
+      file_.set_aside(".epoch-" + std::to_string(transition.held_epoch()));
+    }
+    online_ = true;
+  }
+
+  // Asks the primary for a copy and the admission. Runs without the lock, because on_copy() needs the lock meanwhile.
+  void catch_up(const witan::DataTransition& transition) const {
+    // Without a primary, this replica is a holder already, or the first replica of the partition.
+    const witan::Holder* primary = transition.primary();
+    if (primary == nullptr) return;
+    const Message message{partition_, host_.storage, transition.ticket()};
+    const auto reply =
+        host_.messenger.call(primary->id, "catch-up", message.text(), {kPrimaryWait, transition.stop_token()});
+    // A failure needs no retry here, because the controller restarts a replica that is no holder.
+    if (!reply) std::cerr << "partition " + std::to_string(partition_) + " is behind: " + reply.error().message + "\n";
+  }
+
+  // Stores the token before the first write. From then on, check() rejects the former primary, which can therefore
+  // acknowledge nothing: this holder does not confirm its writes, and its token no longer removes a holder.
+  Result<> promote(witan::Revision token) {
+    const std::lock_guard lock(mutex_);
+    if (token <= file_.all().version.token) {
+      return Error{Code::Refused, "the data is from a later primary, or from another cluster"};
+    }
+    file_.append({.version = {token, 1}});
+    holders_.emplace(host_.placement, partition_, token);
+    return {};
+  }
+
+  // The replica stays a holder, and gets the writes of the next primary.
+  void demote() {
+    const std::lock_guard lock(mutex_);
+    holders_.reset();
+  }
+
+  // Only the reason Dropped permits a deletion. The token stays, so that former primaries are still rejected.
+  void go_offline(witan::TransitionReason reason) {
+    const std::lock_guard lock(mutex_);
+    online_ = false;
+    holders_.reset();
+    if (reason == witan::TransitionReason::Dropped) file_.replace({.version = {file_.all().version.token, 0}});
+  }
+
+  // A holder needs a copy after a change of the primary, and after a write that was not acknowledged. A service with
+  // more data would send the end of its log instead.
+  Result<> send_write(const witan::Holder& to, const Counters& write) const {
+    Result<> sent = send(to.id, to.storage, "write", write);
+    if (!sent && sent.error().code == Code::OutOfRange) sent = send(to.id, to.storage, "copy", file_.all());
+    return sent;
+  }
+
+  // Succeeds when the other replica has the counters on its disk.
+  Result<> send(const std::string& id, const std::string& storage, const char* method, const Counters& counters) const {
+    const Message message{partition_, storage, counters.line()};
+    const auto reply = host_.messenger.call(id, method, message.text(), kReplicaWait);
+    if (!reply) return reply.error();
+    return {};
+  }
+
+  // Returns the counters of a primary's message, if this replica may store them.
+  Result<Counters> check(const Message& message) const {
+    if (!online_) return Error{Code::Refused, "the replica is offline"};
+    // The holder is the directory, not the id: a participant on a new disk must not confirm for its old disk.
+    if (message.storage != host_.storage) return Error{Code::Refused, "the participant has another storage now"};
+    const std::optional<Counters> counters = Counters::parse(message.line);
+    if (!counters) return Error{Code::Invalid, "the message has no counters"};
+    // Rejects a former primary, and a message that the network has delayed.
+    if (counters->version < file_.all().version) return Error{Code::Refused, "the replica has newer data"};
+    return *counters;
+  }
+
+  const Host& host_;
+  const int partition_;
+  std::mutex mutex_;  // guards the fields below
+  CounterFile file_;
+  bool online_ = false;
+  std::optional<witan::HolderSet> holders_;  // only at the primary
+};
+
+// Passes a call of another participant to the replica that the call names.
+Result<std::string> dispatch(std::deque<Replica>& replicas, const witan::Request& request) {
+  const Result<Message> message = Message::parse(request.body);
+  if (!message) return message.error();
+  Replica& replica = replicas[message->partition];
+  Result<> done;
+  if (request.method == "write") {
+    done = replica.on_write(*message);
+  } else if (request.method == "copy") {
+    done = replica.on_copy(*message);
+  } else {
+    done = replica.on_catch_up(request.from, *message);
+  }
+  if (!done) return done.error();
+  return "";
+}
+
+// Creates the placement at the first start. Later starts keep an operator's settings. Waits while no server answers.
+Result<> ensure_placement(const witan::Placement& placement, const std::stop_token& stop) {
+  while (!stop.stop_requested()) {
+    const auto stored = placement.ensure({.partitions = kPartitions, .replicas = kReplicas},
+                                         {.strict = true, .min_holders = kMinHolders});
+    if (stored) return {};
+    const Code code = stored.error().code;
+    if (code != Code::Unavailable && code != Code::Timeout && code != Code::Unknown) return stored.error();
+    std::cerr << "waiting for the cluster: " + stored.error().message + "\n";
+    std::this_thread::sleep_for(1s);
+  }
+  return {};
+}
+
+struct Options {
+  std::string endpoints;
+  witan::ClientOptions client;
+  witan::MessengerOptions messenger;
+  std::string directory;
+  std::chrono::seconds ttl{};
+};
+
+Result<> run_participant(const Options& options) {
+  const std::stop_token stop = stop_on_signals();
+  const witan::Client client(options.endpoints, options.client);
+  const witan::Placement placement(client, kPlacement);
+  const Result<> ensured = ensure_placement(placement, stop);
+  if (!ensured) return ensured.error();
+
+  const witan::Session session(client, options.ttl);
+  const witan::Messenger messenger(session, kGroup, options.messenger);
+  const Host host{placement, messenger, options.directory, open_storage(options.directory, kPartitions)};
+  std::deque<Replica> replicas;
+  for (int partition = 0; partition < kPartitions; ++partition) replicas.emplace_back(host, partition);
+
+  // The participant lets "add" through only at the primary. The other methods must also work during a transition.
+  const auto print = [](const std::string& notice) { std::cerr << notice + "\n"; };
+  const witan::Participant me(session, kPlacement, {.id = options.messenger.id, .on_notice = print});
+  me.handle(messenger, "add", [&](const witan::PartitionRequest& request, witan::Role& role) {
+    return replicas[role.partition()].add(request.keys.at(0), role.fencing_token());
   });
-  node.leave(witan::Wait::kForever);
+  for (const char* method : {"write", "copy", "catch-up"}) {
+    messenger.handle(method, [&](const witan::Request& request) { return dispatch(replicas, request); });
+  }
+
+  Result<> ended;
+  const auto joined = messenger.start(stop);
+  if (joined) {
+    const auto on_transition = [&](witan::DataTransition& t) { return replicas[t.partition()].change_state(t); };
+    ended = me.run_with_data(stop, on_transition, {.storage = host.storage});
+  } else if (!stop.stop_requested()) {
+    ended = joined.error();
+  }
+  messenger.leave(witan::Wait::kForever);  // waits for the handlers, which use the replicas
   return ended;
 }
 
+void run_client(const Options& options) {
+  const witan::Client client(options.endpoints, options.client);
+  const witan::Session session(client, options.ttl);
+  const witan::Messenger messenger(session, kGroup, options.messenger);
+  const witan::Router router(client, kPlacement);
+  for (std::string name; std::getline(std::cin, name);) {
+    // An increment is not idempotent, so the router repeats only the calls that certainly did not run.
+    const auto reply = router.call(messenger, name, "add", "", kPrimaryWait);
+    std::cout << name << ": " << (reply ? reply->body + " at " + reply->member : reply.error().message) << std::endl;
+  }
+}
+
+std::optional<Options> parse_options(int argc, char** argv) {
+  if (argc < 2 || argc % 2 != 0 || argv[1][0] == '-') return {};
+  Options options;
+  options.endpoints = argv[1];
+  witan::ClientOptions& client = options.client;
+  std::string ttl = "10";
+  const std::map<std::string, std::string*> flags = {
+      {"--id", &options.messenger.id}, {"--listen", &options.messenger.listen},
+      {"--data", &options.directory},  {"--ttl", &ttl},
+      {"--cacert", &client.cacert},    {"--cert", &client.cert},
+      {"--key", &client.key},          {"--user", &client.user}};
+  for (int i = 2; i < argc; i += 2) {
+    if (!flags.contains(argv[i])) return {};
+    *flags.at(argv[i]) = argv[i + 1];
+  }
+  int seconds = 0;
+  std::istringstream(ttl) >> seconds;
+  if (seconds < 1 || std::to_string(seconds) != ttl) return {};
+  options.ttl = std::chrono::seconds(seconds);
+  if (options.directory.empty()) options.directory = "shards-" + options.messenger.id;
+  if (!client.cert.empty()) options.messenger.tls = {.cacert = client.cacert, .cert = client.cert, .key = client.key};
+  return options;
+}
+
 int main(int argc, char** argv) {
-  const bool serves = argc == 4 && argv[2] == std::string("--id");
-  if (argc != 2 && !serves) return std::cerr << "usage: shards ENDPOINTS [--id ID]\n", 2;
-  const witan::Client client(argv[1]);
-  const witan::Session session(client);
-  const witan::Messenger node(session, "/groups/counters", {.id = serves ? argv[3] : ""});
-  if (serves) {
-    const witan::Result<> ended = serve(client, session, node, argv[3]);
-    return ended ? 0 : (std::cerr << ended.error().message << "\n", 1);
+  const std::optional<Options> options = parse_options(argc, argv);
+  if (!options) {
+    std::cerr << kUsage;
+    return 2;
   }
-  const witan::Router router(client, kName);
-  for (std::string key; std::getline(std::cin, key);) {
-    const auto reply = router.call(node, key, "add", "", 20s);
-    std::cout << key << ": " << (reply ? reply->body + " at " + reply->member : reply.error().message) << std::endl;
+  if (options->messenger.id.empty()) {
+    run_client(*options);
+    return 0;
   }
+  const Result<> ended = run_participant(*options);
+  if (!ended) std::cerr << ended.error().message << "\n";
+  return ended ? 0 : 1;
 }
