@@ -270,7 +270,12 @@ std::string placement_text(const PlacementView& view, const DataStatus& data) {
   }
   const std::string title = fmt::format("Errors (after the repair, run `witan placement reset {}`)", name);
   out += placement_notes(view, title, replica_errors(status), "errors");
-  out += placement_notes(view, "Waiting for a holder", waiting_notes(data), "partitions");
+  std::string waiting = "Waiting for a holder";
+  if (data.durability.strict) {
+    waiting +=
+        fmt::format(" (if the data is gone for good, run `witan placement set {} --accept-data-loss all`)", name);
+  }
+  out += placement_notes(view, waiting, waiting_notes(data), "partitions");
   out += placement_notes(view, "New epochs", epoch_notes(data), "partitions");
   return out + placement_notes(view, "Problems", status.problems, "problems");
 }
