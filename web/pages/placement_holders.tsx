@@ -6,7 +6,7 @@ import type { Holder, PartitionData, Placement } from "./placement_keys";
 
 const NAMED = 10; // partitions in one notice
 
-type Presence = "online" | "not online" | "failed" | "drained" | "absent" | "storage replaced";
+type Presence = "online" | "not online" | "failed" | "stopping" | "absent" | "storage replaced";
 
 function presenceOf(placement: Placement, partition: number, holder: Holder): Presence {
   const participant = placement.byId.get(holder.id);
@@ -16,7 +16,7 @@ function presenceOf(placement: Placement, partition: number, holder: Holder): Pr
   const state = participant.replicas.get(partition)?.state ?? "";
   if (placement.serving.includes(state)) return "online";
   if (state === "error") return "failed";
-  return participant.drain ? "drained" : "not online";
+  return participant.profile.leaving === true ? "stopping" : "not online";
 }
 
 /** "2 partitions (3, 7)" */
@@ -28,14 +28,17 @@ function named(partitions: number[]): string {
 /** `served` has the partitions with a primary. */
 export function HolderNotices(props: { placement: Placement; name: Bytes; served: Set<number> }): JSX.Element {
   const { placement, name, served } = props;
-  const waiting: number[] = [];
+  const waiting = placement.strict ? placement.unrecorded.filter((partition) => !served.has(partition)) : [];
   const lacking: number[] = [];
   const restarted: number[] = [];
   for (const [partition, { epoch, holders }] of placement.data) {
     const presences = holders.map((holder) => presenceOf(placement, partition, holder));
     const online = presences.filter((presence) => presence === "online").length;
     const canStart = holders.length === 0 || online > 0 || presences.includes("not online");
-    if (placement.hasPrimaries && !served.has(partition) && !canStart) waiting.push(partition);
+    // Other placements wait only during the delay of an absent holder, and not with a single replica.
+    const mayWait =
+      placement.strict || (placement.hasPrimaries && placement.replicas > 1 && presences.includes("absent"));
+    if (mayWait && !served.has(partition) && !canStart) waiting.push(partition);
     else if (placement.strict && online < placement.minHolders) lacking.push(partition);
     if (epoch > 1) restarted.push(partition);
   }
@@ -43,7 +46,7 @@ export function HolderNotices(props: { placement: Placement; name: Bytes; served
     <>
       {waiting.length > 0 && (
         <Notice tone="bad">
-          Waiting for a holder: {named(waiting)}. Start, reset or enable one of the holders below.{" "}
+          Waiting for a holder: {named(waiting)}. Start or reset one of the holders below.{" "}
           {placement.strict && (
             <>
               If their data is gone for good, this command starts without it, and may lose acknowledged writes:{" "}

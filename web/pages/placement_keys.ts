@@ -38,6 +38,7 @@ export interface Placement {
   strict: boolean;
   minHolders: number;
   data: Map<number, PartitionData>; // by partition; only those with a valid record
+  unrecorded: number[]; // the partitions that have started, but have no valid record
   maintenance: boolean;
   maxAbsentPercent: number;
   controller?: Fields;
@@ -67,11 +68,9 @@ function dataOf(spec: Fields, holders: Stored[], owners: Stored[]): Map<number, 
   const tracked = new Set(owners.filter(({ record }) => record.tracks_holders === true).map(({ path }) => path[0]));
   const data = new Map<number, PartitionData>();
   for (const { path, record } of holders) {
-    const partition = Number(path[0]);
-    const isPartition = /^(0|[1-9]\d*)$/.test(path.join("/")) && partition < asNumber(spec.partitions);
     const isCurrent = spec.format === STRICT_FORMAT || tracked.has(path[0]);
-    if (!isPartition || !isCurrent || record.format === undefined) continue;
-    data.set(partition, {
+    if (!isCurrent || record.format === undefined) continue;
+    data.set(Number(path[0]), {
       epoch: asNumber(record.epoch),
       holders: asList(record.holders).map(holderOf),
       former: asList(record.former).map(holderOf),
@@ -124,6 +123,10 @@ export async function readPlacement(name: Bytes): Promise<Placement | undefined>
     const replica = replicasOf(path)?.get(Number(path[2])) ?? { state: states[states.length - 1] ?? "" };
     replicasOf(path)?.set(Number(path[2]), { ...replica, next: asText(record.state) });
   }
+  const isPartition = ({ path }: Stored): boolean =>
+    /^(0|[1-9]\d*)$/.test(path.join("/")) && Number(path[0]) < asNumber(spec.partitions);
+  const owners = below("control/owners").filter(isPartition);
+  const data = dataOf(spec, below("control/holders").filter(isPartition), owners);
   return {
     definition,
     partitions: asNumber(spec.partitions),
@@ -133,7 +136,8 @@ export async function readPlacement(name: Bytes): Promise<Placement | undefined>
     hasPrimaries: bounded > 0,
     strict: spec.format === STRICT_FORMAT,
     minHolders: asNumber(spec.min_holders, 1),
-    data: dataOf(spec, below("control/holders"), below("control/owners")),
+    data,
+    unrecorded: owners.map(({ path }) => Number(path[0])).filter((partition) => !data.has(partition)),
     maxAbsentPercent: asNumber(spec.max_absent_percent, 50),
     maintenance: spec.maintenance === true,
     controller: below("control/controllers").pop()?.record,
