@@ -2,7 +2,6 @@
 
 import contextlib
 import os
-import pathlib
 import pty
 import signal
 import subprocess
@@ -12,6 +11,7 @@ import pytest
 import consul_server
 import harness
 from consul_server import eventually
+from processes import runs
 
 COMMANDS = ["lock", "elect", "consul"]
 # Prints the ids of two processes that ignore SIGTERM: one in the process group, and a daemon.
@@ -29,12 +29,6 @@ def holder(server, command, name):
     if command == "consul":
         return [harness.require_witan(), "consul", "lock", "-http-addr", server.consul_listen, "-shell=false", name]
     return [harness.require_witan(), command, name, "--ttl=3s", "--endpoints", server.endpoint, "--"]
-
-
-def runs(pid):
-    with contextlib.suppress(OSError):
-        return pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2][0] != "Z"
-    return False
 
 
 @contextlib.contextmanager

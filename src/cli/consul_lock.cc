@@ -2,11 +2,9 @@
 // acquires and then monitors the lock.
 #include <algorithm>
 #include <atomic>
-#include <condition_variable>
 #include <cstdio>
 #include <cstdlib>
 #include <filesystem>
-#include <mutex>
 #include <optional>
 #include <thread>
 
@@ -15,8 +13,10 @@
 
 #include "cli/consul_actions.h"
 #include "cli/consul_contender.h"
+#include "cli/pause.h"
 #include "cli/program.h"
 #include "cli/signal_queue.h"
+#include "cli/terminal.h"
 #include "os/loop.h"
 #include "wire/json.h"
 
@@ -28,14 +28,6 @@ constexpr Duration kLockRenewal = seconds(2);  // between renewals, and the time
 constexpr Duration kLockNotice = seconds(5);   // from SIGTERM to SIGKILL
 constexpr Duration kLockTick = milliseconds(20);
 constexpr char kLockNotAcquired[] = "Shutdown triggered or timeout during lock acquisition";
-
-// Returns false after a stop request.
-bool pause_for(Duration duration, const std::stop_token& stop) {
-  std::mutex mutex;
-  std::unique_lock lock(mutex);
-  std::condition_variable_any().wait_for(lock, stop, duration, [] { return false; });
-  return !stop.stop_requested();
-}
 
 ConsulClient stoppable(ConsulClient client, std::stop_token stop) {
   client.stop = std::move(stop);
@@ -58,9 +50,15 @@ class RenewedSession {
  private:
   void renew(ConsulClient client) {
     client.timeout = kLockRenewal;
+    bool failing = false;
     while (pause_for(kLockRenewal, client.stop)) {
       const Instant sent = clock_.now();
-      if (client.call("PUT", ConsulUrl("session/renew/" + id_))) valid_until_ = sent + kLockSessionTtl;
+      const auto renewed = client.call("PUT", ConsulUrl("session/renew/" + id_));
+      if (renewed) valid_until_ = sent + kLockSessionTtl;
+      if (!renewed && !failing && !client.stop.stop_requested()) {
+        print_error("Error renewing the session: " + renewed.error().message);
+      }
+      failing = !renewed;
     }
   }
 
@@ -126,7 +124,7 @@ std::string script_of(const GoFlags& flags) {
   return fmt::format("{}", fmt::join(flags.arguments.begin() + 1, flags.arguments.end(), " "));
 }
 
-Result<std::unique_ptr<Program>> start_lock_program(const GoFlags& flags, SignalQueue& signals) {
+Result<std::unique_ptr<Program>> start_lock_program(const GoFlags& flags, Duration limit, SignalQueue& signals) {
   if (!flags.is_on("pass-stdin") && std::freopen("/dev/null", "r", stdin) == nullptr) {
     return fail(Code::Io, "/dev/null cannot be opened");
   }
@@ -135,27 +133,25 @@ Result<std::unique_ptr<Program>> start_lock_program(const GoFlags& flags, Signal
     const char* shell = std::getenv("SHELL");
     words = {shell == nullptr || *shell == '\0' ? "/bin/sh" : shell, "-c", script_of(flags)};
   }
-  return Program::start(words, {"CONSUL_LOCK_HELD=true"}, signals);
+  return Program::start(words, {"CONSUL_LOCK_HELD=true"}, {.limit = limit, .notice = kLockNotice}, signals);
 }
 
 // Returns the exit code of the program; nullopt if this function has stopped the program.
-std::optional<int> supervise(Program& program, const RenewedSession& session, const LockMonitor& monitor,
-                             SignalQueue& signals) {
-  Instant kill_at = Instant::never();
+std::optional<int> supervise(Program& program, const RenewedSession& session, const LockMonitor& monitor) {
+  bool stopped = false;
   for (;;) {
-    program.allow(std::min(kill_at, session.valid_until()) - session.now());
-    const int signal = signals.wait(kLockTick);
+    program.allow(session.valid_until() - session.now());
+    const int signal = program.wait(kLockTick);
     const bool lost =
         monitor.phase() == LockMonitor::Phase::Lost || session.valid_until() - session.now() < kLockNotice;
-    if (kill_at == Instant::never() && (lost || signal == SIGINT || signal == SIGTERM)) {
+    if (!stopped && (lost || signal == SIGINT || signal == SIGTERM)) {
       if (lost) std::fputs("Lock lost, killing child\n", stderr);
-      program.send(SIGTERM);
-      kill_at = session.now() + kLockNotice;
+      program.stop();
+      stopped = true;
     } else if (signal != 0 && signal != SIGCHLD) {
       program.send(signal);
     }
-    const bool stopped = kill_at != Instant::never();
-    if (const std::optional<int> code = program.ended(stopped)) return stopped ? std::nullopt : code;
+    if (const std::optional<int> code = program.ended()) return stopped ? std::nullopt : code;
   }
 }
 
@@ -184,8 +180,9 @@ Result<int> run_with_lock(const RenewedSession& session, const LockMonitor& moni
     return fail(Code::Refused, "Lock acquisition failed: the lock was lost before the start of the program");
   }
   if (flags.is_on("verbose")) print_line("Starting handler");
-  const auto program = TRY(in_context("Error starting handler", start_lock_program(flags, signals)));
-  const std::optional<int> code = supervise(*program, session, monitor, signals);
+  const Duration limit = session.valid_until() - session.now();
+  const auto program = TRY(in_context("Error starting handler", start_lock_program(flags, limit, signals)));
+  const std::optional<int> code = supervise(*program, session, monitor);
   if (code.value_or(0) != 0) std::fprintf(stderr, "Error running handler: exit status %d\n", *code);
   return flags.is_on("child-exit-code") && code != 0 ? 2 : 0;
 }

@@ -80,25 +80,26 @@ int run_program(const Holding& holding, const Hold& options, SignalQueue& signal
   // The names are those of etcdctl.
   const std::vector<std::string> variables = {"ETCD_LOCK_KEY=" + holding.key(),
                                               fmt::format("ETCD_LOCK_REV={}", holding.fencing_token())};
-  const Result<std::unique_ptr<Program>> program = Program::start(options.program, variables, signals);
+  // The program gets a fifth of the TTL to end by itself. Holding::remaining() is zero a tenth of the TTL before the
+  // lease can end in the cluster, so the program is killed before another holder exists.
+  const Duration notice = options.ttl / 5;
+  const Result<std::unique_ptr<Program>> program =
+      Program::start(options.program, variables, {.limit = holding.remaining(), .notice = notice}, signals);
   if (!program) {
     const bool quoted = options.program[0].contains(' ');  // witan lock NAME -- 'ls -l'
     std::fprintf(stderr, "witan: %s%s\n", printable(program.error().message).c_str(),
                  quoted ? "\nRemove the quotes around the whole command, or use sh -c 'COMMAND'." : "");
     return program.error().code == Code::NotFound ? kUnknownProgram : kNotExecutable;
   }
-  // The program gets a fifth of the TTL to end by itself. Holding::remaining() is zero a tenth of the TTL before the
-  // lease can end in the cluster, so the program is killed before another holder exists.
-  const Duration notice = options.ttl / 5;
   bool losing = false;
   for (;;) {
     const Duration left = holding.remaining();
-    if (left <= notice && !std::exchange(losing, true)) (*program)->send(SIGTERM);
+    if (left <= notice && !std::exchange(losing, true)) (*program)->stop();
     (*program)->allow(left);
-    const int signal = signals.wait(interval_of(options));
+    const int signal = (*program)->wait(interval_of(options));
     if (signal != 0 && signal != SIGCHLD) (*program)->send(signal);
     const bool lost = losing || holding.remaining() == Duration::zero();
-    if (const std::optional<int> exit_code = (*program)->ended(lost)) return lost ? fail_lost(options) : *exit_code;
+    if (const std::optional<int> exit_code = (*program)->ended()) return lost ? fail_lost(options) : *exit_code;
   }
 }
 

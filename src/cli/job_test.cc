@@ -34,6 +34,9 @@ TEST(Job, StopAndLossEndTheJob) {
   job.notice = milliseconds(50);
   EXPECT_TRUE(run_job(job).value().stopped);
   job.stop = {};
+  job.timeout = milliseconds(1);
+  EXPECT_TRUE(run_job(job).value().stopped);
+  job.timeout = Duration::max();
   job.remaining = [] { return Duration::zero(); };
   EXPECT_TRUE(run_job(job).value().stopped);
 }

@@ -16,7 +16,6 @@ class KeyListener {
 
   // Ends the process, and returns whether Ctrl-C was pressed. A later call returns false.
   bool finish();
-  pid_t process() const { return process_; }
 
  private:
   pid_t process_ = -1;

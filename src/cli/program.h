@@ -12,18 +12,12 @@
 
 #include "base/result.h"
 #include "base/time.h"
-#include "cli/descendants.h"
 #include "cli/key_listener.h"
 #include "cli/signal_queue.h"
-#include "cli/watchdog.h"
 #include "os/descriptor.h"
+#include "os/programs/process_tree.h"
 
 namespace witan::cli {
-
-// The environment of this process, with `variables` in place of those of the same names.
-std::vector<std::string> environment_with(std::vector<std::string> variables);
-// The arguments or the environment for exec(), which point into `words`.
-std::vector<char*> pointers_to(std::vector<std::string>& words);
 
 // The terminal that controls this process, if there is one.
 class Terminal {
@@ -43,16 +37,19 @@ class Terminal {
   termios modes_{};
 };
 
-// The program has a process group of its own. It is killed with all processes that it has started; if this process is
-// killed, only with those in its group. A process has one Program at most.
+// An os::ProcessTree that shares the terminal with this process. The destructor kills a program that still runs.
 class Program {
  public:
+  struct Times {
+    Duration limit;   // as in allow()
+    Duration notice;  // from SIGTERM to SIGKILL
+  };
+
   // `words` are the name of the program, which is searched in PATH, and its arguments. `variables` ("NAME=value") are
   // added to the environment. Errors: NotFound if there is no such program; Io if it cannot be started.
   static Result<std::unique_ptr<Program>> start(const std::vector<std::string>& words,
-                                                const std::vector<std::string>& variables, SignalQueue& signals);
-  // Kills the program if it still runs.
-  ~Program();
+                                                const std::vector<std::string>& variables, const Times& times,
+                                                SignalQueue& signals);
   Program(const Program&) = delete;
   Program& operator=(const Program&) = delete;
 
@@ -60,28 +57,31 @@ class Program {
   // Must be called again and again.
   void allow(Duration limit);
   // Sends a signal to the process group.
-  void send(int signal);
+  void send(int signal) { tree_->signal(signal); }
+  // Ends the program and its descendants, with notice.
+  void stop() { tree_->stop(); }
+  // Returns the next signal for this process; 0 after `limit`, or when ended() has work.
+  int wait(Duration limit) { return signals_.wait(limit, tree_->descriptor()); }
   // Returns the exit code if the program has ended: 128 plus the number of the signal if a signal ended it. Also stops
-  // this process if the user stopped the program (Ctrl-Z). With `lost`, no process of an ended program is left.
-  std::optional<int> ended(bool lost);
+  // this process if the user stopped the program (Ctrl-Z).
+  std::optional<int> ended();
 
  private:
-  explicit Program(SignalQueue& signals) : signals_(signals) {}
+  Program(std::unique_ptr<os::ProcessTree> tree, SignalQueue& signals) : signals_(signals), tree_(std::move(tree)) {}
 
-  void reap_orphans();
-  void finish_key_listener();
+  // Gives the terminal to the prepared process group, and executes the program. Returns errno; 0 after a success.
+  int run();
   void on_stopped(int signal);
   void resume();
 
   SignalQueue& signals_;
-  const Descendants descendants_;
-  pid_t process_ = 0;                   // also the number of the process group
-  std::unique_ptr<Watchdog> watchdog_;  // null unless the program runs
+  const std::unique_ptr<os::ProcessTree> tree_;
+  pid_t process_ = 0;  // also the number of the process group
   const Terminal terminal_;
   std::optional<KeyListener> key_listener_;  // only with a terminal
   bool has_terminal_ = false;                // the program gets the terminal whenever this process has it
   int stopped_by_ = 0;                       // the signal; 0 while the program runs
-  bool killed_ = false;
+  uint64_t suspensions_ = 0;                 // that on_stopped() has seen
 };
 
 }  // namespace witan::cli

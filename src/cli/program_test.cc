@@ -14,17 +14,19 @@
 namespace witan::cli {
 namespace {
 
+constexpr Program::Times kProgramTimes{.limit = Duration::max(), .notice = seconds(2)};
+
 class ProgramTest : public ::testing::Test {
  protected:
   ~ProgramTest() override { ::pthread_sigmask(SIG_SETMASK, &signals.former_mask(), nullptr); }
 
   std::unique_ptr<Program> start(const std::string& script, const std::vector<std::string>& variables = {}) {
-    return std::move(Program::start({"sh", "-c", script}, variables, signals)).value();
+    return std::move(Program::start({"sh", "-c", script}, variables, kProgramTimes, signals)).value();
   }
   int exit_code_of(Program& program) {
     for (;;) {
-      if (const std::optional<int> exit_code = program.ended(/*lost=*/false)) return *exit_code;
-      signals.wait(seconds(60));  // ends when the program does
+      if (const std::optional<int> exit_code = program.ended()) return *exit_code;
+      program.wait(seconds(60));  // ends when the program does
     }
   }
 
@@ -42,6 +44,13 @@ TEST_F(ProgramTest, PassesSignalsToTheWholeProcessGroup) {
   EXPECT_EQ(exit_code_of(*program), 128 + SIGTERM);
 }
 
+TEST_F(ProgramTest, SignalForTheParentReachesTheOwner) {
+  const auto program = start("kill -USR1 $PPID; exec sleep 1000");
+  int signal = SIGCHLD;
+  while (signal == SIGCHLD) signal = signals.wait(seconds(60));
+  EXPECT_EQ(signal, SIGUSR1);
+}
+
 TEST_F(ProgramTest, ReplacesVariablesOfTheEnvironment) {
   ::setenv("ETCD_LOCK_REV", "4", 1);
   EXPECT_EQ(exit_code_of(*start("test \"$ETCD_LOCK_REV $HOME\" = \"5 $HOME\"", {"ETCD_LOCK_REV=5"})), 0);
@@ -49,10 +58,10 @@ TEST_F(ProgramTest, ReplacesVariablesOfTheEnvironment) {
 }
 
 TEST_F(ProgramTest, AMissingProgramIsAnError) {
-  const auto missing = Program::start({"/nowhere/program"}, {}, signals);
+  const auto missing = Program::start({"/nowhere/program"}, {}, kProgramTimes, signals);
   ASSERT_FALSE(missing);
   EXPECT_EQ(missing.error().code, Code::NotFound);
-  EXPECT_EQ(Program::start({"/"}, {}, signals).error().code, Code::Io);
+  EXPECT_EQ(Program::start({"/"}, {}, kProgramTimes, signals).error().code, Code::Io);
 }
 
 TEST_F(ProgramTest, IsKilledWhenItsLimitIsNotRenewed) {
@@ -79,7 +88,8 @@ TEST_F(ProgramTest, LeavesNoProcessIfItsOwnerDiesBeforeTheFirstLimit) {
   const pid_t owner = ::fork();
   if (owner == 0) {
     ::dup2(ends[1], STDOUT_FILENO);
-    const auto program = start("(sleep 5; echo survived) & kill -KILL $PPID; wait");
+    const auto program = start("setsid sh -c 'kill -KILL $OWNER; sleep 60; echo survived' & wait",
+                               {"OWNER=" + std::to_string(::getpid())});
     for (;;) ::pause();
   }
   ::close(ends[1]);

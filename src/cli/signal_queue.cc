@@ -78,6 +78,4 @@ void SignalQueue::stop_job() {
   ::pthread_sigmask(SIG_BLOCK, &stop, nullptr);
 }
 
-bool asks_to_end(int signal) { return signal == SIGHUP || signal == SIGINT || signal == SIGQUIT || signal == SIGTERM; }
-
 }  // namespace witan::cli

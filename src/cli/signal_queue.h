@@ -8,6 +8,7 @@
 
 #include "base/time.h"
 #include "os/descriptor.h"
+#include "os/programs/messages.h"
 
 namespace witan::cli {
 
@@ -44,7 +45,6 @@ class SignalQueue {
   bool job_missed_interrupt_ = false;
 };
 
-// Whether a signal asks a process to end.
-bool asks_to_end(int signal);
+using os::asks_to_end;
 
 }  // namespace witan::cli

@@ -24,7 +24,8 @@ class Launcher {
 
   virtual ~Launcher() = default;
   // Runs `command` without a shell and without input, in a process group of its own. The destructor of the Operation
-  // kills the group. Errors: Exhausted, if this process lacks a resource; Invalid, if the program cannot be executed.
+  // ends a running program with its descendants. Errors: Exhausted, if this process lacks a resource; Invalid, if the
+  // program cannot be executed.
   virtual std::unique_ptr<Operation> launch(std::vector<std::string> command, size_t max_output, Done done) = 0;
 };
 

@@ -25,6 +25,7 @@ witan_module(
         certificate_network_test.cc pooled_loop_test.cc worker_test.cc
   ALONE interfaces.cc line_file.cc log.cc
   DEPS env
+  PARTS programs
   LIBS OpenSSL::SSL Boost::headers ${spdlog} absl::flat_hash_map Threads::Threads)
 
 # Asio is compiled once, in asio.cc, instead of in every file that includes it.

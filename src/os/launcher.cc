@@ -1,14 +1,11 @@
 #include "os/launcher.h"
 
 #include <fcntl.h>
-#include <spawn.h>
-#include <sys/wait.h>
 #include <unistd.h>
 
 #include <array>
 #include <csignal>
 #include <optional>
-#include <system_error>
 #include <utility>
 
 #include <fmt/format.h>
@@ -16,6 +13,8 @@
 #include "base/check.h"
 #include "env/timer.h"
 #include "os/descriptor.h"
+#include "os/programs/executable.h"
+#include "os/programs/process_tree.h"
 #include "os/resources.h"
 
 namespace witan::os {
@@ -23,69 +22,18 @@ namespace {
 
 // Children are polled, so that no signal handler is needed and endless output costs one read in each interval.
 constexpr Duration kChildPollInterval = milliseconds(20);
+// From SIGTERM to SIGKILL. Shorter than the shortest interval of a check, so that stopped scripts do not pile up.
+constexpr Duration kChildNotice = milliseconds(500);
 
-Error launch_error(const std::string& program, int error) {
-  return {is_shortage(error) ? Code::Exhausted : Code::Invalid,
-          fmt::format("cannot run {}: {}", program, std::generic_category().message(error))};
-}
-
-Result<pid_t> spawn_group(std::vector<std::string>& command, const Descriptor& output) {
-  std::vector<char*> arguments;
-  for (std::string& word : command) arguments.push_back(word.data());
-  arguments.push_back(nullptr);
-
-  posix_spawnattr_t attributes;
-  posix_spawn_file_actions_t actions;
-  CHECK(posix_spawnattr_init(&attributes) == 0 && posix_spawn_file_actions_init(&actions) == 0);
-  sigset_t signals;
-  sigemptyset(&signals);
-  posix_spawnattr_setsigmask(&attributes, &signals);
-  sigfillset(&signals);
-  posix_spawnattr_setsigdefault(&attributes, &signals);
-  // The leader of a session cannot leave its process group.
-  posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSID | POSIX_SPAWN_SETSIGMASK | POSIX_SPAWN_SETSIGDEF);
-
-  pid_t pid = 0;
-  int error = posix_spawn_file_actions_adddup2(&actions, output.get(), STDOUT_FILENO);
-  if (error == 0) error = posix_spawn_file_actions_adddup2(&actions, output.get(), STDERR_FILENO);
-  if (error == 0) error = posix_spawn_file_actions_addopen(&actions, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
-  // Asio opens sockets without O_CLOEXEC.
-  if (error == 0) error = posix_spawn_file_actions_addclosefrom_np(&actions, STDERR_FILENO + 1);
-  if (error == 0) error = posix_spawnp(&pid, arguments[0], &actions, &attributes, arguments.data(), environ);
-  posix_spawn_file_actions_destroy(&actions);
-  posix_spawnattr_destroy(&attributes);
-  if (error != 0) return launch_error(command[0], error);
-  return pid;
-}
-
-// A pipe of which only this process has the ends. When one end is closed, the kernel sends the signal of the other end
-// to its owner (fcntl(2), F_SETSIG). Unlike PR_SET_PDEATHSIG, this also reaches the children of a program.
-struct Lifeline {
-  void tie_to(pid_t group) const {
-    for (const int end : {reading.get(), writing.get()}) {
-      ::fcntl(end, F_SETOWN, -group);
-      ::fcntl(end, F_SETSIG, SIGKILL);
-      ::fcntl(end, F_SETFL, O_ASYNC);
-    }
-  }
-
-  Descriptor reading;
-  Descriptor writing;
-};
-
-// Returns true if no child is left in the group. The first process of a container also inherits the group's orphans.
-bool reap_group(pid_t group) {
-  pid_t reaped = 0;
-  do {
-    reaped = ::waitpid(-group, nullptr, WNOHANG);
-  } while (reaped > 0);
-  return reaped < 0;
+Error launch_error(const std::string& program, const Error& cause) {
+  return {cause.code == Code::Exhausted ? Code::Exhausted : Code::Invalid,
+          fmt::format("cannot run {}: {}", program, cause.message)};
 }
 
 class SystemLauncher final : public env::Launcher {
  public:
   SystemLauncher(env::Loop& loop, size_t spare) : loop_(loop), descriptors_(descriptor_limit(spare)) {
-    std::signal(SIGCHLD, SIG_DFL);  // an inherited SIG_IGN would discard the exit codes
+    std::signal(SIGCHLD, SIG_DFL);  // an inherited SIG_IGN would free the ids of watchdogs too early
   }
 
   std::unique_ptr<env::Operation> launch(std::vector<std::string> command, size_t max_output, Done done) override;
@@ -93,21 +41,28 @@ class SystemLauncher final : public env::Launcher {
  private:
   class Child;
 
-  void kill_group(pid_t group) {
-    ::kill(-group, SIGKILL);
-    killed_.push_back(group);
+  // A program, and the pipe for its output. The pipe stays open during the notice, so that a write is no SIGPIPE.
+  struct Started {
+    std::unique_ptr<ProcessTree> tree;
+    std::unique_ptr<Descriptor> output;
+  };
+
+  // Stops the program unless it has ended, and keeps the program until its watchdog has exited.
+  void retire(Started program) {
+    program.tree->stop();
+    retired_.push_back(std::move(program));
     reap();
   }
 
   // Does not block, because a killed process can hang in the kernel.
   void reap() {
-    std::erase_if(killed_, reap_group);
-    if (!killed_.empty()) timer_.start(kChildPollInterval, [this] { reap(); });
+    std::erase_if(retired_, [](const Started& program) { return program.tree->try_reap(); });
+    if (!retired_.empty()) timer_.start(kChildPollInterval, [this] { reap(); });
   }
 
   env::Loop& loop_;
   const int descriptors_;
-  std::vector<pid_t> killed_;
+  std::vector<Started> retired_;
   env::Timer timer_{loop_};
 };
 
@@ -118,35 +73,38 @@ class SystemLauncher::Child final : public env::Operation {
     timer_.start({}, [this, started = spawn(command)] { started ? poll() : finish(started.error()); });
   }
   ~Child() override {
-    if (pid_ > 0) launcher_.kill_group(pid_);
+    if (started_) launcher_.retire(*std::move(started_));
   }
 
  private:
   Result<> spawn(std::vector<std::string>& command) {
     if (command.empty()) return fail(Code::Invalid, "the command is empty");
+    name_ = command[0];
+    const Descriptor no_input(::open("/dev/null", O_RDONLY | O_CLOEXEC));
     std::array<int, 2> ends{};
-    if (::pipe2(ends.data(), O_CLOEXEC) != 0) return launch_error(command[0], errno);
-    Descriptor reading(ends[0]);
+    if (!no_input.valid() || ::pipe2(ends.data(), O_CLOEXEC) != 0) return launch_error(name_, start_error(errno));
+    auto reading = std::make_unique<Descriptor>(ends[0]);
     const Descriptor writing(ends[1]);
-    if (::pipe2(ends.data(), O_CLOEXEC) != 0) return launch_error(command[0], errno);
-    lifeline_.emplace(Lifeline{Descriptor(ends[0]), Descriptor(ends[1])});
-    if (lifeline_->writing.get() >= launcher_.descriptors_) return launch_error(command[0], EMFILE);
-    CHECK(::fcntl(reading.get(), F_SETFL, O_NONBLOCK) == 0);
-    pid_ = TRY(spawn_group(command, writing));
-    lifeline_->tie_to(pid_);
-    pipe_.emplace(std::move(reading));
+    if (writing.get() >= launcher_.descriptors_) return launch_error(name_, start_error(EMFILE));
+    CHECK(::fcntl(reading->get(), F_SETFL, O_NONBLOCK) == 0);
+    Result<std::unique_ptr<ProcessTree>> tree =
+        ProcessTree::prepare({.words = std::move(command),
+                              .streams = {no_input.get(), writing.get(), writing.get()},
+                              .rules = {.notice = kChildNotice, .owner = ProgramOwner::Server}});
+    if (!tree) return launch_error(name_, tree.error());
+    started_ = Started{*std::move(tree), std::move(reading)};
+    started_->tree->run();
     return {};
   }
 
   void poll() {
-    // WNOWAIT keeps the zombie, so that no other group gets the id before the destructor has sent its signal.
-    siginfo_t ended{};
-    ::waitid(P_PID, pid_, &ended, WEXITED | WNOHANG | WNOWAIT);
+    const ProgramStatus status = started_->tree->poll();
     std::array<char, 64 << 10> buffer;
-    const ssize_t size = ::read(pipe_->get(), buffer.data(), buffer.size());
+    const ssize_t size = ::read(started_->output->get(), buffer.data(), buffer.size());
     if (size > 0) output_.append(buffer.data(), std::min<size_t>(size, max_output_ - output_.size()));
-    if (ended.si_pid == 0) return timer_.start(kChildPollInterval, [this] { poll(); });
-    finish(env::ProgramExit{ended.si_status + (ended.si_code == CLD_EXITED ? 0 : 128), std::move(output_)});
+    if (status.phase != ProgramStatus::Phase::Ended) return timer_.start(kChildPollInterval, [this] { poll(); });
+    if (status.start_errno != 0) return finish(launch_error(name_, start_error(status.start_errno)));
+    finish(env::ProgramExit{status.exit_code, std::move(output_)});
   }
 
   void finish(Result<env::ProgramExit> result) { std::exchange(done_, nullptr)(std::move(result)); }
@@ -155,9 +113,8 @@ class SystemLauncher::Child final : public env::Operation {
   const size_t max_output_;
   Launcher::Done done_;
   env::Timer timer_;
-  pid_t pid_ = 0;
-  std::optional<Descriptor> pipe_;
-  std::optional<Lifeline> lifeline_;
+  std::string name_;
+  std::optional<Started> started_;
   std::string output_;
 };
 

@@ -1,4 +1,4 @@
-// env::Launcher over posix_spawn.
+// env::Launcher over ProcessTree.
 #pragma once
 
 #include <cstddef>
@@ -10,7 +10,7 @@
 namespace witan::os {
 
 // A program inherits the environment and the directory of this process, but no descriptor and no setting of a signal.
-// The kernel kills the process group of a program when this process ends, also by SIGKILL.
+// A program and its descendants are killed when this process ends, also by SIGKILL. main() must call run_if_watchdog().
 // `spare_descriptors` is as in NetworkOptions.
 std::unique_ptr<env::Launcher> make_launcher(env::Loop& loop, size_t spare_descriptors);
 

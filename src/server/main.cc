@@ -10,7 +10,6 @@
 #include <fmt/format.h>
 
 #include "cli/client_command.h"
-#include "cli/program.h"
 #include "cli/status.h"
 #include "cli/terminal.h"
 #include "os/cluster_key.h"
@@ -20,6 +19,8 @@
 #include "os/log.h"
 #include "os/loop.h"
 #include "os/machine.h"
+#include "os/programs/executable.h"
+#include "os/programs/watchdog.h"
 #include "server/command_line.h"
 #include "server/consul_agent.h"
 #include "server/etcd_command.h"
@@ -130,7 +131,7 @@ int run(std::vector<std::string> words) {
                                 .list = [](const std::string& path) { return os::Disk().list(path); },
                                 .interfaces = os::network_interfaces,
                                 .host_name = os::describe_host().name};
-  for (const std::string& variable : cli::environment_with({})) {
+  for (const std::string& variable : os::environment_with({})) {
     sources.variables.push_back(variable.substr(0, variable.find('=')));
   }
   const Invocation invocation = read_command_line(std::move(words), sources);
@@ -152,6 +153,7 @@ int run(std::vector<std::string> words) {
 }  // namespace witan::server
 
 int main(int argc, char** argv) {
+  witan::os::run_if_watchdog(argc, argv);
   try {
     std::vector<std::string> words(argv + 1, argv + argc);
     // Test harnesses also use names such as consul.linux64.

@@ -78,7 +78,7 @@ Job watch_job(const Watch& watch, const WatchUpdate& update, const std::stop_tok
   job.input = update.json + '\n';
   job.stop = stop;
   job.notice = milliseconds(500);
-  job.spares_background = true;
+  job.survivors = os::Survivors::All;
   return job;
 }
 

@@ -1,11 +1,10 @@
 #include "cli/operators/watch_query.h"
 
 #include <algorithm>
-#include <condition_variable>
-#include <mutex>
 #include <utility>
 #include <vector>
 
+#include "cli/pause.h"
 #include "wire/json.h"
 
 namespace witan::cli {
@@ -18,12 +17,8 @@ constexpr Duration kPauseWithoutNews = milliseconds(100);
 constexpr Duration kPauseAfterFailure = milliseconds(500);
 // Single failures are normal while an agent starts or stops.
 constexpr size_t kFailuresOfOutage = 3;
-
-void pause_watch(Duration duration, const std::stop_token& stop) {
-  std::mutex mutex;
-  std::unique_lock lock(mutex);
-  std::condition_variable_any().wait_for(lock, stop, duration, [] { return false; });
-}
+// About a minute. The report is repeated, because the cause can change.
+constexpr size_t kFailuresOfReport = 120;
 
 // Handlers get the entry as Go's client encodes it, which differs from the answer in the field Session.
 std::string watched_entry(const wire::Json& in) {
@@ -96,9 +91,9 @@ void follow_watch(const Watch& watch, const ConsulClient& client, Function<bool(
     Result<std::optional<WatchUpdate>> update = without_exception([&] { return query.next(client); });
     if (client.stop.stop_requested()) return;
     failures = update ? 0 : failures + 1;
-    if (failures == kFailuresOfOutage) on_outage(update.error());
+    if (failures % kFailuresOfReport == kFailuresOfOutage) on_outage(update.error());
     if (!update || !update->has_value()) {
-      pause_watch(update ? kPauseWithoutNews : kPauseAfterFailure, client.stop);
+      pause_for(update ? kPauseWithoutNews : kPauseAfterFailure, client.stop);
     } else if (!on_update(std::move(**update))) {
       return;
     }

@@ -36,7 +36,7 @@ class WatchQuery {
 };
 
 // Repeats WatchQuery::next() until `on_update` returns false or ConsulClient::stop is requested. `on_outage` gets
-// one error of each longer series.
+// about one error a minute of each longer series.
 void follow_watch(const Watch& watch, const ConsulClient& client, Function<bool(WatchUpdate)> on_update,
                   Function<void(const Error&)> on_outage);
 

@@ -5,16 +5,20 @@
 #include <atomic>
 #include <future>
 #include <mutex>
+#include <set>
 #include <stop_token>
 #include <string>
 #include <utility>
 #include <vector>
 
+#include <absl/strings/numbers.h>
+#include <absl/strings/str_split.h>
 #include <fmt/format.h>
 
 #include "cli/actions.h"
 #include "cli/job.h"
 #include "cli/key_text.h"
+#include "cli/pause.h"
 #include "cli/signal_queue.h"
 #include "cli/tasks/actions.h"
 #include "cli/terminal.h"
@@ -25,11 +29,33 @@
 namespace witan::cli {
 namespace {
 
+// A supervisor that signals all processes of a worker reaches the last one within this time.
+constexpr Duration kSignalSpread = seconds(2);
+
+// The exit codes of --no-retry-on. Error: Invalid.
+Result<std::set<int>> final_exit_codes(const Arguments& arguments) {
+  constexpr int kHighest = 255;
+  std::set<int> codes;
+  for (const std::string& list : arguments.all("--no-retry-on")) {
+    for (const auto word : absl::StrSplit(list, ',')) {
+      int code = 0;
+      const bool is_number = absl::SimpleAtoi(word, &code);
+      if (!is_number || code < 1 || code > kHighest) {
+        return fail(Code::Invalid,
+                    fmt::format("--no-retry-on {}: expected exit codes from 1 to {}, such as 64,65", list, kHighest));
+      }
+      codes.insert(code);
+    }
+  }
+  return codes;
+}
+
 // Runs the program for each task, on several threads at once.
 class TaskProgram {
  public:
-  TaskProgram(const Session& session, const ClientCommand& command, const Arguments& arguments)
-      : session_(session), json_(command.json), words_(arguments.program) {}
+  TaskProgram(const Session& session, const ClientCommand& command, const Arguments& arguments,
+              std::set<int> final_codes)
+      : session_(session), json_(command.json), words_(arguments.program), final_codes_(std::move(final_codes)) {}
 
   Result<std::string> run(TaskAttempt& task) {
     const std::stop_callback on_hurry(hurry.get_token(), [&task] { task.release(); });
@@ -41,14 +67,14 @@ class TaskProgram {
                  .input = task.data(),
                  .max_output = tasks::kMaxData,
                  .stop = task.stop_token(),
-                 .remaining = [this] { return session_.remaining(); }});
+                 .remaining = [this] { return session_.remaining(); },
+                 // The processes of a failed attempt would run beside the next attempt.
+                 .survivors = os::Survivors::DaemonsAfterSuccess});
     if (!job && job.error().code != Code::Exhausted) return give_up(task, job.error());
-    // A program that was asked to stop may exit with 0 although its work is incomplete.
-    const bool done = job && job->exit_code == 0 && !job->stopped;
-    const std::string error = done ? "" : !job ? job.error().message : job->stopped ? "stopped" : job->failure();
-    report(task, error);
-    if (!done) return fail(Code::Io, error);
-    return std::move(job->output);
+    // Another attempt would write too much again.
+    Result<std::string> outcome = job ? conclude(task, *std::move(job)) : Error{Code::Invalid, job.error().message};
+    report(task, outcome ? "" : outcome.error().message);
+    return outcome;
   }
 
   std::stop_source stop;
@@ -56,6 +82,25 @@ class TaskProgram {
   std::atomic<int> exit_code = kDone;
 
  private:
+  // Converts the end of the program to the result of a TaskHandler. Releases the task if the worker stops.
+  Result<std::string> conclude(TaskAttempt& task, JobResult job) {
+    // A program that was asked to stop may exit with 0 although its work is incomplete.
+    if (job.stopped) return fail(Code::Io, "stopped");
+    if (job.exit_code == 0) return std::move(job.output);
+
+    // 1. A supervisor sends SIGTERM to each process. 2. The program ends. 3. The worker gets its signal.
+    // Test: test_sigterm_for_worker_and_command_spends_no_attempt
+    const bool signalled = asks_to_end(job.signal()) || job.watchdog_signalled;
+    if (signalled) pause_for(kSignalSpread, stop.get_token());
+    // Any exit code can be the program's answer to a signal, so a stopping worker trusts only the final codes.
+    const bool is_final = final_codes_.contains(job.exit_code);
+    if (stop.stop_requested() && (signalled || !is_final)) {
+      task.release();
+      return fail(Code::Io, "stopped: " + job.failure());
+    }
+    return fail(is_final ? Code::Invalid : Code::Io, job.failure());
+  }
+
   // A worker that cannot start its program would spend the attempts of all tasks.
   Error give_up(TaskAttempt& task, const Error& error) {
     stop.request_stop();
@@ -64,6 +109,7 @@ class TaskProgram {
     return error;
   }
 
+  // Prints the line of an attempt. `error` is empty after a success.
   void report(const TaskAttempt& task, const std::string& error) {
     const std::string line =
         json_ ? fmt::format("{{{},\"attempt\":{},\"ok\":{}{}}}\n", json_field("id", task.id()), task.attempt(),
@@ -79,6 +125,7 @@ class TaskProgram {
   const Session& session_;
   const bool json_;
   const std::vector<std::string>& words_;
+  const std::set<int> final_codes_;  // fail a task without further attempts
   std::mutex output_;
 };
 
@@ -88,6 +135,11 @@ int work_on_tasks(const Client& client, const ClientCommand& command, const Argu
   SignalQueue signals;
   const std::string name = arguments.text("QUEUE");
   const std::string task = "work on " + one_line_of(name);
+  const Result<std::set<int>> final_codes = final_exit_codes(arguments);
+  if (!final_codes) {
+    print_error("witan: " + final_codes.error().message);
+    return kUsage;
+  }
   if (const Result<> found = find_program(arguments.program[0]); !found) return fail_program(found.error());
   if (const Result<> found = find_server(client); !found) return fail_reading(command, task, found.error());
   const Session session(client, arguments.duration("--ttl", seconds(10)));
@@ -95,7 +147,7 @@ int work_on_tasks(const Client& client, const ClientCommand& command, const Argu
                             .tags = arguments.all("--tag"),
                             .name = arguments.text("--name"),
                             .grace = arguments.duration("--grace", {})};
-  TaskProgram program(session, command, arguments);
+  TaskProgram program(session, command, arguments, *final_codes);
   if (::isatty(STDERR_FILENO) == 1) print_error(fmt::format("Waiting for tasks of {}. Ctrl-C stops.", name));
 
   // The worker runs on another thread, because this one receives the signals.

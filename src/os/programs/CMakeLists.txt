@@ -1,0 +1,4 @@
+witan_part(
+  SOURCES descendants.cc executable.cc process_tree.cc watchdog.cc
+  HEADERS descendants.h executable.h lifeline.h messages.h process_tree.h watchdog.h
+  TESTS process_tree_test.cc)
