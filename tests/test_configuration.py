@@ -6,11 +6,13 @@ import os
 import shutil
 import signal
 import stat
+import struct
 import subprocess
 import time
 
 import pytest
 
+import access
 import harness
 import library_package
 
@@ -206,7 +208,79 @@ def test_file_is_replaced_atomically_keeps_its_mode_and_link_and_is_repaired(con
     assert (config.directory / "link").is_symlink()
     (config.directory / "link").unlink()
     wait_until(lambda: config.file("link") == b"after")
-    assert sorted(os.listdir(config.directory)) == ["link", "target"]
+    wait_until(lambda: sorted(os.listdir(config.directory)) == ["link", "target"])
+    assert (config.directory / "link").is_symlink()
+
+
+def rights(path):
+    status = path.stat()
+    return status.st_mode, status.st_uid, status.st_gid, {name: os.getxattr(path, name) for name in os.listxattr(path)}
+
+
+def test_deleted_file_returns_with_its_rights_behind_a_link_that_had_no_target(config):
+    link, target = config.directory / "link", config.directory / "target"
+    link.symlink_to("target")
+    config.follow("link")
+    assert config.push(b"one").returncode == 0
+    target.chmod(0o600)
+    # User 1234 may read, and the group may not. The file system may lack ACLs, and only root may change the owner.
+    entries = [(1, 6, -1), (2, 4, 1234), (4, 0, -1), (16, 4, -1), (32, 0, -1)]
+    with contextlib.suppress(OSError):
+        acl = struct.pack("<I", 2) + b"".join(struct.pack("<HHi", *entry) for entry in entries)
+        os.setxattr(target, "system.posix_acl_access", acl)
+        os.chown(target, 4321, 4321)
+    before = rights(target)
+    assert config.push(b"two").returncode == 0
+    target.unlink()
+    wait_until(lambda: content(target) == b"two")
+    assert (rights(target), link.is_symlink()) == (before, True)
+
+
+def test_check_gets_the_candidate_in_a_file_beside_the_followed_one(config):
+    file = config.directory / "web.json"
+    file.touch(0o600)
+    check = 'cd /; c=$WITAN_CONFIG_CANDIDATE; stat -c "%a %n" "$c" >&2; cmp - "$c" && ! grep -q bad "$c"'
+    follower = config.follow("web.json", "--check", check)
+    assert [config.push(data).returncode for data in (b"\xef\xbb\xbfgood\r\n", b"bad")] == [0, 1]
+    wait_until(lambda: follower.line().startswith(f"600 {config.directory}/.witan-"))
+    assert follower.lines[-1].endswith(".web.json")
+    assert os.listdir(config.directory) == ["web.json"]
+
+
+def test_check_without_a_result_at_a_restart_causes_no_older_version(config):
+    for data in (b"old", b"new"):
+        assert config.push(data).returncode == 0
+    faults = {"slow": "sleep 600", "killed": "kill -KILL $$", "missing": "/no/program", "busy": "exit 75"}
+    followers = []
+    for name, fault in faults.items():
+        (config.directory / name).write_bytes(b"new")
+        check = f'test -e "$WITAN_CONFIG_FILE.warm" || {{ touch "$WITAN_CONFIG_FILE.warm"; {fault}; }}'
+        followers.append(config.follow(name, "--check", check, "--limit", "2s"))
+    for follower in followers:
+        while "has version" not in follower.line(TIMEOUT_S):
+            pass
+        assert follower.lines[-1].endswith("has version 2")
+        assert any("has no result" in line for line in follower.lines)
+    wait_until(lambda: config.run("status").returncode == 0)
+
+
+def test_follower_without_rights_says_so(make_config, tmp_path):
+    with access.secured(tmp_path) as callers:
+        config = make_config(callers.cluster, "/secret")
+        callers.root.add_user("ann", b"/other/")
+        for password, text in (("wrong", b"password"), (access.password_of("ann"), b"permission denied")):
+            done = config.run("follow", tmp_path / "file", "--user", f"ann:{password}")
+            assert (done.returncode, text in done.stderr) == (1, True), done.stderr
+        callers.root.add_user("bob", b"/secret/")
+        login = ["--user", "bob:" + access.password_of("bob")]
+        assert config.push(b"one", *login).returncode == 0
+        follower = config.start(config.argv("follow", tmp_path / "file", *login))
+        wait_until(lambda: config.file("file") == b"one")
+        callers.root.revoke("bob")
+        wait_until(lambda: "permission denied" in follower.line(TIMEOUT_S))
+        callers.root.call("UserGrantRole", user="bob", role="bob")
+        assert config.push(b"two", *login).returncode == 0
+        wait_until(lambda: config.file("file") == b"two")
 
 
 def test_hanging_check_rejects_only_its_version(config):

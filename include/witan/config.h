@@ -34,13 +34,14 @@ class ConfigState;
 
 struct ConfigOptions {
   // Keeps the last activated version that the program has used, so that the program starts while no server answers.
-  // The file is replaced atomically, and a new file is readable only by its owner. Empty: no file.
+  // The file is replaced atomically, and keeps its owner, mode, ACL and symbolic link. A new file is readable only by
+  // its owner. Empty: no file.
   std::string cache_file{};
   // The bytes to use, as version 0, until there is a version from the cache file or from the servers.
   std::optional<std::string> fallback{};
   // The name of this program in the results of pushes and in the status. Empty: "<host>:<process id>".
   std::string program{};
-  // A version is rejected while its parser has been running for longer.
+  // A version is undecided (see Config::Parser) while its parser has been running for longer.
   std::chrono::nanoseconds parse_timeout = std::chrono::seconds(10);
 };
 
@@ -52,7 +53,8 @@ class WITAN_API ConfigBase {
   // ClientOptions::timeout, whichever comes first. After a success, current() is never null.
   //
   // Errors: Timeout, whose message tells whether no server answers, nothing was pushed, or the parser rejects all
-  // versions; Invalid for a wrong name, or a fallback that the parser rejects.
+  // versions; Invalid for a wrong name, or a fallback that the parser rejects. Without a version, also at once: Refused
+  // if the user may not read the configuration; Invalid for wrong credentials. The follower keeps trying.
   Result<> wait_ready(const Wait& wait) const;
 
   // The number of current(); 0 for the fallback, and while there is no version. Falls after a failed canary.
@@ -75,6 +77,9 @@ class WITAN_API ConfigBase {
   Value value() const;
 
  private:
+  friend class library::ConfigState;
+  explicit ConfigBase(std::shared_ptr<library::ConfigState> state);
+
   std::shared_ptr<library::ConfigState> state_;
 };
 
@@ -88,6 +93,10 @@ class Config : public ConfigBase {
   // fallback, which the constructor parses. Calls overlap only after a call has exceeded ConfigOptions::parse_timeout.
   // The destructor does not wait for a running call, so the parser must own what it uses. Later callbacks of the
   // client, and so the exit of the process, wait for that call for a second at most.
+  //
+  // The codes Unavailable, Timeout, Exhausted and Io, and std::bad_alloc, leave the version undecided. A push fails as
+  // after a rejection. An activated version is parsed again, and meanwhile the program takes no version that is older
+  // than that of its cache file.
   using Parser = std::function<Result<T>(std::string_view bytes)>;
   // Called with the first version, and after each change of current(). A slow callback skips outdated versions.
   using OnChange = std::function<void(std::shared_ptr<const T> value, int64_t version)>;

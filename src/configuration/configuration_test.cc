@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
+#include <algorithm>
 #include <deque>
 #include <memory>
 #include <optional>
@@ -21,15 +22,23 @@ using Texts = std::vector<std::string>;
 
 const Keys kKeys = *Keys::of("/c");
 
-// A follower whose parser rejects bytes that contain its name, and hangs on bytes that start with "hang".
+// A follower whose parser rejects bytes that contain its name, and hangs on bytes that start with "hang". On
+// bytes that start with "heavy", the parser fails with a temporary error after `failure_time`, until `recovered` is
+// set.
 struct Program {
-  Program(env::testing::TestLoop& loop, client::FakeEtcd& etcd, const std::string& name, uint64_t token)
+  Program(env::testing::TestLoop& loop, client::FakeEtcd& etcd, const std::string& name, uint64_t token,
+          FollowerOptions options = {})
       : client(loop, etcd, token), session(client.api, {}) {
     Follower::Handlers handlers;
     handlers.parse = [this, name](const Blob& bytes, Function<void(Result<Parsed>)> done) -> Result<> {
       parsed.emplace_back(bytes.view());
       if (bytes.view().starts_with("hang")) {
         hanging.push_back(std::move(done));
+        return {};
+      }
+      if (bytes.view().starts_with("heavy") && !recovered) {
+        client.loop.call_at(client.loop.now() + failure_time,
+                            [done = std::move(done)]() mutable { done(Error{Code::Exhausted, "no memory"}); });
         return {};
       }
       const Result<Parsed> verdict = bytes.view().contains(name) ? Error{Code::Invalid, "my name"} : Result<Parsed>();
@@ -39,17 +48,23 @@ struct Program {
     handlers.use = [this](const Version& version, bool) {
       if (used.empty() || used.back() != version.bytes.view()) used.emplace_back(version.bytes.view());
     };
-    handlers.on_readiness = [this](const std::string& text) {
-      missing = text;
+    handlers.on_readiness = [this](const Result<>& now) {
+      ready = now;
+      missing = now ? "" : now.error().message;
       ++steps;
     };
-    follower.emplace(session, kKeys, FollowerOptions{.name = name, .token = token}, std::move(handlers));
+    options.name = name;
+    options.token = token;
+    follower.emplace(session, kKeys, std::move(options), std::move(handlers));
   }
 
   client::TestClient client;
   client::Session session;
   Texts parsed;
   Texts used;
+  bool recovered = false;
+  Duration failure_time{};
+  Result<> ready;
   std::string missing;
   size_t steps = 0;
   std::vector<Function<void(Result<Parsed>)>> hanging;
@@ -71,8 +86,8 @@ struct Pusher {
 
 class ConfigurationTest : public testing::Test {
  protected:
-  Program& follow(const std::string& name) {
-    programs_.emplace_back(loop_, etcd_, name, programs_.size() + 1);
+  Program& follow(const std::string& name, FollowerOptions options = {}) {
+    programs_.emplace_back(loop_, etcd_, name, programs_.size() + 1, std::move(options));
     loop_.run_for(seconds(1));
     return programs_.back();
   }
@@ -156,6 +171,88 @@ TEST_F(ConfigurationTest, LateAcceptanceOfTheActiveVersionCounts) {
   loop_.run_for(seconds(11));
   a.hanging.at(0)(Parsed());
   EXPECT_EQ(a.used, (Texts{"one", "hang"}));
+}
+
+Version version_of(int64_t number, std::string_view bytes) { return {VersionId::of(number, bytes), Blob(bytes), {}}; }
+
+TEST_F(ConfigurationTest, TemporaryErrorAtARestartCausesNoOlderVersion) {
+  for (const char* bytes : {"one", "heavy"}) EXPECT_EQ(push(bytes), "active");
+  Program& with_file = follow("A", {.earlier_version = kUnknownVersion});
+  Program& with_cache = follow("B", {.unparsed = version_of(2, "heavy")});
+  Program& newcomer = follow("C");
+  loop_.run_for(seconds(60));
+  EXPECT_EQ(with_file.missing, "this program has no verdict on version 2: no memory");
+  EXPECT_EQ(decode_report(etcd_.find(report_key(with_file, 1))->value)->problem->reason, "no memory");
+  EXPECT_EQ(with_file.parsed.size(), 16u);  // after 0, 0.5, 1.5, 3.5 and 7.5 seconds, and then every 5 seconds
+  for (Program& program : programs_) program.recovered = true;
+  loop_.run_for(seconds(6));
+  EXPECT_EQ(with_file.used, Texts{"heavy"});
+  EXPECT_EQ(with_cache.used, Texts{"heavy"});
+  EXPECT_EQ(newcomer.used, (Texts{"one", "heavy"}));
+  EXPECT_FALSE(decode_report(etcd_.find(report_key(with_file, 1))->value)->problem);
+}
+
+TEST_F(ConfigurationTest, DamagedKeyAndHangingParserCauseNoOlderVersionButAVerdictDoes) {
+  for (const char* bytes : {"one", "hang"}) EXPECT_EQ(push(bytes), "active");
+  etcd_.put(kKeys.version(2), "edited");
+  Program& a = follow("A", {.earlier_version = 2});
+  etcd_.put(kKeys.version(2), "hang");
+  loop_.run_for(seconds(60));
+  EXPECT_EQ(a.parsed, Texts{"hang"});
+  a.hanging.at(0)(Error{Code::Invalid, "no"});
+  loop_.run_for(seconds(60));
+  EXPECT_EQ(a.parsed, (Texts{"hang", "one"}));
+  EXPECT_EQ(a.used, Texts{"one"});
+}
+
+TEST_F(ConfigurationTest, SlowRetriesStarveNeitherEachOtherNorANewerVersionNorAPush) {
+  for (const char* bytes : {"one", "two", "heavy 3", "heavy 4", "heavy 5"}) EXPECT_EQ(push(bytes), "active");
+  Program& a = programs_.emplace_back(loop_, etcd_, "A", 1, FollowerOptions{.initial = version_of(1, "one")});
+  a.failure_time = seconds(9);
+  loop_.run_for(seconds(60));
+  EXPECT_EQ(std::ranges::count(a.parsed, "heavy 3"), 2);
+  EXPECT_EQ(push("six"), "active");
+  EXPECT_EQ(a.used, (Texts{"one", "two", "six"}));
+}
+
+TEST_F(ConfigurationTest, TemporaryErrorFailsAPushWhoseVersionIsNotRetried) {
+  Program& a = follow("A");
+  EXPECT_EQ(push("heavy"), "A rejects version 1: no memory");
+  loop_.run_for(seconds(60));
+  EXPECT_EQ(a.parsed, Texts{"heavy"});
+  EXPECT_EQ(decode_report(etcd_.find(report_key(a, 1))->value)->problem->reason, "no memory");
+}
+
+TEST_F(ConfigurationTest, CacheFileIsParsedAgainWhileTheServersRefuseTheProgram) {
+  etcd_.require_password({"user", "password"});
+  Program& a = follow("A", {.unparsed = version_of(2, "heavy")});
+  EXPECT_NE(a.ready.error().code, Code::Timeout);
+  a.recovered = true;
+  loop_.run_for(seconds(6));
+  EXPECT_EQ(a.used, Texts{"heavy"});
+}
+
+TEST_F(ConfigurationTest, FailedWriteOfTheCacheFileIsRepeatedAndReachesTheProgram) {
+  EXPECT_EQ(push("one"), "active");
+  client::TestClient client(loop_, etcd_, 1);
+  client::Session session(client.api, {});
+  Texts troubles;
+  client.api.troubles().listen([&](const Error& error) { troubles.push_back(error.message); });
+  int writes = 0;
+  Follower::Handlers handlers{.use = [](const Version&, bool) {}, .on_readiness = [](const Result<>&) {}};
+  handlers.parse = [&](const Blob&, Function<void(Result<Parsed>)> done) -> Result<> {
+    client.loop.post([done = std::move(done)]() mutable { done(Parsed()); });
+    return {};
+  };
+  handlers.store = [&](const Version&, Function<void(Result<>)> done) {
+    ++writes;
+    const Result<> written = writes <= 3 ? Error{Code::Io, "full"} : Result<>();
+    client.loop.post([done = std::move(done), written]() mutable { done(written); });
+  };
+  const Follower follower(session, kKeys, {.name = "A"}, std::move(handlers));
+  loop_.run_for(seconds(60));
+  EXPECT_EQ(writes, 4);
+  EXPECT_EQ(troubles, Texts{"full"});
 }
 
 TEST_F(ConfigurationTest, CanaryGoesFirstAndParsesOnce) {

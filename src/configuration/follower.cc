@@ -1,5 +1,6 @@
 #include "configuration/follower.h"
 
+#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>
@@ -13,19 +14,31 @@ namespace {
 constexpr Duration kFetchTimeout = seconds(5);
 // The pause after a failure that only an operator or the machine can repair: a damaged key, no thread, a full disk.
 constexpr Duration kRepairPause = seconds(5);
+// The pauses between the examinations of an undecided version double from this one up to kRepairPause.
+constexpr Duration kFirstRetryPause = milliseconds(500);
+
+int64_t number_of(const std::optional<Version>& version) { return version ? version->id.number : 0; }
 
 }  // namespace
+
+// Code::Unknown is a verdict, because it is the code of an Error that names none.
+bool is_temporary(const Error& error) {
+  const Code code = error.code;
+  return code == Code::Unavailable || code == Code::Timeout || code == Code::Exhausted || code == Code::Io;
+}
 
 Follower::Follower(client::Session& session, Keys keys, FollowerOptions options, Handlers handlers)
     : api_(session.api()), keys_(std::move(keys)), name_(std::move(options.name)),
       parse_timeout_(options.parse_timeout), handlers_(std::move(handlers)), stable_(std::move(options.initial)),
+      unparsed_(std::move(options.unparsed)),
+      floor_(std::max({options.earlier_version, number_of(stable_), number_of(unparsed_)})),
       stored_(stable_ ? stable_->id : VersionId()), cache_warning_(std::move(options.cache_warning)),
       examination_timer_(api_.loop()), retry_timer_(api_.loop()), store_timer_(api_.loop()),
       reporter_(session, keys_, options.token, [this] { step(); }),
       cache_(api_, keys_.history(), keys_.offer() + '\0',
              [this](const client::CacheUpdate& update) { on_update(update); }) {
-  cache_.wait_for(0, Instant::never(), [this](const Result<>& read) {
-    read_error_ = read ? "" : read.error().message;
+  cache_.on_refusal([this](const Error& error) {
+    read_error_ = error;
     step();
   });
   step();
@@ -43,6 +56,8 @@ void Follower::clear_failure() {
 }
 
 void Follower::on_update(const client::CacheUpdate& update) {
+  // The error of a version's read stays during the pause before the next read.
+  if (!examining_ || parsing_) read_error_.reset();
   for (const auto& [item, deleted] : update.changes) {
     if (item.key() == keys_.history()) {
       Result<History> history = deleted ? History() : decode_history(item.value());
@@ -61,13 +76,10 @@ void Follower::on_update(const client::CacheUpdate& update) {
 
 // ---- Selection ----------------------------------------------------------------------------------
 
-// Derives all actions from the present state.
 void Follower::step() {
-  const std::optional<VersionId> unknown = select();
+  const std::vector<VersionId> wanted = select();
   forget();
-  // The offer comes last, so that a follower which accepts the offer has its own version already.
-  if (!examining_ && unknown) fetch(*unknown);
-  if (!examining_ && offer_ && needs_parser(offer_->id)) fetch(offer_->id);
+  if (!examining_) examine_next(wanted);
   if (is_canary()) {
     use(accepted_.at(offer_->id), true);
   } else if (stable_) {
@@ -75,34 +87,46 @@ void Follower::step() {
   }
   store();
   reporter_.set(report());
-  handlers_.on_readiness(missing(!unknown || rejected_.contains(*unknown)));
+  handlers_.on_readiness(readiness(wanted));
 }
 
-// Sets stable_ to the newest activated version that is known to be accepted. Returns a newer version that the parser
-// must see, if any.
-std::optional<VersionId> Follower::select() {
-  std::optional<VersionId> unknown;
-  for (const Activation& each : history_.versions) {
-    if (const auto found = accepted_.find(each.id); found != accepted_.end()) stable_ = found->second;
-    if (stable_ && stable_->id == each.id) break;
-    if (!unknown && needs_parser(each.id)) unknown = each.id;
+// The cache file comes last, because a restore may have removed its version from the history.
+std::vector<VersionId> Follower::candidates() const {
+  std::vector<VersionId> ids;
+  ids.reserve(history_.versions.size() + 1);
+  for (const Activation& each : history_.versions) ids.push_back(each.id);
+  if (unparsed_ && !history_.contains(unparsed_->id)) ids.push_back(unparsed_->id);
+  return ids;
+}
+
+std::vector<VersionId> Follower::select() {
+  std::vector<VersionId> wanted;
+  for (const VersionId& id : candidates()) {
+    // 1. The program has version 2. 2. It restarts, and the parser of version 2 runs out of time or memory. 3. The
+    // parser would accept version 1. Test: ConfigurationTest.TemporaryErrorAtARestartCausesNoOlderVersion
+    if (!wanted.empty() && id.number < floor_) continue;
+    if (const auto found = accepted_.find(id); found != accepted_.end()) stable_ = found->second;
+    if (stable_ && stable_->id == id) {
+      floor_ = id.number;
+      unparsed_.reset();
+      break;
+    }
+    const auto rejection = rejected_.find(id);
+    if (rejection == rejected_.end() || rejection->second.kind != Rejection::Kind::Final) wanted.push_back(id);
   }
-  return unknown;
+  return wanted;
 }
 
-// Keeps the rejection of an offer that has ended, so that the report still has the reason.
 void Follower::forget() {
   const auto offered = [this](const VersionId& id) { return offer_ && offer_->id == id; };
   std::erase_if(accepted_, [&](const auto& each) { return !offered(each.first); });
   std::erase_if(rejected_, [&](const auto& each) {
     const auto& [id, rejection] = each;
-    return !history_.contains(id) && !offered(id) && (id != last_offer_ || rejection.retry_at != Instant::never());
+    const bool is_candidate = history_.contains(id) || (unparsed_ && unparsed_->id == id);
+    // The report keeps the reason after the end of an offer. A missing key is only the effect of that end.
+    const bool explains_last_offer = id == last_offer_ && rejection.kind != Rejection::Kind::Unreadable;
+    return !is_candidate && !offered(id) && !explains_last_offer;
   });
-}
-
-bool Follower::needs_parser(const VersionId& id) const {
-  const auto rejection = rejected_.find(id);
-  return rejection == rejected_.end() ? !accepted_.contains(id) : rejection->second.retry_at <= api_.loop().now();
 }
 
 // A canary needs a version to return to. A follower that has lost its lease returns at once, because it may be cut off
@@ -115,33 +139,66 @@ bool Follower::is_canary() const {
 
 // ---- Examination of one version -----------------------------------------------------------------
 
+void Follower::examine_next(std::vector<VersionId> wanted) {
+  // The offer comes last, so that a follower which accepts the offer has its own version already.
+  if (offer_ && !accepted_.contains(offer_->id)) wanted.push_back(offer_->id);
+  // New versions come before retries, and retries take turns, so that slow failures starve no other version.
+  std::optional<VersionId> next;
+  Instant next_at = Instant::never();
+  for (const VersionId& id : wanted) {
+    const auto rejection = rejected_.find(id);
+    if (rejection == rejected_.end()) return fetch(id);
+    if (rejection->second.retry_at < next_at) {
+      next = id;
+      next_at = rejection->second.retry_at;
+    }
+  }
+  if (!next) return;
+  const Instant now = api_.loop().now();
+  if (next_at <= now) return fetch(*next);
+  retry_timer_.start(next_at - now, [this] { step(); });
+}
+
 void Follower::fetch(const VersionId& id) {
   CHECK(!examining_);
   examining_ = id;
+  if (unparsed_ && unparsed_->id == id) {
+    // In a later turn, because parse() can call step().
+    examination_timer_.start({}, [this, id, bytes = unparsed_->bytes] { parse(id, bytes); });
+    return;
+  }
   auto done = [this, id](Result<client::RangeResponse> response) {
-    read_error_ = response ? "" : response.error().message;
     if (!response) {
+      read_error_ = response.error();
       examination_timer_.start(api_.pause(backoff_), [this] { end_examination(); });
       return step();
     }
+    read_error_.reset();
     backoff_.reset();
     const Result<std::string> bytes = version_in(*std::move(response), keys_, id);
-    bytes ? parse(id, Blob(*bytes)) : reject_for_now(id, bytes.error().message);
+    if (bytes) return parse(id, Blob(*bytes));
+    reject(id, Rejection::Kind::Unreadable, bytes.error().message);
+    end_examination();
   };
   api_.range({.key = keys_.version(id.number)}, kFetchTimeout, guard_.wrap(std::move(done)));
 }
 
 void Follower::parse(const VersionId& id, const Blob& bytes) {
   if (parsers_ == kMostParsers) {
-    return reject_for_now(id, fmt::format("{} calls of the parser hang: restart the program", parsers_));
+    reject(id, Rejection::Kind::Temporary, fmt::format("{} calls of the parser hang: restart the program", parsers_));
+    return end_examination();
   }
   const Result<> started = handlers_.parse(
       bytes, guard_.wrap([this, id, bytes](Result<Parsed> parsed) { on_parsed(id, bytes, std::move(parsed)); }));
-  if (!started) return reject_for_now(id, started.error().message);
+  if (!started) {
+    reject(id, Rejection::Kind::Temporary, started.error().message);
+    return end_examination();
+  }
   ++parsers_;
   parsing_ = true;
   examination_timer_.start(parse_timeout_, [this, id] {
-    rejected_[id] = {fmt::format("the parser has not returned within {}", wire::duration_text(parse_timeout_))};
+    reject(id, Rejection::Kind::Hanging,
+           fmt::format("the parser has not returned within {}", wire::duration_text(parse_timeout_)));
     end_examination();
   });
 }
@@ -154,16 +211,20 @@ void Follower::on_parsed(const VersionId& id, const Blob& bytes, Result<Parsed> 
     accepted_[id] = {id, bytes, *std::move(parsed)};
   } else {
     accepted_.erase(id);
-    rejected_[id] = {std::move(parsed).error().message};
+    const Error& error = parsed.error();
+    reject(id, is_temporary(error) ? Rejection::Kind::Temporary : Rejection::Kind::Final, error.message);
   }
   if (examining_ == id && parsing_) return end_examination();
   step();
 }
 
-void Follower::reject_for_now(const VersionId& id, std::string reason) {
-  rejected_[id] = {std::move(reason), api_.loop().now() + kRepairPause};
-  retry_timer_.start(kRepairPause, [this] { step(); });
-  end_examination();
+void Follower::reject(const VersionId& id, Rejection::Kind kind, std::string reason) {
+  Rejection& rejection = rejected_[id];
+  rejection.kind = kind;
+  rejection.reason = std::move(reason);
+  rejection.pause = std::clamp(2 * rejection.pause, kFirstRetryPause, kRepairPause);
+  const bool retried = kind == Rejection::Kind::Temporary || kind == Rejection::Kind::Unreadable;
+  rejection.retry_at = retried ? api_.loop().now() + rejection.pause : Instant::never();
 }
 
 void Follower::end_examination() {
@@ -199,6 +260,7 @@ void Follower::store() {
     storing_ = false;
     cache_warning_ = written ? "" : written.error().message;
     if (!written) {
+      api_.troubles().on_refusal(written.error());
       store_timer_.start(kRepairPause, [this] {
         stored_ = {};
         store();
@@ -222,7 +284,6 @@ Report Follower::report() const {
   return report;
 }
 
-// The most urgent problem: with the offer, the active version, the version in use, or a newer offer that has ended.
 std::optional<Problem> Follower::problem() const {
   const auto with = [this](const VersionId& id) -> std::optional<Problem> {
     if (const auto found = rejected_.find(id); found != rejected_.end()) return Problem{id, found->second.reason};
@@ -236,17 +297,27 @@ std::optional<Problem> Follower::problem() const {
   return found;
 }
 
-std::string Follower::missing(bool selected) const {
-  if (!read_error_.empty() && (cache_.revision() == 0 || !selected)) return read_error_;
-  if (cache_.revision() == 0) return "no server has answered";
-  if (!selected) return "the active version is not parsed yet";
+Result<> Follower::readiness(const std::vector<VersionId>& wanted) const {
+  if (read_error_ && (read_error_->code == Code::Refused || read_error_->code == Code::Invalid)) return *read_error_;
+  const bool examined = std::ranges::all_of(wanted, [this](const VersionId& id) { return rejected_.contains(id); });
+  if (read_error_ && (cache_.revision() == 0 || !examined)) return fail(Code::Timeout, read_error_->message);
+  if (cache_.revision() == 0) return fail(Code::Timeout, "no server has answered");
+  if (!examined) return fail(Code::Timeout, "the active version is not parsed yet");
+  std::string reason = missing();
+  if (!reason.empty()) return fail(Code::Timeout, std::move(reason));
+  return {};
+}
+
+std::string Follower::missing() const {
   if (stable_) {
     if (storing_) return "the cache file is not written yet";
     return reporter_.created() == 0 ? "the report of this program is not written yet" : "";
   }
   if (history_.versions.empty()) return history_warning_.empty() ? "no version was pushed yet" : history_warning_;
   const VersionId& active = history_.versions.front().id;
-  return fmt::format("this program rejects version {}: {}", active.number, rejected_.at(active).reason);
+  const Rejection& rejection = rejected_.at(active);
+  const std::string_view verb = rejection.kind == Rejection::Kind::Final ? "rejects" : "has no verdict on";
+  return fmt::format("this program {} version {}: {}", verb, active.number, rejection.reason);
 }
 
 }  // namespace witan::configuration

@@ -1,3 +1,3 @@
 witan_part(
-  SOURCES commands.cc follow.cc inspect.cc push.cc
-  HEADERS commands.h)
+  SOURCES commands.cc follow.cc hooks.cc inspect.cc push.cc
+  HEADERS commands.h hooks.h)

@@ -43,7 +43,7 @@ std::vector<Parameter> config_follow_parameters() {
           {.name = "FILE", .kind = Parameter::Kind::Name, .help = "the file to keep current", .required = true},
           {.name = "--check",
            .kind = Parameter::Kind::Name,
-           .help = "a shell command that reads a candidate on standard input, and fails to reject it",
+           .help = "a shell command that rejects the file $WITAN_CONFIG_CANDIDATE by a failure",
            .value = "COMMAND"},
           {.name = "--reload",
            .kind = Parameter::Kind::Name,
@@ -68,7 +68,9 @@ constexpr std::string_view kConfigFollowHelp =
     "  witan config follow /config/web web.json --check 'python3 -m json.tool' --reload 'systemctl reload web'\n\n"
     "FILE is replaced atomically by the newest activated version that passes the check, and is repaired if someone\n"
     "changes it. While no server answers, FILE stays as it is. A reload that fails makes a canary push fail. Both\n"
-    "commands get WITAN_CONFIG_NAME and WITAN_CONFIG_FILE; the reload also gets WITAN_CONFIG_VERSION.\n";
+    "commands get WITAN_CONFIG_NAME and WITAN_CONFIG_FILE; the reload also gets WITAN_CONFIG_VERSION.\n"
+    "The check gets the candidate on standard input, and its path in WITAN_CONFIG_CANDIDATE. A check that cannot\n"
+    "start, is killed, exceeds --limit or exits with 75 is repeated, and never takes FILE to an older version.\n";
 
 }  // namespace
 

@@ -2,17 +2,15 @@
 #include "witan/config.h"
 
 #include <sys/stat.h>
-#include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <atomic>
-#include <climits>
 #include <condition_variable>
 #include <exception>
 #include <functional>
 #include <memory>
 #include <mutex>
+#include <new>
 #include <optional>
 #include <system_error>
 #include <thread>
@@ -23,13 +21,13 @@
 #include "configuration/follower.h"
 #include "library/access.h"
 #include "library/boot_clock.h"
+#include "library/configuration/follow_file.h"
 #include "library/configuration/replace_file.h"
 #include "library/engine.h"
 #include "library/session_state.h"
 #include "library/signals_blocked.h"
 #include "library/user_code.h"
 #include "library/watch_state.h"
-#include "os/input_file.h"
 #include "os/loop.h"
 #include "os/machine.h"
 
@@ -49,6 +47,8 @@ const ConfigValue& config_value_in(const configuration::Parsed& parsed) {
 Result<ConfigValue> run_config_parser(const ConfigParser& parser, std::string_view bytes) {
   try {
     return parser(bytes);
+  } catch (const std::bad_alloc&) {
+    return fail(Code::Exhausted, "the parser has run out of memory");
   } catch (const std::exception& thrown) {
     return fail(Code::Invalid, fmt::format("the parser has thrown: {}", thrown.what()));
   } catch (...) {
@@ -60,11 +60,10 @@ Result<configuration::Parsed> adopt_config_value(Engine& engine, Result<ConfigVa
   return configuration::Parsed(engine.adopt(TRY(std::move(value))));
 }
 
-// The program may change its directory later.
-std::string absolute_cache_path(const std::string& path) {
-  std::array<char, PATH_MAX> directory{};
-  if (path.empty() || path.starts_with('/') || ::getcwd(directory.data(), directory.size()) == nullptr) return path;
-  return fmt::format("{}/{}", directory.data(), path);
+// Returns null for an empty path. The path becomes absolute, because the program may change its directory later.
+std::shared_ptr<ReplacedFile> cache_file_at(const std::string& path) {
+  if (path.empty()) return nullptr;
+  return std::make_shared<ReplacedFile>(absolute_path(path), S_IRUSR | S_IWUSR);
 }
 
 }  // namespace
@@ -136,19 +135,23 @@ class LatestConfig {
     in_use_.swap(next);
     changed_.notify_all();
   }
-  void set_missing(const std::string& missing) {
+  void set_ready(const Result<>& ready) {
     const std::lock_guard lock(mutex_);
-    missing_ = missing;
+    ready_ = ready;
     changed_.notify_all();
   }
 
   Result<> wait_ready(const std::string& name, const Wait& wait, Duration with_version) const {
     const Instant end = boot_now() + wait.limit();
     std::unique_lock lock(mutex_);
-    if (!changed_.wait_for(lock, wait.stop(), wait.limit(), [this] { return in_use_->parsed != nullptr; })) {
-      return fail(Code::Timeout, fmt::format("there is no version of {}: {}", name, missing_));
+    const auto refused = [this] { return !ready_ && ready_.error().code != Code::Timeout; };
+    changed_.wait_for(lock, wait.stop(), wait.limit(), [&] { return in_use_->parsed != nullptr || refused(); });
+    if (in_use_->parsed == nullptr) {
+      const Error& missing = ready_.error();  // A follower without a version is never ready.
+      return fail(missing.code, fmt::format("there is no version of {}: {}", name, missing.message));
     }
-    changed_.wait_for(lock, wait.stop(), std::min(end - boot_now(), with_version), [this] { return missing_.empty(); });
+    changed_.wait_for(lock, wait.stop(), std::min(end - boot_now(), with_version),
+                      [this] { return ready_.has_value(); });
     return {};
   }
 
@@ -157,17 +160,25 @@ class LatestConfig {
   mutable std::condition_variable_any changed_;
   std::unique_ptr<const ConfigInUse> in_use_ = std::make_unique<const ConfigInUse>();
   std::atomic<const ConfigInUse*> published_ = in_use_.get();
-  std::string missing_ = "no server has answered";
+  Result<> ready_ = Error{Code::Timeout, "no server has answered"};
 };
 
 // All functions may be called from any thread.
 class ConfigState {
  public:
-  ConfigState(std::shared_ptr<SessionState> session, std::string_view name, ConfigParser parser, ConfigOptions options,
-              ConfigCallback on_change);
+  struct Setup {
+    ConfigParser parser;
+    ConfigOptions options;
+    ConfigCallback on_change;
+    int64_t earlier_version = 0;  // as in configuration::FollowerOptions
+  };
+
+  ConfigState(std::shared_ptr<SessionState> session, std::string_view name, Setup setup);
   ~ConfigState();
   ConfigState(const ConfigState&) = delete;
   ConfigState& operator=(const ConfigState&) = delete;
+
+  static ConfigBase handle_of(std::shared_ptr<ConfigState> state) { return ConfigBase(std::move(state)); }
 
   LatestConfig::Copy latest() const { return latest_->get(engine()); }
   Result<> wait_ready(const Wait& wait) const {
@@ -181,33 +192,35 @@ class ConfigState {
 
  private:
   Engine& engine() const { return session_->engine(); }
-  Result<configuration::Version> read_cache_file() const;
-  Result<configuration::FollowerOptions> follower_options(ConfigOptions options) const;
+  // Adds the version of the cache file to `options`. Returns the reason if an existing file cannot be used now.
+  Result<> read_cache_file(configuration::FollowerOptions& options) const;
+  // Parses the fallback and the cache file. Error: Invalid if the parser rejects the fallback.
+  Result<configuration::FollowerOptions> follower_options(const Setup& setup) const;
+  // Connects the follower with the threads of the parser, the callback and the cache file.
   configuration::Follower::Handlers handlers(ConfigCallback on_change) const;
 
   const std::shared_ptr<SessionState> session_;  // lives longer than the follower
   Result<configuration::Keys> keys_;             // or the reason why there is no follower
   const std::shared_ptr<const ConfigParser> parser_;
-  const std::string cache_file_;
+  const std::shared_ptr<ReplacedFile> cache_file_;  // may be null
   const std::shared_ptr<LatestConfig> latest_ = std::make_shared<LatestConfig>();
   const Cancelled cancelled_ = std::make_shared<std::atomic<bool>>(false);
   const ConfigThreads threads_;
   std::optional<OnLoop<configuration::Follower>> follower_;
 };
 
-ConfigState::ConfigState(std::shared_ptr<SessionState> session, std::string_view name, ConfigParser parser,
-                         ConfigOptions options, ConfigCallback on_change)
-    : session_(std::move(session)), keys_(configuration::Keys::of(name)), parser_(engine().adopt(std::move(parser))),
-      cache_file_(absolute_cache_path(options.cache_file)) {
+ConfigState::ConfigState(std::shared_ptr<SessionState> session, std::string_view name, Setup setup)
+    : session_(std::move(session)), keys_(configuration::Keys::of(name)),
+      parser_(engine().adopt(std::move(setup.parser))), cache_file_(cache_file_at(setup.options.cache_file)) {
   if (!keys_) return;
-  Result<configuration::FollowerOptions> start = follower_options(std::move(options));
+  Result<configuration::FollowerOptions> start = follower_options(setup);
   if (!start) {
     keys_ = std::move(start).error();
     return;
   }
   if (start->initial) latest_->set(*start->initial, false);
   follower_.emplace(session_->shared_engine(), [owner = session_, keys = *keys_, start = *std::move(start),
-                                                handlers = handlers(std::move(on_change))](client::Api&) mutable {
+                                                handlers = handlers(std::move(setup.on_change))](client::Api&) mutable {
     return std::make_unique<configuration::Follower>(owner->on_loop(), keys, std::move(start), std::move(handlers));
   });
 }
@@ -219,29 +232,40 @@ ConfigState::~ConfigState() {
   if (follower_ && !engine().forked()) engine().call_back([threads = threads_] { threads.wait_for_end(seconds(1)); });
 }
 
-Result<configuration::Version> ConfigState::read_cache_file() const {
+Result<> ConfigState::read_cache_file(configuration::FollowerOptions& options) const {
   constexpr size_t kMaxFileMiB = 2;  // a version and its header
-  TRY(check_replaceable(cache_file_));
-  const std::string file = TRY(os::read_whole_file(cache_file_, kMaxFileMiB));
-  const configuration::CachedVersion cached = TRY(configuration::decode_cache_file(*keys_, file));
-  configuration::Parsed parsed = TRY(adopt_config_value(engine(), run_config_parser(*parser_, cached.bytes)));
-  return configuration::Version{cached.id, Blob(cached.bytes), std::move(parsed)};
+  const Result<std::string> file = cache_file_->read(kMaxFileMiB);
+  if (!file && file.error().code == Code::NotFound) return {};
+  if (!file) {
+    options.earlier_version = configuration::kUnknownVersion;
+    return file.error();
+  }
+  const configuration::CachedVersion cached = TRY(configuration::decode_cache_file(*keys_, *file));
+  Result<configuration::Parsed> parsed = adopt_config_value(engine(), run_config_parser(*parser_, cached.bytes));
+  if (parsed) {
+    options.initial = {cached.id, Blob(cached.bytes), *std::move(parsed)};
+    return {};
+  }
+  if (configuration::is_temporary(parsed.error())) options.unparsed = {cached.id, Blob(cached.bytes), nullptr};
+  return parsed.error();
 }
 
-Result<configuration::FollowerOptions> ConfigState::follower_options(ConfigOptions options) const {
+Result<configuration::FollowerOptions> ConfigState::follower_options(const Setup& setup) const {
+  const ConfigOptions& options = setup.options;
   configuration::FollowerOptions out{.name = options.program.empty() ? process_name() : options.program,
                                      .token = os::random_seed(),
-                                     .parse_timeout = Wait(options.parse_timeout).limit()};
+                                     .parse_timeout = Wait(options.parse_timeout).limit(),
+                                     .earlier_version = setup.earlier_version};
   if (options.fallback) {
     Result<configuration::Parsed> parsed = adopt_config_value(engine(), run_config_parser(*parser_, *options.fallback));
     if (!parsed) return fail(Code::Invalid, "the parser rejects the fallback: " + parsed.error().message);
     out.initial = {{}, Blob(*options.fallback), *std::move(parsed)};
   }
-  if (cache_file_.empty() || ::access(cache_file_.c_str(), F_OK) != 0) return out;
-  if (Result<configuration::Version> cached = read_cache_file()) {
-    out.initial = *std::move(cached);
-  } else {
-    out.cache_warning = fmt::format("the cache file {} was not used: {}", cache_file_, cached.error().message);
+  if (cache_file_ == nullptr) return out;
+  cache_file_->remove_abandoned_drafts();
+  const Result<> cached = read_cache_file(out);
+  if (!cached) {
+    out.cache_warning = fmt::format("the cache file {} was not used: {}", options.cache_file, cached.error().message);
   }
   return out;
 }
@@ -251,7 +275,7 @@ configuration::Follower::Handlers ConfigState::handlers(ConfigCallback on_change
   const std::weak_ptr<Engine> weak = session_->shared_engine();
   configuration::Follower::Handlers out;
   out.use = [latest = latest_](const configuration::Version& version, bool canary) { latest->set(version, canary); };
-  out.on_readiness = [latest = latest_](const std::string& missing) { latest->set_missing(missing); };
+  out.on_readiness = [latest = latest_](const Result<>& ready) { latest->set_ready(ready); };
   out.parse = [weak, threads = threads_, parser = parser_, cancelled = cancelled_](const Blob& bytes,
                                                                                    Done<configuration::Parsed> done) {
     return threads.start([weak, parser, cancelled, bytes, done = std::move(done)]() mutable {
@@ -273,26 +297,42 @@ configuration::Follower::Handlers ConfigState::handlers(ConfigCallback on_change
       });
     };
   }
-  if (cache_file_.empty()) return out;
-  out.store = [weak, threads = threads_, keys = *keys_, path = cache_file_](const configuration::Version& version,
+  if (cache_file_ == nullptr) return out;
+  out.store = [weak, threads = threads_, keys = *keys_, file = cache_file_](const configuration::Version& version,
                                                                             Done<void> done) {
     const auto answer = [weak, done = std::make_shared<Done<void>>(std::move(done))](const Result<>& written) {
       if (const auto owner = weak.lock()) owner->post([done, written](client::Api&) { (*done)(written); });
     };
-    const Result<> started = threads.start([answer, keys, path, id = version.id, bytes = version.bytes] {
-      answer(replace_file(path, configuration::encode_cache_file(keys, {id, bytes}), S_IRUSR | S_IWUSR));
+    const Result<> started = threads.start([answer, keys, file, id = version.id, bytes = version.bytes] {
+      const auto replaced = file->replace(configuration::encode_cache_file(keys, {id, bytes}));
+      answer(replaced ? Result<>() : replaced.error());
     });
     if (!started) answer(started);
   };
   return out;
 }
 
+ConfigBase follow_for_file(const Session& session, std::string_view name, FileFollower follower) {
+  ConfigState::Setup setup{.options = std::move(follower.options), .earlier_version = follower.earlier_version};
+  setup.parser = [check = std::move(follower.check)](std::string_view bytes) -> Result<ConfigValue> {
+    TRY(check(bytes));
+    return ConfigValue(std::make_shared<const std::string>(bytes));
+  };
+  setup.on_change = [on_change = std::move(follower.on_change)](const ConfigValue& value, int64_t version) {
+    on_change(std::static_pointer_cast<const std::string>(value), version);
+  };
+  return ConfigState::handle_of(std::make_shared<ConfigState>(Access::state(session), name, std::move(setup)));
+}
+
 }  // namespace library
 
 ConfigBase::ConfigBase(const Session& session, std::string_view name, Parse parse, ConfigOptions options,
                        Notify on_change)
-    : state_(std::make_shared<library::ConfigState>(library::Access::state(session), name, std::move(parse),
-                                                    std::move(options), std::move(on_change))) {}
+    : state_(std::make_shared<library::ConfigState>(
+          library::Access::state(session), name,
+          library::ConfigState::Setup{std::move(parse), std::move(options), std::move(on_change)})) {}
+
+ConfigBase::ConfigBase(std::shared_ptr<library::ConfigState> state) : state_(std::move(state)) {}
 
 Result<> ConfigBase::wait_ready(const Wait& wait) const { return state_->wait_ready(wait); }
 ConfigBase::Value ConfigBase::value() const { return state_->latest().value; }

@@ -4,6 +4,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <atomic>
 #include <chrono>
 #include <cstdlib>
 #include <future>
@@ -112,6 +113,29 @@ TEST_F(LibraryConfigTest, DamagedCacheFileIsReplacedAndUnwritableOneIsReported) 
     EXPECT_EQ(follower.warning.starts_with("cannot write"), follower.program == "u") << follower.warning;
   }
   EXPECT_EQ(*unwritable.current(), 2);
+}
+
+TEST_F(LibraryConfigTest, LackOfMemoryAtAStartCausesNoOlderVersionThanTheCachedOne) {
+  ASSERT_TRUE(admin.push("1"));
+  ASSERT_TRUE(admin.push("2"));
+  ASSERT_TRUE(Config<int>(client, "/c", parse_number, {.cache_file = file}).wait_ready(60s));
+  const auto parser = [calls = std::make_shared<std::atomic<int>>()](std::string_view bytes) {
+    if (bytes == "2" && ++*calls <= 2) throw std::bad_alloc();
+    return parse_number(bytes);
+  };
+  const Config<int> config(client, "/c", parser, {.cache_file = file});
+  ASSERT_TRUE(config.wait_ready(60s));
+  EXPECT_EQ(*config.current(), 2);
+  EXPECT_TRUE(os::read_whole_file(file)->ends_with("}\n2"));
+}
+
+TEST_F(LibraryConfigTest, CacheFileKeepsItsModeAfterADeletion) {
+  ASSERT_TRUE(library::replace_file(file, "", 0400));
+  const Config<int> config(client, "/c", parse_number, {.cache_file = file, .fallback = "0"});
+  ASSERT_TRUE(config.wait_ready(60s));
+  ::unlink(file.c_str());
+  ASSERT_TRUE(admin.push("1"));
+  EXPECT_EQ(library::read_rights(file)->mode, 0400u);
 }
 
 TEST_F(LibraryConfigTest, CallbackMayFailACanaryAndSeesTheReturn) {

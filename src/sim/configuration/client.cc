@@ -53,6 +53,7 @@ class ConfigClient final : public Workload {
     std::string name;
     std::string poison;
     std::optional<configuration::Version> cache_file;
+    Instant overloaded_until;  // until then, half of the calls of the parser fail with a temporary error
     std::optional<client::Session> session;
     std::optional<configuration::Follower> follower;
   };
@@ -70,25 +71,56 @@ class ConfigClient final : public Workload {
     slot.poison = record_.running[slot.name] = draw_poison();
     verify::ConfigProgram& program = record_.programs[slot.name];
     configuration::FollowerOptions options{.name = slot.name, .token = rng_.next(), .parse_timeout = kParseTimeout};
-    if (slot.cache_file && rng_.chance(1, 2) && config_parser_accepts(slot.poison, slot.cache_file->bytes)) {
-      options.initial = slot.cache_file;
-      program.accepted[std::string(slot.cache_file->bytes.view())] = now();
-      count("path: start from a cache file");
-    }
+    if (rng_.chance(1, 4)) slot.cache_file.reset();
+    if (slot.cache_file) inherit_file(slot, program, options);
+    slot.overloaded_until = now() + (rng_.chance(1, 4) ? milliseconds(rng_.between(0, 1000)) : Duration::zero());
     slot.follower.emplace(*slot.session, simulated_config_keys(), std::move(options), handlers(slot, program));
     later(milliseconds(10), rng_.chance(1, 3) ? seconds(15) : seconds(2), [this, &slot] {
       if (!stopping_) restart(slot);
     });
   }
 
+  // Passes the predecessor's file to the follower, in the ways of `witan config follow` and of Config.
+  void inherit_file(const Slot& slot, verify::ConfigProgram& program, configuration::FollowerOptions& options) {
+    const configuration::Version& file = *slot.cache_file;
+    program.inherited = file.id.number;
+    if (rng_.chance(1, 3)) {
+      options.earlier_version = configuration::kUnknownVersion;
+      count("path: start with a followed file");
+    } else if (rng_.chance(1, 3)) {
+      options.unparsed = file;
+      count("path: start with an unparsed cache file");
+    } else if (config_parser_accepts(slot.poison, file.bytes)) {
+      options.initial = file;
+      program.accepted[std::string(file.bytes.view())] = now();
+      count("path: start from a cache file");
+    } else {
+      program.rejected[std::string(file.bytes.view())] = now();
+    }
+  }
+
+  // Returns the verdict of a parser, and records the verdict.
+  Result<configuration::Parsed> judge(verify::ConfigProgram& program, const std::string& poison, const Blob& bytes) {
+    if (!config_parser_accepts(poison, bytes)) {
+      program.rejected.try_emplace(std::string(bytes.view()), now());
+      return Error{Code::Invalid, "poison"};
+    }
+    program.accepted.try_emplace(std::string(bytes.view()), now());
+    return configuration::Parsed();
+  }
+
   configuration::Follower::Handlers handlers(Slot& slot, verify::ConfigProgram& program) {
     configuration::Follower::Handlers out;
-    out.parse = [this, &program, poison = slot.poison](const Blob& bytes, auto done) -> Result<> {
+    out.parse = [this, &program, &slot](const Blob& bytes, auto done) -> Result<> {
       const Duration longest = rng_.chance(1, 100) ? 2 * kParseTimeout : milliseconds(20);
-      later(Duration::zero(), longest, [this, &program, poison, bytes, done = std::move(done)]() mutable {
-        if (!config_parser_accepts(poison, bytes)) return done(Error{Code::Invalid, "poison"});
-        program.accepted.try_emplace(std::string(bytes.view()), now());
-        done(configuration::Parsed());
+      if (now() < slot.overloaded_until && rng_.chance(1, 2)) {
+        count("path: temporary error of a parser");
+        if (rng_.chance(1, 4)) return fail(Code::Exhausted, "no thread");
+        later(Duration::zero(), longest, [done = std::move(done)]() mutable { done(Error{Code::Io, "overloaded"}); });
+        return {};
+      }
+      later(Duration::zero(), longest, [this, &program, poison = slot.poison, bytes, done = std::move(done)]() mutable {
+        done(judge(program, poison, bytes));
       });
       return {};
     };
@@ -103,10 +135,12 @@ class ConfigClient final : public Workload {
       });
     };
     out.store = [this, &slot](const configuration::Version& version, Function<void(Result<>)> done) {
-      slot.cache_file = version;
-      later(Duration::zero(), milliseconds(10), [done = std::move(done)]() mutable { done({}); });
+      const bool disk_full = !stopping_ && rng_.chance(1, 30);
+      if (!disk_full) slot.cache_file = version;
+      const Result<> written = disk_full ? Error{Code::Io, "the disk is full"} : Result<>();
+      later(Duration::zero(), milliseconds(10), [written, done = std::move(done)]() mutable { done(written); });
     };
-    out.on_readiness = [](const std::string&) {};
+    out.on_readiness = [](const Result<>&) {};
     return out;
   }
 

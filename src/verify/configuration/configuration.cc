@@ -12,6 +12,11 @@ bool config_accepted_by(const ConfigProgram& program, const std::string& bytes, 
   return found != program.accepted.end() && found->second <= when;
 }
 
+bool config_rejected_by(const ConfigProgram& program, const std::string& bytes, Instant when) {
+  const auto found = program.rejected.find(bytes);
+  return found != program.rejected.end() && found->second <= when;
+}
+
 // The newest version first.
 std::vector<int64_t> kept_config_versions(const ConfigHistory& history) {
   std::vector<int64_t> kept;
@@ -39,6 +44,9 @@ void check_config_uses(const ConfigHistory& history, const std::string& name, co
       findings.add("activated", what + ", which was not activated");
     } else if (use.version < newest) {
       findings.add("backwards", fmt::format("{}, after version {}", what, newest));
+    } else if (use.version < program.inherited &&
+               !config_rejected_by(program, history.versions.at(program.inherited).bytes, use.when)) {
+      findings.add("restart", fmt::format("{}, but its file had version {}", what, program.inherited));
     }
     if (!use.canary) newest = std::max(newest, use.version);
   }

@@ -3,6 +3,7 @@
 //   whole      a program uses only the bytes of an offered version, and only after its parser has accepted the bytes
 //   activated  outside a canary, a program uses only activated versions
 //   backwards  outside a canary, a program never changes to an older version
+//   restart    a program uses an older version than its predecessor only after its parser has rejected the newer one
 //   canary     a program tries a version only after a push has chosen canaries for the version
 //   newest     at rest, a program uses the newest kept version that its parser accepts
 //   report     at rest, the report of a program names the version in use, and a rejection of the active version
@@ -48,7 +49,9 @@ struct ConfigProgram {
 
   std::map<std::string, Instant> accepted;  // bytes -> when the parser first accepted them
   std::vector<ConfigUse> uses;
-  std::optional<Rest> rest;  // nothing: the program has ended
+  std::optional<Rest> rest;                   // nothing: the program has ended
+  int64_t inherited = 0;                      // the version in the file that the predecessor has left; 0: none
+  std::map<std::string, Instant> rejected{};  // like `accepted`; a temporary error is no rejection
 };
 
 struct ConfigPush {

@@ -47,6 +47,15 @@ TEST(ConfigurationChecker, RejectsWrongUses) {
   EXPECT_EQ(broken_by([](auto& h) { h.programs["early"].uses[1] = {3, "three", false, {31}}; }), Rules{"backwards"});
 }
 
+TEST(ConfigurationChecker, AllowsAnOlderVersionAfterARestartOnlyAfterARejection) {
+  EXPECT_EQ(broken_by([](auto& h) { h.programs["late"].inherited = 3; }), Rules{"restart"});
+  const auto rejected = [](ConfigHistory& history) {
+    history.programs["late"].inherited = 3;
+    history.programs["late"].rejected["three"] = {39};
+  };
+  EXPECT_EQ(broken_by(rejected), Rules());
+}
+
 TEST(ConfigurationChecker, RejectsAWrongStateAtRest) {
   EXPECT_EQ(broken_by([](auto& h) { h.programs["late"].rest->acceptable.insert("three"); }), Rules{"newest"});
   EXPECT_EQ(broken_by([](auto& h) { h.programs["early"].rest->reported = 1; }), Rules{"report"});
