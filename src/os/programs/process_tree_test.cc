@@ -2,9 +2,11 @@
 
 #include <fcntl.h>
 #include <gtest/gtest.h>
+#include <poll.h>
 #include <signal.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
-#include <sys/wait.h>
+#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -26,7 +28,7 @@ constexpr Duration kLong = std::chrono::hours(1);
 // Starts three processes that ignore SIGTERM and print their ids: in the process group, in a group of its own, and an
 // orphan in a session of its own. Each one ends by itself after the time limit of the tests.
 const std::string kFamily = R"(
-  stay='trap "" TERM; echo $$; exec sleep 900'
+  stay='trap "" TERM; echo $$; exec sleep 900 2>&1'
   sh -c "$stay" &
   read next
   bash -c 'set -m; sh -c "$0" &' "$stay"
@@ -47,6 +49,7 @@ class Script {
     ::close(output_[1]);
   }
   ~Script() {
+    tree.reset();  // At the end of its input, the script would exit by itself and leave its daemons.
     for (const int end : {input_[0], input_[1], output_[0]}) ::close(end);
   }
 
@@ -125,6 +128,23 @@ TEST(ProcessTree, LimitAndDestructorKillAllDescendantsWithoutNotice) {
   destroyed.start_family();
   destroyed.tree.reset();
   EXPECT_EQ(destroyed.line(), "");
+}
+
+TEST(ProcessTree, ProgramThatExitsAfterTheDeathOfItsOwnerLeavesNoProcess) {
+  Script script(kFamily + "kill -STOP $PPID; echo $PPID; read next", {.survivors = Survivors::All});
+  script.start_family();
+  const pid_t program = script.tree->wait_for(Phase::Running).group;
+  const Descriptor handle(static_cast<int>(::syscall(SYS_pidfd_open, program, 0)));
+  ASSERT_TRUE(handle.valid());
+  script.proceed();
+  const pid_t watchdog = std::stoi(script.line());
+  ::shutdown(script.tree->descriptor(), SHUT_WR);  // as at the death of this process
+  script.proceed();
+  pollfd exited{.fd = handle.get(), .events = POLLIN};
+  ::poll(&exited, 1, -1);
+  ::kill(watchdog, SIGCONT);
+  script.end();
+  EXPECT_EQ(script.survivors(), "nnn");
 }
 
 TEST(ProcessTree, ProgramWithoutTimeNeverRuns) {

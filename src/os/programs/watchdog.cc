@@ -90,8 +90,8 @@ class Watchdog {
   // Takes all waiting orders, so that advance() sees the newest deadline.
   void read_orders();
   void obey(const WatchdogOrder& order);
-  // Selects the stage that follows the end of the program. `how` is the status of waitpid().
-  void on_program_ended(int how);
+  // Selects the stage that follows if the program has ended in the stage Watching.
+  void on_program_ended();
   // Changes the stage when its time or its work is over.
   void advance();
   void enter(Stage stage, Duration longest);
@@ -184,7 +184,9 @@ void Watchdog::reap() {
       report(ProgramStatus::Phase::Running);
     } else {
       read_signals();  // The program may have sent a signal as its last action.
-      on_program_ended(how);
+      program_reaped_ = true;
+      status_.ended_by = WIFSIGNALED(how) ? WTERMSIG(how) : 0;
+      status_.exit_code = WIFSIGNALED(how) ? kSignalExitBase + WTERMSIG(how) : WEXITSTATUS(how);
     }
   }
 }
@@ -221,18 +223,14 @@ void Watchdog::obey(const WatchdogOrder& order) {
       if (order.signal == SIGTERM) group_has_sigterm_ = true;
       break;
     case WatchdogOrder::Kind::Stop:
-      if (stage_ != Stage::Watching) break;
+      if (stage_ != Stage::Watching || program_reaped_) break;
       status_.stopped = true;
       begin_stop();
       break;
   }
 }
 
-void Watchdog::on_program_ended(int how) {
-  program_reaped_ = true;
-  status_.ended_by = WIFSIGNALED(how) ? WTERMSIG(how) : 0;
-  status_.exit_code = WIFSIGNALED(how) ? kSignalExitBase + WTERMSIG(how) : WEXITSTATUS(how);
-  if (stage_ != Stage::Watching) return;
+void Watchdog::on_program_ended() {
   const bool lacks_success = rules_.survivors == Survivors::DaemonsAfterSuccess && status_.exit_code != 0;
   if (asked_to_end_ || status_.ended_by != 0 || lacks_success) {
     begin_stop();
@@ -247,9 +245,13 @@ void Watchdog::advance() {
   if (!has_children_) stage_ = Stage::Done;
   const Instant now = watchdog_now();
   const bool time_is_up = !owner_connected_ || now >= std::min(deadline_, stage_end_);
+  // 1. The owner dies. 2. The program exits, because its pipes are closed. 3. The watchdog sees both events at once.
+  // Test: ProcessTree.ProgramThatExitsAfterTheDeathOfItsOwnerLeavesNoProcess
   if ((stage_ == Stage::Watching || stage_ == Stage::Stopping) && time_is_up) {
     if (!program_reaped_) status_.stopped = true;
     enter(Stage::KillingAll, kKillTime);
+  } else if (stage_ == Stage::Watching && program_reaped_) {
+    on_program_ended();
   } else if (stage_ == Stage::Detaching && (time_is_up || group_is_empty())) {
     enter(Stage::KillingGroup, kKillTime);
   }
