@@ -1,5 +1,6 @@
 #include "discovery/configured.h"
 
+#include <algorithm>
 #include <set>
 #include <utility>
 
@@ -16,7 +17,7 @@ constexpr size_t kRecordsInStep = 16;  // of up to 64 KiB each, so that a step s
 
 AgentNode node_of_files(const View& view) {
   AgentNode node = agent_node(view, {.address = "127.0.0.1"});
-  node.origin = std::string(registry::kOriginFile) + view.options().name;
+  node.origin = origin_of_files(view);
   return node;
 }
 
@@ -54,14 +55,67 @@ struct DefinedIds {
   std::set<std::string> checks;
 };
 
-// True for a record of the files that is on another node or has no definition. A record without an origin counts if it
-// has a defined id and the address of this process, because it would otherwise stay beside the defined record.
+// True if a session depends on a stored check of the node.
+bool has_dependent_session(const View& view, std::string_view node) {
+  return std::ranges::any_of(view.catalog().checks_on(node), [&](const registry::CheckPtr& check) {
+    return check->source.writable() && !view.dependents(check->source.key).empty();
+  });
+}
+
+enum class Tidying : uint8_t { Keep, Move, Delete };
+
+// A record without an origin belongs to the files if it has a defined id and the address of this process, because it
+// would otherwise stay beside the defined record.
 template <class Record>
-bool is_left_over(const Record& record, const View& view, const AgentNode& own, const std::set<std::string>& defined) {
-  const bool here = absl::EqualsIgnoreCase(record.node, own.name);
-  if (record.origin == own.origin) return !here || !defined.contains(registry::segment(record.id));
-  return view.options().own_node && !here && record.origin.empty() && record.node_address == own.address &&
-         defined.contains(registry::segment(record.id));
+Tidying tidying_of(const Record& record, const View& view, const AgentNode& own, const std::set<std::string>& defined) {
+  const bool has_own_origin = record.origin == own.origin;
+  const bool has_own_address = view.options().own_node && record.node_address == own.address;
+  if (!has_own_origin && !(record.origin.empty() && has_own_address)) return Tidying::Keep;
+  if (!defined.contains(registry::segment(record.id))) return has_own_origin ? Tidying::Delete : Tidying::Keep;
+  if (absl::EqualsIgnoreCase(record.node, own.name)) return Tidying::Keep;
+  return has_own_address && has_dependent_session(view, record.node) ? Tidying::Keep : Tidying::Move;
+}
+
+// Returns a copy of the record for the node of this process.
+template <class Record>
+Record on_own_node(Record record, const AgentNode& own) {
+  record.node = own.name;
+  record.node_address = own.address;
+  return record;
+}
+
+Result<> move_check(Draft& draft, const AgentNode& own, const registry::Check& check) {
+  if (!find_check(draft, own.name, check.id)) TRY(put_check(draft, on_own_node(check, own)));
+  delete_check(draft, check.node, check.id);
+  return {};
+}
+
+// Also moves the checks that no file defines, such as the maintenance of the instance.
+Result<> move_service(Draft& draft, const AgentNode& own, const registry::Service& service) {
+  if (!find_service(draft, own.name, service.id)) TRY(put_service(draft, on_own_node(service, own)));
+  for (const registry::CheckPtr& check : draft.view().catalog().checks_of(service.node, service.id)) {
+    TRY(move_check(draft, own, *check));
+  }
+  delete_service(draft, service.node, service.id);
+  return {};
+}
+
+// The node of a definition after tidy_records(): the former node if the record has stayed there.
+AgentNode node_of_definition(const View& view, const AgentNode& own, const Registration& registration) {
+  const Caller local{.address = "127.0.0.1"};
+  AgentNode node;
+  if (registration.service) {
+    node = node_of_service(view, local, registration.service->id);
+  } else if (const registry::Check& check = registration.checks.at(0).check; !check.service_id.empty()) {
+    node = node_of_service(view, local, check.service_id);
+  } else {
+    node = node_of_check(view, local, check.id);
+  }
+  // Members with one address shared the records on one of their nodes. That member takes the records over.
+  const auto has_node = [&](const registry::Member& member) { return absl::EqualsIgnoreCase(member.name, node.name); };
+  if (std::ranges::any_of(view.membership().members, has_node)) return own;
+  node.origin = own.origin;
+  return node;
 }
 
 // Gives a record of this process's node the present address of the node.
@@ -83,11 +137,16 @@ bool is_final(const Error& error) {
 }
 
 // Returns true if work may be left.
-bool tidy_records(Draft& draft, const AgentNode& own, const DefinedIds& defined) {
+Result<bool> tidy_records(Draft& draft, const AgentNode& own, const DefinedIds& defined) {
   const View& view = draft.view();
   size_t changes = 0;
   for (const registry::ServicePtr& service : view.catalog().services()) {
-    if (is_left_over(*service, view, own, defined.services)) {
+    const Tidying tidying = tidying_of(*service, view, own, defined.services);
+    if (tidying == Tidying::Move) {
+      TRY(move_service(draft, own, *service));
+      return true;  // the checks may have filled the step
+    }
+    if (tidying == Tidying::Delete) {
       delete_service(draft, service->node, service->id);
       ++changes;
     } else if (follow_address(draft, own, *service)) {
@@ -96,7 +155,12 @@ bool tidy_records(Draft& draft, const AgentNode& own, const DefinedIds& defined)
     if (changes == kRecordsInStep) return true;
   }
   for (const registry::CheckPtr& check : view.catalog().checks()) {
-    if (is_left_over(*check, view, own, defined.checks)) {
+    const Tidying tidying = tidying_of(*check, view, own, defined.checks);
+    // The check of an instance moves only with the instance.
+    if (tidying == Tidying::Move && check->service_id.empty()) {
+      TRY(move_check(draft, own, *check));
+      ++changes;
+    } else if (tidying == Tidying::Delete) {
       delete_check(draft, check->node, check->id);
       ++changes;
     } else if (follow_address(draft, own, *check)) {
@@ -167,15 +231,22 @@ void Configured::run_step() {
 Result<> Configured::plan(Draft& draft) {
   const AgentNode own = node_of_files(draft.view());
   step_has_more_ = false;
-  if (step_ >= 2) return register_on(draft, own, registrations_[step_ - 2]);
+  if (step_ >= 2) {
+    const Registration& registration = registrations_[step_ - 2];
+    return register_on(draft, node_of_definition(draft.view(), own, registration), registration);
+  }
   if (step_ == 1) {
-    step_has_more_ = tidy_records(draft, own, DefinedIds(registrations_));
+    step_has_more_ = TRY(tidy_records(draft, own, DefinedIds(registrations_)));
     return {};
   }
   Scripts scripts;
   for (const Registration& registration : registrations_) {
     for (const CheckDefinition& one : registration.checks) {
-      if (!one.command.empty()) scripts[registry::check_key(own.name, one.check.id)] = one.command;
+      if (one.command.empty()) continue;
+      // The next step decides whether the check stays on a former node.
+      const AgentNode present = node_of_definition(draft.view(), own, registration);
+      scripts[registry::check_key(present.name, one.check.id)] = one.command;
+      scripts[registry::check_key(own.name, one.check.id)] = one.command;
     }
   }
   on_scripts_(std::move(scripts));

@@ -2,6 +2,10 @@
 //
 // The records have the origin "file:<name>", so a record of this origin without a definition is deleted. Each
 // definition is one transaction, because the size of a transaction is limited.
+//
+// The release 2e35ca0 chose the node by the address of the process, so defined records may be on a *former node*. They
+// move to the node of the process with the status of their checks. While a session depends on a check of the former
+// node, they stay there, because a session cannot change its node.
 #pragma once
 
 #include <cstddef>
@@ -37,7 +41,7 @@ class Configured {
   bool settled() const { return step_ == steps(); }
 
  private:
-  // Step 0 writes the node, step 1 deletes, and each further step registers one definition.
+  // Step 0 writes the node, step 1 deletes and moves, and each further step registers one definition.
   size_t steps() const { return 2 + registrations_.size(); }
   void run_step();
   Result<> plan(Draft& draft);

@@ -92,5 +92,73 @@ TEST_F(ConfiguredFiles, WorkIsRepeatedAfterAFailureWithTheLatestDefinitions) {
   EXPECT_NE(catalog().service("n1", "c"), nullptr);
 }
 
+// The records that the release 2e35ca0 has stored for the same files.
+struct FormerNode : ConfiguredFiles {
+  static constexpr const char* kFormer = "10.0.0.1:8301";
+
+  void store_on(const std::string& node) {
+    ASSERT_TRUE(commit([&](Draft& draft) -> Result<> {
+      std::vector<Registration> registrations = TRY(parse_definitions(files));
+      for (Registration& registration : registrations) {
+        for (CheckDefinition& one : registration.checks) one.check.status = registry::Status::Passing;
+        TRY(register_on(draft, {node, "10.0.0.1"}, registration));
+      }
+      return {};
+    }));
+  }
+  void add_session(const std::string& node, const std::string& check_id) {
+    put(session_key("s"), encode(Session{.id = "s", .node = node, .node_checks = {check_id}}));
+  }
+
+  const Definitions files{.services = {R"({"Name":"db","Check":{"TTL":"1h"}})"},
+                          .checks = {R"({"Name":"disk","Args":["true"],"Interval":"1s"})",
+                                     R"({"Name":"port","ServiceID":"db","TCP":"localhost:1","Interval":"1s"})"}};
+};
+
+TEST_F(FormerNode, RecordsMoveWithTheirStatusAndWithTheChecksOfCallers) {
+  store_on(kFormer);
+  put(registry::Check{.node = kFormer, .id = "added", .service_id = "db"});
+  ASSERT_TRUE(set(files));
+  EXPECT_EQ(catalog().node(kFormer), nullptr);
+  for (const char* id : {"service:db", "disk", "port"}) EXPECT_EQ(check("n1", id)->status, registry::Status::Passing);
+  EXPECT_TRUE(view().find(heartbeat_key(*check("n1", "service:db"))));
+  EXPECT_NE(check("n1", "added"), nullptr);
+}
+
+TEST_F(FormerNode, RecordsStayWhileASessionDependsOnACheck) {
+  store_on(kFormer);
+  for (const char* id : {"service:db", "disk", "port"}) {
+    add_session(kFormer, id);
+    ASSERT_TRUE(set(files));
+    EXPECT_NE(view().session("s"), nullptr) << id;
+    EXPECT_EQ(node_of_check(view(), {.address = "127.0.0.1"}, id).name, kFormer);
+    EXPECT_EQ(check("n1", id), nullptr);
+    EXPECT_TRUE(scripts.contains(registry::check_key(kFormer, "disk")));
+  }
+  erase(session_key("s"));
+  ASSERT_TRUE(set(files));
+  EXPECT_EQ(catalog().node(kFormer), nullptr);
+  EXPECT_EQ(catalog().instances("db").at(0).status(), registry::Status::Passing);
+}
+
+TEST_F(FormerNode, RecordThatHasStayedEndsWithItsDefinition) {
+  store_on(kFormer);
+  add_session(kFormer, "service:db");
+  ASSERT_TRUE(set(files));
+  ASSERT_TRUE(set({}));
+  EXPECT_EQ(catalog().node(kFormer), nullptr);
+  EXPECT_EQ(view().session("s"), nullptr);
+}
+
+TEST_F(FormerNode, SessionStaysOnTheNodeOfAnotherMemberWithTheSameAddress) {
+  client.set_members({client.members_now[0], {.id = MemberId(8), .name = "n2", .peer_urls = {"http://10.0.0.1:2"}}});
+  store_on("n2");
+  add_session("n2", "service:db");
+  ASSERT_TRUE(set(files));
+  EXPECT_NE(view().session("s"), nullptr);
+  EXPECT_EQ(check("n2", "service:db")->origin, "");
+  EXPECT_NE(check("n1", "service:db"), nullptr);
+}
+
 }  // namespace
 }  // namespace witan::discovery

@@ -26,7 +26,8 @@ auto entries_by_address(const View& view, const Caller& caller, Find find) {
   for (const registry::NodePtr& node : view.catalog().nodes_at(address)) {
     if (absl::EqualsIgnoreCase(node->name, view.options().name)) continue;
     for (auto& entry : find(node->name)) {
-      if (entry && entry->origin.empty() && entry->node_address == address) found.push_back(std::move(entry));
+      if (!entry || entry->node_address != address) continue;
+      if (entry->origin.empty() || entry->origin == origin_of_files(view)) found.push_back(std::move(entry));
     }
   }
   return found;
@@ -50,6 +51,8 @@ auto entries_of_caller(const View& view, const Caller& caller, Find find) {
 }
 
 }  // namespace
+
+std::string origin_of_files(const View& view) { return std::string(registry::kOriginFile) + view.options().name; }
 
 AgentNode agent_node(const View& view, const Caller& caller) {
   const Options& options = view.options();

@@ -23,6 +23,9 @@ struct AgentNode {
   std::string origin;  // for the records that are registered on the node
 };
 
+// The origin of the records that the files of this process define.
+std::string origin_of_files(const View& view);
+
 // The node for new entries. A caller on loopback has the address of this member.
 AgentNode agent_node(const View& view, const Caller& caller);
 // The node that has the caller's entry with this id, or else agent_node().
