@@ -15,7 +15,16 @@ class Module:
 BELOW_API = ("base", "env", "auth", "wire")
 API_USES = (*BELOW_API, "proto", "api/common")
 # The client interface of node: client.h, and the headers of the types in it.
-NODE_CLIENT = ("client", "state_client", "caller", "outcome", "change_listener", "member_change", "member_status")
+NODE_CLIENT = (
+    "client",
+    "state_client",
+    "caller",
+    "requester",
+    "outcome",
+    "change_listener",
+    "member_change",
+    "member_status",
+)
 API_SEES = (*(f"node/{name}.h" for name in NODE_CLIENT), "store/command.h", "store/types.h", "store/acl.h")
 STATE_SEES = tuple(name for name in API_SEES if name != "node/client.h")
 REGISTRY = ("registry", "mesh", "discovery", "checks", "dns")

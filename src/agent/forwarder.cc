@@ -67,13 +67,14 @@ struct Forwarder::Exchange {
   std::string token;
   Blob bytes;  // of any other request
   bool reads = false;
-  QueryOptions options;  // the defaults, unless the route is a blocking query
+  node::Requester requester;  // only for a write
+  QueryOptions options;       // the defaults, unless the route is a blocking query
   Instant wait_until;
   std::string answer_key;  // empty: the request has no last known answer
   bool keeps_answer = false;
   Duration oldest_usable{};
   std::unique_ptr<env::Operation> request;
-  env::Timer timer;  // gives the last known answer
+  env::Timer timer;  // gives the last known answer, or withdraws a write
 };
 
 Forwarder::Forwarder(env::Loop& loop, Link& link, LastAnswers& answers, const Access& access, api::AnswerMemory memory)
@@ -86,6 +87,7 @@ void Forwarder::forward(api::HttpServer& server, api::HttpKey key, const wire::H
                         const api::consul::Routed& routed) {
   Exchange& exchange = *(exchanges_[key.connection] = std::make_unique<Exchange>(loop_, server, key));
   exchange.route = routed.route;
+  exchange.requester = routed.request.author.requester;
   exchange.token = access_.or_default(routed.request.credentials.token);
   exchange.reads = http.method == "GET" || http.method == "HEAD";
   exchange.wait_until = loop_.now();
@@ -112,7 +114,8 @@ void Forwarder::send(Exchange& exchange) {
       (route.read != nullptr && route.scope == nullptr) || route.show != nullptr || route.wait != nullptr;
   Link::Request request{.repeatable = exchange.reads || route.repeatable,
                         .needs_leader = !exchange.options.stale() && !from_view,
-                        .wait = std::max(exchange.wait_until - loop_.now(), Duration::zero())};
+                        .wait = std::max(exchange.wait_until - loop_.now(), Duration::zero()),
+                        .requester = exchange.requester};
   if (route.path == "/v1/snapshot") request.wait = kLongestSnapshot;
   if (exchange.options.stale()) request.patience += request.wait;
   // The first value of a parameter counts, and a wait of zero would mean the default.
@@ -205,7 +208,12 @@ Forwarder::Exchange* Forwarder::find(api::HttpKey key) {
 
 void Forwarder::end_wait(api::HttpKey key) {
   Exchange* const exchange = find(key);
-  if (exchange == nullptr || exchange->wait_until <= loop_.now()) return;
+  if (exchange == nullptr) return;
+  if (exchange->requester.may_have_left()) {
+    return exchange->timer.start(api::consul::time_to_withdraw(exchange->requester),
+                                 [this, exchange] { on_answer(*exchange, api::consul::withdrawn()); });
+  }
+  if (exchange->wait_until <= loop_.now()) return;
   exchange->wait_until = loop_.now();
   send(*exchange);
 }

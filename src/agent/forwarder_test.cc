@@ -129,5 +129,27 @@ TEST_F(Forwarding, SilentMemberDelaysAStaleReadByASecond) {
   EXPECT_LE(loop.now() - before, seconds(1));
 }
 
+TEST_F(Forwarding, WriteThatWaitsForAMemberIsDroppedWhenItsClientLeaves) {  // core P6
+  kill_members();
+  const auto early = send(*agent, "PUT kv/early", "1");
+  const auto late = send(*agent, "PUT kv/late", "1");
+  const auto patient = send(*agent, "PUT kv/patient", "1");
+  loop.run_for(milliseconds(50));
+  early.wire->handler->on_input_ended();
+  loop.run_for(milliseconds(100));
+  late.wire->handler->on_input_ended();
+  open_port("m.1");
+  EXPECT_EQ(await(patient).body, "true");
+  loop.run_for(seconds(10));
+  EXPECT_EQ(early.answer().status, 500);
+  EXPECT_EQ(call("GET kv/?keys").body, R"(["patient"])");
+}
+
+TEST_F(Forwarding, HalfClosedClientGetsTheAnswerToItsWrite) {
+  const auto write = send(*agent, "PUT kv/a", "1");
+  write.wire->handler->on_input_ended();
+  EXPECT_EQ(await(write).body, "true");
+}
+
 }  // namespace
 }  // namespace witan::agent

@@ -71,6 +71,7 @@ class Link::Pending final : public env::Operation {
 
   void resend_in(Duration pause) {
     timer_.start(pause, [this] {
+      if (request_.requester.may_have_left()) return finish(fail(Code::Unavailable, "No cluster leader"));
       const Instant now = link_.loop_.now();
       const Instant stuck_since = std::max(created_, request_.needs_leader ? link_.leader_lost_at_ : link_.lost_at_);
       if (!can_send() && now > stuck_since + request_.patience) {

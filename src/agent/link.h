@@ -13,6 +13,7 @@
 #include "api/consul/member_client.h"
 #include "base/log.h"
 #include "base/rng.h"
+#include "node/requester.h"
 
 namespace witan::agent {
 
@@ -33,6 +34,8 @@ class Link {
     Duration wait{};           // for which the member may rightly keep the request
     // The request fails if no member takes it for this time. As in Consul, this outlasts an election.
     Duration patience = seconds(7);
+    // The request is not sent after a pause if its client may have left (core P6).
+    node::Requester requester{};
   };
 
   // Errors: Unavailable, if the request was certainly not applied; Unknown; Exhausted, for a large answer.

@@ -41,7 +41,8 @@ void LocalStore::answer(Value value, Done done) {
   loop_.post(guard_.wrap([value = std::move(value), done = std::move(done)]() mutable { done(std::move(value)); }));
 }
 
-void LocalStore::propose(const node::Caller& /*caller*/, const store::Body& body, Function<void(node::Outcome)> done) {
+void LocalStore::propose(const node::Caller& caller, const store::Body& body, Function<void(node::Outcome)> done) {
+  if (caller.requester.has_left()) return answer(node::abandoned(), std::move(done));
   answer(node::Done{apply(body)}, std::move(done));
 }
 

@@ -39,8 +39,9 @@ struct Visitor {
   bool is_user = true;     // may ask for the cluster's status, as in etcd's API
   // Without access control, the Consul port shows no more keys than Consul's API does. Otherwise empty.
   std::string confined_to;
+  node::Requester requester{};
 
-  node::Caller caller() const { return node::Caller::of(subject); }
+  node::Caller caller() const { return node::Caller::of(subject, requester); }
   bool may(auth::Verb verb, const store::KeyRange& range) const {
     return rights->allows(auth::Resource::Key, verb, {.begin = range.begin, .end = range.end});
   }

@@ -172,6 +172,7 @@ class Console::Impl final : private node::ChangeListener {
     const auth::Standing standing = access_.standing(*subject);
     Visitor visitor{.subject = std::move(*subject), .remote = request.peer.remote, .rights = standing.rights};
     visitor.is_user = api::is_user(standing);
+    visitor.requester = request.requester;
     if (request.port == api::PagePort::Consul && !access_.enabled()) confine(visitor);
     return visitor;
   }

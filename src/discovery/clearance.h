@@ -10,6 +10,7 @@
 #include "auth/judge.h"
 #include "base/result.h"
 #include "discovery/view.h"
+#include "node/requester.h"
 
 namespace witan::discovery {
 
@@ -69,6 +70,7 @@ struct Author {
   std::string subject{auth::kMemberSubject};
   std::vector<auth::Need> needs;
   uint32_t max_leases = 0;  // see store::LeaseGrant::max_owned
+  node::Requester requester{};
 };
 
 }  // namespace witan::discovery

@@ -131,7 +131,7 @@ void Committer::commit(WorkPtr work) {
 // Calls `applied`, starts a new attempt, or ends the work with an error.
 void Committer::propose(WorkPtr work, const store::Body& body, Function<void(WorkPtr, store::Revision)> applied) {
   const Author& author = work->draft->author();
-  node::Caller caller = node::Caller::of(author.subject);
+  node::Caller caller = node::Caller::of(author.subject, author.requester);
   if (client_.judge().enabled()) caller.needs = author.needs;
   auto on_outcome = [this, work = std::move(work), applied = std::move(applied)](const node::Outcome& outcome) mutable {
     if (failed_with(outcome, store::Reason::NoSpace) && work->draft->keeps_health() &&
@@ -143,6 +143,10 @@ void Committer::propose(WorkPtr work, const store::Body& body, Function<void(Wor
       return sync(std::move(work));
     }
     const Result<bool> result = was_applied(outcome, work->despite_quota());
+    // The lease of a dropped session could last for two days, and counts towards the limit of its user.
+    if (std::holds_alternative<node::NotApplied>(outcome)) {
+      for (const Lease lease : std::exchange(work->granted, {})) revoke(lease);
+    }
     if (!result) return work->done(result.error());
     *result ? applied(std::move(work), std::get<node::Done>(outcome).reply.revision) : sync(std::move(work));
   };

@@ -1,6 +1,8 @@
 // Tests of Draft and Committer.
 #include "discovery/committer.h"
 
+#include <optional>
+
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
@@ -157,6 +159,27 @@ TEST(Committer, RefusalOfTheLevelIsReportedAsTheQuota) {
     draft.keep_health([&] { draft.put("/consul/a", "v"); });
   });
   EXPECT_THAT(result.error().message, ::testing::ContainsRegex("memory quota.*needs feature level 5"));
+}
+
+TEST(Committer, AbandonedPlanIsNotRetriedAndLeavesNoLease) {  // core P6
+  // The client leaves before the transaction of the first attempt, or of the second one.
+  for (const int last_attempt : {1, 2}) {
+    TestRegistry t;
+    std::optional<node::RequesterSource> source(std::in_place);
+    const node::Requester requester = source->requester();
+    int attempts = 0;
+    EXPECT_FALSE(t.write([&](Draft& draft) {
+      draft.author().requester = requester;
+      draft.get("/consul/read");
+      draft.put("/consul/result", "v", seconds(60));
+      ++attempts;
+      if (attempts == last_attempt) return t.loop.post([&] { source.reset(); });
+      t.client.apply(store::Put{.key = "/consul/read", .value = "conflict"});
+    }));
+    EXPECT_EQ(attempts, last_attempt);
+    EXPECT_EQ(value_of(t, "/consul/result"), "missing");
+    EXPECT_THAT(t.client.store().leases(std::nullopt, SIZE_MAX), IsEmpty());
+  }
 }
 
 }  // namespace

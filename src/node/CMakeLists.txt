@@ -17,7 +17,7 @@ witan_module(
           state/replay_check.cc state/request_times.cc state/snapshots.cc state/state_machine.cc state/state_machine_snapshots.cc
           state/state_rebuild.cc state/subscribers.cc state/upkeep.cc
   HEADERS bootstrap.h caller.h calls.h change_listener.h client.h data_directory.h first_level.h identity.h
-          member_change.h member_status.h membership.h node.h observer.h outcome.h state_client.h survivor.h
+          member_change.h member_status.h membership.h node.h observer.h outcome.h requester.h state_client.h survivor.h
           api/local_client.h
           consensus/change_requests.h consensus/cluster_clock.h consensus/consensus.h consensus/leader_stats.h
           consensus/leadership_transfer.h consensus/log_end_query.h consensus/log_writer.h consensus/member_levels.h
@@ -33,7 +33,7 @@ witan_module(
           state/state_rebuild.h state/subscribers.h state/upkeep.h
           testing/cluster.h testing/fake_client.h testing/test_client.h testing/test_raft.h
   TESTS access_test.cc calls_test.cc change_test.cc data_directory_test.cc feature_level_test.cc first_level_test.cc
-        lease_end_test.cc membership_test.cc node_test.cc session_test.cc survivor_test.cc
+        lease_end_test.cc membership_test.cc node_test.cc requester_test.cc session_test.cc survivor_test.cc
         consensus/change_requests_test.cc consensus/cluster_clock_test.cc consensus/leader_stats_test.cc
         consensus/leadership_transfer_test.cc consensus/log_end_query_test.cc consensus/membership_server_test.cc
         consensus/proposal_appender_test.cc consensus/proposal_sender_test.cc consensus/raft_driver_test.cc

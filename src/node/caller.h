@@ -4,9 +4,11 @@
 #include <cstdint>
 #include <span>
 #include <string_view>
+#include <utility>
 #include <vector>
 
 #include "auth/judge.h"
+#include "node/requester.h"
 #include "store/types.h"
 
 namespace witan::node {
@@ -17,9 +19,15 @@ struct Caller {
   uint64_t generation = 0;
   std::vector<std::string_view> principals;  // see store::Header
   std::span<const auth::Need> needs;         // likewise; requires that access control is on
+  Requester requester{};                     // only for writes
 
   // `subject` must outlive the result.
   static Caller of(std::string_view subject) { return subject.empty() ? Caller() : Caller{.principals = {subject}}; }
+  static Caller of(std::string_view subject, Requester requester) {
+    Caller caller = of(subject);
+    caller.requester = std::move(requester);
+    return caller;
+  }
   // For the member's own work, which no client has asked for.
   static Caller member() { return of(auth::kMemberSubject); }
 };

@@ -26,6 +26,7 @@ struct Status {
   bool is_learner = false;
   int64_t bytes_in_use = 0;     // accounted by the store
   int64_t bytes_allocated = 0;  // data directory: log and snapshots
+  int64_t counted_bytes = 0;    // towards the quota (core S3)
   int64_t quota_bytes = 0;      // 0: none
   std::vector<store::AlarmChange> alarms;
 };

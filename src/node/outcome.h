@@ -26,6 +26,8 @@ struct NotApplied {
   Refusal refusal = Refusal::Other;
   std::string message;
 };
+// The refusal of core P6. Only a client that has closed its sending side can still read this refusal.
+inline NotApplied abandoned() { return {Refusal::NoLeader, "the client left while its write waited for a leader"}; }
 // The command may have been applied, or may still be applied later.
 struct Unknown {
   enum class Why : uint8_t { Timeout, LeaderLost, ConnectionLost, Stopping } why = Why::Timeout;

@@ -56,6 +56,7 @@ class StateClient {
   // Replicates `body`. `done` runs after this member has applied the command. The views in the body are not needed
   // after the call. Without a leader the command waits for one. Only the creation or attachment of a session fails at
   // once, because the session's timeout runs and its client can connect to another member.
+  // The command is refused if Caller::requester gives up before the command has left this member (core P6).
   virtual void propose(const Caller& caller, const store::Body& body, Function<void(Outcome)> done) = 0;
   // Evaluates `body`, a Range or a Txn that contains only ranges, without the log. Long ranges are read in slices at
   // one revision.

@@ -1,5 +1,6 @@
 #include "api/common/http_server.h"
 
+#include <optional>
 #include <span>
 #include <utility>
 
@@ -35,10 +36,12 @@ class HttpServer::Connection final : private env::ConnectionHandler {
   }
 
   const env::PeerInfo& peer() const { return socket_->peer(); }
+  node::Requester requester() { return source_ ? source_->requester() : node::RequesterSource::departed(); }
 
   void answer(uint32_t request, const HttpResponse& response) {
     if (request != awaited_) return;
     awaited_ = 0;
+    source_.reset();
     if (times_ != nullptr) std::exchange(times_, nullptr)->add(server_.loop_.now() - timed_since_);
     if (!closing_) write(response);
   }
@@ -73,12 +76,14 @@ class HttpServer::Connection final : private env::ConnectionHandler {
     flush();
   }
   bool on_input_ended() override {
-    input_ended_ = true;
+    input_ended_ = server_.loop_.now();
+    if (source_) source_->end_input(*input_ended_, *input_ended_ - begun_);
     if (awaited_ != 0) server_.handler_.on_input_ended({id_, awaited_});
     return busy_ || closing_;
   }
   void on_closed(std::string_view /*reason*/) override {
     closing_ = true;
+    source_.reset();
     server_.connections_.remove_later(id_);
   }
 
@@ -97,6 +102,9 @@ class HttpServer::Connection final : private env::ConnectionHandler {
     head_ = request.method == "HEAD";
     if (++last_request_ == 0) ++last_request_;
     awaited_ = last_request_;
+    begun_ = server_.loop_.now();
+    source_.emplace();
+    if (input_ended_) source_->half_close(*input_ended_);
     server_.loop_.cancel(std::exchange(timer_, 0));
     socket_->pause_reading(decoder_.waiting() > 0);
     server_.handler_.on_request({id_, awaited_}, request);
@@ -174,7 +182,9 @@ class HttpServer::Connection final : private env::ConnectionHandler {
   bool head_ = false;        // the last request has the method HEAD
   bool stopping_ = false;
   bool closing_ = false;
-  bool input_ended_ = false;
+  std::optional<Instant> input_ended_;
+  std::optional<node::RequesterSource> source_;  // of the request `awaited_`, until the connection ends
+  Instant begun_;                                // of the last request
   env::TimerId timer_ = 0;
   env::DurationHistogram* times_ = nullptr;  // for the request `awaited_`; null: it is not timed
   Instant timed_since_;
@@ -197,6 +207,8 @@ void HttpServer::answer(HttpKey key, const HttpResponse& response) {
 void HttpServer::time(HttpKey key, env::DurationHistogram& times) { connections_.find(key.connection)->time(times); }
 
 const env::PeerInfo& HttpServer::peer(HttpKey key) const { return connections_.find(key.connection)->peer(); }
+
+node::Requester HttpServer::requester(HttpKey key) { return connections_.find(key.connection)->requester(); }
 
 void HttpServer::stop(Task done) {
   connections_.stop(options_.stop_grace, [](Connection& connection) { connection.stop(); }, std::move(done));

@@ -16,6 +16,7 @@
 #include "env/loop.h"
 #include "env/metrics.h"
 #include "env/network.h"
+#include "node/requester.h"
 #include "wire/http1.h"
 
 namespace witan::api {
@@ -83,6 +84,8 @@ class HttpServer {
   // The client of an unanswered request: "127.0.0.1:4711".
   const std::string& remote(HttpKey key) const { return peer(key).remote; }
   const env::PeerInfo& peer(HttpKey key) const;
+  // For the writes of an unanswered request. The requester leaves at the latest with the answer.
+  node::Requester requester(HttpKey key);
 
   // Refuses new connections and requests, and closes each connection after its request in progress was answered.
   // `done` runs on the loop when no connection is left, at the latest after HttpOptions::stop_grace.

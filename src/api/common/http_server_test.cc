@@ -182,6 +182,21 @@ TEST_F(HttpServerTest, ClientMayCloseItsSendingSideBeforeTheAnswer) {
   EXPECT_FALSE(client.connected());
 }
 
+TEST_F(HttpServerTest, OnlyAnEarlyEndOfTheInputMayBeAHalfClose) {  // core P6
+  for (const Duration wait : {seconds(0), seconds(1)}) {
+    HttpClient client(loop, server);
+    client.send(kGetA);
+    const node::Requester requester = server.requester(keys.back());
+    loop.run_for(wait);
+    EXPECT_FALSE(requester.may_have_left());
+    client.end_input();
+    EXPECT_TRUE(requester.may_have_left());
+    EXPECT_EQ(requester.has_left(), wait > seconds(0));
+    client.disconnect();
+    EXPECT_TRUE(requester.has_left());
+  }
+}
+
 TEST_F(HttpServerTest, MalformedRequestIsAnsweredAndTheConnectionClosed) {
   HttpClient client(loop, server);
   client.send("nonsense\r\n\r\n");

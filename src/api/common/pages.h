@@ -11,6 +11,7 @@
 #include "base/function.h"
 #include "env/loop.h"
 #include "env/network.h"
+#include "node/requester.h"
 #include "wire/http1.h"
 
 namespace witan::api {
@@ -31,6 +32,7 @@ struct PageRequest {
   std::string origin;
   std::string authorization;
   std::string body;
+  node::Requester requester{};
 };
 
 struct PageResponse {

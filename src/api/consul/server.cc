@@ -119,6 +119,7 @@ class Server::Impl final : public HttpHandler {
     if (!routed) return reply(key, std::move(routed.error()));
     const Route& route = *routed->route;
     Request& request = routed->request;
+    if (http.method != "GET" && http.method != "HEAD") request.author.requester = http_.requester(key);
     const bool may_block = request.target.has("index") || request.target.has("hash") || route.internal;
     if (!may_block) http_.time(key, http.method == "GET" ? read_times_ : write_times_);
     if (gate_.access().audits()) request.credentials.remote = http_.remote(key);
@@ -172,7 +173,8 @@ class Server::Impl final : public HttpHandler {
                         .host = std::string(http.header("host")),
                         .origin = std::string(http.header("origin")),
                         .authorization = std::string(http.header("authorization")),
-                        .body = http.body};
+                        .body = http.body,
+                        .requester = http_.requester(key)};
     parts_.pages->serve(context_.loop, std::move(request), context_.guard.wrap([this, key](const PageResponse& page) {
       http_.answer(key, {.status = page.status,
                          .content_type = page.content_type,

@@ -15,7 +15,7 @@ class Upstream {
   virtual LeafSource& leaf_source() = 0;
   // Answers a request whose route is not local. `server` outlives the work.
   virtual void forward(HttpServer& server, HttpKey key, const wire::Http1Request& http, const Routed& routed) = 0;
-  // As in Queries. Unknown keys are ignored.
+  // As in Queries. Unknown keys are ignored. A write is withdrawn if its client may have left.
   virtual void end_wait(HttpKey key) = 0;
   virtual void end_all_waits() = 0;
   virtual void cancel(HttpKey key) = 0;

@@ -46,11 +46,12 @@ void change_tables(Service& service, CallKey call, TableChanges::Plan plan) {
     if (tables.settings.enabled) service.access().enable(change);
     return plan(tables, change);
   };
-  service.access().changes().run(std::string(service.transport().subject(call)), std::move(with_secret),
-                                 [&service, call](const Result<>& changed) {
-                                   changed ? reply_with_header(service, call)
-                                           : service.fail(call, status_of_access(changed.error()));
-                                 });
+  service.access().changes().run(
+      std::string(service.transport().subject(call)), std::move(with_secret),
+      [&service, call](const Result<>& changed) {
+        changed ? reply_with_header(service, call) : service.fail(call, status_of_access(changed.error()));
+      },
+      service.transport().requester(call));
 }
 
 void read_tables(Service& service, CallKey call, Function<bool(const auth::User&)> is_own,

@@ -12,6 +12,7 @@
 #include "api/common/answer_memory.h"
 #include "api/etcd/errors.h"
 #include "base/chain.h"
+#include "node/requester.h"
 #include "wire/grpc.h"
 
 namespace witan::wire {
@@ -59,6 +60,10 @@ class Transport {
   // The caller (auth/judge.h) and its address. Valid until the next call of a function that is not const.
   virtual std::string_view subject(CallKey /*call*/) const { return {}; }
   virtual std::string_view remote(CallKey /*call*/) const { return {}; }
+  // True for a Watch call that was opened with an invalid token. Such a call has no rights.
+  virtual bool has_invalid_token(CallKey /*call*/) const { return false; }
+  // For the writes of the call. The requester leaves when the call ends.
+  virtual node::Requester requester(CallKey /*call*/) { return {}; }
   // The stream handler of an open call, null otherwise. Its type is the one that the method's `open` function creates.
   virtual StreamHandler* handler(CallKey call) = 0;
 };

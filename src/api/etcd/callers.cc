@@ -72,13 +72,17 @@ std::string names_target_of(std::string_view message) {
 
 }  // namespace
 
-std::optional<std::string> Callers::identify(const wire::Metadata& metadata) {
+std::optional<std::string> Callers::identify(const Method& method, const wire::Metadata& metadata) {
   constexpr std::string_view kBearer = "Bearer ";
   std::string_view token = wire::find_metadata(metadata, "token").value_or("");
   if (token.empty()) token = wire::find_metadata(metadata, "authorization").value_or("");
   if (token.starts_with(kBearer)) token.remove_prefix(kBearer.size());
   if (token.empty()) return certified_;
-  return access_.subject_of_any_token(token);
+  std::optional<std::string> subject = access_.subject_of_any_token(token);
+  // jetcd opens its stream of renewals again with the token that it has, and never logs in for this stream. An open
+  // stream outlives its token, too.
+  if (!subject && method.open == lease_keep_alive) return access_.subject_of_expired_token(token);
+  return subject;
 }
 
 std::optional<Error> Callers::admit(wire::StreamId stream, const Method& method, const wire::Metadata& metadata) {
@@ -86,7 +90,13 @@ std::optional<Error> Callers::admit(wire::StreamId stream, const Method& method,
   Open& call = open_[stream.value];
   call = {.method = &method, .subject = certified_, .audited = method.audited};
   if (!access_.enabled() || method.gate == Gate::Open) return std::nullopt;
-  std::optional<std::string> subject = identify(metadata);
+  std::optional<std::string> subject = identify(method, metadata);
+  // As in etcd, each watcher is refused inside the stream, because jetcd logs in again only after such a refusal.
+  if (!subject && method.open == watch_watch) {
+    call.subject.clear();
+    call.invalid_token = true;
+    return std::nullopt;
+  }
   if (!subject) return Error::InvalidAuthToken;
   call.subject = std::move(*subject);
   if (!access_.admit(call.subject)) return Error::UserRate;
@@ -139,6 +149,11 @@ Status Callers::end(wire::StreamId stream, const Status& status) {
   if (denied || call.audited)
     access_.audit({"etcd", name, call.subject, peer_.remote, call.target.value_or(""), outcome});
   return shown;
+}
+
+bool Callers::has_invalid_token(wire::StreamId stream) const {
+  const auto found = open_.find(stream.value);
+  return found != open_.end() && found->second.invalid_token;
 }
 
 std::string_view Callers::subject(wire::StreamId stream) const {

@@ -32,16 +32,20 @@ class Callers {
   }
 
   std::string_view subject(wire::StreamId stream) const;
+  // See Transport::has_invalid_token().
+  bool has_invalid_token(wire::StreamId stream) const;
 
  private:
   struct Open {
     const Method* method = nullptr;
     std::string subject;
     bool audited = false;
+    bool invalid_token = false;
     std::optional<std::string> target;  // none: no request has arrived
   };
 
-  std::optional<std::string> identify(const wire::Metadata& metadata);
+  // Returns the subject of a call; nullopt if its token is invalid.
+  std::optional<std::string> identify(const Method& method, const wire::Metadata& metadata);
 
   AccessControl& access_;
   const env::PeerInfo& peer_;

@@ -39,7 +39,7 @@ Response response_of(const Service& service, const std::vector<node::MemberInfo>
 template <class Response>
 void change(Service& service, CallKey call, node::MemberChange what) {
   service.client().change_members(
-      service.caller(call), std::move(what),
+      service.writer(call), std::move(what),
       [&service, call](const std::expected<node::MembersChanged, node::MemberFailure>& result) {
         if (!result) return service.fail(call, status_of(result.error()));
         service.reply(call, response_of<Response>(service, result->members, result->term));
@@ -54,7 +54,7 @@ void cluster_member_add(Service& service, CallKey call, std::string_view message
   auto urls = checked_member_urls({request.peerurls().begin(), request.peerurls().end()});
   if (!urls) return service.fail(call, Error::BadMemberUrls);
   service.client().change_members(
-      service.caller(call),
+      service.writer(call),
       node::AddMember{.peer_urls = stored_urls(service, std::move(*urls)), .learner = request.islearner()},
       [&service, call](const std::expected<node::MembersChanged, node::MemberFailure>& result) {
         if (!result) return service.fail(call, status_of(result.error()));

@@ -70,11 +70,15 @@ void Connection::on_bytes(std::string_view bytes) {
 }
 
 // Unary calls are still answered. Streams and waiting lock calls are cancelled, because the input of a client that died
-// ends in the same way, and a dead client must not be granted a lock.
+// ends in the same way, and a dead client must not be granted a lock. For the same reason, writes no longer wait for a
+// leader (core P6).
 bool Connection::on_input_ended() {
-  input_ended_ = true;
+  const Instant now = service_.loop().now();
+  input_ended_ = now;
+  for (auto& [stream, call] : calls_) call.source.end_input(now, now - call.received);
+  if (pages_ != nullptr) pages_->on_input_ended();
   end_streams({wire::GrpcStatus::Cancelled, "the client has ended its side of the connection"}, false);
-  close_by_ = std::min(close_by_, service_.loop().now() + kCloseWithin);
+  close_by_ = std::min(close_by_, now + kCloseWithin);
   flush();
   return true;
 }
@@ -176,6 +180,8 @@ void Connection::on_call(const wire::GrpcCall& call) {
   Call& entry = calls_[call.stream.value];
   entry.method = method;
   entry.require_leader = require_leader;
+  entry.received = received_;
+  if (input_ended_) entry.source.half_close(*input_ended_);
   if (method->open != nullptr) entry.handler = method->open(service_, CallKey{id_, call.stream});
 }
 
@@ -212,25 +218,23 @@ void Connection::on_message(wire::StreamId stream, std::string_view message) {
   const auto it = calls_.find(stream.value);
   if (it == calls_.end()) return;
   callers_.on_request(stream, message);
-  if (it->second.handler != nullptr) return it->second.handler->on_message(message);
-  const Method* method = it->second.method;
+  Call& call = it->second;
+  call.received = received_;
+  if (call.handler != nullptr) return call.handler->on_message(message);
+  if (call.has_request) return;
+  call.has_request = true;
+  const Method* method = call.method;
   if (reads_many(*method, message)) return begin_or_wait(stream, message);
-  // From here on a unary call needs only its key. A second message of the client is ignored.
-  calls_.erase(it);
   method->unary(service_, CallKey{id_, stream}, message);
 }
 
 void Connection::begin_or_wait(wire::StreamId stream, std::string_view message) {
-  Call& call = calls_.at(stream.value);
-  if (call.waits) return;  // a second message
   if (large_reads_.may_begin(unsent())) return begin_read(stream, message);
-  if (!large_reads_.wait(stream, message)) return finish(stream, status_of(Error::TooManyRequests));
-  call.waits = true;
+  if (!large_reads_.wait(stream, message)) finish(stream, status_of(Error::TooManyRequests));
 }
 
 void Connection::begin_read(wire::StreamId stream, std::string_view message) {
   const Method* method = calls_.at(stream.value).method;
-  calls_.erase(stream.value);
   large_reads_.begin(stream);
   method->unary(service_, CallKey{id_, stream}, message);
 }
@@ -246,7 +250,7 @@ void Connection::on_half_close(wire::StreamId stream) {
   const auto it = calls_.find(stream.value);
   if (it == calls_.end()) return;
   if (it->second.handler != nullptr) return it->second.handler->on_half_close();
-  if (it->second.waits) return;
+  if (it->second.has_request) return;
   finish(stream, {wire::GrpcStatus::Internal, "EOF"});  // a unary call without its request
 }
 
@@ -268,12 +272,19 @@ StreamHandler* Connection::handler(wire::StreamId stream) {
   return it == calls_.end() ? nullptr : it->second.handler.get();
 }
 
+node::Requester Connection::requester(wire::StreamId stream) {
+  const auto it = calls_.find(stream.value);
+  return it == calls_.end() ? node::RequesterSource::departed() : it->second.source.requester();
+}
+
 void Connection::end(wire::StreamId stream) {
   const auto it = calls_.find(stream.value);
   if (it == calls_.end()) return;
-  if (it->second.handler != nullptr) ended_.push_back(std::move(it->second.handler));
+  if (it->second.handler != nullptr) {
+    ended_.push_back(std::move(it->second.handler));
+    touched();
+  }
   calls_.erase(it);
-  touched();
 }
 
 // The calls with a handler, in order.

@@ -58,6 +58,8 @@ class Connection final : private env::ConnectionHandler, private wire::GrpcHandl
   void pause_reading(wire::StreamId stream, bool paused);
   StreamHandler* handler(wire::StreamId stream);
   std::string_view subject(wire::StreamId stream) const { return callers_.subject(stream); }
+  bool has_invalid_token(wire::StreamId stream) const { return callers_.has_invalid_token(stream); }
+  node::Requester requester(wire::StreamId stream);
   std::string_view remote() const { return socket_->peer().remote; }
 
   // Writes the session's output to the socket.
@@ -70,14 +72,15 @@ class Connection final : private env::ConnectionHandler, private wire::GrpcHandl
   void stop();
   // Bytes kept for this connection: output that was not taken, and requests that wait for that.
   size_t backlog() const;
-  size_t open_calls() const { return calls_.size(); }
 
  private:
   struct Call {
     const Method* method = nullptr;
     bool require_leader = false;
-    bool waits = false;                      // the request waits in large_reads_
+    bool has_request = false;                // of a unary call; a second message is ignored
     std::unique_ptr<StreamHandler> handler;  // null for unary calls
+    Instant received;                        // the arrival of the last message
+    node::RequesterSource source;
   };
 
   // env::ConnectionHandler
@@ -134,7 +137,7 @@ class Connection final : private env::ConnectionHandler, private wire::GrpcHandl
   bool in_turn_ = false;  // flush() runs at the end of this turn
   bool paused_ = false;
   bool closing_ = false;
-  bool input_ended_ = false;
+  std::optional<Instant> input_ended_;
   bool gone_ = false;
   env::TimerId timer_ = 0;
   Instant timer_at_ = Instant::never();

@@ -85,21 +85,21 @@ bool unwrap_guard(store::Reply& reply) {
 
 }  // namespace
 
-void propose_guarded(Service& service, CallKey call, store::Operation operation, Function<void(node::Done&)> done) {
+void propose_guarded(Service& service, CallKey call, store::Operation operation, Space space,
+                     Function<void(node::Done&)> done) {
   const DeleteGuard guard(operation);
   if (guard.needed()) {
     if (!guard.fits_into_command()) return service.fail(call, Error::TooManyOperations);
     operation = {guard.around(std::move(operation))};
   }
   const store::Body body = std::visit([](auto& what) { return store::Body(std::move(what)); }, operation.what);
-  service.client().propose(
-      service.caller(call), body,
-      [&service, call, guarded = guard.needed(), done = std::move(done)](node::Outcome outcome) mutable {
-        if (service.settle(call, outcome) == nullptr) return;
-        auto& result = std::get<node::Done>(outcome);
-        if (guarded && !unwrap_guard(result.reply)) return service.fail(call, Error::MemberKey);
-        done(result);
-      });
+  propose_within(space, service, call, body,
+                 [&service, call, guarded = guard.needed(), done = std::move(done)](node::Outcome outcome) mutable {
+                   if (service.settle(call, outcome) == nullptr) return;
+                   auto& result = std::get<node::Done>(outcome);
+                   if (guarded && !unwrap_guard(result.reply)) return service.fail(call, Error::MemberKey);
+                   done(result);
+                 });
 }
 
 }  // namespace witan::api::etcd

@@ -59,7 +59,7 @@ class Campaign final : public QueueCall {
     store::Txn txn;
     txn.compares.push_back(created_at(key(), created().value));
     txn.success.push_back({store::Put{.key = key(), .value = request_.value(), .lease = store::LeaseId(lease())}});
-    service().client().propose(service().caller(call()), txn, then([](QueueCall& self, const node::Done& done) {
+    service().client().propose(service().writer(call()), txn, then([](QueueCall& self, const node::Done& done) {
                                  if (!std::get<store::TxnResult>(done.reply.result).succeeded) {
                                    return self.leave(status_of(Error::NotElected));
                                  }
@@ -94,7 +94,7 @@ void proclaim(Service& service, CallKey call, const v3electionpb::ProclaimReques
   store::Txn txn;
   txn.compares.push_back(created_at(leader.key(), leader.rev()));
   txn.success.push_back({store::Put{.key = leader.key(), .value = request.value(), .lease = store::LeaseId(lease)}});
-  service.client().propose(service.caller(call), txn, [&service, call](const node::Outcome& outcome) {
+  service.client().propose(service.writer(call), txn, [&service, call](const node::Outcome& outcome) {
     const node::Done* done = settle_without_code(service, call, outcome);
     if (done == nullptr) return;
     if (!std::get<store::TxnResult>(done->reply.result).succeeded) return service.fail(call, Error::NotElected);
@@ -213,7 +213,7 @@ void resign(Service& service, CallKey call, const LeaderKey& leader) {
   store::Txn txn;
   txn.compares.push_back(created_at(leader.key(), leader.rev()));
   txn.success.push_back({store::DeleteRange{.range = {.begin = leader.key(), .single = true}}});
-  service.client().propose(service.caller(call), txn, [&service, call](const node::Outcome& outcome) {
+  service.client().propose(service.writer(call), txn, [&service, call](const node::Outcome& outcome) {
     const node::Done* done = settle_without_code(service, call, outcome);
     if (done == nullptr) return;
     v3electionpb::ResignResponse response;

@@ -97,6 +97,8 @@ constexpr ErrorRow kTable[] = {
     {Error::UserLeases, ResourceExhausted, "witan: this user has too many leases (--user-leases); revoke some first"},
     {Error::UserWatchers, ResourceExhausted,
      "witan: this user has too many watchers (--user-watchers); cancel some first"},
+    {Error::AccessEnabled, Unavailable,
+     "witan: access control was switched on; open the stream again with credentials"},
 };
 
 const ErrorRow& row_of(Error error) {

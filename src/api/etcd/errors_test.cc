@@ -93,6 +93,7 @@ constexpr Expected kExpected[] = {
     {Error::UserRate, 8, "witan: this user sends too many requests (--user-request-rate); try again later"},
     {Error::UserLeases, 8, "witan: this user has too many leases (--user-leases); revoke some first"},
     {Error::UserWatchers, 8, "witan: this user has too many watchers (--user-watchers); cancel some first"},
+    {Error::AccessEnabled, 14, "witan: access control was switched on; open the stream again with credentials"},
 };
 
 TEST(Errors, EveryRowHasEtcdsCodeAndText) {

@@ -65,7 +65,7 @@ void kv_put(Service& service, CallKey call, std::string_view message) {
   PutRequest request;
   if (!accept(service, call, message, request) || too_large(service, call, message)) return;
   if (request.prev_kv) {
-    service.client().propose(service.caller(call), lower(request),
+    service.client().propose(service.writer(call), lower(request),
                              [&service, call, key = std::string(request.key)](const node::Outcome& outcome) {
                                const node::Done* done = service.settle(call, outcome);
                                if (done == nullptr) return;
@@ -76,7 +76,7 @@ void kv_put(Service& service, CallKey call, std::string_view message) {
     return;
   }
   // The most frequent call: the captures fit into the callback without an allocation.
-  service.client().propose(service.caller(call), lower(request), [&service, call](const node::Outcome& outcome) {
+  service.client().propose(service.writer(call), lower(request), [&service, call](const node::Outcome& outcome) {
     const node::Done* done = service.settle(call, outcome);
     if (done == nullptr) return;
     std::string response;
@@ -88,7 +88,7 @@ void kv_put(Service& service, CallKey call, std::string_view message) {
 void kv_delete_range(Service& service, CallKey call, std::string_view message) {
   DeleteRequest request;
   if (!accept(service, call, message, request) || too_large(service, call, message)) return;
-  propose_guarded(service, call, {lower(request)}, [&service, call](node::Done& done) {
+  propose_guarded(service, call, {lower(request)}, Space::Quota, [&service, call](node::Done& done) {
     reply_delete(service, call, service.header(done.reply.revision, done.term),
                  std::move(std::get<store::DeleteResult>(done.reply.result)));
   });
@@ -119,7 +119,7 @@ void kv_txn(Service& service, CallKey call, std::string_view message) {
     return;
   }
   if (too_large(service, call, message)) return;
-  propose_guarded(service, call, {std::move(txn)},
+  propose_guarded(service, call, {std::move(txn)}, space_of(message),
                   [reply, shape = shape_of(request)](node::Done& done) mutable { reply(done, std::move(shape)); });
 }
 
@@ -129,7 +129,7 @@ void kv_compact(Service& service, CallKey call, std::string_view message) {
   // `physical` asks to wait until the space is freed. It is ignored, because readers see the compaction at once (core
   // S2) and no guarantee depends on when memory is freed.
   const store::Compact body{.revision = store::Revision(request.revision())};
-  service.client().propose(service.caller(call), body, [&service, call](const node::Outcome& outcome) {
+  service.client().propose(service.writer(call), body, [&service, call](const node::Outcome& outcome) {
     const node::Done* done = service.settle(call, outcome);
     if (done == nullptr) return;
     std::string response;

@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "api/etcd/handlers.h"
+#include "api/etcd/reserve.h"
 #include "proto/etcd/rpc.pb.h"
 
 namespace witan::api::etcd {
@@ -89,7 +90,7 @@ void lease_grant(Service& service, CallKey call, std::string_view message) {
   const store::LeaseGrant body{.id = store::LeaseId(request.id()),
                                .ttl_ms = ttl_ms(request.ttl()),
                                .max_owned = service.access().max_leases(service.transport().subject(call))};
-  service.client().propose(service.caller(call), body, [&service, call](const node::Outcome& outcome) {
+  propose_within(space_of(message), service, call, body, [&service, call](const node::Outcome& outcome) {
     const node::Done* done = service.settle(call, outcome);
     if (done == nullptr) return;
     const auto& result = std::get<store::LeaseGrantResult>(done->reply.result);
@@ -105,7 +106,7 @@ void lease_revoke(Service& service, CallKey call, std::string_view message) {
   etcdserverpb::LeaseRevokeRequest request;
   if (!service.parse(call, message, request)) return;
   const store::LeaseRevoke body{.id = store::LeaseId(request.id())};
-  service.client().propose(service.caller(call), body, [&service, call](const node::Outcome& outcome) {
+  service.client().propose(service.writer(call), body, [&service, call](const node::Outcome& outcome) {
     const node::Done* done = service.settle(call, outcome);
     if (done == nullptr) return;
     etcdserverpb::LeaseRevokeResponse response;

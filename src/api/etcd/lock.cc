@@ -55,7 +55,7 @@ void lock_unlock(Service& service, CallKey call, std::string_view message) {
   if (request.key().empty()) return service.fail(call, without_code(status_of(Error::EmptyKey)));
   if (!client_may_delete(request.key())) return service.fail(call, Error::MemberKey);
   const store::DeleteRange body{.range = {.begin = request.key(), .single = true}};
-  service.client().propose(service.caller(call), body, [&service, call](const node::Outcome& outcome) {
+  service.client().propose(service.writer(call), body, [&service, call](const node::Outcome& outcome) {
     const node::Done* done = settle_without_code(service, call, outcome);
     if (done == nullptr) return;
     v3lockpb::UnlockResponse response;

@@ -60,7 +60,7 @@ void list_alarms(Service& service, CallKey call, store::AlarmKind kind) {
 }
 
 void change_alarm(Service& service, CallKey call, const store::AlarmChange& change) {
-  service.client().propose(service.caller(call), change, [&service, call, change](const node::Outcome& outcome) {
+  service.client().propose(service.writer(call), change, [&service, call, change](const node::Outcome& outcome) {
     const node::Done* done = service.settle(call, outcome);
     if (done == nullptr) return;
     etcdserverpb::AlarmResponse response;

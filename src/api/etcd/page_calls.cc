@@ -45,12 +45,26 @@ void PageCalls::on_body_end(wire::StreamId stream) {
   auto request = incomplete_.extract(stream);
   if (request.empty()) return;
   ++passed_;
+  Awaited& awaited = awaited_[stream];
+  awaited.since = service_.loop().now();
+  request.mapped().requester = awaited.source.requester();
   service_.options().pages->serve(service_.loop(), std::move(request.mapped()),
                                   guard_.wrap([this, stream](const PageResponse& page) { respond(stream, page); }));
 }
 
+void PageCalls::on_cancel(wire::StreamId stream) {
+  incomplete_.erase(stream);
+  awaited_.erase(stream);
+}
+
+void PageCalls::on_input_ended() {
+  const Instant now = service_.loop().now();
+  for (auto& [stream, awaited] : awaited_) awaited.source.end_input(now, now - awaited.since);
+}
+
 void PageCalls::respond(wire::StreamId stream, const PageResponse& page) {
   --passed_;
+  awaited_.erase(stream);
   wire::PlainAnswer answer{.status = static_cast<int>(page.status),
                            .content_type = std::string(page.content_type),
                            .body = {},

@@ -19,11 +19,19 @@ class PageCalls final : public wire::PlainCallHandler {
   PageCalls(Service& service, uint32_t connection, const env::PeerInfo& peer)
       : service_(service), connection_(connection), peer_(peer) {}
 
+  // The client has closed its socket or its sending side.
+  void on_input_ended();
+
  private:
+  struct Awaited {
+    Instant since;
+    node::RequesterSource source;
+  };
+
   void on_call(const wire::PlainRequest& request) override;
   void on_body(wire::StreamId stream, std::string_view bytes) override;
   void on_body_end(wire::StreamId stream) override;
-  void on_cancel(wire::StreamId stream) override { incomplete_.erase(stream); }
+  void on_cancel(wire::StreamId stream) override;
   void on_writable(wire::StreamId /*stream*/) override {}
 
   void respond(wire::StreamId stream, const PageResponse& page);
@@ -33,7 +41,8 @@ class PageCalls final : public wire::PlainCallHandler {
   const uint32_t connection_;
   const env::PeerInfo& peer_;
   std::map<wire::StreamId, PageRequest> incomplete_;
-  size_t passed_ = 0;  // requests that the console has not answered yet
+  size_t passed_ = 0;                          // requests that the console has not answered yet
+  std::map<wire::StreamId, Awaited> awaited_;  // the passed requests that are not cancelled
   Guard guard_;
 };
 

@@ -38,7 +38,7 @@ Status without_code(Status status) { return {wire::GrpcStatus::Unknown, std::mov
 void with_session(Service& service, CallKey call, int64_t lease, Function<void(std::expected<int64_t, Status>)> then) {
   if (lease != 0) return then(lease);
   const uint32_t max_owned = service.access().max_leases(service.transport().subject(call));
-  service.client().propose(service.caller(call), store::LeaseGrant{.ttl_ms = kSessionTtlMs, .max_owned = max_owned},
+  service.client().propose(service.writer(call), store::LeaseGrant{.ttl_ms = kSessionTtlMs, .max_owned = max_owned},
                            [then = std::move(then)](const node::Outcome& outcome) mutable {
                              if (auto error = error_of(outcome)) {
                                return then(std::unexpected(without_code(*std::move(error))));
@@ -92,7 +92,7 @@ void QueueCall::put(int64_t lease, std::string_view value) {
   txn.success.push_back({prefix_.first_created()});
   txn.failure.push_back({store::Range{.range = own}});
   txn.failure.push_back({prefix_.first_created()});
-  service_.client().propose(service_.caller(call_), txn,
+  service_.client().propose(service_.writer(call_), txn,
                             [&service = service_, call = call_, key = key_](const node::Outcome& outcome) {
                               if (auto* self = static_cast<QueueCall*>(service.transport().handler(call)))
                                 return self->on_put(outcome);

@@ -74,6 +74,14 @@ std::string_view Server::remote(CallKey call) const {
   const Connection* c = find(call);
   return c == nullptr ? std::string_view() : c->remote();
 }
+bool Server::has_invalid_token(CallKey call) const {
+  const Connection* c = find(call);
+  return c != nullptr && c->has_invalid_token(call.stream);
+}
+node::Requester Server::requester(CallKey call) {
+  Connection* c = find(call);
+  return c == nullptr ? node::RequesterSource::departed() : c->requester(call.stream);
+}
 StreamHandler* Server::handler(CallKey call) {
   Connection* c = find(call);
   return c == nullptr ? nullptr : c->handler(call.stream);

@@ -55,6 +55,8 @@ class Server final : public FrontEnd, public Transport, public node::ChangeListe
   void pause_reading(CallKey call, bool paused) override;
   std::string_view subject(CallKey call) const override;
   std::string_view remote(CallKey call) const override;
+  bool has_invalid_token(CallKey call) const override;
+  node::Requester requester(CallKey call) override;
   StreamHandler* handler(CallKey call) override;
 
   // node::ChangeListener

@@ -64,6 +64,8 @@ class Peer {
       if (!moved) return;
     }
   }
+  // Passes the output of the client to the server, without running the loop.
+  void deliver() { wire_->handler->on_bytes(client.take_output()); }
   // The client closes its sending side and continues to read.
   void end_input() {
     wire_->handler->on_bytes(client.take_output());
@@ -465,6 +467,74 @@ TEST_F(ServerTest, AnAnswerBeyondGrpcsLimitFailsItsCallOnly) {
   const auto& answer = peer.call("/etcdserverpb.KV/Txn", txn);
   EXPECT_EQ(answer.status(), GrpcStatus::ResourceExhausted);
   EXPECT_EQ(peer.call(kPut, put_of("k", "v")).status(), GrpcStatus::Ok);
+}
+
+// ---- Abandoned writes (core P6)
+
+TEST_F(ServerTest, TheRequesterOfEachWriteLeavesWithItsCall) {
+  Peer peer(loop, server);
+  TxnRequest txn;
+  *txn.add_success()->mutable_request_put() = put_of("k", "v");
+  const std::string named = "\x0a\x01k";  // the first field of most requests is a key or a name
+  const std::pair<const char*, std::string> writes[] = {{kPut, named},
+                                                        {"/etcdserverpb.KV/DeleteRange", named},
+                                                        {"/etcdserverpb.KV/Txn", txn.SerializeAsString()},
+                                                        {"/etcdserverpb.KV/Compact", ""},
+                                                        {"/etcdserverpb.Lease/LeaseGrant", ""},
+                                                        {"/etcdserverpb.Lease/LeaseRevoke", ""},
+                                                        {"/v3lockpb.Lock/Lock", named},
+                                                        {"/v3lockpb.Lock/Unlock", named},
+                                                        {"/v3electionpb.Election/Campaign", "\x0a\x01x"},
+                                                        {"/v3electionpb.Election/Proclaim", "\x0a\x03\x12\x01k"},
+                                                        {"/v3electionpb.Election/Resign", "\x0a\x03\x12\x01k"}};
+  for (const auto& [path, request] : writes) {
+    client.requesters.clear();
+    peer.client.call(path, request);
+    peer.pump();
+    EXPECT_FALSE(client.requesters.empty()) << path;
+    for (const node::Requester& requester : client.requesters) EXPECT_TRUE(requester.has_left()) << path;
+  }
+}
+
+TEST_F(ServerTest, AResetCallChangesNoRoleAndAffectsNoOtherCall) {
+  client.change_access([](auth::Change&) {});
+  Peer peer(loop, server);
+  peer.pump();
+  const StreamId reset = peer.client.call("/etcdserverpb.Auth/RoleAdd", "\x0a\x01x");
+  peer.client.call("/etcdserverpb.Auth/RoleAdd", "\x0a\x01y");
+  peer.deliver();
+  peer.client.reset(reset);
+  peer.deliver();
+  peer.pump();
+  ASSERT_EQ(client.judge().tables().roles.size(), 1U);
+  EXPECT_EQ(client.judge().tables().roles[0].name, "y");
+}
+
+// ---- The reserve (core S3)
+
+TEST_F(ServerTest, OnlyRequestsForTheReservePassTheAlarmUntilTheReserveIsUsedUp) {
+  const std::string use_reserve = "\xc0\x3e\x01";
+  client.change_access([](auth::Change&) {});  // raises the feature level
+  Peer peer(loop, server);
+  TxnRequest txn;
+  *txn.add_success()->mutable_request_put() = put_of("k", "v");
+  const auto expect = [&](const std::string& field, GrpcStatus status) {
+    const StreamId write = peer.client.call("/etcdserverpb.KV/Txn", txn.SerializeAsString() + field);
+    const StreamId grant = peer.client.call("/etcdserverpb.Lease/LeaseGrant", field);
+    peer.pump();
+    EXPECT_EQ(peer.client.answer(write).status(), status);
+    EXPECT_EQ(peer.client.answer(grant).status(), status);
+  };
+  expect(use_reserve, GrpcStatus::Ok);
+  EXPECT_EQ(client.proposals, 2U);
+
+  client.apply(store::AlarmChange{.member = client.member_id(), .kind = store::AlarmKind::NoSpace, .active = true});
+  client.quota_bytes = 4000;  // the fake member uses 4096 bytes
+  expect("", GrpcStatus::ResourceExhausted);
+  expect(use_reserve, GrpcStatus::Ok);
+  client.quota_bytes = 3000;
+  expect(use_reserve, GrpcStatus::ResourceExhausted);
+  EXPECT_EQ(client.store().revision(), store::Revision(3));
 }
 
 }  // namespace

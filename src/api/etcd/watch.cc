@@ -23,10 +23,6 @@ constexpr size_t kCatchUpBytes = size_t{1} << 20;
 // Revisions per read of history, as many as in etcd (watchBatchMaxRevs), because clients hold a response in memory.
 constexpr size_t kCatchUpRevisions = 1000;
 
-bool may_watch(const auth::Standing& caller, const store::KeyRange& range) {
-  return caller.rights->allows(auth::Resource::Key, auth::Verb::Read, auth::Names{range.begin, range.end});
-}
-
 size_t response_size(std::span<const EventRef> events, bool with_previous) {
   size_t size = 64;  // header and other fields
   for (const EventRef& ref : events) size += ref.events->event(ref.change, with_previous).size();
@@ -40,7 +36,8 @@ std::unique_ptr<StreamHandler> watch_watch(Service& service, CallKey call) {
 }
 
 WatchStream::WatchStream(Service& service, CallKey call)
-    : service_(service), call_(call), share_(service.options().access.limits), expiry_(service.loop()) {
+    : service_(service), call_(call), access_enabled_(service.access().enabled()),
+      share_(service.options().access.limits), expiry_(service.loop()) {
   // As in etcd, each stream has a random interval, so that clients that connect together are not notified together.
   const Duration base = std::max<Duration>(service.options().progress_interval, milliseconds(100));
   progress_interval_ = base + Duration(service.rng().below(static_cast<uint64_t>(base.count() / 10 + 1)));
@@ -131,16 +128,36 @@ void WatchStream::refuse(std::string_view reason) {
   send_control(response);
 }
 
+bool WatchStream::has_invalid_token() const {
+  return service_.access().enabled() && service_.transport().has_invalid_token(call_);
+}
+
+bool WatchStream::may_watch(const auth::Standing& caller, const store::KeyRange& range) const {
+  if (has_invalid_token()) return false;
+  return caller.rights->allows(auth::Resource::Key, auth::Verb::Read, auth::Names{range.begin, range.end});
+}
+
 std::string WatchStream::deny(const store::KeyRange& range) {
   service_.access().audit(
       {"etcd", "Watch", subject(), service_.transport().remote(call_), range.begin, AuditRecord::Outcome::Denied});
   // etcd's clients compare the reason with the whole text of an error.
+  if (has_invalid_token()) {
+    return fmt::format("rpc error: code = Unauthenticated desc = {}", text_of(Error::InvalidAuthToken));
+  }
   return fmt::format("rpc error: code = {} desc = {}", subject().empty() ? "InvalidArgument" : "PermissionDenied",
                      text_of(denial_of(subject())));
 }
 
 void WatchStream::on_access() {
   const auth::Standing caller = standing();
+  const bool was_enabled = std::exchange(access_enabled_, service_.access().enabled());
+  const auto is_denied = [&](const auto& entry) { return !may_watch(caller, entry.second.range); };
+  // The client could not prove its user when it opened the stream. Clients close a cancelled watcher for good, but
+  // resume the watchers of a stream that ends as unavailable, and then send their credentials.
+  if (!was_enabled && std::ranges::any_of(watchers_, is_denied)) {
+    for (auto& [id, watcher] : watchers_) service_.watches().detach(std::exchange(watcher.attachment, 0));
+    return service_.fail(call_, Error::AccessEnabled);
+  }
   for (auto next = watchers_.begin(); next != watchers_.end();) {
     const Watcher& watcher = (next++)->second;
     if (!may_watch(caller, watcher.range)) cancel(watcher.id, deny(watcher.range));

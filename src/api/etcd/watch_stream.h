@@ -73,6 +73,10 @@ class WatchStream final : public StreamHandler, private ChangeSink {
 
   std::string_view subject() const { return service_.transport().subject(call_); }
   auth::Standing standing() const { return service_.access().standing(subject()); }
+  // True if access control is on, and the stream was opened with an invalid token.
+  bool has_invalid_token() const;
+  // True if the stream, whose standing() is `caller`, may read the whole range.
+  bool may_watch(const auth::Standing& caller, const store::KeyRange& range) const;
   // Records a denial, and returns the reason for the client.
   std::string deny(const store::KeyRange& range);
 
@@ -100,6 +104,7 @@ class WatchStream final : public StreamHandler, private ChangeSink {
   env::TimerId retry_ = 0;
   env::TimerId progress_timer_ = 0;
   Duration progress_interval_;
+  bool access_enabled_;  // at the start of the stream or the last on_access()
   WatcherShare share_;
   env::Timer expiry_;             // of a token of Consul
   std::vector<EventRef> wanted_;  // scratch

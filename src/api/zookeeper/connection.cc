@@ -66,6 +66,7 @@ bool Connection::on_input_ended() {
   if (stage_ == Stage::Fresh) return false;
   if (gone_ || stage_ == Stage::Closing) return true;
   input_ended_ = true;
+  if (requests_ != nullptr) requests_->on_input_ended();
   arm_timer(context_.loop.now() + kCloseWithin);
   flush();
   return true;

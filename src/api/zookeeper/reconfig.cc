@@ -179,7 +179,7 @@ void change_members(ReconfigTaskPtr task) {
   }
   t.log.info("{} requested a membership change: {} join, {} leave{}", t.caller.remote, t.change->joining.size(),
              t.change->leaving.size(), t.change->whole ? ", all others leave" : "");
-  t.client.change_members(node::Caller::of(subject), std::move(*t.change),
+  t.client.change_members(node::Caller::of(subject, t.caller.requester), std::move(*t.change),
                           [task = std::move(task)](std::expected<node::MembersChanged, node::MemberFailure> result) {
                             if (!result) return task->fail(error_of(result.error()));
                             task->done(Reconfigured{.members = std::move(*result), .config = std::move(task->config)});

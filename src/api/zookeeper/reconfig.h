@@ -29,6 +29,7 @@ struct ReconfigCaller {
   node::ProposalTicket last_write = 0;   // of the session
   const Identities& identities;          // used only while `connection` exists
   std::weak_ptr<const void> connection;  // if it expires before the change is proposed, the request is dropped
+  node::Requester requester;
 };
 
 struct Reconfigured {

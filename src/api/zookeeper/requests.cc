@@ -203,8 +203,10 @@ void Requests::handle(Number number, const MultiRequest& request) {
 
 void Requests::propose(Number number, const store::ZnodeTxn& txn) {
   if (context_.access.audits()) replies_.waiting(number)->path = paths_of(txn);
+  node::Caller writer = caller();
+  writer.requester = source_.requester();
   last_write_ = context_.client.propose_as(
-      caller(), txn, callback([this, number](const node::Outcome& outcome) { on_written(number, outcome); }));
+      writer, txn, callback([this, number](const node::Outcome& outcome) { on_written(number, outcome); }));
 }
 
 void Requests::on_written(Number number, const node::Outcome& outcome) {
@@ -412,6 +414,8 @@ void Requests::handle(Number number, const CloseSessionRequest& /*request*/) {
   replies_.end();
   if (session_.read_only) return replies_.fail_last(number, ErrorCode::Ok);
   closes_session_ = true;
+  // Clients close the socket without waiting for this reply. A dropped write would make the member refuse the close.
+  source_.detach();
   const store::LeaseRevoke revoke{
       .id = session_.id, .kind = store::LeaseKind::ZooKeeper, .generation = session_.generation};
   context_.client.propose_as(
@@ -432,7 +436,8 @@ void Requests::handle(Number number, const ReconfigRequest& request) {
                      .generation = session_.generation,
                      .last_write = last_write_,
                      .identities = authentication_.identities(),
-                     .connection = guard_.watch()};
+                     .connection = guard_.watch(),
+                     .requester = source_.requester()};
   reconfigure(context_.client, context_.log, std::move(who), request, callback([this, number](ReconfigResult result) {
                 audit("reconfig", "", result ? ErrorCode::Ok : result.error().value_or(ErrorCode::ConnectionLoss));
                 if (!result) return result.error() ? replies_.fail(number, *result.error()) : replies_.cut(number);

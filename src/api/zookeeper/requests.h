@@ -37,6 +37,8 @@ class Requests {
   void resume();
   // Updates the number of watches that counts against the limit of the user. Returns false above that limit.
   bool count_watches();
+  // The client has closed its socket or its sending side.
+  void on_input_ended() { source_.half_close(context_.loop.now()); }
   bool restores_watches() const { return restore_ != nullptr; }
   // The client has requested the end of its session.
   bool closes_session() const { return closes_session_; }
@@ -109,6 +111,8 @@ class Requests {
   Number restore_number_ = 0;              // its number
   bool restore_paused_ = false;
 
+  // One for all writes, so that no write of the session is proposed after a dropped one (core L5d).
+  node::RequesterSource source_;
   WatcherShare watchers_;
   env::Timer throttle_;
   env::TimerId refusal_timer_ = 0;  // runs until a wrong SASL token is answered

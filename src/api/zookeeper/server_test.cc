@@ -115,6 +115,22 @@ TEST_F(ServerTest, HalfClosedConnectionGetsItsReplies) {
   EXPECT_TRUE(peer->closed());
 }
 
+TEST_F(ServerTest, WritesAreAbandonedWithTheirConnectionUnlessACloseFollows) {  // core P6
+  for (const bool closes : {false, true}) {
+    const auto peer = join();
+    client.requesters.clear();
+    client.held = true;
+    peer->send(1, OpCode::Create, create("/a"));
+    peer->send(2, OpCode::Create, create("/b"));
+    if (closes) peer->send(3, OpCode::CloseSession, Record());
+    peer->pump();
+    peer->disconnect();
+    EXPECT_EQ(client.requesters.size(), closes ? 3U : 2U);
+    for (const node::Requester& requester : client.requesters) EXPECT_EQ(requester.may_have_left(), !closes);
+    client.release();
+  }
+}
+
 TEST_F(ServerTest, HalfClosedConnectionLosesItsWatches) {
   const auto peer = join();
   peer->call(OpCode::Exists, read_of("/a", true));

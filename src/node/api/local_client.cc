@@ -106,7 +106,8 @@ void LocalClient::propose(const Caller& caller, const store::Body& body, Functio
   }
   const bool at_once =
       std::holds_alternative<store::SessionOpen>(body) || std::holds_alternative<store::SessionAttach>(body);
-  submit(ProposalRequest{.command = std::move(command), .done = std::move(done), .at_once = at_once});
+  submit(ProposalRequest{
+      .command = std::move(command), .done = std::move(done), .at_once = at_once, .requester = caller.requester});
 }
 
 namespace {
@@ -137,7 +138,12 @@ ProposalTicket LocalClient::propose_as(const Caller& caller, const store::Body& 
                            .too_large = true});
     return 0;
   }
-  submit(ProposalRequest{std::move(command), std::move(done), caller.session, caller.generation, ++last_ticket_});
+  submit(ProposalRequest{.command = std::move(command),
+                         .done = std::move(done),
+                         .session = caller.session,
+                         .generation = caller.generation,
+                         .ticket = ++last_ticket_,
+                         .requester = caller.requester});
   return last_ticket_;
 }
 
@@ -188,6 +194,7 @@ void LocalClient::settled_members(Function<void(Answer<std::vector<MemberInfo>>)
 void LocalClient::change_members(const Caller& caller, MemberChange change,
                                  Function<void(std::expected<MembersChanged, MemberFailure>)> done) {
   if (!may_write(caller, auth::Resource::Operator)) return deny(loop_, std::move(done), MemberFailure::Denied);
+  if (caller.requester.has_given_up(view_.leader_since)) return deny(loop_, std::move(done), MemberFailure::NoLeader);
   ask(&QueryPort::change_members, std::move(change), std::move(done));
 }
 

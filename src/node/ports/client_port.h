@@ -33,6 +33,7 @@ struct ProposalRequest {
   ProposalTicket ticket = 0;
   bool too_large = false;  // `command` is empty: the proposal is refused, in order
   bool at_once = false;    // fails if there is no leader: see Client::propose
+  Requester requester{};
 };
 struct ReadRequest {
   Blob command;

@@ -56,6 +56,20 @@ void PendingProposals::hold(Proposal proposal) {
   }
 }
 
+std::vector<uint64_t> PendingProposals::take_abandoned() {
+  std::vector<uint64_t> abandoned;
+  for (Proposal& proposal : std::exchange(held_, {})) {
+    const PendingProposal* const pending = find(proposal.request);
+    if (pending == nullptr) continue;  // its deadline has passed
+    if (pending->requester.may_have_left()) {
+      abandoned.push_back(proposal.request);
+    } else {
+      held_.push_back(std::move(proposal));
+    }
+  }
+  return abandoned;
+}
+
 std::vector<Proposal> PendingProposals::take_held() {
   std::vector<Proposal> out = std::exchange(held_, {});
   std::erase_if(out, [this](const Proposal& proposal) {

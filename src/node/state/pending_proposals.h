@@ -13,7 +13,8 @@
 // In every state, the outcome is Done if this member applies the proposal. A replaced proposal is NotApplied. The
 // outcome is Unknown if a snapshot replaces the entries that may contain the proposal. At its deadline, a held proposal
 // is NotApplied, and a proposal in another state is Unknown. Ordered proposals are never sent a second time: they fail
-// instead of becoming held or unanswered (core L5d).
+// instead of becoming held or unanswered (core L5d). A held proposal is also NotApplied as soon as its client may have
+// left (core P6).
 #pragma once
 
 #include <cstdint>
@@ -46,6 +47,7 @@ class PendingProposals {
     uint64_t generation = 0;
     ProposalTicket ticket = 0;
     Arrival arrival{};
+    Requester requester{};
     std::vector<ReadRequest> then;  // reads that wait for the outcome
   };
 
@@ -63,6 +65,8 @@ class PendingProposals {
   // Held: the proposal is certainly not in the log, and waits for a leader.
   void hold(Proposal proposal);
   bool has_held() const { return !held_.empty(); }
+  // Returns the held requests whose clients may have left, and drops their commands. The caller resolves the requests.
+  std::vector<uint64_t> take_abandoned();
   // Returns the held proposals. The caller sends them.
   std::vector<Proposal> take_held();
 

@@ -19,6 +19,10 @@ void Proposer::propose(ClientId client, const Arrival& arrival, ProposalRequest 
   if (request.too_large) {
     return refuse(client, std::move(request), Refusal::TooLarge, "the command is larger than the request limit");
   }
+  if (request.requester.has_given_up(leader_since_)) {
+    NotApplied why = abandoned();
+    return refuse(client, std::move(request), why.refusal, std::move(why.message));
+  }
   if (const uint32_t needed = store::needed_level(request.command.view()); needed > parts_.store->level()) {
     return refuse(client, std::move(request), Refusal::Other,
                   fmt::format("the request needs feature level {}, and the cluster has level {}: upgrade "
@@ -40,7 +44,8 @@ void Proposer::propose(ClientId client, const Arrival& arrival, ProposalRequest 
                                         .session = request.session,
                                         .generation = request.generation,
                                         .ticket = request.ticket,
-                                        .arrival = arrival},
+                                        .arrival = arrival,
+                                        .requester = std::move(request.requester)},
                                        batch_deadline_);
   store::set_origin(request.command, store::Origin{options_.self, options_.incarnation, number});
   batch_.push_back(Proposal{number, std::move(request.command), ordered ? order_.epoch() : 0});
@@ -162,11 +167,15 @@ void Proposer::stop() {
 
 void Proposer::on_raft_status(const raft::Status& before, const raft::Status& now) {
   has_leader_ = now.leader != kNoMember;
-  if (before.leader != now.leader || before.term != now.term) fail_ordered();
+  if (before.leader != now.leader || before.term != now.term) {
+    if (has_leader_) leader_since_ = parts_.loop.now();
+    fail_ordered();
+  }
   send_held();
 }
 
 void Proposer::send_held() {
+  for (const uint64_t request : pending_.take_abandoned()) resolve(request, abandoned());
   if (!has_leader_) return;
   std::vector<Proposal> held = pending_.take_held();
   if (!held.empty()) consensus_->post(&ConsensusPort::propose, std::move(held));

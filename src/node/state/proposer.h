@@ -75,11 +75,12 @@ class Proposer final : public ProposalOutcomes {
 
   // Fails the proposals whose deadline has passed.
   void expire(Instant now);
-  // Sends the proposals that wait for a leader, if there is one.
+  // Sends the proposals that wait for a leader, if there is one. First fails those whose clients may have left.
   void send_held();
   // Fails all waiting proposals, and refuses later ones.
   void stop();
 
+  Instant leader_since() const { return leader_since_; }  // see View
   size_t pending() const { return pending_.size(); }
   uint64_t failed() const { return failed_; }  // since the start
 
@@ -96,6 +97,7 @@ class Proposer final : public ProposalOutcomes {
   raft::Index applied_;
   raft::Term applied_term_;
   bool has_leader_ = false;
+  Instant leader_since_;
   bool stopped_ = false;
   std::vector<Proposal> batch_;
   Instant batch_deadline_;

@@ -412,6 +412,7 @@ Status StateMachine::status() const {
                 .is_learner = members_.newest().is_learner(options_.self),
                 .bytes_in_use = usage.data_bytes + usage.history_bytes,
                 .bytes_allocated = std::max(usage.memory_bytes, usage.data_bytes + usage.history_bytes),
+                .counted_bytes = used_bytes(usage),
                 .quota_bytes = std::max<int64_t>(quota, 0),
                 .alarms = store_->alarms()};
 }

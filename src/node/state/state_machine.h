@@ -121,7 +121,11 @@ class StateMachine final : public StatePort, public RequestPort {
   ClientSnapshots& client_snapshots() { return client_snapshots_; }
   const raft::Status& raft_status() const { return raft_status_; }
   const KnownMembers& members() const { return members_; }
-  View view() const { return members_.view(raft_status_); }
+  View view() const {
+    View view = members_.view(raft_status_);
+    view.leader_since = proposer_.leader_since();
+    return view;
+  }
   Status status() const;
 
  private:

@@ -9,12 +9,6 @@
 namespace witan::node {
 namespace {
 
-// Bytes that count towards the quota. Data that compaction has hidden does not count, because it will be freed soon.
-int64_t used_bytes(const store::Usage& usage) {
-  constexpr int64_t kRowBytes = 120;  // of a lease or a directory, about
-  return usage.data_bytes + usage.history_bytes + kRowBytes * static_cast<int64_t>(usage.leases + usage.directories);
-}
-
 // Reduces the history before the data reaches the quota, but keeps enough for clients that read page by page.
 int64_t history_limit(const store::Store& store) {
   const store::Settings& settings = store.settings();
@@ -34,6 +28,11 @@ bool changes_settings(const store::SettingsChange& wanted, const store::Settings
 }
 
 }  // namespace
+
+int64_t used_bytes(const store::Usage& usage) {
+  constexpr int64_t kRowBytes = 120;  // of a lease or a directory, about
+  return usage.data_bytes + usage.history_bytes + kRowBytes * static_cast<int64_t>(usage.leases + usage.directories);
+}
 
 Upkeep::Upkeep(UpkeepOptions options, env::Loop& loop, Actions actions, Logger logger)
     : options_(std::move(options)), loop_(loop), actions_(std::move(actions)), logger_(std::move(logger)) {}

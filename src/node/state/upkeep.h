@@ -16,6 +16,9 @@
 
 namespace witan::node {
 
+// Bytes that count towards the quota. Data that compaction has hidden does not count, because it will be freed soon.
+int64_t used_bytes(const store::Usage& usage);
+
 struct UpkeepOptions {
   MemberId self;
   Duration auto_compaction = seconds(3600);  // age at which history is compacted; zero: only its size counts

@@ -107,6 +107,8 @@ void FakeClient::tell_sessions(const store::Body& body, const store::Reply& repl
 
 void FakeClient::propose(const Caller& caller, const store::Body& body, Function<void(Outcome)> done) {
   ++proposals;
+  requesters.push_back(caller.requester);
+  if (caller.requester.has_given_up(view_.leader_since)) next_outcome = abandoned();
   if (auto outcome = std::exchange(next_outcome, std::nullopt)) {
     return loop_.post([outcome = std::move(*outcome), done = std::move(done)]() mutable { done(std::move(outcome)); });
   }
@@ -131,6 +133,7 @@ void FakeClient::release() {
 
 ProposalTicket FakeClient::propose_as(const Caller& caller, const store::Body& body, Function<void(Outcome)> done) {
   ++proposals;
+  requesters.push_back(caller.requester);
   const ProposalTicket ticket = ++last_ticket_;
   // The caller's views are invalid after the call, but the command's bytes are not.
   const auto bytes = std::make_shared<const Blob>(encode_for(caller, body));
@@ -421,6 +424,7 @@ void FakeClient::status(Function<void(Status)> done) {
                 .is_learner = view_.is_learner,
                 .bytes_in_use = 4096,
                 .bytes_allocated = 8192,
+                .counted_bytes = 4096,
                 .quota_bytes = quota_bytes,
                 .alarms = store_.alarms()};
   loop_.post([status = std::move(status), done = std::move(done)]() mutable { done(std::move(status)); });

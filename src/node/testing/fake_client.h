@@ -53,6 +53,7 @@ class FakeClient final : public Client {
   // True if a change of `key` would wake the loop.
   bool wakes_for(std::string_view key) const;
   size_t proposals = 0;
+  std::vector<Requester> requesters;  // of every proposal
   size_t reads_linearizable = 0;
   size_t reads_local = 0;
   // While true, commands and reads of sessions are held back. release() executes them in order.

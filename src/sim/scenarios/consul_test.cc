@@ -115,5 +115,20 @@ TEST_F(Consul, ASessionEndsAfterTwiceItsTtl) {
   EXPECT_EQ(wait(other_).status, 404);
 }
 
+// Core P6. The write waits for its view, and is planned only after its client has left.
+TEST_F(Consul, AnAbandonedWriteIsNotProposedAfterAPartition) {
+  put("a");
+  const MachineId lonely = world_.follower();
+  world_.isolate(lonely);
+  other_.erase("a");
+  world_.run_for(milliseconds(300));
+  other_.disconnect();
+  world_.run_for(milliseconds(100));
+  world_.heal_network();
+  world_.run_for(seconds(10));
+  client_.read({.name = "a"});
+  EXPECT_EQ(wait(client_).status, 200);
+}
+
 }  // namespace
 }  // namespace witan::sim

@@ -124,5 +124,25 @@ TEST(Failover, ASessionThatReconnectsInTimeSurvivesALeaderFailure) {
   EXPECT_EQ(world.world().observer().lease_ends().size(), 0U);
 }
 
+// Core P6. The unlock would otherwise delete the key of a lock that the same lease has taken later.
+TEST(Failover, AnUnlockThatHasTimedOutDoesNotReleaseALaterLock) {
+  Scenario world;
+  const MachineId lonely = world.follower();
+  Client impatient = world.client(lonely);
+  Client patient = world.client(lonely);
+  Client other = world.client(world.leader());
+  impatient.put("lock", "first").expect_ok();
+  world.isolate(lonely);
+  world.run_for(seconds(3));
+  Answer kept = patient.put("kept", "1");
+  impatient.patience(milliseconds(500)).erase("lock").expect_unknown();
+  other.put("lock", "second").expect_ok();
+  world.run_for(milliseconds(100));
+  world.heal_network();
+  kept.expect_ok();
+  world.run_for(seconds(1));
+  other.get("lock").expect_value("second");
+}
+
 }  // namespace
 }  // namespace witan::sim

@@ -60,6 +60,10 @@ std::optional<std::string> AccessControl::subject_of_any_token(std::string_view 
   return standing(subject).known ? std::optional(std::move(subject)) : std::nullopt;
 }
 
+std::optional<std::string> AccessControl::subject_of_expired_token(std::string_view token) const {
+  return tokens_.verify_signature(judge().tables(), token);
+}
+
 bool is_user(const auth::Standing& caller) {
   const auto has_keys = [&](auth::Verb verb) { return caller.rights->allows_some(auth::Resource::Key, verb, {}); };
   return caller.owner != auth::kAnonymousOwner || has_keys(auth::Verb::Read) || has_keys(auth::Verb::Write);

@@ -65,6 +65,8 @@ class AccessControl {
   std::optional<std::string> subject_of_token(std::string_view token);
   // The subject of a login token, or of the secret of a token of Consul; nullopt if it is unknown or has expired.
   std::optional<std::string> subject_of_any_token(std::string_view token);
+  // The subject of a login token whose only fault may be its age.
+  std::optional<std::string> subject_of_expired_token(std::string_view token) const;
 
   // ---- Changes of the tables
   TableChanges& changes() { return changes_; }

@@ -70,10 +70,21 @@ std::optional<std::string> LoginTokens::verify(const auth::Tables& tables, std::
     known = verified_.emplace(token, std::move(*claims)).first;
   }
   Claims& claims = known->second;
+  if (claims.expires_at_ms <= now.ms) return std::nullopt;
+  std::optional<std::string> subject = subject_of(tables, claims);
+  if (subject && options_.jwt == nullptr) claims.expires_at_ms = now.ms + options_.token_ttl / milliseconds(1);
+  return subject;
+}
+
+std::optional<std::string> LoginTokens::verify_signature(const auth::Tables& tables, std::string_view token) const {
+  const std::optional<Claims> claims = read(tables, token);
+  return claims ? subject_of(tables, *claims) : std::nullopt;
+}
+
+std::optional<std::string> LoginTokens::subject_of(const auth::Tables& tables, const Claims& claims) {
   const auth::User* const user = tables.user(claims.user);
   // A member that lags may not know the last changes before the login. The store judges the subject again.
-  if (user == nullptr || user->credentials > claims.revision || claims.expires_at_ms <= now.ms) return std::nullopt;
-  if (options_.jwt == nullptr) claims.expires_at_ms = now.ms + options_.token_ttl / milliseconds(1);
+  if (user == nullptr || user->credentials > claims.revision) return std::nullopt;
   return auth::user_subject(user->name, user->credentials);
 }
 

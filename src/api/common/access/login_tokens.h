@@ -28,6 +28,8 @@ class LoginTokens {
   std::optional<std::string> issue(const auth::Tables& tables, std::string_view user, WallTime now) const;
   // Returns the subject; nullopt if the token is malformed, forged, expired, or older than the password.
   std::optional<std::string> verify(const auth::Tables& tables, std::string_view token, WallTime now);
+  // The same, but also for an expired token, which stays expired.
+  std::optional<std::string> verify_signature(const auth::Tables& tables, std::string_view token) const;
 
  private:
   struct Claims {
@@ -36,6 +38,8 @@ class LoginTokens {
     int64_t expires_at_ms = 0;
   };
 
+  // Nullopt if the user was deleted or has a new password.
+  static std::optional<std::string> subject_of(const auth::Tables& tables, const Claims& claims);
   std::optional<Claims> read(const auth::Tables& tables, std::string_view token) const;
 
   const AccessOptions& options_;

@@ -18,13 +18,14 @@ Error error_of_refusal(const node::NotApplied& refused) {
 
 }  // namespace
 
-void TableChanges::run(std::string subject, Plan plan, Function<void(Result<>)> done) {
+void TableChanges::run(std::string subject, Plan plan, Function<void(Result<>)> done, node::Requester requester) {
   if (queue_.size() >= kMaxQueuedChanges) {
     return loop_.post(guard_.wrap([done = std::move(done)]() mutable {
       done(fail(Code::Exhausted, "too many changes of users and rights are waiting; try again later"));
     }));
   }
-  queue_.push_back({std::move(subject), std::move(plan), std::move(done), loop_.now() + kChangeTimeout});
+  queue_.push_back(
+      {std::move(subject), std::move(plan), std::move(done), loop_.now() + kChangeTimeout, std::move(requester)});
   if (queue_.size() == 1) sync();
 }
 
@@ -50,7 +51,7 @@ void TableChanges::attempt() {
   if (Result<> planned = work.plan(judge.tables(), change); !planned) return finish(std::move(planned));
   const Blob bytes = auth::encode(change);
   if (bytes.view() == nothing.view()) return finish({});
-  client_.propose(node::Caller::of(work.subject), store::AccessChange{bytes},
+  client_.propose(node::Caller::of(work.subject, work.requester), store::AccessChange{bytes},
                   guard_.wrap([this](const node::Outcome& outcome) { on_outcome(outcome); }));
 }
 

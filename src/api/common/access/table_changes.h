@@ -29,7 +29,7 @@ class TableChanges {
   // `done` runs after the call has returned, and on success after the client's judge has the change. Errors: that of
   // the plan; Refused; Unavailable, without a leader; Exhausted, for full tables or a full queue; Unknown, if the
   // change may have been made.
-  void run(std::string subject, Plan plan, Function<void(Result<>)> done);
+  void run(std::string subject, Plan plan, Function<void(Result<>)> done, node::Requester requester = {});
 
  private:
   struct Work {
@@ -37,6 +37,7 @@ class TableChanges {
     Plan plan;
     Function<void(Result<>)> done;
     Instant deadline;
+    node::Requester requester;
   };
 
   void sync();

@@ -85,17 +85,19 @@ Clearance Gate::dns_clearance() {
 Result<> Gate::judge(const Route& route, Request& request) {
   const RouteGuard guard = guard_of(route);
   if (guard == for_everybody) {
-    request.author = {};
+    request.author = {.requester = request.author.requester};
     return is_pending() && route.path.starts_with("/v1/acl/") ? not_enabled_yet() : Result<>();
   }
   request.clearance = TRY(identify(request.credentials));
   const Clearance& clearance = request.clearance;
   if (!clearance.enforced()) {
-    request.author = {.subject = request.author.subject};
+    request.author = {.subject = request.author.subject, .requester = request.author.requester};
     return {};
   }
-  request.author = {clearance.limited(), clearance.subject, TRY(apply_guard(guard, request, clearance, live_.view())),
-                    route.path == "/v1/session/create" ? access_.max_leases(clearance.subject) : 0};
+  request.author.needs = TRY(apply_guard(guard, request, clearance, live_.view()));
+  request.author.limited = clearance.limited();
+  request.author.subject = clearance.subject;
+  request.author.max_leases = route.path == "/v1/session/create" ? access_.max_leases(clearance.subject) : 0;
   return {};
 }
 

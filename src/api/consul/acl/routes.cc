@@ -35,10 +35,12 @@ void run_acl_editor(AclEditor editor, const Request& request, Context& context, 
     if (reply->status == 200) purge_expired_tokens(call, change);
     return {};
   };
-  context.gate.access().changes().run(request.author.subject, std::move(plan),
-                                      [reply, respond = std::move(respond)](const Result<>& changed) mutable {
-                                        changed ? respond(std::move(*reply)) : respond(changed.error());
-                                      });
+  context.gate.access().changes().run(
+      request.author.subject, std::move(plan),
+      [reply, respond = std::move(respond)](const Result<>& changed) mutable {
+        changed ? respond(std::move(*reply)) : respond(changed.error());
+      },
+      request.author.requester);
 }
 
 // The author of a bootstrap is the member, because its guard ignores the caller.

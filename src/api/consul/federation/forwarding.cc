@@ -19,11 +19,14 @@ class Forwarding final : public Wait {
  public:
   Forwarding(Context& context, Forwarded forwarded, Respond respond)
       : context_(context), request_(std::move(forwarded)), respond_(std::move(respond)),
-        wait_until_(context.loop.now() + request_.wait) {
+        wait_until_(context.loop.now() + request_.wait), withdrawal_(context.loop) {
     send();
   }
 
   void end() override {
+    if (request_.requester.may_have_left()) {
+      return withdrawal_.start(time_to_withdraw(request_.requester), [this] { on_answer(withdrawn()); });
+    }
     if (!request_.blocks || wait_until_ <= context_.loop.now()) return;
     wait_until_ = context_.loop.now();
     send();
@@ -68,6 +71,7 @@ class Forwarding final : public Wait {
   Respond respond_;
   Instant wait_until_;
   std::unique_ptr<env::Operation> operation_;
+  env::Timer withdrawal_;
 };
 
 }  // namespace
@@ -110,7 +114,8 @@ WaitPtr forward_request(Context& context, const wire::Http1Request& http, const 
                       .headers = caller_headers(request, context),
                       .body = http.body,
                       .via = std::string(http.header(kViaHeader)),
-                      .repeatable = reads || routed.route->repeatable};
+                      .repeatable = reads || routed.route->repeatable,
+                      .requester = request.author.requester};
   if (request.format.gzip) forwarded.headers += "Accept-Encoding: gzip\r\n";
   // The other datacenter reports invalid options.
   const Result<QueryOptions> options = parse_query_options(request.target);

@@ -27,6 +27,7 @@ struct Forwarded {
   bool repeatable = true;
   bool blocks = false;  // the parameter `wait` is the rest of `wait`
   Duration wait{};
+  node::Requester requester{};  // only for a write
 };
 
 // Both respond with the answer of the other datacenter, whose whole body is Reply::head. Errors: those of

@@ -55,7 +55,7 @@ void admit(const Request& request, Context& context, const std::vector<Contact>&
     }
     context.log.warn("replacing the silent member {} at {} by the empty server at {}", old.name, listed, address);
     return roster.change(node::RemoveMember{old.id}, then_ask_again("the old member is removed", std::move(respond)),
-                         request.author.subject);
+                         request.author);
   }
   const registry::CheckPtr alive = context.live.view().catalog().check(name, registry::kMemberCheck);
   if (alive && alive->origin == registry::kOriginAgent && alive->status != registry::Status::Critical) {
@@ -72,23 +72,29 @@ void admit(const Request& request, Context& context, const std::vector<Contact>&
     if (contacts.size() == 1 && own && listed != own->text()) {
       return roster.change(node::UpdateMember{contact.member.id, {own->url()}},
                            then_ask_again("the single server prepares for a second member", std::move(respond)),
-                           request.author.subject);
+                           request.author);
     }
   }
   context.log.info("adding the server {} at {} as a learner", name, address);
   roster.change(node::AddMember{.peer_urls = {address}, .learner = true}, then_empty_reply(std::move(respond)),
-                request.author.subject);
+                request.author);
 }
 
 // ---- Removing
 
+// Returns the author of the second step of a removal, which must follow the first step even if the client has left.
+Author without_requester(Author author) {
+  author.requester = {};
+  return author;
+}
+
 void delete_own_node_and_remove(Context& context, const Author& author, discovery::Plan deletion,
                                 Function<void(Result<>)> done) {
-  context.committer.run(
-      std::move(deletion), [&context, author, done = std::move(done)](const Result<>& deleted) mutable {
-        if (!deleted) return done(deleted);
-        context.roster->change(node::RemoveMember{context.member->member_id()}, std::move(done), author.subject);
-      });
+  context.committer.run(std::move(deletion), [&context, author,
+                                              done = std::move(done)](const Result<>& deleted) mutable {
+    if (!deleted) return done(deleted);
+    context.roster->change(node::RemoveMember{context.member->member_id()}, std::move(done), without_requester(author));
+  });
 }
 
 // Runs on the leader, because a follower may learn of its own removal only from a refused connection, and then never
@@ -96,21 +102,21 @@ void delete_own_node_and_remove(Context& context, const Author& author, discover
 void remove_server(Context& context, const Author& author, const node::MemberInfo& member, Respond respond) {
   context.log.info("removing the member {} at {}", member.name, listed_address(member));
   const bool has_node = members_named(context.live.view(), member.name) == 1;
-  const auto deletion = [has_node, author, name = member.name](Draft& draft) -> Result<> {
-    draft.author() = author;
+  const bool is_self = member.id == context.member->member_id();
+  const auto deletion = [has_node, is_self, author, name = member.name](Draft& draft) -> Result<> {
+    draft.author() = is_self ? author : without_requester(author);
     if (has_node) delete_node(draft, name);
     return {};
   };
   auto done = then_empty_reply(std::move(respond));
   // A removed member cannot write.
-  if (member.id == context.member->member_id())
-    return delete_own_node_and_remove(context, author, deletion, std::move(done));
+  if (is_self) return delete_own_node_and_remove(context, author, deletion, std::move(done));
   context.roster->change(
       node::RemoveMember{member.id},
       [&context, deletion, done = std::move(done)](const Result<>& removed) mutable {
         removed ? context.committer.run(deletion, std::move(done)) : done(removed);
       },
-      author.subject);
+      author);
 }
 
 void remove_named_peer(const Request& request, Context& context, const std::vector<Contact>& contacts,
@@ -193,7 +199,7 @@ void remove_peer(const Request& request, Context& context, Respond respond) {
   at_leader("DELETE", request, context, remove_named_peer, std::move(respond));
 }
 
-void leave_cluster(const Request&, Context& context, Respond respond) {
+void leave_cluster(const Request& request, Context& context, Respond respond) {
   if (!may_change_members(context) || !context.process.leave) return respond(members_are_fixed());
   const auto has_other_voter = [&] {
     const std::string own_id = server_id(context, context.member->member_id());
@@ -213,7 +219,8 @@ void leave_cluster(const Request&, Context& context, Respond respond) {
     respond(empty_reply());
   };
   // The right on this agent is sufficient, so the member itself asks for its removal.
-  const Request own{.target = {std::string(kPeerPath), {{"id", server_id(context, context.member->member_id())}}}};
+  const Request own{.target = {std::string(kPeerPath), {{"id", server_id(context, context.member->member_id())}}},
+                    .author = {.requester = request.author.requester}};
   remove_peer(own, context, std::move(removed));
 }
 

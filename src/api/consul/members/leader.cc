@@ -48,6 +48,9 @@ void at_leader(std::string_view method, const Request& request, Context& context
         if (!synced) return respond(synced.error());
         context.roster->observe([method, request = std::move(request), &context, work,
                                  respond = std::move(respond)](const std::vector<Contact>& contacts) mutable {
+          if (request.author.requester.has_given_up(context.member->view().leader_since)) {
+            return respond(discovery::error_of(node::abandoned()));
+          }
           if (contacts.empty()) return relay_to_leader(method, request, context, std::move(respond));
           work(request, context, contacts, std::move(respond));
         });

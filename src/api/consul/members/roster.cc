@@ -81,24 +81,25 @@ void Roster::observe(Function<void(const std::vector<Contact>&)> done) {
   }));
 }
 
-void Roster::change(node::MemberChange change, Function<void(Result<>)> done, std::string_view subject) {
-  change_until(context_.loop.now() + kChangePatience, std::string(subject), std::move(change), std::move(done));
+void Roster::change(node::MemberChange change, Function<void(Result<>)> done, const Author& author) {
+  change_until(context_.loop.now() + kChangePatience, author, std::move(change), std::move(done));
 }
 
-void Roster::change_until(Instant deadline, const std::string& subject, node::MemberChange change,
+void Roster::change_until(Instant deadline, const Author& author, node::MemberChange change,
                           Function<void(Result<>)> done) {
-  auto changed = [this, deadline, subject, change, done = std::move(done)](const auto& result) mutable {
+  auto changed = [this, deadline, author, change, done = std::move(done)](const auto& result) mutable {
     if (result) return done(Result<>());
     const Instant now = context_.loop.now();
     const bool passes =
         result.error() == node::MemberFailure::ChangeInProgress || result.error() == node::MemberFailure::NoLeader;
-    if (!passes || now >= deadline) return done(error_of_change(result.error()));
+    if (!passes || now >= deadline || author.requester.may_have_left()) return done(error_of_change(result.error()));
     context_.loop.call_at(now + kChangeRetry,
-                          guard_.wrap([this, deadline, subject, change, done = std::move(done)]() mutable {
-                            change_until(deadline, subject, std::move(change), std::move(done));
+                          guard_.wrap([this, deadline, author, change, done = std::move(done)]() mutable {
+                            change_until(deadline, author, std::move(change), std::move(done));
                           }));
   };
-  member_.change_members(node::Caller::of(subject), std::move(change), guard_.wrap(std::move(changed)));
+  member_.change_members(node::Caller::of(author.subject, author.requester), std::move(change),
+                         guard_.wrap(std::move(changed)));
 }
 
 void Roster::call(const env::Address& address, const Blob& request, Duration timeout, MemberClient::Done done) {

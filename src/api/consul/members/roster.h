@@ -29,8 +29,7 @@ class Roster final : private ViewObserver {
   void observe(Function<void(const std::vector<Contact>&)> done);
   // Changes the members, and repeats the request for some seconds while another change or an election is in progress.
   // The error says what to do.
-  void change(node::MemberChange change, Function<void(Result<>)> done,
-              std::string_view subject = auth::kMemberSubject);
+  void change(node::MemberChange change, Function<void(Result<>)> done, const Author& author = {});
   // Sends a request to the registry of another member. Requires Seat::peers.
   void call(const env::Address& address, const Blob& request, Duration timeout, MemberClient::Done done);
 
@@ -50,8 +49,7 @@ class Roster final : private ViewObserver {
 
   void wake();
   void tick();
-  void change_until(Instant deadline, const std::string& subject, node::MemberChange change,
-                    Function<void(Result<>)> done);
+  void change_until(Instant deadline, const Author& author, node::MemberChange change, Function<void(Result<>)> done);
   Corrections corrections(const View& view) const;
   void correct_checks();
   void maintain_own_record();

@@ -102,6 +102,8 @@ void continue_restore(Context& context, const std::shared_ptr<RestoreJob>& job, 
       context.log.error("{}", message);
       return respond(fail(Code::Unknown, message));
     }
+    // A restore that has begun continues without its client, because the data would stay a mixture of both states.
+    job->author.requester = {};
     restoration.advance();
     if (!restoration.finished()) return continue_restore(context, job, std::move(respond));
     context.log.info("restored a snapshot of Consul's data with {} records", job->reader.records().size());

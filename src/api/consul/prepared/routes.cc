@@ -164,6 +164,7 @@ void change_query(const Request& request, Context& context, Respond respond) {
     request.clearance = TRY(context.gate.identify(request.credentials));
     if (!request.clearance.enforced()) draft.author() = request.author;
     *reply = TRY(kPlan(request, draft, context.gate));
+    draft.author().requester = request.author.requester;
     return {};
   };
   context.committer.run(std::move(plan), [reply, respond = std::move(respond)](const Result<>& committed) mutable {
