@@ -38,7 +38,8 @@ Upkeep::Upkeep(UpkeepOptions options, env::Loop& loop, Actions actions, Logger l
     : options_(std::move(options)), loop_(loop), actions_(std::move(actions)), logger_(std::move(logger)) {}
 
 void Upkeep::lead(const store::Store& store) {
-  compaction_proposed_ = alarm_proposed_ = false;
+  compaction_proposed_ = false;
+  next_alarm_ = Instant();
   was_full_ = !store.alarms().empty();  // it is unknown who raised them
   propose_settings(store);
 }
@@ -56,7 +57,9 @@ void Upkeep::stop_leading() {
 
 void Upkeep::propose(const store::Body& body) {
   actions_.propose(body, [this](bool appended) {
-    if (!appended) compaction_proposed_ = alarm_proposed_ = false;
+    if (appended) return;
+    compaction_proposed_ = false;
+    next_alarm_ = Instant();
   });
 }
 
@@ -127,10 +130,13 @@ void Upkeep::check_quota(const store::Store& store) {
   if (bytes > quota) was_full_ = true;
   const bool wanted = active ? bytes > quota - quota / 10 || !was_full_ : bytes > quota;
   if (wanted == active) {
-    alarm_proposed_ = false;
+    next_alarm_ = Instant();
     return;
   }
-  if (std::exchange(alarm_proposed_, true)) return;
+  // The checks can miss the effect of the last proposal, because the entries that are applied with the proposal can
+  // delete data, add data or clear the alarm. So the wait has a limit. A repeated change has no effect.
+  if (loop_.now() < next_alarm_) return;
+  next_alarm_ = loop_.now() + seconds(1);
   if (wanted) {
     logger_.warn(
         "the data uses {} bytes of the quota of {}: only writes that free memory are accepted (delete data that is not "

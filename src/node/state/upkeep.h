@@ -75,7 +75,7 @@ class Upkeep {
   Instant next_idle_scan_;
   std::string idle_after_;  // where the running scan continues; empty: no scan is running
   bool compaction_proposed_ = false;
-  bool alarm_proposed_ = false;
+  Instant next_alarm_;     // before this time, the last proposed change of NOSPACE may be on its way
   bool was_full_ = false;  // since this member became leader; while false, a NOSPACE alarm was raised by a client
 };
 

@@ -76,6 +76,25 @@ TEST_F(UpkeepTest, AlarmIsRaisedAboveTheQuotaAndClearedWhenATenthIsFree) {  // c
   EXPECT_TRUE(store.alarms().empty());
 }
 
+TEST_F(UpkeepTest, AlarmFollowsDataThatChangesInTheSameBatchAsTheAlarm) {
+  const auto has_alarm_after_a_check = [&] {
+    loop.run_for(seconds(1));
+    upkeep.check_quota(store);
+    apply_proposals();
+    return !store.alarms().empty();
+  };
+  apply(store::SettingsChange{.memory_quota_bytes = 100'000, .history_bytes = 1});
+  put("large", 100'000);
+  ASSERT_TRUE(has_alarm_after_a_check());
+  apply(store::DeleteRange{.range = {.begin = "large", .single = true}});
+  apply(store::Compact{store.revision()});
+  ASSERT_FALSE(has_alarm_after_a_check());
+  put("large", 100'000);
+  ASSERT_TRUE(has_alarm_after_a_check());
+  apply(store::AlarmChange{.member = MemberId(1), .kind = store::AlarmKind::NoSpace, .active = false});
+  EXPECT_TRUE(has_alarm_after_a_check());
+}
+
 TEST_F(UpkeepTest, AlarmOfAClientIsNotCleared) {
   apply(store::SettingsChange{.memory_quota_bytes = 100'000});
   apply(store::AlarmChange{.member = MemberId(2), .kind = store::AlarmKind::NoSpace, .active = true});
