@@ -67,8 +67,8 @@ std::string fixed_difference(const placement::Definition& stored, const placemen
   return stored.is_strict() ? "is strict" : "is not strict";
 }
 
-Result<> check_room(Engine& engine, const placement::Keys& keys, const placement::Definition& present,
-                    const placement::Definition& next) {
+Result<> check_room(const std::shared_ptr<Engine>& engine, const placement::Keys& keys,
+                    const placement::Definition& present, const placement::Definition& next) {
   if (next.own_planner || (next.replicas == present.replicas && next.tags == present.tags)) return {};
   const std::unique_ptr<PlacementSurvey> survey = TRY(PlacementSurvey::take(engine, keys));
   const placement::PlanInput input = survey->job_for(next).input;
@@ -141,7 +141,7 @@ Result<> Placement::update_settings(const std::function<void(PlacementSettings&)
     change(changed);
     const placement::Definition next = TRY(library::next_definition(stored.definition, changed));
     if (next == stored.definition) return {};
-    if (!force) TRY(library::check_room(*engine_, keys, stored.definition, next));
+    if (!force) TRY(library::check_room(engine_, keys, stored.definition, next));
     const client::TxnRequest request{
         .compare = {client::Compare::mod_revision(keys.definition(), client::CompareResult::Equal, stored.modified)},
         .success = {library::put_key(keys.definition(), encode(next))}};
@@ -189,12 +189,12 @@ Result<> Placement::remove(bool force) const {
 
 Result<PlacementStatus> Placement::status() const {
   const placement::Keys keys = TRY(placement_keys(name_));
-  return TRY(PlacementSurvey::take(*engine_, keys))->status();
+  return TRY(PlacementSurvey::take(engine_, keys))->status();
 }
 
 Result<DataStatus> Placement::data_status() const {
   const placement::Keys keys = TRY(placement_keys(name_));
-  const std::unique_ptr<PlacementSurvey> survey = TRY(PlacementSurvey::take(*engine_, keys));
+  const std::unique_ptr<PlacementSurvey> survey = TRY(PlacementSurvey::take(engine_, keys));
   const placement::Board& board = survey->board();
   DataStatus made{.placement = survey->status(),
                   .durability = library::placement_settings(board.definition()).durability};
@@ -206,7 +206,7 @@ Result<DataStatus> Placement::data_status() const {
 
 Result<PlacementPlan> Placement::plan(const PlanQuery& query) const {
   const placement::Keys keys = TRY(placement_keys(name_));
-  return TRY(PlacementSurvey::take(*engine_, keys))->plan(query);
+  return TRY(PlacementSurvey::take(engine_, keys))->plan(query);
 }
 
 Result<> Placement::enable(const std::string& id) const {
@@ -224,7 +224,7 @@ Result<> Placement::enable(const std::string& id) const {
 
 Result<size_t> Placement::reset(const std::string& id, std::optional<int> partition) const {
   const placement::Keys keys = TRY(placement_keys(name_));
-  const std::unique_ptr<PlacementSurvey> survey = TRY(PlacementSurvey::take(*engine_, keys));
+  const std::unique_ptr<PlacementSurvey> survey = TRY(PlacementSurvey::take(engine_, keys));
   const placement::Definition& definition = survey->board().definition();
   if (!id.empty()) TRY(survey->member(id));
   if (partition) TRY(placement::check_partition(definition, *partition));
@@ -246,7 +246,7 @@ Result<size_t> Placement::reset(const std::string& id, std::optional<int> partit
 
 Result<std::vector<std::string>> Placement::accept_loss() const {
   const placement::Keys keys = TRY(placement_keys(name_));
-  const std::unique_ptr<PlacementSurvey> survey = TRY(PlacementSurvey::take(*engine_, keys));
+  const std::unique_ptr<PlacementSurvey> survey = TRY(PlacementSurvey::take(engine_, keys));
   std::vector<std::string> ids;
   for (const auto& [id, member] : survey->board().roster().members()) {
     if (member->live() != nullptr || member->record_modified == 0) continue;
@@ -259,7 +259,7 @@ Result<std::vector<std::string>> Placement::accept_loss() const {
 
 Result<std::vector<int>> Placement::accept_data_loss(std::optional<int> partition) const {
   const placement::Keys keys = TRY(placement_keys(name_));
-  const std::unique_ptr<PlacementSurvey> survey = TRY(PlacementSurvey::take(*engine_, keys));
+  const std::unique_ptr<PlacementSurvey> survey = TRY(PlacementSurvey::take(engine_, keys));
   const placement::Definition& definition = survey->board().definition();
   if (partition) TRY(placement::check_partition(definition, *partition));
   if (!definition.is_strict()) {

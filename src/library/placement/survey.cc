@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "client/pager.h"
 #include "library/placement/conversions.h"
 #include "library/placement/data_status.h"
 #include "placement/planner/moves.h"
@@ -13,7 +14,6 @@
 namespace witan::library {
 namespace {
 
-constexpr int64_t kKeysOfSurveyPage = 2000;
 constexpr size_t kMostSurveyProblems = 20;
 
 Result<client::RangeResponse> read_range(Engine& engine, client::RangeRequest request) {
@@ -84,16 +84,19 @@ Result<placement::Definition> next_definition(const placement::Definition& prese
 PlacementSurvey::PlacementSurvey(placement::Keys keys, StoredDefinition stored)
     : keys_(std::move(keys)), stored_(std::move(stored)), board_(keys_, stored_.definition) {}
 
-Result<std::unique_ptr<PlacementSurvey>> PlacementSurvey::take(Engine& engine, const placement::Keys& keys) {
-  auto survey = std::make_unique<PlacementSurvey>(keys, TRY(read_definition(engine, keys)));
-  client::RangeRequest request{.key = keys.all(),
-                               .range_end = client::prefix_end(keys.all()),
-                               .limit = kKeysOfSurveyPage,
-                               .revision = survey->stored_.read_at};
+Result<std::unique_ptr<PlacementSurvey>> PlacementSurvey::take(const std::shared_ptr<Engine>& engine,
+                                                               const placement::Keys& keys) {
+  auto survey = std::make_unique<PlacementSurvey>(keys, TRY(read_definition(*engine, keys)));
+  client::RangeRequest range = placement::keys_below(keys.all());
+  range.revision = survey->stored_.read_at;
+  const OnLoop<client::Pager> pager(engine,
+                                    [range](client::Api& api) { return std::make_unique<client::Pager>(api, range); });
+  const auto read_page = [&](client::Api&, Done<client::RangeResponse> done) {
+    pager.object().read_page(engine->timeout(), std::move(done));
+  };
   for (bool more = true; more;) {
-    client::RangeResponse page = TRY(read_range(engine, request));
-    more = page.more && !page.kvs.empty();
-    if (more) request.key = page.kvs.back().key + '\0';
+    client::RangeResponse page = TRY(engine->wait<client::RangeResponse>(read_page));
+    more = page.more;
     for (client::KeyValue& kv : page.kvs) survey->add(std::move(kv));
   }
   if (survey->more_problems_ > 0)

@@ -31,7 +31,8 @@ Result<StoredDefinition> read_definition(Engine& engine, const placement::Keys& 
 class PlacementSurvey {
  public:
   // Errors: as read_definition().
-  static Result<std::unique_ptr<PlacementSurvey>> take(Engine& engine, const placement::Keys& keys);
+  static Result<std::unique_ptr<PlacementSurvey>> take(const std::shared_ptr<Engine>& engine,
+                                                       const placement::Keys& keys);
   PlacementSurvey(placement::Keys keys, StoredDefinition stored);
 
   const placement::Board& board() const { return board_; }
