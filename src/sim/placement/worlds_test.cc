@@ -34,4 +34,8 @@ TEST(PlacementWorlds, TheRepairOfAnOrderStopsNoReplicaThatServesByNow) {
 
 TEST(PlacementWorlds, AMoveAddsAReplicaBeforeItDropsOne) { run_worlds({6, 11}, "placement: transitions, dropped"); }
 
+TEST(PlacementWorlds, AStrictPlacementKeepsAllAcknowledgedWrites) {
+  run_worlds({1, 2, 3}, "placement: writes acknowledged");
+}
+
 }  // namespace witan::sim::placement_test
