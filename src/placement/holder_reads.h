@@ -37,8 +37,8 @@ inline client::RangeRequest keys_below(const std::string& prefix) {
   return {.key = prefix, .range_end = client::prefix_end(prefix)};
 }
 
-// All calls and callbacks run on the loop of the Api. Callbacks must not destroy this object. The destructor drops
-// them.
+// All calls and callbacks run on the loop of the Api. Callbacks must not destroy this object.
+// The destructor drops the callbacks.
 class HolderReads {
  public:
   // `api` and `keys` must outlive this object.

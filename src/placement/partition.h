@@ -48,8 +48,8 @@ struct Partition {
     std::string holder;
   };
 
-  // Takes a change of an order, a report, a slot, the owners, the holders or the preference. Errors: the value is
-  // unreadable.
+  // Takes a change of an order, a report, a slot, the owners, the holders or the preference.
+  // Errors: the value is unreadable.
   Result<> apply(const ParsedKey& key, const client::Event& change, const Model& model, Roster& roster);
   // Null if the member's present registration has no order and no report.
   const ReplicaKeys* replica_of(const Member& member) const;

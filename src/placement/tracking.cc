@@ -69,8 +69,9 @@ class Tracking {
   void adopt() {
     std::vector<Holder> found;
     for (const ReplicaKeys* replica : replicas_) {
-      if (replica->is_up(model_) || has_slot(partition_, *replica, model_))
+      if (replica->is_up(model_) || has_slot(partition_, *replica, model_)) {
         found.push_back(replica->member->as_holder());
+      }
     }
     if (found.empty()) {
       for (const MemberRef& owner : partition_.owners) found.push_back({.id = owner->id});

@@ -49,8 +49,9 @@ struct Program {
     hops.push_back(fmt::format("{} {} {}", hop.partition, hop.to, reason_name(hop.reason)));
     running[hop.partition] = hop.to;
     if (hop.ascent) ascents[hop.partition] = *hop.ascent;
-    if (hop.to != slow && hop.partition != hanging)
+    if (hop.to != slow && hop.partition != hanging) {
       process.loop.post([this, partition = hop.partition] { finish(partition); });
+    }
   }
   void finish(PartitionId partition, const Result<>& outcome = {}) {
     const std::string to = running.extract(partition).mapped();
@@ -126,14 +127,16 @@ class PlacementTest : public testing::Test {
   // Such as "a:4/2 b:4/2": the replicas and primaries of each participant.
   std::string loads() const {
     std::string text;
-    for (const auto& [id, each] : programs_)
+    for (const auto& [id, each] : programs_) {
       text += fmt::format("{}{}:{}/{}", text.empty() ? "" : " ", id, each->replicas(), each->count("primary"));
+    }
     return text;
   }
   size_t hops_with(const std::string& text) const {
     size_t found = 0;
-    for (const auto& [id, each] : programs_)
+    for (const auto& [id, each] : programs_) {
       found += std::ranges::count_if(each->hops, [&](const auto& hop) { return hop.contains(text); });
+    }
     return found;
   }
   int total(const std::string& state) const {

@@ -95,8 +95,9 @@ class PlacementClient final : public Workload {
     ShardDisk& disk = recorded_.disks[name_];
     const bool is_lost = !disk.identity.empty() && !recorded_.calm && rng_.chance(recorded_.scene.lost_disks, 100);
     if (is_lost) ++recorded_.counts["fault: placement disk lost"];
-    if (is_lost || disk.identity.empty())
+    if (is_lost || disk.identity.empty()) {
       disk = {.identity = fmt::format("@{}", ++recorded_.counts["placement: disks"])};
+    }
     profile_.storage = disk.identity;
   }
 

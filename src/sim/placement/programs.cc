@@ -35,8 +35,9 @@ placement::ControllerHandlers PlacementProgram::controller_handlers() {
     recorded_.plans_until = std::max(recorded_.plans_until, recorded_.now() + most);
     after(most, [this, crash, input = std::move(input), done = std::move(done)]() mutable {
       // The steps of a plan take a few round trips, or the time of some handlers.
-      if (rng_.chance(recorded_.scene.controller_crashes, 100))
+      if (rng_.chance(recorded_.scene.controller_crashes, 100)) {
         after(milliseconds(rng_.chance(1, 2) ? 20 : 400), crash);
+      }
       done(placement::plan(input));
     });
   };
@@ -142,8 +143,9 @@ void SimulatedParticipant::finish(const placement::Hop& hop, size_t index, Insta
   verify::PlacementHop& told = recorded_.told.hops[index];
   told.ended = recorded_.now();
   told.outcome = fails ? Failed : late ? Late : Done;
-  if (hop.ascent && !session_.holds(hop.role.place.lease))
+  if (hop.ascent && !session_.holds(hop.role.place.lease)) {
     ++recorded_.counts["path: placement lease lost during a move"];
+  }
   if (shards_ && !fails) shards_->end(hop);
   participant_.finish(hop.partition, fails ? fail(Code::Refused, "no luck") : Result<>());
 }
@@ -154,8 +156,9 @@ void SimulatedParticipant::on_end(const Result<>& result) {
   // Changes of the cluster's leader can extend the lease of an earlier program beyond the participant's patience.
   if (result.error().code == Code::Exists) return void(++recorded_.counts["path: placement id still in use"]);
   // A participant that has never joined reports a full quota.
-  if (result.error().code == Code::Exhausted)
+  if (result.error().code == Code::Exhausted) {
     return void(++recorded_.counts["path: placement quota full at the start"]);
+  }
   recorded_.add_error(name_, result.error());
 }
 

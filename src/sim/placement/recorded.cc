@@ -118,8 +118,9 @@ std::vector<verify::Violation> RecordedPlacement::check(const verify::Truth& tru
   std::ranges::move(verify::check_placement_programs(told), std::back_inserter(all));
   std::ranges::move(store.check(drains), std::back_inserter(all));
   std::vector<verify::PartitionWrites> writes = data;
-  for (placement::PartitionId each = 0; each < writes.size(); ++each)
+  for (placement::PartitionId each = 0; each < writes.size(); ++each) {
     writes[each].accepted_losses = store.accepted_losses(each);
+  }
   std::ranges::move(verify::check_placement_data(writes), std::back_inserter(all));
   return all;
 }
