@@ -115,6 +115,7 @@ FOUND_WITH_RECIPE_WITHIN = {
     "slot-not-compared": (200, ["--placement"]),
     "controller-not-fenced": (200, ["--placement"]),
     "drop-before-add": (200, ["--placement"]),
+    "holders-ignored": (200, ["--placement"]),
 }
 
 

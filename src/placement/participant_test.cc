@@ -286,6 +286,19 @@ TEST_F(PlacementTest, WrongOrderMakesNoSecondPrimary) {
   EXPECT_EQ(hops_with(""), 0);
 }
 
+// The controller replaces a wrong order by the state that it saw last, while the replica climbs on.
+TEST_F(PlacementTest, RepairOfAnOrderStopsNoReplicaThatServesByNow) {
+  settle({.partitions = 1, .replicas = 2}, "a");
+  start("b").slow = "replica";
+  run();
+  etcd_.fail_next("Txn", Fault::Slow);
+  etcd_.put(order_key("b", 0), "{", at("b").session.lease());
+  run(milliseconds(20));
+  at("b").catch_up();
+  run(seconds(5));
+  EXPECT_THAT(at("b").hops, ElementsAre("0 replica assigned"));
+}
+
 TEST_F(PlacementTest, UnreadableAndDeletedKeysLeaveTheAssignment) {
   settle({.partitions = 2, .replicas = 2}, "ab");
   const std::vector<std::string> keys{kKeys.owners(0), kKeys.member("b"), order_key("b", 0), report_key("a", 0)};

@@ -33,7 +33,8 @@ stored::Definition stored_definition(const placement::Definition& definition) {
           .least = definition.least_replicas(),
           .throttle = static_cast<size_t>(definition.throttle),
           .total_throttle = static_cast<size_t>(definition.total_throttle),
-          .maintenance = definition.maintenance};
+          .maintenance = definition.maintenance,
+          .strict = definition.is_strict()};
 }
 
 stored::Change stored_replica(const placement::Model& model, const placement::ParsedKey& key,

@@ -27,11 +27,6 @@ TEST(PlacementWorlds, ARogueControllerMakesNoSecondPrimary) { run_worlds({11, 15
 
 TEST(PlacementWorlds, ADeposedControllerWritesNothing) { run_worlds({13, 25}, "fault: placement controller deposed"); }
 
-// A released replica climbs back by itself, while the controller replaces a wrong order by the state that it saw last.
-TEST(PlacementWorlds, TheRepairOfAnOrderStopsNoReplicaThatServesByNow) {
-  run_worlds({200177}, "fault: placement rogue order");
-}
-
 TEST(PlacementWorlds, AMoveAddsAReplicaBeforeItDropsOne) { run_worlds({6, 11}, "placement: transitions, dropped"); }
 
 TEST(PlacementWorlds, AStrictPlacementKeepsAllAcknowledgedWrites) {

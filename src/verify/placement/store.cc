@@ -88,11 +88,17 @@ void PlacementStore::take(const stored::FencedWrite& change) {
 void PlacementStore::follow_drains() {
   for (auto& [id, drained] : drained_) {
     const auto is_own = [&name = id](const auto& each) { return each.first.participant == name; };
-    if (!drained.exists || std::ranges::any_of(replicas_, is_own)) {
-      drained.empty_since.reset();
-    } else if (!drained.empty_since) {
-      drained.empty_since = when_;
+    const auto is_registration = [&name = id](const auto& each) { return each.first.first == name; };
+    const auto own = std::ranges::find_if(replicas_, is_own);
+    if (drained.exists && own == replicas_.end()) {
+      if (!drained.empty_since) drained.empty_since = when_;
+      if (std::ranges::none_of(registrations_, is_registration)) drained.was_absent = true;
+      continue;
     }
+    const bool returns_with_data = drained.empty_since && drained.was_absent && is_holder(own->first);
+    if (returns_with_data && !definition_.strict) drained.earlier.push_back({*drained.empty_since, when_});
+    drained.empty_since.reset();
+    drained.was_absent = false;
   }
 }
 

@@ -7,7 +7,8 @@
 //   holder minimum      a resting holder is stopped only while `least` others serve, unless its participant leaves
 //   throttle     a throttled order is given only while fewer orders than each limit are pending
 //   maintenance  during maintenance, only an owner, a holder or a former holder of a partition gets a replica
-//   drained      after a drain has ended successfully, the participant has no replica until it is enabled
+//   drained      after a drain has ended successfully, the participant has no replica until it is enabled.
+//                Outside strict placements, a holder that was drained during its absence may return with its data
 //   still        the controller gives no order in a placement that has converged
 //
 // A replica that has an order to stop serving, or is no holder, does not count as one that serves.
@@ -39,6 +40,7 @@ struct Definition {
   size_t throttle = 1;
   size_t total_throttle = 1;
   bool maintenance = false;
+  bool strict = false;
 };
 struct ReplicaId {
   uint32_t partition = 0;
@@ -144,7 +146,7 @@ class PlacementStore {
     int64_t pending = 0;  // the revision of an order that is not acknowledged
     bool by_operator = false;
   };
-  // A time in which a participant is drained and has no replica. Ends when the participant is enabled.
+  // A time in which a participant is drained and has no replica. Ends when the participant may have a replica again.
   struct Emptiness {
     Instant from;
     Instant until = Instant::never();
@@ -152,6 +154,7 @@ class PlacementStore {
   struct Drained {
     bool exists = false;
     std::optional<Instant> empty_since;
+    bool was_absent = false;  // at some time since `empty_since`
     std::vector<Emptiness> earlier;
   };
 

@@ -81,6 +81,19 @@ TEST_F(PlacementStoreTest, RejectsADropBeforeTheNewReplicaIsAHolder) {
   EXPECT_BROKEN(check(), "dropped");
 }
 
+TEST_F(PlacementStoreTest, RejectsTheReturnOfADrainedHolderInAStrictPlacement) {
+  holders_[0].current.insert("c");
+  for (const bool strict : {false, true}) {
+    EXPECT_ACCEPTED(check());
+    definition_.strict = strict;
+    commit({definition_, Order{{0, "c", 1}}, stored::Registration{"c", 1, Status::Deleted}, stored::Drain{"c"}});
+    drains_.push_back({"c", at_ms(revision_), at_ms(revision_)});
+    commit({stored::Registration{"c", 1}});
+    give({{0, "c", 1}, kReplica});
+  }
+  EXPECT_BROKEN(check(), "drained");
+}
+
 TEST_F(PlacementStoreTest, RejectsTheDropOfAFormerHolder) {
   move({{0, "c", 1}, kReplica});
   holders_[0].former.insert("b");
