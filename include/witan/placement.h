@@ -328,14 +328,16 @@ class WITAN_API Placement {
 //   - no write runs between the last step of a copy and the return of admit();
 //   - a replica confirms a write only if it has stored that write and all earlier ones;
 //   - a replica rejects writes and copies with a lower fencing token than it has seen, or has had as the primary, also
-//   after
-//     Dropped. It also rejects those for another Holder::storage, and a late copy that is older than its data;
+//     after Dropped. It also rejects those for another Holder::storage, and a late copy that is older than its data;
 //   - a replica keeps its data until a copy is complete, or until a transition has the reason Dropped.
 //
+// A restore of the cluster brings back old holders ("After a restore" in docs/library/placement.md). A replica must
+// therefore fail a transition with the origin Own if its data is missing and cannot be copied, and must save its data
+// before a copy that lacks acknowledged writes replaces the data.
+//
 // Use one object for a fencing token, because replicate() remembers the holders. Copies share that memory. All
-// functions may be called from any thread, and run one at a time. Errors of all functions: Refused with is_lost() if
-// the token is not the primary's; Invalid for an unknown partition, or a placement that is not strict; those of the
-// servers.
+// functions may be called from any thread, and run one at a time. Their errors: Refused with is_lost() if the token is
+// not the primary's; Invalid for an unknown partition, or a placement that is not strict; those of the servers.
 class WITAN_API HolderSet {
  public:
   // Sends no request. `fencing_token` is the primary's, and is valid from the start of the transition to the primary.
@@ -353,8 +355,8 @@ class WITAN_API HolderSet {
   // After a success, `id` is no holder, and no earlier admit() can take effect. Errors: Refused if fewer than
   // `min_holders` would remain; Invalid for the primary's own id.
   Result<> remove(const std::string& id) const;
-  // Reads the holders from the servers. replicate() obeys a higher `min_holders` only after read(), admit() or
-  // remove().
+  // Reads the holders from the servers.
+  // replicate() obeys a higher `min_holders` only after read(), admit() or remove().
   Result<PartitionData> read() const;
 
  private:

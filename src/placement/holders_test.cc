@@ -225,6 +225,16 @@ TEST_F(HoldersTest, MissingHoldersAreTheReplicasThatAreUp) {
   EXPECT_EQ(hops_with(""), 0);
 }
 
+TEST_F(HoldersTest, DamagedReportCostsNoHolder) {
+  begin({.replicas = 2}, "ab");
+  at("b").process.pause(true);
+  etcd_.put(report_key("b", 0), "{");
+  run();
+  etcd_.erase(report_key("b", 0));
+  run();
+  EXPECT_EQ(record(), "1: ab/");
+}
+
 TEST_F(HoldersTest, DrainWaitsForAHolderWithoutAReplica) {
   begin({.replicas = 2}, "a");
   at("z").process.pause(true);
@@ -279,6 +289,25 @@ TEST_F(HoldersTest, StrictMoveDropsAHolderOnlyAfterTheAdmissionOfItsSuccessor) {
   EXPECT_THAT(at("a").hops, ElementsAre("0 replica assigned", "0 offline dropped"));
   EXPECT_EQ(record(), "1: b/");
   EXPECT_EQ(remove("b").error().code, Code::NotLeader);
+}
+
+TEST_F(HoldersTest, HolderThatMissesItsDataIsPassedOverAndCopiesAfterAReset) {
+  begin({.replicas = 2, .strictness = kStrict, .min_holders = 2}, "ab");
+  for (const char* id : {"a", "b"}) crash(id);
+  start("a").slow = "replica";
+  run();
+  start("b");
+  at("a").finish(0, fail(Code::NotFound, "no data"));
+  run();
+  EXPECT_EQ(primary(), "b");
+  etcd_.put(order_key("a", 0), encode(Order{"offline", 0, Reason::Reset}), at("a").session.lease());
+  run();
+  EXPECT_TRUE(told({"a"}).online.at(0).primary);
+  set_.reset();
+  EXPECT_TRUE(admit(ticket_of("a")));
+  at("a").catch_up();
+  run();
+  EXPECT_EQ(primary(), "a");
 }
 
 TEST_F(HoldersTest, RemovalsAndDrainsKeepTheMinimum) {

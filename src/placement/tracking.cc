@@ -132,6 +132,8 @@ class Tracking {
   bool is_offline(const ReplicaKeys* replica) const {
     if (replica == nullptr) return true;
     if (replica->state != model_.initial()) return false;
+    // A report that was deleted or overwritten says nothing about the replica, and its participant writes it again.
+    if (replica->acknowledged == 0) return false;
     return model_.has_primary() && !(replica->ordered && model_.is_bounded(*replica->ordered));
   }
 

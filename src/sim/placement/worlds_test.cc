@@ -23,14 +23,18 @@ void run_worlds(std::initializer_list<uint64_t> seeds, const std::string& path) 
   EXPECT_GT(taken, 0U) << path;
 }
 
-TEST(PlacementWorlds, ARogueControllerMakesNoSecondPrimary) { run_worlds({11, 15}, "fault: placement rogue order"); }
+TEST(PlacementWorlds, ARogueControllerMakesNoSecondPrimary) {
+  run_worlds({15, 20, 25}, "fault: placement rogue order");
+}
 
-TEST(PlacementWorlds, ADeposedControllerWritesNothing) { run_worlds({13, 25}, "fault: placement controller deposed"); }
+TEST(PlacementWorlds, ADeposedControllerWritesNothing) {
+  run_worlds({3, 13, 28}, "fault: placement controller deposed");
+}
 
-TEST(PlacementWorlds, AMoveAddsAReplicaBeforeItDropsOne) { run_worlds({6, 11}, "placement: transitions, dropped"); }
+TEST(PlacementWorlds, AMoveAddsAReplicaBeforeItDropsOne) { run_worlds({3, 12}, "placement: transitions, dropped"); }
 
 TEST(PlacementWorlds, AStrictPlacementKeepsAllAcknowledgedWrites) {
-  run_worlds({1, 2, 3}, "placement: writes acknowledged");
+  run_worlds({5, 7, 13, 17}, "placement: writes acknowledged");
 }
 
 }  // namespace witan::sim::placement_test

@@ -3,8 +3,8 @@
 //   fenced       a write that is fenced by a role commits only while the role's slot exists
 //   controller   each write of a partition's owners or orders comes from the controller that leads at its revision
 //   dropped      a serving replica is dropped only while `replicas` others serve
-//   holders      a dropped replica is no holder afterwards, and no former holder; only the operator removes the last
-//   holder minimum      a resting holder is stopped only while `least` others serve, unless its participant leaves
+//   holders      the record does not name a dropped replica, and only the operator removes the last holder
+//   minimum      a resting holder is stopped only while `least` others serve, unless its participant leaves
 //   throttle     a throttled order is given only while fewer orders than each limit are pending
 //   maintenance  during maintenance, only an owner, a holder or a former holder of a partition gets a replica
 //   drained      after a drain has ended successfully, the participant has no replica until it is enabled.
