@@ -6,8 +6,8 @@
 #include <utility>
 #include <variant>
 
-#include "base/message_codec.h"
 #include "base/planted.h"
+#include "client/server_version.h"
 #include "client/session.h"
 #include "client/watch_stream.h"
 
@@ -31,20 +31,6 @@ constexpr Duration kFlushPoll = milliseconds(1);
 
 constexpr std::string_view kRevokePath = "/etcdserverpb.Lease/LeaseRevoke";
 constexpr std::string_view kTxnPath = "/etcdserverpb.KV/Txn";
-
-// The part of etcd's StatusResponse that the client needs.
-struct ServerStatus {
-  std::string version;
-};
-struct StatusFormat : MessageFormat {
-  static void fields(auto& v, Is<ServerStatus> auto& m) { v.field(2, m.version); }
-};
-
-// Witan reports a version of etcd above these versions.
-bool keeps_compacted_deletions(std::string_view version) {
-  constexpr std::string_view kOld[] = {"3.0.", "3.1.", "3.2.", "3.3.", "3.4.", "3.5."};
-  return !version.empty() && std::ranges::none_of(kOld, [&](std::string_view old) { return version.starts_with(old); });
-}
 
 // Errors whose gRPC status does not tell whether the request was executed. Texts of etcd 3.7.1
 // (api/v3rpc/rpctypes/error.go); the last one is that of its Raft library.
@@ -86,8 +72,13 @@ Code code_of(wire::GrpcStatus status) {
   return Code::Unknown;
 }
 
-// A linearizable read that needs no right.
+// A linearizable read that needs no right on Witan. etcd demands the right to read the key.
 RangeRequest no_key() { return {.key = "witan", .range_end = "witan", .count_only = true}; }
+
+// Whether the client sends this request for itself, and continues if etcd denies the request to an ordinary user.
+bool is_optional_probe(std::string_view path, std::string_view request) {
+  return path == ServerVersion::kPath || request == encode(no_key());
+}
 
 bool only_reads(const TxnRequest& request) {
   const auto reads = [](const RequestOp& op) { return std::holds_alternative<RangeRequest>(op.request); };
@@ -197,10 +188,9 @@ void Api::has_compacted_changes(Revision revision, Duration timeout, Done<bool> 
   if (revision == last_put_) return loop_.post(guard_.wrap([done = std::move(done)]() mutable { done(true); }));
   auto on_status = [done = std::move(done)](Result<std::string> bytes) mutable {
     if (!bytes) return done(std::move(bytes).error());
-    ServerStatus status;
-    done(MessageCodec<StatusFormat>::decode(*bytes, status) && keeps_compacted_deletions(status.version));
+    done(ServerVersion::from_status(*bytes).keeps_compacted_deletions());
   };
-  attempt({.path = "/etcdserverpb.Maintenance/Status",
+  attempt({.path = ServerVersion::kPath,
            .kind = Kind::Repeatable,
            .deadline = loop_.now() + timeout,
            .done = std::move(on_status)});
@@ -300,7 +290,8 @@ void Api::on_result(Call call, RpcResult result) {
   }
   Error error = error_of(result);
   if (needs_login(call, error)) return log_in_again(std::move(call), std::move(error));
-  if (result.rejected || Login::is_refusal(error) || Login::is_denial(error)) troubles_.on_refusal(error);
+  const bool lacks_right = Login::is_denial(error) && !is_optional_probe(call.path, call.request);
+  if (result.rejected || Login::is_refusal(error) || lacks_right) troubles_.on_refusal(error);
   on_error(std::move(call), std::move(error));
 }
 

@@ -70,8 +70,7 @@ class Api {
   // A transaction that contains only ranges is retried like a read.
   void txn(const TxnRequest& request, Duration timeout, Done<TxnResponse> done);
 
-  // Grants and keep-alives are retried only for a new token, because callers compute deadlines from the time of the
-  // call.
+  // Grants and keep-alives are retried only for a new token, because callers compute deadlines from the call's time.
   void grant(const LeaseGrantRequest& request, Duration timeout, Done<LeaseGrantResponse> done);
   // The response has the ttl 0 if the lease does not exist.
   void keep_alive(const LeaseKeepAliveRequest& request, Duration timeout, Done<LeaseKeepAliveResponse> done);

@@ -254,6 +254,9 @@ TEST_F(LoginTest, OnlyLastingFailuresAreReported) {
     etcd_.end_tokens();
     client_.network.cut_all();
     loop_.run_for(seconds(5));
+    etcd_.fail_next("Range", Fault::Denied);
+    client_.api.check_for_restore(seconds(1));
+    loop_.run_for(seconds(1));
   }
   EXPECT_TRUE(reports.empty());
   change_password();

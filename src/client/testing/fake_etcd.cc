@@ -152,8 +152,9 @@ class FakeEtcd::Connection final : public env::ConnectionHandler, private wire::
       return;
     }
     if (fault == Fault::LoseRequest) return cut();
-    if (const std::optional<Reply> status = status_of(fault))
+    if (const std::optional<Reply> status = status_of(fault)) {
       return grpc_.finish(stream, status->status, status->bytes);
+    }
     if (fault == Fault::Late) {
       etcd_.loop_.call_at(etcd_.loop_.now() + kLate,
                           etcd_.guard_.wrap([&etcd = etcd_, method, request] { etcd.execute(method, request); }));
