@@ -145,7 +145,7 @@ def test_zoned_schedule_waits_for_a_leader_that_has_the_zone(queue, monkeypatch,
 
 
 def test_file_is_checked_whole_and_submitted_in_order(queue, tmp_path):
-    good = '\ufeff{"id":"a","data":"é"}\r\n\r\n{"after":["a"],"priority":1}\r\n'.encode()
+    good = '\ufeff{"id":"a","data":"é"}\r\n \t\r\n{"after":["a"],"priority":1}\r\n'.encode()
     assert b"line 4" in queue("submit", "--from", "-", data=good + b'{"prio":1}', code=1).stderr
     assert queue.tasks() == {}
     (tmp_path / "tasks").write_bytes(good)

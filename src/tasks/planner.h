@@ -56,13 +56,11 @@ class Planner {
   // The changes before the first settle() are a listing, and later ones must be recent.
   void apply(const client::Event& change);
   // Examines up to `limit` tasks that have changed or whose time has come. Returns whether none is left. This and the
-  // next functions require that the applied changes add up to the state of one revision. The next functions use `now`,
-  // too.
+  // next functions require that the applied changes add up to the state of one revision. All of them use `now`.
   bool settle(const Now& now, size_t limit);
   // Whether maintain() or settle() has work that waits for no time.
   bool has_chores() const { return !chores_.empty() || !dirty_.empty(); }
-  // The time until there is new work, or until the wall clock has to be read again; nothing if only a change brings
-  // work.
+  // The time until new work, or until the wall clock must be read again; nothing if only a change brings work.
   std::optional<Duration> time_to_sleep() const;
 
   // The treatment of a task for which bind() has named no worker.

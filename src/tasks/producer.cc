@@ -34,8 +34,9 @@ Error lost_answer() { return {Code::Unknown, "the answer of the server was lost,
 void keep_progress(const std::string& name, const ScheduleRecord& old, ScheduleRecord& next) {
   next.last = old.timetable == next.timetable ? old.last : std::max(old.last, next.last);
   next.error = old.timetable.zone_name() == next.timetable.zone_name() ? old.error : "";
-  if (next.overlap == Overlap::Skip)
+  if (next.overlap == Overlap::Skip) {
     next.last_task = old.overlap == Overlap::Skip ? old.last_task : tick_id(name, old.last);
+  }
 }
 
 }  // namespace
@@ -181,8 +182,9 @@ void Producer::set_limit(std::optional<uint64_t> most_unfinished, Done<void> don
 }
 
 void Producer::purge(State state, Done<size_t> done) {
-  if (!has_ended(state))
+  if (!has_ended(state)) {
     return done(Error{Code::Invalid, "only tasks that have ended can be purged: cancel the others first"});
+  }
   const uint64_t number = ++last_purge_;
   purges_.try_emplace(number, api_, keys_, state, timeout_,
                       [this, number, done = std::move(done)](Result<size_t> deleted) mutable {

@@ -1,5 +1,4 @@
-// Producer: submits, reads, cancels and retries the tasks of a queue, and sets its schedules and its limit. Needs no
-// session.
+// Producer: submits, reads, cancels and retries tasks, and sets a queue's schedules and limit. Needs no session.
 #pragma once
 
 #include <cstddef>

@@ -82,8 +82,9 @@ TEST_F(TaskQueueTest, OwnRuleBindsATaskToAFullWorkerUntilTheWorkerLeaves) {
   TestWorker& leader = add_worker(1, {}, [&](const Offer& offer, Function<void(std::vector<Choice>)> answer) {
     std::vector<Choice> choices;
     choices.reserve(offer.tasks.size());
-    for (const auto& [task, record] : offer.tasks)
+    for (const auto& [task, record] : offer.tasks) {
       choices.push_back({task, ++questions == 1 ? "" : offer.workers.back().id});
+    }
     answer(std::move(choices));
   });
   run();

@@ -119,8 +119,9 @@ void Ticker::add_task(const std::string& name, ScheduleRecord& record, Write& wr
     const KnownTask previous = find_task_(record.last_task);
     if (previous.is_open) return;
     // A retry can reopen the previous task meanwhile.
-    if (previous.modified != 0)
+    if (previous.modified != 0) {
       write.require(keys_.task(record.last_task), Condition::Kind::ModifiedAt, previous.modified);
+    }
     record.last_task = id;
   }
   const KnownTask existing = find_task_(id);

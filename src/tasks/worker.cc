@@ -17,8 +17,7 @@ constexpr Duration kWorkerReadTimeout = seconds(5);
 constexpr size_t kKeysOfDataRead = 128;  // the limit of servers for the operations of a transaction
 // A handler that runs this long after the end of its claim lowers the capacity of the worker.
 constexpr Duration kOverdueAfter = seconds(1);
-// Longer than the pause between two requests for a lease, so that the last refusal is one of a request with the
-// reserve.
+// Longer than the pause between two requests for a lease, so that the last request has asked for the reserve.
 constexpr Duration kFirstLeaseCheck = client::Backoff::kLongest + seconds(1);
 // A reading of the clock can have reached the leader late, so the worker replaces the reading at this age.
 constexpr Duration kOldestReading = std::chrono::hours(1);

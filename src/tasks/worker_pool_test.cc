@@ -17,8 +17,9 @@ AskRule slow_rule(env::Loop& loop, Accepts accepts) {
   return [&loop, accepts](const Offer& offer, Function<void(std::vector<Choice>)> answer) {
     std::vector<Choice> choices;
     choices.reserve(offer.tasks.size());
-    for (const auto& [task, record] : offer.tasks)
+    for (const auto& [task, record] : offer.tasks) {
       choices.push_back({task, accepts(task.id) ? offer.workers[0].id : ""});
+    }
     loop.call_at(loop.now() + milliseconds(10), [choices, answer = std::move(answer)]() mutable { answer(choices); });
   };
 }

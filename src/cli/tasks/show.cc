@@ -172,8 +172,9 @@ int wait_for_tasks(const Client& client, const ClientCommand& command, const Arg
   const TaskQueue queue(client, arguments.text("QUEUE"));
   const Duration limit = Wait(arguments.duration("--wait", Duration::max())).limit();
   if (arguments.has("ID")) return wait_for_one_task(queue, command, arguments.text("ID"), limit);
-  if (const Result<> found = find_server(client); !found)
+  if (const Result<> found = find_server(client); !found) {
     return fail_reading(command, "follow the tasks", found.error());
+  }
   return wait_for_all_tasks(queue, command, limit);
 }
 

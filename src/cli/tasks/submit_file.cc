@@ -55,7 +55,12 @@ class TaskLines {
  private:
   // Moves to the start of the next line with a task.
   void skip_empty_lines() {
-    for (; rest_.starts_with('\n'); ++number_) rest_.remove_prefix(1);
+    // Spaces are data unless the line is JSON.
+    const std::string_view blanks = format_ == Format::Json ? " \t\n" : "\n";
+    while (!rest_.empty() && blanks.contains(rest_.front())) {
+      if (rest_.front() == '\n') ++number_;
+      rest_.remove_prefix(1);
+    }
   }
 
   std::string_view rest_;

@@ -262,8 +262,9 @@ class TaskClient final : public Workload {
     const bool is_new = task.data != "again";
     auto done = [this, id = task.id, earliest, is_new](const Result<bool>& existed) {
       --recorded_.calls;
-      if (!existed && existed.error().message.starts_with(tasks::kQueueIsFull))
+      if (!existed && existed.error().message.starts_with(tasks::kQueueIsFull)) {
         ++recorded_.counts["path: task above the limit"];
+      }
       if (!existed) return;
       ++recorded_.counts[*existed ? "tasks: submitted again" : "tasks: submitted"];
       // Another program may have submitted the id first, without a delay.

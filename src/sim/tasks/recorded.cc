@@ -27,8 +27,9 @@ class TaskHistoryReader {
 
   void read(int64_t revision, const verify::Change& change) {
     const tasks::ParsedKey key = keys_.parse(change.key);
-    if (key.kind == tasks::ParsedKey::Kind::Task && !corrects_task_time(change))
+    if (key.kind == tasks::ParsedKey::Kind::Task && !corrects_task_time(change)) {
       read_task(revision, std::string(key.id), change);
+    }
     if (key.kind == tasks::ParsedKey::Kind::Worker) {
       const tasks::WorkerRecord worker =
           change.after ? tasks::decode_worker(change.after->value).value() : tasks::WorkerRecord{.capacity = 0};

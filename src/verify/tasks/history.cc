@@ -68,8 +68,9 @@ class TaskChecker {
   void check_tick(const TaskLife& life, const TaskLife& previous) {
     const TaskVersion& first = life.versions[0];
     if (!history_.has_wrong_clocks && previous.id >= life.id) add("ticks", life, first, "is late");
-    if (history_.skips_ticks && is_open(at(previous.versions, first.revision)))
+    if (history_.skips_ticks && is_open(at(previous.versions, first.revision))) {
       add("ticks", life, first, "is not skipped");
+    }
   }
 
   // Whether the attempt before `start` has ended with its worker, whose process has had no other lease.

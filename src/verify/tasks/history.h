@@ -10,8 +10,8 @@
 //                 that stops in order does not
 //   dependencies  a task starts after its dependencies are done, and these stay until the task has ended
 //   delay         a task does not start before its time
-//   ticks         each tick of the schedule makes one task at most, in its zone, and with skipping none beside an open
-//   one alone         the attempt after the crash of a worker shares its new worker with no other task
+//   ticks         each tick makes one task at most, in its zone, and with skipping none beside an unfinished one
+//   alone         the attempt after the crash of a worker shares its new worker with no other task
 #pragma once
 
 #include <cstdint>
