@@ -124,6 +124,8 @@ def test_schedule_ticks_and_retention_deletes_all_keys(queue):
 def test_wait_tells_a_missing_queue_from_an_empty_one(queue):
     missing = queue("wait", code=4)
     assert b"does not exist" in missing.stderr and missing.stdout == b""
+    for words, code in (("cancel --all", 4), ("purge --state done", 4), ("list", 0), ("retry --failed", 0)):
+        assert b"does not exist" in queue(*words.split(), code=code).stderr
     queue("schedule", "rare", "--cron", "@annually")
     assert b"the queue has no tasks" in queue("wait").stderr
 
@@ -147,6 +149,7 @@ def test_zoned_schedule_waits_for_a_leader_that_has_the_zone(queue, monkeypatch,
 def test_file_is_checked_whole_and_submitted_in_order(queue, tmp_path):
     good = '\ufeff{"id":"a","data":"é"}\r\n \t\r\n{"after":["a"],"priority":1}\r\n'.encode()
     assert b"line 4" in queue("submit", "--from", "-", data=good + b'{"prio":1}', code=1).stderr
+    assert b"line 1 has the id a" in queue("submit", "--from", "-", data=good + b'{"id":"a"}', code=1).stderr
     assert queue.tasks() == {}
     (tmp_path / "tasks").write_bytes(good)
     assert queue("submit", "--from", tmp_path / "tasks", "--id", "x", "--priority", "7").stdout == b"a\nx-3\n"
@@ -193,6 +196,9 @@ def test_new_worker_reports_the_full_quota_of_etcd(make_cluster):
     with queue.work("cat") as worker:
         assert worker.wait(LIMIT_S) == 1
         assert "database space exceeded" in worker.line(LIMIT_S)
+    assert b"task purge" in queue("cancel", "--all", code=1).stderr
+    queue("purge", "--state", "waiting")
+    assert queue.tasks() == {}
 
 
 def test_missing_rights_and_a_wrong_password_end_a_worker(own_queue):

@@ -201,8 +201,8 @@ class WITAN_API TaskQueue {
   Result<std::optional<uint64_t>> limit() const;
   void limit(Callback<std::optional<uint64_t>> done) const;
 
-  // Ends the retention of all tasks in the state now, and returns how many were deleted. Tasks that a dependant needs
-  // stay. Works without a worker and at a full quota. Errors: Invalid for Waiting and Running.
+  // Deletes all tasks in the state now, and returns their number. Ended tasks that a dependant needs stay. Waiting
+  // tasks vanish without an end. Works without a worker and at any full quota. Errors: Invalid for Running.
   Result<size_t> purge(TaskState state) const;
   void purge(TaskState state, Callback<size_t> done) const;
 
@@ -251,7 +251,7 @@ class WITAN_API TaskQueue {
   // handler that fails after the worker has asked it to stop spends no attempt. A handler that ignores the loss of its
   // attempt keeps its thread, and the worker takes one task less meanwhile. Errors: Invalid for wrong options or
   // credentials, and if the rule throws or returns a wrong index; Exhausted without threads or quota; Refused without
-  // permissions; Unavailable if the last outcomes could not be stored.
+  // permissions; Unavailable or Exhausted if the last outcomes could not be stored.
   Result<> work(const std::stop_token& stop, const TaskHandler& handler, const WorkOptions& options = {}) const;
 
  private:

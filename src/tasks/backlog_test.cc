@@ -113,7 +113,25 @@ TEST_F(TaskBacklogTest, PurgeNeedsNoSpaceAndKeepsWhatDependantsNeed) {
   EXPECT_EQ(purge(Cancelled).value(), 1U);
   EXPECT_EQ(purge(Done).value(), 1U);
   EXPECT_EQ(etcd_.keys(), 4U) << "the waiting task, and its dependency with data and pin";
-  EXPECT_EQ(purge(Waiting).error().code, Code::Invalid);
+  EXPECT_EQ(purge(Running).error().code, Code::Invalid);
+}
+
+TEST_F(TaskBacklogTest, WithoutAReserveTheRemedyIsReportedAndWaitingTasksCanBeDiscarded) {
+  std::string reported;
+  TestWorker& worker = add_worker();
+  worker.process.api.troubles().listen([&](const Error& error) { reported = error.message; });
+  submit({"a"});
+  submit_many(5);
+  run();
+  etcd_.set_writes(Writes::NoSpace);
+  worker.finish("a");
+  run(seconds(6));
+  EXPECT_TRUE(reported.contains("task purge")) << reported;
+  EXPECT_TRUE(cancel("0").error().message.contains("task purge"));
+  EXPECT_EQ(purge(Waiting).value(), 5U);
+  worker.worker.stop();
+  ASSERT_TRUE(loop_.run_until([&] { return worker.end.has_value(); }));
+  EXPECT_EQ(worker.end->error().code, Code::Exhausted);
 }
 
 }  // namespace witan::tasks::queue_test

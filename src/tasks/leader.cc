@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <utility>
 
+#include "tasks/quota.h"
+
 namespace witan::tasks {
 namespace {
 
@@ -100,6 +102,7 @@ void Leader::on_written(const Subject& subject, const Result<Written>& written) 
          "the leading worker must be able to write the keys of the queue, and all keys of the workers' leases: " +
              written.error().message});
   }
+  if (!written && is_full_quota(written.error())) api_.troubles().on_refusal(with_quota_advice(written.error()));
   // Only the schedule pauses, so that the queue is worked off at full speed.
   if (!written && written.error().code == Code::Exhausted && subject.is_schedule) {
     api_.loop().call_at(api_.loop().now() + kTickAgainAfter, guard_.wrap([this, subject] {

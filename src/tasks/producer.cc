@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "tasks/quota.h"
+
 namespace witan::tasks {
 namespace {
 
@@ -99,7 +101,7 @@ void Producer::submit(Submission task, Done<bool> done) {
   depend(write, record.after);
   intake_.add(std::move(task.id), std::move(write),
               [this, after = record.after, done = std::move(done)](Result<Written> written) mutable {
-                if (!written) return done(std::move(written).error());
+                if (!written) return done(with_quota_advice(std::move(written).error()));
                 if (written->refused_by.value_or(0) == 0) return done(written->refused_by.has_value());
                 if (written->repeated) return done(lost_answer());
                 done(missing_dependency(keys_.task(after[*written->refused_by - 1])));
@@ -182,8 +184,8 @@ void Producer::set_limit(std::optional<uint64_t> most_unfinished, Done<void> don
 }
 
 void Producer::purge(State state, Done<size_t> done) {
-  if (!has_ended(state)) {
-    return done(Error{Code::Invalid, "only tasks that have ended can be purged: cancel the others first"});
+  if (state == State::Running) {
+    return done(Error{Code::Invalid, "running tasks cannot be purged: cancel them first"});
   }
   const uint64_t number = ++last_purge_;
   purges_.try_emplace(number, api_, keys_, state, timeout_,
@@ -216,7 +218,7 @@ void Producer::write(Update update, const client::KeyValue* found) {
   const Instant deadline = update.deadline;
   Batcher& batcher = *update.batcher;
   auto next = [this, conditions = decided->conditions, update = std::move(update)](Result<Written> written) mutable {
-    if (!written) return update.done(std::move(written).error());
+    if (!written) return update.done(with_quota_advice(std::move(written).error()));
     if (!written->refused_by) return update.done({});
     if (written->repeated) return update.done(lost_answer());
     const Condition& broken = conditions[*written->refused_by];

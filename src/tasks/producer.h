@@ -68,7 +68,7 @@ class Producer {
   void unschedule(const std::string& name, Done<void> done);
   // Sets or removes the limit of unfinished tasks.
   void set_limit(std::optional<uint64_t> most_unfinished, Done<void> done);
-  // As Purge; the timeout applies to each request. Errors: Invalid for a state in which a task has not ended.
+  // As Purge; the timeout applies to each request. Errors: Invalid for State::Running.
   void purge(State state, Done<size_t> done);
 
  private:

@@ -14,7 +14,7 @@ constexpr size_t kDeletionsOfPortion = 128;  // four transactions
 Purge::Purge(client::Api& api, Keys keys, State state, Duration timeout, client::Api::Done<size_t> done)
     : api_(api), keys_(std::move(keys)), state_(state), timeout_(timeout), done_(std::move(done)), batcher_(api),
       timer_(api.loop()) {
-  CHECK(has_ended(state));
+  CHECK(state != State::Running);
   read();
 }
 
@@ -43,6 +43,8 @@ void Purge::examine(const client::Event& change) {
   const Result<Record> record = decode_record(change.kv.value);
   if (key.kind != ParsedKey::Kind::Task || !record) return;
   if (record->state == state_) candidates_[std::string(key.id)] = change.kv.mod_revision;
+  // The unfinished dependants of a waiting task are waiting, too, and are deleted with that task.
+  if (state_ == State::Waiting) return;
   if (!has_ended(record->state) || (state_ == State::Done && ended_unstarted(*record))) {
     needed_.insert(record->after.begin(), record->after.end());
   }

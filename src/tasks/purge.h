@@ -1,4 +1,4 @@
-// Purge: deletes the ended tasks of one state before the end of their retention. Needs no worker and no free quota.
+// Purge: deletes the tasks of one state at once. Needs no worker and no free quota.
 #pragma once
 
 #include <cstddef>
@@ -18,11 +18,11 @@
 
 namespace witan::tasks {
 
-// Keeps the tasks that a leader would keep for their dependants. Runs on the loop of the Api, which must outlive it.
+// Keeps the ended tasks that dependants need. Runs on the loop of the Api, which must outlive the purge.
 class Purge {
  public:
   // Calls `done` once with the number of deleted tasks; `done` may destroy the purge. Fails if no server answers for
-  // `timeout`. Requires has_ended(state).
+  // `timeout`. Requires another state than Running.
   Purge(client::Api& api, Keys keys, State state, Duration timeout, client::Api::Done<size_t> done);
 
  private:

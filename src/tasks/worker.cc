@@ -8,6 +8,7 @@
 #include "base/planted.h"
 #include "client/listing.h"
 #include "client/range_follower.h"
+#include "tasks/quota.h"
 #include "wire/json.h"
 
 namespace witan::tasks {
@@ -111,7 +112,10 @@ void Worker::on_entered(Result<client::Place> place) {
   }
   ticket_ = 0;
   // A full quota is an error for a new worker. A worker that has run waits until there is room again.
-  if (was_registered_ && place.error().code == Code::Exhausted) return later([this] { enter(); });
+  if (was_registered_ && place.error().code == Code::Exhausted) {
+    api_.troubles().on_refusal(with_quota_advice(place.error()));
+    return later([this] { enter(); });
+  }
   abort(place.error());
 }
 
@@ -219,7 +223,7 @@ void Worker::stop() {
 }
 
 void Worker::abort(const Error& error) {
-  if (result_) result_ = error;
+  if (result_) result_ = with_quota_advice(error);
   exit_ = std::max(exit_, Exit::Swept);
   stop();
   reconcile_.schedule();
@@ -236,7 +240,8 @@ void Worker::wind_down() {
   if (!std::exchange(has_limit_, true)) {
     stop_timer_.start(options_.timeout, [this] {
       if (attempts_.empty()) return end({});
-      end(Error{Code::Unavailable, "the outcomes of the last tasks could not be stored, so these tasks may run again"});
+      const std::string text = "the outcomes of the last tasks could not be stored, so these tasks may run again";
+      end(full_quota_ ? Error{Code::Exhausted, text + ": " + full_quota_->message} : Error{Code::Unavailable, text});
     });
   }
   if (!attempts_.empty() || exit_ >= Exit::Leaving || (exit_ != Exit::Swept && session_.lease() != 0)) return;
@@ -403,9 +408,14 @@ void Worker::end_with(RunId id, const Record& record) {
 void Worker::commit(RunId id, const std::shared_ptr<const Write>& write) {
   advance(id, Attempt::Phase::Ending);
   batcher_.add(write, Instant::never(), [this, id, write](const Result<Written>& written) {
+    full_quota_.reset();
     if (written) {
       backoff_.reset();
       return advance(id, Attempt::Phase::Ended);
+    }
+    if (is_full_quota(written.error())) {
+      full_quota_ = with_quota_advice(written.error());
+      api_.troubles().on_refusal(*full_quota_);
     }
     later([this, id, write, error = written.error()] {
       const auto found = attempts_.find(id);

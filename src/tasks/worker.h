@@ -170,6 +170,7 @@ class Worker {
   enum class Exit : uint8_t { Open, Sweeping, Swept, Leaving, Ended } exit_ = Exit::Open;
   bool has_limit_ = false;  // stop_timer_ limits the last writes
   Result<> result_;
+  std::optional<Error> full_quota_;  // has refused the last write of an outcome
   env::Timer stop_timer_;
 
   client::Backoff backoff_;

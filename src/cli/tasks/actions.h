@@ -39,6 +39,10 @@ std::string submitted_line(const ClientCommand& command, const SubmittedTask& ta
 int print_task_change(const ClientCommand& command, std::string_view field, std::string_view name);
 // Prints one of several tasks that have changed.
 int print_task_id(const ClientCommand& command, const std::string& id);
+// Errors: that of the listing; NotFound if the listing is empty and the queue has no limit.
+Result<> check_queue_exists(const TaskQueue& queue, const Result<TaskListing>& listing);
+// Prints that NotFound, for a command that succeeds all the same.
+void note_missing_queue(const TaskQueue& queue, const Result<TaskListing>& listing);
 // Prints the text, and returns kUsage.
 int fail_task_usage(std::string_view text);
 // As fail_with(), but returns kMissing for a task or schedule that does not exist.

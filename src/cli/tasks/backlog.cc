@@ -48,6 +48,8 @@ int cancel_together(const TaskQueue& queue, const ClientCommand& command, std::s
 int cancel_all_tasks(const TaskQueue& queue, const ClientCommand& command) {
   const Result<TaskListing> listing = queue.list();
   if (!listing) return fail_reading(command, "list the tasks", listing.error());
+  const Result<> exists = check_queue_exists(queue, listing);
+  if (!exists) return fail_with_task(command, "cancel the tasks", exists.error());
   // The youngest task comes first, so that a dependant is cancelled before its dependency makes it fail.
   std::vector<std::string> ids;
   for (const TaskInfo& task : std::views::reverse(listing->tasks)) {
@@ -82,6 +84,7 @@ int limit_tasks(const Client& client, const ClientCommand& command, const Argume
 int purge_tasks(const Client& client, const ClientCommand& command, const Arguments& arguments) {
   const std::string name = arguments.text("--state");
   TaskState state = TaskState::Done;
+  if (name == "waiting") state = TaskState::Waiting;
   if (name == "failed") state = TaskState::Failed;
   if (name == "cancelled") state = TaskState::Cancelled;
   const TaskQueue queue(client, arguments.text("QUEUE"));
@@ -90,6 +93,10 @@ int purge_tasks(const Client& client, const ClientCommand& command, const Argume
   if (status != std::future_status::ready) print_error("Deleting the tasks. Ctrl-C keeps those that are left.");
   const Result<size_t> deleted = answer.get();
   if (!deleted) return fail_reading(command, "purge the tasks", deleted.error());
+  if (*deleted == 0) {
+    const Result<> exists = check_queue_exists(queue, queue.list());
+    if (!exists) return fail_with_task(command, "purge the tasks", exists.error());
+  }
   return print_now(command.json ? fmt::format("{{\"deleted\":{}}}\n", *deleted)
                                 : fmt::format("{} deleted\n", *deleted));
 }

@@ -90,7 +90,10 @@ constexpr std::string_view kTaskLimitHelp = R"(Examples:
 constexpr std::string_view kTaskPurgeHelp = R"(Examples:
   witan task purge /tasks/mail --state done
       deletes the tasks that are done, with their data and results; their ids can then be submitted again
-Tasks that a dependant needs stay. The command works without a worker, and at a full quota.
+  witan task purge /tasks/mail --state waiting
+      discards the backlog without a trace; unlike cancel, this needs no space
+Ended tasks that a dependant needs stay. The command works without a worker, and at a full quota.
+The exit code is 4 for an unknown queue.
 )";
 
 using TaskKind = Parameter::Kind;
@@ -177,12 +180,12 @@ Subcommand task_limit_command() {
 }
 
 Subcommand task_purge_command() {
-  return {
-      .name = "purge",
-      .summary = "Delete ended tasks before the end of their retention.",
-      .help = kTaskPurgeHelp,
-      .parameters = {kTaskQueue, {"--state", TaskKind::Choice, "the tasks to delete", "done|failed|cancelled", true}},
-      .run = purge_tasks};
+  return {.name = "purge",
+          .summary = "Delete ended tasks before the end of their retention, or waiting tasks.",
+          .help = kTaskPurgeHelp,
+          .parameters = {kTaskQueue,
+                         {"--state", TaskKind::Choice, "the tasks to delete", "done|failed|cancelled|waiting", true}},
+          .run = purge_tasks};
 }
 
 }  // namespace

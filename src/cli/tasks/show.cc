@@ -10,7 +10,6 @@
 #include <mutex>
 #include <optional>
 #include <string>
-#include <vector>
 
 #include <fmt/format.h>
 
@@ -113,15 +112,6 @@ std::optional<Result<TaskCounts>> follow_tasks(const TaskQueue& queue, Duration 
   }
 }
 
-// For a queue without tasks and workers. Errors: NotFound if the queue has no schedule and no limit either.
-Result<> check_queue_exists(const TaskQueue& queue) {
-  const std::vector<TaskScheduleInfo> schedules = TRY(queue.schedules());
-  const std::optional<uint64_t> limit = TRY(queue.limit());
-  if (!schedules.empty() || limit) return {};
-  return fail(Code::NotFound,
-              "the queue has no tasks, workers, schedules or limit, so it does not exist: check its name");
-}
-
 int wait_for_all_tasks(const TaskQueue& queue, const ClientCommand& command, Duration limit) {
   const std::optional<Result<TaskCounts>> last =
       follow_tasks(queue, limit, Wait(command.connection.options.timeout).limit());
@@ -129,7 +119,7 @@ int wait_for_all_tasks(const TaskQueue& queue, const ClientCommand& command, Dur
   if (!*last) return fail_reading(command, "follow the tasks", last->error());
   const TaskCounts& counts = **last;
   if (counts == TaskCounts()) {
-    const Result<> exists = check_queue_exists(queue);
+    const Result<> exists = check_queue_exists(queue, queue.list());
     if (!exists) return fail_with_task(command, "wait for the tasks", exists.error());
   }
   const int printed = print_now(command.json ? fmt::format("{{\"done\":{},\"failed\":{},\"cancelled\":{}}}\n",
@@ -146,6 +136,21 @@ int wait_for_all_tasks(const TaskQueue& queue, const ClientCommand& command, Dur
 
 }  // namespace
 
+Result<> check_queue_exists(const TaskQueue& queue, const Result<TaskListing>& listing) {
+  if (!listing) return listing.error();
+  const auto& [all_tasks, schedules, workers, ignored] = *listing;
+  if (!all_tasks.empty() || !schedules.empty() || !workers.empty() || !ignored.empty()) return {};
+  const std::optional<uint64_t> limit = TRY(queue.limit());
+  if (limit) return {};
+  return fail(Code::NotFound,
+              "the queue has no tasks, workers, schedules or limit, so it does not exist: check its name");
+}
+
+void note_missing_queue(const TaskQueue& queue, const Result<TaskListing>& listing) {
+  const Result<> exists = check_queue_exists(queue, listing);
+  if (!exists && exists.error().code == Code::NotFound) print_error("witan: " + exists.error().message);
+}
+
 int list_tasks(const Client& client, const ClientCommand& command, const Arguments& arguments) {
   using enum TaskState;
   const std::string state = arguments.text("--state");
@@ -154,8 +159,10 @@ int list_tasks(const Client& client, const ClientCommand& command, const Argumen
     print_error("witan: --state must be waiting, running, done, failed or cancelled");
     return kUsage;
   }
-  const Result<TaskListing> listing = TaskQueue(client, arguments.text("QUEUE")).list();
+  const TaskQueue queue(client, arguments.text("QUEUE"));
+  const Result<TaskListing> listing = queue.list();
   if (!listing) return fail_reading(command, "list the tasks", listing.error());
+  note_missing_queue(queue, listing);
   std::string lines;
   if (arguments.has("--workers")) {
     for (const WorkerInfo& worker : listing->workers) lines += task_worker_line(worker, command.json);

@@ -1,6 +1,7 @@
 // `witan task submit --lines` and `--from`.
 #include <unistd.h>
 
+#include <map>
 #include <string>
 #include <utility>
 #include <vector>
@@ -20,7 +21,8 @@ namespace witan::cli {
 namespace {
 
 constexpr size_t kMaxTaskFileMiB = 256;
-constexpr size_t kTasksOfCall = 1024;  // bounds the memory for parsed lines
+constexpr size_t kMaxTasksOfFile = 2'000'000;  // their ids take about as much memory as the largest file
+constexpr size_t kTasksOfCall = 1024;          // bounds the memory for parsed lines
 
 // Reads the tasks of a text, one from each line that is not empty. A copy continues from the same line.
 class TaskLines {
@@ -78,12 +80,21 @@ Result<std::string> read_task_file(const std::string& path) {
 
 // Errors: Invalid, with the first wrong line.
 Result<size_t> count_task_lines(TaskLines lines) {
-  size_t count = 0;
-  for (; !lines.at_end(); ++count) {
+  std::map<std::string, size_t> numbers;  // of the lines, by id
+  while (!lines.at_end()) {
+    if (numbers.size() == kMaxTasksOfFile) {
+      return fail(Code::Invalid, fmt::format("there are more than {} tasks: split the file", kMaxTasksOfFile));
+    }
+    const size_t number = lines.number();
     const Result<TaskSpec> task = lines.next();
-    if (!task) return fail(Code::Invalid, fmt::format("line {}: {}", lines.number(), task.error().message));
+    if (!task) return fail(Code::Invalid, fmt::format("line {}: {}", number, task.error().message));
+    // The queue would drop the second task as a repeated submission.
+    const auto [first, is_new] = numbers.emplace(task->id, number);
+    if (!is_new) {
+      return fail(Code::Invalid, fmt::format("line {}: line {} has the id {}, too", number, first->second, task->id));
+    }
   }
-  return count;
+  return numbers.size();
 }
 
 struct SubmittedLines {
