@@ -37,8 +37,7 @@ class Comparison {
   Comparison(const Clusters& clusters, Revisions revisions);
 
   // Reads one page, and passes the differences that are now certain, in the order of their keys. `done` runs later,
-  // unless this object has ended, and may destroy it. Errors: those of Pager::read_page(), with the name of the
-  // cluster.
+  // unless this object has ended, and may destroy it. Errors: those of Pager::read_page(), which name the cluster.
   void step(Done done);
   bool finished() const { return source_.has_ended() && destination_.has_ended(); }
   // The keys of the source that were read so far, with their revision.

@@ -37,7 +37,16 @@ Mirror::Mirror(client::Api& source, client::Api& destination, Options options, F
     on_error({Code::Unavailable, "this mirror has lost the election, because the destination did not answer in time"});
   };
   listener_ = session_.listen({.on_lost = on_lost, .on_granted = [](client::LeaseId) {}});
+  // A campaign retries by itself, so a waiting mirror would otherwise hide that it cannot take over.
+  trouble_listener_ = destination.troubles().listen([this](const Error& error) {
+    if (!leadership_ && problem_.empty()) log_.warn("the destination: {}; trying again", error.message);
+  });
   begin();
+}
+
+Mirror::~Mirror() {
+  clusters_.destination.troubles().unlisten(trouble_listener_);
+  session_.unlisten(listener_);
 }
 
 void Mirror::begin() {

@@ -37,7 +37,7 @@ class Mirror {
   // Both Apis have one loop, and must outlive the mirror. `on_end` runs once, and must not destroy the mirror.
   Mirror(client::Api& source, client::Api& destination, Options options, Function<void(Result<>)> on_end, Logger log);
   // Leaves the election in the background, without a call of `on_end`.
-  ~Mirror() { session_.unlisten(listener_); }
+  ~Mirror();
   Mirror(const Mirror&) = delete;
   Mirror& operator=(const Mirror&) = delete;
 
@@ -82,6 +82,7 @@ class Mirror {
   const Instant started_;
   client::Session session_;
   client::Session::ListenerId listener_ = 0;
+  client::Troubles::ListenerId trouble_listener_ = 0;  // of the destination
   client::Election election_;
   std::optional<client::Place> leadership_;
   Progress progress_;

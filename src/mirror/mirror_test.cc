@@ -226,6 +226,18 @@ TEST_F(MirrorTest, OverwriteOutlastsTheLeaseOfADeadMirror) {
   EXPECT_FALSE(copy_has("/a/0"));
 }
 
+TEST_F(MirrorTest, WaitingMirrorReportsAnOutageAndEndsAtADenial) {
+  run();
+  Process& waiting = run();
+  waiting.destination.network.freeze(true);
+  loop_.run_for(seconds(60));
+  EXPECT_THAT(waiting.log, HasSubstr("trying again"));
+  copy_.deny("LeaseGrant");
+  waiting.destination.network.freeze(false);
+  settle();
+  EXPECT_THAT(waiting.error(), HasSubstr("the destination: etcdserver: permission denied"));
+}
+
 TEST_F(MirrorTest, VerificationCountsOnlyRealDifferencesWhileTheSourceChanges) {
   fill(400);
   run();

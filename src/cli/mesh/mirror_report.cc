@@ -50,8 +50,9 @@ std::string findings_json(const mirror::Findings& findings, const std::optional<
     out.open('{').field("kind", difference_name(example.kind)).key("key").raw(json_string(example.key)).close('}');
   }
   out.close(']');
-  if (repair)
+  if (repair) {
     out.key("repair").open('{').field("changes", repair->changes).field("revision", repair->revision).close('}');
+  }
   return out.close('}').take() + '\n';
 }
 
