@@ -2,7 +2,6 @@
 
 import json
 import random
-import threading
 
 import pytest
 
@@ -217,19 +216,13 @@ def test_mirror_continues_after_a_full_quota(make_cluster, tmp_path):
         eventually(pair.is_equal, 30)
 
 
-def write_revisions(server, count):
+def write_revisions(etcd, count):
     """Writes each key in a revision of its own. etcd 3.4 sends such a history at 1,000 revisions in 100 ms."""
-
-    def write(first):
-        with client.Client(server.endpoint) as etcd:
-            for number in range(first, count, 4):
-                etcd.put(b"/a/%d" % number)
-
-    threads = [threading.Thread(target=write, args=(first,)) for first in range(4)]
-    for thread in threads:
-        thread.start()
-    for thread in threads:
-        thread.join()
+    at_once = 500
+    for first in range(0, count, at_once):
+        puts = [etcd.begin("Put", key=b"/a/%d" % number) for number in range(first, min(first + at_once, count))]
+        for put in puts:
+            put.result()
 
 
 @pytest.fixture
@@ -239,12 +232,13 @@ def fast_etcd_pair(make_cluster, tmp_path):
         yield made
 
 
-def test_once_ends_only_with_the_whole_history_of_an_old_etcd(fast_etcd_pair):
+@pytest.mark.parametrize("count", [1500, pytest.param(25_000, marks=[pytest.mark.accept, pytest.mark.etcd])])
+def test_once_ends_only_with_the_whole_history_of_an_old_etcd(fast_etcd_pair, count):
     pair = fast_etcd_pair
     run(*pair.words, "--once")
-    write_revisions(pair.servers[0], 12_000)
+    write_revisions(pair.source, count)
     pair.source.put(b"/b")  # no event proves the last revision
-    assert "wrote 12000 changes" in run(*pair.words, "--once")
+    assert f"wrote {count} changes" in run(*pair.words, "--once")
     assert pair.is_equal()
 
 
@@ -253,7 +247,7 @@ def test_once_ends_only_with_the_whole_history_of_an_old_etcd(fast_etcd_pair):
 def test_running_mirror_copies_a_long_history_of_an_old_etcd(fast_etcd_pair):
     pair = fast_etcd_pair
     run(*pair.words, "--once")
-    write_revisions(pair.servers[0], 70_000)
+    write_revisions(pair.source, 70_000)
     pair.mirror().says("continuing")
     found = pair.verify()
     assert (found["keys"], found["at_checkpoint"]) == (70_000, True)
@@ -321,7 +315,7 @@ def test_incomplete_copy_of_a_released_mirror_is_repaired_and_both_programs_cont
     released = pair.start("released", releases.program("d5b3b0e"), *pair.words).says("following")
     eventually(lambda: json.loads(pair.copy.value(CHECKPOINT))["revision"] > 0)
     released.stop()
-    write_revisions(pair.servers[0], 90_000)
+    write_revisions(pair.source, 90_000)
     released.start().says("continuing")
     assert pair.verify(code=3)["missing"] > 0
     pair.verify("--repair")
