@@ -286,6 +286,7 @@ def test_waiting_mirror_with_overwrite_does_not_erase_the_copy_of_a_lost_source(
 def test_verify_names_the_differences_and_repairs_them_beside_a_running_mirror(pair):
     put_all(pair.source, [(b"/a/%d" % number, b"1") for number in range(100)])
     pair.mirror().says("following")
+    assert "wrote 0 changes" in run(*pair.words, "--once")
     assert pair.verify()["equal"]
     pair.copy.delete(b"/a/1")
     put_all(pair.copy, [(b"/a/2", b"other"), (b"/a/x\x1b[2J\xff", b"")])
@@ -305,7 +306,9 @@ def test_repair_replaces_no_foreign_keys(pair):
     assert "--verify" in run(*pair.words, "--repair", code=2)
     assert "--repair" in run(*pair.words, "--verify", "--overwrite", code=2)
     assert "--overwrite" in run(*pair.words, "--verify", "--repair", code=1)
-    assert pair.verify(code=3)["extra"] == 1
+    assert "no mirror has written" in pair.verify(code=3)["obstacle"]
+    printed = run(*pair.words, "--verify", code=3)
+    assert ("1 extra" in printed, "--overwrite" in printed, "--repair" in printed) == (True, True, False)
 
 
 @pytest.mark.accept

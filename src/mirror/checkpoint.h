@@ -15,6 +15,8 @@ namespace witan::mirror {
 inline constexpr uint64_t kLostSource = 0;
 
 struct Checkpoint {
+  // Whether the copy is a whole state of the source, at `target` or later.
+  bool has_reached(client::Revision target) const { return revision >= target && !partial; }
   // Whether the copy may have changes that a source with this revision lacks.
   bool is_ahead_of(client::Revision source) const {
     return std::max(partial ? revision + 1 : revision, comparing) > source;

@@ -12,6 +12,8 @@
 
 namespace witan::mirror {
 
+inline constexpr Duration kCheckpointPoll = milliseconds(100);  // between inspections that wait for another mirror
+
 struct Inspection {
   // Returns the checkpoint of this source; its revision is 0 for an empty prefix without a checkpoint. Errors:
   //   Invalid  the prefix has foreign keys, or the copy of another source or of a source that was found lost

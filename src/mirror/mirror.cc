@@ -78,6 +78,7 @@ void Mirror::read_election() {
     log_.info("waiting, because another mirror is active");
     problem_.clear();
     campaign(Instant::never());
+    if (options_.once) await_active_mirror(std::nullopt);
   };
   clusters_.destination.range(others, kRequestTimeout, attempt_->wrap(done));
 }
@@ -96,6 +97,27 @@ void Mirror::campaign(Instant limit) {
     check_overlap();
   }));
   if (options_.intent == Intent::Repair) displace_others();
+}
+
+void Mirror::await_active_mirror(std::optional<client::Revision> target) {
+  inspect(clusters_, attempt_->wrap([this, target](const Result<Inspection>& found) {
+    if (leadership_) return;
+    if (!found) return on_error(found.error());
+    const client::Revision wanted = target.value_or(found->source.revision);
+    timer_.start(kCheckpointPoll, [this, wanted] { await_active_mirror(wanted); });
+    // A checkpoint does not replace the comparison that --overwrite asks for.
+    if (options_.intent == Intent::Overwrite) {
+      if (found->stored.mod_revision == overwritable_->stored_at) return;
+      return on_error({Code::Refused,
+                       "--overwrite is spent, because another mirror writes the copy; stop that mirror first, or use "
+                       "--verify --repair"});
+    }
+    const Result<Checkpoint> checkpoint = found->continuable_checkpoint(options_.prefixes);
+    if (!checkpoint) return on_error(checkpoint.error());
+    if (!checkpoint->has_reached(wanted)) return;
+    progress_.revision = checkpoint->revision;
+    stop({});
+  }));
 }
 
 // A displaced mirror is fenced. Its next transaction fails, and it enters the election again, behind this mirror.

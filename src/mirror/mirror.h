@@ -60,6 +60,8 @@ class Mirror {
   void read_election();
   // Waits for the leadership until `limit`.
   void campaign(Instant limit);
+  // Ends a waiting mirror when the active one has reached `target`; none: the present revision of the source.
+  void await_active_mirror(std::optional<client::Revision> target);
   // Deletes the keys that are ahead in the election, until this mirror leads.
   void displace_others();
   // Refuses to copy a prefix into itself.

@@ -88,6 +88,21 @@ TEST_F(MirrorTest, EarlyProgressNeitherMovesTheCheckpointNorEndsTheMirror) {
   EXPECT_TRUE(verify().value().equal());
 }
 
+TEST_F(MirrorTest, OnceBesideARunningMirrorEndsWhenThatMirrorHasAllEarlierChanges) {
+  run();
+  source_.hold_history(true);
+  fill(3);
+  source_.put("/b", "");
+  const Process& once = run({.once = true});
+  const Process& overwrite = run({.intent = Intent::Overwrite, .once = true});
+  EXPECT_FALSE(once.end || overwrite.end);
+  source_.hold_history(false);
+  settle();
+  EXPECT_EQ(once.end, Result<>());
+  EXPECT_EQ(once.mirror->progress().revision, source_.revision());
+  EXPECT_THAT(overwrite.error(), HasSubstr("--overwrite is spent"));
+}
+
 TEST_F(MirrorTest, LateChangesOfAShortLivedKeyAreCopiedWithTheirOwnCheckpoints) {
   run();
   source_.hold_history(true);
@@ -293,6 +308,7 @@ TEST_F(MirrorTest, RepairDoesNotEraseTheCopyOfALostSource) {
   fill(5);
   run({.once = true});
   source_.restore(1, 1);
+  EXPECT_THAT(verify().value().obstacle, HasSubstr("has lost its data"));
   EXPECT_THAT(run({.intent = Intent::Repair, .once = true}).error(), HasSubstr("has lost its data"));
   EXPECT_TRUE(copy_has("/a/0"));
 }

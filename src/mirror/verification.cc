@@ -7,7 +7,6 @@
 namespace witan::mirror {
 namespace {
 
-constexpr Duration kCheckpointPoll = milliseconds(100);
 // Three times the interval at which a working mirror writes its checkpoint while the source's revision rises.
 constexpr Duration kMirrorPatience = seconds(15);
 constexpr Duration kFirstReport = seconds(1);  // quick work needs no lines
@@ -45,7 +44,7 @@ void Verification::on_state(const Inspection& found) {
   stored_at_ = found.stored.mod_revision;
 
   const Result<Checkpoint> checkpoint = found.continuable_checkpoint(clusters_.prefixes);
-  const bool has_arrived = checkpoint && checkpoint->revision >= target_ && !checkpoint->partial;
+  const bool has_arrived = checkpoint && checkpoint->has_reached(target_);
   const bool may_arrive = checkpoint && found.mirrors > 0 && now - stored_since_ < kMirrorPatience;
   if (!has_arrived && may_arrive) {
     report(
@@ -55,6 +54,7 @@ void Verification::on_state(const Inspection& found) {
   findings_ = {.revisions = {.source = has_arrived ? checkpoint->revision : found.source.revision,
                              .destination = found.destination_revision},
                .at_checkpoint = has_arrived};
+  if (!checkpoint) findings_.obstacle = checkpoint.error().message;
   comparison_.emplace(clusters_, findings_.revisions);
   compare();
 }

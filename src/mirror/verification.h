@@ -36,6 +36,7 @@ struct Findings {
   uint64_t different = 0;
   uint64_t extra = 0;
   std::vector<Example> examples;  // the first differences
+  std::string obstacle;           // why no mirror and no repair can continue the copy; empty if they can
 };
 
 class Verification {

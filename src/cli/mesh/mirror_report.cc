@@ -25,7 +25,8 @@ std::string_view difference_name(mirror::Difference::Kind kind) {
 std::string findings_text(const mirror::Findings& findings, const std::optional<mirror::Progress>& repair) {
   const std::string source =
       fmt::format("revision {} of the source ({} keys)", findings.revisions.source, findings.keys);
-  if (findings.equal()) return fmt::format("the copy equals {}\n", source);
+  const std::string obstacle = findings.obstacle.empty() ? "" : printable(findings.obstacle) + '\n';
+  if (findings.equal()) return fmt::format("the copy equals {}\n{}", source, obstacle);
   std::string text;
   for (const mirror::Findings::Example& example : findings.examples) {
     text += fmt::format("{:<9}  {}\n", difference_name(example.kind), printable(example.key));
@@ -36,6 +37,7 @@ std::string findings_text(const mirror::Findings& findings, const std::optional<
     return text + fmt::format("repaired: wrote {} changes; the copy has revision {} of the source\n", repair->changes,
                               repair->revision);
   }
+  if (!obstacle.empty()) return text + obstacle;
   if (!findings.at_checkpoint) text += "no mirror has reached that revision, so the copy may only be behind\n";
   return text + "add --repair to make the copy equal\n";
 }
@@ -49,7 +51,7 @@ std::string findings_json(const mirror::Findings& findings, const std::optional<
   for (const mirror::Findings::Example& example : findings.examples) {
     out.open('{').field("kind", difference_name(example.kind)).key("key").raw(json_string(example.key)).close('}');
   }
-  out.close(']');
+  out.close(']').optional("obstacle", findings.obstacle);
   if (repair) {
     out.key("repair").open('{').field("changes", repair->changes).field("revision", repair->revision).close('}');
   }
