@@ -189,3 +189,15 @@ def test_sigterm_for_the_command_alone_spends_an_attempt(witan):
     witan.run("task submit", "data", "--id=t", "--attempts=1")
     witan.start("task work", script="kill $$")
     assert "exit code 143" in witan.run("task wait", "t", code=1).stderr
+
+
+def test_script_of_another_editor_names_its_first_line_and_spends_no_attempt(witan):
+    script = witan.directory / "script"
+    script.touch(0o700)
+    script.write_bytes(b"#!/bin/sh\r\ntrue\r\n")
+    assert "CR LF" in witan.run("lock", "--", script, code=127).stderr
+    witan.run("task submit", "data", "--id=t", "--attempts=1")
+    assert "CR LF" in witan.run("task work", "--", script, code=127).stderr
+    script.write_bytes(b"\xef\xbb\xbf#!/bin/sh\ntrue\n")
+    assert "byte order mark" in witan.run("task work", "--", script, code=126).stderr
+    assert witan.tasks()["t"]["attempts"] == 0

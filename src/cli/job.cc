@@ -132,7 +132,7 @@ Result<JobResult> run_job(const Job& job) {
   if (!tree) return program_error(job.words[0], tree.error());
   JobResult result = supervise_job(job, **tree, output, errors);
   const os::ProgramStatus& status = (*tree)->poll();
-  if (status.start_errno != 0) return program_error(job.words[0], os::start_error(status.start_errno));
+  if (status.start_errno != 0) return program_error(job.words[0], os::execution_error(status.start_errno));
   if (result.output.size() > job.max_output) {
     return fail(Code::Exhausted, fmt::format("the program {} wrote more than {} bytes", job.words[0], job.max_output));
   }

@@ -38,7 +38,7 @@ Result<std::unique_ptr<Program>> Program::start(const std::vector<std::string>& 
   std::unique_ptr<Program> program(new Program(*std::move(tree), signals));
   program->allow(times.limit);
   const int error = program->run();
-  if (error != 0) return program_error(words[0], os::start_error(error));
+  if (error != 0) return program_error(words[0], os::execution_error(error));
   return program;
 }
 

@@ -23,8 +23,7 @@ using Texts = std::vector<std::string>;
 const Keys kKeys = *Keys::of("/c");
 
 // A follower whose parser rejects bytes that contain its name, and hangs on bytes that start with "hang". On
-// bytes that start with "heavy", the parser fails with a temporary error after `failure_time`, until `recovered` is
-// set.
+// bytes that start with "heavy", the parser fails with a temporary error after `failure_time`, unless `recovered`.
 struct Program {
   Program(env::testing::TestLoop& loop, client::FakeEtcd& etcd, const std::string& name, uint64_t token,
           FollowerOptions options = {})

@@ -103,7 +103,7 @@ class SystemLauncher::Child final : public env::Operation {
     const ssize_t size = ::read(started_->output->get(), buffer.data(), buffer.size());
     if (size > 0) output_.append(buffer.data(), std::min<size_t>(size, max_output_ - output_.size()));
     if (status.phase != ProgramStatus::Phase::Ended) return timer_.start(kChildPollInterval, [this] { poll(); });
-    if (status.start_errno != 0) return finish(launch_error(name_, start_error(status.start_errno)));
+    if (status.start_errno != 0) return finish(launch_error(name_, execution_error(status.start_errno)));
     finish(env::ProgramExit{status.exit_code, std::move(output_)});
   }
 

@@ -174,8 +174,9 @@ void FollowedFile::stop() {
 
 int config_follow(const Client& client, const ClientCommand& command, const Arguments& arguments) {
   constexpr std::string_view kTask = "follow the configuration";
-  if (auto keys = configuration::Keys::of(arguments.text("NAME")); !keys)
+  if (auto keys = configuration::Keys::of(arguments.text("NAME")); !keys) {
     return fail_with(command, kTask, keys.error());
+  }
   SignalQueue signals;
   const auto file = std::make_shared<FollowedFile>(command, arguments);
   const Session session(client, arguments.duration("--ttl", seconds(10)));

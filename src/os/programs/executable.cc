@@ -60,4 +60,14 @@ Error start_error(int number) {
   return {code, std::generic_category().message(number)};
 }
 
+Error execution_error(int number) {
+  Error error = start_error(number);
+  if (number == ENOENT) {
+    error.message += " (the file exists, but its interpreter does not: check the #! line, also for a CR LF at its end)";
+  } else if (number == ENOEXEC) {
+    error.message += " (a script must begin with a line such as #!/bin/sh, without a byte order mark)";
+  }
+  return error;
+}
+
 }  // namespace witan::os

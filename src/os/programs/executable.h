@@ -18,5 +18,7 @@ Result<std::string> find_executable(const std::string& name, const std::vector<s
 // Converts the errno of a failed start. NotFound: there is no such program. Exhausted: the machine lacks descriptors,
 // memory or processes. Io: any other cause. The message has only the cause, and the caller adds the program.
 Error start_error(int number);
+// The same for a file that find_executable() has found. The message also names the usual mistakes in a script.
+Error execution_error(int number);
 
 }  // namespace witan::os

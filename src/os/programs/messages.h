@@ -1,6 +1,5 @@
 // The messages between a ProcessTree and its watchdog. Both processes run the same executable, so a message is the
-// bytes of its struct. The tree sends one ProgramRules and then WatchdogOrders. The watchdog sends each new
-// ProgramStatus.
+// bytes of its struct. The tree sends ProgramRules, then WatchdogOrders. The watchdog sends each new ProgramStatus.
 #pragma once
 
 #include <signal.h>

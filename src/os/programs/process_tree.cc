@@ -44,8 +44,7 @@ Result<pid_t> fork_watchdog(const ProgramSpec& spec, const ProgramImage& image, 
   return watchdog;
 }
 
-// Starts the watchdog as a new run of this executable. /proc/self/exe also works after an upgrade has replaced the
-// file.
+// Starts the watchdog as a new run of this executable. /proc/self/exe outlasts an upgrade that replaces the file.
 Result<pid_t> spawn_watchdog(const ProgramSpec& spec, const ProgramImage& image, int channel) {
   std::vector<std::string> words = {std::string(kWatchdogName), image.file};
   words.insert(words.end(), spec.words.begin(), spec.words.end());
