@@ -181,7 +181,9 @@ def test_lost_lock_stops_the_program(agent, limit):
     holder = agent.hold(f"-n={limit}", f"lost{limit}")
     session = agent.get(f"kv/lost{limit}/?recurse").json[-1]["Session"]
     call(agent.http.address, "PUT", f"/v1/session/destroy/{session}")
-    assert holder.read(2, timeout_s=8) == ["Lock lost, killing child", "stopped"]
+    # A renewal can meet the destroyed session.
+    lines = (line for line in iter(holder.line, None) if not line.startswith("Error renewing the session: "))
+    assert [next(lines), next(lines)] == ["Lock lost, killing child", "stopped"]
     assert holder.wait() == 0
 
 
@@ -199,6 +201,7 @@ def test_program_stops_before_its_session_can_expire(agent, tmp_path):
         silent.start("-dev").wait()
         holder = silent.hold("silent")
         harness.pause(silent.server.process)
+        assert holder.line(15).startswith("Error renewing the session: ")
         assert holder.read(2, timeout_s=15) == ["Lock lost, killing child", "stopped"]
     assert renewed.interrupt() == 0
     assert renewed.read(2) == ["stopped", None]
