@@ -227,7 +227,7 @@ def test_tasks_are_retried_and_cancelled(page, demo):
     page.open(demo.address, "tasks").click("/shop/orders").sees(f"{ORDERS} done", "assigns the tasks")
     handler = f"grep -q slow && exec sleep 600; test -e {demo.folder}/repaired && exit; echo no relay >&2; false"
     demo.start_command("mailer", "task", "work", "/mail", "--capacity", "2", program=["sh", "-c", handler])
-    demo.run("task", "submit", "/mail", "x", "--id", "first", "--attempts", "1")
+    demo.run("task", "submit", "/mail", "x", "--id", "first", "--attempts", "1", "--delay", "1ms")
     demo.run("task", "submit", "/mail", "x", "--id", "second", "--after", "first")
     demo.run("task", "submit", "/mail", "slow", "--id", "slow")
     demo.run("task", "submit", "/mail", "x", "--id", "tagged", "--tag", "gpu")
@@ -239,7 +239,12 @@ def test_tasks_are_retried_and_cancelled(page, demo):
     page.click("Cancel slow").click("Cancel the task").sees("1 cancelled")
     assert states() == {"first": "done", "second": "done", "slow": "cancelled", "tagged": "waiting"}
     assert demo.etcd.prefix(b"/mail/state/assigned/").count == 0
+    assert b"delay_ms" not in demo.etcd.prefix(b"/mail/state/tasks/first").kvs[0].value
     page.click("1 cancelled").sees_no("second")
+
+    demo.run("task", "schedule", "/mail", "leap", "--cron", "0 3 29 2 *", "--time-zone", "Asia/Tokyo",
+             "--overlap", "skip")
+    page.sees("CRON_TZ=Asia/Tokyo 0 3 29 2 *", "skips a tick")
 
 
 def test_participant_is_drained_and_enabled(page, demo):

@@ -57,7 +57,13 @@ async function retry(queue: Bytes, { key, record }: Task): Promise<void> {
   // The dependencies of a task that has started were done, and their retention may have ended.
   const after = record.worker_name ? [] : asList(record.after).map(asText);
   const needed = [...new Set(after)].map(utf8);
-  const cleared = { attempts: undefined, not_before_ms: undefined, ended_ms: undefined, error: undefined };
+  const cleared = {
+    attempts: undefined,
+    not_before_ms: undefined,
+    delay_ms: undefined,
+    ended_ms: undefined,
+    error: undefined,
+  };
   const value = encoded({
     ...record,
     ...cleared,
