@@ -98,7 +98,8 @@ def test_primary_admits_and_removes_holders_with_its_token(db):
     db("remove-holder", f"a {as_a}", code=1)
     for name in ("copied", "b.replica"):
         (db.directory / name).unlink()
-    assert db.json("remove-holder", f"b {as_a}") == {"holder": False}
+    assert db.json("remove-holder", f"b {as_a}") == {"holder": False, "removed": True}
+    assert "typo was not a holder" in db("remove-holder", f"typo {as_a}").stdout
 
     # The removed replica starts again, and is promoted only after its admission with a new ticket.
     db("set", "--prefer 0=b,a")
@@ -123,7 +124,7 @@ def test_strict_partition_waits_until_its_loss_is_accepted(db):
     # The same id on another disk holds nothing.
     second = db.join("a", f"{flags} new", admitting(db))
     line_with(second, "is the controller now")
-    assert "waits until --accept-data-loss" in db("set", "--accept-loss").stdout
+    assert "--accept-data-loss: 1 partition" in db("set", "--accept-loss").stdout
     shown = db("show", "--wait")
     assert "1 partition waiting for a holder" in shown.stderr and "--accept-data-loss" in shown.stdout
     partition = db.json("show", "--partition 0")

@@ -14,7 +14,9 @@
 #include "cli/actions.h"
 #include "cli/key_text.h"
 #include "cli/placement/actions.h"
+#include "cli/placement/data_text.h"
 #include "cli/placement/spec.h"
+#include "cli/placement/status_text.h"
 #include "cli/terminal.h"
 #include "placement/records.h"
 #include "wire/json.h"
@@ -100,6 +102,7 @@ class PlacementSetter {
     for (const PreferFlag& each : preferences) TRY(prefer(each));
     if (losses.participants) TRY(give_up_participants());
     if (losses.data) TRY(give_up_holders(losses.partition));
+    if (settings_.durability.strict && (losses.participants || losses.data)) name_remaining_obstacles();
     return {};
   }
 
@@ -121,7 +124,6 @@ class PlacementSetter {
     } else {
       done_ += fmt::format("Gave up {}.\n", one_line_of(fmt::format("{}", fmt::join(given_up_, ", "))));
     }
-    if (settings_.durability.strict) done_ += "A partition without a holder waits until --accept-data-loss.\n";
     return {};
   }
 
@@ -135,6 +137,19 @@ class PlacementSetter {
                            counted(lost_partitions_->size(), "partition"), fmt::join(*lost_partitions_, ", "));
     }
     return {};
+  }
+
+  // A strict placement can need both kinds of acceptance. The changes are stored, so a failed read is no error.
+  void name_remaining_obstacles() {
+    const Result<DataStatus> status = placement_.data_status();
+    if (!status) return;
+    const std::string& frozen = status->placement.frozen;
+    if (!frozen.empty()) done_ += fmt::format("Still frozen: {}.\n", frozen_advice(name_, settings_.spec, frozen));
+    const size_t waiting = waiting_notes(*status).size();
+    if (waiting > 0) {
+      done_ +=
+          fmt::format("Still waiting for a holder, or for --accept-data-loss: {}.\n", counted(waiting, "partition"));
+    }
   }
 
   // Carries out one --prefer.

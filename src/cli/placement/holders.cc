@@ -1,4 +1,5 @@
 // `witan placement holders`, `admit` and `remove-holder`: the commands of the primary of a strict placement.
+#include <algorithm>
 #include <string>
 #include <utility>
 
@@ -55,9 +56,18 @@ int admit_holder(const Client& client, const ClientCommand& command, const Argum
 
 int remove_holder(const Client& client, const ClientCommand& command, const Arguments& arguments) {
   const std::string id = arguments.text("ID");
-  const Result<> removed = holder_set_of(client, arguments).remove(id);
-  if (!removed) return fail_as_primary(command, "remove the holder " + one_line_of(id), removed.error());
-  return print_now(command.json ? "{\"holder\":false}\n" : fmt::format("{} is not a holder.\n", one_line_of(id)));
+  const std::string task = "remove the holder " + one_line_of(id);
+  const HolderSet holders = holder_set_of(client, arguments);
+  const Result<PartitionData> before = holders.read();
+  if (!before) return fail_as_primary(command, task, before.error());
+  // An id that is no holder is removed, too, so that a retry succeeds and a late admission fails.
+  const Result<> removed = holders.remove(id);
+  if (!removed) return fail_as_primary(command, task, removed.error());
+
+  const bool was_holder = std::ranges::count(before->holders, id, &Holder::id) > 0;
+  if (command.json) return print_now(fmt::format("{{\"holder\":false,\"removed\":{}}}\n", was_holder));
+  if (was_holder) return print_now(fmt::format("Removed {} from the holders.\n", one_line_of(id)));
+  return print_now(fmt::format("{} was not a holder, so the holders are unchanged.\n", one_line_of(id)));
 }
 
 }  // namespace witan::cli
