@@ -128,12 +128,6 @@ class CounterFile {
     lines_ = 1;
   }
 
-  // Saves the counters for an operator, in a file whose name ends with `suffix`. An existing file stays.
-  void set_aside(const std::string& suffix) const {
-    const std::filesystem::path saved = path_.string() + suffix;
-    if (!std::filesystem::exists(saved)) replace_file(saved, all_.line());
-  }
-
  private:
   static constexpr int kMaxLines = 100;  // a longer file is rewritten, so that its size stays bounded
 

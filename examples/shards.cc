@@ -9,6 +9,7 @@
 #include <witan/router.h>
 
 #include <deque>
+#include <filesystem>
 #include <iomanip>
 #include <iostream>
 #include <map>
@@ -93,6 +94,7 @@ class Replica {
     } else {
       go_online(transition);
       catch_up(transition);
+      if (transition.origin() == witan::DataOrigin::Own) return check_not_dropped();
     }
     return {};
   }
@@ -137,11 +139,12 @@ class Replica {
     return {};
   }
 
-  // At another replica: replaces all counters. This also discards the unacknowledged writes of an earlier primary.
+  // At another replica: replaces all counters.
   Result<> on_copy(const Message& message) {
     const std::lock_guard lock(mutex_);
     const Result<Counters> copy = check(message);
     if (!copy) return copy.error();
+    save_discarded(*copy);
     file_.replace(*copy);
     return {};
   }
@@ -152,7 +155,7 @@ class Replica {
     const std::lock_guard lock(mutex_);
     // An operator has given this holder up, so the file may be the last one with some acknowledged writes.
     if (transition.held_epoch() > 0 && transition.held_epoch() < transition.epoch()) {
-      file_.set_aside(".epoch-" + std::to_string(transition.held_epoch()));
+      set_aside(file_.all(), "the partition has begun a new epoch");
     }
     online_ = true;
   }
@@ -167,6 +170,36 @@ class Replica {
         host_.messenger.call(primary->id, "catch-up", message.text(), {kPrimaryWait, transition.stop_token()});
     // A failure needs no retry here, because the controller restarts a replica that is no holder.
     if (!reply) std::cerr << "partition " + std::to_string(partition_) + " is behind: " + reply.error().message + "\n";
+  }
+
+  // A restore of the cluster from a backup brings back the holders of that time, and this replica may have deleted its
+  // data since then. After the error, the controller promotes another holder.
+  Result<> check_not_dropped() {
+    const std::lock_guard lock(mutex_);
+    const Version version = file_.all().version;
+    const bool was_dropped = version.token > 0 && version.sequence == 0;
+    if (!was_dropped) return {};
+    online_ = false;
+    return Error{Code::Corrupt, "this holder has dropped its data; reset it when the partition has a primary"};
+  }
+
+  // Saves and reports the counts that a copy would lower. Normally these come from writes that a former primary never
+  // acknowledged. After a restore of the cluster, the primary itself can be stale, and an operator needs the counts.
+  void save_discarded(const Counters& copy) const {
+    Counters discarded{.version = file_.all().version};
+    for (const auto& [name, count] : file_.all().counts) {
+      const auto copied = copy.counts.find(name);
+      if (copied == copy.counts.end() || copied->second < count) discarded.counts[name] = count;
+    }
+    if (!discarded.counts.empty()) set_aside(discarded, "the primary lacks writes of this replica");
+  }
+
+  // Keeps counters for an operator, in a file that is named after their version.
+  void set_aside(const Counters& counters, const std::string& reason) const {
+    const std::string path = partition_path(host_.directory, partition_).string() + ".saved-" +
+                             std::to_string(counters.version.token) + "-" + std::to_string(counters.version.sequence);
+    if (!std::filesystem::exists(path)) replace_file(path, counters.line());
+    std::cerr << reason + "; the counts are saved in " + path + "\n";
   }
 
   // Stores the token before the first write. From then on, check() rejects the former primary, which can therefore

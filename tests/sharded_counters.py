@@ -70,6 +70,13 @@ class Service:
         for name in names:
             self.running.pop(name).wait()
 
+    def drain(self, name, *flags):
+        """Waits as long as the drain reports progress."""
+        with self.placement.start("drain", name, *flags) as drain:
+            while (line := drain.line(LIMIT_S)) is not None:
+                print(f"    {line}", flush=True)
+            assert drain.wait(LIMIT_S) == 0
+
     def wipe(self, name):
         shutil.rmtree(self.directory / name)
 

@@ -4,6 +4,7 @@ import collections
 import itertools
 import os
 import random
+import shutil
 import signal
 import time
 
@@ -12,7 +13,7 @@ import pytest
 import harness
 import library_package
 import sharded_counters
-from placements import epochs
+from placements import epochs, primaries, replicas
 from sharded_counters import LIMIT_S, PARTITIONS, Load
 
 pytestmark = pytest.mark.long
@@ -104,12 +105,13 @@ def test_holder_that_was_given_up_sets_its_counters_aside(program, tmp_path):
         service.kill("a", "b", "c")
         service.start("d", "e")
         service.placement.until(all_wait)
-        service.placement("set", "--accept-loss --accept-data-loss all")
+        assert "--accept-loss` gives up" in service.placement("set", "--accept-data-loss all").stdout
+        assert service.placement("set", "--accept-loss").stdout == "Gave up a, b, c.\n"
         service.placement("show", "--wait --ready")
         service.start("a")
         assert epochs(service.complete()) == [2] * PARTITIONS
         service.client().add_all(["precious"])  # a new client demands the count 1
-        assert " precious 3\n" in "".join(path.read_text() for path in (tmp_path / "a").glob("*.epoch-1"))
+        assert " precious 3\n" in "".join(path.read_text() for path in (tmp_path / "a").glob("*.saved-*"))
 
         # A holder without one of its files must not serve the partition as empty.
         service.kill("a")
@@ -117,6 +119,40 @@ def test_holder_that_was_given_up_sets_its_counters_aside(program, tmp_path):
         service.start("a")
         assert service.running["a"].wait(LIMIT_S) == 1
         assert "partition-3: No such file" in service.log("a")
+
+
+def test_restored_holders_lose_no_counter_in_silence(program, tmp_path):
+    with sharded_counters.service(program, "witan", 1, tmp_path, TTL_S) as service:
+        db, server, backup = service.placement, service.cluster[0], tmp_path / "backup"
+        service.start("emptied", "stale", "current")
+        service.complete()
+        db("set", "--delay 1h --max-absent 100 --min-holders 1")
+        client = service.client()
+        client.add_all(["early"])
+        library_package.run(db.program, "backup", backup, "--endpoints", server.endpoint,
+                            "--cacert", tmp_path / "certs" / "ca.pem", "--user", "root:secret")
+        db("set", "--replicas 2 " + " ".join(f"--prefer {number}=current,stale" for number in range(PARTITIONS)))
+        service.drain("emptied")
+        service.drain("stale", "--restart")
+        client.add_all(["late"] * 2)
+        service.kill("emptied", "stale", "current")
+        server.kill()
+        shutil.rmtree(server.data_dir)
+        library_package.run(db.program, "restore", backup, "--data-dir", server.data_dir, "--bump-revision", 10**9,
+                            "--peer-listen", server.peer_port.address, "--initial-cluster-token", server.options.token)
+        server.start().wait_ready()
+
+        # All three participants are holders again.
+        service.start("emptied")
+        db.until(lambda status: all_wait(status) and list(replicas(status).values()) == ["error"] * PARTITIONS)
+        service.start("stale")
+        db.until(lambda status: list(primaries(status).values()) == ["stale"] * PARTITIONS)
+        db("reset")
+        service.start("current")
+        service.complete()
+        client.add_all(["early"])
+        (saved,) = (tmp_path / "current").glob("*.saved-*")
+        assert saved.read_text().endswith(" late 2\n") and str(saved) in service.log("current")
 
 
 class Faults:
@@ -150,7 +186,7 @@ class Faults:
         return old
 
     def end_move(self, old):
-        self.service.placement("drain", old)
+        self.service.drain(old)
         self.service.kill(old)
         self.service.wipe(old)
 
@@ -171,7 +207,7 @@ class Faults:
 
     def planned_restart(self):
         (name,) = self.some(1)
-        self.service.placement("drain", f"{name} --restart")
+        self.service.drain(name, "--restart")
         self.service.stop(name)
         self.service.start(name)
         self.service.placement("enable", name)
@@ -227,7 +263,7 @@ def test_counters_keep_every_acknowledged_write_through_ten_minutes_of_faults(ki
         service.start(*itertools.islice(faults.new_names, 4))
         service.complete()
         # The throttle stretches the moves, so that faults hit them. No freeze protects the data.
-        service.placement("set", "--delay 3s --total-throttle 2 --max-absent 100")
+        service.placement("set", "--delay 3s --total-throttle 6 --max-absent 100")
         # Repeated names show a loss at once. Names that are used once show it at the end, where no failure hides it.
         names = [itertools.cycle(NAMES), map("a{}".format, itertools.count()), map("b{}".format, itertools.count())]
         loads = [Load(service.client(), each, pause_s=0.05) for each in names]
