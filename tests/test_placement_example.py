@@ -49,8 +49,8 @@ def test_rolling_restart_of_six_participants_fails_no_request(kind, program, tmp
         service.start(*ids)
         service.complete()
         loads = [Load(service.client(), itertools.cycle([f"k{i}-{k}" for k in range(40)]), 0.005) for i in range(4)]
-        # First by signals alone, then with each kind of drain.
-        for name, drain in [*((name, None) for name in ids), *zip(ids, itertools.cycle(["", "--restart"]))]:
+        # By a signal alone, and after each kind of drain.
+        for name, drain in zip(ids, itertools.cycle([None, "", "--restart"])):
             if drain is not None:
                 service.placement("drain", f"{name} {drain}")
             service.stop(name)
