@@ -56,6 +56,7 @@ void ViewWatch::resume() {
 }
 
 template <class Handler, class Argument>
+// NOLINTNEXTLINE(performance-unnecessary-value-param): a batch is moved on, and a copy outlives this object
 void ViewWatch::notify(Handler& handler, Argument argument) {
   const auto alive = guard_.watch();
   Handler running = std::move(handler);

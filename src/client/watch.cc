@@ -67,23 +67,20 @@ void Watch::request_progress() {
 }
 
 // The members of a cluster have different versions during an upgrade, so only the answer of the watch's member counts.
-// A member that denies the call counts as old. The call bypasses the Api, which would report that denial as a trouble.
+// A member that denies the call counts as old.
 void Watch::read_version() {
   answers_ = Answers::Asking;
-  auto done = [this, request = requests_](const RpcResult& status) {
+  auto done = [this, request = requests_](const Result<std::string>& status) {
     if (request != requests_) return;
-    if (!status.ok()) {
-      // The next call of the Api replaces an expired token.
-      const Error error = error_of(status);
-      const bool may_pass = is_passing(error) || (api_.login() != nullptr && Login::is_refusal(error));
-      answers_ = may_pass ? Answers::NotAsked : Answers::Early;
+    if (!status) {
+      answers_ = is_passing(status.error()) ? Answers::NotAsked : Answers::Early;
       return;
     }
-    const ServerVersion version = ServerVersion::from_status(status.message);
+    const ServerVersion version = ServerVersion::from_status(*status);
     answers_ = version.member == member_ && version.orders_progress() ? Answers::Ordered : Answers::Early;
     request_progress();
   };
-  api_.channel().call(std::string(ServerVersion::kPath), {}, kStatusTimeout, guard_.wrap(done));
+  api_.call(ServerVersion::kPath, {}, Api::Effect::Reads, kStatusTimeout, guard_.wrap(done));
 }
 
 // An answer reaches all watches of the stream, also those that have not checked the version.
