@@ -67,12 +67,16 @@ def holders(server):
 
 @pytest.fixture(params=["one address", "three addresses"])
 def servers(request, tmp_path):
-    with socket.create_server(("127.0.0.9", 0), backlog=4096) as service, contextlib.ExitStack() as stack:
-        made = [Server(None, f"s{i}", tmp_path, target=f"127.0.0.9:{service.getsockname()[1]}") for i in range(3)]
-        for i, server in enumerate(made):
+    hosts = ["127.0.0.1"] * 3 if request.param == "one address" else ["127.0.0.2", "127.0.0.3", "127.0.0.4"]
+    with contextlib.ExitStack() as stack:
+        # Servers of 2e35ca0 with one address share their checks, and a check with a new target starts as critical.
+        services = {host: stack.enter_context(socket.create_server((host, 0), backlog=4096)) for host in set(hosts)}
+        made = []
+        for i, host in enumerate(hosts):
+            server = Server(None, f"s{i}", tmp_path, target=f"{host}:{services[host].getsockname()[1]}")
+            server.host = host
             stack.callback(server.dispose)
-            if request.param == "three addresses":
-                server.host = f"127.0.0.{i + 2}"
+            made.append(server)
         for server in made:
             server.seeds = [f"{one.host}:{one.peer_port.number}" for one in made]
         yield made
