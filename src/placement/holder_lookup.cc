@@ -69,7 +69,11 @@ void finish_lookup(Lookup& lookup) {
   if (!lookup.view.records.holders.record && !std::ranges::all_of(holders, is_offline)) {
     std::erase_if(holders, is_offline);
   }
-  std::ranges::stable_partition(holders, &LocatedHolder::primary);
+  // Primaries move to the front, and the others keep their order.
+  auto front = holders.begin();
+  for (auto holder = holders.begin(); holder != holders.end(); ++holder) {
+    if (holder->primary) std::rotate(front++, holder, holder + 1);
+  }
   lookup.done(std::move(lookup.view));
 }
 

@@ -135,7 +135,7 @@ Result<> ReplacedFile::follow_links() {
     if (::faccessat(AT_FDCWD, path.c_str(), F_OK, AT_EACCESS) != 0 && errno != ENOENT) return last_file_error();
     const std::string text = deleted_link ? links_.at(path) : std::string(buffer.data(), size);
     links[path] = text;
-    path = text.starts_with('/') ? text : directory_of_file(path) + text;
+    path = text.starts_with('/') ? text : directory_of_file(path).append(text);
   }
   return fail(Code::Io, "its symbolic links form a loop");
 }

@@ -35,7 +35,7 @@ const std::string kAcl =
 class ReplacedFileTest : public ::testing::Test {
  protected:
   ReplacedFileTest() { fs::create_directory(directory); }
-  ~ReplacedFileTest() override { fs::remove_all(directory); }
+  void TearDown() override { fs::remove_all(directory); }
 
   Names names() const {
     Names found;
