@@ -136,7 +136,7 @@ TEST_F(LibraryConfigTest, CacheFileKeepsItsModeAfterADeletion) {
   ASSERT_TRUE(config.wait_ready(60s));
   ::unlink(file.c_str());
   ASSERT_TRUE(admin.push("1"));
-  // The push does not wait for a follower that has not yet reported.
+  // The empty file has caused a warning, and a push does not wait for the write of a cache file with a warning.
   const auto deadline = std::chrono::steady_clock::now() + 60s;
   while (!library::read_rights(file) && std::chrono::steady_clock::now() < deadline) std::this_thread::sleep_for(10ms);
   EXPECT_EQ(library::read_rights(file)->mode, 0400u);
