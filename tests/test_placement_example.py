@@ -38,19 +38,23 @@ def until_absent(service, *names):
         lambda status: not any(each["live"] for each in status["participants"] if each["id"] in names))
 
 
+def prefer_everywhere(names):
+    return " ".join(f"--prefer {number}={names}" for number in range(PARTITIONS))
+
+
 def all_wait(status):
     return status["settled"] and all("waiting" in each for each in status["partitions"])
 
 
-@pytest.mark.parametrize("kind", ["witan", pytest.param("etcd", marks=pytest.mark.soak)])
+@pytest.mark.parametrize("kind", ["witan", "etcd"])
 def test_rolling_restart_of_six_participants_fails_no_request(kind, program, tmp_path):
     ids = [f"s{number}" for number in range(6)]
     with sharded_counters.service(program, kind, 3, tmp_path, ttl_s=10) as service:
         service.start(*ids)
         service.complete()
         loads = [Load(service.client(), itertools.cycle([f"k{i}-{k}" for k in range(40)]), 0.005) for i in range(4)]
-        # By a signal alone, and after each kind of drain.
-        for name, drain in zip(ids, itertools.cycle([None, "", "--restart"])):
+        # First by signals alone, then with each kind of drain.
+        for name, drain in zip(ids * 2, [None] * 6 + ["", "--restart"] * 3, strict=True):
             if drain is not None:
                 service.placement("drain", f"{name} {drain}")
             service.stop(name)
@@ -131,7 +135,7 @@ def test_restored_holders_lose_no_counter_in_silence(program, tmp_path):
         client.add_all(["early"])
         library_package.run(db.program, "backup", backup, "--endpoints", server.endpoint,
                             "--cacert", tmp_path / "certs" / "ca.pem", "--user", "root:secret")
-        db("set", "--replicas 2 " + " ".join(f"--prefer {number}=current,stale" for number in range(PARTITIONS)))
+        db("set", "--replicas 2 " + prefer_everywhere("current,stale"))
         service.drain("emptied")
         service.drain("stale", "--restart")
         client.add_all(["late"] * 2)
@@ -147,6 +151,8 @@ def test_restored_holders_lose_no_counter_in_silence(program, tmp_path):
         db.until(lambda status: all_wait(status) and list(replicas(status).values()) == ["error"] * PARTITIONS)
         service.start("stale")
         db.until(lambda status: list(primaries(status).values()) == ["stale"] * PARTITIONS)
+        # If a primary moved during a catch-up, `current` would keep its counts in its own file until the next write.
+        db("set", prefer_everywhere("stale,current,emptied"))
         db("reset")
         service.start("current")
         service.complete()
