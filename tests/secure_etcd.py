@@ -6,10 +6,18 @@ import harness
 import library_package
 
 
-class SecureEtcd(harness.EtcdServer):
-    """Demands a certificate from its clients, which can use that of the server, and the password of root."""
+class TlsEtcd(harness.EtcdServer):
+    """Serves its clients over TLS, with the certificates that its options name."""
 
     ready_line = "serving client traffic securely"
+
+    def argv(self):
+        return [f"https://{self.endpoint}" if word == f"http://{self.endpoint}" else word for word in super().argv()]
+
+
+class SecureEtcd(TlsEtcd):
+    """Demands a certificate from its clients, which can use that of the server, and the password of root."""
+
     user = "root:secret"
 
     def __init__(self, directory):
@@ -22,8 +30,7 @@ class SecureEtcd(harness.EtcdServer):
             "-keyout", self.key, "-out", self.certificate)
 
     def argv(self):
-        plain = f"http://{self.endpoint}"
-        argv = [self.address if word == plain else word for word in super().argv()]
+        argv = super().argv()
         return argv + ["--cert-file", str(self.certificate), "--key-file", str(self.key), "--client-cert-auth",
                        "--trusted-ca-file", str(self.certificate)]
 

@@ -26,13 +26,6 @@ ACCESS = ("user add root:secret", "user grant-role root root", f"user add {USER}
           "user grant-role counters counters", "auth enable")
 
 
-class TlsEtcd(harness.EtcdServer):
-    ready_line = secure_etcd.SecureEtcd.ready_line
-
-    def argv(self):
-        return [f"https://{self.endpoint}" if word == f"http://{self.endpoint}" else word for word in super().argv()]
-
-
 class Service:
     """The participants and clients of the example. Each participant has a data directory and a log."""
 
@@ -121,7 +114,7 @@ def service(program, kind, members, directory, ttl_s):
     certificates.openssl("rsa", "-in", private, "-pubout", "-out", public)
     flags = (*authority.server_flags(client_certificates=False), "--bcrypt-cost=4",
              f"--auth-token=jwt,priv-key={private},pub-key={public},sign-method=RS256,ttl={TOKEN_TTL_S}s")
-    server_class = TlsEtcd if kind == "etcd" else None
+    server_class = secure_etcd.TlsEtcd if kind == "etcd" else None
     with harness.Cluster(kind, members, directory / "servers", harness.Options(extra=flags), server_class) as cluster:
         for command in ACCESS:
             done = harness.etcdctl(f"https://{cluster[0].endpoint}", *authority.client_flags(), *command.split())

@@ -11,6 +11,7 @@ import pytest
 
 import certificates
 import harness
+import secure_etcd
 from consul_server import eventually
 
 ROOT = "--user=root:secret"
@@ -121,13 +122,6 @@ class Site:
         assert not silent()
 
 
-class TlsEtcd(harness.EtcdServer):
-    ready_line = "serving client traffic securely"
-
-    def argv(self):
-        return [f"https://{self.endpoint}" if word == f"http://{self.endpoint}" else word for word in super().argv()]
-
-
 @pytest.fixture
 def make_site(tmp_path):
     with contextlib.ExitStack() as stack:
@@ -135,7 +129,7 @@ def make_site(tmp_path):
         def make(kind, *flags, size=1, authority=None):
             extra = ("--bcrypt-cost", "4", *flags, *(authority.server_flags() if authority else ()))
             options = harness.Options(heartbeat_ms=50, election_ms=500, extra=extra)
-            server_class = TlsEtcd if authority and kind == "etcd" else None
+            server_class = secure_etcd.TlsEtcd if authority and kind == "etcd" else None
             cluster = stack.enter_context(harness.Cluster(kind, size, tmp_path, options, server_class))
             return Site(cluster, tmp_path, stack, authority.client_flags("alice") if authority else ())
 
