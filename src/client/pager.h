@@ -46,8 +46,8 @@ class Pager {
     Latest,  // each page has the latest revision, so no compaction interrupts the pages
   };
 
-  // `range` has no order and no filter. Its `limit`, unless 0, is the most keys of a page. `api` must outlive the
-  // pager.
+  // `range` has no order and no filter. Its `limit`, unless 0, is the most keys of a page.
+  // `api` must outlive the pager.
   Pager(Api& api, RangeRequest range, Revisions revisions = Revisions::One);
 
   // Reads the next page; `more` is false in the last one. A page that the server refuses for its size is requested

@@ -40,8 +40,7 @@ enum class Completeness : uint8_t {
   // All events up to the revision were delivered, so revisions never fall. Uses proofs 1 and 2.
   Events,
   // The delivered events add up to the state of the revision. Also uses proof 3. Events of keys that were both created
-  // and deleted before such a proof can follow the proof, and the revision is lower again while one of these keys
-  // exists.
+  // and deleted before such a proof can follow the proof, and the revision is lower again while such a key exists.
   State,
 };
 
