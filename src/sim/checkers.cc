@@ -258,10 +258,6 @@ std::vector<verify::Violation> World::check_strangers() {
 
 void World::count_library() {
   count("library: leases", history_.counted_on.size());
-  if (history_.full_quotas > 0) count("fault: quota filled", history_.full_quotas);
-  for (const auto& [revision, user] : observer_.writers()) {
-    if (!user.empty()) count("path: writes of users");
-  }
   for (const auto& [name, queue] : history_.holdings) {
     count("library: locks and leaderships held", queue.holdings.size());
     for (const verify::Holding& holding : queue.holdings) count("library: fenced writes", holding.values.size());
@@ -325,6 +321,10 @@ void World::count_everything() {
   for (const auto& [queue, holds] : history_.holds) count("locks and leaderships held", holds.size());
   for (const auto& [queue, writes] : history_.fenced_writes) count("fenced writes", writes.size());
   for (const auto& [stream, seen] : history_.observations) count("observations", seen.size());
+  if (history_.full_quotas > 0) count("fault: quota filled", history_.full_quotas);
+  for (const auto& [revision, user] : observer_.writers()) {
+    if (!user.empty()) count("path: writes of users");
+  }
   if (!history_.counted_on.empty()) count_library();
   if (plan_.settings.consul) count_consul();
   if (history_.recipe != nullptr) {
