@@ -19,6 +19,7 @@ import consul_server
 import harness
 import library_package
 import placements
+import task_queues
 from consul_server import eventually
 
 pytestmark = pytest.mark.long
@@ -245,6 +246,14 @@ def test_tasks_are_retried_and_cancelled(page, demo):
     demo.run("task", "schedule", "/mail", "leap", "--cron", "0 3 29 2 *", "--time-zone", "Asia/Tokyo",
              "--overlap", "skip")
     page.sees("CRON_TZ=Asia/Tokyo 0 3 29 2 *", "skips a tick")
+
+
+def test_task_is_cancelled_at_a_full_quota(page, make_cluster):
+    queue = task_queues.Queue(make_cluster(1, kind="witan", quota_bytes=16 << 20).endpoints, "/full")
+    queue("submit", "x", "--id", "first")
+    queue("submit", "--lines", "-", data=(b"x" * 1_000_000 + b"\n") * 30, code=1)
+    page.open(queue.endpoints, "tasks?name=/full").click("Cancel first").click("Cancel the task").sees("1 cancelled")
+    assert b"--memory-quota" in queue("submit", "x", code=1).stderr
 
 
 def test_participant_is_drained_and_enabled(page, demo):

@@ -109,14 +109,17 @@ export async function call<T>(name: string, body: object = {}, token = storedTok
 export type Condition = { key: Bytes; modified: number } | { key: Bytes; exists: true };
 export type Change = { key: Bytes; value: Bytes; keep_lease?: boolean } | { key: Bytes; delete: true };
 
+/** A write that leads to less data may use the reserve above the memory quota. */
+type Space = "quota" | "reserve";
+
 /** One transaction. Returns false if a condition does not hold. */
-export async function write(conditions: Condition[], changes: Change[]): Promise<boolean> {
+export async function write(conditions: Condition[], changes: Change[], space: Space = "quota"): Promise<boolean> {
   const encoded = (part: Condition | Change): object => ({
     ...part,
     key: btoa(part.key),
     value: "value" in part ? btoa(part.value) : undefined,
   });
-  const body = { conditions: conditions.map(encoded), changes: changes.map(encoded) };
+  const body = { conditions: conditions.map(encoded), changes: changes.map(encoded), use_reserve: space === "reserve" };
   return (await sendWrite(body)).succeeded;
 }
 

@@ -7,6 +7,7 @@
 #include <variant>
 
 #include "api/common/member_keys.h"
+#include "api/common/reserve.h"
 #include "console/call.h"
 
 namespace witan::console {
@@ -138,17 +139,24 @@ void audit_write(const Call& call, std::string_view target, const Result<>& resu
 }  // namespace
 
 Result<> write_keys(const CallPtr& call) {
+  const bool uses_reserve = call->in("use_reserve").flag();
   TxnBuilder builder(call->visitor);
   if (Result<> built = build_txn(*call, builder); !built) {
     audit_write(*call, builder.target(), built);
     return built;
   }
-  call->context.client.propose(call->visitor.caller(), builder.txn(),
-                               [call, target = builder.target()](const node::Outcome& outcome) {
-                                 Result<> result = write_outcome(*call, outcome);
-                                 audit_write(*call, target, result);
-                                 call->finish(std::move(result));
-                               });
+  auto on_outcome = [call, target = builder.target()](const node::Outcome& outcome) {
+    Result<> result = write_outcome(*call, outcome);
+    audit_write(*call, target, result);
+    call->finish(std::move(result));
+  };
+  node::Client& client = call->context.client;
+  const Visitor& visitor = call->visitor;
+  if (uses_reserve) {
+    api::propose_with_reserve(client, {visitor.subject, visitor.requester}, builder.txn(), std::move(on_outcome));
+  } else {
+    client.propose(visitor.caller(), builder.txn(), std::move(on_outcome));
+  }
   return {};
 }
 

@@ -48,7 +48,7 @@ async function cancel(queue: Bytes, { id, key, record }: Task): Promise<void> {
   const value = encoded({ ...record, state: "cancelled", ended_ms: Date.now(), worker: undefined });
   const assignment = { key: `${queue}/state/assigned/${utf8(asText(record.worker))}/${id}`, delete: true as const };
   const changes = [{ key: key.key, value }, ...(record.state === "running" ? [assignment] : [])];
-  if (!(await write([{ key: key.key, modified: key.modified }], changes))) {
+  if (!(await write([{ key: key.key, modified: key.modified }], changes, "reserve"))) {
     throw new Error("the task was not cancelled, because it has changed meanwhile");
   }
 }

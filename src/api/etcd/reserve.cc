@@ -1,39 +1,15 @@
 #include "api/etcd/reserve.h"
 
-#include <algorithm>
+#include <string>
 #include <utility>
-#include <variant>
 
-#include "base/check.h"
+#include "api/common/reserve.h"
 #include "base/coding.h"
 
 namespace witan::api::etcd {
 namespace {
 
 constexpr uint32_t kUseReserveField = 1000;  // far above the numbers that etcd may add
-
-bool lacks_space(const node::Outcome& outcome) {
-  const auto* const done = std::get_if<node::Done>(&outcome);
-  return done != nullptr && done->reply.failure.reason == store::Reason::NoSpace;
-}
-
-node::Outcome no_space() { return node::Done{.reply = {.failure = {.reason = store::Reason::NoSpace}}}; }
-
-void propose_despite_quota(Service& service, CallKey call, const Blob& encoded, Function<void(node::Outcome)> done) {
-  auto command = store::decode(encoded.view());
-  CHECK(command.has_value(), "apply has decoded this command: {}", command.error().message);
-  if (auto* const txn = std::get_if<store::Txn>(&command->body)) {
-    txn->despite_quota = true;
-  } else {
-    std::get<store::LeaseGrant>(command->body).despite_quota = true;
-  }
-  auto on_outcome = [done = std::move(done)](node::Outcome outcome) mutable {
-    const auto* const refused = std::get_if<node::NotApplied>(&outcome);
-    const bool level_is_too_low = refused != nullptr && refused->refusal == node::Refusal::Other;
-    done(level_is_too_low ? no_space() : std::move(outcome));
-  };
-  service.client().propose(service.writer(call), command->body, std::move(on_outcome));
-}
 
 }  // namespace
 
@@ -47,26 +23,11 @@ Space space_of(std::string_view request) {
   return space;
 }
 
-// A small quota needs a large share, so that some requests fit. A large quota is half of the machine's memory.
-int64_t reserve_of(int64_t quota_bytes) {
-  constexpr int64_t kAmple = int64_t{64} << 20;  // about 40 requests of the largest default size
-  return std::min(quota_bytes / 4, std::max(quota_bytes / 10, kAmple));
-}
-
 void propose_within(Space space, Service& service, CallKey call, const store::Body& body,
                     Function<void(node::Outcome)> done) {
   if (space == Space::Quota) return service.client().propose(service.writer(call), body, std::move(done));
-  // The views of `body` end with this call.
-  Blob encoded = store::encode(store::Command{.header = {}, .body = body});
-  auto on_outcome = [&service, call, encoded = std::move(encoded),
-                     done = std::move(done)](node::Outcome outcome) mutable {
-    if (!lacks_space(outcome)) return done(std::move(outcome));
-    service.client().status([&service, call, encoded, done = std::move(done)](const node::Status& status) mutable {
-      if (status.counted_bytes - status.quota_bytes >= reserve_of(status.quota_bytes)) return done(no_space());
-      propose_despite_quota(service, call, encoded, std::move(done));
-    });
-  };
-  service.client().propose(service.writer(call), body, std::move(on_outcome));
+  const ReserveUser user{std::string(service.transport().subject(call)), service.transport().requester(call)};
+  propose_with_reserve(service.client(), user, body, std::move(done));
 }
 
 }  // namespace witan::api::etcd

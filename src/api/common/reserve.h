@@ -1,0 +1,29 @@
+// The reserve above the memory quota (core S3), for clients that must write in order to free memory.
+#pragma once
+
+#include <cstdint>
+#include <string>
+
+#include "base/function.h"
+#include "node/client.h"
+#include "store/command.h"
+
+namespace witan::api {
+
+// Returns the size of the reserve in bytes.
+int64_t reserve_of(int64_t quota_bytes);
+
+// The parts of a node::Caller that must last until a second proposal.
+struct ReserveUser {
+  std::string subject;  // auth/judge.h
+  node::Requester requester;
+
+  node::Caller caller() const { return node::Caller::of(subject, requester); }
+};
+
+// Proposes `body`, which is a Txn or a LeaseGrant. A command that the alarm NOSPACE has refused is proposed again with
+// `despite_quota`, unless the reserve is used up. `client` must outlive the call of `done`.
+void propose_with_reserve(node::Client& client, const ReserveUser& user, const store::Body& body,
+                          Function<void(node::Outcome)> done);
+
+}  // namespace witan::api
