@@ -2,6 +2,7 @@
 
 import collections
 import itertools
+import json
 import os
 import random
 import shutil
@@ -125,27 +126,49 @@ def test_holder_that_was_given_up_sets_its_counters_aside(program, tmp_path):
         assert "partition-3: No such file" in service.log("a")
 
 
+def restore_outdated_holders(service):
+    """Restores a backup from before the counter `late`, which only `current` has. Returns the client."""
+    db, server, backup = service.placement, service.cluster[0], service.directory / "backup"
+    service.start("emptied", "stale", "current")
+    service.complete()
+    db("set", "--delay 1h --max-absent 100 --min-holders 1")
+    client = service.client()
+    client.add_all(["early"])
+    library_package.run(db.program, "backup", backup, "--endpoints", server.endpoint,
+                        "--cacert", service.directory / "certs" / "ca.pem", "--user", "root:secret")
+    db("set", "--replicas 2 " + prefer_everywhere("current,stale"))
+    service.drain("emptied")
+    service.drain("stale", "--restart")
+    client.add_all(["late"] * 2)
+    service.kill("emptied", "stale", "current")
+    server.kill()
+    shutil.rmtree(server.data_dir)
+    library_package.run(db.program, "restore", backup, "--data-dir", server.data_dir, "--bump-revision", 10**9,
+                        "--peer-listen", server.peer_port.address, "--initial-cluster-token", server.options.token)
+    server.start().wait_ready()
+    return client
+
+
+def test_documented_steps_keep_all_counters_through_a_restore(program, tmp_path):
+    """The steps are those of "After a restore" in docs/library/placement.md."""
+    with sharded_counters.service(program, "witan", 1, tmp_path, TTL_S) as service:
+        client = restore_outdated_holders(service)
+        until_absent(service, "emptied", "stale", "current")
+        holder = {"id": "current", "storage": (tmp_path / "current" / "identity").read_text()}
+        for number in range(PARTITIONS):
+            service.placement.witan("put", f"{sharded_counters.PLACEMENT}/control/holders/{number}",
+                                    json.dumps({"format": 1, "epoch": 1, "holders": [holder]}))
+        service.start("emptied", "stale")
+        service.placement.until(lambda status: all_wait(status) and
+                                [each["live"] for each in status["participants"]] == [False, True, True])
+        service.start("current")
+        assert epochs(service.complete()) == [1] * PARTITIONS
+        client.add_all(["early", "late"])
+
+
 def test_restored_holders_lose_no_counter_in_silence(program, tmp_path):
     with sharded_counters.service(program, "witan", 1, tmp_path, TTL_S) as service:
-        db, server, backup = service.placement, service.cluster[0], tmp_path / "backup"
-        service.start("emptied", "stale", "current")
-        service.complete()
-        db("set", "--delay 1h --max-absent 100 --min-holders 1")
-        client = service.client()
-        client.add_all(["early"])
-        library_package.run(db.program, "backup", backup, "--endpoints", server.endpoint,
-                            "--cacert", tmp_path / "certs" / "ca.pem", "--user", "root:secret")
-        db("set", "--replicas 2 " + prefer_everywhere("current,stale"))
-        service.drain("emptied")
-        service.drain("stale", "--restart")
-        client.add_all(["late"] * 2)
-        service.kill("emptied", "stale", "current")
-        server.kill()
-        shutil.rmtree(server.data_dir)
-        library_package.run(db.program, "restore", backup, "--data-dir", server.data_dir, "--bump-revision", 10**9,
-                            "--peer-listen", server.peer_port.address, "--initial-cluster-token", server.options.token)
-        server.start().wait_ready()
-
+        db, client = service.placement, restore_outdated_holders(service)
         # All three participants are holders again.
         service.start("emptied")
         db.until(lambda status: all_wait(status) and list(replicas(status).values()) == ["error"] * PARTITIONS)
