@@ -175,7 +175,7 @@ def test_outage_during_a_move_promotes_no_empty_replica(kind, make_cluster, tmp_
     # The data of a replica is a file, which a new replica copies from the primary.
     store = """mine=data.$WITAN_ID.$WITAN_PARTITION; primary=primary.$WITAN_PARTITION
         case $WITAN_FROM:$WITAN_TO in
-          offline:replica) while [ -e slow ]; do sleep 0.1; done
+          offline:replica) while [ -e slow ]; do touch copying.$WITAN_ID; sleep 0.1; done
                            if [ -e $primary -a ! -e $mine ]; then cp $primary $mine; fi ;;
           replica:primary) cp $mine $primary || touch empty.$mine ;;
           primary:replica) rm -f $primary ;;
@@ -188,7 +188,8 @@ def test_outage_during_a_move_promotes_no_empty_replica(kind, make_cluster, tmp_
         old = db.form("--partitions 8 --replicas 2 --delay 1h --throttle 1", "ab", "--ttl 3s", store)
         (tmp_path / "slow").touch()
         new = [db.join(name, "--ttl 3s", store) for name in "cd"]
-        db.until(lambda status: {"c", "d"} <= {name for name, _ in replicas(status)})
+        # The status shows a replica before its participant has received the order.
+        eventually(lambda: all((tmp_path / f"copying.{name}").exists() for name in "cd"), LIMIT_S)
 
         server.kill()
         for process in (*old.values(), *new):
