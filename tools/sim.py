@@ -73,14 +73,12 @@ FOUND_WITHIN = {
 }
 
 # These bugs need several leader changes at certain moments. Only worlds with leader churn run for them, to save time:
-# other worlds could only find the bugs at an earlier seed. The search for a very rare bug begins at FIRST_SEED, shortly
-# before a world that shows it.
+# other worlds could only find the bugs at an earlier seed.
 FOUND_WITH_LEADER_CHURN_WITHIN = {
     "commit-old-term-by-counting": 3600,
     "reused-read-index-id": 1800,
     "ticket-without-term": 9000,
 }
-FIRST_SEED = {"ticket-without-term": 8601}
 
 # Bugs of the C++ client library, and the highest seed of worlds whose clients use the library.
 FOUND_WITH_LIBRARY_WITHIN = {
@@ -378,4 +376,4 @@ def detect(name):
     seed, known = recorded(name)
     scenario = failing_scenario(name, known) if known else None
     found = find_bug(name, seed, seed, *only) if seed and seed <= limit else None
-    return scenario or failing_scenario(name), found or find_bug(name, FIRST_SEED.get(name, 1), limit, *only)
+    return scenario or failing_scenario(name), found or find_bug(name, 1, limit, *only)

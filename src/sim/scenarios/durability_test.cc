@@ -197,7 +197,7 @@ TEST(Durability, AForwardedProposalIsLoggedAtMostOnce) {
 // snapshot contained more than its zxid said, and replay applied these changes a second time. A key's version counts
 // its puts, so a lost or repeated put is visible. Digests at equal indices show it, too.
 TEST(Durability, TheAppliedIndexAndTheStateSurviveCrashesTogether) {
-  for (uint64_t seed = 1; seed <= 5; ++seed) {
+  for (uint64_t seed = 1; seed <= 40; ++seed) {
     Scenario world(3, [&](Plan& plan) {
       plan.seed = seed;
       often_snapshotted(plan);
