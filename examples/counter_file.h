@@ -22,10 +22,13 @@
 
 // ---- Files --------------------------------------------------------------------------------------
 
-inline void check_disk(bool succeeded, const std::filesystem::path& path) {
-  if (succeeded) return;
+[[noreturn]] inline void exit_with_disk_error(const std::filesystem::path& path) {
   std::perror(path.c_str());
   std::_Exit(1);
+}
+
+inline void check_disk(bool succeeded, const std::filesystem::path& path) {
+  if (!succeeded) exit_with_disk_error(path);
 }
 
 inline std::string read_file(const std::filesystem::path& path) {
@@ -37,7 +40,7 @@ inline std::string read_file(const std::filesystem::path& path) {
 // `mode` is that of fopen().
 inline void write_and_sync(const std::filesystem::path& path, const char* mode, const std::string& text) {
   std::FILE* file = std::fopen(path.c_str(), mode);
-  check_disk(file != nullptr, path);
+  if (file == nullptr) exit_with_disk_error(path);
   check_disk(std::fwrite(text.data(), 1, text.size(), file) == text.size(), path);
   check_disk(std::fflush(file) == 0, path);
   check_disk(::fdatasync(::fileno(file)) == 0, path);
@@ -46,7 +49,7 @@ inline void write_and_sync(const std::filesystem::path& path, const char* mode, 
 
 inline void sync_directory(const std::filesystem::path& path) {
   const int directory = ::open(path.c_str(), O_RDONLY);
-  check_disk(directory >= 0, path);
+  if (directory < 0) exit_with_disk_error(path);
   check_disk(::fsync(directory) == 0, path);
   ::close(directory);
 }
@@ -161,7 +164,7 @@ inline std::string open_storage(const std::filesystem::path& directory, int part
   std::error_code reported_by_open;
   std::filesystem::create_directories(directory, reported_by_open);
   const int lock = ::open(directory.c_str(), O_RDONLY);
-  check_disk(lock >= 0, directory);
+  if (lock < 0) exit_with_disk_error(directory);
   check_disk(::flock(lock, LOCK_EX | LOCK_NB) == 0, "another process has locked " + directory.string());
 
   const std::filesystem::path identity = directory / "identity";
