@@ -52,6 +52,9 @@ class Judge {
   const Tables& tables() const { return *tables_; }
   const TablesPtr& shared_tables() const { return tables_; }
   bool enabled() const { return tables_->settings.enabled; }
+  // During a trial, access control is off, but callers are identified and the members report what they would deny.
+  bool on_trial() const { return tables_->settings.trial; }
+  bool identifies_callers() const { return enabled() || on_trial(); }
 
   // While access control is off, everybody has the rights of root.
   Standing standing(std::string_view subject, WallTime now) const;

@@ -135,6 +135,7 @@ struct Settings {
   uint32_t bootstrapped_at = 0;  // the revision of Consul's last bootstrap; 0: none
   std::string secret;            // signs logins and the passwords of ZooKeeper's sessions; set before `enabled`
   std::string sealing_secret;  // encrypts the key of the mesh's authority; set before the first key, and never changed
+  bool trial = false;          // the members report what they would deny; never together with `enabled`
 };
 
 // Each list is sorted by the first field of its records, which is unique.

@@ -114,6 +114,12 @@ constexpr std::array kBugs = {
             "A replica becomes the primary although it does not have the data."},
     BugInfo{Bug::CheckpointAheadOfCopy, "checkpoint-ahead-of-copy",
             "A mirror stores a revision of its source without a proof that all earlier changes were copied."},
+    BugInfo{Bug::AgentTakesRefusalForOutage, "agent-takes-refusal-for-outage",
+            "An agent keeps the answers of a token that a member has refused."},
+    BugInfo{Bug::ProxyTakesRefusalForOutage, "proxy-takes-refusal-for-outage",
+            "A proxy keeps its intentions after a member has refused its token."},
+    BugInfo{Bug::RoleLinkedByName, "role-linked-by-name",
+            "A local token of a secondary keeps the name of a deleted role, and gains the next role of that name."},
 };
 
 }  // namespace

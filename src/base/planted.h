@@ -67,6 +67,9 @@ enum class Bug : uint8_t {
   DropBeforeAdd,
   HoldersIgnored,
   CheckpointAheadOfCopy,
+  AgentTakesRefusalForOutage,
+  ProxyTakesRefusalForOutage,
+  RoleLinkedByName,
 };
 
 struct BugInfo {

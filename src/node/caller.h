@@ -20,6 +20,7 @@ struct Caller {
   std::vector<std::string_view> principals;  // see store::Header
   std::span<const auth::Need> needs;         // likewise; requires that access control is on
   Requester requester{};                     // only for writes
+  std::string_view remote{};                 // the client's address with its port; empty: unknown
 
   // `subject` must outlive the result.
   static Caller of(std::string_view subject) { return subject.empty() ? Caller() : Caller{.principals = {subject}}; }

@@ -26,7 +26,8 @@ struct View {
   WallTime members_changed;
   // Clients may have seen another list of members up to this revision; 0: the list never changed.
   store::Revision members_since;
-  Instant leader_since{};  // the last time at which this member found a leader, also the same one again
+  Instant leader_since{};      // the last time at which this member found a leader, also the same one again
+  uint32_t feature_level = 0;  // that this member has applied (core C5); 0: not known yet
 };
 
 // A session has ended or was attached to another connection, on any member (core L5e).

@@ -22,7 +22,13 @@ inline constexpr uint32_t kFeatureOfConsul = 4;  // leases of Consul's sessions;
 inline constexpr uint32_t kFeatureOfLevels = 5;  // the level is part of the digest
 inline constexpr uint32_t kFeatureOfHealth = 5;  // transactions and leases with `despite_quota`
 inline constexpr uint32_t kFeatureOfAccess = 6;  // users, roles and tokens; leases with owners
-inline constexpr uint32_t kFeatureLevel = 6;     // the highest level that this program supports
+// The trial of access control, sealed secrets of checks, the holders of leases, and the rights on parents of znodes and
+// on the members' settings.
+inline constexpr uint32_t kFeatureOfTrial = 7;
+inline constexpr uint32_t kFeatureOfSealedChecks = 7;
+inline constexpr uint32_t kFeatureOfHolders = 7;
+inline constexpr uint32_t kFeatureOfNarrowRights = 7;
+inline constexpr uint32_t kFeatureLevel = 7;  // the highest level that this program supports
 
 // A mark is the entry that states a level: the command Nothing with that level in its header. So a program without
 // marks accepts the mark of a level that it supports, and stops at a higher one. The first mark of a log states the

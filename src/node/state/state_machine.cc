@@ -155,6 +155,7 @@ void StateMachine::on_mark(uint32_t level_before) {
   consensus_->post(&ConsensusPort::set_first_level, store_->first_level());
   if (store_->level() > level_before) {
     logger_.info("the feature level is {} from entry {} on", store_->level(), applied_);
+    announce_view();
     if (level_raiser_.leading()) upkeep_.propose_settings(*store_);
   }
   level_raiser_.marked();

@@ -124,6 +124,7 @@ class StateMachine final : public StatePort, public RequestPort {
   View view() const {
     View view = members_.view(raft_status_);
     view.leader_since = proposer_.leader_since();
+    view.feature_level = store_->level();
     return view;
   }
   Status status() const;
