@@ -60,6 +60,8 @@ struct AclOptions {
 };
 
 struct MeshOptions {
+  bool signs = true;                 // false: the routes of the authority are refused
+  std::optional<Duration> leaf_ttl;  // limits the default lifetime of leaves in a new authority
   // The ports for sidecars that name none. 0: every sidecar must name its port.
   uint16_t first_sidecar_port = 21000;
   uint16_t last_sidecar_port = 21255;

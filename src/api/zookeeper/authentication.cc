@@ -8,6 +8,7 @@
 namespace witan::api::zookeeper {
 
 ErrorCode Authentication::authenticate(const AuthRequest& request) {
+  if (request.scheme == "digest" && !options_.digest_logins) return ErrorCode::AuthFailed;
   const bool accepted =
       identities_.add_authenticated(request.scheme, request.auth, options_.super_digest, options_.max_identities);
   return accepted ? ErrorCode::Ok : ErrorCode::AuthFailed;

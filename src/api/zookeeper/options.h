@@ -24,6 +24,7 @@ struct Options {
   std::string root = "/";
   // The digest id of the superuser, whom no ACL restricts: "user:" + base64(SHA-1). Empty: there is no superuser.
   std::string super_digest;
+  bool digest_logins = true;  // false: auth packets of the scheme digest fail
   // Users that can authenticate by SASL (DIGEST-MD5); their identity is "sasl:user". Null: SASL is off. A SASL request
   // then receives a null token, and the client continues without authentication.
   std::shared_ptr<const SaslUsers> sasl_users;
