@@ -11,6 +11,7 @@
 #include <absl/strings/escaping.h>
 
 #include "api/common/access/login_tokens.h"
+#include "api/common/access/token_uses.h"
 #include "base/check.h"
 
 namespace witan::api {
@@ -20,7 +21,8 @@ constexpr WallTime kNow{1'000'000};
 constexpr std::string_view kSubject = "user:2:alice";
 
 void check(const AccessOptions& options, const auth::Tables& tables, std::string_view input) {
-  LoginTokens tokens(options);
+  LoginTokens tokens(options, 1);
+  tokens.stated_revision(input);
   CHECK(!tokens.verify(tables, input, kNow), "a forged token is accepted");
   const std::string issued = tokens.issue(tables, "alice", kNow).value_or("");
   CHECK(tokens.verify(tables, issued, kNow) == kSubject, "an issued token is refused");
@@ -32,7 +34,16 @@ void check(const AccessOptions& options, const auth::Tables& tables, std::string
   CHECK(tokens.verify(tables, token, kNow) == subject, "the cache changes the answer");
 }
 
+// The input is also the table of another member.
+void check_uses(std::string_view input) {
+  if (!input.starts_with(TokenUses::kNone)) return;
+  TokenUses uses(seconds(300));
+  const bool merged = uses.merge(input, kNow);
+  CHECK(uses.encode(kNow).size() <= (merged ? input : TokenUses::kNone).size(), "the table invents uses");
+}
+
 void run(std::string_view input) {
+  check_uses(input);
   const std::string key = auth::keyed_digest("key", input);
   const auth::Tables tables{.revision = 3,
                             .settings = {.enabled = true, .secret = key},

@@ -29,7 +29,8 @@ enum class CallKind : uint8_t {
   // The end of the leader's log. The log contains the proposals that the sender forwarded before this call up to this
   // index, or never (core P2).
   LogEnd = 10,
-  Report = 11,  // the state of the called member for a console. Request: empty. Reply: see Node::on_report()
+  Report = 11,     // the state of the called member for a console. Request: empty. Reply: see Node::on_report()
+  TokenUses = 12,  // the login tokens in use at the sender. Reply: those of the called member
 };
 
 // A refusal has a code and a text. The refused call had no effect.

@@ -306,6 +306,22 @@ void Node::ask_report(MemberId member, Duration timeout, Function<void(Result<Bl
   core_->consensus->call(member, CallKind::Report, peer::Priority::Bulk, Blob(""), timeout, std::move(done));
 }
 
+void Node::on_token_uses(Function<Blob(MemberId, std::string_view)> answer) {
+  core_->consensus->on_token_uses(std::move(answer));
+}
+
+void Node::send_token_uses(MemberId member, Blob uses, Duration timeout, Function<void(Result<Blob>)> done) {
+  core_->consensus->call(member, CallKind::TokenUses, peer::Priority::Bulk, std::move(uses), timeout, std::move(done));
+}
+
+std::vector<MemberId> Node::other_members() const {
+  std::vector<MemberId> others;
+  for (const raft::Member& member : core_->consensus->configuration().members) {
+    if (member.id != member_id()) others.push_back(member.id);
+  }
+  return others;
+}
+
 Result<> Node::start() {
   if (!core_->options.peer_listen.host.empty()) {
     const Result<> listening = core_->peers->listen(core_->options.peer_listen);

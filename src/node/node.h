@@ -5,6 +5,7 @@
 #include <memory>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "base/function.h"
@@ -130,6 +131,9 @@ class Node {
   // Asks another member for its report. A member of an earlier release answers with a refusal (node/calls.h). Call it
   // on the environment's `loop`, where `done` runs. Errors: the member is not connected, or does not answer in time.
   void ask_report(MemberId member, Duration timeout, Function<void(Result<Blob>)> done);
+  // The same pair for the login tokens in use. `answer` gets the sender and its bytes.
+  void on_token_uses(Function<Blob(MemberId, std::string_view)> answer);
+  void send_token_uses(MemberId member, Blob uses, Duration timeout, Function<void(Result<Blob>)> done);
   // Transfers leadership, answers waiting requests, syncs the log, then calls `done`. Call it on the environment's
   // `loop`.
   void stop(Task done);
@@ -140,6 +144,8 @@ class Node {
   MemberId member_id() const;
   // True if the newest configuration has only this member. Call it on the environment's `loop`, or before start().
   bool is_alone() const;
+  // The other members of that configuration, under the same rule.
+  std::vector<MemberId> other_members() const;
 
  private:
   struct Core;

@@ -7,14 +7,14 @@ witan_module(
           restore.cc serve.cc subcommands.cc version.cc
           zookeeper_info.cc
           cert_arguments.cc cert_command.cc certificate_watcher.cc secure_networks.cc
-          etcd_command.cc import_etcd.cc several_addresses.cc
+          etcd_command.cc import_etcd.cc several_addresses.cc token_exchange.cc
   HEADERS accept_gate.h api_loop.h client_agent.h
           client_commands.h command_line.h completion.h consul_agent.h existing_data.h
           import_zookeeper.h member_access.h member_console.h member_links.h
           node_options.h process.h recover.h reloader.h
           restore.h serve.h subcommands.h version.h zookeeper_info.h
           cert_command.h certificate_watcher.h secure_networks.h
-          etcd_command.h import_etcd.h several_addresses.h
+          etcd_command.h import_etcd.h several_addresses.h token_exchange.h
   TESTS api_loop_test.cc client_commands_test.cc config_test.cc zoo_file_test.cc
   DEPS base env raft peer node store wire migrate/zookeeper migrate/etcd api/common api/etcd api/zookeeper api/consul agent console os cli config
   TEST_DEPS env/testing

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "api/common/access/token_uses.h"
 #include "os/input_file.h"
 
 namespace witan::server {
@@ -45,8 +46,10 @@ Result<> MemberAccess::open(const config::Config& config, const Logger& log) {
   const config::AccessConfig& access = config.access;
   options_ = {.random = auth::random_secret,
               .hashing = &hashing_.loop(),
+              .matched_passwords = std::make_shared<api::MatchedPasswords>(),
               .hash_cost = access.hash_cost,
               .token_ttl = access.jwt ? access.jwt->ttl : access.token_ttl};
+  options_.token_uses = std::make_shared<api::TokenUses>(options_.token_ttl);
   if (access.jwt) options_.jwt = TRY(of_flag("--auth-token", read_signer(*access.jwt)));
   if (access.limits.requests_per_second != 0 || access.limits.watchers != 0 || access.limits.leases != 0) {
     options_.limits = std::make_shared<api::UserLimits>(access.limits);

@@ -44,6 +44,7 @@
 #include "server/reloader.h"
 #include "server/secure_networks.h"
 #include "server/several_addresses.h"
+#include "server/token_exchange.h"
 #include "server/version.h"
 #include "server/zookeeper_info.h"
 
@@ -143,6 +144,7 @@ class MemberProcess {
   const api::AnswerMemory answer_memory_ =
       os::usable_memory() == 0 ? api::AnswerMemory() : api::AnswerMemory(os::usable_memory() / 4);
   MemberAccess access_;
+  std::optional<TokenExchange> token_exchange_;
   std::vector<std::string> mesh_secrets_;
   os::ConnectionCounts zookeeper_addresses_;  // connections per client address, over all API loops
   std::vector<std::shared_ptr<api::zookeeper::LoopHandle>> zookeeper_handles_;  // of each API loop
@@ -204,6 +206,7 @@ int MemberProcess::run() {
   });
   os::PooledLoop(pool_, loop_).wait();
   signals_.reset();
+  token_exchange_.reset();
   listeners_.clear();
   access_.stop();
   for (const auto& api : api_loops_) api->stop_thread();
@@ -446,7 +449,8 @@ Result<> MemberProcess::start() {
   internal_port_.set_registry({&api_loops_.back()->loop(), [this](std::unique_ptr<env::Connection> connection) {
                                  if (registry_ != nullptr) registry_->accept(std::move(connection));
                                }});
-  node_->on_ready([this] { on_ready(); });
+  token_exchange_.emplace(loop_, *node_, access_.options());
+  node_->on_ready([this] { token_exchange_->start([this] { on_ready(); }); });
   node_->on_fatal([this](Error error) {
     fatal_ = std::move(error);
     end(1);

@@ -72,11 +72,16 @@ std::string names_target_of(std::string_view message) {
 
 }  // namespace
 
-std::optional<std::string> Callers::identify(const Method& method, const wire::Metadata& metadata) {
+std::string_view token_of_call(const wire::Metadata& metadata) {
   constexpr std::string_view kBearer = "Bearer ";
   std::string_view token = wire::find_metadata(metadata, "token").value_or("");
   if (token.empty()) token = wire::find_metadata(metadata, "authorization").value_or("");
   if (token.starts_with(kBearer)) token.remove_prefix(kBearer.size());
+  return token;
+}
+
+std::optional<std::string> Callers::identify(const Method& method, const wire::Metadata& metadata) {
+  const std::string_view token = token_of_call(metadata);
   if (token.empty()) return certified_;
   std::optional<std::string> subject = access_.subject_of_any_token(token);
   // jetcd opens its stream of renewals again with the token that it has, and never logs in for this stream. An open

@@ -15,6 +15,9 @@
 
 namespace witan::api::etcd {
 
+// The token of a call; empty if it has none.
+std::string_view token_of_call(const wire::Metadata& metadata);
+
 class Callers {
  public:
   // Both must outlive this object.

@@ -174,15 +174,31 @@ void Connection::on_call(const wire::GrpcCall& call) {
   const bool require_leader = wire::find_metadata(call.metadata, "hasleader") == "true";
   if (method != nullptr) call.tag = service_.counts().started(*method, received_);
   if (const auto status = refusal(call, method, require_leader)) return send_status(call.stream, *status);
-  if (const auto error = callers_.admit(call.stream, *method, call.metadata)) {
-    return send_status(call.stream, callers_.end(call.stream, status_of(*error)));
-  }
   Call& entry = calls_[call.stream.value];
   entry.method = method;
   entry.require_leader = require_leader;
   entry.received = received_;
   if (input_ended_) entry.source.half_close(*input_ended_);
-  if (method->open != nullptr) entry.handler = method->open(service_, CallKey{id_, call.stream});
+  const std::string_view token = token_of_call(call.metadata);
+  if (method->gate != Gate::Open && service_.access().may_lag_behind(token)) {
+    return admit_after_sync(call.stream, std::string(token));
+  }
+  admit(call.stream, entry, call.metadata);
+}
+
+void Connection::admit(wire::StreamId stream, Call& call, const wire::Metadata& metadata) {
+  if (const auto error = callers_.admit(stream, *call.method, metadata)) return finish(stream, status_of(*error));
+  if (call.method->open != nullptr) call.handler = call.method->open(service_, CallKey{id_, stream});
+}
+
+void Connection::admit_after_sync(wire::StreamId stream, std::string token) {
+  pause_reading(stream, true);
+  service_.client().sync(guard_.wrap([this, stream, token = std::move(token)](const auto& /*synced*/) {
+    const auto it = calls_.find(stream.value);
+    if (it == calls_.end()) return;
+    pause_reading(stream, false);
+    admit(stream, it->second, {{"token", token}});
+  }));
 }
 
 wire::PlainCallHandler* Connection::plain_call_handler(const wire::PlainRequest& request) {
@@ -287,11 +303,11 @@ void Connection::end(wire::StreamId stream) {
   calls_.erase(it);
 }
 
-// The calls with a handler, in order.
+// The calls that have a handler or wait for one, in order.
 std::vector<int32_t> Connection::streams(bool leaderless_only) const {
   std::vector<int32_t> streams;
   for (const auto& [stream, call] : calls_) {
-    if (call.handler == nullptr) continue;
+    if (call.method->open == nullptr) continue;
     if (!leaderless_only || (call.require_leader && call.method->streaming)) streams.push_back(stream);
   }
   std::ranges::sort(streams);

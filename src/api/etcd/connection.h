@@ -15,6 +15,7 @@
 #include "api/etcd/callers.h"
 #include "api/etcd/large_reads.h"
 #include "api/etcd/service.h"
+#include "base/guard.h"
 #include "env/network.h"
 #include "wire/grpc_server.h"
 
@@ -78,7 +79,7 @@ class Connection final : private env::ConnectionHandler, private wire::GrpcHandl
     const Method* method = nullptr;
     bool require_leader = false;
     bool has_request = false;                // of a unary call; a second message is ignored
-    std::unique_ptr<StreamHandler> handler;  // null for unary calls
+    std::unique_ptr<StreamHandler> handler;  // null for unary calls, and before admit()
     Instant received;                        // the arrival of the last message
     node::RequesterSource source;
   };
@@ -103,6 +104,10 @@ class Connection final : private env::ConnectionHandler, private wire::GrpcHandl
   std::string date() const override;
 
   std::optional<Status> refusal(const wire::GrpcCall& call, const Method* method, bool require_leader) const;
+  // Identifies the caller of an entry of calls_, and opens the handler or ends the call.
+  void admit(wire::StreamId stream, Call& call, const wire::Metadata& metadata);
+  // Holds the messages of the call until this member has the newest users, or has failed to get them.
+  void admit_after_sync(wire::StreamId stream, std::string token);
   bool is_json(wire::StreamId stream) const;
   size_t unsent() const;
   void send_status(wire::StreamId stream, const Status& status);
@@ -142,6 +147,7 @@ class Connection final : private env::ConnectionHandler, private wire::GrpcHandl
   env::TimerId timer_ = 0;
   Instant timer_at_ = Instant::never();
   Instant close_by_ = Instant::never();
+  Guard guard_;
 };
 
 }  // namespace witan::api::etcd

@@ -365,6 +365,7 @@ void Requests::log_in(Number number, std::string_view proof) {
   }
   logging_in_ = true;
   AccessControl::Login login{replies_.remote(), user, std::string(proof.substr(user.size() + 1)), true};
+  login.hides_users = false;
   context_.access.log_in(std::move(login), callback([this, number, user](Result<std::string> subject) {
                            logging_in_ = false;
                            if (!subject && subject.error().code != Code::Refused) return replies_.cut(number);

@@ -188,6 +188,9 @@ void Consensus::on_call(MemberId from, peer::Call call, peer::Responder respond)
     case CallKind::Report:
       if (reporter_) return reporter_(std::move(respond));
       return respond(encode_refusal(Error{Code::Refused, "this member makes no reports"}));
+    case CallKind::TokenUses:
+      if (token_uses_) return respond(token_uses_(from, call.payload.view()));
+      return respond(encode_refusal(Error{Code::Refused, "this member has no simple tokens"}));
     case CallKind::ReadIndex:
       return driver_.confirm_leadership([respond = std::move(respond)](Result<raft::Index> index) mutable {
         respond(index ? encode_index(*index) : encode_refusal(index.error()));

@@ -77,6 +77,9 @@ class Consensus final : public peer::Handler, public ConsensusPort, private Raft
   void when_removed(Task removed) { when_removed_ = std::move(removed); }
   // See Node::on_report().
   void on_report(Function<void(peer::Responder)> report) { reporter_ = std::move(report); }
+  // See Node::on_token_uses().
+  void on_token_uses(Function<Blob(MemberId, std::string_view)> answer) { token_uses_ = std::move(answer); }
+  const raft::Configuration& configuration() const { return driver_.raft().configuration(); }
   // Reports that no other member can connect to this one.
   void set_unreachable() { membership_.set_unreachable(); }
   size_t member_count() const { return driver_.raft().configuration().members.size(); }
@@ -164,6 +167,7 @@ class Consensus final : public peer::Handler, public ConsensusPort, private Raft
   bool peers_await_commit_ = false;  // the peers were given a configuration that is not committed yet
   Task when_removed_;
   Function<void(peer::Responder)> reporter_;
+  Function<Blob(MemberId, std::string_view)> token_uses_;
 };
 
 }  // namespace witan::node

@@ -1,5 +1,6 @@
 #include "sim/access/short_tokens.h"
 
+#include <algorithm>
 #include <chrono>
 #include <vector>
 
@@ -84,8 +85,10 @@ std::string sign_root_token(World& world, int64_t number) {
   api::AccessOptions options = access_options(world.plan());
   options.token_ttl = kBeyondAllClocks;
   const auth::Tables& tables = *world.observer().access_log().back().tables;
+  uint64_t cluster_id = 0;  // a member that has not started yet has none
+  for (const MachineId machine : world.members()) cluster_id = std::max(cluster_id, world.member(machine).cluster_id());
   // Tokens of the same user differ only in the second of their end.
-  return api::LoginTokens(options).issue(tables, "root", WallTime{number * 1000}).value();
+  return api::LoginTokens(options, cluster_id).issue(tables, "root", WallTime{number * 1000}).value();
 }
 
 }  // namespace witan::sim

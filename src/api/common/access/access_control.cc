@@ -16,11 +16,8 @@ constexpr size_t kSecretBytes = 32;
 }  // namespace
 
 AccessControl::AccessControl(env::Loop& loop, node::StateClient& client, const AccessOptions& options)
-    : loop_(loop), client_(client), options_(options), rng_(options.seed), tokens_(options_), changes_(loop, client) {}
-
-Passwords& AccessControl::passwords() {
-  return passwords_ ? *passwords_ : passwords_.emplace(loop_, options_, new_secret(kSecretBytes));
-}
+    : loop_(loop), client_(client), options_(options), rng_(options.seed), passwords_(loop, options_),
+      tokens_(options_, client.cluster_id()), changes_(loop, client) {}
 
 // ---- Logins
 
@@ -41,7 +38,10 @@ void AccessControl::verify(Login login, Function<void(Result<std::string>)> done
     if (*matches && judge().standing_if_enabled(subject, loop_.wall()).known) return done(std::move(subject));
     done(fail(Code::Refused, "the name or the password is wrong"));
   };
-  passwords().verify(login.remote, std::move(login.password), user == nullptr ? "" : user->password, std::move(answer));
+  if (user == nullptr && !login.hides_users) {
+    return loop_.post(guard_.wrap([refuse = std::move(answer)]() mutable { refuse(false); }));
+  }
+  passwords_.verify(login.remote, std::move(login.password), user == nullptr ? "" : user->password, std::move(answer));
 }
 
 std::optional<std::string> AccessControl::issue_token(std::string_view user) const {
@@ -64,6 +64,14 @@ std::optional<std::string> AccessControl::subject_of_expired_token(std::string_v
   return tokens_.verify_signature(judge().tables(), token);
 }
 
+bool AccessControl::may_lag_behind(std::string_view token) const {
+  if (token.empty()) return false;
+  const std::optional<uint64_t> revision = tokens_.stated_revision(token);
+  const bool may_be_newer =
+      revision ? *revision > judge().tables().revision : enabled() && judge().token_with_secret(token) == nullptr;
+  return may_be_newer && client_.view().leader != kNoMember;
+}
+
 bool is_user(const auth::Standing& caller) {
   const auto has_keys = [&](auth::Verb verb) { return caller.rights->allows_some(auth::Resource::Key, verb, {}); };
   return caller.owner != auth::kAnonymousOwner || has_keys(auth::Verb::Read) || has_keys(auth::Verb::Write);
@@ -73,7 +81,7 @@ bool is_user(const auth::Standing& caller) {
 
 void AccessControl::hash_password(std::string_view remote, std::string password,
                                   Function<void(Result<std::string>)> done) {
-  passwords().hash(remote, std::move(password), new_secret(auth::kSaltBytes), std::move(done));
+  passwords_.hash(remote, std::move(password), new_secret(auth::kSaltBytes), std::move(done));
 }
 
 std::string AccessControl::new_secret(size_t bytes) {

@@ -18,7 +18,7 @@
 
 namespace witan::api {
 
-// The subject of a client with a verified certificate; otherwise empty.
+// The subject of a client with a verified certificate, on a port whose certificates name users; otherwise empty.
 inline std::string subject_of_certificate(const env::PeerInfo& peer) {
   return peer.common_name.empty() ? std::string() : auth::user_subject(peer.common_name, 0);
 }
@@ -58,6 +58,8 @@ class AccessControl {
     std::string user;
     std::string password;
     bool may_be_stale = false;
+    // An unknown user takes as long as a wrong password. False for an API whose answer shows the difference anyway.
+    bool hides_users = true;
   };
   void log_in(Login login, Function<void(Result<std::string>)> done);
   // See LoginTokens.
@@ -67,6 +69,8 @@ class AccessControl {
   std::optional<std::string> subject_of_any_token(std::string_view token);
   // The subject of a login token whose only fault may be its age.
   std::optional<std::string> subject_of_expired_token(std::string_view token) const;
+  // True if the token may be newer than the tables of this loop, so that its request should wait for a sync().
+  bool may_lag_behind(std::string_view token) const;
 
   // ---- Changes of the tables
   TableChanges& changes() { return changes_; }
@@ -93,14 +97,13 @@ class AccessControl {
   void audit(const AuditRecord& record) const;
 
  private:
-  Passwords& passwords();
   void verify(Login login, Function<void(Result<std::string>)> done);
 
   env::Loop& loop_;
   node::StateClient& client_;
   const AccessOptions options_;
   Rng rng_;
-  std::optional<Passwords> passwords_;  // made at the first use, because random bytes load a large part of OpenSSL
+  Passwords passwords_;
   LoginTokens tokens_;
   TableChanges changes_;
   Guard guard_;

@@ -1,5 +1,6 @@
 #include "api/common/access/access_control.h"
 
+#include <memory>
 #include <optional>
 #include <string>
 #include <utility>
@@ -90,8 +91,40 @@ TEST_F(AccessControlTest, APasswordThatChangesDuringItsCheckIsRefused) {
   EXPECT_EQ(accepted, false);
 }
 
+TEST_F(AccessControlTest, ALoginThatShowsUsersHashesNothingForAnUnknownName) {
+  env::testing::TestLoop hashing;  // never runs
+  options.hashing = &hashing;
+  AccessControl slow(loop, client, options);
+  std::vector<std::string> refused;
+  for (const std::string name : {"alice", "eve"}) {
+    slow.log_in({.user = name, .password = "wrong", .hides_users = false}, [&, name](const Result<std::string>& got) {
+      if (!got && got.error().code == Code::Refused) refused.push_back(name);
+    });
+  }
+  loop.run();
+  EXPECT_THAT(refused, ElementsAre("eve"));
+}
+
+TEST_F(AccessControlTest, FrontEndsShareMatchedPasswords) {
+  options.matched_passwords = std::make_shared<MatchedPasswords>();
+  const auto matches = [&](const std::string& password, const std::string& hash) {
+    Passwords passwords(loop, options);
+    bool matched = false;
+    passwords.verify("h:1", password, hash, [&](const Result<bool>& got) { matched = got.value(); });
+    loop.run();
+    return matched;
+  };
+  const std::string hash = tables().users[0].password;
+  EXPECT_TRUE(matches("right", hash));
+  EXPECT_TRUE(options.matched_passwords->contains(MatchedPasswords::proof_of("right", hash)));
+  for (int i = 0; i < 2; ++i) EXPECT_FALSE(matches("wrong", hash));
+  // bcrypt would refuse this pair.
+  options.matched_passwords->add(MatchedPasswords::proof_of("known", "no hash"));
+  EXPECT_TRUE(matches("known", "no hash"));
+}
+
 TEST_F(AccessControlTest, AFloodOfPasswordsDelaysAndRefusesItsOwnAddress) {
-  Passwords passwords(loop, options, "salt");
+  Passwords passwords(loop, options);
   std::string order;
   for (size_t i = 0; i < Passwords::kMaxWaitingOfAddress + 2; ++i) {
     passwords.verify("flood:" + std::to_string(i), "p", "no hash",
@@ -129,9 +162,9 @@ TEST_F(AccessControlTest, ForgedTokensAreRejected) {
   }
   auth::Tables other = tables();
   other.settings.secret = "another cluster";
-  EXPECT_FALSE(LoginTokens(options).verify(other, token, loop.wall()));
+  EXPECT_FALSE(LoginTokens(options, client.cluster_id()).verify(other, token, loop.wall()));
   other.settings.secret.clear();
-  LoginTokens tokens(options);
+  LoginTokens tokens(options, client.cluster_id());
   EXPECT_FALSE(tokens.verify(other, tokens.issue(other, "alice", loop.wall()).value_or(""), loop.wall()));
 }
 

@@ -4,6 +4,15 @@
 
 namespace witan::api {
 
+std::string MatchedPasswords::proof_of(std::string_view password, std::string_view hash) {
+  return auth::keyed_digest(hash, password);
+}
+
+void MatchedPasswords::add(const std::string& proof) {
+  if (proofs_.size() >= kMaxProofs) proofs_.clear();
+  proofs_.insert(proof);
+}
+
 void Passwords::hash(std::string_view remote, std::string password, std::string salt,
                      Function<void(Result<std::string>)> done) {
   if (Result<> valid = auth::check_password(password); !valid) {
@@ -17,14 +26,18 @@ void Passwords::hash(std::string_view remote, std::string password, std::string 
 
 void Passwords::verify(std::string_view remote, std::string password, std::string hash,
                        Function<void(Result<bool>)> done) {
-  std::string proof = auth::keyed_digest(salt_, hash + '\0' + password);
+  std::string proof = MatchedPasswords::proof_of(password, hash);
   const bool is_known = verified_.contains(proof);
   if (is_known || !auth::check_password(password)) {
     return loop_.post(guard_.wrap([is_known, done = std::move(done)]() mutable { done(is_known); }));
   }
-  auto work = [password = std::move(password), hash = std::move(hash), cost = options_.hash_cost]() -> std::string {
+  auto work = [password = std::move(password), hash = std::move(hash), proof, cost = options_.hash_cost,
+               matched = options_.matched_passwords]() -> std::string {
+    if (matched != nullptr && matched->contains(proof)) return hash;
     if (hash.empty()) auth::hash_password(password, std::string(auth::kSaltBytes, 's'), cost);
-    return auth::is_password(password, hash) ? hash : "";
+    if (!auth::is_password(password, hash)) return "";
+    if (matched != nullptr) matched->add(proof);
+    return hash;
   };
   auto answer = [done = std::move(done)](const Result<std::string>& matched) mutable {
     matched ? done(!matched->empty()) : done(matched.error());
@@ -64,10 +77,8 @@ void Passwords::begin_next() {
 }
 
 void Passwords::finish(std::string hash) {
-  constexpr size_t kMaxVerified = 10'000;
   Job job = std::exchange(running_, {});
-  if (verified_.size() >= kMaxVerified) verified_.clear();
-  if (!hash.empty() && !job.proof.empty()) verified_.insert(job.proof);
+  if (!hash.empty() && !job.proof.empty()) verified_.add(job.proof);
   begin_next();
   job.done(std::move(hash));
 }

@@ -17,6 +17,20 @@
 
 namespace witan::api {
 
+// Remembers which passwords have matched which hashes, so that further logins need no bcrypt. Not thread-safe.
+class MatchedPasswords {
+ public:
+  // A digest of both, so that no password is kept.
+  static std::string proof_of(std::string_view password, std::string_view hash);
+  bool contains(const std::string& proof) const { return proofs_.contains(proof); }
+  void add(const std::string& proof);
+
+ private:
+  static constexpr size_t kMaxProofs = 10'000;  // a further proof replaces all others
+
+  std::set<std::string> proofs_;
+};
+
 // Each `done` runs on the loop after its call has returned, unless this object is destroyed before. The error
 // Exhausted means that too many passwords wait. `remote` is the address of the client, with its port.
 class Passwords {
@@ -24,9 +38,8 @@ class Passwords {
   static constexpr size_t kMaxWaitingOfAddress = 128;
   static constexpr size_t kMaxWaiting = 4096;
 
-  // Both must outlive this object. `salt` is a secret of this process.
-  Passwords(env::Loop& loop, const AccessOptions& options, std::string salt)
-      : loop_(loop), options_(options), salt_(std::move(salt)) {}
+  // Both must outlive this object.
+  Passwords(env::Loop& loop, const AccessOptions& options) : loop_(loop), options_(options) {}
 
   // Error: also Invalid, see auth::check_password().
   void hash(std::string_view remote, std::string password, std::string salt, Function<void(Result<std::string>)> done);
@@ -35,7 +48,7 @@ class Passwords {
 
  private:
   struct Job {
-    std::string proof;             // of a password that is verified; see verified_
+    std::string proof;             // of a password that is verified; see MatchedPasswords
     Function<std::string()> work;  // returns a hash; empty: the password is wrong
     Function<void(Result<std::string>)> done;
   };
@@ -46,12 +59,11 @@ class Passwords {
 
   env::Loop& loop_;
   const AccessOptions& options_;
-  const std::string salt_;
   std::map<std::string, std::deque<Job>> waiting_;  // by address; no queue is empty
   std::string last_address_;
-  size_t count_ = 0;                // of all jobs in waiting_
-  Job running_;                     // `done` is null if no job runs
-  std::set<std::string> verified_;  // keyed digests of a password with the hash that it has matched
+  size_t count_ = 0;           // of all jobs in waiting_
+  Job running_;                // `done` is null if no job runs
+  MatchedPasswords verified_;  // saves the wait for the other thread
   Guard guard_;
 };
 
