@@ -36,6 +36,7 @@
 #include "node/outcome.h"
 #include "node/state_client.h"
 #include "store/command.h"
+#include "store/lease_holder.h"
 #include "store/types.h"
 
 namespace witan::node {
@@ -48,6 +49,13 @@ struct LeaseTime {
   int64_t granted_ms = 0;
   int64_t remaining_ms = 0;
   std::vector<Blob> keys;  // sorted; only if requested
+};
+
+struct HeldLease {
+  store::LeaseId id;
+  store::LeaseKind kind = store::LeaseKind::Etcd;
+  uint32_t owner = 0;  // auth::Standing::owner of its creator
+  store::LeaseHolder holder;
 };
 
 // A consistent copy of the whole state in the format of docs/formats/snapshot.md, read in pieces.
@@ -90,6 +98,9 @@ class Client : public StateClient {
                               Function<void(Answer<std::vector<store::LeaseId>>)> done) = 0;
 
   // ---- Leases
+  // Finds at most a few thousand leases in this member's state, and omits ended leases. The API must judge who may see
+  // a holder.
+  virtual void lease_holders(std::vector<store::LeaseId> ids, Function<void(std::vector<HeldLease>)> done) = 0;
   virtual void lease_time(const Caller& caller, store::LeaseId id, bool with_keys,
                           Function<void(Answer<LeaseTime>)> done) = 0;
   virtual void leases(store::LeaseKind kind, Function<void(Answer<std::vector<store::LeaseId>>)> done) = 0;

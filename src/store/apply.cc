@@ -68,6 +68,25 @@ class Applier {
     return {.reason = current ? Reason::None : Reason::SessionMoved};
   }
 
+  // The subject for the holder of a lease; empty while callers are not identified.
+  std::string_view subject() const {
+    const bool is_recorded = state_.level() >= kFeatureOfHolders && state_.access.judge().identifies_callers();
+    return is_recorded ? auth::subject_of(header_.principals).substr(0, LeaseHolder::kMaxSubject) : std::string_view();
+  }
+  // A holder at the address of this command.
+  LeaseHolder holder_of(std::string_view who) const {
+    if (state_.level() < kFeatureOfHolders) return {};
+    return LeaseHolder({.subject = who, .address = header_.remote});
+  }
+  // A ZooKeeper client logs in after its session was opened, so the transactions of the session name its subject.
+  void record_login() {
+    const std::string_view who = subject();
+    if (who.empty() || header_.session == LeaseId(0)) return;
+    const LeaseHolder& holder = state_.leases.find(header_.session)->holder;
+    if (holder.subject() == who) return;
+    state_.leases.set_holder(header_.session, LeaseHolder({.subject = who, .address = holder.address()}));
+  }
+
   Failure run(const Nothing&, Reply&) { return {}; }
 
   Failure run(const Put& put, Reply& reply) {
@@ -133,7 +152,11 @@ class Applier {
     const int64_t least = grant.kind == LeaseKind::Etcd ? state_.settings.min_lease_ttl_ms : 1;
     const int64_t ttl_ms = std::max(grant.ttl_ms, least);
     const uint64_t generation = grant.kind == LeaseKind::ZooKeeper ? 1 : 0;
-    state_.leases.insert(id, {.kind = grant.kind, .owner = owner, .ttl_ms = ttl_ms, .generation = generation});
+    state_.leases.insert(id, {.kind = grant.kind,
+                              .owner = owner,
+                              .ttl_ms = ttl_ms,
+                              .generation = generation,
+                              .holder = holder_of(subject())});
     // Set even without `want_reply`, because every member needs to know new leases.
     reply.result = LeaseGrantResult{.id = id, .ttl_ms = ttl_ms, .generation = generation};
     return {};
@@ -183,8 +206,11 @@ class Applier {
     if (failure) return failure;
     const LeaseId id = state_.leases.allocate_session(open.member_number, open.salt);
     const int64_t ttl_ms = std::clamp<int64_t>(open.ttl_ms, 1, LeaseTable::kMaxTtlMs);
-    state_.leases.insert(
-        id, {.kind = LeaseKind::ZooKeeper, .owner = permit_.standing().owner, .ttl_ms = ttl_ms, .generation = 1});
+    state_.leases.insert(id, {.kind = LeaseKind::ZooKeeper,
+                              .owner = permit_.standing().owner,
+                              .ttl_ms = ttl_ms,
+                              .generation = 1,
+                              .holder = holder_of(subject())});
     reply.result = LeaseGrantResult{.id = id, .ttl_ms = ttl_ms, .generation = 1};
     return {};
   }
@@ -197,6 +223,7 @@ class Applier {
       return {.reason = Reason::SessionExpired};
     }
     const uint64_t generation = state_.leases.reattach(attach.id, attach.ttl_ms);
+    state_.leases.set_holder(attach.id, holder_of(state_.leases.find(attach.id)->holder.subject()));
     reply.result =
         LeaseGrantResult{.id = attach.id, .ttl_ms = state_.leases.find(attach.id)->ttl_ms, .generation = generation};
     return {};
@@ -210,6 +237,7 @@ class Applier {
     ZnodeTxnRun run(state_, txn, header_, permit_.rights());
     failure = run.plan();
     if (failure) return failure;
+    record_login();
     ZnodeTxnResult result = run.run(writer_, want_reply_);
     if (want_reply_) reply.result = std::move(result);
     return {};

@@ -29,6 +29,7 @@ struct CommandFormat : MessageFormat {
     v.field(9, m.header.principals);
     v.field(10, m.header.auth_revision);
     v.field(11, m.header.needs);
+    v.field(12, m.header.remote);
     v.one_of(kFirstBodyField, m.body);
   }
   static void fields(auto& v, Is<auth::Need> auto& m) {
@@ -214,6 +215,7 @@ bool names_quota(const Variant& what) {
 
 // The feature level that a member needs to apply the command (core C5).
 uint32_t feature_level_of(const Command& command) {
+  if (!command.header.remote.empty()) return kFeatureOfHolders;
   const Body& body = command.body;
   const auto* const grant = std::get_if<LeaseGrant>(&body);
   const auto* const attach = std::get_if<SessionAttach>(&body);

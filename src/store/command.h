@@ -251,6 +251,7 @@ struct Header {
   uint64_t auth_revision = 0;  // unused
   // Set by the registry for a Txn or LeaseGrant. These rights are checked in place of those on the keys of the command.
   std::vector<auth::Need> needs;
+  std::string_view remote{};  // the client's address; only in a command that opens or attaches a lease
 };
 
 struct Command {

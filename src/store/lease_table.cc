@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/check.h"
+#include "store/accounting.h"
 
 namespace witan::store {
 namespace {
@@ -13,6 +14,7 @@ Digest digest_of_row(LeaseId id, const LeaseRow& row) {
   if (row.generation != 0 || row.ending) hash.number(row.generation);  // only sessions have a generation
   if (row.ending) hash.number(uint64_t{1});
   if (row.owner != 0) hash.number(uint64_t{2}).number(uint64_t{row.owner});
+  if (!row.holder.empty()) hash.number(uint64_t{3}).bytes(row.holder.bytes());
   return hash.value();
 }
 
@@ -48,7 +50,8 @@ LeaseId LeaseTable::allocate_session(uint32_t member_number, uint32_t salt) {
   }
 }
 
-void LeaseTable::insert(LeaseId id, const LeaseRow& row) {
+void LeaseTable::insert(LeaseId id, LeaseRow row) {
+  row.holder = share(row.holder);
   rows_.insert(id, row);
   if (counts_for_owner(row)) ++owned_[row.owner];
   if (row.ending) {
@@ -69,6 +72,7 @@ void LeaseTable::erase(LeaseId id) {
     --sessions_;
   }
   digest_.remove(digest_of_row(id, row));
+  unshare(row.holder);
   rows_.erase(id);
 }
 
@@ -106,6 +110,31 @@ uint64_t LeaseTable::reattach(LeaseId id, int64_t ttl_ms) {
   const uint64_t generation = ++row->generation;
   digest_.add(digest_of_row(id, *row));
   return generation;
+}
+
+void LeaseTable::set_holder(LeaseId id, const LeaseHolder& holder) {
+  LeaseRow* const row = rows_.edit(id);
+  digest_.remove(digest_of_row(id, *row));
+  unshare(row->holder);
+  row->holder = share(holder);
+  digest_.add(digest_of_row(id, *row));
+}
+
+LeaseHolder LeaseTable::share(const LeaseHolder& holder) {
+  if (holder.empty()) return {};
+  const auto [shared, is_new] = holders_.try_emplace(holder, 0);
+  if (is_new) holder_bytes_ += bytes_of(holder.bytes());
+  ++shared->second;
+  return shared->first;
+}
+
+void LeaseTable::unshare(const LeaseHolder& holder) {
+  if (holder.empty()) return;
+  const auto shared = holders_.find(holder);
+  --shared->second;
+  if (shared->second > 0) return;
+  holder_bytes_ -= bytes_of(holder.bytes());
+  holders_.erase(shared);
 }
 
 void LeaseTable::attach(LeaseId id, const Blob& key) {
@@ -185,7 +214,9 @@ LeaseInfo LeaseTable::info_of(LeaseId id, const LeaseRow& row) const {
           .ttl_ms = row.ttl_ms,
           .remaining_ms = row.remaining_ms,
           .keys = it == keys_.end() ? 0 : it->second.size(),
-          .generation = row.generation};
+          .generation = row.generation,
+          .owner = row.owner,
+          .holder = row.holder};
 }
 
 std::optional<LeaseInfo> LeaseTable::info(LeaseId id) const {
@@ -204,7 +235,8 @@ std::vector<LeaseInfo> LeaseTable::list(std::optional<LeaseId> after, size_t lim
 
 int64_t LeaseTable::memory_bytes() const {
   // Shares of B-tree nodes and hash slots (measured).
-  return static_cast<int64_t>(rows_.size() * 48 + keys_.size() * 64 + attached_ * 16);
+  return static_cast<int64_t>(rows_.size() * 48 + keys_.size() * 64 + attached_ * 16 + holders_.size() * 24) +
+         holder_bytes_;
 }
 
 }  // namespace witan::store

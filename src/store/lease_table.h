@@ -9,6 +9,7 @@
 #include <string_view>
 #include <vector>
 
+#include <absl/container/btree_map.h>
 #include <absl/container/btree_set.h>
 #include <absl/container/flat_hash_map.h>
 
@@ -22,11 +23,12 @@ namespace witan::store {
 
 struct LeaseRow {
   LeaseKind kind = LeaseKind::Etcd;
-  uint32_t owner = 0;  // auth::Standing::owner of its creator; 0: a member, or access control was off
+  bool ending = false;  // the lease has ended, and some of its keys are not deleted yet (core L4b)
+  uint32_t owner = 0;   // auth::Standing::owner of its creator; 0: a member, or access control was off
   int64_t ttl_ms = 0;
   int64_t remaining_ms = 0;  // 0: no checkpoint
   uint64_t generation = 0;   // of a session: raised by every attach (core L5)
-  bool ending = false;       // the lease has ended, and some of its keys are not deleted yet (core L4b)
+  LeaseHolder holder{};      // empty below kFeatureOfHolders
 };
 
 class LeaseTable {
@@ -46,7 +48,7 @@ class LeaseTable {
   // Returns an unused id for a session that `member_number` opens: the number in the top byte, then 24 bits of salt.
   LeaseId allocate_session(uint32_t member_number, uint32_t salt);
   // Requires an unused id that is not 0.
-  void insert(LeaseId id, const LeaseRow& row);
+  void insert(LeaseId id, LeaseRow row);
   // Requires that the lease exists and owns no keys.
   void erase(LeaseId id);
   // Ignored if the lease does not exist or is ending.
@@ -61,6 +63,8 @@ class LeaseTable {
   // Raises the generation of a session and returns it. Sets the TTL unless `ttl_ms` is 0. Requires that the session
   // exists.
   uint64_t reattach(LeaseId id, int64_t ttl_ms);
+  // Requires that the lease exists.
+  void set_holder(LeaseId id, const LeaseHolder& holder);
 
   // attach() and detach() require that the lease exists.
   void attach(LeaseId id, const Blob& key);
@@ -101,12 +105,17 @@ class LeaseTable {
 
   LeaseInfo info_of(LeaseId id, const LeaseRow& row) const;
   void keep(LeaseId id, const Blob& key, bool owned);
+  // The leases of one connection share one holder. share() counts a lease and returns the shared copy.
+  LeaseHolder share(const LeaseHolder& holder);
+  void unshare(const LeaseHolder& holder);
 
   DigestSum& digest_;
   Rows rows_;
   absl::flat_hash_map<LeaseId, Keys> keys_;  // only leases with keys; never iterated
   std::set<LeaseId> ending_;
-  std::map<uint32_t, size_t> owned_;  // see owned_by()
+  std::map<uint32_t, size_t> owned_;              // see owned_by()
+  absl::btree_map<LeaseHolder, size_t> holders_;  // with the number of their leases
+  int64_t holder_bytes_ = 0;
   size_t attached_ = 0;
   size_t sessions_ = 0;
   size_t session_keys_ = 0;

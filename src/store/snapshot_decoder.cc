@@ -291,6 +291,7 @@ bool SnapshotDecoder::Progress::read_lease(std::string_view body) {
   FieldReader r(body);
   LeaseId id;
   LeaseRow row;
+  LeaseHolder::Parts holder;
   uint64_t kind = 0;
   while (r.next()) {
     switch (r.field()) {
@@ -301,6 +302,8 @@ bool SnapshotDecoder::Progress::read_lease(std::string_view body) {
       case 5: row.generation = r.uint(); break;
       case 6: row.ending = r.uint() != 0; break;
       case 7: row.owner = static_cast<uint32_t>(r.uint()); break;
+      case 8: holder.subject = r.bytes(); break;
+      case 9: holder.address = r.bytes(); break;
       default: break;
     }
   }
@@ -309,6 +312,8 @@ bool SnapshotDecoder::Progress::read_lease(std::string_view body) {
     return false;
   }
   row.kind = static_cast<LeaseKind>(kind);
+  row.holder = LeaseHolder(holder);
+  if (!row.holder.empty() && state->level() < kFeatureOfHolders) return false;
   state->leases.insert(id, row);
   return true;
 }

@@ -120,6 +120,8 @@ struct SnapshotEncoder::Progress {
       w.uint(5, row->second.generation);
       w.uint(6, row->second.ending ? 1 : 0);
       w.uint(7, row->second.owner);
+      w.bytes(8, row->second.holder.subject());
+      w.bytes(9, row->second.holder.address());
     });
     return true;
   }

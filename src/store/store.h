@@ -20,6 +20,7 @@
 #include "base/time.h"
 #include "store/authorize.h"
 #include "store/command.h"
+#include "store/lease_holder.h"
 #include "store/readers.h"
 #include "store/types.h"
 
@@ -54,6 +55,8 @@ struct LeaseInfo {
   int64_t remaining_ms = 0;  // at the last checkpoint; 0: no checkpoint, use the full TTL (core L3)
   size_t keys = 0;           // number of keys that the lease owns
   uint64_t generation = 0;   // of a session (core L5)
+  uint32_t owner = 0;        // auth::Standing::owner of its creator
+  LeaseHolder holder{};
 };
 
 // Data about the children of a znode of the ZooKeeper view (core T1).

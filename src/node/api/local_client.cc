@@ -98,7 +98,7 @@ void LocalClient::listen(ChangeListener& listener) {
 void LocalClient::wake_for(std::vector<store::KeyRange> ranges) { ask(&QueryPort::wake_for, std::move(ranges)); }
 
 void LocalClient::propose(const Caller& caller, const store::Body& body, Function<void(Outcome)> done) {
-  Blob command = encode_for(caller, body);
+  Blob command = encode_for(caller, body, view_.feature_level);
   if (command.size() > max_request_bytes_) {
     return loop_.post([done = std::move(done)]() mutable {
       done(NotApplied{Refusal::TooLarge, "the command is larger than the request limit"});
@@ -172,6 +172,10 @@ void LocalClient::renew_sessions(std::vector<store::LeaseId> ids,
 void LocalClient::renew_lease(const Caller& caller, store::LeaseId lease, store::LeaseKind kind,
                               Function<void(Answer<LeaseRenewal>)> done) {
   ask(&QueryPort::renew_lease, Asker(caller, loop_.wall()), lease, kind, std::move(done));
+}
+
+void LocalClient::lease_holders(std::vector<store::LeaseId> ids, Function<void(std::vector<HeldLease>)> done) {
+  ask(&QueryPort::lease_holders, std::move(ids), std::move(done));
 }
 
 void LocalClient::lease_time(const Caller& caller, store::LeaseId lease, bool with_keys,

@@ -5,18 +5,28 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <variant>
 
 #include "node/caller.h"
 #include "node/outcome.h"
+#include "store/feature_level.h"
 #include "store/store.h"
 
 namespace witan::node {
 
-inline Blob encode_for(const Caller& caller, const store::Body& body) {
+// `level` is the feature level of the state. Only a command that opens or attaches a lease depends on the level.
+inline Blob encode_for(const Caller& caller, const store::Body& body, uint32_t level = 0) {
+  const bool sets_holder = std::holds_alternative<store::LeaseGrant>(body) ||
+                           std::holds_alternative<store::SessionOpen>(body) ||
+                           std::holds_alternative<store::SessionAttach>(body);
+  std::string_view remote;
+  if (sets_holder && level >= store::kFeatureOfHolders)
+    remote = caller.remote.substr(0, store::LeaseHolder::kMaxAddress);
   return store::encode(store::Command{.header = {.session = caller.session,
                                                  .attach_generation = caller.generation,
                                                  .principals = caller.principals,
-                                                 .needs = {caller.needs.begin(), caller.needs.end()}},
+                                                 .needs = {caller.needs.begin(), caller.needs.end()},
+                                                 .remote = remote},
                                       .body = body});
 }
 

@@ -151,6 +151,15 @@ void ClientQueries::renew_lease(ClientId client, const Asker& asker, store::Leas
   state_.leases().renew(LeaseName{lease, kind}, answering(client, std::move(done)));
 }
 
+void ClientQueries::lease_holders(ClientId client, const std::vector<store::LeaseId>& ids,
+                                  Reply<std::vector<HeldLease>> done) {
+  std::vector<HeldLease> found;
+  for (const store::LeaseId id : ids) {
+    if (const auto lease = state_.store().lease(id)) found.push_back({id, lease->kind, lease->owner, lease->holder});
+  }
+  answer(client, std::move(done), std::move(found));
+}
+
 // The leader returns the time. The keys come from a linearizable read on this member.
 void ClientQueries::lease_time(ClientId client, const Asker& asker, store::LeaseId lease, bool with_keys,
                                Reply<Answer<LeaseTime>> done) {

@@ -25,6 +25,8 @@ class ClientQueries final : public QueryPort {
                       Reply<Answer<std::vector<store::LeaseId>>> done) override;
   void renew_lease(ClientId client, const Asker& asker, store::LeaseId lease, store::LeaseKind kind,
                    Reply<Answer<LeaseRenewal>> done) override;
+  void lease_holders(ClientId client, const std::vector<store::LeaseId>& ids,
+                     Reply<std::vector<HeldLease>> done) override;
   void lease_time(ClientId client, const Asker& asker, store::LeaseId lease, bool with_keys,
                   Reply<Answer<LeaseTime>> done) override;
   void leases(ClientId client, store::LeaseKind kind, Reply<Answer<std::vector<store::LeaseId>>> done) override;

@@ -61,7 +61,7 @@ void FakeClient::deliver(store::ChangeBatchPtr batch) {
 
 store::Reply FakeClient::apply(const store::Body& body, const Caller& caller) {
   // Encodes and decodes the command as on the wire, so that the store uses the bytes and not the views of the request.
-  Blob bytes = encode_for(caller, body);
+  Blob bytes = encode_for(caller, body, store_.level());
   store::set_stamp(bytes, loop_.wall());
   store::set_origin(bytes, {.member = member_id()});
   auto command = store::decode(bytes.view());
@@ -287,6 +287,14 @@ void FakeClient::renew_lease(const Caller& caller, store::LeaseId id, store::Lea
   const auto lease = store_.lease(id);
   const int64_t ttl = lease && lease->kind == kind ? lease->ttl_ms : 0;
   loop_.post([ttl, done = std::move(done)]() mutable { done(LeaseRenewal{.ttl_ms = ttl}); });
+}
+
+void FakeClient::lease_holders(std::vector<store::LeaseId> ids, Function<void(std::vector<HeldLease>)> done) {
+  std::vector<HeldLease> found;
+  for (const store::LeaseId id : ids) {
+    if (const auto lease = store_.lease(id)) found.push_back({id, lease->kind, lease->owner, lease->holder});
+  }
+  loop_.post([found = std::move(found), done = std::move(done)]() mutable { done(std::move(found)); });
 }
 
 void FakeClient::lease_time(const Caller& caller, store::LeaseId id, bool with_keys,
