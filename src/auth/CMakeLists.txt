@@ -1,7 +1,7 @@
 witan_module(
   NAME auth
-  SOURCES judge.cc password.cc rights.cc signing.cc tables.cc
-  HEADERS judge.h password.h rights.h signing.h tables.h
+  SOURCES cipher.cc judge.cc password.cc rights.cc signing.cc tables.cc
+  HEADERS cipher.h judge.h password.h rights.h signing.h tables.h
   TESTS judge_test.cc rights_test.cc signing_test.cc tables_test.cc
   DEPS base
   LIBS OpenSSL::Crypto witan::crypt

@@ -23,11 +23,8 @@ using Owned = std::unique_ptr<T, void (*)(T*)>;
 
 constexpr int64_t kClockToleranceS = 60;
 constexpr size_t kMaxPem = 16 << 10;
-constexpr int kNonceBytes = 12;
-constexpr int kTagBytes = 16;
 
 const unsigned char* bytes_in(std::string_view text) { return reinterpret_cast<const unsigned char*>(text.data()); }
-unsigned char* room_in(std::string& text) { return reinterpret_cast<unsigned char*>(text.data()); }
 
 // Returns null if the text has no such object. The callback keeps OpenSSL from asking for a pass phrase.
 template <class T>
@@ -109,23 +106,6 @@ int64_t seconds_until_end(const X509* certificate, int64_t now_s) {
   return int64_t{days} * 86400 + rest;
 }
 
-Owned<EVP_CIPHER_CTX> begin_cipher(std::string_view key, std::string_view nonce, bool encrypts) {
-  Owned<EVP_CIPHER_CTX> context(EVP_CIPHER_CTX_new(), EVP_CIPHER_CTX_free);
-  CHECK(key.size() == 32 &&
-        EVP_CipherInit_ex(context.get(), EVP_aes_256_gcm(), nullptr, bytes_in(key), bytes_in(nonce), encrypts) == 1);
-  return context;
-}
-
-// Nullopt if the tag of encrypted bytes is wrong.
-std::optional<std::string> run_cipher(EVP_CIPHER_CTX* context, std::string_view in) {
-  std::string out(in.size(), '\0');
-  int size = 0;
-  CHECK(EVP_CipherUpdate(context, room_in(out), &size, bytes_in(in), static_cast<int>(in.size())) == 1);
-  const bool valid = EVP_CipherFinal_ex(context, room_in(out) + size, &size) == 1;
-  ERR_clear_error();
-  return valid ? std::optional(out) : std::nullopt;
-}
-
 }  // namespace
 
 Result<KeyPair> make_key_pair(uint32_t bits) {
@@ -170,23 +150,6 @@ Result<Certificate> issue(const CertificateOrder& order, const Issuer& issuer) {
                      serial,
                      {(now_s - kClockToleranceS) * 1000},
                      {(now_s + lifetime_s) * 1000}};
-}
-
-std::string encrypt(std::string_view key, std::string_view plain) {
-  const std::string nonce = auth::random_secret(kNonceBytes);
-  const auto context = begin_cipher(key, nonce, true);
-  const std::optional<std::string> body = run_cipher(context.get(), plain);
-  std::string tag(kTagBytes, '\0');
-  CHECK(body && EVP_CIPHER_CTX_ctrl(context.get(), EVP_CTRL_GCM_GET_TAG, kTagBytes, tag.data()) == 1);
-  return nonce + tag + *body;
-}
-
-std::optional<std::string> decrypt(std::string_view key, std::string_view encrypted) {
-  if (encrypted.size() < kNonceBytes + kTagBytes || encrypted.size() > kMaxPem) return std::nullopt;
-  const auto context = begin_cipher(key, encrypted.substr(0, kNonceBytes), false);
-  std::string tag(encrypted.substr(kNonceBytes, kTagBytes));
-  CHECK(EVP_CIPHER_CTX_ctrl(context.get(), EVP_CTRL_GCM_SET_TAG, kTagBytes, tag.data()) == 1);
-  return run_cipher(context.get(), encrypted.substr(kNonceBytes + kTagBytes));
 }
 
 }  // namespace witan::mesh

@@ -49,8 +49,4 @@ struct Issuer {
 // Errors: Invalid, for the public key; Refused, if the issuer is unreadable or has expired.
 Result<Certificate> issue(const CertificateOrder& order, const Issuer& issuer);
 
-// AES-256-GCM with a random nonce. `key` has 32 bytes. decrypt() returns nullopt for another key or changed bytes.
-std::string encrypt(std::string_view key, std::string_view plain);
-std::optional<std::string> decrypt(std::string_view key, std::string_view encrypted);
-
 }  // namespace witan::mesh

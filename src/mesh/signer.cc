@@ -6,6 +6,7 @@
 #include <absl/strings/escaping.h>
 #include <fmt/format.h>
 
+#include "auth/cipher.h"
 #include "auth/signing.h"
 
 namespace witan::mesh {
@@ -26,7 +27,7 @@ std::string sealing_key(const Secrets& secrets, std::string_view of_operator) {
 void Signer::seal(std::string_view private_key, const Secrets& secrets) {
   const std::string of_operator = secrets.of_operator.empty() ? "" : secrets.of_operator.front();
   secret_id = of_operator.empty() ? "" : id_of_secret(of_operator);
-  sealed_key = encrypt(sealing_key(secrets, of_operator), private_key);
+  sealed_key = auth::encrypt(sealing_key(secrets, of_operator), private_key);
 }
 
 Result<std::string> Signer::unseal(const Secrets& secrets) const {
@@ -37,7 +38,7 @@ Result<std::string> Signer::unseal(const Secrets& secrets) const {
                                            "start it with the right --ca-key-file, or replace the root with {}",
                                            kLastResort));
   }
-  std::optional<std::string> key = decrypt(sealing_key(secrets, secret_id.empty() ? "" : *secret), sealed_key);
+  std::optional<std::string> key = auth::decrypt(sealing_key(secrets, secret_id.empty() ? "" : *secret), sealed_key);
   if (key) return std::move(*key);
   return fail(
       Code::Refused,
