@@ -109,12 +109,19 @@ void Cache::watch() {
                       .range_end = range_end_,
                       .start = ViewStart::after(*pager_),
                       .completeness = Completeness::State,
-                      .in_parts = true};
+                      .in_parts = true,
+                      .prefixes = prefixes_};
   if (only_key_) options.start.keys.reset();  // the listing has not counted the watched range
   watch_ = std::make_unique<ViewWatch>(
       api_, std::move(options),
       ViewWatch::Handlers{.on_batch = [this](ViewBatch batch) { on_batch(std::move(batch)); },
                           .on_end = [this](const ViewEnd& end) { on_failure(end.error); }});
+}
+
+void Cache::set_prefixes(std::vector<std::string> prefixes) {
+  if (prefixes == prefixes_) return;
+  prefixes_ = std::move(prefixes);
+  if (watch_ != nullptr) watch_->set_prefixes(prefixes_);
 }
 
 void Cache::on_batch(ViewBatch batch) {

@@ -70,6 +70,9 @@ class Cache {
   void stop_waiting(WaitId id);
   // Calls `notify` each time that the servers refuse to let this client read or watch the range.
   void on_refusal(Function<void(const Error&)> notify) { on_refusal_ = std::move(notify); }
+  // From now on, the updates need to have only the changes of keys with these prefixes (ViewOptions::prefixes).
+  // Requires `only_key`, which must have one of the prefixes.
+  void set_prefixes(std::vector<std::string> prefixes);
 
  private:
   struct Waiter {
@@ -109,6 +112,7 @@ class Cache {
   const std::string key_;
   const std::string range_end_;
   const std::optional<std::string> only_key_;
+  std::vector<std::string> prefixes_;
   Function<void(CacheUpdate&)> on_update_;
   Function<void(const Error&)> on_refusal_;
   Table table_;

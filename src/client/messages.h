@@ -177,6 +177,9 @@ struct WatchCreateRequest {
   bool prev_kv = false;
   int64_t watch_id = 0;
   bool fragment = false;  // large revisions may be split into several responses
+  // The client needs only the keys of the range that have these prefixes, so Witan demands no right on the other keys.
+  // A server may still send all keys, and etcd ignores the field.
+  std::vector<std::string> prefixes{};
 };
 struct WatchCancelRequest {
   int64_t watch_id = 0;

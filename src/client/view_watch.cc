@@ -51,8 +51,16 @@ void ViewWatch::resume() {
                              .range_end = options_.range_end,
                              .start = delivered_ + 1,
                              .own_stream = options_.own_stream,
-                             .in_parts = options_.in_parts};
+                             .in_parts = options_.in_parts,
+                             .prefixes = options_.prefixes};
   watch_ = std::make_unique<Watch>(api_, options, std::move(handlers));
+}
+
+void ViewWatch::set_prefixes(std::vector<std::string> prefixes) {
+  options_.prefixes = std::move(prefixes);
+  if (watch_ == nullptr) return;
+  pause();
+  resume();
 }
 
 template <class Handler, class Argument>

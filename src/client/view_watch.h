@@ -53,6 +53,7 @@ struct ViewOptions {
   bool in_parts = false;                 // as in WatchOptions
   Duration check_interval = seconds(3);  // between two reads of the cluster's revision
   Duration check_timeout = seconds(5);
+  std::vector<std::string> prefixes{};  // as in WatchCreateRequest; `key` must have one of them
 };
 
 struct ViewBatch {
@@ -92,6 +93,8 @@ class ViewWatch {
   // No events arrive between these two calls, so that a slow owner can bound its memory. Repeated calls have no effect.
   void pause();
   void resume();
+  // Replaces ViewOptions::prefixes for all revisions that are not delivered yet.
+  void set_prefixes(std::vector<std::string> prefixes);
 
  private:
   // The cluster had at most this revision when a read was sent.
@@ -128,7 +131,7 @@ class ViewWatch {
   void end(const ViewEnd& end);
 
   Api& api_;
-  const ViewOptions options_;
+  ViewOptions options_;
   Handlers handlers_;
   const uint64_t restores_;       // Api::restores() at the start
   std::unique_ptr<Watch> watch_;  // null during a pause, and after the end

@@ -43,7 +43,8 @@ WatchCreateRequest Watch::request() {
           .start_revision = late ? next_ + 1 : last,
           .progress_notify = true,
           .prev_kv = options_.prev_kv,
-          .fragment = true};
+          .fragment = true,
+          .prefixes = options_.prefixes};
 }
 
 void Watch::on_response(WatchResponse response) {

@@ -26,6 +26,7 @@ struct WatchOptions {
   bool own_stream = false;
   // A batch that the server sends in fragments is delivered in these parts, because joining them takes linear time.
   bool in_parts = false;
+  std::vector<std::string> prefixes{};  // as in WatchCreateRequest
 };
 
 // Changes of one or more whole revisions.

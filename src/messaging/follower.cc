@@ -13,14 +13,26 @@ Follower::Follower(client::Api& api, const std::string& group, Handlers handlers
 
 void Follower::list() {
   listed_.clear();
-  pager_.emplace(api_, client::RangeRequest{.key = roster_.keys().begin(), .range_end = roster_.keys().end()});
+  start_ = {};
+  unread_ = roster_.keys().prefixes();
+  read_prefix(0);
+}
+
+void Follower::read_prefix(Revision revision) {
+  const std::string prefix = unread_.front();
+  unread_.erase(unread_.begin());
+  pager_.emplace(api_,
+                 client::RangeRequest{.key = prefix, .range_end = client::prefix_end(prefix), .revision = revision});
   pager_->read_rest([this](Result<client::RangeResponse> page) { on_page(std::move(page)); });
 }
 
 void Follower::on_page(Result<client::RangeResponse> page) {
   if (!page) return on_failure(page.error());
   for (client::KeyValue& kv : page->kvs) listed_.push_back(std::move(kv));
-  if (!page->more) adopt_listing();
+  if (page->more) return;
+  if (start_.revision == 0) start_ = {.cluster = pager_->cluster(), .revision = pager_->revision()};
+  if (pager_->cluster() != start_.cluster) return on_failure({Code::OutOfRange, "the cluster was replaced"});
+  unread_.empty() ? adopt_listing() : read_prefix(start_.revision);
 }
 
 void Follower::adopt_listing() {
@@ -28,8 +40,9 @@ void Follower::adopt_listing() {
   revision_ = pager_->revision();
   const client::ViewOptions options{.key = roster_.keys().begin(),
                                     .range_end = roster_.keys().end(),
-                                    .start = client::ViewStart::after(*pager_),
-                                    .completeness = client::Completeness::Events};
+                                    .start = start_,
+                                    .completeness = client::Completeness::Events,
+                                    .prefixes = roster_.keys().prefixes()};
   watch_ = std::make_unique<client::ViewWatch>(
       api_, options,
       client::ViewWatch::Handlers{.on_batch = [this](const client::ViewBatch& batch) { on_batch(batch); },

@@ -40,6 +40,8 @@ class Follower {
  private:
   // Reads the keys from the first one.
   void list();
+  // Reads the keys of the first prefix of unread_ at `revision`; 0: the present revision.
+  void read_prefix(Revision revision);
   // Collects the keys of a page.
   void on_page(Result<client::RangeResponse> page);
   // Replaces the roster by listed_, delivers the View or a Gap, and starts the watch.
@@ -54,6 +56,8 @@ class Follower {
   Roster roster_;
   Revision revision_ = 0;
   std::optional<client::Pager> pager_;
+  std::vector<std::string> unread_;           // the prefixes that follow the prefix of pager_
+  client::ViewStart start_;                   // of the first prefix of the listing
   std::vector<client::KeyValue> listed_;      // the pages so far
   std::unique_ptr<client::ViewWatch> watch_;  // null during a listing
   client::Backoff backoff_;

@@ -42,6 +42,8 @@ class Keys {
   // The range of all keys. It is one range, because '.' is the byte before '/'.
   const std::string& begin() const { return own_; }
   std::string end() const { return client::prefix_end(members_); }
+  // The keys between these two prefixes belong to others.
+  std::vector<std::string> prefixes() const { return {own_, members_}; }
 
   std::string member(LeaseId lease) const;  // the key of client::Group
   std::string id(std::string_view id) const;

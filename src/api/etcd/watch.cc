@@ -3,6 +3,7 @@
 #include <utility>
 
 #include <fmt/format.h>
+#include <google/protobuf/unknown_field_set.h>
 
 #include "api/etcd/callers.h"
 #include "api/etcd/handlers.h"
@@ -22,6 +23,32 @@ constexpr Duration kRetryAfter = milliseconds(100);
 constexpr size_t kCatchUpBytes = size_t{1} << 20;
 // Revisions per read of history, as many as in etcd (watchBatchMaxRevs), because clients hold a response in memory.
 constexpr size_t kCatchUpRevisions = 1000;
+// Witan's own field of WatchCreateRequest (docs/formats/access.md), and the most values of that field.
+constexpr int kPrefixesField = 1000;
+constexpr size_t kMaxWatchPrefixes = 256;
+
+// Returns the parts of `range` that have the prefixes of the request; none if the request has too many prefixes.
+std::vector<store::KeyRange> parts_of(const etcdserverpb::WatchCreateRequest& request, const store::KeyRange& range) {
+  std::vector<store::KeyRange> parts;
+  const auto& fields = etcdserverpb::WatchCreateRequest::GetReflection()->GetUnknownFields(request);
+  for (int i = 0; i < fields.field_count(); ++i) {
+    const google::protobuf::UnknownField& field = fields.field(i);
+    if (field.number() != kPrefixesField || field.type() != google::protobuf::UnknownField::TYPE_LENGTH_DELIMITED)
+      continue;
+    const std::string& prefix = field.length_delimited();
+    if (!range.contains(prefix)) continue;
+    if (parts.size() == kMaxWatchPrefixes) return {};
+    store::KeyRange part{prefix, auth::end_of_prefix(prefix)};
+    const bool is_last_key = range.end == store::KeyRange::single(prefix).end;
+    if (is_last_key) part.end = range.end;
+    parts.push_back(std::move(part));
+  }
+  return parts;
+}
+
+bool may_read_all(const auth::Standing& caller, const store::KeyRange& range) {
+  return caller.rights->allows(auth::Resource::Key, auth::Verb::Read, auth::Names{range.begin, range.end});
+}
 
 size_t response_size(std::span<const EventRef> events, bool with_previous) {
   size_t size = 64;  // header and other fields
@@ -78,7 +105,8 @@ void WatchStream::create(const etcdserverpb::WatchCreateRequest& request) {
     return refuse("mvcc: watcher range is empty");
   }
   const auth::Standing caller = standing();
-  if (!may_watch(caller, range)) return refuse(deny(range));
+  std::vector<store::KeyRange> parts = parts_of(request, range);
+  if (!may_watch(caller, range, parts)) return refuse(deny(range));
   const int64_t id = request.watch_id() != 0 ? request.watch_id() : pick_id();
   if (watchers_.contains(id)) return refuse("mvcc: duplicate watch ID provided on the WatchStream");
   if (watchers_.size() >= service_.options().max_watches_per_stream) return refuse("etcdserver: too many watches");
@@ -88,6 +116,8 @@ void WatchStream::create(const etcdserverpb::WatchCreateRequest& request) {
   watcher.id = id;
   watcher.serial = ++last_serial_;
   watcher.range = std::move(range);
+  watcher.parts = std::move(parts);
+  watcher.only_parts = !may_read_all(caller, watcher.range);
   for (const int filter : request.filters()) {
     if (filter == etcdserverpb::WatchCreateRequest::NOPUT) watcher.no_put = true;
     if (filter == etcdserverpb::WatchCreateRequest::NODELETE) watcher.no_delete = true;
@@ -132,9 +162,11 @@ bool WatchStream::has_invalid_token() const {
   return service_.access().enabled() && service_.transport().has_invalid_token(call_);
 }
 
-bool WatchStream::may_watch(const auth::Standing& caller, const store::KeyRange& range) const {
+bool WatchStream::may_watch(const auth::Standing& caller, const store::KeyRange& range,
+                            std::span<const store::KeyRange> parts) const {
   if (has_invalid_token()) return false;
-  return caller.rights->allows(auth::Resource::Key, auth::Verb::Read, auth::Names{range.begin, range.end});
+  if (may_read_all(caller, range)) return true;
+  return !parts.empty() && std::ranges::all_of(parts, [&](const auto& part) { return may_read_all(caller, part); });
 }
 
 std::string WatchStream::deny(const store::KeyRange& range) {
@@ -151,7 +183,7 @@ std::string WatchStream::deny(const store::KeyRange& range) {
 void WatchStream::on_access() {
   const auth::Standing caller = standing();
   const bool was_enabled = std::exchange(access_enabled_, service_.access().enabled());
-  const auto is_denied = [&](const auto& entry) { return !may_watch(caller, entry.second.range); };
+  const auto is_denied = [&](const auto& entry) { return !may_watch(caller, entry.second.range, entry.second.parts); };
   // The client could not prove its user when it opened the stream. Clients close a cancelled watcher for good, but
   // resume the watchers of a stream that ends as unavailable, and then send their credentials.
   if (!was_enabled && std::ranges::any_of(watchers_, is_denied)) {
@@ -159,8 +191,9 @@ void WatchStream::on_access() {
     return service_.fail(call_, Error::AccessEnabled);
   }
   for (auto next = watchers_.begin(); next != watchers_.end();) {
-    const Watcher& watcher = (next++)->second;
-    if (!may_watch(caller, watcher.range)) cancel(watcher.id, deny(watcher.range));
+    Watcher& watcher = (next++)->second;
+    watcher.only_parts = !may_read_all(caller, watcher.range);
+    if (!may_watch(caller, watcher.range, watcher.parts)) cancel(watcher.id, deny(watcher.range));
   }
 }
 
@@ -243,6 +276,7 @@ void WatchStream::catch_up() {
     watcher->state = State::Reading;
     reading_ = true;
     node::HistoryRequest request{.ranges = {watcher->range}, .from = watcher->next, .max_batches = kCatchUpRevisions};
+    if (watcher->only_parts) request.ranges = watcher->parts;
     service_.client().history(service_.caller(call_), std::move(request),
                               [&service = service_, call = call_, serial = watcher->serial](const auto& answer) {
                                 auto* self = static_cast<WatchStream*>(service.transport().handler(call));
@@ -327,6 +361,8 @@ void WatchStream::send_compacted(Watcher& watcher, const node::History& history)
 bool WatchStream::wants(const Watcher& watcher, const EventRef& event) const {
   const store::Change& change = event.get();
   if (change.after ? watcher.no_put : watcher.no_delete) return false;
+  const auto has_key = [&](const store::KeyRange& part) { return part.contains(change.key); };
+  if (watcher.only_parts && std::ranges::none_of(watcher.parts, has_key)) return false;
   if (event.events->batch().znode_events == nullptr || !service_.access().enabled()) return true;
   const std::string_view caller = subject();
   return store::allows(event.events->acl_of(change.key), {&caller, 1}, store::perm::kRead) ||

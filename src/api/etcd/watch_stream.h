@@ -40,6 +40,8 @@ class WatchStream final : public StreamHandler, private ChangeSink {
     int64_t id = 0;
     uint64_t serial = 0;  // never reused, unlike ids
     store::KeyRange range;
+    std::vector<store::KeyRange> parts;  // of `range`, which are sufficient for the client; empty: it needs all keys
+    bool only_parts = false;             // the caller may read `parts`, but not the whole range
     bool no_put = false;
     bool no_delete = false;
     bool previous = false;
@@ -75,8 +77,9 @@ class WatchStream final : public StreamHandler, private ChangeSink {
   auth::Standing standing() const { return service_.access().standing(subject()); }
   // True if access control is on, and the stream was opened with an invalid token.
   bool has_invalid_token() const;
-  // True if the stream, whose standing() is `caller`, may read the whole range.
-  bool may_watch(const auth::Standing& caller, const store::KeyRange& range) const;
+  // True if the stream, whose standing() is `caller`, may read all `parts`, or without parts the whole range.
+  bool may_watch(const auth::Standing& caller, const store::KeyRange& range,
+                 std::span<const store::KeyRange> parts) const;
   // Records a denial, and returns the reason for the client.
   std::string deny(const store::KeyRange& range);
 
