@@ -19,14 +19,20 @@ struct RegistryCopy {
   std::vector<std::string> checkers;  // the members that run probes
 };
 
-// Reads the registry's own keys last, so that no instance is newer than the checks.
-Result<RegistryCopy> read_registry(const Client& client) {
+// The prefixes that the right to discover one service covers.
+std::vector<std::string> prefixes_of_service(std::string_view name) {
+  return {registry::service_prefix(name), std::string(registry::kNodes), std::string(registry::kCheckers),
+          std::string(registry::kChecks)};
+}
+
+// Reads the prefixes `own` of the registry last, so that no instance is newer than the checks.
+Result<RegistryCopy> read_registry(const Client& client, const std::vector<std::string>& own) {
   const Result<Entry> stored = client.get(std::string(registry::kSettings));
   if (!stored && stored.error().code != Code::NotFound) return stored.error();
   const auto settings = registry::decode_settings(stored ? stored->value : "{}").value_or(registry::Settings());
   std::vector<std::string> prefixes = settings.curator;
   prefixes.insert(prefixes.end(), settings.endpoints.begin(), settings.endpoints.end());
-  prefixes.emplace_back(registry::kRoot);
+  prefixes.insert(prefixes.end(), own.begin(), own.end());
   RegistryCopy copy{registry::Catalog(settings), {}};
   for (const std::string& prefix : prefixes) {
     const Listing listing = TRY(client.list(prefix));
@@ -95,7 +101,10 @@ int print_unreadable(const registry::Catalog& catalog, bool json) {
 }  // namespace
 
 int act(const Client& client, const ClientCommand& command, const ListServices& options) {
-  const Result<RegistryCopy> copy = read_registry(client);
+  Result<RegistryCopy> copy = read_registry(client, {std::string(registry::kRoot)});
+  // A caller without credentials is denied with Invalid.
+  const bool is_denied = !copy && (copy.error().code == Code::Refused || copy.error().code == Code::Invalid);
+  if (is_denied && !options.name.empty()) copy = read_registry(client, prefixes_of_service(options.name));
   if (!copy) return fail_reading(command, "read the registry", copy.error());
   const registry::Catalog& catalog = copy->catalog;
   if (options.problems) return print_unreadable(catalog, command.json);

@@ -93,8 +93,11 @@ class Registration::Writer {
     Function<void(Result<>)> done;
   };
 
+  // On a private node, the key begins with the service, so that a right can cover the fences of one service.
   std::string fence_key(LeaseId lease) const {
-    return fmt::format("{}writers/{:x}/{}", registry::kRoot, lease,
+    const std::string owner =
+        service_.has_private_node() ? registry::segment(service_.name) + registry::kPrivateNodeMark : "";
+    return fmt::format("{}writers/{}{:x}/{}", registry::kRoot, owner, lease,
                        key_of(service_).substr(registry::kServices.size()));
   }
   std::string fence_key() const { return fence_key(lease_); }
@@ -238,6 +241,10 @@ void Registration::Writer::on_error(const Error& error) {
     keep_fence_ = true;
   } else if (error.code == Code::NotFound) {
     session_.check(lease_);
+  } else if (error.message.contains("permission denied") && !service_.has_private_node()) {
+    const std::string advice = fmt::format("with the rights on one service, the node must begin with {}{}",
+                                           service_.name, registry::kPrivateNodeMark);
+    answer_up_to(wanted_, fail(error.code, fmt::format("{}; {}", error.message, advice)));
   } else if (error.code != Code::Unavailable) {
     answer_up_to(wanted_, error);
   }

@@ -15,6 +15,9 @@ namespace {
 constexpr Duration kMergeTimeout = seconds(5);
 // Updates of another registry that may wait for Witan's own keys. Above the limit, the services are read again.
 constexpr size_t kMostUnmerged = 65'536;
+// A member accepts 256 prefixes in a watch. With more services than this, the watch needs the right on its whole range.
+constexpr size_t kMostNamedServices = 250;
+constexpr Duration kRightTestTimeout = seconds(5);
 
 static_assert(registry::kChecks < registry::kNodes && registry::kNodes < registry::kServices &&
               registry::kServices < registry::kSettings);
@@ -44,19 +47,27 @@ struct Registry::Foreign {
 
 struct Registry::Followed {
   Followed(Api& api, std::string_view name)
-      : service(api, std::string(name), [this](const Result<Roster>& roster) {
-          for (auto& [id, on_change] : followers) on_change(roster);
-        }) {}
+      : service(api, std::string(name),
+                [this](const Result<Roster>& roster) {
+                  for (auto& [id, on_change] : followers) on_change(roster);
+                }),
+        prefix(registry::service_prefix(name)), next_test(api.loop()) {}
 
   std::map<FollowerId, Function<void(const Result<Roster>&)>> followers;  // not empty
   FollowedService service;
+  const std::string prefix;
+  std::optional<Error> denial;  // if set, the service is stopped, and the watch does not name the service
+  env::Timer next_test;
+  Backoff backoff;
+  Guard guard;
 };
 
 Registry::Registry(Api& api)
     : api_(api), own_(
                      api, std::string(registry::kChecks), std::string(registry::kSettings) + '\0',
                      [this](CacheUpdate& update) { on_update(update); }, std::string(registry::kSettings)) {
-  own_.on_refusal([this](const Error& error) { on_refusal(error); });
+  own_.on_refusal([this](const Error& error) { on_own_refusal(error); });
+  set_prefixes();
 }
 
 Registry::~Registry() = default;
@@ -66,10 +77,11 @@ Registry::FollowerId Registry::follow(std::string_view service, Function<void(co
   std::unique_ptr<Followed>& followed = services_[name];
   if (followed == nullptr) {
     followed = std::make_unique<Followed>(api_, service);
+    set_prefixes();
     if (watching_) followed->service.start(settings_);
   }
   if (const std::optional<Roster>& roster = followed->service.roster()) on_change(*roster);
-  if (refusal_) on_change(*refusal_);
+  if (const std::optional<Error>& error = followed->denial ? followed->denial : refusal_) on_change(*error);
   followed->followers.emplace(++last_follower_, std::move(on_change));
   followers_.emplace(last_follower_, name);
   return last_follower_;
@@ -91,6 +103,7 @@ void Registry::on_update(CacheUpdate& update) {
     return restart();
   }
   if (update.listed) return restart();
+  unexplained_ = false;
   pass_on(std::move(update.changes));
 }
 
@@ -136,7 +149,7 @@ void Registry::restart() {
   watching_ = std::ranges::all_of(foreign_, [](const auto& foreign) { return foreign->cache.revision() != 0; });
   if (watching_) refusal_.reset();
   for (const auto& [name, followed] : services_) {
-    watching_ ? followed->service.start(settings_) : followed->service.stop();
+    watching_ && !followed->denial ? followed->service.start(settings_) : followed->service.stop();
   }
 }
 
@@ -154,6 +167,49 @@ void Registry::pass_on(std::vector<TableChange> changes) {
 void Registry::on_refusal(const Error& error) {
   refusal_ = error;
   for (const auto& [name, followed] : services_) followed->service.refuse(error);
+}
+
+// ---- Rights on single services ------------------------------------------------------------------
+
+void Registry::set_prefixes() {
+  if (services_.size() > kMostNamedServices) return own_.set_prefixes({});
+  std::vector prefixes = {std::string(registry::kChecks), std::string(registry::kNodes),
+                          std::string(registry::kSettings)};
+  for (const auto& [name, followed] : services_) {
+    if (!followed->denial) prefixes.push_back(followed->prefix);
+  }
+  own_.set_prefixes(std::move(prefixes));
+}
+
+void Registry::on_own_refusal(const Error& error) {
+  if (unexplained_) on_refusal(error);
+  unexplained_ = true;
+  set_prefixes();  // the watch may still name a service that has lost its followers
+  for (const auto& [name, followed] : services_) {
+    if (!followed->denial) test_right(*followed);
+  }
+}
+
+void Registry::test_right(Followed& followed) {
+  const RangeRequest count{.key = followed.prefix, .range_end = prefix_end(followed.prefix), .count_only = true};
+  const auto done = [this, &followed](const Result<RangeResponse>& response) { on_right_tested(followed, response); };
+  api_.range(count, kRightTestTimeout, followed.guard.wrap(done));
+}
+
+void Registry::on_right_tested(Followed& followed, const Result<RangeResponse>& response) {
+  if (response && followed.denial) {
+    followed.denial.reset();
+    set_prefixes();
+    if (watching_) followed.service.start(settings_);
+  } else if (!response && !is_passing(response.error())) {
+    if (!followed.denial) unexplained_ = false;
+    followed.denial = response.error();
+    set_prefixes();
+    followed.service.stop();
+    followed.service.refuse(response.error());
+  }
+  if (!followed.denial) return;
+  followed.next_test.start(api_.pause(followed.backoff), [this, &followed] { test_right(followed); });
 }
 
 }  // namespace witan::client

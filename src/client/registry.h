@@ -23,7 +23,8 @@ namespace witan::client {
 // Reads and holds only the followed services and their nodes. An instance never arrives before the checks that existed
 // when the instance was written, and never stays after its checks. For this reason one watch covers instances, checks
 // and nodes, and the entries of other registries wait until this watch has their revision. A watch has a single range,
-// so it also delivers the changes of other services, which are dropped.
+// so it also delivers the changes of other services, which are dropped. The watch names the followed services, so that
+// the client needs no right on the others.
 //
 // All calls and callbacks run on the loop of the Api. Callbacks must not use the registry.
 class Registry {
@@ -55,6 +56,13 @@ class Registry {
   void restart();
   void pass_on(std::vector<TableChange> changes);
   void on_refusal(const Error& error);
+  // Names the followed services in the watch, except for the denied services.
+  void set_prefixes();
+  // Looks for a denied service, because one such service makes the servers refuse the watch of all services.
+  void on_own_refusal(const Error& error);
+  // Finds out whether the client may read the service. Repeats itself while the service is denied.
+  void test_right(Followed& followed);
+  void on_right_tested(Followed& followed, const Result<RangeResponse>& response);
 
   Api& api_;
   registry::Settings settings_;
@@ -63,7 +71,8 @@ class Registry {
   std::map<FollowerId, std::string> followers_;                // the segment of the service
   FollowerId last_follower_ = 0;
   std::optional<Error> refusal_;
-  Cache own_;  // holds only the settings
+  bool unexplained_ = false;  // own_ was refused, and neither a denied service nor a change has followed
+  Cache own_;                 // holds only the settings
   std::vector<std::unique_ptr<Foreign>> foreign_;
 };
 

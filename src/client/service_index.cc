@@ -29,9 +29,8 @@ registry::Status worst_status(const std::set<std::string>& failures, const std::
 }  // namespace
 
 ServiceIndex::ServiceIndex(env::Loop& loop, std::string_view service, registry::Settings settings)
-    : loop_(loop), service_(absl::AsciiStrToLower(std::string(service))),
-      prefix_(fmt::format("{}{}/", registry::kServices, registry::segment(service))), settings_(std::move(settings)),
-      outdated_({std::string()}) {}
+    : loop_(loop), service_(absl::AsciiStrToLower(std::string(service))), prefix_(registry::service_prefix(service)),
+      settings_(std::move(settings)), outdated_({std::string()}) {}
 
 ServiceIndex::~ServiceIndex() {
   discard(loop_, std::move(instances_));

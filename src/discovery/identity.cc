@@ -17,13 +17,22 @@ std::string address_of_caller(const View& view, std::string_view address) {
   return std::string(address.starts_with("::ffff:") ? address.substr(7) : address);
 }
 
+// The nodes whose entries have this address. A private node is left out, because its writer can state any address, and
+// would then control the checks and sessions of the callers at that address.
+std::vector<registry::NodePtr> nodes_of_address(const View& view, std::string_view address) {
+  std::vector<registry::NodePtr> nodes = view.catalog().nodes_at(address);
+  std::erase_if(nodes,
+                [](const auto& node) { return node->id.empty() && node->name.contains(registry::kPrivateNodeMark); });
+  return nodes;
+}
+
 // The entries that the rule of addresses has stored for the caller on other nodes. `find` returns entries of a node.
 template <class Find>
 auto entries_by_address(const View& view, const Caller& caller, Find find) {
   decltype(find(std::string())) found;
   if (!view.options().own_node || !caller.agent.empty()) return found;
   const std::string address = address_of_caller(view, caller.address);
-  for (const registry::NodePtr& node : view.catalog().nodes_at(address)) {
+  for (const registry::NodePtr& node : nodes_of_address(view, address)) {
     if (absl::EqualsIgnoreCase(node->name, view.options().name)) continue;
     for (auto& entry : find(node->name)) {
       if (!entry || entry->node_address != address) continue;
@@ -60,7 +69,7 @@ AgentNode agent_node(const View& view, const Caller& caller) {
   if (options.own_node) return {options.name, options.address, std::string(registry::kOriginHttp)};
   const std::string address = address_of_caller(view, caller.address);
   // Existing entries decide first, so that a change of the membership does not move the caller to another node.
-  for (const registry::NodePtr& node : view.catalog().nodes_at(address)) {
+  for (const registry::NodePtr& node : nodes_of_address(view, address)) {
     if (node->origin != registry::kOriginAgent) return {node->name, address};
   }
   for (const registry::Member& member : view.membership().members) {

@@ -159,7 +159,12 @@ void Catalog::index(const ServicePtr& service, bool present) {
   const std::string suffix = suffix_of(service->source);
   set_or_erase(services_, path_of({service->name, service->node, service->id}) + suffix, service, present);
   set_or_erase(services_by_node_, path_of({service->node, service->id, service->name}) + suffix, service, present);
-  if (const std::string_view name = service->mesh_name(); !name.empty()) {
+  if (!service->node_address.empty()) {
+    set_or_erase(addressed_, path_of({service->node, service->id, service->name}), service, present);
+  }
+  // The writer of a private node has no right on the destination of a proxy.
+  const bool is_foreign_proxy = service->proxy && service->has_private_node();
+  if (const std::string_view name = service->mesh_name(); !name.empty() && !is_foreign_proxy) {
     set_or_erase(mesh_, path_of({name, service->node, service->id, service->name}), service, present);
   }
   count_address(node_addresses_, *service, present);
@@ -198,8 +203,12 @@ void Catalog::refresh_node(const std::string& name) {
   };
   NodePtr after = first_below(stored_nodes_, path);
   if (!after) after = first_below(member_nodes_, path);
+  // A stated address of the node comes first, so that a new instance does not move the other instances of the node.
+  if (const ServicePtr service = first_below(addressed_, path); service && !after) {
+    after = implied(service->node, service->node_address);
+  }
   if (const ServicePtr service = first_below(services_by_node_, path); service && !after) {
-    after = implied(service->node, service->node_address.empty() ? service->address : service->node_address);
+    after = implied(service->node, service->address);
   }
   if (const CheckPtr check = first_below(checks_, path); check && !after) {
     after = implied(check->node, check->node_address);

@@ -137,6 +137,7 @@ class Catalog {
   Index<NodePtr> member_nodes_;         // node
   Index<ServicePtr> services_;          // service, node, id
   Index<ServicePtr> services_by_node_;  // node, id, service
+  Index<ServicePtr> addressed_;         // the same, for the instances with a `node_address`
   Index<ServicePtr> mesh_;              // Service::mesh_name(), node, id, service
   Index<CheckPtr> checks_;              // node, id
   Index<CheckPtr> checks_by_service_;   // node, service id, id

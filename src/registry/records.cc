@@ -66,7 +66,7 @@ Result<Record> with_source(Record record, Source& source) {
 void write_probe(JsonWriter& out, const Probe& probe) {
   out.optional("kind", kind_name(probe.kind)).optional("target", probe.target).optional("ttl", probe.ttl);
   out.optional("interval", probe.interval).optional("timeout", probe.timeout).optional("max_output", probe.max_output);
-  out.optional("method", probe.method).optional("body", probe.body);
+  out.optional("method", probe.method).optional("body", probe.body).optional("sealed", probe.sealed);
   out.optional("disable_redirects", probe.disable_redirects).optional("tls", probe.tls);
   out.optional("tls_skip_verify", probe.tls_skip_verify).optional("tls_server_name", probe.tls_server_name);
   out.optional("successes_before_passing", probe.successes_before_passing);
@@ -96,6 +96,7 @@ Result<Probe> read_probe(Json in) {
               .failures_before_warning = in["failures_before_warning"].number<uint32_t>(),
               .failures_before_critical = in["failures_before_critical"].number<uint32_t>(),
               .max_output = in["max_output"].number<uint32_t>()};
+  if (in["sealed"].is_text()) probe.sealed = in["sealed"].text();
   for (const auto& [name, values] : in["headers"].fields()) probe.headers.emplace(name, values.texts());
   if (probe.uses_network() && probe.target.empty()) return fail(Code::Invalid, "the check has no target");
   if (probe.kind == CheckKind::Ttl && probe.ttl == Duration::zero()) return fail(Code::Invalid, "the check has no ttl");
@@ -171,6 +172,9 @@ std::string segment(std::string_view name) {
   return encoded;
 }
 
+bool Service::has_private_node() const { return segment(node).starts_with(segment(name) + kPrivateNodeMark); }
+
+std::string service_prefix(std::string_view service) { return fmt::format("{}{}/", kServices, segment(service)); }
 std::string node_key(std::string_view node) { return fmt::format("{}{}", kNodes, segment(node)); }
 std::string check_key(std::string_view node, std::string_view id) {
   return fmt::format("{}{}/{}", kChecks, segment(node), segment(id));

@@ -30,6 +30,8 @@ inline constexpr std::string_view kSettings = "/witan/settings";
 inline constexpr size_t kMaxKey = 1024;  // bytes; indexes and answers repeat the names in a key many times
 inline constexpr size_t kMaxValue = 64 << 10;
 inline constexpr uint32_t kMaxOutput = 4096;
+// The node "web@host" is private to the service "web": a right on the keys of such nodes reaches no other service.
+inline constexpr char kPrivateNodeMark = '@';
 
 // The key that a record was read from. A record that is derived from other data has no key.
 struct Source {
@@ -99,6 +101,7 @@ struct Service {
 
   // The service whose connections of the mesh this instance takes; empty: none.
   std::string_view mesh_name() const { return proxy ? proxy->destination : native ? name : std::string_view(); }
+  bool has_private_node() const;
 };
 
 enum class Status : uint8_t { Passing, Warning, Critical };  // from best to worst
@@ -126,6 +129,7 @@ struct Probe {
   uint32_t failures_before_warning = 0;
   uint32_t failures_before_critical = 0;
   uint32_t max_output = 0;  // 0: kMaxOutput
+  std::string sealed;       // encrypted secrets that the other fields lack, in base64
 
   // True if any member can run the probe.
   bool uses_network() const { return kind == CheckKind::Http || kind == CheckKind::Tcp || kind == CheckKind::Grpc; }
@@ -161,6 +165,7 @@ struct Settings {
 // The form of a name in a key: lower case and percent-encoded.
 std::string segment(std::string_view name);
 std::string node_key(std::string_view node);
+std::string service_prefix(std::string_view service);
 std::string check_key(std::string_view node, std::string_view id);
 std::string key_of(const Node& node);
 std::string key_of(const Service& service);
