@@ -12,6 +12,17 @@ constexpr Duration kCheckerTtl = seconds(5);
 constexpr Duration kShortestInterval = seconds(1);
 constexpr Duration kDefaultInterval = seconds(10);
 
+// The address that "localhost" means in the target of a check; may be empty.
+std::string local_address_of(const registry::Check& check, const registry::Catalog& catalog) {
+  const registry::NodePtr node = catalog.node(check.node);
+  if (!node) return "";
+  // The seal covers the address in the check, but not the other keys that give the node its address.
+  const bool is_from_membership = node->source.key.empty() && !node->id.empty();
+  if (!is_from_membership && !check.node_address.empty() && discovery::has_secrets(check.probe))
+    return check.node_address;
+  return node->address;
+}
+
 }  // namespace
 
 std::optional<registry::Status> Streak::add(const registry::Probe& probe, registry::Status result) {
@@ -122,8 +133,8 @@ void CheckRunner::wait(Job& job, Duration delay) {
 ProbeRequest CheckRunner::request_of(const registry::Check& check) const {
   const discovery::View& view = live_.view();
   ProbeRequest request{.probe = check.probe};
-  const registry::NodePtr node = view.catalog().node(check.node);
-  if (node && node->address != view.options().address) request.localhost = node->address;
+  const std::string address = local_address_of(check, view.catalog());
+  if (address != view.options().address && !view.options().client_agent) request.localhost = address;
   if (check.probe.kind == registry::CheckKind::Script) request.command = scripts_.at(check.source.key);
   return request;
 }

@@ -11,6 +11,7 @@
 #include "base/check.h"
 #include "base/coding.h"
 #include "base/json.h"
+#include "discovery/check_secrets.h"
 #include "env/timer.h"
 #include "wire/grpc_client.h"
 #include "wire/http1_client.h"
@@ -70,7 +71,8 @@ class TimedProbe : public ProbeRun {
     timer_.cancel();
     operation_ = nullptr;
     connection_ = nullptr;
-    result.output = result.output.substr(0, registry::kMaxOutput);
+    // The cut could leave a part of a secret that is not recognized later.
+    result.output = discovery::without_secrets(result.output, probe()).substr(0, registry::kMaxOutput);
     std::exchange(setup_.done, nullptr)(std::move(result));
   }
   // The message of `error` is logged, so the message must quote neither the definition nor a response.
@@ -178,6 +180,10 @@ class HttpProbe final : public NetworkProbe {
   void begin() override {
     error_prefix_ =
         fmt::format("{}{} \"{}\": ", method()[0], absl::AsciiStrToLower(method().substr(1)), probe().target);
+    if (!probe().sealed.empty() && !discovery::has_secrets(probe())) {
+      return abort(
+          {Code::Invalid, "the sealed secrets belong to another check, target or cluster; register the check again"});
+    }
     Result<wire::HttpUrl> url = wire::parse_http_url(probe().target);
     if (!url) return abort(url.error());
     call_ = {.method = method(), .url = std::move(*url), .body = probe().body};

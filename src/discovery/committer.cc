@@ -81,6 +81,11 @@ void Committer::attempt(WorkPtr work) {
   const Author& author = work->draft->author();
   const bool acts = work->draft->has_writes() || !work->draft->leases().renewals.empty();
   if (planned && acts && author.limited && author.needs.empty()) planned = fail(Code::Refused, std::string(kDenied));
+  if (planned && work->draft->awaits_secret() && store_secret_) {
+    return store_secret_(guard_.wrap([this, work = std::move(work)](Result<> stored) mutable {
+      stored ? sync(std::move(work)) : work->done(std::move(stored));
+    }));
+  }
   planned ? proceed(std::move(work)) : work->done(std::move(planned));
 }
 

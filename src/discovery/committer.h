@@ -26,6 +26,10 @@ class Committer {
   // Receives the notes of committed drafts.
   const Logger& log() const { return log_; }
 
+  // Sets the function that stores the secret for Draft::await_secret(). Without it, such a draft is committed as it is.
+  using StoreSecret = Function<void(Function<void(Result<>)> done)>;
+  void set_store_secret(StoreSecret store) { store_secret_ = std::move(store); }
+
   // `done` gets the error of the plan or of the cluster. Only after Code::Unknown may the draft have been committed; it
   // is never sent again then (core P2). A draft without writes needs no log entry.
   void run(Plan plan, Function<void(Result<>)> done);
@@ -50,6 +54,7 @@ class Committer {
   LiveView& live_;
   Rng rng_;
   const Logger log_;
+  StoreSecret store_secret_;
   Guard guard_;
 };
 

@@ -118,6 +118,9 @@ AgentNode node_of_definition(const View& view, const AgentNode& own, const Regis
   return node;
 }
 
+std::string stored_value(const View& /*view*/, const registry::Service& service) { return encode(service); }
+std::string stored_value(const View& view, const registry::Check& check) { return view.seal().value_of(check); }
+
 // Gives a record of this process's node the present address of the node.
 template <class Record>
 bool follow_address(Draft& draft, const AgentNode& own, const Record& record) {
@@ -125,7 +128,7 @@ bool follow_address(Draft& draft, const AgentNode& own, const Record& record) {
   if (!draft.view().options().own_node || !absl::EqualsIgnoreCase(record.node, own.name)) return false;
   Record moved = record;
   moved.node_address = own.address;
-  const std::string value = encode(moved);
+  const std::string value = stored_value(draft.view(), moved);
   if (value.size() > registry::kMaxValue || !draft.get(record.source.key)) return false;
   draft.update(record.source.key, value);
   return true;

@@ -100,6 +100,10 @@ class Draft {
   // True if the quota has refused an earlier attempt.
   bool at_quota() const { return at_quota_; }
 
+  // Asks for a new attempt after the cluster has got its secret for CheckSeal.
+  void await_secret() { awaits_secret_ = true; }
+  bool awaits_secret() const { return awaits_secret_; }
+
   // Adds a line that is logged after the commit, and so only once.
   void note(std::string line) { notes_.push_back(std::move(line)); }
 
@@ -132,6 +136,7 @@ class Draft {
   const std::vector<store::LeaseId> ended_;
   const bool at_quota_;
   Author author_;
+  bool awaits_secret_ = false;
   bool keeps_health_ = false;
   bool in_health_write_ = false;
   bool has_other_put_ = false;  // was added outside of keep_health()

@@ -4,6 +4,8 @@
 #include <iterator>
 #include <utility>
 
+#include "store/feature_level.h"
+
 namespace witan::discovery {
 namespace {
 
@@ -76,6 +78,7 @@ void LiveView::on_loaded(registry::Settings settings, node::Answer<node::Done> a
   std::ranges::reverse(loaded_);
   loaded_revision_ = answer->reply.revision;
   next_ = std::make_unique<View>(options_, std::move(settings));
+  next_->set_seal(present_seal());
   build_slice();
 }
 
@@ -93,6 +96,7 @@ void LiveView::build_slice() {
   next_->advance(loaded_revision_);
   view_ = std::move(next_);
   loading_ = false;
+  update_seal();
   for (ViewObserver* observer : observers_) observer->on_replaced();
   rescan();
   apply_slice();
@@ -146,7 +150,22 @@ void LiveView::apply(const store::ChangeBatch& batch) {
   }
 }
 
+// The store of a client agent is private, and the agent publishes no secrets.
+CheckSeal LiveView::present_seal() const {
+  if (options_.client_agent) return {};
+  return {.active = client_.view().feature_level >= store::kFeatureOfSealedChecks,
+          .secret = client_.judge().tables().settings.sealing_secret};
+}
+
+void LiveView::update_seal() {
+  CheckSeal seal = present_seal();
+  if (seal == view_->seal()) return;
+  view_->set_seal(std::move(seal));
+  rescan();
+}
+
 void LiveView::on_access() {
+  update_seal();
   for (ViewObserver* observer : observers_) observer->on_access();
 }
 
@@ -180,6 +199,7 @@ void LiveView::rescan_slice() {
 
 void LiveView::on_view(const node::View& view) {
   leader_lost_ = view.leader == kNoMember ? std::optional(leader_lost_.value_or(loop_.now())) : std::nullopt;
+  update_seal();
   read_members();
 }
 

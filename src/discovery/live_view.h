@@ -77,6 +77,9 @@ class LiveView final : private node::ChangeListener {
   void apply_slice();
   void apply(const store::ChangeBatch& batch);
   void announce_topics();
+  CheckSeal present_seal() const;
+  // Follows the feature level and the secret of the cluster. A rescan follows each change.
+  void update_seal();
   void read_members();
   void send_sync();
   void release_lagging();

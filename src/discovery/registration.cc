@@ -20,7 +20,9 @@ template <class Record>
 std::optional<Record> find_record(Draft& draft, const std::string& key, const std::shared_ptr<const Record>& other,
                                   Result<Record> (*decode)(registry::Source, std::string_view)) {
   if (const Cell cell = draft.get(key)) {
-    if (Result<Record> record = decode({key, cell.created, cell.modified}, cell.value)) return std::move(*record);
+    const std::optional<std::string> opened = draft.view().seal().opened(key, cell.value);
+    const std::string_view value = opened ? std::string_view(*opened) : cell.value.view();
+    if (Result<Record> record = decode({key, cell.created, cell.modified}, value)) return std::move(*record);
   }
   if (other && !other->source.writable()) return *other;
   return std::nullopt;
@@ -34,6 +36,12 @@ Result<> put_record(Draft& draft, const std::string& key, const std::string& val
   }
   if (draft.get(key).value.view() != value) draft.put(key, value);
   return {};
+}
+
+Result<> put_check_record(Draft& draft, const registry::Check& check) {
+  const CheckSeal& seal = draft.view().seal();
+  if (seal.active && seal.secret.empty() && has_secrets(check.probe)) draft.await_secret();
+  return put_record(draft, key_of(check), seal.value_of(check));
 }
 
 // The keys of the instances on a node that this draft has written.
@@ -67,8 +75,8 @@ void end_sessions_of_check(Draft& draft, const std::string& key) {
 // The output as it is after it was stored and read again.
 std::string stored_output(const registry::Check& check, std::string_view output) {
   const uint32_t limit = check.probe.max_output == 0 ? registry::kMaxOutput : check.probe.max_output;
-  output = output.substr(0, std::min(limit, registry::kMaxOutput));
-  return is_utf8(output) ? std::string(output) : wire::JsonDocument(json_string(output)).root().text();
+  const std::string kept = without_secrets(output, check.probe).substr(0, std::min(limit, registry::kMaxOutput));
+  return is_utf8(kept) ? kept : wire::JsonDocument(json_string(kept)).root().text();
 }
 
 // The part of a new output that the memory quota has room for.
@@ -154,14 +162,14 @@ Result<> put_check(Draft& draft, const registry::Check& check) {
   if (before && before->probe.ttl != check.probe.ttl) draft.erase_with_lease(heartbeat_key(check));
   keep_heartbeat(draft, check);
   if (check.status == registry::Status::Critical) end_sessions_of_check(draft, key_of(check));
-  if (!before) return put_record(draft, key_of(check), encode(check));
+  if (!before) return put_check_record(draft, check);
   note_status(draft, check, before->status, "registered");
   registry::Check next = check;
   if (check.origin != registry::kOriginAgent) next.has_passed |= before->has_passed;  // an agent publishes its own
-  if (!differs_only_in_result(*before, next)) return put_record(draft, key_of(next), encode(next));
+  if (!differs_only_in_result(*before, next)) return put_check_record(draft, next);
   next.output = affordable_output(draft, *before, std::move(next.output));
   Result<> written;
-  draft.keep_health([&] { written = put_record(draft, key_of(next), encode(next)); });
+  draft.keep_health([&] { written = put_check_record(draft, next); });
   return written;
 }
 
@@ -210,6 +218,28 @@ void delete_check(Draft& draft, std::string_view node, std::string_view id) {
   end_sessions_of_check(draft, check->source.key);
 }
 
+bool has_bound_session(const View& view, std::string_view node, std::string_view service_id) {
+  return std::ranges::any_of(view.catalog().checks_of(node, service_id),
+                             [&](const registry::CheckPtr& check) { return !view.dependents(key_of(*check)).empty(); });
+}
+
+bool takes_over_session(Draft& draft, const std::string& key, std::string_view value) {
+  const View& view = draft.view();
+  if (key.starts_with(registry::kServices)) {
+    const Result<registry::Service> service = registry::decode_service({key}, value);
+    if (!service) return false;
+    const auto before = find_service(draft, service->node, service->id);
+    return before && before->origin != registry::kOriginAgent && key_of(*before) != key &&
+           has_bound_session(view, service->node, service->id);
+  }
+  const registry::CheckPtr before = view.catalog().check_at(key);
+  if (!before || before->origin == registry::kOriginAgent || view.dependents(key).empty()) return false;
+  const Result<registry::Check> check = registry::decode_check({key}, value);
+  if (!check || check->service_id.empty()) return false;
+  const auto owner = find_service(draft, before->node, before->service_id);
+  return check->service_id != before->service_id || !owner || owner->origin != registry::kOriginAgent;
+}
+
 bool is_worth_writing(const View& view, const registry::Check& check, registry::Status status, std::string_view output,
                       WallTime now) {
   if (status != check.status) return true;
@@ -233,7 +263,10 @@ void report(Draft& draft, registry::Check check, registry::Status status, std::s
       cause = check.output;
     }
     note_status(draft, check, before, cause);
-    draft.keep_health([&] { draft.update(check.source.key, encode(check)); });
+    // The value is unchanged if a seal leaves no room for the output.
+    const std::string value = draft.view().seal().value_of(check);
+    if (draft.get(check.source.key).value.view() != value)
+      draft.keep_health([&] { draft.update(check.source.key, value); });
     if (check.status == registry::Status::Critical) end_sessions_of_check(draft, check.source.key);
   }
   keep_heartbeat(draft, check);
@@ -266,7 +299,7 @@ Result<> register_on(Draft& draft, const AgentNode& node, Registration registrat
     if (const auto before = find_check(draft, node.name, check.id)) {
       check.status = before->status;
       check.has_passed = before->has_passed;
-      check.output = before->output;
+      check.output = without_secrets(before->output, before->probe);
     }
     TRY(put_check(draft, check));
   }

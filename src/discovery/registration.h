@@ -31,6 +31,12 @@ void delete_node(Draft& draft, std::string_view name);
 void delete_service(Draft& draft, std::string_view node, std::string_view id);
 void delete_check(Draft& draft, std::string_view node, std::string_view id);
 
+// True if a session depends on a check of this instance.
+bool has_bound_session(const View& view, std::string_view node, std::string_view service_id);
+// True if a record of a client agent would give a service the control of a check that another writer has stored, and on
+// which a session depends. The agent does not know that check, so it has not demanded the right on the check.
+bool takes_over_session(Draft& draft, const std::string& key, std::string_view value);
+
 // True if a result must be written: a new status at once, and new output alone at most every five minutes. The first
 // output is written at once, too.
 bool is_worth_writing(const View& view, const registry::Check& check, registry::Status status, std::string_view output,

@@ -37,7 +37,8 @@ void View::set(const Blob& key, store::VersionRef version) {
   if (const store::VersionRef before = find(name)) index(name, *before, false);
   if (version) {
     index(name, *version, true);
-    catalog_.put(source_of(name, *version), version->value);
+    const std::optional<std::string> opened = seal_.opened(name, version->value);
+    catalog_.put(source_of(name, *version), opened ? std::string_view(*opened) : version->value.view());
     keys_.insert_or_assign(key, std::move(version));
   } else {
     catalog_.erase(name);
@@ -79,6 +80,13 @@ void View::index(std::string_view key, const store::Version& version, bool prese
 void View::set_membership(Membership membership) {
   if (membership.members != membership_.members) catalog_.set_members(membership.members);
   membership_ = std::move(membership);
+}
+
+void View::set_seal(CheckSeal seal) {
+  seal_ = std::move(seal);
+  for (const registry::CheckPtr& check : catalog_.checks()) {
+    if (!check->probe.sealed.empty()) set(Blob(check->source.key), find(check->source.key));
+  }
 }
 
 void View::advance(store::Revision revision) {

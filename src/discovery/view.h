@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "discovery/check_secrets.h"
 #include "discovery/options.h"
 #include "discovery/rows.h"
 #include "registry/catalog.h"
@@ -51,6 +52,8 @@ class View {
   // Sets the access list of a znode (store/acl.h); an empty list is open. Only those of KV entries are kept.
   void set_acl(const Blob& key, const Blob& acl);
   void set_membership(Membership membership);
+  // Also opens the checks that have arrived before their secret.
+  void set_seal(CheckSeal seal);
   // Declares the view complete up to `revision`. After the first call, changes count as those of the next revision.
   void advance(store::Revision revision);
   // Returns the topics that changed since the last call.
@@ -65,6 +68,8 @@ class View {
 
   const Options& options() const { return options_; }
   const Membership& membership() const { return membership_; }
+  const CheckSeal& seal() const { return seal_; }
+  // The checks of the catalog have their secrets in plain text.
   const registry::Catalog& catalog() const { return catalog_; }
   const std::string& kv_root() const { return catalog_.settings().kv_root; }
   // Null if the key does not exist.
@@ -88,6 +93,7 @@ class View {
 
   const Options& options_;
   Membership membership_;
+  CheckSeal seal_;
   registry::Catalog catalog_;
   Keys keys_;
   Acls acls_;

@@ -1,9 +1,9 @@
 witan_module(
   NAME api/consul
-  SOURCES agent.cc catalog.cc cluster.cc codec.cc filter.cc kv.cc member_client.cc queries.cc reply.cc router.cc
-          server.cc sessions.cc txn.cc
-  HEADERS codec.h context.h filter.h member_client.h names.h queries.h reply.h router.h routes.h server.h upstream.h
-          wait.h testing/test_member.h
+  SOURCES agent.cc catalog.cc check_sealer.cc cluster.cc codec.cc filter.cc kv.cc member_client.cc queries.cc
+          reply.cc router.cc server.cc sessions.cc txn.cc
+  HEADERS check_sealer.h codec.h context.h filter.h member_client.h names.h queries.h reply.h router.h routes.h
+          server.h upstream.h wait.h testing/test_member.h
   TESTS committer_test.cc filter_test.cc queries_test.cc reaper_test.cc testing/test_member.cc
   DEPS base env auth store wire registry mesh api/common discovery checks dns
   TEST_DEPS env/testing

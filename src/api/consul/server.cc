@@ -8,6 +8,7 @@
 
 #include "api/common/request_metrics.h"
 #include "api/consul/acl/gate.h"
+#include "api/consul/check_sealer.h"
 #include "api/consul/connect/authority.h"
 #include "api/consul/connect/initial_entries.h"
 #include "api/consul/connect/leaves.h"
@@ -90,6 +91,7 @@ class Server::Impl final : public HttpHandler {
       context_.authority = &authority_.emplace(context_);
       if (options_.is_secondary()) context_.replicator = &replicator_.emplace(context_);
       if (!options_.is_secondary()) initial_entries_.emplace(context_, options_.mesh.initial_entries);
+      sealer_.emplace(context_);
       store_settings();
     }
     context_.leaves = &leaves_.emplace(context_, authority_ ? *authority_ : upstream_->leaf_source());
@@ -317,6 +319,7 @@ class Server::Impl final : public HttpHandler {
   std::optional<Authority> authority_;
   std::optional<Replicator> replicator_;
   std::optional<InitialEntries> initial_entries_;  // of a member of the primary datacenter
+  std::optional<CheckSealer> sealer_;              // of a member
   std::optional<Leaves> leaves_;
   MemberAnswerer answerer_;
   dns::DnsServer dns_;

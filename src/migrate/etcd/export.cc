@@ -103,6 +103,16 @@ size_t count_quotas(const store::Store& store) {
   return static_cast<size_t>(read.items.at(0).stat.children);
 }
 
+// docs/formats/registry.md
+size_t count_sealed_checks(const store::Store& store) {
+  const auto is_sealed = [](const store::KeyVersion& key) {
+    return key.version->value.view().contains(R"("sealed":)");
+  };
+  const std::vector<store::KeyVersion> checks =
+      store.range({.range = {"/witan/checks/", "/witan/checks0"}}).value().items;
+  return static_cast<size_t>(std::ranges::count_if(checks, is_sealed));
+}
+
 std::vector<std::string> losses_of(const store::Store& store) {
   const auth::Tables& tables = *store.access();
   const std::vector<store::LeaseInfo> leases = store.leases({}, SIZE_MAX);
@@ -115,6 +125,7 @@ std::vector<std::string> losses_of(const store::Store& store) {
       {count_quotas(store), "trees of ZooKeeper's quotas are left out"},
       {sessions(store::LeaseKind::ZooKeeper), "sessions of ZooKeeper become leases, which expire with their nodes"},
       {sessions(store::LeaseKind::Consul), "sessions of Consul become leases"},
+      {count_sealed_checks(store), "health checks lose their secrets, which `consul snapshot save` keeps"},
       {tables.tokens.size(), "tokens of Consul are left out"},
       {tables.policies.size(), "policies of Consul are left out"},
       {anonymous == nullptr ? 0 : anonymous->grants.size(), "rights of the role anonymous apply only to its users"},

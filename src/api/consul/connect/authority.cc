@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "api/consul/acl/gate.h"
+#include "api/consul/check_sealer.h"
 #include "api/consul/federation/forwarding.h"
 #include "api/consul/link/protocol.h"
 #include "base/printable.h"
@@ -128,12 +129,7 @@ void Authority::maintain(Done done) {
 }
 
 void Authority::store_secret() {
-  AccessControl& access = context_.gate.access();
-  const auto add_secret = [&access](const auth::Tables& tables, auth::Change& change) -> Result<> {
-    if (tables.settings.sealing_secret.empty()) change.put.settings.sealing_secret = access.new_secret(32);
-    return {};
-  };
-  access.changes().run(std::string(auth::kMemberSubject), add_secret, guard_.wrap([this](const Result<>& stored) {
+  store_sealing_secret(context_, guard_.wrap([this](const Result<>& stored) {
     if (!stored) return finish(stored);
     commit([this](Draft& draft) { return plan(draft); },
            [this](const Result<>& committed) {

@@ -1,4 +1,5 @@
 // /v1/snapshot
+#include <deque>
 #include <memory>
 #include <optional>
 #include <utility>
@@ -30,7 +31,7 @@ void run_snapshot_job(Context& context, std::unique_ptr<Job> job, Done done) {
 class SaveJob {
  public:
   explicit SaveJob(const View& view)
-      : share(view.options().answer_memory), keys_(view.keys()), kv_root_(view.kv_root()),
+      : share(view.options().answer_memory), keys_(view.keys()), kv_root_(view.kv_root()), seal_(view.seal()),
         cursor_(keys_.below(prefix_of(kind_))) {}
 
   Result<bool> step() {
@@ -41,16 +42,21 @@ class SaveJob {
     cursor_ = keys_.below(prefix_of(kind_, kv_root_));
     return false;
   }
-  size_t memory() const { return writer.memory() + wire::Gzip::kMemory; }
+  size_t memory() const { return writer.memory() + opened_bytes_ + wire::Gzip::kMemory; }
 
   AnswerShare share;
-  ArchiveWriter writer;  // refers to `keys_`
+  ArchiveWriter writer;  // refers to `keys_` and `opened_`
 
  private:
   Result<> add(const View::Keys::Item& item) {
     const auto& [key, version] = item;
     if (version->lease != store::LeaseId(0) && kind_ != ArchiveRecord::Kind::Session) return {};
     ArchiveRecord record{kind_, key.view().substr(prefix_of(kind_, kv_root_).size()), version->value, {}};
+    // Another cluster could not open a seal.
+    if (std::optional<std::string> value = seal_.opened(key, version->value)) {
+      opened_bytes_ += value->size();
+      record.value = opened_.emplace_back(std::move(*value));
+    }
     if (kind_ == ArchiveRecord::Kind::Entry) {
       const auto attributes = keys_.find(below(kAttributes, key));
       if (attributes != keys_.end() && belongs_to(cell_of(attributes->second), cell_of(version))) {
@@ -62,6 +68,9 @@ class SaveJob {
 
   const View::Keys keys_;
   const std::string kv_root_;
+  const discovery::CheckSeal seal_;
+  std::deque<std::string> opened_;  // the values of checks with secrets
+  size_t opened_bytes_ = 0;
   ArchiveRecord::Kind kind_ = ArchiveRecord::Kind::Node;
   View::Keys::Cursor cursor_;
 };
