@@ -6,12 +6,26 @@
 #include <absl/strings/match.h>
 
 #include "api/consul/connect/guards.h"
+#include "api/consul/members/failure.h"
 #include "base/check.h"
+#include "discovery/registration.h"
 
 namespace witan::api::consul {
 
 using auth::Resource;
 using auth::Verb;
+
+namespace {
+
+constexpr std::string_view kServiceMaintenance = "_service_maintenance:";
+
+// These ids act on the whole node, whichever service the check names. Sessions depend on serfHealth by default.
+bool is_id_of_node(std::string_view id) {
+  constexpr std::string_view kIds[] = {registry::kMemberCheck, kFailureCheck, "_node_maintenance"};
+  return std::ranges::count(kIds, registry::segment(id), registry::segment) > 0;
+}
+
+}  // namespace
 
 void Demand::add(Resource resource, Verb verb, std::string_view name) {
   const auto same = [&](const auth::Need& one) {
@@ -25,6 +39,8 @@ void Demand::write_service(std::string_view node, const registry::Service& servi
   const registry::ServicePtr before = view.catalog().service(node, service.id);
   if (before) add(Resource::Service, Verb::Write, before->name);
   if (!before || !service.name.empty()) add(Resource::Service, Verb::Write, service.name);
+  // A check without its instance belongs to the node. A new instance would take over the check.
+  if (!before && has_bound_session(view, node, service.id)) add(Resource::Node, Verb::Write, node);
   if (service.proxy) add(Resource::Service, Verb::Write, service.proxy->destination);
 }
 
@@ -44,6 +60,9 @@ void Demand::write_check(std::string_view node, const registry::Check& check, co
   };
   if (const registry::CheckPtr before = view.catalog().check(node, check.id)) write_owner(before->service_id);
   write_owner(check.service_id);
+  if (is_id_of_node(check.id)) add(Resource::Node, Verb::Write, node);
+  if (registry::segment(check.id).starts_with(kServiceMaintenance))
+    write_owner(check.id.substr(kServiceMaintenance.size()));
 }
 
 // The body differs from those of all guards, so that no linker merges the functions.

@@ -240,7 +240,8 @@ Result<std::string> plan_publication(const Request& request, Draft& draft, Gate&
   wire::Texts denied;
   bool adds = false;
   for (const auto& [key, value] : puts) {
-    if (!registrars.empty() && !clear_record(draft, registrars, key, value)) {
+    const bool is_foreign = gate.enforces() && takes_over_session(draft, key, value);
+    if (is_foreign || (!registrars.empty() && !clear_record(draft, registrars, key, value))) {
       denied.push_back(key);
       continue;
     }

@@ -16,7 +16,7 @@ namespace {
 constexpr std::string_view kHiddenToken = "<hidden>";
 constexpr size_t kMaxPreparedQueries = 4096;
 
-// The id of a query without a name is its secret, so such a query needs no right.
+// The id of a query without a name is its secret, so reading such a query needs no right.
 bool is_governed(const PreparedQuery& query) { return !query.name.empty() || query.is_template; }
 
 Result<> check_query_right(const Request& request, const View& view, const PreparedQuery& query, auth::Verb verb) {
@@ -73,12 +73,26 @@ WaitPtr get_query(const Request& request, Context& context, Respond respond) {
 
 // ---- Writes
 
-// A query without a name has no right that apply could check, so the member writes it for any valid token.
+// For a query without a name, the right to write its session or its service is sufficient, too.
+auth::Need need_to_write(const PreparedQuery& query, const Clearance& clearance, const View& view) {
+  if (!is_governed(query)) {
+    if (const SessionPtr session = view.session(query.session)) {
+      auth::Need on_session{auth::Resource::Session, auth::Verb::Write, session->node};
+      if (clearance.check(on_session, view)) return on_session;
+    }
+    auth::Need on_service{auth::Resource::Service, auth::Verb::Write, query.selection.service};
+    if (clearance.check(on_service, view)) return on_service;
+  }
+  return {auth::Resource::Query, auth::Verb::Write, query.name};
+}
+
+// Checks the right to write the query, and adds the right to the needs of the draft.
 Result<> claim_query(const Request& request, Draft& draft, const PreparedQuery& query) {
-  TRY(check_query_right(request, draft.view(), query, auth::Verb::Write));
-  if (!is_governed(query) || !request.clearance.limited()) return {};
+  if (!request.clearance.limited()) return {};
+  auth::Need need = need_to_write(query, request.clearance, draft.view());
+  TRY(request.clearance.check(need, draft.view()));
   if (draft.author().needs.empty()) draft.author() = {.limited = true, .subject = request.clearance.subject};
-  draft.author().needs.push_back({auth::Resource::Query, auth::Verb::Write, query.name});
+  draft.author().needs.push_back(std::move(need));
   return {};
 }
 
