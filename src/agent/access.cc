@@ -8,6 +8,8 @@
 #include <absl/strings/escaping.h>
 
 #include "api/consul/link/protocol.h"
+#include "base/planted.h"
+#include "wire/consul_refusal.h"
 
 namespace witan::agent {
 namespace {
@@ -26,18 +28,43 @@ AccessMode mode_of(std::string_view policy) {
   return policy == "allow" ? AccessMode::Allow : AccessMode::Deny;
 }
 
-Result<discovery::Clearance> read_rights(const wire::Json& in) {
+std::string mode_name(AccessMode mode) {
+  if (mode == AccessMode::Off) return "off";
+  return mode == AccessMode::Allow ? "allow" : "deny";
+}
+
+// With the code Unavailable, the refusal is not final.
+Error unknown_token(Code code) { return {code, std::string(discovery::kUnknownToken)}; }
+
+struct FetchedRights {
+  Result<discovery::Clearance> clearance =
+      fail(Code::Unavailable, "the member has sent rights that this agent cannot read");
+  int64_t expires_at_ms = 0;
+};
+
+// A member that is behind may not know access control yet, and sends no rights. Only a report switches it off.
+std::optional<FetchedRights> parse_rights(const Result<wire::Http1Answer>& answer) {
+  if (!answer || answer->status != 200) return std::nullopt;
+  const wire::JsonDocument document(answer->body);
+  const wire::Json in = document.root();
   std::string bytes;
-  std::optional<auth::Rights> rights;
-  if (absl::Base64Unescape(in["rights"].text(), &bytes)) rights = auth::Rights::decode(bytes);
-  if (!rights) return fail(Code::Unavailable, "the member has sent rights that this agent cannot read");
-  return discovery::Clearance{std::make_shared<const auth::Rights>(std::move(*rights)), in["subject"].text()};
+  if (!in["rights"] || !absl::Base64Unescape(in["rights"].text(), &bytes)) return std::nullopt;
+  std::optional<auth::Rights> rights = auth::Rights::decode(bytes);
+  FetchedRights fetched{.expires_at_ms = static_cast<int64_t>(in["expires_at_ms"].number<uint64_t>())};
+  if (rights) {
+    fetched.clearance =
+        discovery::Clearance{std::make_shared<const auth::Rights>(std::move(*rights)), in["subject"].text()};
+  }
+  if (!document.check()) return std::nullopt;
+  return fetched;
 }
 
 }  // namespace
 
-Access::Access(const Directory& directory, Link& link, const discovery::Options& options, Task on_change, Logger log)
-    : loop_(directory.loop), link_(link), settings_(options.acl), on_change_(std::move(on_change)),
+Access::Access(const Directory& directory, const Parts& parts, const discovery::Options& options, Task on_change,
+               Logger log)
+    : loop_(directory.loop), link_(parts.link), answers_(parts.answers), settings_(options.acl),
+      on_change_(std::move(on_change)),
       file_(directory, "agent-access", [this] { return contents(); }, std::move(log)) {
   set_definitions(options.definitions);
 }
@@ -62,9 +89,7 @@ Result<> Access::load() {
 Records Access::contents() const {
   Records records;
   records.reserve(registrars_.size() + 1);
-  if (mode_ != AccessMode::Off) {
-    records.emplace_back(kModeRecord, Blob(std::string_view(mode_ == AccessMode::Allow ? "allow" : "deny")));
-  }
+  if (mode_ != AccessMode::Off) records.emplace_back(kModeRecord, Blob(mode_name(mode_)));
   for (const std::string& token : registrars_) records.emplace_back(kRegistrarRecord, Blob(token));
   return records;
 }
@@ -116,11 +141,13 @@ wire::Texts Access::registrars() const {
 
 // ---- Rights
 
-// Returns null if all entries are being fetched. Tokens without rights are dropped first.
+// Returns null if all entries are being fetched. Tokens without rights are dropped first. The token of DNS stays,
+// because its entry also guards the parts that Lookups has parsed.
 Access::Known* Access::find_or_add(const std::string& token) {
   if (!known_.contains(token) && known_.size() >= kMaxTokens) {
-    const auto spare = std::ranges::min_element(known_, {}, [](const auto& one) {
-      return std::tuple(one.second.request != nullptr, one.second.rights.has_value(), one.second.used);
+    const auto spare = std::ranges::min_element(known_, {}, [this](const auto& one) {
+      return std::tuple(one.second.request != nullptr, one.first == dns_token(), one.second.rights.has_value(),
+                        one.second.used);
     });
     if (spare->second.request != nullptr) return nullptr;
     known_.erase(spare);
@@ -131,13 +158,30 @@ Access::Known* Access::find_or_add(const std::string& token) {
 }
 
 Result<discovery::Clearance> Access::last_known(const std::string& token) {
-  const Error unknown{Code::Refused, std::string(discovery::kUnknownToken)};
-  if (token.size() > kMaxTokenBytes) return unknown;
+  if (token.size() > kMaxTokenBytes) return unknown_token(Code::Refused);
   Known* const known = find_or_add(token);
   if (known == nullptr) return fail(Code::Exhausted, "too many tokens are being checked; try again later");
   if (loop_.now() >= known->fresh_until) fetch(token, *known);
-  if (known->expires_at_ms != 0 && loop_.wall().ms >= known->expires_at_ms) return unknown;
+  if (has_expired(known->expires_at_ms)) return unknown_token(Code::Refused);
+  if (known->rights && is_denied_by_down_policy(*known)) {
+    return fail(Code::Unavailable,
+                std::string(discovery::kDenied) + ": no leader answers, and acl.down_policy is deny");
+  }
   return known->rights;
+}
+
+bool Access::has_expired(int64_t expires_at_ms) const { return expires_at_ms != 0 && loop_.wall().ms >= expires_at_ms; }
+
+bool Access::is_denied_by_down_policy(const Known& known) const {
+  const bool is_down = !known.is_current || !link_.has_leader();
+  return settings_.denies_when_down && is_down && loop_.now() - known.fetched_at > settings_.token_ttl;
+}
+
+bool Access::is_confirmed(const std::string& token) const {
+  const auto found = known_.find(token);
+  if (found == known_.end()) return true;
+  const Known& known = found->second;
+  return known.is_revoked() || has_expired(known.expires_at_ms) || (known.is_current && link_.has_leader());
 }
 
 bool Access::is_fresh(const std::string& token) const {
@@ -152,33 +196,99 @@ void Access::refresh(const std::string& token, Task done) {
   fetch(token, *known);
 }
 
-void Access::fetch(const std::string& token, Known& known) {
+void Access::fetch(const std::string& token, Known& known, Read read) {
   if (known.request != nullptr) return;
-  const Blob bytes = link_.encode("GET", api::consul::kRightsPath, {}, token);
-  known.request = link_.send(
-      {.bytes = [bytes] { return Blob(bytes); }, .repeatable = true, .needs_leader = false, .patience = seconds(1)},
-      [this, &known](const auto& answer) { on_fetched(known, answer); });
+  const bool is_consistent = read == Read::Consistent;
+  const std::string target = std::string(api::consul::kRightsPath) + (is_consistent ? "?consistent" : "");
+  const Blob bytes = link_.encode("GET", target, {}, token);
+  known.request =
+      link_.send({.bytes = [bytes] { return Blob(bytes); },
+                  .repeatable = true,
+                  .needs_leader = is_consistent,
+                  .patience = seconds(1)},
+                 [this, token, &known, read](const auto& answer) { on_fetched(token, known, read, answer); });
 }
 
-// A failure keeps the last known rights, and also delays the next attempt.
-void Access::on_fetched(Known& known, const Result<wire::Http1Answer>& answer) {
-  const Result<discovery::Clearance> before = known.rights;
-  if (answer && answer->status == 403) known.rights = fail(Code::Refused, std::string(discovery::kUnknownToken));
-  if (answer && answer->status == 200) {
-    const wire::JsonDocument document(answer->body);
-    Result<discovery::Clearance> rights = read_rights(document.root());
-    const auto expires_at_ms = document.root()["expires_at_ms"].number<uint64_t>();
-    // A member that is behind may not know access control yet, so only a report switches it off.
-    if (document.root()["rights"] && document.check()) {
-      known.rights = std::move(rights);
-      known.expires_at_ms = static_cast<int64_t>(expires_at_ms);
-    }
-  }
-  const bool changed = before && (!known.rights || !known.rights->sees_the_same(*before));
-  known.fresh_until = loop_.now() + kRightsLifetime;
+// A failure keeps the last known rights.
+void Access::on_fetched(const std::string& token, Known& known, Read read, const Result<wire::Http1Answer>& answer) {
   known.request.reset();
+  if (answer && wire::is_final_refusal(*answer)) return revoke(token);
+  std::optional<FetchedRights> fetched = parse_rights(answer);
+  if (!fetched) {
+    if (answer && answer->status == 403 && !known.has_verdict()) known.rights = unknown_token(Code::Unavailable);
+    known.is_current = false;
+    return end_fetch(known);
+  }
+  // A member that is behind must not bring back a revoked right, so a change needs the leader's confirmation.
+  const bool is_same = known.rights && fetched->clearance && known.rights->sees_the_same(*fetched->clearance) &&
+                       known.expires_at_ms == fetched->expires_at_ms;
+  const bool is_change = known.has_verdict() && !is_same;
+  known.is_current = link_.has_leader();
+  if (is_change && read == Read::Stale) {
+    return link_.has_leader() ? fetch(token, known, Read::Consistent) : end_fetch(known);
+  }
+  known.expires_at_ms = fetched->expires_at_ms;
+  known.fetched_at = loop_.now();
+  known.rights = std::move(fetched->clearance);
+  if (!is_same) drop_outdated_answers(token);
+  end_fetch(known);
+  if (is_change) on_change_();
+}
+
+// Also delays the next fetch. The waiting tasks may drop `known`.
+void Access::end_fetch(Known& known) {
+  known.request.reset();
+  known.fresh_until = loop_.now() + kRightsLifetime;
   for (Task& done : std::exchange(known.waiting, {})) done();
-  if (changed) on_change_();
+}
+
+void Access::revoke(const std::string& token) {
+  Known* const known = token.size() > kMaxTokenBytes ? nullptr : find_or_add(token);
+  if (known == nullptr) return drop_outdated_answers(token);
+  const bool had_rights = known->rights.has_value();
+  const bool is_news = !known->is_revoked();
+  known->rights = unknown_token(Code::Refused);
+  if (is_news) drop_outdated_answers(token);
+  end_fetch(*known);  // the answer to a fetch in progress may be older than the refusal
+  if (had_rights) on_change_();
+}
+
+void Access::recheck(const std::string& token) {
+  Known* const known = token.size() > kMaxTokenBytes ? nullptr : find_or_add(token);
+  if (known == nullptr) return;
+  known->fresh_until = Instant();
+  fetch(token, *known);
+}
+
+// ---- Last answers
+
+void Access::before_read(const std::string& token, Task send) {
+  if (mode_ == AccessMode::Off || is_fresh(token)) return send();
+  refresh(token, std::move(send));
+}
+
+std::optional<ReadRights> Access::read_rights(const std::string& token) const {
+  if (mode_ == AccessMode::Off) return ReadRights{mode_name(mode_)};
+  const auto found = known_.find(token);
+  if (found == known_.end() || !found->second.rights) return std::nullopt;
+  return ReadRights{mode_name(mode_) + found->second.rights->digest(), found->second.expires_at_ms};
+}
+
+bool Access::may_reuse(const std::string& token, const ReadRights& rights) const {
+  if (mode_ == AccessMode::Off || planted(Bug::AgentTakesRefusalForOutage)) return true;
+  if (has_expired(rights.expires_at_ms)) return false;
+  const auto found = known_.find(token);
+  if (found == known_.end() || !found->second.has_verdict()) {
+    // As after a restart. The answers of tokens that were refused earlier have been dropped.
+    return !settings_.denies_when_down && (rights.digest.empty() || rights.digest.starts_with(mode_name(mode_)));
+  }
+  return read_rights(token) == rights && !is_denied_by_down_policy(found->second);
+}
+
+// Lists are filtered by rights, so each change of the rights outdates all answers of the token.
+void Access::drop_outdated_answers(const std::string& token) {
+  if (planted(Bug::AgentTakesRefusalForOutage)) return;
+  answers_.drop_of_token(token, token == dns_token(), mode_ == AccessMode::Off ? std::nullopt : read_rights(token));
 }
 
 }  // namespace witan::agent

@@ -1,5 +1,6 @@
 #include "agent/agent.h"
 
+#include <functional>
 #include <optional>
 #include <utility>
 
@@ -12,6 +13,7 @@
 #include "agent/presence.h"
 #include "agent/publisher.h"
 #include "agent/saved_state.h"
+#include "agent/saved_tokens.h"
 #include "api/consul/upstream.h"
 
 namespace witan::agent {
@@ -39,7 +41,7 @@ class ClientAgent final : public Agent, private api::consul::Upstream {
                                                                    .seed = rng_.fork("link").next()},
                                                                   [this] { presence_->report_soon(); }, log_),
         access_(
-            directory_, link_, options_.registry, [this] { server_->review_access(); }, log_),
+            directory_, {link_, answers_}, options_.registry, [this] { server_->review_access(); }, log_),
         forwarder_(loop_, link_, answers_, access_, options_.registry.answer_memory),
         lookups_(loop_, {link_, answers_, access_}, options_.registry, rng_.fork("dns")), dns_(loop_, lookups_) {}
 
@@ -47,6 +49,11 @@ class ClientAgent final : public Agent, private api::consul::Upstream {
     Rng ids = rng_.fork("node id");
     TRY(saved_.load(store_, options_.registry, ids));
     TRY(access_.load());
+    if (options_.registry.acl.token_persistence) {
+      TRY(tokens_.load());
+      tokens_.apply_to(access_.settings());
+      parts.process.save_token = std::bind_front(&SavedTokens::save, &tokens_);
+    }
     std::string& id = options_.registry.definitions.node_id;
     if (id.empty()) id = saved_.node_id();
     link_.learn(saved_.endpoints());
@@ -129,6 +136,7 @@ class ClientAgent final : public Agent, private api::consul::Upstream {
   const Directory directory_;
   LocalStore store_;
   SavedState saved_;
+  SavedTokens tokens_{directory_, log_};
   LastAnswers answers_;
   Link link_;
   MemberSigner signer_{link_};

@@ -7,11 +7,10 @@
 
 #include <absl/strings/ascii.h>
 #include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include "api/consul/queries.h"
-#include "base/digest.h"
 #include "env/timer.h"
+#include "wire/consul_refusal.h"
 #include "wire/json.h"
 
 namespace witan::agent {
@@ -23,7 +22,7 @@ using api::consul::QueryOptions;
 constexpr Duration kStalePatience = seconds(1);
 constexpr Duration kLongestSnapshot = seconds(600);
 
-// Equal for requests with equal answers. The key reaches the disk, so it has only a digest of the token.
+// Equal for requests with equal answers.
 std::string answer_key(const api::consul::Request& request, std::string_view token) {
   std::string key = wire::url_encode(request.target.path, "/") + (request.format.pretty ? "?pretty" : "?");
   auto parameters = request.target.parameters;
@@ -32,7 +31,7 @@ std::string answer_key(const api::consul::Request& request, std::string_view tok
     if (!api::consul::is_query_option(name))
       key += fmt::format("&{}={}", wire::url_encode(name), wire::url_encode(value));
   }
-  return token.empty() ? key : fmt::format("{}#{:02x}", key, fmt::join(sha1(token), ""));
+  return key + token_suffix(token);
 }
 
 std::optional<Duration> cache_directive(std::string_view header, std::string_view name) {
@@ -72,12 +71,14 @@ struct Forwarder::Exchange {
   Instant wait_until;
   std::string answer_key;  // empty: the request has no last known answer
   bool keeps_answer = false;
+  std::optional<ReadRights> rights;  // when the request was sent; none: the answer must not be kept
+  bool judges_token = false;         // "ACL not found" refers to `token` in this datacenter
   Duration oldest_usable{};
   std::unique_ptr<env::Operation> request;
   env::Timer timer;  // gives the last known answer, or withdraws a write
 };
 
-Forwarder::Forwarder(env::Loop& loop, Link& link, LastAnswers& answers, const Access& access, api::AnswerMemory memory)
+Forwarder::Forwarder(env::Loop& loop, Link& link, LastAnswers& answers, Access& access, api::AnswerMemory memory)
     : loop_(loop), link_(link), answers_(answers), access_(access), memory_(std::move(memory)) {}
 
 Forwarder::~Forwarder() = default;
@@ -91,12 +92,16 @@ void Forwarder::forward(api::HttpServer& server, api::HttpKey key, const wire::H
   exchange.token = access_.or_default(routed.request.credentials.token);
   exchange.reads = http.method == "GET" || http.method == "HEAD";
   exchange.wait_until = loop_.now();
+  const wire::Target& target = routed.request.target;
+  exchange.judges_token = !target.has("dc") && !target.has("datacenter") && !routed.route->dc_in_body &&
+                          !target.path.starts_with("/v1/query");
   // The member reports invalid options.
-  if (const auto options = api::consul::parse_query_options(routed.request.target); options && routed.route->scope) {
+  if (const auto options = api::consul::parse_query_options(target); options && routed.route->scope) {
     const std::string_view path = routed.route->path;
     exchange.options = *options;
     exchange.answer_key = answer_key(routed.request, exchange.token);
-    exchange.keeps_answer = options->stale() || path.starts_with("/v1/health/") || path.starts_with("/v1/catalog/");
+    exchange.keeps_answer = options->stale() || path.starts_with("/v1/health/") || path.starts_with("/v1/catalog/") ||
+                            answers_.find(exchange.answer_key) != nullptr;
     exchange.oldest_usable = oldest_usable(*options, http.header("cache-control"));
   }
   if (exchange.options.index > store::Revision(0)) {
@@ -105,7 +110,18 @@ void Forwarder::forward(api::HttpServer& server, api::HttpKey key, const wire::H
   } else {
     exchange.bytes = link_.encode(exchange.reads ? "GET" : http.method, http.target, http.body, exchange.token);
   }
-  send(exchange);
+  start(exchange);
+}
+
+// An answer is kept together with the rights of its token, so these rights are fetched first.
+void Forwarder::start(Exchange& exchange) {
+  exchange.request.reset();
+  if (!exchange.keeps_answer) return send(exchange);
+  access_.before_read(exchange.token, [this, key = exchange.key] {
+    Exchange* const waiting = find(key);
+    if (waiting != nullptr && !waiting->request) send(*waiting);
+  });
+  if (exchange.options.stale()) await_last_answer(exchange);
 }
 
 void Forwarder::send(Exchange& exchange) {
@@ -120,6 +136,7 @@ void Forwarder::send(Exchange& exchange) {
   if (exchange.options.stale()) request.patience += request.wait;
   // The first value of a parameter counts, and a wait of zero would mean the default.
   request.bytes = [this, &exchange] {
+    if (!exchange.answer_key.empty()) exchange.rights = access_.read_rights(exchange.token);
     if (exchange.target.empty()) return exchange.bytes;
     const Duration left = std::max<Duration>(exchange.wait_until - loop_.now(), milliseconds(1));
     std::string target = exchange.target;
@@ -128,7 +145,6 @@ void Forwarder::send(Exchange& exchange) {
   };
   exchange.request =
       link_.send(std::move(request), [this, &exchange](auto answer) { on_answer(exchange, std::move(answer)); });
-  if (exchange.options.stale()) await_last_answer(exchange);
 }
 
 // A blocked query gets an answer that it knows already only at the end of its wait, so that its client does not spin.
@@ -146,8 +162,8 @@ void Forwarder::await_last_answer(Exchange& exchange) {
 
 const LastAnswer* Forwarder::usable_answer(const Exchange& exchange) {
   const LastAnswer* const known = exchange.options.stale() ? answers_.find(exchange.answer_key) : nullptr;
-  return known != nullptr && milliseconds(loop_.wall().ms - known->confirmed.ms) <= exchange.oldest_usable ? known
-                                                                                                           : nullptr;
+  if (known == nullptr || !access_.may_reuse(exchange.token, known->rights)) return nullptr;
+  return milliseconds(loop_.wall().ms - known->confirmed.ms) <= exchange.oldest_usable ? known : nullptr;
 }
 
 void Forwarder::on_answer(Exchange& exchange, Result<wire::Http1Answer> answer) {
@@ -156,24 +172,44 @@ void Forwarder::on_answer(Exchange& exchange, Result<wire::Http1Answer> answer) 
     return finish(exchange, answer.error().code == Code::Exhausted ? 429 : 500,
                   fmt::format("Content-Type: {}\r\n", api::consul::kPlainText), Blob(answer.error().message));
   }
-  // The member cannot reach another datacenter.
-  const LastAnswer* const known = answer->status == 500 ? usable_answer(exchange) : nullptr;
+  // The member cannot reach another datacenter, or its leader.
+  const bool is_outage = answer->status == 500 || wire::is_unconfirmed_refusal(*answer);
+  const LastAnswer* const known = is_outage ? usable_answer(exchange) : nullptr;
   if (known != nullptr && known->index > exchange.options.index.value) return give_last_answer(exchange, *known);
   // A member that stops ends all waits.
   const int64_t index = index_of(*answer);
   if (answer->header("connection") == "close" && index == exchange.options.index.value &&
       exchange.wait_until > loop_.now()) {
-    return send(exchange);
+    return start(exchange);
   }
   const Blob body(std::exchange(answer->body, {}));
-  if (answer->status == 403) answers_.drop(exchange.answer_key);
-  const bool is_data = !exchange.answer_key.empty() && (answer->status == 200 || answer->status == 404);
-  if (is_data && (exchange.keeps_answer || answers_.find(exchange.answer_key) != nullptr)) {
-    answers_.put(exchange.answer_key,
-                 {answer->status, index, std::string(answer->header("content-type")), body, loop_.wall()},
-                 body.size() <= 2 ? LastAnswers::Worth::Empty : LastAnswers::Worth::Full);
-  }
+  if (wire::is_final_refusal(*answer)) on_refusal(exchange, body);
+  if (answer->status == 200 || answer->status == 404) keep(exchange, *answer, body);
   finish(exchange, answer->status, api::consul::passed_headers(*answer), body);
+}
+
+void Forwarder::on_refusal(const Exchange& exchange, std::string_view reason) {
+  if (!exchange.answer_key.empty()) {
+    answers_.drop(exchange.answer_key);
+    // An older answer to the same request may still arrive on another connection.
+    for (const auto& [connection, other] : exchanges_) {
+      if (other->answer_key == exchange.answer_key) other->rights.reset();
+    }
+  }
+  if (exchange.judges_token && reason == discovery::kUnknownToken) return access_.revoke(exchange.token);
+  access_.recheck(exchange.token);
+}
+
+// An answer that cannot be kept still outdates the last one.
+void Forwarder::keep(const Exchange& exchange, const wire::Http1Answer& answer, const Blob& body) {
+  if (exchange.answer_key.empty()) return;
+  if (!exchange.keeps_answer && answers_.find(exchange.answer_key) == nullptr) return;
+  if (!exchange.rights || !access_.may_reuse(exchange.token, *exchange.rights))
+    return answers_.drop(exchange.answer_key);
+  answers_.put(exchange.answer_key,
+               {answer.status, index_of(answer), std::string(answer.header("content-type")), body, loop_.wall(),
+                *exchange.rights},
+               body.size() <= 2 ? LastAnswers::Worth::Empty : LastAnswers::Worth::Full);
 }
 
 // The index never falls below that of the request, because clients take a lower index for a restore.
@@ -215,7 +251,7 @@ void Forwarder::end_wait(api::HttpKey key) {
   }
   if (exchange->wait_until <= loop_.now()) return;
   exchange->wait_until = loop_.now();
-  send(*exchange);
+  start(*exchange);
 }
 
 void Forwarder::end_all_waits() {

@@ -18,7 +18,7 @@ namespace witan::agent {
 class Forwarder {
  public:
   // All references must outlive the forwarder.
-  Forwarder(env::Loop& loop, Link& link, LastAnswers& answers, const Access& access, api::AnswerMemory memory);
+  Forwarder(env::Loop& loop, Link& link, LastAnswers& answers, Access& access, api::AnswerMemory memory);
   ~Forwarder();
 
   // See api::consul::Upstream.
@@ -34,9 +34,12 @@ class Forwarder {
   struct Exchange;
 
   Exchange* find(api::HttpKey key);
+  void start(Exchange& exchange);
   void send(Exchange& exchange);
   void await_last_answer(Exchange& exchange);
   void on_answer(Exchange& exchange, Result<wire::Http1Answer> answer);
+  void on_refusal(const Exchange& exchange, std::string_view reason);
+  void keep(const Exchange& exchange, const wire::Http1Answer& answer, const Blob& body);
   const LastAnswer* usable_answer(const Exchange& exchange);
   void give_last_answer(Exchange& exchange, const LastAnswer& answer);
   void finish(Exchange& exchange, unsigned status, std::string headers, Blob body);
@@ -44,7 +47,7 @@ class Forwarder {
   env::Loop& loop_;
   Link& link_;
   LastAnswers& answers_;
-  const Access& access_;
+  Access& access_;
   const api::AnswerMemory memory_;
   std::map<uint32_t, std::unique_ptr<Exchange>> exchanges_;  // by connection
   uint64_t last_answers_given_ = 0;

@@ -4,10 +4,17 @@
 #include <utility>
 
 #include <absl/strings/ascii.h>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "base/coding.h"
+#include "base/digest.h"
 
 namespace witan::agent {
+
+std::string token_suffix(std::string_view token) {
+  return token.empty() ? "" : fmt::format("#{:02x}", fmt::join(sha1(token), ""));
+}
 
 LastAnswers::LastAnswers(const Directory& directory, const Logger& log)
     : file_(directory, "agent-answers", [this] { return contents(); }, log) {
@@ -24,6 +31,9 @@ LastAnswers::LastAnswers(const Directory& directory, const Logger& log)
     constexpr uint64_t kLatestMs = uint64_t{1} << 42;  // in the year 2109, so that an age fits into a Duration
     answer.confirmed.ms = static_cast<int64_t>(std::min(in.fixed64(), kLatestMs));
     answer.content_type = in.rest();
+    if (const std::string& rights = (*records)[i + 1].first; rights.size() >= sizeof(uint64_t)) {
+      answer.rights = {rights.substr(sizeof(uint64_t)), static_cast<int64_t>(get_fixed64(rights.data()))};
+    }
     const bool fits_http =
         (answer.status == 200 || answer.status == 404) && std::ranges::all_of(answer.content_type, absl::ascii_isprint);
     if (in.ok() && fits_http && !by_key_.contains(key)) add(key, std::move(answer), Worth::Full);
@@ -40,7 +50,9 @@ Records LastAnswers::contents() const {
     put_fixed64(head, static_cast<uint64_t>(answer.index));
     put_fixed64(head, static_cast<uint64_t>(answer.confirmed.ms));
     records.emplace_back(key, Blob(head + answer.content_type));
-    records.emplace_back("", answer.body);
+    std::string rights;
+    put_fixed64(rights, static_cast<uint64_t>(answer.rights.expires_at_ms));
+    records.emplace_back(rights + answer.rights.digest, answer.body);
   }
   return records;
 }
@@ -56,7 +68,8 @@ const LastAnswer* LastAnswers::find(std::string_view key) {
 void LastAnswers::put(const std::string& key, LastAnswer answer, Worth worth) {
   const auto known = by_key_.find(key);
   const bool is_known = known != by_key_.end();
-  if (!is_known || known->second->second.body.view() != answer.body.view()) file_.changed();
+  const LastAnswer* const before = is_known ? &known->second->second : nullptr;
+  if (!is_known || before->body.view() != answer.body.view() || before->rights != answer.rights) file_.changed();
   if (is_known) erase(known->second);
   add(key, std::move(answer), worth);
 }
@@ -65,7 +78,27 @@ void LastAnswers::drop(std::string_view key) {
   const auto known = by_key_.find(key);
   if (known == by_key_.end()) return;
   erase(known->second);
+  save_now();
+}
+
+void LastAnswers::drop_of_token(std::string_view token, bool with_dns, const std::optional<ReadRights>& valid) {
+  const std::string suffix = token_suffix(token);
+  const auto belongs = [&](const std::string& key) {
+    if (!key.starts_with('/')) return with_dns;
+    return suffix.empty() ? !key.contains('#') : key.ends_with(suffix);
+  };
+  const size_t before = size();
+  for (auto next = by_use_.begin(); next != by_use_.end();) {
+    const auto entry = next++;
+    if (belongs(entry->first) && entry->second.rights != valid) erase(entry);
+  }
+  if (size() != before) save_now();
+}
+
+// A refused answer must not return with a restart, and the usual save of a large file waits for a minute.
+void LastAnswers::save_now() {
   file_.changed();
+  file_.flush([](const Result<>&) {});
 }
 
 void LastAnswers::add(const std::string& key, LastAnswer answer, Worth worth) {

@@ -7,6 +7,7 @@
 
 #include "api/consul/link/protocol.h"
 #include "env/timer.h"
+#include "wire/consul_refusal.h"
 
 namespace witan::agent {
 namespace {
@@ -161,7 +162,7 @@ void Link::judge(const Client& client, const Result<wire::Http1Answer>& answer) 
   // An agent without the right on its node still serves clients that have rights.
   const bool accepted =
       answer && (answer->status == 200 || answer->status == 403 || answer->status == 429 || answer->status == 500);
-  if (accepted && !was_not_applied(*answer)) {
+  if (accepted && !was_not_applied(*answer) && !wire::is_unconfirmed_refusal(*answer)) {
     failed_probes_ = refused_at_probe_ = 0;
     return use(client, true);
   }

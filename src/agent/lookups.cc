@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "api/consul/link/protocol.h"
+#include "wire/consul_refusal.h"
 #include "wire/url.h"
 
 namespace witan::agent {
@@ -62,39 +63,52 @@ void Lookups::wait_for(const std::string& name, Query query) {
   fetch.queries.push_back(std::move(query));
   ++waiting_;
   if (!is_new) return;
-  const Part* const known = find_part(name);
-  const Blob bytes = link_.encode(
-      "GET",
-      fmt::format("{}?{}&since={}", api::consul::kExtractPath, name, wire::url_encode(known ? known->version : "")), {},
-      access_.dns_token());
-  fetch.request = link_.send(
-      {.bytes = [bytes] { return Blob(bytes); }, .repeatable = true, .needs_leader = false, .patience = seconds(1)},
-      [this, name](const auto& answer) { on_fetched(name, answer); });
-  fetch.timer.start(known != nullptr ? kWaitWithKnownPart : kWaitWithoutPart, [this, name, &fetch] {
+  fetch.timer.start(find_part(name) != nullptr ? kWaitWithKnownPart : kWaitWithoutPart, [this, name, &fetch] {
     fetch.overdue = true;
     resume(name, std::exchange(fetch.queries, {}));
   });
+  fetch.token = access_.dns_token();
+  access_.before_read(fetch.token, [this, name, &fetch] { send(name, fetch); });
+}
+
+void Lookups::send(const std::string& name, Fetch& fetch) {
+  const auto bytes = [this, name, &fetch] {
+    fetch.rights = access_.read_rights(fetch.token);
+    const Part* const known = find_part(name);
+    const std::string since = wire::url_encode(known != nullptr ? known->version : "");
+    return link_.encode("GET", fmt::format("{}?{}&since={}", api::consul::kExtractPath, name, since), {}, fetch.token);
+  };
+  fetch.request = link_.send({.bytes = bytes, .repeatable = true, .needs_leader = false, .patience = seconds(1)},
+                             [this, name](const auto& answer) { on_fetched(name, answer); });
 }
 
 void Lookups::on_fetched(const std::string& name, const Result<wire::Http1Answer>& answer) {
-  if (const Part* const part = answer && answer->status == 200 ? set_part(name, answer->body) : nullptr) {
-    // The version changes with each revision of the cluster, so only a change of the rest is kept.
-    const auto records_of = [](std::string_view json) {
-      return json.substr(std::min(json.size(), json.find("\"datacenter\"")));
-    };
-    const LastAnswer* const known = answers_.find(name);
-    if (known == nullptr || records_of(known->body) != records_of(answer->body)) {
-      const bool is_empty = part->catalog.nodes().empty();
-      answers_.put(name, {.body = Blob(answer->body), .confirmed = loop_.wall()},
-                   is_empty ? LastAnswers::Worth::Empty : LastAnswers::Worth::Full);
-    }
-  }
-  if (answer && answer->status == 403) {
+  const auto ended = fetches_.extract(name);
+  Fetch& fetch = ended.mapped();
+  if (answer && wire::is_final_refusal(*answer)) {
     answers_.drop(name);
     drop_part(name);
+    access_.recheck(fetch.token);
   }
-  const auto fetch = fetches_.extract(name);
-  resume(fetch.key(), std::move(fetch.mapped().queries));
+  // The rights or the token may have changed during the request.
+  if (fetch.rights && !access_.may_reuse(access_.dns_token(), *fetch.rights)) fetch.rights.reset();
+  const Part* const part = answer && answer->status == 200 ? set_part(name, answer->body, fetch.rights) : nullptr;
+  const bool is_transient = part != nullptr && !fetch.rights;
+  if (part != nullptr) keep(name, *part, answer->body);
+  resume(name, std::move(fetch.queries));
+  if (is_transient) drop_part(name);
+}
+
+// The version changes with each revision of the cluster, so only a change of the rest is kept.
+void Lookups::keep(const std::string& name, const Part& part, const std::string& json) {
+  if (!part.rights) return answers_.drop(name);
+  const auto records_of = [](std::string_view text) {
+    return text.substr(std::min(text.size(), text.find("\"datacenter\"")));
+  };
+  const LastAnswer* const known = answers_.find(name);
+  if (known != nullptr && records_of(known->body) == records_of(json) && known->rights == part.rights) return;
+  answers_.put(name, {.body = Blob(json), .confirmed = loop_.wall(), .rights = *part.rights},
+               part.catalog.nodes().empty() ? LastAnswers::Worth::Empty : LastAnswers::Worth::Full);
 }
 
 void Lookups::resume(const std::string& name, std::vector<Query> queries) {
@@ -110,16 +124,21 @@ void Lookups::resume(const std::string& name, std::vector<Query> queries) {
 const Lookups::Part* Lookups::find_part(const std::string& name) {
   const LastAnswer* const last = answers_.find(name);  // also marks the answer as used
   const auto parsed = parts_.find(name);
-  if (parsed == parts_.end()) return last == nullptr ? nullptr : set_part(name, last->body);
+  const auto is_usable = [this](const ReadRights& rights) { return access_.may_reuse(access_.dns_token(), rights); };
+  if (parsed == parts_.end()) {
+    return last != nullptr && is_usable(last->rights) ? set_part(name, last->body, last->rights) : nullptr;
+  }
+  if (parsed->second.rights && !is_usable(*parsed->second.rights)) return nullptr;
   parsed->second.used = ++uses_;
   return &parsed->second;
 }
 
 // Returns null, and changes nothing, if the text is unreadable.
-const Lookups::Part* Lookups::set_part(const std::string& name, std::string_view json) {
+const Lookups::Part* Lookups::set_part(const std::string& name, std::string_view json,
+                                       std::optional<ReadRights> rights) {
   std::optional<dns::Part> parsed = dns::Part::parse(json);
   if (!parsed) return nullptr;
-  Part part{std::move(*parsed), json.size(), ++uses_};
+  Part part{std::move(*parsed), json.size(), ++uses_, std::move(rights)};
   drop_part(name);
   part_bytes_ += part.bytes;
   return &parts_.emplace(name, std::move(part)).first->second;

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -30,7 +31,7 @@ class Lookups final : public dns::Answerer {
   struct Parts {
     Link& link;
     LastAnswers& answers;
-    const Access& access;
+    Access& access;
   };
   Lookups(env::Loop& loop, const Parts& parts, const discovery::Options& options, Rng rng);
 
@@ -47,11 +48,14 @@ class Lookups final : public dns::Answerer {
   struct Part : dns::Part {
     size_t bytes = 0;
     uint64_t used = 0;
+    std::optional<ReadRights> rights;  // none: the part answers only the queries that have waited for it
   };
   struct Fetch {
     explicit Fetch(env::Loop& loop) : timer(loop) {}
     std::vector<Query> queries;
-    bool overdue = false;  // later queries do not wait
+    std::string token;
+    std::optional<ReadRights> rights;  // of `token`, when the request was sent
+    bool overdue = false;              // later queries do not wait
     std::unique_ptr<env::Operation> request;
     env::Timer timer;
   };
@@ -60,17 +64,19 @@ class Lookups final : public dns::Answerer {
   std::string resolve(const Query& query, std::string& missing);
   bool may_wait_for(const std::string& name) const;
   void wait_for(const std::string& name, Query query);
+  void send(const std::string& name, Fetch& fetch);
+  void keep(const std::string& name, const Part& part, const std::string& json);
   void on_fetched(const std::string& name, const Result<wire::Http1Answer>& answer);
   void resume(const std::string& name, std::vector<Query> queries);
   const Part* find_part(const std::string& name);
-  const Part* set_part(const std::string& name, std::string_view json);
+  const Part* set_part(const std::string& name, std::string_view json, std::optional<ReadRights> rights);
   void drop_part(const std::string& name);
   void drop_unused_parts();
 
   env::Loop& loop_;
   Link& link_;
   LastAnswers& answers_;
-  const Access& access_;
+  Access& access_;
   dns::DnsResolver resolver_;
   std::map<std::string, Part> parts_;  // the recently used ones, parsed
   size_t part_bytes_ = 0;

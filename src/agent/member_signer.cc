@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "api/consul/link/protocol.h"
+#include "wire/consul_refusal.h"
 #include "wire/url.h"
 
 namespace witan::agent {
@@ -14,6 +15,7 @@ std::unique_ptr<env::Operation> MemberSigner::sign(Order order, Function<void(Re
                     [done = std::move(done)](const Result<wire::Http1Answer>& answer) mutable {
                       if (!answer) return done(answer.error());
                       if (answer->status == 200) return done(mesh::decode_leaf(answer->body));
+                      if (wire::is_unconfirmed_refusal(*answer)) return done(fail(Code::Unavailable, answer->body));
                       done(fail(answer->status == 429 ? Code::Exhausted : Code::Refused, answer->body));
                     });
 }

@@ -191,7 +191,13 @@ TEST_F(Publishing, MovedAgentKeepsItsNodeAndItsServices) {
   add_web();
   options.registry.address = "10.0.0.10";
   options.registry.definitions.node_meta = {{"rack", "r1"}};
+  ASSERT_EQ(call("PUT session/create").status, 200);
   ASSERT_TRUE(start());
+  EXPECT_EQ(call("PUT kv/a").status, 200);
+  EXPECT_EQ(catalog().instances("web").at(0).address(), "10.0.0.9");
+  expire_leases();
+  loop.run_for(seconds(6));
+  EXPECT_NE(call("GET session/list").body, "[]");
   EXPECT_EQ(catalog().instances("web").at(0).address(), "10.0.0.10");
   EXPECT_EQ(catalog().node("a1")->meta.at("rack"), "r1");
 }

@@ -76,6 +76,7 @@ std::vector<Setting> make_agent_settings() {
       with_help("consul-datacenter", "name of the datacenter, as on the members (default dc1)"),
       *find_setting("consul-definitions"),
       *find_setting("consul-default-token"),
+      *find_setting("token-persistence"),
       {"agent-token", "SECRET", "token that may write this machine's node, while access control is on (default: none)",
        [](Config& c, std::string_view t) { return set_filled_text(c.consul.options.acl.agent_token, t); }},
       with_help("dns-listen", "address for DNS queries, over UDP and TCP (default 127.0.0.1:8600)"),

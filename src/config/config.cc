@@ -422,6 +422,8 @@ constexpr Setting kSettings[] = {
      [](Config& c, std::string_view t) { return set_filled_text(c.consul.options.acl.dns_token, t); }},
     {"consul-default-token", "SECRET", "token for requests of Consul's clients that have none (default: none)",
      [](Config& c, std::string_view t) { return set_filled_text(c.consul.options.acl.default_token, t); }},
+    {"token-persistence", "", "keep the tokens of /v1/agent/token in the data directory (default false)",
+     [](Config& c, std::string_view t) { return set_bool(c.consul.options.acl.token_persistence, t); }},
     {"consul-default-policy", "allow|deny",
      "access to Consul's data where no rule matches; stored for the whole cluster (default: as stored, at first deny)",
      [](Config& c, std::string_view t) { return set_default_policy(c.consul.options.acl.default_allow, t); }},

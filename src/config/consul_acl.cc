@@ -17,6 +17,10 @@ Result<> merge_acl_options(discovery::AclOptions& acl, const wire::Json& root) {
   acl.replication_token = tokens["replication"].text(root["acl_replication_token"].text(acl.replication_token));
   acl.dns_token = tokens["dns"].text(acl.dns_token);
   acl.registration_token = tokens["config_file_service_registration"].text(acl.registration_token);
+  acl.token_persistence = block["enable_token_persistence"].flag(acl.token_persistence);
+  acl.token_ttl = block["token_ttl"].duration(root["acl_ttl"].duration(acl.token_ttl));
+  const std::string down_policy = block["down_policy"].text(root["acl_down_policy"].text());
+  if (!down_policy.empty()) acl.denies_when_down = down_policy == "deny";
   const std::string policy = block["default_policy"].text(root["acl_default_policy"].text());
   if (policy.empty()) return {};
   if (policy != "allow" && policy != "deny") return fail(Code::Invalid, "acl.default_policy must be allow or deny");

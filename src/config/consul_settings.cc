@@ -33,8 +33,8 @@ constexpr AgentKeys kAgentSecurityKeys[] = {
 
 constexpr AgentKeys kAgentKeysWithoutEffect[] = {
     {"",
-     "acl_agent_master_token acl_down_policy acl_enforce_version_8 "
-     "acl_ttl advertise_addr_ipv4 advertise_addr_ipv6 advertise_reconnect_timeout "
+     "acl_agent_master_token acl_enforce_version_8 "
+     "advertise_addr_ipv4 advertise_addr_ipv6 advertise_reconnect_timeout "
      "auto_reload_config autopilot cache check_output_max_size check_update_interval "
      "default_query_time disable_anonymous_signature disable_coordinates disable_host_node_id "
      "disable_http_unprintable_char_filter disable_keyring_file disable_remote_exec disable_update_check "
@@ -49,7 +49,7 @@ constexpr AgentKeys kAgentKeysWithoutEffect[] = {
      "syslog_facility tagged_addresses telemetry translate_wan_addrs ui ui_config ui_content_path ui_dir "
      "unix_sockets use_streaming_backend version xds"},
     {"", kTlsDetails},
-    {"acl", "disabled_ttl down_policy enable_token_persistence enable_token_replication policy_ttl role_ttl token_ttl"},
+    {"acl", "disabled_ttl enable_token_replication policy_ttl role_ttl"},
     {"acl.tokens", "agent_master agent_recovery managed_service_provider"},
     {"addresses", "grpc grpc_tls"},
     {"connect",

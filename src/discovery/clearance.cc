@@ -39,8 +39,9 @@ Error denial_of(std::string_view subject, const auth::Need& need) {
 
 }  // namespace
 
+// A denial has the code Unavailable if the tables that it rests on may be old.
 bool is_denial(const Error& error) {
-  return error.code == Code::Refused &&
+  return (error.code == Code::Refused || error.code == Code::Unavailable) &&
          (error.message.starts_with(kDenied) || error.message.starts_with(kUnknownToken));
 }
 

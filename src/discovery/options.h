@@ -55,6 +55,11 @@ struct AclOptions {
   std::string dns_token;           // empty: the default token
   std::string registration_token;  // of the services in the files of a client agent
   std::string replication_token;   // of the requests of a secondary datacenter to the primary one
+  // The tokens of /v1/agent/token are stored, and replace these five at the next start.
+  bool token_persistence = false;
+  // While no member answers, a client agent uses the rights of a token only until `token_ttl` after their last fetch.
+  bool denies_when_down = false;
+  Duration token_ttl = seconds(30);
   // Returns the index that an operator has written to allow another bootstrap. May be null.
   std::function<std::optional<uint64_t>()> bootstrap_reset;
 };

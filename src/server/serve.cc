@@ -14,6 +14,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "agent/saved_tokens.h"
 #include "api/consul/link/internal_port.h"
 #include "api/consul/server.h"
 #include "api/etcd/server.h"
@@ -107,6 +108,7 @@ class MemberProcess {
   Targets add_probes();
   Targets add_zookeeper();
   void add_registry();
+  void save_token(env::Loop& home, std::string kind, std::string token, Function<void(Result<>)> done);
   Result<> serve_consul();
   Targets add_consul();
   Result<> serve_dns();
@@ -144,6 +146,7 @@ class MemberProcess {
   const api::AnswerMemory answer_memory_ =
       os::usable_memory() == 0 ? api::AnswerMemory() : api::AnswerMemory(os::usable_memory() / 4);
   MemberAccess access_;
+  agent::SavedTokens tokens_{{loop_, file_worker_, disk_, config_.data_dir}, log_};
   std::optional<TokenExchange> token_exchange_;
   std::vector<std::string> mesh_secrets_;
   os::ConnectionCounts zookeeper_addresses_;  // connections per client address, over all API loops
@@ -188,6 +191,8 @@ int MemberProcess::run() {
   }
   if (const auto checked = check_existing_data(config_, disk_); !checked) return fail_with(checked.error());
   if (const auto opened = access_.open(config_, log_); !opened) return fail_with(opened.error());
+  const Result<> tokens = config_.consul.options.acl.token_persistence ? tokens_.load() : Result<>();
+  if (!tokens) return fail_with(tokens.error());
   Result<std::vector<std::string>> secrets = read_mesh_secrets(config_, log_);
   if (!secrets) return fail_with(secrets.error());
   mesh_secrets_ = std::move(*secrets);
@@ -373,6 +378,7 @@ void MemberProcess::add_registry() {
   if (config_.peer_advertise->host != "localhost") options.address = config_.peer_advertise->host;
   options.seed = Rng(seed_).fork("consul").next();
   options.acl.bootstrap_reset = bootstrap_reset_of(config_);
+  tokens_.apply_to(options.acl);
   options.mesh.secrets = mesh_secrets_;
   ApiLoop& api_loop = *api_loops_.back();
   OpenLinks open = open_links(config_, networks_, internal_port_, api_loop.loop(), log_);
@@ -388,6 +394,8 @@ void MemberProcess::add_registry() {
         if (!stopping_) begin_to_stop();
       });
     };
+    if (options.acl.token_persistence)
+      parts.process.save_token = std::bind_front(&MemberProcess::save_token, this, std::ref(loop));
     parts.process.reload = [this](auto done) { reloader_->reload(std::move(done)); };
     parts.process.measure = [this, &loop](auto done) { metrics_.gather(loop, std::move(done)); };
     auto server = std::make_unique<api::consul::Server>(loop, client, options, std::move(parts));
@@ -397,6 +405,16 @@ void MemberProcess::add_registry() {
     return server;
   };
   registry_gate_ = api_loop.add(node_->make_client(api_loop.loop()), std::move(make));
+}
+
+// Runs on `home`, and so does `done`.
+void MemberProcess::save_token(env::Loop& home, std::string kind, std::string token, Function<void(Result<>)> done) {
+  auto answer = [&home, done = std::move(done)](Result<> saved) mutable {
+    home.post([done = std::move(done), saved = std::move(saved)]() mutable { done(std::move(saved)); });
+  };
+  loop_.post([this, kind = std::move(kind), token = std::move(token), answer = std::move(answer)]() mutable {
+    tokens_.save(kind, token, std::move(answer));
+  });
 }
 
 MemberProcess::Targets MemberProcess::add_consul() {

@@ -1,6 +1,8 @@
 // Context: the parts of the registry that an endpoint with Route::call and a background task may use.
 #pragma once
 
+#include <string>
+
 #include "api/consul/names.h"
 #include "base/function.h"
 #include "base/log.h"
@@ -24,6 +26,8 @@ struct Process {
   Action reload;  // reads the configuration again, as SIGHUP does
   Action leave;   // ends the process; a client agent deletes its node first
   Function<void(Function<void(env::MetricPage)> done)> measure;  // gathers the metrics of the whole process
+  // Stores a token of /v1/agent/token for the next start. `kind` is a name of kProcessTokens.
+  Function<void(std::string kind, std::string token, Function<void(Result<>)> done)> save_token;
 };
 
 // Outlives all endpoints. A callback of `member` may run after the end of the registry, so it needs `guard`.

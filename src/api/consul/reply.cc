@@ -4,6 +4,7 @@
 #include <optional>
 
 #include "api/consul/member_client.h"
+#include "wire/consul_refusal.h"
 #include "wire/gzip.h"
 
 namespace witan::api::consul {
@@ -26,7 +27,11 @@ Result<bool> parse_flag(std::string_view text, std::string_view message) {
 }
 
 Reply error_reply(const Error& error) {
-  if (discovery::is_denial(error)) return text_reply(403, error.message);
+  if (discovery::is_denial(error)) {
+    Reply denial = text_reply(403, error.message);
+    if (error.code == Code::Unavailable) denial.headers = std::string(wire::kUnconfirmedHeader) + ": true\r\n";
+    return denial;
+  }
   switch (error.code) {
     case Code::Invalid: return text_reply(400, error.message);
     case Code::NotFound: return text_reply(404, error.message);

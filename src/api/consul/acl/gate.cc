@@ -17,6 +17,12 @@ Error not_enabled_yet() {
   return {Code::Unavailable, "No cluster leader has switched the ACL system on yet; try again"};
 }
 
+// Marks a denial that rests on tables which may be old, so that agents and proxies take the denial for an outage.
+Result<> unconfirmed(Result<> verdict) {
+  if (!verdict && discovery::is_denial(verdict.error())) verdict.error().code = Code::Unavailable;
+  return verdict;
+}
+
 // Returns the needs, which the caller meets.
 Result<Needs> apply_guard(RouteGuard guard, const Request& request, const Clearance& clearance, const View& view) {
   if (guard == nullptr) return fail(Code::Refused, fmt::format("{}: the endpoint has no guard", discovery::kDenied));
@@ -124,18 +130,23 @@ void Gate::admit(const Route& route, Request request, Admitted done) {
   Admission admission{route, std::move(request), std::move(done), loop_.now() + discovery::kRequestTimeout};
   const bool is_stale = route.method == "GET" && admission.request.target.has("stale");
   if (route.call != nullptr && !route.local && !route.internal && !is_stale) return confirm(std::move(admission), true);
+  // A blocking query makes the tables current by itself.
+  const bool wants_current = route.scope == nullptr && admission.request.target.has("consistent");
+  if (wants_current && remote_ == nullptr) return confirm(std::move(admission), true);
   Result<> verdict = judge(route, admission.request);
   if (remote_ == nullptr) {
     // The token or the right may be newer than this member's tables.
-    const bool is_final = verdict || (live_.leaderless() > Duration::zero() && !is_pending());
-    return is_final ? conclude(std::move(admission), std::move(verdict)) : confirm(std::move(admission), false);
+    const bool may_confirm = live_.leaderless() == Duration::zero() || is_pending();
+    if (!verdict && may_confirm) return confirm(std::move(admission), false);
+    return conclude(std::move(admission), unconfirmed(std::move(verdict)));
   }
   const std::string token = token_of(admission.request.credentials);
   if (verdict && (!admission.request.clearance.enforced() || remote_->is_fresh(token))) {
     return conclude(std::move(admission), {});
   }
-  remote_->refresh(token, guard_.wrap([this, admission = std::move(admission)]() mutable {
+  remote_->refresh(token, guard_.wrap([this, token, admission = std::move(admission)]() mutable {
     Result<> again = judge(admission.route, admission.request);
+    if (!remote_->is_confirmed(token)) again = unconfirmed(std::move(again));
     conclude(std::move(admission), std::move(again));
   }));
 }
@@ -151,6 +162,7 @@ void Gate::confirm(Admission admission, bool needs_leader) {
       return;
     }
     Result<> verdict = judge(admission.route, admission.request);
+    if (!synced) verdict = unconfirmed(std::move(verdict));
     conclude(std::move(admission), std::move(verdict));
   }));
 }

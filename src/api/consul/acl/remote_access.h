@@ -25,6 +25,8 @@ class RemoteAccess {
   // Unavailable.
   virtual Result<discovery::Clearance> last_known(const std::string& token) = 0;
   virtual bool is_fresh(const std::string& token) const = 0;
+  // False if the token may have rights by now that last_known() lacks.
+  virtual bool is_confirmed(const std::string& token) const = 0;
   // Calls `done` when a member has answered, or when that takes too long. `done` may run within this call.
   virtual void refresh(const std::string& token, Task done) = 0;
   // Keeps a token that registers a service, because a member demands a right before it publishes the service.

@@ -6,6 +6,7 @@
 
 #include "api/consul/acl/endpoints.h"
 #include "api/consul/acl/gate.h"
+#include "api/consul/link/process_tokens.h"
 
 namespace witan::api::consul {
 namespace {
@@ -67,24 +68,19 @@ void set_agent_token(const Request& request, Context& context, Respond respond) 
   const wire::JsonDocument document(request.body);
   std::string token = document.root()["Token"].text();
   if (const Result<> read = document.check(); !read) return respond(read.error());
-  discovery::AclOptions& settings = context.gate.settings();
-  const std::string& kind = request.argument;
-  if (kind == "default" || kind == "acl_token") {
-    settings.default_token = std::move(token);
-  } else if (kind == "agent" || kind == "acl_agent_token") {
-    settings.agent_token = std::move(token);
-  } else if (kind == "replication" || kind == "acl_replication_token") {
-    settings.replication_token = std::move(token);
-  } else if (kind == "dns") {
-    settings.dns_token = std::move(token);
-  } else if (kind == "config_file_service_registration") {
-    settings.registration_token = std::move(token);
-  } else {
+  const ProcessToken* const kind = find_process_token(request.argument);
+  if (kind == nullptr) {
     return respond(fail(Code::NotFound,
                         "Token is unknown: Witan has the tokens default, agent, dns, replication and "
                         "config_file_service_registration"));
   }
-  respond(empty_reply());
+  context.gate.settings().*kind->value = token;
+  if (!context.process.save_token) return respond(empty_reply());
+  auto done = [respond = std::move(respond)](const Result<>& saved) mutable {
+    if (saved) return respond(empty_reply());
+    respond(fail(Code::Io, "the token is in use, but a restart would lose it: " + saved.error().message));
+  };
+  context.process.save_token(std::string(kind->name), std::move(token), std::move(done));
 }
 
 constexpr Route kAclRoutes[] = {

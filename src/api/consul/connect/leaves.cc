@@ -46,16 +46,24 @@ class Leaves::Waiter final : public Wait {
     if (!result) problem_ = result.error();
     if (index_ != entry_.index || !owner_.is_valid(entry_)) timer_.start({}, [this] { answer(); });
   }
+  // Ends the wait of a caller that has lost its right. In an agent, the check also keeps the known rights fresh.
+  void review() {
+    const Result<> allowed = check_right();
+    if (!allowed && discovery::is_denial(allowed.error())) timer_.start({}, [this] { answer(); });
+  }
   const std::string& token() const { return owner_.context_.gate.token_of(credentials_); }
 
  private:
   void answer() { std::exchange(respond_, nullptr)(reply()); }
 
+  Result<> check_right() const {
+    const Clearance clearance = TRY(owner_.context_.gate.identify(credentials_));
+    return clearance.check({auth::Resource::Service, auth::Verb::Write, service_}, owner_.context_.live.view());
+  }
+
   // The caller may have lost its right during the wait.
   Result<Reply> reply() const {
-    Context& context = owner_.context_;
-    const Clearance clearance = TRY(context.gate.identify(credentials_));
-    TRY(clearance.check({auth::Resource::Service, auth::Verb::Write, service_}, context.live.view()));
+    TRY(check_right());
     if (!owner_.is_valid(entry_)) return problem_;
     const mesh::Certificate& certificate = entry_.leaf->certificate;
     wire::JsonWriter out;
@@ -63,7 +71,7 @@ class Leaves::Waiter final : public Wait {
     out.field("PrivateKeyPEM", entry_.private_key).field("Service", service_).field("ServiceURI", entry_.leaf->uri);
     out.field("ValidAfter", wire::time_text(certificate.begin)).field("ValidBefore", wire::time_text(certificate.end));
     out.field("CreateIndex", entry_.index).field("ModifyIndex", entry_.index).close('}');
-    return Reply{.headers = index_headers(context.live, entry_.index), .head = out.take()};
+    return Reply{.headers = index_headers(owner_.context_.live, entry_.index), .head = out.take()};
   }
 
   Leaves& owner_;
@@ -134,6 +142,9 @@ void Leaves::tick() {
   std::erase_if(entries_, [this](const auto& one) {
     return one.second.waiters.empty() && !one.second.signing && !is_valid(one.second);
   });
+  for (const auto& [service, entry] : entries_) {
+    for (const auto& [id, waiter] : entry.waiters) waiter->review();
+  }
   size_t left = 40;
   for (auto& [service, entry] : entries_) {
     if (entry.waiters.empty() || entry.signing || context_.loop.now() < entry.next_attempt || !is_due(entry)) continue;

@@ -1,2 +1,3 @@
 witan_part(SOURCES extract.cc internal_port.cc member_answerer.cc moved_connection.cc protocol.cc routes.cc
-           HEADERS extract.h internal_port.h member_answerer.h moved_connection.h protocol.h TESTS internal_port_test.cc)
+           HEADERS extract.h internal_port.h member_answerer.h moved_connection.h process_tokens.h protocol.h
+           TESTS internal_port_test.cc)

@@ -79,6 +79,19 @@ Result<> admit_agent(Draft& draft, const AgentReport& report) {
                           json_string(node->address), json_string(name)));
 }
 
+// A copy of a data directory has the id of its original. So a node gets another address only after the lease of the old
+// address has ended, which is before the node fails. The error is no kAgentRefused, so that an agent that has moved
+// serves its clients meanwhile.
+Result<> check_move(Draft& draft, const AgentReport& report) {
+  const auto node = find_node(draft, report.node.name);
+  if (!node || node->origin != kOriginAgent || node->address == report.node.address) return {};
+  const auto check = find_check(draft, node->name, registry::kMemberCheck);
+  if (!check || !draft.get(discovery::heartbeat_key(*check))) return {};
+  return fail(Code::Refused, fmt::format("the node {} stays at {} until the agent there is silent for {} s; if this "
+                                         "agent is a copy, give it another name and an empty data directory",
+                                         json_string(node->name), json_string(node->address), kAgentTtl / seconds(1)));
+}
+
 // A failed node passes again only with the present statuses of its checks.
 Result<> keep_agent_alive(Draft& draft, const AgentReport& report) {
   const auto before = find_check(draft, report.node.name, registry::kMemberCheck);
@@ -124,6 +137,7 @@ void commit_report(Context& context, AgentReport report, Respond respond) {
   auto plan = [&context, report = std::move(report), answer](Draft& draft) -> Result<> {
     draft.author() = report.author;
     TRY(admit_agent(draft, report));
+    TRY(check_move(draft, report));
     *answer = report_answer(draft.view(), report, context);
     return keep_agent_alive(draft, report);
   };
@@ -153,7 +167,8 @@ void agent_report(const Request& request, Context& context, Respond respond) {
 
 bool owns_node(Draft& draft, const Request& request) {
   const auto node = find_node(draft, request.caller.agent);
-  return node && node->origin == kOriginAgent && node->id == request.target.get("id");
+  return node && node->origin == kOriginAgent && node->id == request.target.get("id") &&
+         node->address == request.caller.address;
 }
 
 template <class Record>
