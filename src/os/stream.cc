@@ -1,6 +1,8 @@
 #include "os/stream.h"
 
 #include <linux/sockios.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <sys/ioctl.h>
 #include <sys/socket.h>
 #include <sys/uio.h>
@@ -44,6 +46,24 @@ bool has_undelivered_bytes(asio::ip::tcp::socket& socket) {
   return socket.is_open() && ::ioctl(socket.native_handle(), SIOCOUTQ, &bytes) == 0 && bytes > 0;
 }
 
+// Makes the kernel probe an idle connection. A Unix socket rejects the options, and needs none.
+void probe_every(asio::ip::tcp::socket& socket, Duration interval) {
+  const int interval_s = std::max(1, static_cast<int>(interval / seconds(1)));
+  for (const int option : {TCP_KEEPIDLE, TCP_KEEPINTVL}) {
+    ::setsockopt(socket.native_handle(), IPPROTO_TCP, option, &interval_s, sizeof interval_s);
+  }
+}
+
+// Keep-alive alone is not enough, because it pauses while bytes are unacknowledged. TCP_USER_TIMEOUT would also end the
+// connection of a live peer that does not read. Such a peer is probed rarely, so two attempts must be unanswered.
+bool is_silent_for(asio::ip::tcp::socket& socket, Duration limit) {
+  tcp_info info{};
+  socklen_t size = sizeof info;
+  if (::getsockopt(socket.native_handle(), IPPROTO_TCP, TCP_INFO, &info, &size) != 0) return false;
+  const Duration silence = milliseconds(std::min(info.tcpi_last_ack_recv, info.tcpi_last_data_recv));
+  return silence >= limit && (info.tcpi_probes >= 2 || info.tcpi_retransmits >= 2);
+}
+
 }  // namespace
 
 // Returns a callback that calls `member` of this connection in a turn of its own, unless the connection was destroyed.
@@ -63,11 +83,13 @@ Stream::Stream(Loop& loop, asio::ip::tcp::socket socket, const NetworkOptions& o
   // Keep-alive detects that a peer's machine has vanished, even if nothing is written to the peer.
   socket_.set_option(asio::socket_base::keep_alive(true), ignored);
   if (options_.resets_unfinished) socket_.set_option(asio::socket_base::linger(true, 0), ignored);
+  if (options_.max_silence > Duration::zero()) probe_every(socket_, options_.max_silence / 4);
 }
 
 Stream::~Stream() {
   loop_.impl().remove_stream(id_);
   loop_.cancel(linger_timer_);
+  loop_.cancel(silence_timer_);
   close_socket();
 }
 
@@ -89,8 +111,17 @@ void Stream::start(env::ConnectionHandler& handler) {
   if (ended_) {
     asio::post(loop_.impl().context, later(&Stream::report_end));
   } else {
+    if (options_.max_silence > Duration::zero()) watch_silence();
     read();
   }
+}
+
+void Stream::watch_silence() {
+  silence_timer_ = loop_.call_at(loop_.now() + options_.max_silence / 4, [this] {
+    silence_timer_ = 0;
+    if (ended_) return;
+    is_silent_for(socket_, options_.max_silence) ? end("the machine of the peer does not answer") : watch_silence();
+  });
 }
 
 // ---- Reading

@@ -49,6 +49,7 @@ class Stream final : public env::Connection, public TurnEndHandler {
   void wait_until_writable();
   void on_writable(const boost::system::error_code& error);
   void after_flush();
+  void watch_silence();
   void arm_linger();
   void on_linger();
   void end(std::string_view reason);
@@ -82,6 +83,7 @@ class Stream final : public env::Connection, public TurnEndHandler {
   size_t linger_unsent_ = 0;  // when the linger timer was set
   size_t discarded_ = 0;      // bytes read since closing_
   env::TimerId linger_timer_ = 0;
+  env::TimerId silence_timer_ = 0;
   bool ended_ = false;
   std::string end_reason_;
 };

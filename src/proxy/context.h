@@ -35,7 +35,8 @@ struct Context {
   std::vector<env::Address> servers;  // agents or members; not empty
   std::string token;
   Rng rng;
-  mesh::Identity identity;  // of the own certificate
+  mesh::Identity identity;        // of the own certificate
+  bool lost_certificate = false;  // at any time, by a final refusal
   Instant second_begin;
   size_t complaints = 0;
 };

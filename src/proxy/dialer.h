@@ -20,6 +20,8 @@ class Dialer {
   // `done` runs later, unless the dialer has ended, and must start or destroy the connection. The caller checks the
   // identity of the other end.
   void connect(const env::Address& address, Trunk::Connected done);
+  // Applies to later connections.
+  void set_timeout(Duration timeout) { timeout_ = timeout; }
 
  private:
   struct Peer {
@@ -33,7 +35,7 @@ class Dialer {
   void forget_idle_peers();
 
   Context& context_;
-  const Duration timeout_;
+  Duration timeout_;
   std::map<std::string, Peer> peers_;  // by address
   uint64_t last_trunk_ = 0;
   Guard guard_;

@@ -5,8 +5,10 @@
 
 #include <fmt/format.h>
 
+#include "base/planted.h"
 #include "base/printable.h"
 #include "env/tls_rejection.h"
+#include "wire/consul_refusal.h"
 #include "wire/url.h"
 
 namespace witan::proxy {
@@ -20,11 +22,18 @@ constexpr Duration kLeastInterval = milliseconds(50);  // bounds the work of a f
 constexpr Duration kPollInterval = seconds(1);
 constexpr size_t kMaxAnswer = size_t{64} << 20;
 
+Error error_of_status(const wire::Http1Answer& answer) {
+  const bool lasts =
+      answer.status >= 400 && answer.status < 500 && answer.status != 429 && !wire::is_unconfirmed_refusal(answer);
+  return {lasts ? Code::Invalid : Code::Unavailable,
+          fmt::format("status {} ({})", answer.status, answer.body.substr(0, 500))};
+}
+
 }  // namespace
 
 Follower::Follower(Context& context, std::string target, std::string subject, Handlers handlers)
     : context_(context), target_(std::move(target)), subject_(std::move(subject)), handlers_(std::move(handlers)),
-      timer_(context.loop) {
+      is_refused_(context.lost_certificate), timer_(context.loop) {
   timer_.start({}, [this] { ask(); });
 }
 
@@ -37,8 +46,8 @@ void Follower::ask() {
 void Follower::send(std::unique_ptr<env::Connection> connection) {
   const std::string wait = position_.empty() ? "" : fmt::format("&{}&wait={}s", position_, kWait / seconds(1));
   Chain request;
-  request.append(fmt::format("GET {}stale{} HTTP/1.1\r\nHost: {}\r\nConnection: close\r\n{}\r\n", target_, wait,
-                             context_.servers[server_].text(),
+  request.append(fmt::format("GET {}{}{} HTTP/1.1\r\nHost: {}\r\nConnection: close\r\n{}\r\n", target_,
+                             is_refused_ ? "consistent" : "stale", wait, context_.servers[server_].text(),
                              context_.token.empty() ? "" : "X-Consul-Token: " + context_.token + "\r\n"));
   decoder_.emplace("GET", kMaxAnswer);
   connection_ = std::move(connection);
@@ -50,15 +59,23 @@ void Follower::send(std::unique_ptr<env::Connection> connection) {
 void Follower::on_bytes(std::string_view bytes) {
   const Result<bool> complete = decoder_->feed(bytes);
   if (!complete) return on_closed(complete.error().message);
-  if (*complete) finish(take(decoder_->answer()));
+  if (!*complete) return;
+  const wire::Http1Answer& answer = decoder_->answer();
+  if (wire::is_final_refusal(answer) && !planted(Bug::ProxyTakesRefusalForOutage)) return refuse(answer);
+  finish(take(answer));
+}
+
+void Follower::refuse(const wire::Http1Answer& answer) {
+  if (!is_refused_) problem_.clear();  // so that the refusal is also logged after an outage
+  is_refused_ = true;
+  position_.clear();
+  finish(error_of_status(answer));
+  if (handlers_.on_refusal) handlers_.on_refusal();
 }
 
 Result<> Follower::take(const wire::Http1Answer& answer) {
-  if (answer.status != 200 && (answer.status != 404 || !handlers_.accepts_missing)) {
-    const bool lasts = answer.status >= 400 && answer.status < 500 && answer.status != 429;
-    return fail(lasts ? Code::Invalid : Code::Unavailable,
-                fmt::format("status {} ({})", answer.status, answer.body.substr(0, 500)));
-  }
+  if (answer.status != 200 && (answer.status != 404 || !handlers_.accepts_missing)) return error_of_status(answer);
+  is_refused_ = false;
   TRY(handlers_.on_answer(answer));
   const std::string_view hash = answer.header("x-consul-contenthash");
   const std::string_view index = answer.header("x-consul-index");

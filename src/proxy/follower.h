@@ -1,5 +1,6 @@
 // Follower: repeats one read of Consul's API as a stale blocking query, or as a poll if the endpoint cannot block.
-// After a failure it goes to the next server, and its owner keeps the last data.
+// After a failure it goes to the next server, and its owner keeps the last data. After a final refusal it accepts
+// only an answer that the leader has confirmed, because a server that is behind may still know the revoked right.
 #pragma once
 
 #include <cstddef>
@@ -16,12 +17,14 @@ namespace witan::proxy {
 
 class Follower final : private env::ConnectionHandler {
  public:
-  // Neither may destroy the follower.
+  // None may destroy the follower.
   struct Handlers {
     // Gets each answer with status 200, and with `accepts_missing` also 404. The error counts as a failure.
     Function<Result<>(const wire::Http1Answer&)> on_answer;
     // The failure was logged. The code Invalid means that the server or `on_answer` has refused for a lasting reason.
     Function<void(const Error&)> on_failure;
+    // Follows `on_failure` after a final refusal, at which the owner drops the data. Null: the data stays in use.
+    Task on_refusal;
     bool accepts_missing = false;
     bool polls = false;
   };
@@ -35,6 +38,7 @@ class Follower final : private env::ConnectionHandler {
   void on_bytes(std::string_view bytes) override;
   void on_closed(std::string_view reason) override { finish(fail(Code::Unavailable, std::string(reason))); }
   Result<> take(const wire::Http1Answer& answer);
+  void refuse(const wire::Http1Answer& answer);
   void finish(const Result<>& result);
 
   Context& context_;
@@ -43,6 +47,7 @@ class Follower final : private env::ConnectionHandler {
   Handlers handlers_;
   size_t server_ = 0;     // index in Context::servers
   std::string position_;  // the parameter that makes the request block; empty: none
+  bool is_refused_;       // from a final refusal to the next answer
   size_t failures_ = 0;   // in a row
   std::string problem_;   // the last one that was logged
   std::unique_ptr<env::Connection> connection_;

@@ -28,8 +28,9 @@ Inbound::Inbound(Context& context, Function<void(const Error&)> on_failure)
           "the intentions",
           {[this](const auto& answer) { return take_intentions(answer); },
            [this](const Error& error) {
-             if (!intentions_) on_failure_(error);
-           }}),
+             if (!has_read_intentions_) on_failure_(error);
+           },
+           [this] { drop_intentions(); }}),
       service_defaults_follower_(context, fmt::format("/v1/config/service-defaults/{}?", context.identity.service),
                                  "the service-defaults", limits_reader(service_defaults_, "")),
       proxy_defaults_follower_(context, "/v1/config/proxy-defaults/global?", "the proxy-defaults",
@@ -50,6 +51,7 @@ Result<> Inbound::take_intentions(const wire::Http1Answer& answer) {
   }
   TRY(document.check());
   intentions_ = std::move(intentions);
+  has_read_intentions_ = true;
   allows_by_default_ = answer.header("x-consul-default-acl-policy") == "allow";
   const size_t closed =
       std::erase_if(visits_, [this](const auto& one) { return !denial_of(one.second.source).empty(); });
@@ -58,7 +60,19 @@ Result<> Inbound::take_intentions(const wire::Http1Answer& answer) {
   return {};
 }
 
+// The port closes, too, so that the check of the sidecar fails and clients choose other instances.
+void Inbound::drop_intentions() {
+  if (!intentions_) return;
+  context_.log.error("the token may no longer read the intentions, so {} takes no connections",
+                     context_.identity.service);
+  intentions_.reset();
+  listener_.reset();
+  visits_.clear();
+  trunks_.clear();
+}
+
 std::string Inbound::denial_of(const std::string& source) const {
+  if (!intentions_) return "the refusal of the proxy's token";
   const mesh::Intention* const intention = mesh::deciding(*intentions_, source, context_.identity.service);
   if (intention != nullptr) return intention->allows ? "" : "the intention " + intention->text();
   if (allows_by_default_) return "";

@@ -23,7 +23,7 @@ class Inbound {
   // intentions, and of opening the port, which is tried again.
   Inbound(Context& context, Function<void(const Error&)> on_failure);
 
-  // Requires Plan::listen. The port opens when the intentions are known. Open connections stay.
+  // Requires Plan::listen. The port is open while the intentions are known. Open connections stay.
   void set_plan(const Plan& plan);
 
  private:
@@ -33,6 +33,7 @@ class Inbound {
   };
 
   Result<> take_intentions(const wire::Http1Answer& answer);
+  void drop_intentions();
   // The reason for which a connection is denied; empty if it is allowed.
   std::string denial_of(const std::string& source) const;
   void listen();
@@ -42,7 +43,8 @@ class Inbound {
   Context& context_;
   Function<void(const Error&)> on_failure_;
   Plan plan_;
-  std::optional<std::vector<mesh::Intention>> intentions_;  // none: not known yet
+  std::optional<std::vector<mesh::Intention>> intentions_;  // none: not known yet, or refused
+  bool has_read_intentions_ = false;
   bool allows_by_default_ = false;
   Limits service_defaults_;
   Limits proxy_defaults_;

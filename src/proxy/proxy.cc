@@ -69,9 +69,10 @@ Result<> Proxy::set_plan(Plan plan) {
   plan_ = std::move(plan);
   if (!leaf_) {
     leaf_.emplace(context_, "/v1/agent/connect/ca/leaf/" + plan_->service + '?', "the certificate of " + plan_->service,
-                  Follower::Handlers{[this](const auto& answer) { return take_leaf(answer); }, failure_handler(true)});
+                  Follower::Handlers{[this](const auto& answer) { return take_leaf(answer); }, failure_handler(true),
+                                     [this] { drop_leaf(); }});
   }
-  if (phase_ != Phase::WithoutCredentials) open_ports();
+  if (phase_ != Phase::WithoutCredentials && !credentials_.certificate.empty()) open_ports();
   return {};
 }
 
@@ -100,25 +101,59 @@ Result<> Proxy::take_leaf(const wire::Http1Answer& answer) {
 Result<> Proxy::use_credentials() {
   if (credentials_.roots.empty() || credentials_.certificate.empty()) return {};
   TRY(use_(credentials_));
-  if (phase_ != Phase::WithoutCredentials) return {};
-  phase_ = Phase::Starting;
-  start_timer_.start(kStartTime, [this] {
-    phase_ = Phase::Started;
-    handlers_.on_started();
-  });
+  if (phase_ == Phase::WithoutCredentials) {
+    phase_ = Phase::Starting;
+    start_timer_.start(kStartTime, [this] {
+      phase_ = Phase::Started;
+      handlers_.on_started();
+    });
+  }
   open_ports();
   return {};
 }
 
-// The connections of an upstream whose plan has changed end with it.
+void Proxy::drop_leaf() {
+  if (credentials_.certificate.empty()) return;
+  context_.log.error("the token may no longer act as {}, so all ports and connections are closed", plan_->service);
+  context_.lost_certificate = true;
+  credentials_.certificate.clear();
+  credentials_.key.clear();
+  inbound_.reset();
+  upstreams_.clear();
+}
+
 void Proxy::open_ports() {
   if (!plan_->listen) inbound_.reset();
   if (plan_->listen && !inbound_) inbound_.emplace(context_, failure_handler(false));
   if (inbound_) inbound_->set_plan(*plan_);
-  upstreams_.remove_if([this](const Upstream& one) { return std::ranges::count(plan_->upstreams, one.plan()) == 0; });
+  update_upstreams();
+}
+
+// An upstream keeps its connections while the plan has its destination. Several upstreams may have one destination, so
+// those with an unchanged port are matched first.
+void Proxy::update_upstreams() {
+  std::list<Upstream> unmatched;
+  unmatched.swap(upstreams_);
+  const auto reuse = [&](std::list<Upstream>::iterator upstream, const UpstreamPlan& plan) {
+    upstream->set_plan(plan);
+    upstreams_.splice(upstreams_.end(), unmatched, upstream);
+  };
+  std::vector<UpstreamPlan> at_new_ports;
   for (const UpstreamPlan& wanted : plan_->upstreams) {
-    if (std::ranges::count(upstreams_, wanted, &Upstream::plan) == 0)
+    const auto same = std::ranges::find_if(unmatched, [&](const Upstream& one) {
+      return one.has_destination_of(wanted) && one.plan().listen == wanted.listen;
+    });
+    same == unmatched.end() ? at_new_ports.push_back(wanted) : reuse(same, wanted);
+  }
+  for (const UpstreamPlan& wanted : at_new_ports) {
+    if (std::ranges::count(upstreams_, wanted, &Upstream::plan) > 0) continue;  // the plan repeats the upstream
+    const auto moved =
+        std::ranges::find_if(unmatched, [&](const Upstream& one) { return one.has_destination_of(wanted); });
+    if (moved == unmatched.end()) {
       upstreams_.emplace_back(context_, wanted, failure_handler(false));
+    } else {
+      reuse(moved, wanted);
+    }
   }
 }
 

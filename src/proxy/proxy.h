@@ -4,6 +4,7 @@
 //
 // The proxy follows its registration, the roots, its certificate, the intentions and the instances of its upstreams
 // through Consul's API. It decides each connection from that data alone, so it works while no server answers.
+// A final refusal drops the certificate, the intentions or the instances until the right returns.
 #pragma once
 
 #include <list>
@@ -61,7 +62,9 @@ class Proxy {
   Result<> take_roots(const wire::Http1Answer& answer);
   Result<> take_leaf(const wire::Http1Answer& answer);
   Result<> use_credentials();
+  void drop_leaf();
   void open_ports();
+  void update_upstreams();
   Function<void(const Error&)> failure_handler(bool is_logged);
 
   Context context_;

@@ -31,7 +31,21 @@ Upstream::Upstream(Context& context, UpstreamPlan plan, Function<void(const Erro
                        problem_ = error.message;
                        listen();
                      },
+                 .on_refusal = [this] { targets_.clear(); },
                  .polls = plan_.is_query}) {}
+
+bool Upstream::has_destination_of(const UpstreamPlan& plan) const { return target_of(plan) == target_of(plan_); }
+
+void Upstream::set_plan(const UpstreamPlan& plan) {
+  if (plan.listen != plan_.listen) {
+    listener_.reset();
+    next_listen_ = Instant();
+    // Another upstream may release the new port in this turn.
+    listen_timer_.start({}, [this] { listen(); });
+  }
+  plan_ = plan;
+  dialer_.set_timeout(plan.connect_timeout);
+}
 
 Result<> Upstream::take_targets(const wire::Http1Answer& answer) {
   targets_ = TRY(read_targets(answer.body, plan_, context_.identity.datacenter));

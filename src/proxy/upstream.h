@@ -22,6 +22,9 @@ class Upstream {
   Upstream(Context& context, UpstreamPlan plan, Function<void(const Error&)> on_failure);
 
   const UpstreamPlan& plan() const { return plan_; }
+  bool has_destination_of(const UpstreamPlan& plan) const;
+  // Requires has_destination_of(plan). Open connections stay.
+  void set_plan(const UpstreamPlan& plan);
 
  private:
   struct Attempt {
@@ -36,7 +39,7 @@ class Upstream {
   Result<> check_identity(const env::PeerInfo& peer, const Target& target) const;
 
   Context& context_;
-  const UpstreamPlan plan_;
+  UpstreamPlan plan_;
   Function<void(const Error&)> on_failure_;
   std::vector<Target> targets_;
   std::string problem_;  // of the last read of the instances
@@ -47,6 +50,7 @@ class Upstream {
   uint64_t last_tunnel_ = 0;
   std::unique_ptr<env::Listener> listener_;
   Instant next_listen_;
+  env::Timer listen_timer_{context_.loop};
   Follower follower_;
   Guard guard_;
 };

@@ -72,6 +72,7 @@ Result<> run_proxy(const ConsulClient& client, proxy::Options options, std::opti
   os::Network plain({.linger = seconds(60),
                      .max_discarded = size_t{1} << 20,
                      .resets_unfinished = true,
+                     .max_silence = seconds(40),
                      .spare_descriptors = 64,
                      .log = {&sink, "network"}});
   os::Network for_api;
