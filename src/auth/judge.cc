@@ -7,6 +7,9 @@
 #include <vector>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "base/digest.h"
 
 namespace witan::auth {
 namespace {
@@ -14,6 +17,7 @@ namespace {
 constexpr std::string_view kUserScheme = "user:";
 constexpr std::string_view kTokenScheme = "token:";
 constexpr std::string_view kSuperSubject = "super:";
+constexpr std::string_view kHashedSecret = "hashed-secret:";
 // Above these limits the cache is emptied. An interval takes about 50 bytes, and a subject about 150.
 constexpr size_t kMaxCachedIntervals = 500'000;
 constexpr size_t kMaxCachedSubjects = 100'000;
@@ -102,6 +106,13 @@ std::string describe_subject(std::string_view subject) {
   return std::string(subject.empty() ? kAnonymousRole : subject.substr(0, subject.find(':')));
 }
 
+std::string hashed_secret(std::string_view secret) {
+  if (secret.starts_with(kHashedSecret)) return std::string(secret);
+  Sha256 hash;
+  hash.update(secret);
+  return fmt::format("{}{:02x}", kHashedSecret, fmt::join(hash.finish(), ""));
+}
+
 Standing Judge::standing(std::string_view subject, WallTime now) const {
   return enabled() ? standing_if_enabled(subject, now) : Standing{root_};
 }
@@ -162,10 +173,15 @@ RightsPtr Judge::rights_of(std::span<const std::string> roles, const Links& link
 }
 
 const Token* Judge::token_with_secret(std::string_view secret) const {
+  if (secret.starts_with(kHashedSecret)) return nullptr;
   if (by_secret_.empty()) {
-    for (const Token& token : tables_->tokens) by_secret_.emplace(token.secret, &token);
+    for (const Token& token : tables_->tokens) {
+      by_secret_.emplace(token.secret, &token);
+      has_hashed_secrets_ |= token.secret.starts_with(kHashedSecret);
+    }
   }
-  const auto found = by_secret_.find(secret);
+  auto found = by_secret_.find(secret);
+  if (found == by_secret_.end() && has_hashed_secrets_) found = by_secret_.find(hashed_secret(secret));
   return found == by_secret_.end() ? nullptr : found->second;
 }
 

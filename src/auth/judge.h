@@ -33,6 +33,10 @@ std::string_view subject_of(std::span<const std::string_view> principals);
 // For logs: "user alice", "token <accessor>", "anonymous".
 std::string describe_subject(std::string_view subject);
 
+// A form of Token::secret by which a Judge recognizes the secret, and which is no secret itself. A hashed secret is
+// returned unchanged.
+std::string hashed_secret(std::string_view secret);
+
 // The owner of the leases and limits of all callers without credentials. No record has this revision.
 inline constexpr uint32_t kAnonymousOwner = 1;
 
@@ -80,6 +84,7 @@ class Judge {
   mutable absl::flat_hash_map<std::string, RightsPtr> by_sources_;  // subjects with equal roles and links share rights
   mutable size_t cached_intervals_ = 0;
   mutable absl::flat_hash_map<std::string_view, const Token*> by_secret_;  // empty until the first look-up
+  mutable bool has_hashed_secrets_ = false;                                // in `by_secret_`
 };
 
 }  // namespace witan::auth

@@ -200,17 +200,22 @@ Result<> Authority::rotate(Draft& draft, mesh::Roots roots, const mesh::KeyPair&
   return {};
 }
 
-// The private key stays in this datacenter.
+// The private key stays in this datacenter. While access control is off here, everybody can use and back up that key.
+// The request then has no token, so that only a primary datacenter without access control signs.
 void Authority::fetch_intermediate() {
   const Options& options = context_.live.view().options();
   mesh::KeyPair key = mesh::make_key_pair().value();
+  const bool is_secured = context_.gate.access().enabled();
   Forwarded request{.datacenter = options.primary(),
                     .method = "PUT",
                     .path = std::string(kIntermediatePath),
                     .parameters = {{"for", options.datacenter}},
-                    .headers = token_header(context_.gate.settings().replication_token),
+                    .headers = is_secured ? token_header(context_.gate.settings().replication_token) : "",
                     .body = key.public_key};
   request_ = send_to_datacenter(context_, std::move(request), [this, key = std::move(key)](Result<Reply> reply) {
+    if (reply && reply->status == 403 && !context_.gate.access().enabled()) {
+      return finish(fail(Code::Refused, "the primary datacenter signs only after access control is on here, too"));
+    }
     const Result<std::string> body = body_of(std::move(reply));
     Result<mesh::Signer> signer = body ? mesh::decode_signer(*body) : body.error();
     if (!signer) return finish(fail(Code::Refused, "the primary datacenter has not signed: " + signer.error().message));

@@ -1,2 +1,3 @@
-witan_part(SOURCES federation.cc forwarding.cc greeting.cc replica.cc replicator.cc routes.cc
-           HEADERS federation.h forwarding.h greeting.h links.h replica.h replicator.h TESTS federation_test.cc)
+witan_part(SOURCES copied_roles.cc federation.cc forwarding.cc greeting.cc replica.cc replicator.cc routes.cc
+           HEADERS copied_roles.h federation.h forwarding.h greeting.h links.h replica.h replicator.h
+           TESTS federation_test.cc replica_test.cc)

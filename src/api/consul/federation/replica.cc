@@ -5,6 +5,8 @@
 
 #include <fmt/format.h>
 
+#include "api/consul/federation/copied_roles.h"
+#include "auth/judge.h"
 #include "mesh/config_entries.h"
 #include "mesh/roots.h"
 
@@ -14,6 +16,8 @@ namespace {
 // A step ends after one of these limits, so that it stays below the limit of a request.
 constexpr size_t kRecordsInReplicaStep = 256;
 constexpr size_t kBytesInReplicaStep = 128 << 10;
+// The moves of roles cannot be divided. This size leaves room below the default of --max-request-bytes.
+constexpr size_t kBytesOfRoleMoves = 1 << 20;
 
 bool excludes(const std::vector<std::string>& datacenters, std::string_view own) {
   return !datacenters.empty() && std::ranges::count(datacenters, own) == 0;
@@ -26,24 +30,52 @@ auth::Links localized(auth::Links links, std::string_view datacenter) {
   return links;
 }
 
+bool has_global_secret(const auth::Token& token) { return !token.local && token.accessor != auth::kAnonymousToken; }
+
+bool has_records(const auth::Change& change) {
+  const auth::Tables& put = change.put;
+  return !put.users.empty() || !put.roles.empty() || !put.policies.empty() || !put.tokens.empty() ||
+         !change.removed_roles.empty() || !change.removed_policies.empty() || !change.removed_tokens.empty();
+}
+
+// Adds the records of `earlier` that `later` does not replace.
+template <class Record>
+void add_earlier(std::vector<Record>& later, const std::vector<Record>& earlier, std::string Record::* key) {
+  for (const Record& record : earlier) {
+    if (std::ranges::count(later, record.*key, key) == 0) later.push_back(record);
+  }
+}
+
+template <class Predicate>
+bool remove_tokens_if(const std::vector<auth::Token>& tokens, auth::Change& change, Predicate is_removed) {
+  for (const auth::Token& token : tokens) {
+    if (change.removed_tokens.size() == kRecordsInReplicaStep) break;
+    if (is_removed(token)) change.removed_tokens.push_back(token.accessor);
+  }
+  return !change.removed_tokens.empty();
+}
+
+// Requires that `own` needs no moves of roles.
 class TableStep {
  public:
   TableStep(const auth::Tables& own, const auth::Tables& primary, std::string_view datacenter, auth::Change& change)
       : own_(own), primary_(primary), datacenter_(datacenter), change_(change) {}
 
+  // Returns false if differences are left, other than new tokens. Policies come first and go last, because a rule may
+  // deny.
   bool plan() {
-    // A token loses its rights before a rule that denies is removed.
-    for (const auto part : {&TableStep::remove_tokens, &TableStep::put_policies, &TableStep::put_roles,
-                            &TableStep::put_tokens, &TableStep::remove_roles, &TableStep::remove_policies}) {
-      if (records_ == 0) (this->*part)();
-    }
-    return records_ > 0;
+    put_policies();
+    put_roles();
+    put_tokens();
+    remove_policies();
+    return !is_full_;
   }
 
  private:
   // Counts a record, unless the step is full.
   bool has_room(size_t bytes = 0) {
-    if (records_ >= kRecordsInReplicaStep || bytes_ >= kBytesInReplicaStep) return false;
+    is_full_ = records_ >= kRecordsInReplicaStep || bytes_ >= kBytesInReplicaStep;
+    if (is_full_) return false;
     ++records_;
     bytes_ += bytes;
     return true;
@@ -72,9 +104,11 @@ class TableStep {
   void put_roles() {
     for (const auth::Role& theirs : primary_.roles) {
       const auth::Role* const present = own_.role(theirs.name);
+      if (!is_copied(theirs) && (present == nullptr || !is_copied(*present))) continue;
       auth::Role role =
           present != nullptr ? *present : auth::Role{.name = theirs.name, .created = change_.next_revision()};
       auth::Links links = localized(theirs.links, datacenter_);
+      if (!is_copied(theirs)) links.policies.emplace_back(kCopiedRoleMark);
       if (role.id == theirs.id && role.description == theirs.description && role.links == links) continue;
       role.id = theirs.id;
       role.description = theirs.description;
@@ -92,31 +126,10 @@ class TableStep {
       if (present != nullptr ? present->local : creates) continue;
       auth::Token token = theirs;
       token.links = localized(std::move(token.links), datacenter_);
+      if (!own_.settings.enabled && has_global_secret(token)) token.secret = auth::hashed_secret(token.secret);
       if (!adopt(token, present) || !has_room(auth::encode(auth::Tables{.tokens = {token}}).size())) continue;
       creates |= present == nullptr;
       change_.put.tokens.push_back(std::move(token));
-    }
-  }
-
-  void remove_tokens() {
-    for (const auth::Token& token : own_.tokens) {
-      if (!token.local && primary_.token(token.accessor) == nullptr && has_room()) {
-        change_.removed_tokens.push_back(token.accessor);
-      }
-    }
-  }
-
-  void remove_roles() {
-    for (const auth::Role& role : own_.roles) {
-      if (role.links == auth::Links() || primary_.role(role.name) != nullptr || !has_room(64 * role.grants.size()))
-        continue;
-      if (role.grants.empty() && role.name != auth::kRoot) {
-        change_.removed_roles.push_back(role.name);
-        continue;
-      }
-      auth::Role& kept = change_.put.roles.emplace_back(role);
-      kept.links = {};
-      kept.modified = change_.next_revision();
     }
   }
 
@@ -132,6 +145,7 @@ class TableStep {
   auth::Change& change_;
   size_t records_ = 0;
   size_t bytes_ = 0;
+  bool is_full_ = false;  // a record has found no room
 };
 
 // Empty if the primary datacenter has no authority.
@@ -152,10 +166,10 @@ Result<> check_lineage(const View& view, const wire::TextMap& primary) {
                           kPrimaryKey));
 }
 
-auth::Tables shared_tables(const auth::Tables& tables) {
+auth::Tables shared_tables(const auth::Tables& tables, SharedRoles roles) {
   auth::Tables shared{.revision = tables.revision, .policies = tables.policies};
   for (const auth::Role& role : tables.roles) {
-    if (role.links != auth::Links()) shared.roles.emplace_back(role).grants.clear();
+    if (roles == SharedRoles::All || is_copied(role)) shared.roles.emplace_back(role).grants.clear();
   }
   std::ranges::copy_if(tables.tokens, std::back_inserter(shared.tokens),
                        [](const auth::Token& one) { return !one.local; });
@@ -164,7 +178,52 @@ auth::Tables shared_tables(const auth::Tables& tables) {
 
 bool plan_table_step(const auth::Tables& own, const auth::Tables& primary, std::string_view datacenter,
                      auth::Change& change) {
-  return TableStep(own, primary, datacenter, change).plan();
+  // A token that was created again with its old accessor must not inherit the leases of the deleted token.
+  const auto is_deleted = [&](const auth::Token& token) {
+    const auth::Token* const original = primary.token(token.accessor);
+    return !token.local && (original == nullptr || original->created_at_ms != token.created_at_ms);
+  };
+  if (remove_tokens_if(own.tokens, change, is_deleted)) return true;
+
+  auth::Change moves = plan_role_moves(own, primary);
+  if (!has_records(moves)) {
+    TableStep(own, primary, datacenter, change).plan();
+    return has_records(change);
+  }
+  const size_t bytes = auth::encode(moves).size();
+  if (bytes > kBytesOfRoleMoves) {
+    // Later steps copy these tokens again.
+    if (remove_tokens_if(moves.put.tokens, change, has_global_secret)) return true;
+  }
+  const auth::Tables moved = auth::apply_change(own, moves);
+  const bool rest_fits = TableStep(moved, primary, datacenter, change).plan();
+  if (!rest_fits || bytes > kBytesInReplicaStep) {
+    change = std::move(moves);
+    return true;
+  }
+  change.removed_roles = std::move(moves.removed_roles);
+  change.put.users = std::move(moves.put.users);
+  add_earlier(change.put.roles, moves.put.roles, &auth::Role::name);
+  add_earlier(change.put.tokens, moves.put.tokens, &auth::Token::accessor);
+  return true;
+}
+
+bool plan_hashing_step(const auth::Tables& own, auth::Change& change) {
+  if (own.settings.enabled) return false;
+  size_t bytes = 0;
+  for (const auth::Token& token : own.tokens) {
+    if (!has_global_secret(token)) continue;
+    std::string hashed = auth::hashed_secret(token.secret);
+    if (hashed == token.secret) continue;
+    change.put.tokens.emplace_back(token).secret = std::move(hashed);
+    bytes += auth::encode(auth::Tables{.tokens = {token}}).size();
+    if (bytes >= kBytesInReplicaStep) break;
+  }
+  return has_records(change);
+}
+
+bool plan_revocation_step(const auth::Tables& own, auth::Change& change) {
+  return remove_tokens_if(own.tokens, change, has_global_secret);
 }
 
 bool is_shared_key(std::string_view key) { return key == mesh::kRootsKey || key.starts_with(mesh::kConfigEntries); }

@@ -13,6 +13,7 @@
 #include "api/consul/link/extract.h"
 #include "api/consul/link/protocol.h"
 #include "base/printable.h"
+#include "wire/consul_refusal.h"
 
 namespace witan::api::consul {
 namespace {
@@ -24,12 +25,19 @@ constexpr Duration kReplicaRetry = milliseconds(500);
 constexpr env::Metric kReplicaAgeMetric{"witan_datacenter_replication_age_seconds", env::MetricKind::Gauge,
                                         "On the leader of a secondary datacenter: time since its copy was current."};
 
+// True if a member that is up to date has refused the token, and not the link.
+bool refuses_token(const Result<Reply>& reply) {
+  if (!reply || reply->status != 403 || reply->headers.contains(wire::kUnconfirmedHeader)) return false;
+  return reply->head == discovery::kUnknownToken || reply->head.contains("lacks permission");
+}
+
 class ReplicaWait final : public Wait {
  public:
   ReplicaWait(const Request& request, Context& context, Respond respond)
       : context_(context), credentials_(request.credentials), tables_version_(request.target.get("tables")),
-        keys_version_(request.target.get("keys")), respond_(std::move(respond)),
-        until_(context.loop.now() + kReplicaWait), timer_(context.loop) {
+        keys_version_(request.target.get("keys")),
+        roles_(request.target.get("roles") == "all" ? SharedRoles::All : SharedRoles::WithLinks),
+        respond_(std::move(respond)), until_(context.loop.now() + kReplicaWait), timer_(context.loop) {
     // The secondary datacenter recognizes this one by the trust domain.
     Authority& authority = *context.authority;
     authority.has_roots() ? poll() : authority.create_roots(guard_.wrap([this](const Result<>&) { poll(); }));
@@ -61,7 +69,7 @@ class ReplicaWait final : public Wait {
     wire::JsonWriter out;
     out.open('{').field("tables_version", tables_version()).field("keys_version", version_of(view));
     if (tables_version() != tables_version_) {
-      const Blob bytes = judge.enabled() ? auth::encode(shared_tables(judge.tables())) : Blob();
+      const Blob bytes = judge.enabled() ? auth::encode(shared_tables(judge.tables(), roles_)) : Blob();
       out.field("tables", absl::Base64Escape({bytes.data(), bytes.size()}));
     }
     if (!keys_differ()) return json_reply(out.close('}').take());
@@ -78,6 +86,7 @@ class ReplicaWait final : public Wait {
   const Credentials credentials_;
   const std::string tables_version_;
   const std::string keys_version_;
+  const SharedRoles roles_;
   Respond respond_;
   Instant until_;
   env::Timer timer_;
@@ -97,22 +106,74 @@ WaitPtr serve_replica(const Request& request, Context& context, Respond respond)
 }
 
 Replicator::Replicator(Context& context) : context_(context), current_at_(context.loop.now()), timer_(context.loop) {
+  context.live.add(*this);
   timer_.start({}, [this] { fetch(); });
+}
+
+void Replicator::change_tables(Step step, Done done) {
+  const auto differed = std::make_shared<bool>();
+  auto plan = [this, step, differed](const auth::Tables& own, auth::Change& change) -> Result<> {
+    *differed = context_.live.is_leader() && step(own, change);
+    return {};
+  };
+  auto next = [this, step = std::move(step), differed, done = std::move(done)](const Result<>& changed) mutable {
+    if (!changed || !*differed) return done(changed);
+    change_tables(std::move(step), std::move(done));
+  };
+  context_.gate.access().changes().run(std::string(auth::kMemberSubject), std::move(plan),
+                                       guard_.wrap(std::move(next)));
+}
+
+// Runs beside the rounds, because it must not wait for the primary datacenter. The next round retries a failure.
+void Replicator::hash_secrets() {
+  if (is_hashing_ || !context_.live.is_leader()) return;
+  auth::Change unused;
+  const bool has_secrets = plan_hashing_step(context_.gate.access().judge().tables(), unused);
+  if (!has_secrets) return;
+  is_hashing_ = true;
+  change_tables(plan_hashing_step, [this](const Result<>&) { is_hashing_ = false; });
 }
 
 void Replicator::fetch() {
   if (!context_.live.is_leader() || !context_.live.view().ready()) {
     current_at_ = context_.loop.now();
+    tables_version_ = keys_version_ = "";
     return timer_.start(milliseconds(100), [this] { fetch(); });
   }
+  hash_secrets();
+  const std::string token = context_.gate.settings().replication_token;
   Forwarded request{.datacenter = context_.live.view().options().primary(),
                     .path = std::string(kReplicaPath),
-                    .parameters = {{"tables", tables_version_}, {"keys", keys_version_}},
-                    .headers = token_header(context_.gate.settings().replication_token),
+                    .parameters = {{"tables", tables_version_}, {"keys", keys_version_}, {"roles", "all"}},
+                    .headers = token_header(token),
                     .wait = kReplicaWait};
-  request_ = send_to_datacenter(context_, std::move(request), [this](Result<Reply> reply) {
-    const Result<> taken = take(std::move(reply));
-    taken ? apply_tables() : finish(taken);
+  request_ = send_to_datacenter(context_, std::move(request),
+                                [this, token](Result<Reply> reply) { on_fetched(token, std::move(reply)); });
+}
+
+void Replicator::on_fetched(const std::string& token, Result<Reply> reply) {
+  // The primary datacenter may return from a backup, and then reach the same versions with other data.
+  if (!reply || reply->status != 200) tables_version_ = keys_version_ = "";
+  // Neither a member without a token nor the end of a token that was replaced meanwhile is a revocation.
+  const bool is_revoked = refuses_token(reply) && !token.empty() && token == context_.gate.settings().replication_token;
+  const Result<> taken = take(std::move(reply));
+  if (taken) return apply_tables();
+  if (!is_revoked) return finish(taken);
+  timer_.start({}, [this, refusal = taken.error()] { revoke_copy(refusal); });
+}
+
+// The global tokens end, because their deletion would no longer arrive. A primary datacenter that has lost its data
+// also refuses the token, but must not erase the copy; its roots, which need no token, then have another trust domain.
+void Replicator::revoke_copy(const Error& refusal) {
+  Forwarded request{.datacenter = context_.live.view().options().primary(), .path = "/v1/connect/ca/roots"};
+  request_ = send_to_datacenter(context_, std::move(request), [this, refusal](Result<Reply> reply) {
+    const wire::JsonDocument roots(body_of(std::move(reply)).value_or("{}"));
+    const store::VersionRef known = context_.live.view().find(kPrimaryKey);
+    if (!known || known->value.view() != roots.root()["TrustDomain"].text()) return finish(refusal);
+    change_tables(plan_revocation_step, [this, refusal](const Result<>& removed) {
+      if (!removed) return finish(removed);
+      finish(fail(refusal.code, refusal.message + ". Until then, global tokens are invalid here"));
+    });
   });
 }
 
@@ -138,17 +199,17 @@ Result<> Replicator::take(Result<Reply> reply) {
 
 void Replicator::apply_tables() {
   if (!tables_) return apply_keys();
-  const auto differed = std::make_shared<bool>();
-  auto plan = [this, differed](const auth::Tables& own, auth::Change& change) -> Result<> {
-    *differed =
-        context_.live.is_leader() && plan_table_step(own, *tables_, context_.live.view().options().datacenter, change);
-    return {};
+  const bool is_open = !context_.gate.enforces();
+  if (is_open && !warned_of_open_access_) {
+    context_.log.warn(
+        "access control is on in the primary datacenter and off here, so every client can make itself root "
+        "and obtain the global tokens: switch access control on");
+  }
+  warned_of_open_access_ = is_open;
+  const auto step = [this](const auth::Tables& own, auth::Change& change) {
+    return plan_table_step(own, *tables_, context_.live.view().options().datacenter, change);
   };
-  context_.gate.access().changes().run(std::string(auth::kMemberSubject), std::move(plan),
-                                       guard_.wrap([this, differed](const Result<>& changed) {
-                                         if (!changed) return finish(changed);
-                                         *differed ? apply_tables() : apply_keys();
-                                       }));
+  change_tables(step, [this](const Result<>& changed) { changed ? apply_keys() : finish(changed); });
 }
 
 // An intention that denies must also arrive at the memory quota.

@@ -2,6 +2,7 @@
 // mesh from the primary datacenter. It keeps one request open there, which a change answers.
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <string>
 
@@ -14,7 +15,7 @@ namespace witan::api::consul {
 // The endpoint in the primary datacenter.
 WaitPtr serve_replica(const Request& request, Context& context, Respond respond);
 
-class Replicator {
+class Replicator final : private ViewObserver {
  public:
   struct Status {
     uint32_t revision = 0;  // of the tables of the primary datacenter
@@ -32,7 +33,16 @@ class Replicator {
   void measure(env::MetricPage& page) const;
 
  private:
+  using Step = std::function<bool(const auth::Tables& own, auth::Change& change)>;
+  using Done = Function<void(Result<>)>;
+
+  void on_access() override { hash_secrets(); }
+  void hash_secrets();
+  // Commits steps until one returns false, or until this member no longer leads.
+  void change_tables(Step step, Done done);
   void fetch();
+  void on_fetched(const std::string& token, Result<Reply> reply);
+  void revoke_copy(const Error& refusal);
   Result<> take(Result<Reply> reply);
   void apply_tables();
   void apply_keys();
@@ -45,6 +55,8 @@ class Replicator {
   std::string tables_version_;
   std::string keys_version_;
   Status status_;
+  bool is_hashing_ = false;
+  bool warned_of_open_access_ = false;
   Instant current_at_;  // the end of the last complete round, or the start of the leadership
   WaitPtr request_;
   env::Timer timer_;
