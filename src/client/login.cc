@@ -99,6 +99,11 @@ bool Login::is_refusal(const Error& error) {
 
 bool Login::is_denial(const Error& error) { return error.message.ends_with(kDenied); }
 
+bool Login::is_loss_of_access(const Error& error) {
+  const auto has = [&](std::string_view text) { return error.message.contains(text); };
+  return has(kDenied) || has(kWrongPassword) || has(kNoPassword) || std::ranges::any_of(kRefusals, has);
+}
+
 void Login::on_refused(uint64_t token) {
   if (token != token_ || asking_) return;
   ready_ = false;

@@ -42,6 +42,8 @@ class Login {
   static bool is_refusal(const Error& error);
   // Whether a request or a watch was refused because its caller lacks a right.
   static bool is_denial(const Error& error);
+  // Whether a call has failed for its rights, its token or its password, after the logins that the Api tries itself.
+  static bool is_loss_of_access(const Error& error);
   // Reports that a server rejected this token, so that the next request gets a new token.
   void on_refused(uint64_t token);
 

@@ -6,6 +6,7 @@
 #include <future>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <stop_token>
 #include <utility>
 #include <vector>
@@ -15,6 +16,7 @@
 #include "base/guard.h"
 #include "base/result.h"
 #include "client/cache.h"
+#include "client/login.h"
 #include "library/boot_clock.h"
 #include "library/engine.h"
 #include "library/transaction_state.h"
@@ -49,6 +51,7 @@ struct CacheView {
   client::Table table;
   client::Revision revision = 0;
   Instant confirmed;
+  std::optional<Error> refusal;  // if set, the view is empty and has no revision
 };
 
 // The latest view, written by the loop and read by user threads.
@@ -76,14 +79,23 @@ class CacheFollower {
                 Cancelled cancelled, std::shared_ptr<const OnChanges> on_changes)
       : engine_(engine), latest_(std::move(latest)), cancelled_(std::move(cancelled)),
         on_changes_(std::move(on_changes)), keys_(std::move(keys)),
-        cache_(api, keys_.first, keys_.end, [this](client::CacheUpdate& update) { on_update(update); }) {}
+        cache_(api, keys_.first, keys_.end, [this](client::CacheUpdate& update) { on_update(update); }) {
+    cache_.on_refusal([this](const Error& error) { on_refusal(error); });
+  }
 
   client::Cache& cache() { return cache_; }
 
  private:
   static constexpr size_t kMostUndelivered = size_t{16} << 20;  // bytes of keys and values
 
+  // The first refusal may be that of a watch at a member that is behind. The next one is that of a linearizable read.
+  void on_refusal(const Error& error) {
+    if (was_refused_ && client::Login::is_loss_of_access(error)) latest_->set({.refusal = error});
+    was_refused_ = true;
+  }
+
   void on_update(client::CacheUpdate& update) {
+    was_refused_ = false;
     latest_->set({cache_.table(), cache_.revision(), cache_.confirmed()});
     if (!*on_changes_ || behind_ || (began_ && update.changes.empty())) return;
     if (undelivered_ > kMostUndelivered) {
@@ -124,10 +136,11 @@ class CacheFollower {
   const Cancelled cancelled_;
   const std::shared_ptr<const OnChanges> on_changes_;  // may be an empty function
   const Keys keys_;
-  client::Table delivered_;  // the state after the last update that was passed to the user
-  bool began_ = false;       // an update was passed to the user
-  bool behind_ = false;      // later updates were left out
-  size_t undelivered_ = 0;   // bytes queued for the user's callback
+  client::Table delivered_;   // the state after the last update that was passed to the user
+  bool was_refused_ = false;  // since the last update
+  bool began_ = false;        // an update was passed to the user
+  bool behind_ = false;       // later updates were left out
+  size_t undelivered_ = 0;    // bytes queued for the user's callback
   Guard guard_;
   client::Cache cache_;
 };
@@ -155,6 +168,7 @@ class CacheState {
       return Error{Code::Invalid, fmt::format("the cache has only keys that start with {}, not {}", prefix_, prefix)};
     }
     CacheView view = latest_->get();
+    if (view.refusal) return *view.refusal;
     if (view.revision == 0) return Error{Code::Unavailable, fmt::format("the keys {}* are not read yet", prefix_)};
     return view;
   }

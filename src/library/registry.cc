@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "client/login.h"
 #include "client/picker.h"
 #include "client/registration.h"
 #include "client/registry.h"
@@ -66,6 +67,7 @@ Instance instance_of(client::RosterEntry entry) {
 struct NumberedRoster {
   uint64_t number = 0;
   client::Roster roster;
+  std::optional<Error> lost_access;  // if set, the roster is empty
 
   ServiceView view() const {
     ServiceView view{.number = number, .instances = {}};
@@ -110,8 +112,15 @@ struct LatestInstances {
 void LatestInstances::set(const Result<client::Roster>& found) {
   const std::lock_guard lock(mutex);
   changed.notify_all();
+  // The first refusal may be that of a watch at a member that is behind.
+  const bool is_final = !found && refusal && client::Login::is_loss_of_access(found.error());
   refusal = found ? std::nullopt : std::optional(found.error());
-  if (!found || (current->number != 0 && found->version() == current->roster.version())) return;
+  const bool has_roster = current->number != 0 && !current->lost_access;
+  if (is_final && has_roster) {
+    current =
+        std::make_shared<const NumberedRoster>(NumberedRoster{.number = current->number + 1, .lost_access = refusal});
+  }
+  if (!found || (has_roster && found->version() == current->roster.version())) return;
   current = std::make_shared<const NumberedRoster>(NumberedRoster{current->number + 1, *found});
 }
 
@@ -206,6 +215,7 @@ class ServiceState {
 
   Result<Pick> pick_own(std::optional<std::string_view> key) {
     const auto current = latest_->get();
+    if (current->lost_access) return *current->lost_access;
     if (current->number == 0) return Error{Code::Unavailable, "the registry is not read yet"};
     if (current->roster.usable().size() == 0) {
       return Error{Code::NotFound,
