@@ -25,7 +25,8 @@ NODE_CLIENT = (
     "member_change",
     "member_status",
 )
-API_SEES = (*(f"node/{name}.h" for name in NODE_CLIENT), "store/command.h", "store/types.h", "store/acl.h")
+STORE_TYPES = ("command", "types", "acl", "feature_level", "lease_holder")
+API_SEES = (*(f"node/{name}.h" for name in NODE_CLIENT), *(f"store/{name}.h" for name in STORE_TYPES))
 STATE_SEES = tuple(name for name in API_SEES if name != "node/client.h")
 REGISTRY = ("registry", "mesh", "discovery", "checks", "dns")
 RAFT_TYPES = ("raft/types.h", "raft/message.h")

@@ -34,6 +34,7 @@ std::string encode(const Session& session) {
   wire::JsonWriter out;
   out.open('{').optional("name", session.name).field("node", session.node).optional("ttl", session.ttl);
   out.optional("node_checks", session.node_checks).optional("service_checks", session.service_checks);
+  out.optional("subject", session.subject).optional("address", session.address);
   return finish_with(out, session.release);
 }
 
@@ -54,7 +55,9 @@ SessionPtr decode_session(registry::Source source, std::string_view value) {
                   .release = read_release(in),
                   .node_checks = in["node_checks"].texts(),
                   .service_checks = in["service_checks"].texts(),
-                  .source = std::move(source)};
+                  .source = std::move(source),
+                  .subject = in["subject"].text(),
+                  .address = in["address"].text()};
   if (!document.check() || !session.within_limits()) return nullptr;
   if (session.id.empty() || session_key(session.id) != session.source.key) return nullptr;
   return std::make_shared<const Session>(std::move(session));

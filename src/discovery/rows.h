@@ -48,6 +48,9 @@ struct Session {
   registry::Texts node_checks;
   registry::Texts service_checks;
   registry::Source source;
+  // The client that has created the session, as in store::LeaseHolder. A session without a TTL has no lease for them.
+  std::string subject{};
+  std::string address{};
 
   // The ids of both lists.
   registry::Texts checks() const;

@@ -218,6 +218,7 @@ void Observer::note_session(const store::Command& command, const store::Store& s
   using What = verify::SessionEntry::What;
   verify::SessionEntry entry{.after = truth_.revision(), .changed = changed, .when = scheduler_.now()};
   if (const auto* txn = std::get_if<store::ZnodeTxn>(&command.body)) {
+    if (txn->operations.empty()) return;  // only records a login
     entry.what = What::Write;
     entry.session = command.header.session.value;
     entry.generation = command.header.attach_generation;

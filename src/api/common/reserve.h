@@ -17,8 +17,13 @@ int64_t reserve_of(int64_t quota_bytes);
 struct ReserveUser {
   std::string subject;  // auth/judge.h
   node::Requester requester;
+  std::string remote{};
 
-  node::Caller caller() const { return node::Caller::of(subject, requester); }
+  node::Caller caller() const {
+    node::Caller out = node::Caller::of(subject, requester);
+    out.remote = remote;
+    return out;
+  }
 };
 
 // Proposes `body`, which is a Txn or a LeaseGrant. A command that the alarm NOSPACE has refused is proposed again with

@@ -46,6 +46,7 @@ struct Request {
   Credentials credentials;
   Clearance clearance;  // the Gate sets this field and the next
   Author author;
+  std::string holder_address{};  // the client's, if a new session may store its holder (store::kFeatureOfHolders)
 };
 
 // Both parse a parameter as Go does. The error is Invalid, with `message`.

@@ -24,6 +24,7 @@
 #include "discovery/configured.h"
 #include "discovery/reaper.h"
 #include "discovery/registration.h"
+#include "store/feature_level.h"
 
 namespace witan::api::consul {
 namespace {
@@ -127,6 +128,10 @@ class Server::Impl final : public HttpHandler {
     if (gate_.access().audits()) request.credentials.remote = http_.remote(key);
     if (const Result<> allowed = is_for_acls ? check_origin(http, http_.peer(key)) : Result<>(); !allowed) {
       return conclude(key, route, request, allowed.error());
+    }
+    const bool opens_session = context_.member != nullptr && route.path == "/v1/session/create";
+    if (opens_session && context_.member->view().feature_level >= store::kFeatureOfHolders) {
+      request.holder_address = http_.remote(key);
     }
     if (is_forwarded) return upstream_->forward(http_, key, http, *routed);
     if (federation_) {

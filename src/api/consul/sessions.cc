@@ -9,6 +9,7 @@
 #include "base/planted.h"
 #include "discovery/entries.h"
 #include "discovery/registration.h"
+#include "store/lease_holder.h"
 
 namespace witan::api::consul {
 namespace {
@@ -84,6 +85,10 @@ Result<Reply> create_session(const Request& request, Draft& draft) {
   const std::string own_node = agent_node(draft.view(), request.caller).name;
   const registry::Texts checks = session.checks();
   session.node = node_of_session(session, request, draft.view());
+  if (!request.holder_address.empty()) {
+    session.subject = request.clearance.subject.substr(0, store::LeaseHolder::kMaxSubject);
+    session.address = request.holder_address.substr(0, store::LeaseHolder::kMaxAddress);
+  }
   do {
     const uint64_t high = draft.rng().next();
     session.id = uuid_text(high, draft.rng().next());

@@ -41,7 +41,11 @@ class Service {
   // Valid as long as Transport::subject().
   node::Caller caller(CallKey call) const { return node::Caller::of(transport_.subject(call)); }
   // The same for a write, which is dropped if the call ends before the write has left the member (core P6).
-  node::Caller writer(CallKey call) { return node::Caller::of(transport_.subject(call), transport_.requester(call)); }
+  node::Caller writer(CallKey call) {
+    node::Caller out = node::Caller::of(transport_.subject(call), transport_.requester(call));
+    out.remote = transport_.remote(call);
+    return out;
+  }
   WatchHub& watches() { return watches_; }
   const Options& options() const { return options_; }
   const Logger& log() const { return log_; }

@@ -4,6 +4,8 @@
 #include <utility>
 #include <variant>
 
+#include "store/feature_level.h"
+
 namespace witan::api::zookeeper {
 namespace {
 
@@ -85,6 +87,7 @@ void Connection::flush() {
     begin_waiting();
   }
   if (requests_ != nullptr) requests_->resume();
+  announce_login();
   if (input_ended_ && is_idle()) close("the client has closed its side");
   if (replies_.closed()) close(replies_.close_reason());
   if (Chain out = replies_.take_output(); !out.empty()) socket_->write(std::move(out));
@@ -172,7 +175,7 @@ void Connection::on_connect(std::string_view packet) {
   stage_ = Stage::Opening;
   const auto* attach = std::get_if<store::SessionAttach>(&step);
   const store::Body body = attach != nullptr ? store::Body(*attach) : store::Body(std::get<store::SessionOpen>(step));
-  context_.client.propose(node::Caller(), body,
+  context_.client.propose({.remote = socket_->peer().remote}, body,
                           guard_.wrap([this](const node::Outcome& outcome) { on_session_outcome(outcome); }));
 }
 
@@ -200,6 +203,18 @@ void Connection::open(const Session& session) {
 void Connection::refuse_session() {
   replies_.send_connect_response(session_refused(with_read_only_ ? std::optional(context_.read_only) : std::nullopt));
   close("the session has expired or the password is wrong");
+}
+
+// Each transaction records its subject as the holder of its session. The empty transaction does so for a client that
+// only reads. Its outcome is ignored, because the client must not lose its connection for it.
+void Connection::announce_login() {
+  if (has_announced_login_ || stage_ != Stage::Open || !context_.access.judge().identifies_callers()) return;
+  const std::string_view subject = authentication_.identities().subject();
+  if (subject.empty() || session_.read_only) return;
+  if (context_.client.view().feature_level < store::kFeatureOfHolders) return;
+  has_announced_login_ = true;
+  const node::Caller caller{.session = session_.id, .generation = session_.generation, .principals = {subject}};
+  context_.client.propose(caller, store::ZnodeTxn(), [](const node::Outcome& /*outcome*/) {});
 }
 
 // ---- requests in order --------------------------------------------------------------------------

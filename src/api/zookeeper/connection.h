@@ -74,6 +74,7 @@ class Connection final : private env::ConnectionHandler {
   void on_session_outcome(const node::Outcome& outcome);
   void open(const Session& session);
   void refuse_session();
+  void announce_login();
 
   // ---- requests in order
   void on_packet(std::string_view packet);
@@ -103,6 +104,7 @@ class Connection final : private env::ConnectionHandler {
   bool paused_ = false;          // reading is paused
   bool with_read_only_ = false;  // the client's connect request had the read-only byte
   bool is_new_session_ = false;
+  bool has_announced_login_ = false;
   bool has_secret_password_ = false;  // see has_secret_password()
   env::TimerId timer_ = 0;
   Guard guard_;
