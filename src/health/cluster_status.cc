@@ -59,6 +59,9 @@ std::string member_json(const ClusterStatus& cluster, const MemberStatus& member
       cluster.lag(member), member.revision, member.size, member.in_use, member.quota,
       clock ? fmt::format("{}", *clock) : "null");
   if (member.certificate_left_s) out += fmt::format(R"(,"certificate_expires_in_s":{})", *member.certificate_left_s);
+  if (!member.unprotected_peer_port.empty()) {
+    out += R"(,"unprotected_peer_port":)" + json_string(member.unprotected_peer_port);
+  }
   if (member.feature_level == 0) return out + '}';
   return out + fmt::format(R"(,"witan_version":{},"commit":{},"feature_level":{},"max_feature_level":{}}})",
                            json_string(member.witan_version), json_string(member.commit), member.feature_level,
@@ -95,6 +98,26 @@ void add_member_problems(const ClusterStatus& cluster, std::vector<std::string>&
     }
   }
   out.insert(out.end(), errors.begin(), errors.end());
+}
+
+bool is_on_trial(const ClusterStatus& cluster) {
+  return std::ranges::any_of(cluster.members, &MemberStatus::access_trial);
+}
+
+void add_access_warnings(const ClusterStatus& cluster, std::vector<std::string>& out) {
+  if (is_on_trial(cluster)) {
+    out.emplace_back("access control is on trial and denies nothing; see `witan auth trial report`");
+  }
+  std::vector<std::string> ports;
+  for (const MemberStatus& member : cluster.members) {
+    if (member.unprotected_peer_port.empty()) continue;
+    ports.push_back(fmt::format("{} ({})", name_of(member), member.unprotected_peer_port));
+  }
+  if (ports.empty()) return;
+  out.push_back(fmt::format(
+      "the peer port of {} is unprotected: any process that reaches it can read and change all data. Make a key with "
+      "`witan key FILE` and restart all members together with --cluster-key-file FILE, or use --peer-cert-file",
+      fmt::join(ports, ", ")));
 }
 
 }  // namespace
@@ -172,6 +195,7 @@ std::vector<std::string> warnings_of(const ClusterStatus& cluster) {
         "a certificate of {} expires in {}", name_of(member),
         left_s < 2 * kDay_s ? fmt::format("{} minutes", left_s / 60) : fmt::format("{} days", left_s / kDay_s)));
   }
+  add_access_warnings(cluster, out);
   return out;
 }
 
@@ -214,6 +238,7 @@ std::string json_of(const ClusterStatus& cluster) {
   out += R"(],"complaints":)" + json_list(problems);
   if (const auto warnings = warnings_of(cluster); !warnings.empty()) out += R"(,"warnings":)" + json_list(warnings);
   if (const auto advice = advice_for(cluster); !advice.empty()) out += R"(,"advice":)" + json_list(advice);
+  if (is_on_trial(cluster)) out += R"(,"access_trial":true)";
   if (cluster.voters() > 0) {
     out += fmt::format(R"(,"voters":{},"failures_survived":{})", cluster.voters(), cluster.failures_survived());
   }

@@ -39,9 +39,11 @@ struct MemberStatus {
   uint32_t max_feature_level = 0;
   // The time until the first of its certificates and authorities expires, by this machine's clock; none: no TLS.
   std::optional<int64_t> certificate_left_s = {};
-  bool refuses_caller = false;  // `error` is a refusal of access control
-  double slow_syncs = 0;        // the share of the last writes of its log that were slow
-  bool listed = true;           // false: an endpoint that is not in the list of members, or there is no list
+  bool refuses_caller = false;             // `error` is a refusal of access control
+  double slow_syncs = 0;                   // the share of the last writes of its log that were slow
+  bool listed = true;                      // false: an endpoint that is not in the list of members, or there is no list
+  bool access_trial = false;               // access control is on trial
+  std::string unprotected_peer_port = {};  // its number; empty: there is no such risk
 
   bool answers() const { return error.empty(); }
   bool serves() const { return answers() && refusal.empty(); }
@@ -72,8 +74,8 @@ std::string clock_text(int64_t ms);
 
 // Problems of the cluster, one sentence each; empty if the cluster is healthy.
 std::vector<std::string> problems_of(const ClusterStatus& cluster);
-// Risks, which do not change the condition: a certificate that expires within 30 days, a slow disk, and an even number
-// of voters.
+// Risks, which do not change the condition: a certificate that expires within 30 days, a slow disk, an even number of
+// voters, an unprotected peer port, and a trial of access control.
 std::vector<std::string> warnings_of(const ClusterStatus& cluster);
 // The next steps for an operator after a lost quorum or an alarm.
 std::vector<std::string> advice_for(const ClusterStatus& cluster);

@@ -60,5 +60,27 @@ TEST(Verdict, SlowDiskIsAWarning) {
   EXPECT_THAT(problems_of(cluster), IsEmpty());
 }
 
+TEST(Verdict, UnprotectedPeerPortOnLoopbackIsNamedOnlyUnderAccessControl) {
+  const std::string local = "\nwitan_peer_port_unprotected{reach=\"machine\",port=\"2380\"} 1\n";
+  const std::string open = "witan_peer_port_unprotected{reach=\"network\",port=\"8300\"} 1\n";
+  ClusterStatus cluster = with_clocks({0, 0, 0});
+  read_metrics({.text = local + "witan_access_enabled 0\n"}, cluster.members[0]);
+  read_metrics({.text = local + "witan_access_enabled 1\n"}, cluster.members[1]);
+  read_metrics({.text = local + open}, cluster.members[2]);
+  EXPECT_THAT(warnings_of(cluster), ElementsAre(HasSubstr("of n2 (2380), n3 (8300) is unprotected")));
+  EXPECT_EQ(condition_of(cluster), Condition::Healthy);
+}
+
+TEST(Verdict, TrialOfAccessControlIsOneWarning) {
+  ClusterStatus cluster = with_clocks({0, 0, 0});
+  read_metrics({.text = "\nwitan_access_trial 0\n"}, cluster.members[0]);
+  read_metrics({.text = "\n"}, cluster.members[1]);
+  EXPECT_THAT(warnings_of(cluster), IsEmpty());
+  for (MemberStatus& member : cluster.members) read_metrics({.text = "\nwitan_access_trial 1\n"}, member);
+  EXPECT_THAT(warnings_of(cluster), ElementsAre(HasSubstr("witan auth trial report")));
+  EXPECT_THAT(json_of(cluster), HasSubstr(R"("access_trial":true)"));
+  EXPECT_EQ(condition_of(cluster), Condition::Healthy);
+}
+
 }  // namespace
 }  // namespace witan::health

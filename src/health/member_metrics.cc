@@ -51,6 +51,15 @@ std::optional<int64_t> certificate_left_s(const MetricsAnswer& answer) {
   return least;
 }
 
+// A port on loopback is a risk only under access control, because otherwise the client ports are just as open.
+std::string_view unprotected_peer_port(std::string_view page) {
+  const auto port_within = [page](std::string_view reach) {
+    return between(page, fmt::format("\nwitan_peer_port_unprotected{{reach=\"{}\",port=\"", reach), '"');
+  };
+  if (const std::string_view port = port_within("network"); !port.empty()) return port;
+  return metric(page, "witan_access_enabled") == 1 ? port_within("machine") : std::string_view();
+}
+
 }  // namespace
 
 void read_metrics(const MetricsAnswer& answer, MemberStatus& status) {
@@ -60,6 +69,8 @@ void read_metrics(const MetricsAnswer& answer, MemberStatus& status) {
   status.feature_level = level_in(answer.text, "witan_feature_level");
   status.max_feature_level = level_in(answer.text, "witan_max_feature_level");
   status.slow_syncs = metric(answer.text, "witan_disk_slow_sync_ratio").value_or(0);
+  status.access_trial = metric(answer.text, "witan_access_trial") == 1;
+  status.unprotected_peer_port = unprotected_peer_port(answer.text);
   status.clock_ms = clock_difference_ms(answer);
   status.certificate_left_s = certificate_left_s(answer);
 }

@@ -55,6 +55,7 @@ constexpr Metric kLevel{"witan_feature_level", Gauge, "The feature level of the 
 constexpr Metric kMaxLevel{"witan_max_feature_level", Gauge, "The highest feature level that this member accepts."};
 constexpr Metric kVoters{"witan_members", Gauge, "Members of the cluster by their role."};
 constexpr Metric kAlarms{"witan_alarms", Gauge, "Active alarms of all members."};
+constexpr Metric kAccessEnabled{"witan_access_enabled", Gauge, "1 while access control is on."};
 constexpr Metric kClock{"witan_clock_seconds", Gauge,
                         "This member's clock at the time of this request, in seconds since the Unix epoch."};
 
@@ -108,6 +109,7 @@ void StateMachine::measure(env::MetricPage& page) const {
   add(kLevel, store_->level());
   add(kMaxLevel, options_.max_feature_level);
   add(kAlarms, status.alarms.size());
+  add(kAccessEnabled, store_->access()->settings.enabled ? 1 : 0);
   page.add(kClock, static_cast<double>(loop_.wall().ms) / 1000);
   times_.measure(page);
   read_executor_.prefixes().report(loop_.now(), "", page.activity.reads);
