@@ -20,6 +20,7 @@ import harness
 import library_package
 import placements
 import task_queues
+import zk_client as zk
 from consul_server import eventually
 
 pytestmark = pytest.mark.long
@@ -27,7 +28,7 @@ pytestmark = pytest.mark.long
 ORDERS = 20
 MARKUP = "<img src=x onerror=\"document.title='taken'\"><script>document.title='taken'</script>"
 PAGES = ("cluster", "load", "keys", "services", "sessions", "locks", "groups", "tasks", "placements", "configurations")
-PAGES += ("intentions", "datacenters")
+PAGES += ("intentions", "access", "nodes", "datacenters")
 ENTER, TAB, ESCAPE = "\ue007", "\ue004", "\ue00c"
 
 
@@ -357,7 +358,7 @@ def test_command_of_an_empty_page_fills_the_page(page, make_consul, tmp_path):
     (tmp_path / "FILE").write_text("1")
     environment = access.clean_environment(CONSUL_HTTP_ADDR=server.consul_listen)
     with contextlib.ExitStack() as stack:
-        for name in PAGES[2:-1]:
+        for name in PAGES[2:-2]:
             page.open(server.endpoint, name + ("?filter=example" if name == "locks" else ""))
             if name == "locks":  # the command of the page Sessions holds this lock already
                 page.sees("/locks/example lock")
@@ -438,3 +439,66 @@ def test_login_gives_exactly_the_users_rights_over_tls(page, tmp_path):
         page.open(address, "cluster", "https").type("[name=token]", "unknown", ENTER).sees("The token is unknown")
         page.type("[name=token]", callers.consul_token("ops", 'operator = "read"').token, ENTER).sees("Healthy")
         page.click("Log out").sees("Continue without a login")
+
+
+def open_as(page, caller, name):
+    page.open(caller.server.endpoint)
+    page.driver.execute_script("sessionStorage.setItem('witan-token', arguments[0])", caller.token)
+    return page.open(caller.server.endpoint, name)
+
+
+def test_holders_of_locks_are_named_and_ended_after_a_confirmation(page, tmp_path):
+    with access.secured(tmp_path) as callers, callers.new("carol", b"/zk").zookeeper() as zookeeper:
+        leases = []
+        for name in ("alice", "<b>bob"):
+            user = callers.new(name, b"/locks/")
+            lease = user.call("LeaseGrant", TTL=600).ID
+            user.put(b"/locks/report/%x" % lease, lease=lease)
+            leases.append(f"{lease:x}")
+        zookeeper.value(zk.create("/zk"))
+        zookeeper.value(zk.create("/zk/lock-", b"indexer", flags=3))
+        team = callers.consul_token("team", 'key "job" { policy = "write" } session_prefix "" { policy = "write" }')
+        session = team.consul("PUT", "session/create", {"Name": "backup"}).json["ID"]
+        assert team.consul("PUT", f"kv/job?acquire={session}").json
+
+        open_as(page, callers.root, "sessions").sees("user alice", "user carol", f"token {team.accessor}")
+        picture(page, "holders-sessions")
+        page.click("Locks").sees(f"holds {leases[0]} user alice 127.0.0.1:", f"waits {leases[1]} user <b>bob")
+        page.sees("user carol 127.0.0.1:", f"token {team.accessor} 127.0.0.1:")
+        picture(page, "holders")
+        page.click(f"End {leases[0]}").sees("user alice", within="dialog")
+        picture(page, "holders-end")
+        page.click("Back")
+        assert callers.root.call("LeaseTimeToLive", ID=int(leases[0], 16)).TTL > 0
+        page.click(f"End {leases[0]}").click("End the lease").sees(f"holds {leases[1]}")
+        page.click(f"End {zookeeper.session:x}").click("End the session").sees_no("carol")
+        page.click("Cluster").sees("Healthy", "is unprotected", "--cluster-key-file")
+        picture(page, "unprotected")
+
+        open_as(page, team, "locks").click(f"End {session}").click("End the session").sees_no("/consul/job")
+        open_as(page, team, "keys?prefix=/consul/").click("job").click("Edit").type("textarea", "new").click("Save")
+        eventually(lambda: team.consul("GET", "kv/job?raw").text == "new")
+
+
+def test_nodes_and_access_have_filters_and_links(page, tmp_path):
+    with access.secured(tmp_path) as callers:
+        root = callers.root
+        for start in range(0, 2000, 50):
+            nodes = [{"Node": f"host-{n}", "Address": "127.0.0.1"} for n in range(start, start + 50)]
+            assert root.consul("PUT", "txn", [{"Node": {"Verb": "set", "Node": node}} for node in nodes]).status == 200
+        failing = {"Node": "web-7", "Address": "127.0.0.7", "NodeMeta": {"rack": MARKUP}, "Service": {"Service": "web"}}
+        root.consul("PUT", "catalog/register", failing | {"Check": {"Name": "disk", "Output": "no space left"}})
+        open_as(page, root, "nodes").sees("200 of 2,002 are shown", "no space left", MARKUP)
+        assert page.rows()[0].startswith("critical web-7")
+        picture(page, "nodes")
+        page.click("web-7").sees("Node web-7").click("web").sees("Service web")
+        page.click("Nodes").sees("host-0").type("input[type=search]", "HOST-999", ENTER).sees("host-999")
+
+        root.add_user("alice", b"/app/")
+        team = callers.consul_token("team", f'# {MARKUP}\r\nkey_prefix "team/" {{ policy = "write" }}')
+        page.click("Access").sees("alice password alice").click("alice").sees("readwrite prefix /app/")
+        picture(page, "roles")
+        page.click("Tokens").sees(f"{team.accessor} team global never")
+        picture(page, "tokens")
+        page.click("team").sees(f'{MARKUP} key_prefix "team/"')
+        picture(page, "policies")

@@ -55,6 +55,10 @@ CALLS = [
     ("write", put(b"/consul/own") | {"conditions": [{"key": b64(SECRET), "exists": True}]}),
     *(("recipes", {"kind": kind}) for kind in ("locks", "groups", "queues", "placements", "configurations")),
     ("services", {}),
+    ("nodes", {}),
+    ("instances", {"node": "secret"}),
+    ("end_session", {"kind": "zookeeper", "id": "1"}),
+    *(("access", {"kind": kind}) for kind in ("users", "roles", "tokens", "policies")),
     ("intentions", {}),
     ("datacenters", {}),
     ("instances", {"service": "web"}),
@@ -75,7 +79,7 @@ def check_that_secrets_are_kept(address, token, etcd):
     for name, body in CALLS:
         answer = ask(address, name, body, token)
         assert b"secret" not in decoded(answer), (name, body)
-        assert answer.status == 403 or name not in ("load", "history", "count", "write"), (name, body)
+        assert answer.status == 403 or name not in ("load", "history", "count", "write", "end_session"), (name, body)
     assert etcd.value(SECRET) == b"secret"
 
 
@@ -91,6 +95,7 @@ def test_no_call_shows_or_changes_a_key_without_the_right(tmp_path):
         root.consul("PUT", "catalog/register", {"Node": "secret", "Address": "::1", "Service": {"Service": "web"}})
         root.consul("PUT", "session/create", {"Name": "secret", "Node": "secret", "Checks": []})
         root.consul("PUT", "connect/intentions/exact?source=secret&destination=web", {"Action": "deny"})
+        root.add_user("secret", SECRET)
         alice = callers.new("alice", b"/consul/")
         for address in (server.endpoint, server.consul_listen):
             for token in (
@@ -104,7 +109,7 @@ def test_no_call_shows_or_changes_a_key_without_the_right(tmp_path):
             for name, body in CALLS
             if name != "write" and b"secret" in decoded(ask(server.consul_listen, name, body, root.token))
         }
-        without_secrets = {"visitor", "login", "cluster", "count", "write", "services", "datacenters"}
+        without_secrets = {"visitor", "login", "cluster", "count", "write", "services", "datacenters", "end_session"}
         assert shown == {name for name, _ in CALLS} - without_secrets
 
         assert ask(server.endpoint, "cluster").status == 403

@@ -123,9 +123,12 @@ export async function write(conditions: Condition[], changes: Change[], space: S
   return (await sendWrite(body)).succeeded;
 }
 
-export async function sendWrite(body: object): Promise<{ succeeded: boolean }> {
+export const sendWrite = (body: object): Promise<{ succeeded: boolean }> => sendChange("write", body);
+
+/** A call that may take effect although its answer is lost. */
+export async function sendChange<T>(name: string, body: object): Promise<T> {
   try {
-    return await call("write", body);
+    return await call<T>(name, body);
   } catch (error) {
     if (!(error instanceof Failure) || error.status !== 0) throw error;
     throw new Failure(0, "the member has not answered: the change may still take effect");

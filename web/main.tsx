@@ -5,6 +5,7 @@ import { call, setToken, storedToken, useLink } from "./api";
 import { visible } from "./bytes";
 import { time } from "./format";
 import { useLive } from "./live";
+import { AccessPage } from "./pages/access";
 import { ClusterPage } from "./pages/cluster";
 import { ConfigurationsPage } from "./pages/configurations";
 import { DatacentersPage } from "./pages/datacenters";
@@ -14,6 +15,7 @@ import { KeysPage } from "./pages/keys";
 import { LoadPage } from "./pages/load";
 import { GroupsPage, LocksPage } from "./pages/locks";
 import { Login } from "./pages/login";
+import { NodesPage } from "./pages/nodes";
 import { PlacementsPage } from "./pages/placements";
 import { ServicesPage } from "./pages/services";
 import { SessionsPage } from "./pages/sessions";
@@ -34,6 +36,7 @@ const PAGES: Page[] = [
   { name: "load", title: "Load", View: LoadPage, needsKeys: true },
   { name: "keys", title: "Keys", View: KeysPage, needsKeys: true },
   { name: "services", title: "Services", View: ServicesPage },
+  { name: "nodes", title: "Nodes", View: NodesPage },
   { name: "intentions", title: "Intentions", View: IntentionsPage },
   { name: "datacenters", title: "Datacenters", View: DatacentersPage },
   { name: "sessions", title: "Sessions", View: SessionsPage },
@@ -42,10 +45,12 @@ const PAGES: Page[] = [
   { name: "tasks", title: "Tasks", View: TasksPage, needsKeys: true },
   { name: "placements", title: "Placements", View: PlacementsPage, needsKeys: true },
   { name: "configurations", title: "Configurations", View: ConfigurationsPage, needsKeys: true },
+  { name: "access", title: "Access", View: AccessPage },
 ];
 
 interface Visitor {
   access_control: boolean;
+  access_trial?: boolean;
   user?: string;
   endpoint?: string;
   confined_to?: string;
@@ -165,6 +170,11 @@ function App(): JSX.Element {
       <main ref={main} tabIndex={-1}>
         <LinkState />
         {!visitor && error && error.status !== 0 && <Notice tone="bad">{sentence(error.message)}</Notice>}
+        {visitor?.access_trial && (
+          <Notice tone="warn">
+            Access control is on trial and denies nothing; see <code>witan auth trial report</code>.
+          </Notice>
+        )}
         {visitor?.confined_to && section?.needsKeys && (
           <Notice tone="plain">
             Without access control, Consul's port shows only the keys below <code>{visitor.confined_to}</code>. The

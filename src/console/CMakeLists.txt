@@ -21,9 +21,10 @@ set_target_properties(witan_console_files PROPERTIES CXX_COMPILER_LAUNCHER "")
 
 witan_module(
   NAME console
-  SOURCES browser.cc call.cc catalog.cc cluster.cc console.cc key_reads.cc key_writes.cc mesh.cc recipes.cc report.cc
-          sessions.cc survey.cc walk.cc
-  HEADERS browser.h call.h cluster.h console.h options.h report.h survey.h walk.h testing/test_console.h
+  SOURCES access.cc browser.cc call.cc catalog.cc cluster.cc console.cc entry_rules.cc holders.cc key_reads.cc
+          key_writes.cc mesh.cc recipes.cc report.cc session_end.cc sessions.cc survey.cc walk.cc
+  HEADERS browser.h call.h cluster.h console.h entry_rules.h holders.h options.h report.h survey.h walk.h
+          testing/test_console.h
   TESTS console_test.cc
   DEPS base env auth store wire health registry mesh api/common discovery
   TEST_DEPS env/testing

@@ -1,5 +1,7 @@
 #include "console/call.h"
 
+#include <variant>
+
 #include <absl/strings/escaping.h>
 #include <fmt/format.h>
 
@@ -45,12 +47,21 @@ Error error_of(const store::Failure& failure) {
     case RevisionCompacted: return {Code::OutOfRange, "the history of this revision was compacted"};
     case RevisionInFuture: return {Code::OutOfRange, "this member has not reached that revision"};
     case KeyNotFound: return {Code::NotFound, "the key does not exist"};
+    case LeaseNotFound: return {Code::NotFound, "the lease or session has ended already"};
     case NoSpace: return {Code::Exhausted, "the memory quota is reached: delete keys, or raise memory-quota"};
     case QuotaExceeded: return {Code::Exhausted, "a quota of ZooKeeper is reached"};
     case CorruptCluster: return {Code::Unavailable, "the alarm CORRUPT stops all writes: restore a backup"};
     default:
       return {Code::Invalid, fmt::format("the store refuses the request ({})", static_cast<int>(failure.reason))};
   }
+}
+
+Result<> result_of(const node::Outcome& outcome) {
+  if (const auto* refused = std::get_if<node::NotApplied>(&outcome)) return std::unexpected(error_of(*refused));
+  const auto* const done = std::get_if<node::Done>(&outcome);
+  if (done == nullptr) return fail(Code::Unknown, "the cluster has not answered: the change may still take effect");
+  if (done->reply.failure) return std::unexpected(error_of(done->reply.failure));
+  return {};
 }
 
 Result<const discovery::View*> view_of(const Context& context) {

@@ -10,6 +10,7 @@
 #include "auth/rights.h"
 #include "base/function.h"
 #include "base/result.h"
+#include "console/entry_rules.h"
 #include "console/options.h"
 #include "env/turns.h"
 #include "node/client.h"
@@ -19,6 +20,8 @@ namespace witan::console {
 
 class Cluster;
 class Surveyor;
+
+inline constexpr size_t kShownDescription = 256;  // bytes
 
 // Outlives all calls.
 struct Context {
@@ -40,8 +43,14 @@ struct Visitor {
   // Without access control, the Consul port shows no more keys than Consul's API does. Otherwise empty.
   std::string confined_to;
   node::Requester requester{};
+  uint32_t owner = 0;  // see auth::Standing
+  // Has come through Consul's port, or with a token of Consul. Only then do Consul's rules allow a change or a KV
+  // entry, so that `default_policy = "allow"` does not open the etcd port.
+  bool is_consul_client = false;
+  EntryRules entries{};
 
   node::Caller caller() const { return node::Caller::of(subject, requester); }
+  // The right on keys, without `entries`.
   bool may(auth::Verb verb, const store::KeyRange& range) const {
     return rights->allows(auth::Resource::Key, verb, {.begin = range.begin, .end = range.end});
   }
@@ -54,7 +63,7 @@ struct Call {
   Context& context;
   const Visitor visitor;
   const wire::JsonDocument document;
-  std::string target;  // the key or prefix, for the audit log
+  std::string target;  // the keys or the session, for the audit log
   // The answer is an open object, to which the endpoint adds its fields.
   wire::JsonWriter out;
   // Must be called once, unless the endpoint returns an error. Error: Refused stands for a missing right.
@@ -74,6 +83,8 @@ Error denied(std::string_view what);
 // Converts a refusal of the member, or a failure of the store.
 Error error_of(const node::NotApplied& refusal);
 Error error_of(const store::Failure& failure);
+// Success means that `outcome` is a node::Done without a failure.
+Result<> result_of(const node::Outcome& outcome);
 
 // ---- Endpoints. Each reads its fields before it returns.
 Result<> list_folder(const CallPtr& call);
@@ -86,7 +97,10 @@ Result<> write_keys(const CallPtr& call);
 Result<> list_recipes(const CallPtr& call);
 Result<> list_services(const CallPtr& call);
 Result<> list_instances(const CallPtr& call);
+Result<> list_nodes(const CallPtr& call);
 Result<> list_sessions(const CallPtr& call);
+Result<> end_session(const CallPtr& call);
+Result<> list_access(const CallPtr& call);
 Result<> list_datacenters(const CallPtr& call);
 Result<> list_intentions(const CallPtr& call);
 Result<> show_cluster(const CallPtr& call);

@@ -1,4 +1,5 @@
-// The endpoints for services and their instances. Both read a snapshot of the registry's catalog in slices.
+// The endpoints for services, their instances, and nodes. All read a snapshot of the registry's catalog in slices.
+#include <algorithm>
 #include <array>
 #include <memory>
 #include <string>
@@ -16,7 +17,7 @@ namespace {
 
 constexpr size_t kInstancesPerTurn = 512;  // 1 ms
 constexpr size_t kShownEntries = 200;
-constexpr size_t kShownChecks = 16;  // of an instance
+constexpr size_t kShownChecks = 16;  // of an instance or a node
 
 using registry::Status;
 constexpr Status kWorstFirst[] = {Status::Critical, Status::Warning, Status::Passing};
@@ -63,27 +64,60 @@ void write_summary(wire::JsonWriter& out, const ServiceSummary& service) {
   out.close('}');
 }
 
-void write_instance(wire::JsonWriter& out, const registry::Instance& instance) {
-  const registry::Service& service = *instance.service;
-  out.open('{').field("id", service.id).field("node", service.node).field("address", instance.address());
-  out.field("port", service.port).field("zone", service.zone).field("tags", service.tags);
-  out.field("status", status_name(instance.status())).key("checks").open('[');
+void write_checks(wire::JsonWriter& out, const std::vector<registry::CheckPtr>& checks) {
+  out.key("checks").open('[');
   size_t written = 0;
   for (const Status status : kWorstFirst) {
-    for (const registry::CheckPtr& check : instance.checks) {
+    for (const registry::CheckPtr& check : checks) {
       if (check->status != status || ++written > kShownChecks) continue;
       out.open('{').field("name", check->name.empty() ? check->id : check->name).field("status", status_name(status));
       out.field("output", std::string_view(check->output).substr(0, registry::kMaxOutput)).close('}');
     }
   }
-  out.close(']').close('}');
+  out.close(']');
 }
 
-// Calls `visit` for each instance of `service` that the visitor may see; an empty name selects all services.
-Result<> visit_instances(const CallPtr& call, const std::string& service,
+void write_instance(wire::JsonWriter& out, const registry::Instance& instance) {
+  const registry::Service& service = *instance.service;
+  out.open('{').field("id", service.id).field("node", service.node).field("address", instance.address());
+  out.field("port", service.port).field("zone", service.zone).field("tags", service.tags);
+  out.field("service", service.name).field("status", status_name(instance.status()));
+  write_checks(out, instance.checks);
+  out.close('}');
+}
+
+struct NodeSummary {
+  registry::NodePtr node;
+  std::vector<registry::CheckPtr> checks;  // of the node itself
+  Status status = Status::Passing;         // the worst of `checks`
+};
+
+NodeSummary summary_of(const registry::Catalog& catalog, const registry::NodePtr& node) {
+  NodeSummary summary{node, catalog.checks_of(node->name, "")};
+  for (const registry::CheckPtr& check : summary.checks) summary.status = std::max(summary.status, check->status);
+  return summary;
+}
+
+void write_node(wire::JsonWriter& out, const NodeSummary& summary) {
+  out.open('{').field("name", summary.node->name).field("address", summary.node->address);
+  out.field("meta", summary.node->meta).field("status", status_name(summary.status));
+  write_checks(out, summary.checks);
+  out.close('}');
+}
+
+// The instances of a service or those on a node. Without a name, all instances.
+struct Selection {
+  std::string service;
+  std::string node;
+};
+
+// Calls `visit` for each selected instance that the visitor may see.
+Result<> visit_instances(const CallPtr& call, const Selection& selection,
                          Function<void(const registry::Catalog&, const registry::ServicePtr&)> visit, Task done) {
   const auto catalog = TRY(view_of(call->context))->catalog().snapshot();
-  call->context.turns.add([catalog, cursor = catalog->service_cursor(service),
+  auto selected =
+      selection.node.empty() ? catalog->service_cursor(selection.service) : catalog->service_cursor_on(selection.node);
+  call->context.turns.add([catalog, cursor = std::move(selected),
                            clearance = discovery::Clearance{call->visitor.rights, call->visitor.subject},
                            visit = std::move(visit), done = std::move(done)]() mutable {
     for (size_t count = 0; count < kInstancesPerTurn && cursor.size() > 0; ++count) {
@@ -121,7 +155,7 @@ Result<> list_services(const CallPtr& call) {
     }
     ++services->open.instances[static_cast<size_t>(catalog.instance(instance).status())];
   };
-  return visit_instances(call, "", visit, [call, services] {
+  return visit_instances(call, {}, visit, [call, services] {
     services->close();
     services->all.write(call->out, write_summary);
     call->finish({});
@@ -129,10 +163,10 @@ Result<> list_services(const CallPtr& call) {
 }
 
 Result<> list_instances(const CallPtr& call) {
-  const std::string service = call->in("service").text();
+  const Selection selection{call->in("service").text(), call->in("node").text()};
   const std::string filter = call->in("filter").text();
   TRY(call->document.check());
-  if (service.empty()) return fail(Code::Invalid, "the name of the service is missing");
+  if (selection.service.empty() == selection.node.empty()) return fail(Code::Invalid, "name a service or a node");
   const auto instances = std::make_shared<ByStatus<registry::Instance>>();
   const auto visit = [instances, filter](const registry::Catalog& catalog, const registry::ServicePtr& one) {
     if (!one->id.contains(filter) && !one->node.contains(filter) && !one->address.contains(filter)) return;
@@ -140,10 +174,31 @@ Result<> list_instances(const CallPtr& call) {
     const Status status = instance.status();
     instances->add(status, std::move(instance));
   };
-  return visit_instances(call, service, visit, [call, instances] {
+  return visit_instances(call, selection, visit, [call, instances] {
     instances->write(call->out, write_instance);
     call->finish({});
   });
+}
+
+Result<> list_nodes(const CallPtr& call) {
+  const std::string filter = absl::AsciiStrToLower(call->in("filter").text());
+  TRY(call->document.check());
+  const auto catalog = TRY(view_of(call->context))->catalog().snapshot();
+  auto step = [call, filter, catalog, cursor = catalog->node_cursor(), nodes = ByStatus<NodeSummary>()]() mutable {
+    for (size_t count = 0; count < kInstancesPerTurn && cursor.size() > 0; ++count) {
+      const registry::NodePtr& node = cursor.take().second;
+      if (!call->visitor.rights->allows(auth::Resource::Node, auth::Verb::Read, node->name)) continue;
+      if (!absl::AsciiStrToLower(node->name).contains(filter) && !node->address.contains(filter)) continue;
+      const NodeSummary summary = summary_of(*catalog, node);
+      nodes.add(summary.status, summary);
+    }
+    if (cursor.size() > 0) return false;
+    nodes.write(call->out, write_node);
+    call->finish({});
+    return true;
+  };
+  call->context.turns.add(std::move(step));
+  return {};
 }
 
 }  // namespace witan::console

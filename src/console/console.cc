@@ -24,6 +24,7 @@ Result<> describe_visitor(const CallPtr& call) {
   call->out.field("access_control", call->context.access.enabled());
   call->out.optional("user", call->visitor.subject.empty() ? "" : auth::describe_subject(call->visitor.subject));
   if (call->visitor.is_user) call->out.optional("endpoint", call->context.options.endpoint);
+  call->out.optional("access_trial", call->context.access.judge().on_trial());
   call->out.optional("confined_to", call->visitor.confined_to);
   call->finish({});
   return {};
@@ -71,7 +72,10 @@ constexpr Endpoint kEndpoints[] = {{"visitor", describe_visitor},
                                    {"recipes", list_recipes},
                                    {"services", list_services},
                                    {"instances", list_instances},
+                                   {"nodes", list_nodes},
                                    {"sessions", list_sessions},
+                                   {"end_session", end_session},
+                                   {"access", list_access},
                                    {"datacenters", list_datacenters},
                                    {"intentions", list_intentions}};
 
@@ -147,14 +151,21 @@ class Console::Impl final : private node::ChangeListener {
     const auto call = std::make_shared<Call>(context_, *visitor, request.body.empty() ? "{}" : request.body);
     call->out.open('{').field("revision", status.revision.value).field("has_leader", status.leader != kNoMember);
     call->finish = [this, &endpoint, &own = *call, done = std::move(done)](const Result<>& result) mutable {
+      audit(endpoint, own, result);
       if (result) return done(response(200, kJsonType, own.out.close('}').take()));
-      if (result.error().code == Code::Refused && endpoint.serve != write_keys) {
-        access_.audit({"console", endpoint.name, own.visitor.subject, own.visitor.remote, own.target,
-                       api::AuditRecord::Outcome::Denied});
-      }
       done(error_response(http_status_of(result.error().code), result.error().message));
     };
     if (Result<> begun = endpoint.serve(call); !begun) call->finish(std::move(begun));
+  }
+
+  // Logs all changes and all refusals.
+  void audit(const Endpoint& endpoint, const Call& call, const Result<>& result) {
+    using Outcome = api::AuditRecord::Outcome;
+    const bool is_denied = !result && result.error().code == Code::Refused;
+    if (!is_denied && endpoint.serve != write_keys && endpoint.serve != end_session) return;
+    const Outcome failure = is_denied ? Outcome::Denied : Outcome::Failed;
+    access_.audit({"console", endpoint.name, call.visitor.subject, call.visitor.remote, call.target,
+                   result ? Outcome::Done : failure});
   }
 
   std::optional<std::string> subject_of(const api::PageRequest& request) {
@@ -173,8 +184,20 @@ class Console::Impl final : private node::ChangeListener {
     Visitor visitor{.subject = std::move(*subject), .remote = request.peer.remote, .rights = standing.rights};
     visitor.is_user = api::is_user(standing);
     visitor.requester = request.requester;
+    visitor.owner = standing.owner;
+    const bool has_token = !auth::accessor_of(visitor.subject).empty() && standing.owner != auth::kAnonymousOwner;
+    visitor.is_consul_client = has_token || request.port == api::PagePort::Consul;
+    visitor.entries = entry_rules_of(visitor);
     if (request.port == api::PagePort::Consul && !access_.enabled()) confine(visitor);
     return visitor;
+  }
+
+  // Root has the right on all keys, and so needs no rules. Only the registry knows the KV root.
+  EntryRules entry_rules_of(const Visitor& visitor) const {
+    const Result<const discovery::View*> view = view_of(context_);
+    if (!view || !visitor.is_consul_client || visitor.rights->is_root()) return {};
+    return {visitor.rights, (*view)->kv_root(),
+            (*view)->options().acl.key_list_policy ? auth::Verb::List : auth::Verb::Read};
   }
 
   // The etcd port may be closed, or may need a certificate, and then the Consul port must not be a way around that.

@@ -41,6 +41,15 @@ Result<store::KeyRange> readable_range(Call& call) {
   return range;
 }
 
+bool may_use_key(const Visitor& visitor, auth::Verb verb, std::string_view key) {
+  return visitor.may(verb, store::KeyRange::single(key)) || visitor.entries.on_key(verb, key);
+}
+
+bool may_count(const Visitor& visitor, std::string_view prefix) {
+  return visitor.may(auth::Verb::Read, discovery::prefix_range(prefix)) ||
+         visitor.entries.on_prefix(auth::Verb::Read, prefix);
+}
+
 // Ends a list of keys.
 void finish_list(Call& call, const Rest& rest) {
   if (!rest) return call.finish(std::unexpected(rest.error()));
@@ -85,18 +94,19 @@ class Patience {
 void write_folders(const CallPtr& call, const std::shared_ptr<std::vector<std::string>>& folders, size_t next,
                    const Rest& rest) {
   for (; next < folders->size(); ++next) {
-    const store::KeyRange range = discovery::prefix_range((*folders)[next]);
-    call->out.open('{').field("prefix", base64_of(range.begin));
-    if (!call->visitor.may(auth::Verb::Read, range)) {
+    const std::string& prefix = (*folders)[next];
+    call->out.open('{').field("prefix", base64_of(prefix));
+    if (!may_count(call->visitor, prefix)) {
       call->out.close('}');
       continue;
     }
-    return read_range(call->context, call->visitor, {.range = {range.begin, range.end}, .count_only = true},
-                      [call, folders, next, rest](const Result<store::RangeResult>& counted) {
-                        if (!counted) return call->finish(std::unexpected(counted.error()));
-                        call->out.field("count", counted->count).close('}');
-                        write_folders(call, folders, next + 1, rest);
-                      });
+    auto on_count = [call, folders, next, rest](const Result<store::RangeResult>& counted) {
+      if (!counted && counted.error().code != Code::Refused) return call->finish(std::unexpected(counted.error()));
+      if (counted) call->out.field("count", counted->count);
+      call->out.close('}');
+      write_folders(call, folders, next + 1, rest);
+    };
+    return count_prefix(call->context, call->visitor, prefix, std::move(on_count));
   }
   finish_list(*call, rest);
 }
@@ -124,8 +134,7 @@ void write_versions(const CallPtr& call, const std::shared_ptr<History>& history
     call->out.close(']').optional("compacted", !found);
     call->finish({});
   };
-  read_range(call->context, call->visitor, {.range = {.begin = history->key, .single = true}, .revision = revision},
-             write);
+  read_key(call->context, call->visitor, history->key, revision, write);
 }
 
 std::string state_in(std::string_view value) {
@@ -245,9 +254,9 @@ Result<> key_history(const CallPtr& call) {
   history->left = std::clamp<size_t>(call->in("versions").number<size_t>(1), 1, kVersions);
   const auto revision = std::min<uint64_t>(call->in("revision").number<uint64_t>(), INT64_MAX);
   TRY(call->document.check());
-  const store::KeyRange range = store::KeyRange::single(history->key);
-  if (!call->visitor.may(auth::Verb::Read, range)) return std::unexpected(denied("read this key"));
-  call->out.field("writable", call->visitor.may(auth::Verb::Write, range) && api::client_may_write(history->key));
+  if (!may_use_key(call->visitor, auth::Verb::Read, history->key)) return std::unexpected(denied("read this key"));
+  call->out.field("writable",
+                  may_use_key(call->visitor, auth::Verb::Write, history->key) && api::client_may_write(history->key));
   call->out.key("versions").open('[');
   write_versions(call, history, store::Revision(static_cast<int64_t>(revision)));
   return {};
@@ -255,15 +264,13 @@ Result<> key_history(const CallPtr& call) {
 
 Result<> count_keys(const CallPtr& call) {
   call->target = TRY(bytes_of(call->in("prefix")));
-  const store::KeyRange range = discovery::prefix_range(call->target);
   TRY(call->document.check());
-  if (!call->visitor.may(auth::Verb::Read, range)) return std::unexpected(denied("read all keys with this prefix"));
-  read_range(call->context, call->visitor, {.range = {range.begin, range.end}, .count_only = true},
-             [call](const Result<store::RangeResult>& counted) {
-               if (!counted) return call->finish(std::unexpected(counted.error()));
-               call->out.field("count", counted->count).field("counted_at", counted->revision.value);
-               call->finish({});
-             });
+  if (!may_count(call->visitor, call->target)) return std::unexpected(denied("read all keys with this prefix"));
+  count_prefix(call->context, call->visitor, call->target, [call](const Result<store::RangeResult>& counted) {
+    if (!counted) return call->finish(std::unexpected(counted.error()));
+    call->out.field("count", counted->count).field("counted_at", counted->revision.value);
+    call->finish({});
+  });
   return {};
 }
 

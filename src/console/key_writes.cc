@@ -1,10 +1,12 @@
 // The endpoint that changes keys: one transaction with the rules of etcd's API.
 #include <algorithm>
 #include <deque>
+#include <optional>
 #include <set>
 #include <string>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "api/common/member_keys.h"
 #include "api/common/reserve.h"
@@ -22,7 +24,7 @@ class TxnBuilder {
 
   Result<> add_condition(const wire::Json& in) {
     const std::string_view key = TRY(key_of(in["key"]));
-    TRY(require(auth::Verb::Read, store::KeyRange::single(key)));
+    TRY(require_key(auth::Verb::Read, key));
     store::Compare compare{.range = {.begin = key, .single = true}, .target = store::CompareTarget::ModRevision};
     compare.relation = in["exists"].flag() ? store::Relation::Greater : store::Relation::Equal;
     compare.number = revision_of(in["modified"]);
@@ -35,7 +37,7 @@ class TxnBuilder {
     const std::string_view key = TRY(key_of(in["key"]));
     target_.append(target_.empty() ? "" : " ").append(key.substr(0, api::AuditRecord::kMaxTarget));
     if (!changed_.insert(key).second) return fail(Code::Invalid, "a write changes each key at most once");
-    TRY(require(auth::Verb::Write, store::KeyRange::single(key)));
+    TRY(require_key(auth::Verb::Write, key));
     if (in["delete"].flag()) {
       if (!api::client_may_delete(key)) return member_key();
       txn_.success.push_back({store::DeleteRange{.range = {.begin = key, .single = true}}});
@@ -51,6 +53,13 @@ class TxnBuilder {
   const store::Txn& txn() const { return txn_; }
   const std::string& target() const { return target_; }
   size_t bytes() const { return bytes_; }
+  // For store::Header::needs; empty if the rights on keys suffice. The needs replace all other checks of the store, so
+  // they must cover every part.
+  Result<std::vector<auth::Need>> needs() const {
+    if (!needs_rules_) return std::vector<auth::Need>();
+    if (has_other_keys_) return fail(Code::Invalid, "change Consul's entries and other keys in separate writes");
+    return entries_;
+  }
 
  private:
   static std::unexpected<Error> member_key() {
@@ -65,8 +74,8 @@ class TxnBuilder {
     const std::string_view prefix = TRY(key_of(in["prefix"]));
     const std::string_view end = keep(auth::end_of_prefix(prefix));
     target_ = prefix;
-    TRY(require(auth::Verb::Read, discovery::prefix_range(prefix)));
-    TRY(require(auth::Verb::Write, discovery::prefix_range(prefix)));
+    TRY(require_prefix(auth::Verb::Read, prefix));
+    TRY(require_prefix(auth::Verb::Write, prefix));
     if (!api::client_may_delete(prefix)) return member_key();
     txn_.compares.push_back({.range = {prefix, end},
                              .target = store::CompareTarget::CreateRevision,
@@ -81,8 +90,22 @@ class TxnBuilder {
     return {};
   }
 
-  Result<> require(auth::Verb verb, const store::KeyRange& range) const {
-    if (visitor_.may(verb, range)) return {};
+  Result<> require_key(auth::Verb verb, std::string_view key) {
+    return require(verb, store::KeyRange::single(key), visitor_.entries.on_key(verb, key));
+  }
+  Result<> require_prefix(auth::Verb verb, std::string_view prefix) {
+    return require(verb, discovery::prefix_range(prefix), visitor_.entries.on_prefix(verb, prefix));
+  }
+  // `entry` is the same right by Consul's rules, if the visitor has that right.
+  Result<> require(auth::Verb verb, const store::KeyRange& range, const std::optional<auth::Need>& entry) {
+    const bool has_key_right = visitor_.may(verb, range);
+    if (!has_key_right) needs_rules_ = true;
+    if (entry) {
+      entries_.push_back(*entry);
+    } else {
+      has_other_keys_ = true;
+    }
+    if (has_key_right || entry) return {};
     return std::unexpected(denied(verb == auth::Verb::Read ? "read these keys" : "write these keys"));
   }
   Result<std::string_view> key_of(const wire::Json& in) {
@@ -101,6 +124,9 @@ class TxnBuilder {
   store::Txn txn_;
   std::string target_;  // for the audit log
   size_t bytes_ = 0;
+  std::vector<auth::Need> entries_;
+  bool has_other_keys_ = false;  // `entries_` does not cover all parts
+  bool needs_rules_ = false;     // only Consul's rules allow one of the parts
 };
 
 Result<> build_txn(const Call& call, TxnBuilder& builder) {
@@ -121,19 +147,9 @@ Result<> build_txn(const Call& call, TxnBuilder& builder) {
 }
 
 Result<> write_outcome(Call& call, const node::Outcome& outcome) {
-  if (const auto* refused = std::get_if<node::NotApplied>(&outcome)) return std::unexpected(error_of(*refused));
-  const auto* const done = std::get_if<node::Done>(&outcome);
-  if (done == nullptr) return fail(Code::Unknown, "the cluster has not answered: the change may still take effect");
-  if (done->reply.failure) return std::unexpected(error_of(done->reply.failure));
-  call.out.field("succeeded", std::get<store::TxnResult>(done->reply.result).succeeded);
+  TRY(result_of(outcome));
+  call.out.field("succeeded", std::get<store::TxnResult>(std::get<node::Done>(outcome).reply.result).succeeded);
   return {};
-}
-
-void audit_write(const Call& call, std::string_view target, const Result<>& result) {
-  using enum api::AuditRecord::Outcome;
-  const auto failure = !result && result.error().code == Code::Refused ? Denied : Failed;
-  call.context.access.audit(
-      {"console", "write", call.visitor.subject, call.visitor.remote, target, result ? Done : failure});
 }
 
 }  // namespace
@@ -141,21 +157,19 @@ void audit_write(const Call& call, std::string_view target, const Result<>& resu
 Result<> write_keys(const CallPtr& call) {
   const bool uses_reserve = call->in("use_reserve").flag();
   TxnBuilder builder(call->visitor);
-  if (Result<> built = build_txn(*call, builder); !built) {
-    audit_write(*call, builder.target(), built);
-    return built;
-  }
-  auto on_outcome = [call, target = builder.target()](const node::Outcome& outcome) {
-    Result<> result = write_outcome(*call, outcome);
-    audit_write(*call, target, result);
-    call->finish(std::move(result));
-  };
+  Result<> built = build_txn(*call, builder);
+  call->target = builder.target();
+  if (!built) return built;
+  const std::vector<auth::Need> needs = TRY(builder.needs());
+  auto on_outcome = [call](const node::Outcome& outcome) { call->finish(write_outcome(*call, outcome)); };
   node::Client& client = call->context.client;
   const Visitor& visitor = call->visitor;
-  if (uses_reserve) {
+  if (uses_reserve && needs.empty()) {
     api::propose_with_reserve(client, {visitor.subject, visitor.requester}, builder.txn(), std::move(on_outcome));
   } else {
-    client.propose(visitor.caller(), builder.txn(), std::move(on_outcome));
+    node::Caller caller = visitor.caller();
+    caller.needs = needs;
+    client.propose(caller, builder.txn(), std::move(on_outcome));
   }
   return {};
 }

@@ -13,6 +13,7 @@
 #include "base/member_id.h"
 #include "base/result.h"
 #include "base/time.h"
+#include "discovery/committer.h"
 #include "discovery/live_view.h"
 #include "env/metrics.h"
 
@@ -46,11 +47,12 @@ struct Datacenters {
   std::string replication_error;  // only the leader of a secondary datacenter knows it
 };
 
-// With a view, all functions must be set.
+// With a view, all fields must be set.
 struct Registry {
   const discovery::LiveView* view = nullptr;  // null: the member runs no registry
-  Function<bool()> is_guarded;                // true if Consul's API judges its callers, or waits to do so
-  Function<bool()> allows_by_default;         // a connection that no intention covers
+  discovery::Committer* committer = nullptr;
+  Function<bool()> is_guarded;         // true if Consul's API judges its callers, or waits to do so
+  Function<bool()> allows_by_default;  // a connection that no intention covers
   Function<Datacenters()> datacenters;
 };
 

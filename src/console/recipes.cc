@@ -2,9 +2,11 @@
 #include <algorithm>
 #include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "console/call.h"
+#include "console/holders.h"
 #include "console/survey.h"
 #include "console/walk.h"
 #include "discovery/clearance.h"
@@ -41,14 +43,15 @@ std::string_view kind_of(Form form, const Survey::Line& line) {
   return all([](std::string_view value) { return value.empty(); }) ? "lock" : "election";
 }
 
-// Returns the bytes of the written keys.
-size_t write_line(Call& call, Form form, const Survey::Line& line) {
+// Adds the holders and waiters to `sessions`. Returns the bytes of the written keys.
+size_t write_line(Call& call, Form form, const Survey::Line& line, ListedSessions& sessions) {
   wire::JsonWriter& out = call.out;
   out.field("count", line.keys.size()).optional("limit", line.limit);
   if (form == Form::Entry) {
     const store::Version& attributes = *line.keys.front().version;
     const std::string session = discovery::decode_attributes(attributes.value).session;
     out.field("session", session).field("since_ms", attributes.modified.ms());
+    sessions.consul.push_back(session);
     return session.size();
   }
   std::vector<store::KeyVersion> first(std::min(kListedKeys, line.keys.size()));
@@ -61,6 +64,7 @@ size_t write_line(Call& call, Form form, const Survey::Line& line) {
   };
   out.key("keys").open('[');
   std::ranges::for_each(first, write);
+  for (const store::KeyVersion& key : first) sessions.leases.push_back(key.version->lease);
   out.close(']').key("ids").open('[');
   for (const store::KeyVersion& id : line.ids) {
     const bool is_listed = std::ranges::count(first, id.version->create_revision, created) > 0;
@@ -113,6 +117,7 @@ struct Listing {
   size_t written = 0;
   size_t bytes = 0;
   size_t reads = 0;
+  ListedSessions sessions{.has_read_keys = true};
 
   bool has_room() const { return written < kListedNames && bytes < kListedBytes && reads < 20 * kListedNames; }
   // Consul's rules also show a lock.
@@ -129,7 +134,7 @@ struct Listing {
     call->out.open('{').field("name", base64_of(*one.name));
     if (one.line != nullptr) {
       call->out.field("kind", kind_of(one.form, *one.line));
-      bytes += write_line(*call, one.form, *one.line);
+      bytes += write_line(*call, one.form, *one.line, sessions);
     }
     call->out.close('}');
   }
@@ -156,7 +161,7 @@ void continue_listing(const std::shared_ptr<Listing>& listing) {
   call.out.optional("incomplete", listing->survey->incomplete);
   call.out.field("age_ms", (call.context.loop.now() - listing->survey->begun) / milliseconds(1));
   call.out.field("unchanged_ms", (listing->survey->due - call.context.loop.now()) / milliseconds(1));
-  call.finish({});
+  finish_with_holders(listing->call, std::move(listing->sessions));
 }
 
 }  // namespace
@@ -167,7 +172,7 @@ Result<> list_recipes(const CallPtr& call) {
   const std::string filter = TRY(bytes_of(call->in("filter")));
   TRY(call->document.check());
   if (std::ranges::count(kKinds, kind) == 0) return fail(Code::Invalid, "there is no such kind of recipe");
-  if (!call->visitor.is_user) return std::unexpected(denied("read keys"));
+  if (!call->visitor.is_user && !call->visitor.entries.next_listed("")) return std::unexpected(denied("read keys"));
   call->context.surveyor.get(call->context, [call, kind, filter](const Result<SurveyPtr>& survey) {
     if (!survey) return call->finish(std::unexpected(survey.error()));
     call->out.key("found").open('[');

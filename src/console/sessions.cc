@@ -5,6 +5,7 @@
 #include <vector>
 
 #include "console/call.h"
+#include "console/holders.h"
 #include "console/survey.h"
 #include "discovery/clearance.h"
 
@@ -14,9 +15,9 @@ namespace {
 constexpr size_t kShownSessions = 100;
 constexpr size_t kShownKeyBytes = 1024;
 
-void finish_sessions(Call& call, size_t total) {
-  call.out.close(']').field("total", total);
-  call.finish({});
+void finish_sessions(const CallPtr& call, size_t total, ListedSessions listed) {
+  call->out.close(']').field("total", total);
+  finish_with_holders(call, std::move(listed));
 }
 
 // The keys may be those of other users, so only root sees them.
@@ -27,7 +28,7 @@ void write_owned(Call& call, const Blob& first, size_t count) {
 
 // The leader knows the remaining times. A lease that has ended meanwhile is left out.
 void write_leases(const CallPtr& call, const Survey& survey, const std::vector<store::LeaseId>& shown, size_t total) {
-  if (shown.empty()) return finish_sessions(*call, total);
+  if (shown.empty()) return finish_sessions(call, total, {});
   struct Lease {
     store::LeaseId id;
     Survey::Owned owned;
@@ -41,14 +42,16 @@ void write_leases(const CallPtr& call, const Survey& survey, const std::vector<s
     auto timed = [call, leases, waiting, total, index = leases->size() - 1](const node::Answer<node::LeaseTime>& time) {
       (*leases)[index].time = time.value_or(node::LeaseTime());
       if (--*waiting > 0) return;
+      ListedSessions listed;
       for (const Lease& lease : *leases) {
         if (!lease.time.found) continue;
+        listed.leases.push_back(lease.id);
         call->out.open('{').field("id", lease_text(lease.id)).field("ttl_ms", lease.time.granted_ms);
         call->out.field("remaining_ms", lease.time.remaining_ms);
         write_owned(*call, lease.owned.first, lease.owned.keys);
         call->out.close('}');
       }
-      finish_sessions(*call, total);
+      finish_sessions(call, total, std::move(listed));
     };
     call->context.client.lease_time(call->visitor.caller(), id, false, std::move(timed));
   }
@@ -77,14 +80,16 @@ Result<> list_zookeeper_sessions(const CallPtr& call, const std::string& filter)
   if (!call->visitor.rights->is_root()) return std::unexpected(denied("list ZooKeeper's sessions"));
   call->context.client.state_stats(true, [call, filter](const node::StateStats& stats) {
     size_t total = 0;
+    ListedSessions listed;
     for (const node::StateStats::Session& session : stats.list) {
       const std::string id = lease_text(session.id);
       if (!id.contains(filter) || ++total > kShownSessions) continue;
+      listed.leases.push_back(session.id);
       call->out.open('{').field("id", id).field("ttl_ms", session.timeout_ms);
       write_owned(*call, session.keys.empty() ? Blob() : session.keys.front(), session.keys.size());
       call->out.close('}');
     }
-    finish_sessions(*call, total);
+    finish_sessions(call, total, std::move(listed));
   });
   return {};
 }
@@ -92,18 +97,20 @@ Result<> list_zookeeper_sessions(const CallPtr& call, const std::string& filter)
 Result<> list_consul_sessions(const CallPtr& call, const std::string& filter) {
   constexpr size_t kSessionsPerTurn = 4096;
   const discovery::View* const view = TRY(view_of(call->context));
-  call->context.turns.add([call, filter, cursor = view->session_cursor(), total = size_t{0}]() mutable {
+  auto step = [call, filter, cursor = view->session_cursor(), total = size_t{0}, listed = ListedSessions()]() mutable {
     for (size_t count = 0; count < kSessionsPerTurn && cursor.size() > 0; ++count) {
       const discovery::Session& session = *cursor.take().second;
       if (!call->visitor.rights->allows(auth::Resource::Session, auth::Verb::Read, session.node)) continue;
       if (!session.id.contains(filter) && !session.name.contains(filter) && !session.node.contains(filter)) continue;
       if (++total > kShownSessions) continue;
+      listed.consul.push_back(session.id);
       call->out.open('{').field("id", session.id).field("name", session.name).field("node", session.node);
       call->out.field("ttl", session.ttl).field("checks", session.checks()).close('}');
     }
-    if (cursor.size() == 0) finish_sessions(*call, total);
+    if (cursor.size() == 0) finish_sessions(call, total, std::move(listed));
     return cursor.size() == 0;
-  });
+  };
+  call->context.turns.add(std::move(step));
   return {};
 }
 

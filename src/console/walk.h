@@ -4,6 +4,7 @@
 #include <cstddef>
 #include <optional>
 #include <string>
+#include <string_view>
 
 #include "base/function.h"
 #include "console/call.h"
@@ -28,8 +29,12 @@ struct Walk {
 // `done` may run within this call.
 void walk(Context& context, Visitor visitor, Walk work);
 
-// Reads from this member's state, as the visitor.
-void read_range(Context& context, const Visitor& visitor, const store::Range& range,
-                Function<void(Result<store::RangeResult>)> done);
+using RangeDone = Function<void(Result<store::RangeResult>)>;
+
+// Reads from this member's state, with the visitor's rights on keys.
+void read_range(Context& context, const Visitor& visitor, const store::Range& range, RangeDone done);
+// These two also accept Consul's rules, which show no version of a deleted entry. Revision 0 is the newest.
+void read_key(Context& context, const Visitor& visitor, std::string_view key, store::Revision revision, RangeDone done);
+void count_prefix(Context& context, const Visitor& visitor, std::string_view prefix, RangeDone done);
 
 }  // namespace witan::console

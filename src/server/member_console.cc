@@ -38,6 +38,20 @@ console::Datacenters datacenters_of(const api::consul::Context& context) {
   return all;
 }
 
+// For the warning of the page Cluster and of `witan status` (health/member_metrics.cc). The metrics need no user, so
+// they name no host.
+void measure_peer_ports(const config::Config& config, env::MetricPage& page) {
+  static constexpr env::Metric kUnprotected{"witan_peer_port_unprotected", env::MetricKind::Gauge,
+                                            "Peer ports that need no cluster key and no certificate."};
+  if (!config.peer_listen || !config.cluster_key_file.empty() || config.tls.peers.is_required()) return;
+  std::vector<env::Address> ports = config.etcd.more_peer_listen;
+  ports.push_back(*config.peer_listen);
+  for (const env::Address& address : ports) {
+    const bool is_local = address.is_loopback() || address.host.contains('/');
+    page.add(kUnprotected, 1, fmt::format(R"(reach="{}",port="{}")", is_local ? "machine" : "network", address.port));
+  }
+}
+
 }  // namespace
 
 // The callbacks for the console's loop are posted only when they are called, because the node outlives that loop.
@@ -53,6 +67,7 @@ console::AskMember MemberConsole::asker(node::Node& node) {
 
 void MemberConsole::start(node::Node& node, ApiLoop& loop, const Shared& shared) {
   loop_ = &loop.loop();
+  shared.metrics.add(consensus_, [this](env::MetricPage& page) { measure_peer_ports(config_, page); });
   const bool has_port = config_.etcd_listen && !config_.etcd_advertise.empty();
   console::Options options{.endpoint = has_port ? config_.etcd_advertise.front().text() : "",
                            .hosts = console_hosts_of(config_),
@@ -77,6 +92,7 @@ void MemberConsole::set_registry(api::consul::Server& registry) {
   api::consul::Context& context = registry.context();
   console_->set_registry(
       {.view = &context.live,
+       .committer = &context.committer,
        .is_guarded = [&gate = context.gate] { return gate.enforces(); },
        .allows_by_default = [&gate = context.gate] { return gate.mode() != api::consul::AccessMode::Deny; },
        .datacenters = [&context] { return datacenters_of(context); }});

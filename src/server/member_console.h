@@ -19,7 +19,7 @@ namespace witan::server {
 class MemberConsole final : private api::Pages {
  public:
   struct Shared {
-    const env::Metrics& metrics;
+    env::Metrics& metrics;
     api::AccessOptions access;
     api::AnswerMemory answer_memory;
   };

@@ -4,6 +4,7 @@ import { show, utf8, visible } from "../bytes";
 import { counted, number, time } from "../format";
 import { Badge, KeyLink, Preview, Table } from "../parts";
 import { href, type Query } from "../route";
+import { EndButton, type Holders, HolderText } from "./holders";
 import { Recipes } from "./recipes";
 
 interface Line {
@@ -42,8 +43,12 @@ const SessionLink = ({ id }: { id: string }): JSX.Element => (
   </a>
 );
 
-function Lock({ line }: { line: Line }): JSX.Element {
-  const keys = (line.keys ?? []).map(keyOf);
+/** The holders are newer than the survey, so the page leaves out the sessions that have ended since. */
+function Lock({ line, holders, refresh }: { line: Line; holders: Holders; refresh: () => void }): JSX.Element | null {
+  const keys = (line.keys ?? []).filter(({ lease = "" }) => holders[lease]).map(keyOf);
+  const unlisted = line.keys ? line.count - line.keys.length : 0;
+  const session = holders[line.session ?? ""];
+  if (!session && keys.length + unlisted === 0) return null;
   return (
     <section>
       <h2>
@@ -53,29 +58,39 @@ function Lock({ line }: { line: Line }): JSX.Element {
           {line.limit !== undefined && ` of ${number(line.limit)}`}
         </Badge>
       </h2>
-      <Table columns={["Role", "Lease or session", "Value", "Since", "#Revision"]}>
+      <Table columns={["Role", "Lease or session", "Client", "Value", "Since", "#Revision", "Action"]}>
         {line.session !== undefined && (
-          <tr>
+          <tr key={line.session}>
             <td>
               <Badge tone="good">holds</Badge>
             </td>
             <td>
               <SessionLink id={line.session} />
+              {session?.node && <div className="dim">{visible(`${session.name ?? "session"} on ${session.node}`)}</div>}
+            </td>
+            <td>
+              <HolderText holder={session} />
             </td>
             <td>
               <KeyLink name={atob(line.name)}>show</KeyLink>
             </td>
             <td className="whole">{time(line.since_ms ?? 0)}</td>
             <td />
+            <td>
+              <EndButton id={line.session} holder={session} onEnded={refresh} />
+            </td>
           </tr>
         )}
         {keys.map((key, place) => (
-          <tr key={key.key}>
+          <tr key={`${key.lease} ${key.key}`}>
             <td>
               <Badge tone={roleOf(line, keys, place) === "waits" ? "plain" : "good"}>{roleOf(line, keys, place)}</Badge>
             </td>
             <td>
               <SessionLink id={key.lease ?? ""} />
+            </td>
+            <td>
+              <HolderText holder={holders[key.lease ?? ""]} />
             </td>
             <td>
               <Preview value={key.value} size={key.size} />
@@ -84,10 +99,13 @@ function Lock({ line }: { line: Line }): JSX.Element {
             <td className="n">
               <KeyLink name={key.key}>{key.created}</KeyLink>
             </td>
+            <td>
+              <EndButton id={key.lease ?? ""} holder={holders[key.lease ?? ""]} onEnded={refresh} />
+            </td>
           </tr>
         ))}
       </Table>
-      {line.keys && line.count > keys.length && <p className="dim">{number(line.count - keys.length)} more follow.</p>}
+      {unlisted > 0 && <p className="dim">{number(unlisted)} more follow.</p>}
     </section>
   );
 }
@@ -100,17 +118,20 @@ export const LocksPage = ({ query }: { query: Query }): JSX.Element => (
     query={query}
     command="witan lock /locks/example -- sleep 60"
   >
-    {(found) => (
+    {(found, holders, refresh) => (
       <div className="aligned">
         {found.map((line) => (
-          <Lock key={line.kind + line.name} line={line} />
+          <Lock key={line.kind + line.name} line={line} holders={holders} refresh={refresh} />
         ))}
+        {found.some(({ kind }) => kind === "consul") && (
+          <p className="dim">The waiters for a lock of Consul only watch its entry, so they are not listed.</p>
+        )}
       </div>
     )}
   </Recipes>
 );
 
-function Group({ line }: { line: Line }): JSX.Element {
+function Group({ line, holders }: { line: Line; holders: Holders }): JSX.Element {
   const name = atob(line.name);
   const keys = (line.keys ?? []).map(keyOf);
   const ids = new Map(line.ids?.map((id) => [id.created, atob(id.key).slice(`${name}.~v1/id/`.length)]));
@@ -119,7 +140,7 @@ function Group({ line }: { line: Line }): JSX.Element {
       <h2>
         <code>{show(name)}</code> <Badge tone="plain">{counted(line.count, "member")}</Badge>
       </h2>
-      <Table columns={["Id", "Address", "Data", "Joined", "Lease"]}>
+      <Table columns={["Id", "Address", "Data", "Joined", "Lease", "Client"]}>
         {keys.map((key) => {
           const end =
             line.kind === "party" ? -1 : key.value.includes("\n") ? key.value.indexOf("\n") : key.value.length;
@@ -135,6 +156,9 @@ function Group({ line }: { line: Line }): JSX.Element {
               <td className="whole">{time(key.created_ms)}</td>
               <td>
                 <SessionLink id={key.lease ?? ""} />
+              </td>
+              <td>
+                <HolderText holder={holders[key.lease ?? ""]} />
               </td>
             </tr>
           );
@@ -153,6 +177,6 @@ export const GroupsPage = ({ query }: { query: Query }): JSX.Element => (
     query={query}
     command="witan group join /groups/example --id a -- cat"
   >
-    {(found) => found.map((line) => <Group key={line.name} line={line} />)}
+    {(found, holders) => found.map((line) => <Group key={line.name} line={line} holders={holders} />)}
   </Recipes>
 );

@@ -6,9 +6,11 @@ import { duration } from "../format";
 import { useLive } from "../live";
 import { Empty, Filter, Loaded, Notice, Table } from "../parts";
 import { go, href, type Query } from "../route";
+import type { Holders } from "./holders";
 
 interface Survey<T> {
   found: T[];
+  holders: Holders;
   more?: boolean;
   age_ms: number;
   unchanged_ms: number;
@@ -23,7 +25,9 @@ interface Listing {
   query: Query;
 }
 
-export function Recipes<T>(props: Listing & { children: (found: T[]) => ReactNode }): JSX.Element {
+export function Recipes<T>(
+  props: Listing & { children: (found: T[], holders: Holders, refresh: () => void) => ReactNode },
+): JSX.Element {
   const { kind, query } = props;
   const live = useLive(`${kind} ${query.filter}`, () =>
     call<Survey<T>>("recipes", { kind, filter: btoa(query.filter ?? "") }),
@@ -33,11 +37,11 @@ export function Recipes<T>(props: Listing & { children: (found: T[]) => ReactNod
       <h1>{props.title}</h1>
       <Filter label="Name" value={query.filter} onChange={(filter) => go(props.page, { filter })} />
       <Loaded live={live}>
-        {({ found, more, age_ms, unchanged_ms, incomplete }) => (
+        {({ found, holders, more, age_ms, unchanged_ms, incomplete }) => (
           <>
             {incomplete && <Notice tone="warn">The tree has too many such keys, so some are left out.</Notice>}
             {found.length > 0 ? (
-              props.children(found)
+              props.children(found, holders, live.refresh)
             ) : (
               <Empty command={props.command}>
                 {query.filter ? "None matches." : "There are none that you may read."}

@@ -6,9 +6,15 @@ import { useLive } from "../live";
 import { Badge, Empty, Filter, Loaded, Shown, Table, type Tone } from "../parts";
 import { go, href, type Query } from "../route";
 
-type Status = "passing" | "warning" | "critical";
+export type Status = "passing" | "warning" | "critical";
 type Service = Record<Status, number> & { name: string };
+export interface Check {
+  name: string;
+  status: Status;
+  output: string;
+}
 interface Instance {
+  service: string;
   id: string;
   node: string;
   address: string;
@@ -16,16 +22,16 @@ interface Instance {
   zone: string;
   tags: string[];
   status: Status;
-  checks: { name: string; status: Status; output: string }[];
+  checks: Check[];
 }
-interface Found<T> {
+export interface Found<T> {
   found: T[];
   total: number;
 }
 
 const TONES: Record<Status, Tone> = { passing: "good", warning: "warn", critical: "bad" };
 const STATUSES: Status[] = ["critical", "warning", "passing"];
-const REGISTER = "witan consul services register -name=web -port=8080";
+export const REGISTER = "witan consul services register -name=web -port=8080";
 
 function Services({ filter }: { filter: string }): JSX.Element {
   const live = useLive(filter, () => call<Found<Service>>("services", { filter }));
@@ -61,32 +67,51 @@ function Services({ filter }: { filter: string }): JSX.Element {
   return <Loaded live={live}>{table}</Loaded>;
 }
 
-const InstanceRow = ({ instance }: { instance: Instance }): JSX.Element => (
+export const StatusBadge = ({ status }: { status: Status }): JSX.Element => (
+  <Badge tone={TONES[status]}>{status}</Badge>
+);
+
+export const Checks = ({ checks }: { checks: Check[] }): JSX.Element => (
+  <>
+    {checks.length === 0 && <span className="dim">none</span>}
+    {[...checks.entries()].map(([place, check]) => (
+      <details key={place} open={check.status !== "passing"}>
+        <summary>
+          {visible(check.name)}: {check.status}
+        </summary>
+        <pre className="value">{check.output.replace(/[^\n\t]+/g, visible) || "no output"}</pre>
+      </details>
+    ))}
+  </>
+);
+
+/** The page of a node links to the service, and the page of a service links to the node. */
+const InstanceRow = ({ instance, onNode }: { instance: Instance; onNode: boolean }): JSX.Element => (
   <tr>
     <td>
-      <Badge tone={TONES[instance.status]}>{instance.status}</Badge>
+      <StatusBadge status={instance.status} />
     </td>
     <td>
       {visible(instance.id)}
-      <div className="dim">{visible([instance.node, instance.zone, ...instance.tags].filter(Boolean).join(" · "))}</div>
+      <div className="dim">
+        {onNode ? (
+          <a href={href("services", { name: utf8(instance.service) })}>{visible(instance.service)}</a>
+        ) : (
+          <a href={href("nodes", { name: utf8(instance.node) })}>{visible(instance.node)}</a>
+        )}
+        {[instance.zone, ...instance.tags].filter(Boolean).map((text) => ` · ${visible(text)}`)}
+      </div>
     </td>
     <td className="code">{visible(`${instance.address}:${instance.port}`)}</td>
     <td>
-      {instance.checks.length === 0 && <span className="dim">none</span>}
-      {[...instance.checks.entries()].map(([place, check]) => (
-        <details key={place} open={check.status !== "passing"}>
-          <summary>
-            {visible(check.name)}: {check.status}
-          </summary>
-          <pre className="value">{check.output.replace(/[^\n\t]+/g, visible) || "no output"}</pre>
-        </details>
-      ))}
+      <Checks checks={instance.checks} />
     </td>
   </tr>
 );
 
-function Instances({ service, filter }: { service: string; filter: string }): JSX.Element {
-  const live = useLive(`${service}\n${filter}`, () => call<Found<Instance>>("instances", { service, filter }));
+/** The instances of a service, or those on a node. */
+export function Instances(request: { service?: string; node?: string; filter: string }): JSX.Element {
+  const live = useLive(JSON.stringify(request), () => call<Found<Instance>>("instances", request));
   const table = ({ found, total }: Found<Instance>): JSX.Element =>
     total === 0 ? (
       <Empty command={REGISTER}>No instance that you may read matches.</Empty>
@@ -94,7 +119,11 @@ function Instances({ service, filter }: { service: string; filter: string }): JS
       <>
         <Table columns={["Status", "Instance", "Address", "Checks"]}>
           {found.map((instance) => (
-            <InstanceRow key={`${instance.node}\n${instance.id}`} instance={instance} />
+            <InstanceRow
+              key={`${instance.node}\n${instance.id}`}
+              instance={instance}
+              onNode={request.node !== undefined}
+            />
           ))}
         </Table>
         <Shown shown={found.length} total={total} />

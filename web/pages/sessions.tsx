@@ -6,6 +6,7 @@ import { duration, number } from "../format";
 import { useLive } from "../live";
 import { Empty, Filter, KeyLink, Loaded, Shown, Table } from "../parts";
 import { go, type Query } from "../route";
+import { EndButton, type Holders, HolderText } from "./holders";
 
 /** Each API has some of the fields. */
 interface Session {
@@ -18,6 +19,12 @@ interface Session {
   node?: string;
   ttl?: string;
   checks?: string[];
+}
+
+interface SessionList {
+  found: Session[];
+  total: number;
+  holders: Holders;
 }
 
 const COLUMNS: Record<string, (session: Session) => ReactNode> = {
@@ -53,17 +60,17 @@ const KINDS = [
 ];
 
 function Sessions({ kind, title, columns, command, filter }: (typeof KINDS)[number] & { filter: string }): JSX.Element {
-  const live = useLive(filter, () => call<{ found: Session[]; total: number }>("sessions", { kind, filter }));
+  const live = useLive(filter, () => call<SessionList>("sessions", { kind, filter }));
   return (
     <section>
       <h2>{title}</h2>
       <Loaded live={live}>
-        {({ found, total }) =>
+        {({ found, total, holders }) =>
           total === 0 ? (
             <Empty command={command}>{filter ? "None matches." : "There are none that you may read."}</Empty>
           ) : (
             <>
-              <Table columns={columns}>
+              <Table columns={[...columns, "Client", "Action"]}>
                 {found.map((session) => (
                   <tr key={session.id}>
                     {columns.map((column) => (
@@ -71,6 +78,12 @@ function Sessions({ kind, title, columns, command, filter }: (typeof KINDS)[numb
                         {COLUMNS[column]?.(session)}
                       </td>
                     ))}
+                    <td>
+                      <HolderText holder={holders[session.id]} />
+                    </td>
+                    <td>
+                      <EndButton id={session.id} holder={holders[session.id]} onEnded={live.refresh} />
+                    </td>
                   </tr>
                 ))}
               </Table>

@@ -22,7 +22,7 @@ struct TestConsole {
 
   // The fake client has one listener, so the registry has a client and a store of its own.
   TestConsole() {
-    console.set_registry({.view = &live, .is_guarded = [this] { return consul_is_guarded; }});
+    console.set_registry({.view = &live, .committer = &committer, .is_guarded = [this] { return consul_is_guarded; }});
     loop.run();
   }
 
@@ -65,6 +65,7 @@ struct TestConsole {
   node::testing::FakeClient registry_client{loop};
   const discovery::Options registry_options{};
   discovery::LiveView live{loop, registry_client, registry_options};
+  discovery::Committer committer{loop, registry_client, live, Rng(1)};
   env::Metrics metrics{nullptr};
   Console console{loop, client, {.metrics = &metrics}, [this](MemberId member, Duration /*timeout*/, auto done) {
                     ask_member(member, std::move(done));
