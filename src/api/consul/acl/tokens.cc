@@ -55,14 +55,20 @@ std::string token_json(const auth::Tables& tables, const auth::Token& token, boo
   return finish_record(out, token.created, token.modified);
 }
 
-// An id is never both an accessor and a secret, because accessors are not secret.
-Result<std::string> free_token_id(const AclCall& call, std::string_view field, std::string wanted) {
+// An id is never both an accessor and a secret, because accessors are not secret. An expired token with the id is
+// removed by `change`, because no client can delete such a token.
+Result<std::string> free_token_id(const AclCall& call, std::string_view field, std::string wanted,
+                                  auth::Change& change) {
   if (wanted.empty()) return call.access.new_id();
   if (!discovery::is_uuid(wanted) || wanted.starts_with(kReservedIds)) {
     return fail(Code::Invalid, fmt::format("Invalid Token: {} is not a valid UUID, or is reserved", field));
   }
-  if (call.tables.token(wanted) != nullptr || call.access.judge().token_with_secret(wanted) != nullptr) {
-    return fail(Code::Invalid, fmt::format("Invalid Token: {} is already in use", field));
+  for (const auth::Token* const holder : {call.tables.token(wanted), call.access.judge().token_with_secret(wanted)}) {
+    if (holder == nullptr) continue;
+    if (!has_expired(*holder, call.now)) {
+      return fail(Code::Invalid, fmt::format("Invalid Token: {} is already in use", field));
+    }
+    change.removed_tokens.push_back(holder->accessor);
   }
   return wanted;
 }
@@ -81,10 +87,10 @@ Result<int64_t> token_expiry(const AclCall& call, const wire::Json& in) {
   return std::max<int64_t>(absl::ToUnixMillis(time), 1);
 }
 
-Result<auth::Token> new_token(const AclCall& call, const wire::Json& in, uint32_t revision) {
-  auth::Token token{.local = in["Local"].flag(), .created_at_ms = call.now.ms, .created = revision};
-  token.accessor = TRY(free_token_id(call, "AccessorID", in["AccessorID"].text()));
-  token.secret = TRY(free_token_id(call, "SecretID", in["SecretID"].text()));
+Result<auth::Token> new_token(const AclCall& call, const wire::Json& in, auth::Change& change) {
+  auth::Token token{.local = in["Local"].flag(), .created_at_ms = call.now.ms, .created = change.next_revision()};
+  token.accessor = TRY(free_token_id(call, "AccessorID", in["AccessorID"].text(), change));
+  token.secret = TRY(free_token_id(call, "SecretID", in["SecretID"].text(), change));
   token.expires_at_ms = TRY(token_expiry(call, in));
   if (token.accessor == token.secret) return fail(Code::Invalid, "Invalid Token: SecretID is already in use");
   if (has_expired(token, call.now)) return fail(Code::Invalid, "ExpirationTime cannot be before CreateTime");
@@ -155,7 +161,7 @@ Result<Reply> bootstrap_acls(const AclCall& call, auth::Change& change) {
                     .created_at_ms = call.now.ms,
                     .created = change.next_revision(),
                     .modified = change.next_revision()};
-  token.secret = TRY(free_token_id(call, "BootstrapSecret", document.root()["BootstrapSecret"].text()));
+  token.secret = TRY(free_token_id(call, "BootstrapSecret", document.root()["BootstrapSecret"].text(), change));
   TRY(document.check());
   change.put.settings.bootstrapped_at = change.next_revision();
   std::string json = token_json(call.tables, token, true);
@@ -215,7 +221,7 @@ Result<Reply> put_token(const AclCall& call, auth::Change& change) {
   if (request.argument.ends_with(kCloneSuffix)) {
     token = TRY(cloned_token(call, in, change.next_revision()));
   } else {
-    token = TRY(request.argument.empty() ? new_token(call, in, change.next_revision()) : existing_token(call, in));
+    token = TRY(request.argument.empty() ? new_token(call, in, change) : existing_token(call, in));
     token.description = in["Description"].text();
     token.links = TRY(read_links(call, in));
     token.roles = TRY(roles_of_token(call, in));
