@@ -9,4 +9,4 @@ witan_module(
         ledger_test.cc linearizability_test.cc mutex_test.cc session_test.cc violation_test.cc watch_test.cc
         wing_gong_test.cc znode_watch_test.cc
   DEPS base
-  PARTS configuration messaging mirror placement tasks)
+  PARTS configuration datacenters messaging mirror placement tasks)
