@@ -38,7 +38,7 @@ RECIPES = {
 }
 RECIPE_SHORT = (1, 15, 0)
 RECIPE_LONG = (16, 85, 20)
-KINDS = ("--library", "--consul", "--access", *RECIPES)
+KINDS = ("--library", "--consul", "--access", "--datacenters", *RECIPES)
 MOST = 10_000_000  # maximum number of seeds in one run
 TWICE = 20  # every 20th world runs twice, and the results are compared
 # Deliberate bugs that random worlds must find, and the highest seed at which they must have found them. It is several
@@ -102,7 +102,7 @@ FOUND_WITH_CONSUL_WITHIN = {
     "session-lasts-one-ttl": 50,
 }
 
-# The same for the recipes, with the kind of their worlds.
+# The same for the recipes and for two datacenters, with the kind of their worlds.
 FOUND_WITH_RECIPE_WITHIN = {
     "unknown-call-repeated": (200, ["--messages"]),
     "broadcast-gap-hidden": (200, ["--messages"]),
@@ -114,6 +114,9 @@ FOUND_WITH_RECIPE_WITHIN = {
     "controller-not-fenced": (200, ["--placement"]),
     "drop-before-add": (200, ["--placement"]),
     "holders-ignored": (200, ["--placement"]),
+    "agent-takes-refusal-for-outage": (50, ["--datacenters"]),
+    "proxy-takes-refusal-for-outage": (50, ["--datacenters"]),
+    "role-linked-by-name": (50, ["--datacenters"]),
 }
 
 
@@ -261,6 +264,7 @@ def add_arguments(command):
     kind.add_argument("--library", action="store_true", help="worlds whose clients use the C++ client library")
     kind.add_argument("--consul", action="store_true", help="worlds whose clients use Consul's HTTP API")
     kind.add_argument("--access", action="store_true", help="worlds in which the rights of the clients change")
+    kind.add_argument("--datacenters", action="store_true", help="worlds with two datacenters, agents and proxies")
     for flag, recipe in RECIPES.items():
         kind.add_argument(flag, action="store_true", help=f"worlds whose clients use the library's {recipe}")
     command.add_argument("--trace", action="store_true", help="with one seed: also print the log lines of the members")
@@ -276,6 +280,7 @@ def test(tally, jobs, worlds, library, consul, recipes):
     test_seeds(tally, jobs, library, "simulator with the client library", ["--library"])
     test_seeds(tally, jobs, consul, "simulator with Consul's clients", ["--consul"])
     test_seeds(tally, jobs, recipes, "simulator with access control", ["--access"])
+    test_seeds(tally, jobs, recipes, "simulator with two datacenters", ["--datacenters"])
     for flag, recipe in RECIPES.items():
         test_seeds(tally, jobs, recipes, f"simulator with {recipe}", [flag])
 

@@ -13,7 +13,7 @@ witan_module(
         scenarios/library_test.cc scenarios/main.cc scenarios/members_test.cc scenarios/reads_test.cc
         scenarios/sessions_test.cc scenarios/snapshots_test.cc scenarios/strangers_test.cc scenarios/watches_test.cc
   DEPS base env env/testing os raft store wire wal peer node proto client api/etcd api/zookeeper api/consul verify
-  PARTS access configuration messaging mirror placement tasks)
+  PARTS access configuration datacenters messaging mirror placement tasks)
 
 # As the server; sanitizers bring an allocator of their own.
 set(allocator witan::jemalloc)

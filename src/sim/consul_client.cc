@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "api/consul/member_client.h"
 #include "base/check.h"
 #include "sim/workload.h"
 #include "wire/json.h"
@@ -77,9 +78,9 @@ ConsulClient::ConsulClient(Context context, ClientProcess& process, verify::Cons
 
 // ---- HTTP ---------------------------------------------------------------------------------------
 
-void ConsulClient::use(const Member& member) {
-  if (member.consul_address().host != address_.host) disconnect();
-  address_ = member.consul_address();
+void ConsulClient::use(const env::Address& address) {
+  if (address.host != address_.host) disconnect();
+  address_ = address;
 }
 
 void ConsulClient::disconnect() {
@@ -88,10 +89,16 @@ void ConsulClient::disconnect() {
   if (busy()) finish({});
 }
 
+void ConsulClient::request(const std::string& token, std::string_view line, std::string_view body, Task ended) {
+  token_ = token;
+  send(line, body, std::move(ended));
+}
+
 void ConsulClient::send(std::string_view line, std::string_view body, Task record, Duration wait) {
   CHECK(!busy(), "a request is in progress");
   record_ = std::move(record);
-  request_ = fmt::format("{} HTTP/1.1\r\nHost: witan\r\nContent-Length: {}\r\n\r\n{}", line, body.size(), body);
+  request_ = fmt::format("{} HTTP/1.1\r\nHost: witan\r\n{}Content-Length: {}\r\n\r\n{}", line,
+                         api::consul::token_header(token_), body.size(), body);
   timeout_.start(wait + kHttpPatience, [this] { disconnect(); });
   if (connection_) return transmit();
   network_->connect(loop_, address_, seconds(1),
@@ -118,13 +125,15 @@ void ConsulClient::on_bytes(std::string_view bytes) {
   const std::string_view head = std::string_view(input_).substr(0, end);
   if (std::cmp_less(input_.size() - end - 4, number_after(head, "Content-Length: "))) return;
   const int64_t status = number_after(head, "HTTP/1.1 ");
-  CHECK(status == 200 || status == 404 || status >= 429, "a member rejected {} with {}", request_, input_);
-  finish({status, number_after(head, "X-Consul-Index: "), input_.substr(end + 4)});
+  CHECK(status == 200 || status == 404 || status >= 429 || !token_.empty(), "a member rejected {} with {}", request_,
+        input_);
+  finish({status, number_after(head, "X-Consul-Index: "), input_.substr(end + 4), std::string(head)});
 }
 
 void ConsulClient::finish(ConsulAnswer received) {
   timeout_.cancel();
   input_.clear();
+  token_.clear();
   answer_ = std::move(received);
   std::exchange(record_, nullptr)();
   done_();

@@ -16,6 +16,7 @@ struct ConsulAnswer {
   int64_t status = 0;  // 0: no answer came
   int64_t index = 0;
   std::string body;
+  std::string head;  // the status line and the headers
 };
 
 struct ConsulRead {
@@ -33,12 +34,16 @@ class ConsulClient final : private env::ConnectionHandler {
   ConsulClient(Context context, ClientProcess& process, verify::ConsulHistory& history, Task done);
 
   // Sets the member for the next requests. Requires !busy().
-  void use(const Member& member);
+  void use(const Member& member) { use(member.consul_address()); }
+  void use(const env::Address& address);
   // Closes the connection. A request in progress ends without an answer.
   void disconnect();
   bool busy() const { return record_ != nullptr; }
   // The answer to the last request.
   const ConsulAnswer& answer() const { return answer_; }
+
+  // Sends any request with a token, and records nothing. `line`: method and target. `ended` runs before `done`.
+  void request(const std::string& token, std::string_view line, std::string_view body, Task ended);
 
   void read(const ConsulRead& wanted);
   // Writes a unique value. Acquire and Release require has_session().
@@ -73,6 +78,7 @@ class ConsulClient final : private env::ConnectionHandler {
   std::unique_ptr<env::Connection> connection_;
   uint64_t generation_ = 0;  // of the connection
   env::Timer timeout_;
+  std::string token_;  // of the request in progress; empty: none
   std::string request_;
   std::string input_;
   Task record_;

@@ -13,6 +13,7 @@
 #include "base/check.h"
 #include "base/json.h"
 #include "base/planted.h"
+#include "sim/datacenters/world.h"
 #include "sim/world.h"
 
 // Options for jemalloc: there is only one thread, and a world reuses the memory that the previous world freed.
@@ -34,6 +35,7 @@ constexpr const char* kUsage =
     "  --access   runs worlds in which an administrator changes the rights of the clients\n"
     "  --messages, --tasks, --config, --placement  run worlds whose clients use that recipe of the library\n"
     "  --mirror   runs worlds with competing mirrors of one prefix\n"
+    "  --datacenters  runs worlds with two linked datacenters, agents and proxies, whose rights change\n"
     "  --twice N  runs every Nth world twice and compares the events of both runs\n"
     "  --trace    prints the log lines of all members\n"
     "  --json     prints one line of JSON per world\n"
@@ -58,6 +60,7 @@ constexpr Kind kKinds[] = {
     {" --config", [](uint64_t seed) { return draw_recipe_plan(seed, Recipe::Configuration); }},
     {" --placement", [](uint64_t seed) { return draw_recipe_plan(seed, Recipe::Placement); }},
     {" --mirror", [](uint64_t seed) { return draw_recipe_plan(seed, Recipe::Mirror); }},
+    {" --datacenters", datacenters::draw_plan},
 };
 
 struct Options {
@@ -123,8 +126,9 @@ void print_json(uint64_t seed, const Verdict& verdict) {
 }
 
 // Runs the same world again and compares the events of both runs.
-std::optional<verify::Violation> compare(const Plan& plan, World& first) {
-  World second(plan);
+template <class AnyWorld>
+std::optional<verify::Violation> compare(const Plan& plan, AnyWorld& first) {
+  AnyWorld second(plan);
   second.run();
   const Scheduler& a = first.scheduler();
   const Scheduler& b = second.scheduler();
@@ -139,12 +143,13 @@ std::optional<verify::Violation> compare(const Plan& plan, World& first) {
                            .window = {}};
 }
 
+template <class AnyWorld>
 bool run_seed(uint64_t seed, const Options& options) {
   current_seed = seed;
   const Plan plan = options.draw(seed);
   if (options.only_leader_churn && !plan.only_leader_churn) return true;
   if (!options.json) fmt::print("seed {}: {}\n", seed, describe(plan));
-  World world(plan);
+  AnyWorld world(plan);
   world.journal().print_all(options.trace);
   Verdict verdict = world.run();
   if (options.twice > 0 && seed % options.twice == 0) {
@@ -174,9 +179,10 @@ int run(int argc, char** argv) {
     fmt::print(stderr, "in the world of seed {}; `./dev sim{} {}` repeats it\n", current_seed, current_kind,
                current_seed);
   });
+  const auto run_world = options->draw == datacenters::draw_plan ? run_seed<datacenters::World> : run_seed<World>;
   bool good = true;
   for (uint64_t i = 0; i < options->count; ++i) {
-    good = run_seed(options->first + i, *options) && good;
+    good = run_world(options->first + i, *options) && good;
     if (!good && options->stop) break;
     std::fflush(stdout);
   }

@@ -5,12 +5,37 @@
 
 #include <fmt/format.h>
 
+#include "api/common/access/setup.h"
+#include "api/consul/link/internal_port.h"
 #include "api/consul/server.h"
 #include "base/check.h"
 #include "sim/access/short_tokens.h"
 #include "sim/cluster_key.h"
 
 namespace witan::sim {
+
+node::Options node_options(const MemberSettings& settings, MachineId machine, const std::vector<MachineId>& cluster) {
+  node::Options out;
+  out.name = fmt::format("m{}", machine);
+  const auto peer_url = [](MachineId m) { return fmt::format("http://{}:{}", Network::host_of(m), Member::kPeerPort); };
+  for (const MachineId member : cluster) {
+    out.initial_cluster.push_back({.name = fmt::format("m{}", member), .peer_url = peer_url(member)});
+  }
+  out.heartbeat = settings.heartbeat;
+  out.election = settings.election;
+  out.snapshot_entries = settings.snapshot_entries;
+  out.keep_entries = settings.keep_entries;
+  out.log_segment_bytes = settings.segment_bytes;
+  out.auto_compaction = settings.auto_compaction;
+  out.history_bytes = settings.history_bytes;
+  out.memory_quota = settings.memory_quota;
+  out.max_append_bytes = settings.append_bytes;
+  out.max_inflight_messages = settings.inflight_messages;
+  out.max_tail_bytes = settings.tail_bytes;
+  out.read_slice = settings.read_slice;
+  out.lease_keys_at_once = settings.lease_keys_at_once;
+  return out;
+}
 
 // One process of the machine. Its objects are destroyed when it ends, but its closed loops and workers stay.
 struct Member::Process {
@@ -26,6 +51,7 @@ struct Member::Process {
     if (member.context_.plan.cluster_key) {
       peer_network = with_cluster_key(*network, KeyHolder::Members, member.context_.log);
     }
+    if (member.linked_) peer_network = std::make_unique<api::consul::InternalPortNetwork>(*network, internal_port);
     for (size_t i = 0; i < member.context_.plan.machines.api_loops; ++i) {
       auto api = std::make_unique<Api>();
       api->own = std::make_unique<Loop>(member.context_.scheduler, member.clock_, pause, rng.fork(std::to_string(i)),
@@ -58,7 +84,8 @@ struct Member::Process {
   Worker log_worker;
   Worker file_worker;
   std::unique_ptr<env::Network> network;
-  std::unique_ptr<env::Network> peer_network;  // null if the members share no cluster key
+  api::consul::InternalPort internal_port;
+  std::unique_ptr<env::Network> peer_network;  // null unless the member has a cluster key or is linked
   uint64_t seed;
   std::unique_ptr<node::Preparation> preparation;
   std::unique_ptr<node::Node> node;
@@ -68,6 +95,8 @@ struct Member::Process {
   std::unique_ptr<node::Client> consul_client;  // null unless the plan has Consul's API
   std::unique_ptr<api::consul::Server> consul;  // on the last API loop
   std::unique_ptr<env::Listener> consul_listener;
+  std::unique_ptr<node::Client> setup_client;  // null unless the member is linked
+  std::unique_ptr<api::AccessSetup> access_setup;
   size_t servers_left = 0;
   bool stopping = false;
 };
@@ -130,6 +159,7 @@ void Member::open() {
   process.node->on_removed([this, number = process.number](Error error) { end_soon(number, std::move(error)); });
   install(process);
   if (context_.plan.settings.consul) install_consul(process);
+  if (linked_) install_access_setup(process);
   process.node->on_ready([this] { serve(); });
   if (auto started = process.node->start(); !started) return end_soon(process.number, std::move(started.error()));
   // A member without a known leader also serves clients after some time, as in the real process.
@@ -163,15 +193,40 @@ void Member::install(Process& process) {
 void Member::install_consul(Process& process) {
   Loop& loop = *process.apis.back()->loop;
   process.consul_client = process.node->make_client(loop);
+  process.internal_port.set_registry({&loop, [&process](std::unique_ptr<env::Connection> connection) {
+                                        if (process.consul) process.consul->accept(std::move(connection));
+                                      }});
   loop.post([this, &process, &loop] {
     discovery::Options consul{.name = options_.name,
                               .address = Network::host_of(machine_),
                               .min_session_ttl = milliseconds(500),
                               .max_topics = context_.plan.settings.consul_topics,
                               .seed = Rng(process.seed).fork("consul").next()};
+    api::consul::Server::Parts parts{.log = Logger(context_.log, "consul")};
+    if (linked_) {
+      consul.datacenter = linked_->registry.datacenter;
+      consul.primary_datacenter = linked_->registry.primary_datacenter;
+      consul.acl = linked_->registry.acl;
+      parts.seat.peers = process.network.get();
+      parts.links = {.seeds = linked_->seeds, .trusts_everybody = true};
+      for (api::consul::Links::Seed& seed : parts.links.seeds) seed.network = process.network.get();
+      parts.access.seed = Rng(consul.seed).fork("access").next();
+    }
     process.consul =
-        std::make_unique<api::consul::Server>(loop, *process.consul_client, std::move(consul),
-                                              api::consul::Server::Parts{.log = Logger(context_.log, "consul")});
+        std::make_unique<api::consul::Server>(loop, *process.consul_client, std::move(consul), std::move(parts));
+  });
+}
+
+void Member::install_access_setup(Process& process) {
+  Loop& loop = *process.apis.front()->loop;
+  process.setup_client = process.node->make_client(loop);
+  loop.post([this, &process, &loop] {
+    const discovery::AclOptions& acl = linked_->registry.acl;
+    const api::AccessWishes wishes{
+        .enable = acl.enabled, .default_allow = acl.default_allow, .management_secret = acl.initial_management};
+    const api::AccessOptions access{.seed = Rng(process.seed).fork("access setup").next()};
+    process.access_setup =
+        std::make_unique<api::AccessSetup>(loop, *process.setup_client, access, wishes, Logger(context_.log, "server"));
   });
 }
 
@@ -193,6 +248,7 @@ void Member::serve() {
     CHECK(listener.has_value(), "{}", listener.error().message);
     return std::move(*listener);
   };
+  if (linked_) etcd = process.internal_port.in_front_of(std::move(etcd));
   process.listener = listen(client_address(), std::move(etcd));
   process.zookeeper_listener = listen(zookeeper_address(), std::move(zookeeper));
   if (!process.consul_client) return;
@@ -237,6 +293,8 @@ void Member::end_process(bool power_lost) {
   process.consul_listener.reset();
   process.consul.reset();
   process.consul_client.reset();
+  process.access_setup.reset();
+  process.setup_client.reset();
   for (const auto& api : process.apis) {
     api->server.reset();
     api->client.reset();

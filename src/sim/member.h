@@ -7,8 +7,10 @@
 #include <string>
 #include <vector>
 
+#include "api/consul/federation/links.h"
 #include "api/etcd/server.h"
 #include "api/zookeeper/server.h"
+#include "discovery/options.h"
 #include "node/node.h"
 #include "sim/disk.h"
 #include "sim/plan.h"
@@ -24,6 +26,9 @@ struct Context {
   LogSink* log = nullptr;
 };
 
+// Returns the options of the member on `machine`, whose initial cluster has the machines `cluster`.
+node::Options node_options(const MemberSettings& settings, MachineId machine, const std::vector<MachineId>& cluster);
+
 class Member {
  public:
   static constexpr uint16_t kPeerPort = 2380;
@@ -34,6 +39,13 @@ class Member {
   // `options` needs no addresses, because the constructor sets those of the machine.
   Member(Context context, MachineId machine, node::Options options, node::Observer& observer, Rng rng);
   ~Member();
+
+  struct Linked {
+    discovery::Options registry;                  // only the datacenters and the settings of access control count
+    std::vector<api::consul::Links::Seed> seeds;  // without a network
+  };
+  // Makes later processes serve agents and other datacenters. Requires MemberSettings::consul, and no cluster key.
+  void link(const Linked& linked) { linked_ = linked; }
 
   // Starts a process. The process serves after a while, or ends by itself: see serving() and last_error().
   void start();
@@ -98,6 +110,7 @@ class Member {
   void open();
   void install(Process& process);
   void install_consul(Process& process);
+  void install_access_setup(Process& process);
   void serve();
   void end_soon(uint64_t number, std::optional<Error> error);
   void end_process(bool power_lost);
@@ -105,6 +118,7 @@ class Member {
   Context context_;
   const MachineId machine_;
   node::Options options_;
+  std::optional<Linked> linked_;
   node::Observer& observer_;
   Rng rng_;
   Disk disk_;

@@ -55,27 +55,8 @@ Context World::context(MachineId machine) {
 // ---- Members ------------------------------------------------------------------------------------
 
 node::Options World::member_options(MachineId machine) const {
-  node::Options out;
-  out.name = fmt::format("m{}", machine);
-  const auto peer_url = [](MachineId m) { return fmt::format("http://{}:{}", Network::host_of(m), Member::kPeerPort); };
-  for (const MachineId member : should_run_) {
-    out.initial_cluster.push_back({.name = fmt::format("m{}", member), .peer_url = peer_url(member)});
-  }
+  node::Options out = node_options(plan_.settings, machine, members());
   out.join_existing = machine > plan_.members;
-  const MemberSettings& settings = plan_.settings;
-  out.heartbeat = settings.heartbeat;
-  out.election = settings.election;
-  out.snapshot_entries = settings.snapshot_entries;
-  out.keep_entries = settings.keep_entries;
-  out.log_segment_bytes = settings.segment_bytes;
-  out.auto_compaction = settings.auto_compaction;
-  out.history_bytes = settings.history_bytes;
-  out.memory_quota = settings.memory_quota;
-  out.max_append_bytes = settings.append_bytes;
-  out.max_inflight_messages = settings.inflight_messages;
-  out.max_tail_bytes = settings.tail_bytes;
-  out.read_slice = settings.read_slice;
-  out.lease_keys_at_once = settings.lease_keys_at_once;
   return out;
 }
 
