@@ -8,6 +8,7 @@
 
 #include "api/common/request_metrics.h"
 #include "api/consul/acl/gate.h"
+#include "api/consul/acl/policy_repair.h"
 #include "api/consul/check_sealer.h"
 #include "api/consul/connect/authority.h"
 #include "api/consul/connect/initial_entries.h"
@@ -91,6 +92,7 @@ class Server::Impl final : public HttpHandler {
       context_.federation = &federation_.emplace(context_, std::move(parts_.links));
       context_.authority = &authority_.emplace(context_);
       if (options_.is_secondary()) context_.replicator = &replicator_.emplace(context_);
+      if (!options_.is_secondary()) policy_repair_.emplace(context_);
       if (!options_.is_secondary()) initial_entries_.emplace(context_, options_.mesh.initial_entries);
       sealer_.emplace(context_);
       store_settings();
@@ -325,6 +327,7 @@ class Server::Impl final : public HttpHandler {
   std::optional<Replicator> replicator_;
   std::optional<InitialEntries> initial_entries_;  // of a member of the primary datacenter
   std::optional<CheckSealer> sealer_;              // of a member
+  std::optional<PolicyRepair> policy_repair_;      // of a member of the primary datacenter
   std::optional<Leaves> leaves_;
   MemberAnswerer answerer_;
   dns::DnsServer dns_;

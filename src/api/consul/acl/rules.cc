@@ -1,9 +1,12 @@
 #include "api/consul/acl/rules.h"
 
 #include <algorithm>
+#include <map>
 #include <optional>
 #include <string>
+#include <tuple>
 
+#include <absl/strings/ascii.h>
 #include <fmt/format.h>
 
 #include "base/json.h"
@@ -34,84 +37,129 @@ Error rule_error(const HclValue& at, std::string_view what) {
   return {Code::Invalid, fmt::format("Failed to parse ACL rules: line {}: {}", at.line, what)};
 }
 
-Result<Rule::Level> level_of_rule(const HclValue& value, const RuleKind& kind) {
-  const std::string text = wire::JsonDocument(value.json).root().text();
-  const bool has_lists = kind.resource == Resource::Entry;
-  if (text == "read") return Rule::Level::Read;
-  if (text == "write") return Rule::Level::Write;
-  if (text == "deny") return Rule::Level::Deny;
-  if (text == "list" && has_lists) return Rule::Level::List;
-  return rule_error(value, fmt::format(R"(Invalid {} policy: expected "read", {}"write" or "deny")", kind.name,
-                                       has_lists ? R"("list", )" : ""));
-}
-
-struct BlockLevels {
-  Rule::Level policy = Rule::Level::Deny;
-  Rule::Level intentions = Rule::Level::Deny;  // of a service
+// Consul accepts a level in any case, but only a level in lower case takes part when it merges rules.
+struct WrittenLevel {
+  Rule::Level level = Rule::Level::Deny;
+  bool merges = true;  // also true for a denial in any case, which no rule should override
 };
+using MaybeLevel = std::optional<WrittenLevel>;
 
-// Reads `{ policy = "read" }`. As in Consul, every right on a service includes the reading of its intentions.
-Result<BlockLevels> levels_of_block(const HclValue& block, const RuleKind& kind) {
-  std::optional<Rule::Level> level;
-  std::optional<Rule::Level> intentions;
-  for (const HclValue& field : block.children) {
-    if (field.has_name("policy") && !level) {
-      level = TRY(level_of_rule(field, kind));
-    } else if (field.has_name("intentions") && kind.resource == Resource::Service) {
-      intentions = TRY(level_of_rule(field, kind));
-    } else {
-      return rule_error(
-          field, fmt::format("a {} rule has a name and one policy, and no {:.60}", kind.name, json_string(field.name)));
-    }
-  }
-  if (!level) return rule_error(block, fmt::format("the {} rule has no policy", kind.name));
-  return BlockLevels{*level, intentions.value_or(*level == Rule::Level::Deny ? *level : Rule::Level::Read)};
+// Returns no level for a missing or empty value.
+Result<MaybeLevel> level_of_rule(const HclValue* value, const RuleKind& kind) {
+  if (value == nullptr || value->is_null() || value->json == R"("")") return MaybeLevel();
+  const std::string written = wire::JsonDocument(value->json).root().text();
+  const std::string text = absl::AsciiStrToLower(written);
+  const bool has_lists = kind.resource == Resource::Entry;
+  if (text == "deny") return MaybeLevel({Rule::Level::Deny, true});
+  if (text == "read") return MaybeLevel({Rule::Level::Read, text == written});
+  if (text == "write") return MaybeLevel({Rule::Level::Write, text == written});
+  if (text == "list" && has_lists) return MaybeLevel({Rule::Level::List, text == written});
+  return rule_error(*value, fmt::format(R"(Invalid {} policy: expected "read", {}"write" or "deny")", kind.name,
+                                        has_lists ? R"("list", )" : ""));
 }
 
-// Reads `{ "a" { policy = "read" } }`. JSON may have a list of objects in the place of each object.
-Result<> add_named_rules(const HclValue& names, const RuleKind& kind, bool prefix, std::vector<Rule>& rules) {
-  if (names.kind != HclValue::Kind::Object) return rule_error(names, fmt::format("a {} rule needs a name", kind.name));
-  for (const HclValue& named : names.children) {
-    for (const HclValue& block : named.items()) {
-      const BlockLevels levels = TRY(levels_of_block(block, kind));
-      if (kind.resource) rules.push_back({*kind.resource, named.name, prefix, levels.policy});
-      if (kind.resource != Resource::Service) continue;
-      rules.push_back({Resource::Intention, named.name, prefix, levels.intentions});
-    }
+// The last of several lines with one name counts, in any case. Null if there is no such line.
+const HclValue* last_line_named(const HclValue& object, std::string_view name) {
+  const HclValue* last = nullptr;
+  for (const HclValue& line : object.children) {
+    if (absl::AsciiStrToLower(line.name) == name) last = &line;
   }
+  return last;
+}
+
+void merge_level(MaybeLevel& into, const MaybeLevel& next) {
+  if (!next) return;
+  if (!into || (next->merges && (!into->merges || next->level > into->level))) into = next;
+}
+
+// The merged levels of all blocks for one name.
+struct BlockLevels {
+  MaybeLevel policy;
+  MaybeLevel intentions;  // of a service
+};
+// By the resource, the name, and whether the name is a prefix.
+using NamedLevels = std::map<std::tuple<Resource, std::string, bool>, BlockLevels>;
+
+// Reads `{ policy = "read" }`.
+Result<> merge_block(BlockLevels& levels, const HclValue& block, const RuleKind& kind) {
+  for (const HclValue& field : block.children) {
+    const std::string name = absl::AsciiStrToLower(field.name);
+    if (name == "policy" || (name == "intentions" && kind.resource == Resource::Service)) continue;
+    return rule_error(
+        field, fmt::format("a {} rule has a name and one policy, and no {:.60}", kind.name, json_string(field.name)));
+  }
+  const MaybeLevel policy = TRY(level_of_rule(last_line_named(block, "policy"), kind));
+  if (!policy) return rule_error(block, fmt::format("the {} rule has no policy", kind.name));
+  const MaybeLevel intentions = TRY(level_of_rule(last_line_named(block, "intentions"), kind));
+  merge_level(levels.policy, policy);
+  merge_level(levels.intentions, intentions);
   return {};
 }
 
-Result<> add_rules(const HclValue& entry, std::vector<Rule>& rules) {
+// Reads `key_prefix { "a" { policy = "read" } }`, and skips the lines of resources without names. JSON may have a list
+// of objects in the place of each object.
+Result<> merge_entry(NamedLevels& all, const HclValue& entry) {
   constexpr std::string_view kSuffix = "_prefix";
-  const bool prefix = entry.name.ends_with(kSuffix);
-  const std::string name = entry.name.substr(0, entry.name.size() - (prefix ? kSuffix.size() : 0));
+  std::string name = absl::AsciiStrToLower(entry.name);
+  const bool prefix = name.ends_with(kSuffix);
+  if (prefix) name.resize(name.size() - kSuffix.size());
   const auto* const kind = std::ranges::find(kRuleKinds, name, &RuleKind::name);
   if (kind == std::end(kRuleKinds) || (prefix && !kind->has_names)) {
     return rule_error(entry, fmt::format("unknown resource {:.60}", json_string(entry.name)));
   }
-  if (kind->has_names) {
-    for (const HclValue& names : entry.items()) TRY(add_named_rules(names, *kind, prefix, rules));
-  } else if (!entry.is_null() && entry.json != R"("")") {
-    const Rule::Level level = TRY(level_of_rule(entry, *kind));
-    if (kind->resource) rules.push_back({*kind->resource, "", true, level});
+  if (!kind->has_names || !kind->resource) return {};
+  for (const HclValue& names : entry.items()) {
+    if (names.kind != HclValue::Kind::Object) return rule_error(names, fmt::format("a {} rule needs a name", name));
+    for (const HclValue& named : names.children) {
+      BlockLevels& levels = all[{*kind->resource, named.name, prefix}];
+      for (const HclValue& block : named.items()) TRY(merge_block(levels, block, *kind));
+    }
   }
   return {};
+}
+
+// As in Consul, a right on a service includes the reading of its intentions, unless a block names a level for them.
+std::vector<Rule> rules_of_names(const NamedLevels& all) {
+  std::vector<Rule> rules;
+  for (const auto& [key, levels] : all) {
+    const auto& [resource, name, prefix] = key;
+    if (!levels.policy) continue;
+    rules.push_back({resource, name, prefix, levels.policy->level});
+    if (resource != Resource::Service) continue;
+    const bool implies_read = levels.policy->merges && levels.policy->level != Rule::Level::Deny;
+    const Rule::Level implied = implies_read ? Rule::Level::Read : Rule::Level::Deny;
+    rules.push_back({Resource::Intention, name, prefix, levels.intentions ? levels.intentions->level : implied});
+  }
+  return rules;
+}
+
+Result<std::vector<Rule>> rules_of_document(const HclValue& root) {
+  NamedLevels named;
+  for (const HclValue& entry : root.children) TRY(merge_entry(named, entry));
+  std::vector<Rule> rules = rules_of_names(named);
+  for (const RuleKind& kind : kRuleKinds) {
+    if (kind.has_names) continue;
+    const MaybeLevel line = TRY(level_of_rule(last_line_named(root, kind.name), kind));
+    if (kind.resource && line && line->merges) rules.push_back({*kind.resource, "", true, line->level});
+  }
+  return rules;
 }
 
 }  // namespace
 
 Result<std::vector<Rule>> parse_rules(std::string_view text) {
   if (text.starts_with("\xef\xbb\xbf")) text.remove_prefix(3);  // the byte order mark of UTF-8
+  // A comment ends only at LF, so the first comment would hide all later rules of a file whose lines end in CR.
+  std::string lines(text);
+  if (!lines.contains('\n')) std::ranges::replace(lines, '\r', '\n');
+  text = lines;
   const bool is_json = wire::hcl::skip_hcl_comments(text).starts_with('{');
   if (const Result<> valid = is_json ? wire::JsonDocument(text).check() : Result<>(); !valid) {
     return fail(Code::Invalid, "Failed to parse ACL rules: " + valid.error().message);
   }
   const auto root = parse_values(text, is_json ? wire::hcl::Syntax::Json : wire::hcl::Syntax::Hcl);
   if (!root) return fail(Code::Invalid, "Failed to parse ACL rules: " + root.error());
-  std::vector<Rule> rules;
-  for (const HclValue& entry : root->children) TRY(add_rules(entry, rules));
-  return rules;
+  return rules_of_document(*root);
 }
 
 }  // namespace witan::api::consul

@@ -5,6 +5,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "api/consul/acl/policy_repair.h"
 #include "auth/rights.h"
 
 namespace witan::api::consul {
@@ -37,13 +38,39 @@ TEST(ConsulRules, RuleThatCouldBeMisreadIsRejectedWithItsLine) {
   for (const std::string_view rule :
        {R"(keys "a" { policy = "read" })", R"(key "a" { policy = "all" })", R"(node "a" { policy = "list" })",
         R"(key "a" {})", R"(key { policy = "read" })", R"(key = "read")", R"(acl_prefix = "read")",
-        R"(key "a" { policy = "deny" policy = "read" })", R"(operator { policy = "read" })",
+        R"(key "a" { policy = "deny" po_licy = "read" })", R"(operator { policy = "read" })",
         R"(key "a" { policy = 1 })", R"(namespace "n" { key "a" { policy = "read" } })",
         R"(key "a" { policy = "read")"}) {
     const auto rules = parse_rules("# first\n" + std::string(rule));
     ASSERT_FALSE(rules) << rule;
     EXPECT_THAT(rules.error().message, ::testing::HasSubstr("line 2: ")) << rule;
   }
+}
+
+TEST(ConsulRules, AllLineEndsGiveEqualRules) {
+  const auto rules = parse_rules(R"(key_prefix "" { policy = "read" } key "a" { policy = "deny" })").value();
+  for (const std::string end : {"\n", "\r\n", "\r"}) {
+    std::string text = "\xef\xbb\xbf";
+    for (const char* line :
+         {R"(key_prefix "" { policy = "read" })", "# except", R"(key "a" { policy = "deny" })", ""}) {
+      text.append(line).append(end);
+    }
+    EXPECT_EQ(parse_rules(text).value(), rules);
+  }
+}
+
+TEST(ConsulRules, RepairOfAStoredPolicyOnlyRemovesRights) {
+  using enum auth::Rule::Level;
+  const auto acl = [](auth::Rule::Level level) { return auth::Rule{auth::Resource::Acl, "", true, level}; };
+  const auth::Rule key{auth::Resource::Entry, "a", false, Read};
+  auth::Policy policy{.source = R"(acl = "write" acl = "read" key "a" { policy = "read" })",
+                      .rules = {acl(Write), acl(Read), key}};
+  policy.rules = repaired_rules(policy);
+  EXPECT_THAT(policy.rules, ::testing::ElementsAre(key, acl(Read)));
+  EXPECT_EQ(repaired_rules(policy), policy.rules);
+  EXPECT_TRUE(repaired_rules({.source = R"(acl = "write" acl = "")", .rules = {acl(Write)}}).empty());
+  policy = {.source = R"(acl = "deny" acl = "write")", .rules = {acl(Deny), acl(Write)}};
+  EXPECT_EQ(repaired_rules(policy), policy.rules);
 }
 
 }  // namespace
