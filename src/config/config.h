@@ -57,6 +57,7 @@ struct ZooKeeperConfig {
   Duration min_session{};  // 0: two ticks
   Duration max_session{};  // 0: twenty ticks
   std::string super_digest;
+  bool digest_logins = true;
   std::string sasl_file;                // file of sasl_users; empty: not set
   std::optional<Passwords> sasl_users;  // none: SASL is off
   std::vector<std::string> sasl_super;  // SASL users with all permissions

@@ -87,6 +87,7 @@ Result<> merge_flag(AgentSettings& agent, const std::string& name, const std::st
     }
     return merge_agent_document(agent, TRY(Document::of_flag('-' + name, json.replace(at, 1, written))));
   }
+  if (name == "ui") agent.ui = value != "false";
   agent.without_effect.insert('-' + name);
   return {};
 }
@@ -340,6 +341,8 @@ Result<> apply_agent_basics(Config& config, const AgentSettings& agent) {
   config.consul.options = agent.options;
   config.consul.options.always_store_settings = true;
   config.consul.options.own_node = true;
+  config.console = agent.ui;
+  if (!agent.server) config.consul.options.mesh.signs = true;  // as in Consul, the servers decide
   absl::AsciiStrToLower(&config.consul.options.primary_datacenter);
   discovery::DnsOptions& dns = config.consul.options.dns;
   for (std::string* domain : {&dns.domain, &dns.alt_domain}) {
@@ -370,6 +373,17 @@ Result<> apply_agent_data_dir(Config& config, const AgentSettings& agent) {
   config.data_dir = agent.data_dir + "/witan";
   config.replaced_dirs = {agent.data_dir};
   return {};
+}
+
+// Consul takes acl_datacenter for the primary. Witan does not, because a new secondary loses its own tokens.
+Result<> check_acl_datacenter(const Config& config, const AgentSettings& agent) {
+  const discovery::Options& options = config.consul.options;
+  const std::string named = absl::AsciiStrToLower(agent.acl_datacenter);
+  if (!agent.server || !options.primary_datacenter.empty() || named.empty() || named == options.datacenter) return {};
+  return fail(Code::Invalid,
+              fmt::format("{} does not make this datacenter a secondary, so any client could bootstrap its ACLs: set "
+                          "primary_datacenter to {} to use the tokens there, or to {} to have own tokens",
+                          agent.where("acl_datacenter"), named, options.datacenter));
 }
 
 Result<> check_agent_scripts(Config& config, const AgentSettings& agent) {
@@ -432,6 +446,7 @@ Result<Config> config_of_agent(AgentSettings agent, bool is_dev, const ConfigSou
   }
   TRY(agent.server ? check(config) : check_client_agent(config));
   TRY(check_agent_scripts(config, agent));
+  TRY(check_acl_datacenter(config, agent));
   TRY(check_agent_exposure(config, agent));
   if (is_dev && !agent.data_dir.empty()) agent.without_effect.insert("data_dir");
   if (!agent.encrypt.empty()) agent.without_effect.insert("encrypt");

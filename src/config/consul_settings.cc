@@ -1,6 +1,7 @@
 #include "config/consul_settings.h"
 
 #include <algorithm>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -8,6 +9,7 @@
 #include "config/consul_acl.h"
 #include "discovery/proxies.h"
 #include "mesh/config_entries.h"
+#include "mesh/roots.h"
 #include "wire/json.h"
 
 namespace witan::config {
@@ -20,8 +22,9 @@ struct AgentKeys {
 };
 
 constexpr std::string_view kTlsKeys =
-    "verify_incoming verify_outgoing verify_server_hostname cert_file key_file ca_file ca_path tls_min_version";
-constexpr std::string_view kTlsDetails = "tls_cipher_suites use_auto_cert";
+    "verify_incoming verify_outgoing verify_server_hostname cert_file key_file ca_file ca_path tls_min_version "
+    "tls_cipher_suites";
+constexpr std::string_view kTlsDetails = "use_auto_cert";
 
 // These keys promise a protection that Witan does not give.
 constexpr AgentKeys kAgentSecurityKeys[] = {
@@ -67,6 +70,34 @@ constexpr AgentKeys kAgentKeysWithoutEffect[] = {
     {"tls.https", kTlsDetails},
     {"tls.internal_rpc", kTlsDetails},
 };
+
+// An older key, and the key that has replaced it. Consul prefers the newer key, whatever their order.
+constexpr std::pair<std::string_view, std::string_view> kReplacedKeys[] = {
+    {"acl_default_policy", "acl.default_policy"},
+    {"acl_down_policy", "acl.down_policy"},
+    {"acl_ttl", "acl.token_ttl"},
+    {"acl_enable_key_list_policy", "acl.enable_key_list_policy"},
+    {"acl_token", "acl.tokens.default"},
+    {"acl_agent_token", "acl.tokens.agent"},
+    {"acl_replication_token", "acl.tokens.replication"},
+    {"acl_master_token", "acl.tokens.master"},
+    {"acl_master_token", "acl.tokens.initial_management"},
+    {"ca_file", "tls.defaults.ca_file"},
+    {"ca_path", "tls.defaults.ca_path"},
+    {"tls_cipher_suites", "tls.defaults.tls_cipher_suites"},
+    {"tls_min_version", "tls.defaults.tls_min_version"},
+    {"verify_incoming", "tls.defaults.verify_incoming"},
+    {"verify_outgoing", "tls.defaults.verify_outgoing"},
+    {"verify_server_hostname", "tls.defaults.verify_server_hostname"},
+    {"verify_incoming_https", "tls.https.verify_incoming"},
+    {"verify_incoming_rpc", "tls.internal_rpc.verify_incoming"},
+};
+
+bool is_replaced(const AgentSettings& settings, const Value& entry) {
+  return std::ranges::any_of(kReplacedKeys, [&](const auto& keys) {
+    return entry.has_name(plain_key(keys.first)) && settings.places.contains(plain_key(keys.second));
+  });
+}
 
 wire::Json value_at(const wire::Json& object, std::string_view path) {
   const size_t dot = path.find('.');
@@ -156,6 +187,16 @@ Result<> refuse_security_keys(const AgentSettings& settings, std::string_view js
                                  "restrict the ports to trusted hosts");
 }
 
+// The other contents of these blocks have no effect, so nothing in them is an error.
+void merge_partly_used_blocks(AgentSettings& settings, std::string_view json) {
+  const wire::JsonDocument document(json);
+  const wire::Json root = document.root();
+  merge_value(settings.ui, root["ui"]);
+  merge_value(settings.ui, root["ui_config"]["enabled"]);
+  const Duration leaf_ttl = root["connect"]["ca_config"]["leaf_cert_ttl"].duration();
+  if (mesh::Lifetimes{.leaf = leaf_ttl}.check()) settings.options.mesh.leaf_ttl = leaf_ttl;
+}
+
 Result<> merge_agent_json(AgentSettings& settings, std::string_view json) {
   const wire::JsonDocument document(json, wire::JsonDocument::UnknownFields::Refuse);
   const wire::Json root = document.root();
@@ -174,7 +215,9 @@ Result<> merge_agent_json(AgentSettings& settings, std::string_view json) {
   merge_value(settings.local_script_checks, root["enable_local_script_checks"]);
   merge_value(settings.leave_on_terminate, root["leave_on_terminate"]);
   merge_value(settings.skip_leave_on_interrupt, root["skip_leave_on_interrupt"]);
-  if (!root["connect"]["enabled"].flag(true)) settings.without_effect.insert("connect.enabled");
+  merge_value(settings.options.mesh.signs, root["connect"]["enabled"]);
+  merge_value(settings.acl_datacenter, root["acl_datacenter"]);
+  merge_partly_used_blocks(settings, json);
   merge_addresses(settings, root);
   settings.tls.merge(root);
   merge_registry_options(settings.options, root);
@@ -219,6 +262,10 @@ Result<> merge_agent_document(AgentSettings& settings, const Document& document)
     if (TRY(read_definition_entry(document, entry, settings.definitions))) continue;
     if (entry.has_name("configentries")) {
       for (const Value& block : entry.items()) merge_config_entries(settings, document, block);
+      continue;
+    }
+    if (is_replaced(settings, entry)) {
+      settings.without_effect.insert(entry.name);
       continue;
     }
     note_places(settings, document, entry, "");

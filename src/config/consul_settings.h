@@ -56,6 +56,8 @@ struct AgentSettings {
   std::optional<bool> leave_on_terminate;  // this and the next default depend on `server`
   std::optional<bool> skip_leave_on_interrupt;
 
+  bool ui = true;
+  std::string acl_datacenter;
   bool script_checks = false;
   bool local_script_checks = false;
   discovery::Options options;

@@ -18,6 +18,7 @@ void merge_tls_block(ConsulTlsBlock& block, const wire::Json& keys) {
   block.cert_file = keys["cert_file"].text(block.cert_file);
   block.key_file = keys["key_file"].text(block.key_file);
   block.min_version = keys["tls_min_version"].text(block.min_version);
+  block.cipher_suites = keys["tls_cipher_suites"].text(block.cipher_suites);
   merge_tls_switch(block.verify_incoming, keys["verify_incoming"]);
   merge_tls_switch(block.verify_outgoing, keys["verify_outgoing"]);
   merge_tls_switch(block.verify_server_hostname, keys["verify_server_hostname"]);
@@ -30,6 +31,7 @@ struct ResolvedTls {
   bool outgoing = false;
   bool hostname = false;
   bool only_tls13 = false;
+  std::string ciphers;
 };
 
 ResolvedTls resolve_tls(const ConsulTlsBlock& own, const ConsulTlsBlock& defaults) {
@@ -45,7 +47,8 @@ ResolvedTls resolve_tls(const ConsulTlsBlock& own, const ConsulTlsBlock& default
           .incoming = is_on(&ConsulTlsBlock::verify_incoming),
           .outgoing = is_on(&ConsulTlsBlock::verify_outgoing) || is_on(&ConsulTlsBlock::verify_server_hostname),
           .hostname = is_on(&ConsulTlsBlock::verify_server_hostname),
-          .only_tls13 = version == "TLSv1_3" || version == "tls13"};
+          .only_tls13 = version == "TLSv1_3" || version == "tls13",
+          .ciphers = known_ciphers_of(text(&ConsulTlsBlock::cipher_suites))};
 }
 
 bool is_complete(const os::CertificateFiles& files) {
@@ -67,6 +70,7 @@ Result<> apply_internal_rpc(Config& config, const ConsulTls& tls) {
   peers.files.key = rpc.files.key;
   peers.mode = rpc.incoming ? PeerTlsMode::Require : rpc.outgoing ? PeerTlsMode::Prefer : PeerTlsMode::Allow;
   peers.only_tls13 = rpc.only_tls13;
+  peers.ciphers = rpc.ciphers;
   const discovery::Options& options = config.consul.options;
   if (rpc.hostname) peers.member_name = fmt::format("server.{}.{}", options.datacenter, options.dns.domain);
   return {};
@@ -76,7 +80,7 @@ Result<ServerTls> https_tls_of(const ResolvedTls& https) {
   if (https.files.certificate.empty() || https.files.key.empty() || (https.incoming && !is_complete(https.files))) {
     return fail(Code::Invalid, "ports.https needs cert_file and key_file, and verify_incoming also ca_file or ca_path");
   }
-  ServerTls tls{.files = https.files, .only_tls13 = https.only_tls13};
+  ServerTls tls{.files = https.files, .only_tls13 = https.only_tls13, .ciphers = https.ciphers, .names_users = false};
   if (https.incoming) {
     tls.clients = os::ClientCertificates::Required;
   } else {

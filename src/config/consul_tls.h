@@ -22,6 +22,7 @@ struct ConsulTlsBlock {
   std::string cert_file;
   std::string key_file;
   std::string min_version;
+  std::string cipher_suites;
   std::optional<bool> verify_incoming;
   std::optional<bool> verify_outgoing;
   std::optional<bool> verify_server_hostname;

@@ -13,7 +13,7 @@ struct IgnoredSetting {
 };
 constexpr IgnoredSetting kIgnored[] = {
     {"dataLogDir", "everything is kept in dataDir"},
-    {"ssl.", "of the settings for TLS, only the stores and ssl.clientAuth are used"},
+    {"ssl.", "Witan has no such setting for TLS, and members always need certificates"},
     {"authProvider.", "the schemes digest, ip and sasl are supported"},
     {"allowSaslFailedClients", "a client that fails SASL is disconnected"},
     {"letAnySaslUserDoX", "a SASL user has only its own identity"},
@@ -22,7 +22,7 @@ constexpr IgnoredSetting kIgnored[] = {
     {"group.", "all participants have the same weight"},
     {"weight.", "all participants have the same weight"},
     {"metricsProvider.", "there is no port for metrics; use mntr or the AdminServer"},
-    {"audit.enable", "there is no audit log"},
+    {"audit.enable", "set WITAN_AUDIT_LOG to a file for the audit log"},
     {"skipACL", "ACLs are always checked"},
     {"localSessionsEnabled", "all sessions are global"},
     {"localSessionsUpgradingEnabled", "all sessions are global"},

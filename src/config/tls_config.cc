@@ -2,7 +2,22 @@
 
 #include <algorithm>
 
+#include <absl/strings/str_split.h>
+
+#include "config/values.h"
+#include "os/cipher_suites.h"
+
 namespace witan::config {
+
+std::string known_ciphers_of(std::string_view names) {
+  if (names.empty()) return {};
+  std::string list;
+  for (const std::string& name : std::vector<std::string>(absl::StrSplit(std::string(names), ','))) {
+    const std::string known = os::cipher_list_of({std::string(trimmed(name))}).value_or("");
+    if (!known.empty()) list.append(list.empty() ? "" : ":").append(known);
+  }
+  return list.empty() ? "!ALL" : list;  // no suite of TLS 1.2
+}
 
 const ServerTls* TlsConfig::of(ClientPort port, const env::Address& address) const {
   for (const SecureAddress& secure : addresses) {

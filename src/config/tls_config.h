@@ -5,6 +5,7 @@
 #include <optional>
 #include <set>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "env/address.h"
@@ -20,10 +21,15 @@ struct ServerTls {
   os::ClientCertificates clients = os::ClientCertificates::Ignored;
   bool accepts_plain = false;
   bool only_tls13 = false;
-  std::string ciphers{};  // as in os::TlsPolicy
+  std::string ciphers{};    // as in os::TlsPolicy
+  bool names_users = true;  // the common name of a client is its user, unless TlsConfig::client_cert_auth is set
 
   bool demands_certificates() const { return clients == os::ClientCertificates::Required && !accepts_plain; }
 };
+
+// Returns a value for `ciphers` that allows only the suites in `names`, which are separated by commas. A name that
+// OpenSSL does not know allows nothing.
+std::string known_ciphers_of(std::string_view names);
 
 // An address with the certificates that a file of ZooKeeper or Consul names.
 struct SecureAddress {
@@ -46,6 +52,10 @@ struct PeerTls {
   std::string member_name{};                 // a certificate without this name is an agent's; empty: no such rule
   bool only_tls13 = false;
   std::string ciphers{};
+  // Rules of etcd and ZooKeeper. Each applies only if the member's own certificate passes it, because a cluster with
+  // other certificates would fall apart.
+  bool only_common_name = false;  // for `allowed_names`
+  os::ComparedHosts compared_hosts = os::ComparedHosts::None;
 
   bool is_on() const { return !files.certificate.empty(); }
   bool is_required() const { return is_on() && mode == PeerTlsMode::Require; }
@@ -53,7 +63,10 @@ struct PeerTls {
 
 struct TlsConfig {
   ServerTls clients;  // --cert-file and its companions; check_tls() sets `clients.clients`
-  bool client_cert_auth = false;
+  std::optional<bool> client_cert_auth;
+  // The settings of ZooKeeper that ask for revocations, and so need a file with them; empty: none.
+  std::string needs_client_crl;
+  std::string needs_peer_crl;
   std::set<ClientPort> plain_ports;
   std::vector<env::Address> plain_addresses;     // of the etcd API; they have no TLS in spite of `clients`
   std::vector<SecureAddress> addresses;          // override `clients`

@@ -79,8 +79,9 @@ constexpr Setting kTlsSettings[] = {
     {"trusted-ca-file", "FILE", "authorities of the certificates that clients must then have (default: none)",
      set_server_file<&Files::authorities>},
     {"client-cert-auth", "",
-     "demand certificates of clients; needs --trusted-ca-file, which implies it (default false)",
-     [](Config& c, std::string_view t) { return set_tls_switch(c.tls.client_cert_auth, t); }},
+     "the common name of a certificate is the user of its client; false: clients also need a login "
+     "(default: true with --trusted-ca-file)",
+     [](Config& c, std::string_view t) { return set_tls_switch(c.tls.client_cert_auth.emplace(), t); }},
     {"client-crl-file", "FILE", "revocation lists for the certificates of clients (default: none)",
      set_server_file<&Files::revocations>},
     {"allow-plain-clients", "",
@@ -128,6 +129,25 @@ struct TlsNeed {
   std::string_view needed;
 };
 
+// The ports of ZooKeeper's and Consul's files have no revocation lists of their own.
+Result<> share_revocations(TlsConfig& tls) {
+  const std::string& revocations = tls.clients.files.revocations;
+  for (SecureAddress& secure : tls.addresses) {
+    if (!secure.tls.files.authorities.empty()) secure.tls.files.revocations = revocations;
+  }
+  const auto missing = [](std::string_view setting, std::string_view variable) {
+    return fail(Code::Invalid,
+                fmt::format("{}: Witan fetches no revocations, so revoked certificates would be accepted: "
+                            "set {} to a file with the revocation lists",
+                            setting, variable));
+  };
+  if (!tls.needs_client_crl.empty() && revocations.empty())
+    return missing(tls.needs_client_crl, "WITAN_CLIENT_CRL_FILE");
+  if (!tls.needs_peer_crl.empty() && tls.peers.files.revocations.empty())
+    return missing(tls.needs_peer_crl, "WITAN_PEER_CRL_FILE");
+  return {};
+}
+
 }  // namespace
 
 std::span<const Setting> tls_settings() { return kTlsSettings; }
@@ -144,12 +164,15 @@ Result<> check_tls(Config& config) {
   const Files upstream = tls.upstream.value_or(Files());
   const bool has_own = !own.certificate.empty();
   const bool has_peer = tls.peers.is_on();
+  const auto has_authorities = [](const SecureAddress& secure) { return !secure.tls.files.authorities.empty(); };
+  const bool verifies_clients = !own.authorities.empty() || std::ranges::any_of(tls.addresses, has_authorities);
   const TlsNeed needs[] = {
       {has_own, "cert-file", !own.key.empty(), "key-file"},
       {!own.key.empty(), "key-file", has_own, "cert-file"},
       {!own.authorities.empty(), "trusted-ca-file", has_own, "cert-file"},
-      {tls.client_cert_auth, "client-cert-auth", !own.authorities.empty(), "trusted-ca-file"},
-      {!own.revocations.empty(), "client-crl-file", !own.authorities.empty(), "trusted-ca-file"},
+      {tls.client_cert_auth.value_or(false), "client-cert-auth", verifies_clients || !tls.peers.member_name.empty(),
+       "trusted-ca-file"},
+      {!own.revocations.empty(), "client-crl-file", verifies_clients, "trusted-ca-file"},
       {tls.clients.accepts_plain, "allow-plain-clients", has_own, "cert-file"},
       {has_peer, "peer-cert-file", !peer.key.empty(), "peer-key-file"},
       {has_peer, "peer-cert-file", !peer.authorities.empty(), "peer-trusted-ca-file"},
@@ -165,7 +188,7 @@ Result<> check_tls(Config& config) {
     if (need.is_set && !need.is_met) return fail(Code::Invalid, fmt::format("--{} needs --{}", need.name, need.needed));
   }
   if (!own.authorities.empty()) tls.clients.clients = os::ClientCertificates::Required;
-  return {};
+  return share_revocations(tls);
 }
 
 void close_dns_beside_client_certificates(Config& config) {

@@ -122,4 +122,24 @@ TEST(TlsSettings, ConsulBlocksFallBackToTheDefaults) {
   EXPECT_THAT(error_of(of_consul("verify_incoming_https = true\nports { https = 1 }")), HasSubstr("needs cert_file"));
 }
 
+TEST(TlsSettings, ConsulPrefersTheNewerKeyInAnyOrder) {
+  const std::string files = R"(ca_file = "a" cert_file = "c" key_file = "k" )";
+  const std::string newer = "tls { defaults { verify_incoming = true } } ";
+  EXPECT_TRUE(of_consul(files + newer + "verify_incoming = false")->tls.peers.is_required());
+  EXPECT_TRUE(of_consul(files + "verify_incoming = false " + newer)->tls.peers.is_required());
+}
+
+TEST(TlsSettings, ForeignAclDatacenterNeedsAPrimaryDatacenter) {
+  EXPECT_THAT(error_of(of_consul(R"(acl_datacenter = "dc2")")), HasSubstr("set primary_datacenter to dc2"));
+  EXPECT_TRUE(of_consul(R"(acl_datacenter = "dc2" primary_datacenter = "dc1")"));
+}
+
+TEST(TlsSettings, UnsupportedChecksOfZooKeeperStopOnlyAServerWithTls) {
+  const std::string secure = "secureClientPort=2281\nssl.keyStore.location=k\nssl.trustStore.location=t\n";
+  for (const std::string name : {"ssl.context.supplier.class", "authProvider.x509", "ssl.clientHostnameVerification"}) {
+    EXPECT_THAT(error_of(of_zoo(secure + name + "=true")), HasSubstr(name + " is not supported"));
+    EXPECT_TRUE(of_zoo("clientPort=2181\n" + name + "=true"));
+  }
+}
+
 }  // namespace witan::config::tls_settings_test

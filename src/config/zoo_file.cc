@@ -6,6 +6,7 @@
 #include <utility>
 #include <vector>
 
+#include <absl/strings/ascii.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
@@ -214,6 +215,16 @@ Result<> apply_sasl(const ZooSettings& settings, ReadFile& read_file) {
   return {};
 }
 
+// With another algorithm, ZooKeeper accepts no password for a superDigest of SHA-1.
+void apply_digest_algorithm(const ZooSettings& settings) {
+  const std::string algorithm = absl::AsciiStrToUpper(settings.digest_algorithm);
+  if (algorithm == "SHA1" || algorithm == "SHA-1" || algorithm == "SHA") return;
+  settings.config.zookeeper.super_digest.clear();
+  settings.config.warnings.emplace_back(
+      "DigestAuthenticationProvider.digestAlg: digests are always SHA-1, so superDigest and the ACLs with other "
+      "digests match no client");
+}
+
 void warn_of_settings_without_effect(const ZooSettings& settings, const std::string& path) {
   std::vector<std::string> names = settings.without_effect;
   std::ranges::sort(names);
@@ -252,6 +263,7 @@ Result<> apply_zoo_file(Config& config, const std::string& path, std::span<const
   TRY(apply_client_port(settings, self, path));
   TRY(apply_sasl(settings, read_file));
   apply_admin(settings);
+  apply_digest_algorithm(settings);
   TRY(settings.tls.apply(config, path, read_file));
   warn_of_settings_without_effect(settings, path);
   config.zookeeper.file = std::move(file);

@@ -179,6 +179,12 @@ constexpr ZooKey kKeys[] = {
     {.name = "znode.container.checkIntervalMs", .same_as = "zookeeper-container-check-ms", .property = true},
 
     {.name = "DigestAuthenticationProvider.superDigest", .same_as = "zookeeper-super-digest", .property = true},
+    {.name = "DigestAuthenticationProvider.enabled",
+     .read = read_bool<&ZooKeeperConfig::digest_logins>,
+     .property = true},
+    {.name = "DigestAuthenticationProvider.digestAlg",
+     .read = read_text<&ZooSettings::digest_algorithm>,
+     .property = true},
     {.name = "java.security.auth.login.config", .read = read_jaas_file, .property = true},
     {.name = "sasl.serverconfig", .read = read_text<&ZooSettings::jaas_section>, .property = true},
     {.name = kSuperPassword, .read = read_text<&ZooSettings::sasl_super_password>, .property = true},

@@ -38,6 +38,7 @@ struct ZooSettings {
 
   ZooTls tls;
 
+  std::string digest_algorithm = "SHA1";
   std::string jaas_file;
   std::string jaas_section = "Server";
   std::optional<std::string> sasl_super_password;

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "cli/go_flags.h"
+#include "os/input_file.h"
 
 namespace witan::config {
 namespace {
@@ -15,15 +16,19 @@ constexpr std::string_view kZooTlsSwitches =
 // These follow "ssl." or "ssl.quorum.". The contents of a store decide its type.
 constexpr std::string_view kZooStoreKeys =
     "keyStore.location keyStore.password keyStore.passwordPath keyStore.type trustStore.location trustStore.password "
-    "trustStore.passwordPath trustStore.type";
+    "trustStore.passwordPath trustStore.type "
+    "protocol enabledProtocols ciphersuites context.supplier.class authProvider";
+// These follow the same prefixes. As in Java, every value except "true" is false.
+constexpr std::string_view kZooChecks = "crl ocsp hostnameVerification clientHostnameVerification";
+constexpr std::string_view kX509Provider = "org.apache.zookeeper.server.auth.X509AuthenticationProvider";
 
 bool is_listed_in(std::string_view list, std::string_view name) {
   return std::ranges::count(cli::words_in(list), name) > 0;
 }
 
-bool is_store_key(std::string_view name) {
+bool is_ssl_key(std::string_view list, std::string_view name) {
   if (!name.starts_with("ssl.")) return false;
-  return is_listed_in(kZooStoreKeys, name.substr(name.starts_with("ssl.quorum.") ? 11 : 4));
+  return is_listed_in(list, name.substr(name.starts_with("ssl.quorum.") ? 11 : 4));
 }
 
 }  // namespace
@@ -38,7 +43,9 @@ Parsed<bool> ZooTls::read(std::string_view name, std::string_view value) {
   } else if (name == "ssl.clientAuth") {
     if (!is_listed_in("none want need", lower)) return std::unexpected("expected none, want or need");
     values_[std::string(name)] = lower;
-  } else if (name == "secureClientPortAddress" || is_store_key(name)) {
+  } else if (is_ssl_key(kZooChecks, name)) {
+    values_[std::string(name)] = lower;
+  } else if (name == "secureClientPortAddress" || name == "authProvider.x509" || is_ssl_key(kZooStoreKeys, name)) {
     values_[std::string(name)] = value;
   } else {
     return false;
@@ -59,12 +66,12 @@ std::optional<env::Address> ZooTls::secure_address() const {
 Result<std::string> ZooTls::password(const std::string& store, ReadFile& read_file) const {
   const std::string path = text(store + ".passwordPath");
   if (path.empty()) return text(store + ".password");
-  std::string contents = TRY(read_file(path));
-  if (contents.ends_with('\n')) contents.pop_back();
-  return contents;
+  const std::string contents = TRY(read_file(path));
+  return std::string(os::without_last_line_ends(contents));
 }
 
 Result<os::CertificateFiles> ZooTls::stores(const std::string& prefix, bool needs_trust, ReadFile& read_file) const {
+  TRY(refuse_check(prefix + "context.supplier.class", ""));
   os::CertificateFiles files;
   files.certificate = files.key = text(prefix + "keyStore.location");
   if (files.key.empty()) return fail(Code::Invalid, fmt::format("TLS needs {}keyStore.location", prefix));
@@ -78,6 +85,24 @@ Result<os::CertificateFiles> ZooTls::stores(const std::string& prefix, bool need
   return files;
 }
 
+bool ZooTls::has_only_tls13(const std::string& prefix) const {
+  const std::string versions = text(prefix + "enabledProtocols", text(prefix + "protocol"));
+  return versions.contains("TLSv1.3") && !versions.contains("TLSv1.2");
+}
+
+std::string ZooTls::revocation_setting(const std::string& prefix) const {
+  if (is_on(prefix + "crl")) return prefix + "crl";
+  return is_on(prefix + "ocsp") ? prefix + "ocsp" : "";
+}
+
+Result<> ZooTls::refuse_check(const std::string& name, std::string_view usual) const {
+  if (text(name, usual) == usual) return {};
+  return fail(Code::Invalid,
+              fmt::format("{} is not supported, so every certificate of the trust store would be "
+                          "accepted: trust only an authority for these certificates, and remove the setting",
+                          name));
+}
+
 Result<> ZooTls::apply_client_ports(Config& config, ReadFile& read_file) const {
   const std::optional<env::Address> secure = secure_address();
   const bool is_unified = is_on("client.portUnification");
@@ -88,10 +113,15 @@ Result<> ZooTls::apply_client_ports(Config& config, ReadFile& read_file) const {
     return {};
   }
   const std::string auth = text("ssl.clientAuth", "need");
-  ServerTls tls;
+  ServerTls tls{.only_tls13 = has_only_tls13("ssl."), .ciphers = known_ciphers_of(text("ssl.ciphersuites"))};
   tls.files = TRY(stores("ssl.", auth != "none", read_file));
-  if (auth != "none")
+  if (auth != "none") {
+    TRY(refuse_check("ssl.authProvider", "x509"));
+    TRY(refuse_check("authProvider.x509", kX509Provider));
+    TRY(refuse_check("ssl.clientHostnameVerification", "false"));
+    config.tls.needs_client_crl = revocation_setting("ssl.");
     tls.clients = auth == "need" ? os::ClientCertificates::Required : os::ClientCertificates::Optional;
+  }
   if (secure) config.tls.addresses.push_back({ClientPort::ZooKeeper, *secure, tls});
   if (!has_plain_port) return {};
   config.tls.second_zookeeper = secure;
@@ -114,6 +144,13 @@ Result<> ZooTls::apply_quorum(Config& config, ReadFile& read_file) const {
   if (!config.peer_listen || (!is_on("sslQuorum") && !is_on("portUnification"))) return {};
   PeerTls& peers = config.tls.peers;
   peers.files = TRY(stores("ssl.quorum.", true, read_file));
+  peers.only_tls13 = has_only_tls13("ssl.quorum.");
+  peers.ciphers = known_ciphers_of(text("ssl.quorum.ciphersuites"));
+  config.tls.needs_peer_crl = revocation_setting("ssl.quorum.");
+  if (text("ssl.quorum.hostnameVerification", "true") == "true") {
+    const bool compares_clients = text("ssl.quorum.clientHostnameVerification", "true") == "true";
+    peers.compared_hosts = compares_clients ? os::ComparedHosts::All : os::ComparedHosts::Outgoing;
+  }
   if (is_on("portUnification")) peers.mode = is_on("sslQuorum") ? PeerTlsMode::Prefer : PeerTlsMode::Allow;
   return {};
 }

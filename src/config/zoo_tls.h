@@ -33,11 +33,17 @@ class ZooTls {
   bool is_on(const std::string& name) const { return text(name) == "true"; }
   Result<std::string> password(const std::string& store, ReadFile& read_file) const;
   Result<os::CertificateFiles> stores(const std::string& prefix, bool needs_trust, ReadFile& read_file) const;
+  // `prefix` is "ssl." or "ssl.quorum." in all of these.
+  bool has_only_tls13(const std::string& prefix) const;
+  // The name of a setting that switches the check of revocations on; empty if there is none.
+  std::string revocation_setting(const std::string& prefix) const;
+  // Refuses a setting whose value may reject certificates that Witan would accept. `usual` is the harmless value.
+  Result<> refuse_check(const std::string& name, std::string_view usual) const;
   Result<> apply_client_ports(Config& config, ReadFile& read_file) const;
   Result<> apply_admin_port(Config& config, ReadFile& read_file) const;
   Result<> apply_quorum(Config& config, ReadFile& read_file) const;
 
-  std::map<std::string, std::string> values_;  // Booleans are "true" or "false"
+  std::map<std::string, std::string> values_;  // Booleans are in lower case
   std::optional<uint16_t> secure_port_;
 };
 

@@ -60,6 +60,11 @@ Result<std::string> normalize_text(std::string_view bytes) {
   return out;
 }
 
+std::string_view without_last_line_ends(std::string_view text) {
+  const size_t last_visible = text.find_last_not_of(" \t\r\n");
+  return text.substr(0, text.find_first_of("\r\n", last_visible == std::string_view::npos ? 0 : last_visible));
+}
+
 Result<std::string> read_text_file(const std::string& path) {
   const std::string bytes = TRY(read_whole_file(path));
   return normalize_text(bytes);

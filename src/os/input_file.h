@@ -21,6 +21,9 @@ Result<std::string> read_whole_file(const std::string& path, size_t max_mib = kM
 // and NUL bytes.
 Result<std::string> normalize_text(std::string_view bytes);
 
+// For passwords: removes the end of the last line with text, and the blank lines after it. Spaces in that line stay.
+std::string_view without_last_line_ends(std::string_view text);
+
 // read_whole_file(), then normalize_text().
 Result<std::string> read_text_file(const std::string& path);
 

@@ -19,6 +19,9 @@ enum class ClientCertificates : uint8_t {
   Required,
 };
 
+// The connections between members whose certificates must fit their hosts (certified_hosts.h).
+enum class ComparedHosts : uint8_t { None, Outgoing, All };
+
 struct TlsPolicy {
   enum class Ends : uint8_t {
     ClientAndServer,  // the server's certificate must have the host to which the client connects
@@ -30,6 +33,8 @@ struct TlsPolicy {
   ClientCertificates client_certificates = ClientCertificates::Ignored;
   // The other end must have one of these names as its common name or as an alternative name; empty: any name.
   std::vector<std::string> allowed_names{};
+  bool only_common_name = false;  // alternative names do not count for `allowed_names`
+  bool names_users = true;        // false: PeerInfo::common_name stays empty, so that no API takes the name for a user
   // The name that a server must have instead of its host; empty: none. Among members, an accepted connection without
   // this name must begin with `guest_preface`.
   std::string server_name{};

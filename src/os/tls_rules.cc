@@ -1,6 +1,7 @@
 #include "os/tls_rules.h"
 
 #include <arpa/inet.h>
+#include <strings.h>
 
 #include <algorithm>
 #include <array>
@@ -83,7 +84,10 @@ int judge_certificate(X509* certificate, const TlsStream::Role& role) {
   env::PeerInfo peer;
   read_certified_names(certificate, peer);
   const auto has = [&](const std::string& name) { return has_certified_name(peer, name); };
-  if (!policy.allowed_names.empty() && std::ranges::none_of(policy.allowed_names, has)) {
+  const auto is_allowed = [&](const std::string& name) {
+    return policy.only_common_name ? name == peer.common_name : has(name);
+  };
+  if (!policy.allowed_names.empty() && std::ranges::none_of(policy.allowed_names, is_allowed)) {
     return X509_V_ERR_APPLICATION_VERIFICATION;
   }
   if (role.is_client && policy.is_server_name && std::ranges::none_of(peer.identities, policy.is_server_name)) {
@@ -183,6 +187,21 @@ env::PeerInfo describe_peer(const SSL* ssl, env::PeerInfo below) {
 
 bool has_certified_name(const env::PeerInfo& peer, std::string_view name) {
   return std::ranges::find(peer.identities, name) != peer.identities.end();
+}
+
+env::PeerInfo describe_self(const SSL_CTX* context) {
+  env::PeerInfo self;
+  read_certified_names(SSL_CTX_get0_certificate(context), self);
+  return self;
+}
+
+bool matches_host(std::string_view pattern, std::string_view host) {
+  if (host.ends_with('.')) host.remove_suffix(1);
+  if (pattern.starts_with("*.") && !host.starts_with('.') && host.contains('.')) {
+    pattern.remove_prefix(1);
+    host.remove_prefix(host.find('.'));
+  }
+  return !host.empty() && pattern.size() == host.size() && ::strncasecmp(pattern.data(), host.data(), host.size()) == 0;
 }
 
 bool is_peer_revoked(const SSL* ssl, const Revocations& revocations) {

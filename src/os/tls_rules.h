@@ -26,6 +26,12 @@ env::PeerInfo describe_peer(const ssl_st* ssl, env::PeerInfo below);
 // Whether `name` is the common name or an alternative name of the peer.
 bool has_certified_name(const env::PeerInfo& peer, std::string_view name);
 
+// The names in the own certificate of `context`, which must have one.
+env::PeerInfo describe_self(const ssl_ctx_st* context);
+
+// A pattern may begin with the label "*", which stands for one label.
+bool matches_host(std::string_view pattern, std::string_view host);
+
 // Whether a certificate in the verified chain of the other end is revoked.
 bool is_peer_revoked(const ssl_st* ssl, const Revocations& revocations);
 

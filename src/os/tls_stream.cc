@@ -79,16 +79,6 @@ void demand_name(SSL* ssl, const std::string& name) {
   SSL_set_tlsext_host_name(ssl, name.c_str());  // lets a server choose among several certificates
 }
 
-// A pattern may begin with the label "*", which stands for one label.
-bool matches_host(std::string_view pattern, std::string_view host) {
-  if (host.ends_with('.')) host.remove_suffix(1);
-  if (pattern.starts_with("*.") && !host.starts_with('.') && host.contains('.')) {
-    pattern.remove_prefix(1);
-    host.remove_prefix(host.find('.'));
-  }
-  return !host.empty() && pattern.size() == host.size() && ::strncasecmp(pattern.data(), host.data(), host.size()) == 0;
-}
-
 // OpenSSL's own comparison falls back to the common name, takes ".a.test" for all names below it, and lets no
 // wildcard match an underscore.
 int verify_alternative_names(int valid, X509_STORE_CTX* chain) {
@@ -296,6 +286,7 @@ void TlsStream::advance_handshake() {
     return fail_handshake(Code::Refused, "it did not prove that it knows the key");
   }
   peer_ = describe_peer(ssl_, std::move(peer_));
+  if (role_.policy != nullptr && !role_.policy->names_users) peer_.common_name.clear();
   if (role_.has_own_protocol && SSL_version(ssl_) == TLS1_3_VERSION) peer_.alpn = role_.policy->own_protocol;
   const bool has_certificate = SSL_session_reused(ssl_) != 1;
   if (is_certified_server() && has_certificate && !has_certified_name(peer_, role_.policy->server_name)) {

@@ -1,5 +1,6 @@
 #include "server/secure_networks.h"
 
+#include <algorithm>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -8,6 +9,7 @@
 
 #include "api/consul/member_client.h"
 #include "os/certificate_network.h"
+#include "os/certified_hosts.h"
 #include "os/plain_port.h"
 #include "peer/frame.h"
 #include "server/process.h"
@@ -31,8 +33,10 @@ std::string_view name_of_port(ClientPort port) {
   return "?";
 }
 
-os::TlsPolicy policy_of_port(ClientPort port, const config::ServerTls& tls, const Logger& log) {
+os::TlsPolicy policy_of_port(ClientPort port, const config::TlsConfig& all, const config::ServerTls& tls,
+                             const Logger& log) {
   os::TlsPolicy policy{.client_certificates = tls.clients,
+                       .names_users = all.client_cert_auth.value_or(tls.names_users),
                        .only_tls13 = tls.only_tls13,
                        .ciphers = tls.ciphers,
                        .accepts_plain = tls.accepts_plain,
@@ -43,6 +47,26 @@ os::TlsPolicy policy_of_port(ClientPort port, const config::ServerTls& tls, cons
   policy.protocols.emplace_back("http/1.1");
   policy.answer_to_plain = "HTTP/1.0 400 Bad Request\r\n\r\nThis port needs TLS: use https://.\n";
   return policy;
+}
+
+// See PeerTls::only_common_name.
+bool compares_only_common_names(const config::PeerTls& peers, const env::PeerInfo& own, const Logger& log) {
+  if (!peers.only_common_name) return false;
+  if (std::ranges::count(peers.allowed_names, own.common_name) > 0) return true;
+  log.warn("--peer-cert-allowed-cn also accepts alternative names, because it lacks the common name of this member");
+  return false;
+}
+
+// See PeerTls::compared_hosts.
+bool compares_hosts(const config::Config& config, const env::PeerInfo& own, const Logger& log) {
+  const config::PeerTls& peers = config.tls.peers;
+  if (!peers.is_required() || peers.compared_hosts == os::ComparedHosts::None || !config.peer_advertise) return false;
+  if (os::fits_host(own, config.peer_advertise->host)) return true;
+  log.warn(
+      "any server with a certificate of the authority can act as a member: hosts are not compared, because the "
+      "certificate of this member is not valid for {}",
+      config.peer_advertise->host);
+  return false;
 }
 
 // Listens through one network, and connects through another.
@@ -79,7 +103,7 @@ class SecureNetworks::Port final : public env::Network {
     }
     const bool is_common = tls == &owner_.config_.tls.clients;
     os::CertificateNetwork secure(plain, is_common ? owner_.common_credentials_ : owner_.port_credentials_.at(port_),
-                                  policy_of_port(port_, *tls, owner_.log_));
+                                  policy_of_port(port_, owner_.config_.tls, *tls, owner_.log_));
     auto listener = TRY(secure.listen(address, std::move(targets)));
     owner_.log_.info("the {} port {} uses TLS{}{}", name_of_port(port_), listener->local().text(),
                      tls->clients == os::ClientCertificates::Required ? " with client certificates" : "",
@@ -185,6 +209,10 @@ Result<env::Network*> SecureNetworks::secure_peers(std::vector<os::ClusterKey> k
                        .log = log_.named("peers")};
   const auto credentials = TRY(os::TlsCredentials::load(peers.files, os::TlsUse::Server, std::move(keys)));
   watched_.push_back({"members", credentials});
+  const env::PeerInfo own = os::own_names(*credentials);
+  policy.only_common_name = compares_only_common_names(peers, own, log_);
+  // As in Consul, the rights of an agent are those of its token.
+  if (!peers.member_name.empty()) policy.names_users = config_.tls.client_cert_auth.value_or(false);
   if (!peers.member_name.empty() && peers.mode != config::PeerTlsMode::Allow) {
     os::TlsPolicy foreign = policy;
     foreign.server_name.clear();
@@ -195,6 +223,8 @@ Result<env::Network*> SecureNetworks::secure_peers(std::vector<os::ClusterKey> k
   }
   env::Network* const secure =
       keep(std::make_unique<os::CertificateNetwork>(*plain_members_, credentials, std::move(policy)));
+  if (compares_hosts(config_, own, log_))
+    return keep(os::comparing_hosts(*secure, peers.compared_hosts, log_.named("peers")));
   return peers.mode == config::PeerTlsMode::Allow ? keep(std::make_unique<SplitNetwork>(secure, old_way)) : secure;
 }
 

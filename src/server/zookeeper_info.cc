@@ -32,6 +32,7 @@ api::zookeeper::Options zookeeper_options(const config::Config& config) {
   out.min_session = config.zookeeper.min_session;
   out.max_session = config.zookeeper.max_session;
   out.root = config.zookeeper.root;
+  out.digest_logins = config.zookeeper.digest_logins;
   out.super_digest = config.zookeeper.super_digest;
   if (config.zookeeper.sasl_users) {
     out.sasl_users = std::make_shared<const api::zookeeper::SaslUsers>(

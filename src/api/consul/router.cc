@@ -75,6 +75,10 @@ Reply other_method(std::string_view method, std::span<const Route> routes) {
   return reply;
 }
 
+bool is_for_authority(const Route& route) {
+  return std::ranges::count(authority_routes(), route.path, &Route::path) > 0;
+}
+
 Result<> check_request(const wire::Http1Request& http, const wire::Target& target, size_t max_body) {
   const auto is_set = [](std::string_view value) { return !value.empty() && value != "default"; };
   const auto enterprise = [](std::string_view where, std::string_view feature) {
@@ -156,6 +160,9 @@ std::expected<Routed, Reply> route(const wire::Http1Request& http, const env::Pe
   if (found == routes.end()) return std::unexpected(other_method(http.method, routes));
   if (const Result<> valid = check_request(http, *target, found->max_body); !valid) {
     return std::unexpected(error_reply(valid.error()));
+  }
+  if (!options.mesh.signs && is_for_authority(*found)) {
+    return std::unexpected(text_reply(500, "Connect must be enabled in order to use this endpoint"));
   }
   if (path == found->path && !found->missing.empty())
     return std::unexpected(text_reply(400, std::string(found->missing)));

@@ -42,10 +42,7 @@ Result<std::string> password_of_file(const std::string& file) {
   Result<std::string> text = file.empty() ? os::read_to_end(STDIN_FILENO, 1) : os::read_whole_file(file, 1);
   if (!text) return fail(Code::Io, (file.empty() ? "standard input" : file) + ": " + text.error().message);
   if (text->starts_with("\xef\xbb\xbf")) text->erase(0, 3);  // the byte order mark of UTF-8
-  // Blank lines may follow. Spaces in the first line belong to the password.
-  const size_t last_visible = text->find_last_not_of(" \t\r\n");
-  const size_t line_end = text->find_first_of("\r\n", last_visible == std::string::npos ? 0 : last_visible);
-  if (line_end != std::string::npos) text->erase(line_end);
+  text->resize(os::without_last_line_ends(*text).size());
   if (text->contains('\n')) return fail(Code::Invalid, "the password must be a single line");
   return text;
 }

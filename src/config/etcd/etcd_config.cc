@@ -47,6 +47,7 @@ class EtcdTranslation {
     config_.data_dir = flags_.text("name", config_.name) + ".etcd";
     config_.zookeeper.listen = config_.consul.listen = config_.consul.dns_listen = std::nullopt;
     config_.auto_compaction = {};
+    config_.tls.clients.names_users = false;
   }
 
   Result<Config> run() {
@@ -119,7 +120,8 @@ class EtcdTranslation {
   Result<> set_client_ports() {
     EtcdConfig& etcd = config_.etcd;
     bool has_tls = TRY(add_listeners("listen-client-urls", kDefaultClientUrl, etcd.more_listen));
-    has_tls |= TRY(add_listeners("listen-client-http-urls", "", etcd.more_listen));
+    // etcd serves no gRPC on these ports, so without the gateway they give no access to data.
+    has_tls |= TRY(add_listeners("listen-client-http-urls", "", etcd.gateway ? etcd.more_listen : etcd.metrics_listen));
     has_tls |= TRY(add_listeners("listen-metrics-urls", "", etcd.metrics_listen));
     config_.etcd_listen = etcd.more_listen.front();
     etcd.more_listen.erase(etcd.more_listen.begin());
@@ -157,6 +159,9 @@ class EtcdTranslation {
       if (!has_tls && flags_.text(flag).contains("https://"))
         return refuse(flag, "--listen-peer-urls needs https://, too");
     }
+    const bool skips_clients = flags_.text("peer-skip-client-san-verification") == "true";
+    config_.tls.peers.compared_hosts = skips_clients ? os::ComparedHosts::Outgoing : os::ComparedHosts::All;
+    config_.tls.peers.only_common_name = flags_.find("peer-cert-allowed-cn") != nullptr;
     return set_certificates(kPeerTlsFlags, has_tls, kListen);
   }
 

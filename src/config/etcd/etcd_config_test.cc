@@ -132,6 +132,25 @@ nmae: b
   EXPECT_TRUE(of_file("# nothing"));
 }
 
+TEST(EtcdFile, KeysOutsideOfTheirSectionGrantNothing) {
+  const Config config = of_file(R"(
+listen-client-urls: https://localhost:1
+client-cert-auth: true
+client-transport-security: {cert-file: c, key-file: k, trusted-ca-file: t, skip-client-san-verification: true}
+TLS-Min-Version: TLS1.3
+)")
+                            .value();
+  EXPECT_FALSE(config.tls.client_cert_auth.value_or(config.tls.clients.names_users));
+  EXPECT_EQ(config.tls.peers.compared_hosts, os::ComparedHosts::All);
+  EXPECT_TRUE(config.tls.clients.only_tls13);
+}
+
+TEST(EtcdFlags, HttpPortsWithoutTheGatewayServeOnlyProbes) {
+  const Config config = of("--listen-client-http-urls=http://localhost:1 --enable-grpc-gateway=false").value();
+  EXPECT_TRUE(config.etcd.more_listen.empty());
+  EXPECT_THAT(config.etcd.metrics_listen, ElementsAre(env::Address{"localhost", 1}));
+}
+
 TEST(EtcdFile, ErrorsNameTheLine) {
   for (const std::string line : {"name: b", "data-dir: *x", "data-dir: {a: b}", "data-dir: [[a]]", "a: b: c",
                                  "heartbeat-interval: soon", "peer-transport-security: {auto-tls: true}",

@@ -22,6 +22,7 @@ constexpr std::string_view kWithEffect =
     "enable-grpc-gateway cert-file=FILE key-file=FILE trusted-ca-file=FILE client-cert-auth client-crl-file=FILE "
     "peer-cert-file=FILE peer-key-file=FILE peer-trusted-ca-file=FILE peer-client-cert-auth peer-crl-file=FILE "
     "peer-cert-allowed-cn=NAMES cipher-suites=NAMES tls-min-version=TLS1.2|TLS1.3 auth-token=simple|jwt,... "
+    "peer-skip-client-san-verification "
     "auth-token-ttl=SECONDS bcrypt-cost=COST log-level=LEVEL log-format=json|console version";
 
 // Flags that tune parts which Witan does not have, or that only loosen a check.
@@ -37,7 +38,7 @@ constexpr std::string_view kWithoutEffect =
     "enable-log-rotation enable-pprof enable-v2 enable-v2v3= feature-gates= grpc-keepalive-interval= "
     "grpc-keepalive-min-time= grpc-keepalive-timeout= initial-corrupt-check initial-election-tick-advance log-output= "
     "log-outputs= log-package-levels= log-rotation-config-json= logger= max-concurrent-streams= max-learners= "
-    "max-snapshots= max-wals= memory-mlock metrics= peer-skip-client-san-verification pre-vote proxy-dial-timeout= "
+    "max-snapshots= max-wals= memory-mlock metrics= pre-vote proxy-dial-timeout= "
     "proxy-failure-wait= proxy-read-timeout= proxy-refresh-interval= proxy-write-timeout= raft-read-timeout= "
     "raft-write-timeout= self-signed-cert-validity= snapshot-catch-up-entries= snapshot-catchup-entries= "
     "snapshot-count= socket-reuse-address socket-reuse-port stop-grpc-service-on-defrag strict-reconfig-check "
@@ -57,7 +58,7 @@ constexpr UnsupportedFlag kUnsupportedFlags[] = {
     {"auto-tls", "false", kMakeCertificates},
     {"peer-auto-tls", "false", kMakeCertificates},
     {"client-cert-allowed-hostname=", "", "use an authority for only these clients, or users with `witan auth`"},
-    {"peer-cert-allowed-hostname=", "", "list the names in --peer-cert-allowed-cn"},
+    {"peer-cert-allowed-hostname=", "", "list the common names in --peer-cert-allowed-cn"},
     {"peer-client-cert-file=", "", kOneCertificate},
     {"peer-client-key-file=", "", kOneCertificate},
     {"tls-max-version=", "TLS1.3", "TLS 1.3 is always on"},
@@ -81,7 +82,8 @@ std::optional<std::string_view> declared_in(std::string_view list, std::string_v
 
 // Many flags had the prefix "experimental-" in some release. The new name comes last, so that its variable wins.
 std::string all_etcd_flags() {
-  std::string all = fmt::format("{}watch-progress-notify-interval=", kExperimental);
+  std::string all =
+      fmt::format("{0}watch-progress-notify-interval= {0}peer-skip-client-san-verification", kExperimental);
   for (const std::string_view word : cli::words_in(kWithoutEffect)) all += fmt::format(" {}{}", kExperimental, word);
   for (const UnsupportedFlag& flag : kUnsupportedFlags) all += fmt::format(" {}", flag.declared);
   return fmt::format("{} {} {}", all, kWithoutEffect, kWithEffect);

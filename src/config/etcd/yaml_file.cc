@@ -6,6 +6,7 @@
 #include <set>
 #include <utility>
 
+#include <absl/strings/ascii.h>
 #include <fmt/format.h>
 
 #include "base/check.h"
@@ -31,7 +32,7 @@ constexpr SecurityKey kSecurityKeys[] = {
     {"auto-tls", "auto-tls", "peer-auto-tls"},
     {"allowed-cn", "", "peer-cert-allowed-cn"},
     {"allowed-hostname", "client-cert-allowed-hostname", "peer-cert-allowed-hostname"},
-    {"skip-client-san-verification", "peer-skip-client-san-verification", "peer-skip-client-san-verification"},
+    {"skip-client-san-verification", "skip-client-san-verification", "peer-skip-client-san-verification"},
 };
 
 // Reads events, and not a document, so that the first wrong level ends the work.
@@ -84,7 +85,7 @@ class YamlReader {
   Result<> read_mapping(const std::string& section) {
     for (TRY(advance()); type_ != YAML_MAPPING_END_EVENT; TRY(advance())) {
       if (type_ != YAML_SCALAR_EVENT) return error("expected a name");
-      const std::string key = scalar_;
+      const std::string key = absl::AsciiStrToLower(scalar_);  // etcd ignores the case
       if (!seen_.emplace(section, key).second) return error(fmt::format("{} is set twice", key));
       const std::string where = fmt::format("{}: {}", place(), key);
       TRY(advance());
@@ -116,6 +117,8 @@ class YamlReader {
   Result<> add(std::string_view section, const std::string& key, YamlSetting setting) {
     if (is_section(key)) return error(fmt::format("{} needs lines of the form name: value below it", key));
     setting.flag = section == "socket-options" ? "socket-" + key : key;
+    // etcd ignores this key here, and so takes no certificate for a user.
+    if (section.empty() && key == "client-cert-auth") setting.flag += " (outside of its section)";
     if (section == kClientSection || section == kPeerSection) {
       const auto* const known = std::ranges::find(kSecurityKeys, key, &SecurityKey::key);
       setting.flag = known == std::end(kSecurityKeys) ? ""

@@ -173,6 +173,7 @@ Result<> Authority::plan(Draft& draft) const {
 
 Result<> Authority::plan_first_root(Draft& draft) const {
   mesh::Roots roots{new_trust_domain(draft)};
+  roots.lifetimes.leaf = draft.view().options().mesh.leaf_ttl.value_or(roots.lifetimes.leaf);
   if (draft.get(kCaRoot)) draft.erase(kCaRoot);
   return rotate(draft, std::move(roots), TRY(mesh::make_key_pair()), mesh::Succession::Alone);
 }
