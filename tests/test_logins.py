@@ -3,6 +3,7 @@
 import contextlib
 import time
 
+import grpc
 import pytest
 
 import access
@@ -55,11 +56,16 @@ def test_lagging_member_accepts_a_fresh_login(make_consul):
         """The requests wait in their sockets while the member misses the change."""
         with contextlib.ExitStack() as links:
             clients = [links.enter_context(gateway.Client(lagging.endpoint)) for _ in range(4)]
+            by_grpc = links.enter_context(access.Caller(lagging))
+            grpc.channel_ready_future(by_grpc.channel).result(30)
             lagging.pause()
-            token = log_in()
+            token = by_grpc.token = log_in()
+            path, request, _ = access.METHODS["Range"]
+            read = by_grpc.channel.unary_unary(path).future(request(key=b"a").SerializeToString(), timeout=30)
             for one in clients:
                 one.channel.request("POST", "/v3/kv/range", b'{"key":"YQ=="}', {"Authorization": token})
             lagging.resume()
+            assert read.result()
             return {one.channel.getresponse().status for one in clients}
 
     with access.Caller(leader, "root") as root, access.Caller(leader, "app") as app:
