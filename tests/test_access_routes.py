@@ -153,6 +153,7 @@ NOT_SERVED = [
     *("PUT internal/datacenter/" + name for name in ("hello", "select", "intermediate")),
     "GET internal/datacenter/replica",
     *("GET internal/" + name for name in ("agent/endpoints", "agent/extract", "agent/rights", "server/report")),
+    "PUT internal/agent/trial",
     *("* " + path for path in ("acl/", "coordinate/", "discovery-chain/", "peering/", "peerings", "agent/monitor",
                                "agent/host", "agent/metrics/stream", "internal/", "operator/")),
 ]

@@ -66,6 +66,10 @@ def check_access(caller, _, things):
     caller.channel.unary_unary("/witan.Access/Check")(b"\x0a\x05right\x12\x01k", timeout=caller.timeout_s)
 
 
+def call_trial(caller, method, _):
+    caller.channel.unary_unary(method)(b"", timeout=caller.timeout_s)
+
+
 ETCD = {
     "Range": unary(RIGHT, lambda t: {"key": t.key}),
     "RangeStream": streamed(RIGHT, lambda t: {"key": t.key}),
@@ -78,7 +82,7 @@ ETCD = {
     "LeaseRevoke": unary(RIGHT, lambda t: {"ID": t.lease}),
     "LeaseKeepAlive": (RIGHT, lambda caller, _, t: caller.keep_alive(t.lease), None),
     "LeaseTimeToLive": unary(RIGHT, lambda t: {"ID": t.lease, "keys": True}),
-    "LeaseLeases": unary(USERS),
+    "LeaseLeases": unary(RIGHT),
     "MemberAdd": unary(ROOT, lambda t: {"peerURLs": ["no url"]}, "URL"),
     "MemberRemove": unary(ROOT, lambda t: {"ID": 1}, "member not found"),
     "MemberUpdate": unary(ROOT, lambda t: {"ID": 1, "peerURLs": ["no url"]}, "member not found"),
@@ -110,6 +114,9 @@ ETCD = {
     "RoleGrantPermission": unary(ROOT, lambda t: {"name": t.name, "perm": {"key": b"k"}}),
     "RoleRevokePermission": unary(ROOT, lambda t: {"role": t.name, "key": b"x", "range_end": b"y"}),
     "/witan.Access/Check": (RIGHT, check_access, None),
+    "/witan.Access/StartTrial": (ROOT, call_trial, "access control is on"),
+    "/witan.Access/StopTrial": (ROOT, call_trial, None),
+    "/witan.Access/TrialReport": (ROOT, call_trial, None),
     "Lock": unary(RIGHT, lambda t: {"name": t.key + b"-lock", "lease": t.empty_lease}),
     "Unlock": unary(RIGHT, lambda t: {"key": t.leader.key}),
     "Campaign": unary(RIGHT, lambda t: {"name": t.key + b"-election", "lease": t.empty_lease}),

@@ -15,6 +15,14 @@ UNSHARE = ["unshare", "--net", "--pid", "--fork", "--kill-child"]
 CHECKS = r"""
 denied() { if "$@" > refusal 2>&1; then echo "not denied: $*"; exit 1; fi; grep -qi 'denied' refusal || ! cat refusal; }
 APP="--endpoints 127.0.0.1:2379 --cacert certs/ca.pem --cert certs/app.pem --key certs/app.key"
+/usr/bin/python3 - <<'END'
+import kazoo.client, kazoo.exceptions, pytest
+client = kazoo.client.KazooClient("127.0.0.1:2181", use_ssl=True, ca="certs/ca.pem", certfile="certs/app.pem",
+                                  keyfile="certs/app.key")
+client.start()
+with client.Lock("/app/locks/a"), pytest.raises(kazoo.exceptions.NoAuthError):
+    client.create("/other")
+END
 witan put /app/a 1 $APP
 witan put /other secret $ROOT
 test "$(witan get /app/a $APP)" = 1
@@ -31,6 +39,9 @@ https() { curl -s -o /dev/null -w '%{http_code}' --cacert certs/ca.pem "$@" http
 test "$(https)" = 000
 test "$(https --cert certs/app.pem --key certs/app.key)" = 403
 test "$(https --cert certs/root.pem --key certs/root.key)" = 404
+AS_APP="-s --cacert certs/ca.pem --cert certs/app.pem --key certs/app.key"
+test "$(curl $AS_APP -X PUT -d 1 https://127.0.0.1:8500/v1/kv/app/a)" = true
+test "$(curl $AS_APP https://127.0.0.2:8500/v1/kv/app/a?raw)" = 1
 grep -q '"caller":"user app".*"target":"/other","outcome":"denied"' n1-audit.log
 
 denied witan lock /recipe $APP -- true

@@ -1,9 +1,9 @@
 witan_module(
   NAME agent
   SOURCES access.cc agent.cc forwarder.cc last_answers.cc link.cc local_store.cc lookups.cc member_signer.cc
-          presence.cc publisher.cc record_file.cc saved_state.cc saved_tokens.cc
+          presence.cc publisher.cc record_file.cc saved_state.cc saved_tokens.cc trial_sender.cc
   HEADERS access.h agent.h forwarder.h last_answers.h link.h local_store.h lookups.h member_signer.h
-          presence.h publisher.h record_file.h saved_state.h saved_tokens.h testing/test_agent.h
+          presence.h publisher.h record_file.h saved_state.h saved_tokens.h trial_sender.h testing/test_agent.h
   TESTS access_test.cc forwarder_test.cc last_answers_test.cc lookups_test.cc publisher_test.cc
   DEPS base env auth store wire registry mesh api/common discovery dns api/consul
   TEST_DEPS env/testing

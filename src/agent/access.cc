@@ -96,6 +96,7 @@ Records Access::contents() const {
 
 void Access::on_reported(const wire::Http1Answer& answer) {
   if (answer.status != 200 && answer.status != 403) return;
+  on_trial_ = answer.status == 200 && wire::JsonDocument(answer.body).root()["trial"].flag();
   const AccessMode mode = answer.status == 403 ? mode_of(answer.header("x-consul-default-acl-policy"))
                                                : mode_of(wire::JsonDocument(answer.body).root()["access"].text());
   if (std::exchange(mode_, mode) != mode) {

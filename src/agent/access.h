@@ -13,6 +13,7 @@
 #include "agent/last_answers.h"
 #include "agent/link.h"
 #include "agent/record_file.h"
+#include "agent/trial_sender.h"
 #include "api/consul/acl/remote_access.h"
 #include "wire/json.h"
 
@@ -62,6 +63,8 @@ class Access final : public api::consul::RemoteAccess {
   void recheck(const std::string& token);
 
   api::consul::AccessMode mode() const override { return mode_; }
+  bool on_trial() const override { return on_trial_; }
+  void try_out(const std::string& token, std::string needs) override { trial_sender_.add(token, std::move(needs)); }
   discovery::AclOptions& settings() override { return settings_; }
   Result<discovery::Clearance> last_known(const std::string& token) override;
   bool is_fresh(const std::string& token) const override;
@@ -102,6 +105,8 @@ class Access final : public api::consul::RemoteAccess {
   discovery::AclOptions settings_;
   Task on_change_;
   api::consul::AccessMode mode_ = api::consul::AccessMode::Off;
+  bool on_trial_ = false;
+  TrialSender trial_sender_{link_};
   wire::Texts registrars_;  // oldest first
   wire::Texts defined_;     // the tokens in the files
   std::map<std::string, Known> known_;

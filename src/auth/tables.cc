@@ -83,6 +83,7 @@ struct TablesFormat : MessageFormat {
     v.field(3, m.bootstrapped_at);
     v.field(4, m.secret);
     v.field(5, m.sealing_secret);
+    v.field(6, m.trial);
   }
   static void fields(auto& v, Is<Tables> auto& m) {
     v.field(1, m.revision);

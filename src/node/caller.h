@@ -2,12 +2,14 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <span>
 #include <string_view>
 #include <utility>
 #include <vector>
 
 #include "auth/judge.h"
+#include "auth/trial.h"
 #include "node/requester.h"
 #include "store/types.h"
 
@@ -21,6 +23,8 @@ struct Caller {
   std::span<const auth::Need> needs;         // likewise; requires that access control is on
   Requester requester{};                     // only for writes
   std::string_view remote{};                 // the client's address with its port; empty: unknown
+  // Set during a trial of access control: the member notes the rights that this caller lacks for the call.
+  std::shared_ptr<const auth::TriedCaller> tried{};
 
   // `subject` must outlive the result.
   static Caller of(std::string_view subject) { return subject.empty() ? Caller() : Caller{.principals = {subject}}; }

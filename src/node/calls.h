@@ -31,6 +31,7 @@ enum class CallKind : uint8_t {
   LogEnd = 10,
   Report = 11,     // the state of the called member for a console. Request: empty. Reply: see Node::on_report()
   TokenUses = 12,  // the login tokens in use at the sender. Reply: those of the called member
+  Trial = 13,      // the findings of a trial of access control. Request: empty or "clear". Reply: an auth::TrialReport
 };
 
 // A refusal has a code and a text. The refused call had no effect.

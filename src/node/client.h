@@ -103,7 +103,9 @@ class Client : public StateClient {
   virtual void lease_holders(std::vector<store::LeaseId> ids, Function<void(std::vector<HeldLease>)> done) = 0;
   virtual void lease_time(const Caller& caller, store::LeaseId id, bool with_keys,
                           Function<void(Answer<LeaseTime>)> done) = 0;
-  virtual void leases(store::LeaseKind kind, Function<void(Answer<std::vector<store::LeaseId>>)> done) = 0;
+  // Needs the right to read the keys of all these leases.
+  virtual void leases(const Caller& caller, store::LeaseKind kind,
+                      Function<void(Answer<std::vector<store::LeaseId>>)> done) = 0;
 
   // ---- Members (member_change.h)
   // Local: lists the members of the newest configuration in the log, which may still be rolled back. A client that
@@ -120,6 +122,8 @@ class Client : public StateClient {
   virtual void status(Function<void(Status)> done) = 0;
   virtual void state_stats(bool with_sessions, Function<void(StateStats)> done) = 0;
   virtual void clocks(Function<void(ClockReport)> done) = 0;
+  // Collects the findings of a trial from all members. With `clear`, the members then forget their findings.
+  virtual void trial_report(bool clear, Function<void(auth::TrialReport)> done) = 0;
   virtual void hash_kv(const Caller& caller, store::Revision revision,
                        Function<void(std::expected<KvHash, HashFailure>)> done) = 0;
   virtual void snapshot(const Caller& caller, Function<void(Answer<std::unique_ptr<SnapshotStream>>)> done) = 0;

@@ -128,7 +128,7 @@ struct Sessions : Cluster {
   // The sessions in this member's state, after a linearizable read.
   std::set<LeaseId> alive(Member& member) {
     auto out = std::make_shared<std::optional<std::vector<LeaseId>>>();
-    member.client().leases(store::LeaseKind::ZooKeeper,
+    member.client().leases(Caller::member(), store::LeaseKind::ZooKeeper,
                            [out](Answer<std::vector<LeaseId>> ids) { *out = ids ? *ids : std::vector<LeaseId>(); });
     EXPECT_TRUE(run_until([&] { return out->has_value(); }));
     return {(*out)->begin(), (*out)->end()};

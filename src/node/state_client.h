@@ -52,6 +52,8 @@ class StateClient {
   virtual View view() const = 0;
   // The newest users and rights that were delivered to this loop. Valid until the next delivery.
   virtual const auth::Judge& judge() const = 0;
+  // Notes a finding of a trial for a request that the API judges itself. Has no effect outside a trial.
+  virtual void note_missing(const auth::TriedCaller& /*caller*/, const auth::MissingRight& /*missing*/) {}
 
   // Replicates `body`. `done` runs after this member has applied the command. The views in the body are not needed
   // after the call. Without a leader the command waits for one. Only the creation or attachment of a session fails at

@@ -336,5 +336,77 @@ TEST(StoreAccessLevel, BelowItsLevelAChangeFailsAndCallersLeaveNoTrace) {
   }
 }
 
+struct NarrowRights : StoreAccess {
+  NarrowRights() {
+    change([](auth::Change& c) {
+      c.put.roles = {
+          {.name = "b",
+           .grants = {{"/teams/b/", "/teams/b0", Type::ReadWrite}, {"/witan/", "/witan0", Type::ReadWrite}}}};
+    });
+  }
+  void raise_level() {
+    store.apply(store.applied_index() + 1, {.header = {.feature_level = kFeatureOfNarrowRights}}, false);
+  }
+};
+
+TEST_F(NarrowRights, OnlyRootChangesTheSettingsOfTheMembers) {
+  const Put put{.key = kMemberSettingsKey};
+  EXPECT_FALSE(denied(kBob, put));  // an entry of level 6 keeps its meaning
+  raise_level();
+  EXPECT_TRUE(denied(kBob, put));
+  EXPECT_TRUE(denied(kBob, Txn{.failure = {{put}}}));
+  EXPECT_TRUE(denied(kBob, DeleteRange{{"/witan/", "/witan0"}}));
+  EXPECT_EQ(znode(kBob, SetZnode{.path = kMemberSettingsKey}), Reason::PermissionDenied);
+  EXPECT_EQ(znode(kBob, SetZnodeAcl{.path = kMemberSettingsKey}), Reason::PermissionDenied);
+  EXPECT_EQ(znode(kBob, DeleteZnode{.path = kMemberSettingsKey}), Reason::PermissionDenied);
+  EXPECT_FALSE(denied(kBob, Range{key(kMemberSettingsKey)}));
+  EXPECT_FALSE(denied(kBob, Put{.key = "/witan/services/a"}));
+  EXPECT_FALSE(denied(kAdmin, DeleteRange{key(kMemberSettingsKey)}));
+  EXPECT_EQ(znode(kBob, CreateZnode{.path = kMemberSettingsKey}), Reason::PermissionDenied);
+}
+
+TEST_F(NarrowRights, RightOnAPrefixCreatesOnlyEmptyParents) {
+  EXPECT_EQ(znode(kBob, CreateZnode{.path = "/teams"}), Reason::PermissionDenied);  // level 6
+  raise_level();
+  const std::string own = acl_for("bob", perm::kCreate);
+  for (const CreateZnode& refused :
+       {CreateZnode{.path = "/teams", .value = "data"}, CreateZnode{.path = "/teams", .acl = own},
+        CreateZnode{.path = "/teams", .ephemeral = true}, CreateZnode{.path = "/teams", .sequential = true},
+        CreateZnode{.path = "/team"}}) {
+    EXPECT_EQ(znode(kBob, refused), Reason::PermissionDenied);
+  }
+  EXPECT_EQ(znode(kBob, CreateZnode{.path = "/teams", .kind = ZnodeKind::Container}), Reason::None);
+  EXPECT_EQ(znode(kBob, CreateZnode{.path = "/teams/b", .acl = own}), Reason::None);
+  EXPECT_EQ(znode(kBob, CreateZnode{.path = "/teams/b"}), Reason::ZnodeExists);
+  EXPECT_EQ(znode(kBob, SetZnode{.path = "/teams/b"}), Reason::PermissionDenied);
+  EXPECT_EQ(znode(kBob, DeleteZnode{.path = "/teams/b"}), Reason::PermissionDenied);
+  EXPECT_EQ(znode(kBob, CreateZnode{.path = "/teams/b/x"}), Reason::None);
+}
+
+TEST_F(NarrowRights, TrialFindsAMissingRightExactlyIfApplyDenies) {
+  raise_level();
+  size_t denials = 0;
+  for (const std::string_view subject : {kAlice, kBob, kAdmin, std::string_view()}) {
+    for (const std::string_view name : {"/app", "/app/a", "/teams", "/teams/b", "/own", "/witan/settings", "/x"}) {
+      const std::vector<Body> bodies = {ZnodeTxn{{{CreateZnode{.path = name}}}},
+                                        ZnodeTxn{{{CheckZnode{.path = name}}}},
+                                        ZnodeTxn{{{SetZnode{.path = name}}}},
+                                        Put{.key = name},
+                                        Range{key(name)},
+                                        Txn{.compares = {{.range = {name, "/z"}}}},
+                                        DeleteRange{key(name)},
+                                        LeaseGrant{.ttl_ms = 5000}};
+      for (const Body& body : bodies) {
+        auth::MissingRights missing;
+        store.trial_permit({&subject, 1}, {}, missing).allows({}, body);
+        const bool is_denied = as(subject, body) == Reason::PermissionDenied;
+        EXPECT_EQ(!missing.empty(), is_denied) << subject << ' ' << name << ' ' << body.index();
+        denials += missing.size();
+      }
+    }
+  }
+  EXPECT_GT(denials, 100);
+}
+
 }  // namespace
 }  // namespace witan::store::access_test

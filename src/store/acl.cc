@@ -193,4 +193,15 @@ bool may_see(const auth::Rights& rights, std::string_view path, ZnodePart part) 
          rights.allows_some(Resource::Key, Verb::Write, {begin, end});
 }
 
+auth::MissingRight right_to_see(std::string_view path, ZnodePart part) {
+  auth::Need need{.name = std::string(path), .prefix = part == ZnodePart::Children};
+  if (need.prefix && path != "/") need.name += '/';
+  return auth::missing_right(need);
+}
+
+ZnodePart part_of(ZnodeQuery query) {
+  if (query == ZnodeQuery::Children || query == ZnodeQuery::Descendants) return ZnodePart::Children;
+  return query == ZnodeQuery::Exists ? ZnodePart::Existence : ZnodePart::Data;
+}
+
 }  // namespace witan::store

@@ -8,6 +8,8 @@
 #include <string_view>
 
 #include "auth/rights.h"
+#include "auth/trial.h"
+#include "store/command.h"
 
 namespace witan::store {
 
@@ -65,5 +67,11 @@ enum class ZnodePart : uint8_t {
 };
 // All callers may read /zookeeper/config, because clients follow the members by it.
 bool may_see(const auth::Rights& rights, std::string_view path, ZnodePart part);
+// The right that a caller lacks if may_see() is false.
+auth::MissingRight right_to_see(std::string_view path, ZnodePart part);
+ZnodePart part_of(ZnodeQuery query);
+
+// The settings of the members' registry. They decide where Consul's KV entries are, so only root may write this key.
+inline constexpr std::string_view kMemberSettingsKey = "/witan/settings";
 
 }  // namespace witan::store

@@ -27,7 +27,28 @@ bool reaches_children(const KeyRangeView& range, size_t length) {
   return slash == std::string_view::npos || range.end > auth::end_of_prefix(range.begin.substr(0, slash + 1));
 }
 
+bool is_only_for_root(const State& state, Verb verb, const KeyRangeView& range) {
+  return verb == Verb::Write && state.level() >= kFeatureOfNarrowRights && range.contains(kMemberSettingsKey);
+}
+
+KeyRangeView one_key(std::string_view key) { return {.begin = key, .single = true}; }
+
 }  // namespace
+
+bool may_write_znode(const State& state, const auth::Rights& rights, std::string_view path) {
+  if (rights.is_root()) return true;
+  return rights.allows(Resource::Key, Verb::Write, path) && !is_only_for_root(state, Verb::Write, one_key(path));
+}
+
+bool may_create_parent(const State& state, const auth::Rights& rights, const CreateZnode& create) {
+  if (state.level() < kFeatureOfNarrowRights || create.path == kMemberSettingsKey) return false;
+  if (create.ephemeral || create.sequential || !create.value.empty()) return false;
+  const std::string begin = std::string(create.path) + '/';
+  const std::string end = auth::end_of_prefix(begin);
+  // An ACL decides who may create children, so a parent that other callers share must stay open.
+  if (!create.acl.empty()) return rights.allows(Resource::Key, Verb::Write, auth::Names{begin, end});
+  return rights.allows_some(Resource::Key, Verb::Write, {begin, end});
+}
 
 bool acl_allows(const auth::Rights* rights, std::span<const std::string_view> principals, uint32_t permissions,
                 std::string_view acl) {
@@ -40,9 +61,15 @@ Permit::Permit(const State& state, std::span<const std::string_view> principals,
   if (judge.enabled()) standing_ = judge.standing(auth::subject_of(principals), now);
 }
 
+Permit::Permit(const State& state, std::span<const std::string_view> principals, WallTime now,
+               auth::MissingRights& missing)
+    : state_(state), principals_(principals), now_(now),
+      standing_(state.access.judge().standing_if_enabled(auth::subject_of(principals), now)), missing_(&missing) {}
+
 bool Permit::is_user() const {
   if (rights() == nullptr || (standing_.known && standing_.owner != auth::kAnonymousOwner)) return true;
-  return rights()->allows_some(Resource::Key, Verb::Read, {}) || rights()->allows_some(Resource::Key, Verb::Write, {});
+  return rights()->allows_some(Resource::Key, Verb::Read, {}) ||
+         rights()->allows_some(Resource::Key, Verb::Write, {}) || overlook(auth::kMissingUser, one_key("leases"));
 }
 
 bool Permit::allows(const Header& header, const Body& body) const {
@@ -60,9 +87,14 @@ bool Permit::allows(const Header& header, const Body& body) const {
         } else if constexpr (std::is_same_v<T, LeaseRevoke>) {
           if (what.kind == LeaseKind::ZooKeeper) return what.id == header.session;
           return is_user() && allows_keys_of(Verb::Write, what.id);
+        } else if constexpr (is_one_of<T, ZnodeTxn, ZnodeReads>) {
+          if (missing_ != nullptr) try_out(what);
+          return true;
+        } else if constexpr (std::is_same_v<T, AlarmChange>) {
+          return overlook(auth::kMissingRoot, one_key("Alarm"));
         } else {
           // A ZooKeeper client needs a session before it can log in.
-          return is_one_of<T, ZnodeTxn, ZnodeReads, SessionOpen, SessionAttach>;
+          return is_one_of<T, SessionOpen, SessionAttach>;
         }
       },
       body);
@@ -72,8 +104,11 @@ bool Permit::allows(const Header& header, const Body& body) const {
 
 bool Permit::allows(Verb verb, const KeyRangeView& range) const {
   if (rights() == nullptr || rights()->is_root()) return true;
-  return rights()->allows(Resource::Key, verb, auth::Names{range.begin, range.end, range.single}) &&
-         acls_allow(verb, range);
+  if (!rights()->allows(Resource::Key, verb, auth::Names{range.begin, range.end, range.single})) {
+    return overlook(verb, range);
+  }
+  if (is_only_for_root(state_, verb, range)) return overlook(auth::kMissingRoot, range);
+  return acls_allow(verb, range) || overlook(auth::kMissingAcl, range);
 }
 
 bool Permit::allows_past(const KeyRangeView& range, Revision since) const {
@@ -129,6 +164,47 @@ bool Permit::allows_keys_of(Verb verb, LeaseId lease) const {
 bool Permit::may_use(LeaseId lease) const {
   const LeaseRow* const row = rights() == nullptr || lease == LeaseId(0) ? nullptr : state_.leases.find(lease);
   return row == nullptr || row->owner == standing_.owner || allows_keys_of(Verb::Write, lease);
+}
+
+// ---- Trials
+
+bool Permit::overlook(Verb verb, const KeyRangeView& range) const {
+  if (missing_ == nullptr) return false;
+  // A lease may have a million keys. A refusal ends the search.
+  constexpr size_t kMaxMissing = 128;
+  missing_->push_back(auth::missing_right(Resource::Key, verb, {range.begin, range.end, range.single}));
+  return missing_->size() < kMaxMissing;
+}
+
+bool Permit::overlook(const char* right, const KeyRangeView& range) const {
+  if (missing_ == nullptr) return false;
+  missing_->push_back({right, auth::describe_names({range.begin, range.end, range.single})});
+  return true;
+}
+
+// The ACLs of znodes bind ZooKeeper's clients without access control, too, so only the rights are tried.
+void Permit::try_out(const ZnodeTxn& txn) const {
+  const auto try_operation = [this]<class T>(const T& what) {
+    if constexpr (std::is_same_v<T, CreateZnode>) {
+      const bool is_known =
+          may_see(*rights(), what.path, ZnodePart::Existence) && state_.znodes().find(what.path).exists;
+      if (is_known && !what.sequential) return;
+      if (may_create_parent(state_, *rights(), what)) return;
+    }
+    if constexpr (std::is_same_v<T, CheckZnode>) {
+      if (!rights()->allows(Resource::Key, Verb::Read, what.path)) overlook(Verb::Read, one_key(what.path));
+    } else if constexpr (!std::is_same_v<T, RefuseZnode>) {
+      if (!may_write_znode(state_, *rights(), what.path)) overlook(Verb::Write, one_key(what.path));
+    }
+  };
+  for (const ZnodeOperation& operation : txn.operations) std::visit(try_operation, operation.what);
+}
+
+void Permit::try_out(const ZnodeReads& reads) const {
+  for (const ZnodeRead& read : reads.reads) {
+    if (read.query == ZnodeQuery::Ephemerals || may_see(*rights(), read.path, part_of(read.query))) continue;
+    missing_->push_back(right_to_see(read.path, part_of(read.query)));
+  }
 }
 
 // ---- The ACLs of znodes, for callers of other APIs

@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "auth/judge.h"
+#include "auth/trial.h"
 #include "store/command.h"
 #include "store/types.h"
 
@@ -18,6 +19,9 @@ class Permit {
  public:
   // `now` decides whether a token has expired.
   Permit(const State& state, std::span<const std::string_view> principals, WallTime now);
+  // A permit for a trial judges as if access control were on. It appends the rights that the caller lacks to
+  // `missing`, which must outlive the permit. Its verdicts mean nothing.
+  Permit(const State& state, std::span<const std::string_view> principals, WallTime now, auth::MissingRights& missing);
 
   // Judges everything except the operations on znodes, which fail one by one.
   bool allows(const Header& header, const Body& body) const;
@@ -41,6 +45,12 @@ class Permit {
   bool allows(const DeleteRange& erase) const;
   bool allows(const Range& range) const;
   bool allows(const Txn& txn) const;
+  // Each operation on znodes is judged where it runs, so these two are only for a trial.
+  void try_out(const ZnodeTxn& txn) const;
+  void try_out(const ZnodeReads& reads) const;
+  // The verdict for a missing right: false. A trial notes the right and returns true, so that the check goes on.
+  bool overlook(auth::Verb verb, const KeyRangeView& range) const;
+  bool overlook(const char* right, const KeyRangeView& range) const;
   bool meets(const auth::Need& need) const;
   bool acls_allow(auth::Verb verb, const KeyRangeView& range) const;
   bool parent_allows(std::string_view key, uint32_t permission) const;
@@ -49,7 +59,13 @@ class Permit {
   const std::span<const std::string_view> principals_;
   const WallTime now_;
   auth::Standing standing_;
+  auth::MissingRights* missing_ = nullptr;  // not null in a trial
 };
+
+// Whether `rights` allow a write to the key of a znode.
+bool may_write_znode(const State& state, const auth::Rights& rights, std::string_view path);
+// Whether a caller without that right may create the znode as an empty parent of keys that the caller may write.
+bool may_create_parent(const State& state, const auth::Rights& rights, const CreateZnode& create);
 
 // Whether `principals` have any of the bits `permissions` under the access list of a znode. `rights` may be null.
 bool acl_allows(const auth::Rights* rights, std::span<const std::string_view> principals, uint32_t permissions,

@@ -137,6 +137,9 @@ class Store {
   const auth::TablesPtr& access() const;
   // The functions below judge only the reads of znodes. The caller judges all other reads with a permit.
   Permit permit(std::span<const std::string_view> principals, WallTime now) const { return {*state_, principals, now}; }
+  Permit trial_permit(std::span<const std::string_view> principals, WallTime now, auth::MissingRights& missing) const {
+    return {*state_, principals, now, missing};
+  }
 
   // ---- Reading ----------------------------------------------------------------------------------
   VersionRef get(std::string_view key) const;

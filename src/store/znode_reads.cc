@@ -58,11 +58,6 @@ class PastTables {
   ZnodeTable::Rows::Past znode_rows_;
 };
 
-ZnodePart part_of(ZnodeQuery query) {
-  if (query == ZnodeQuery::Children || query == ZnodeQuery::Descendants) return ZnodePart::Children;
-  return query == ZnodeQuery::Exists ? ZnodePart::Existence : ZnodePart::Data;
-}
-
 std::string prefix_below(std::string_view path) { return path == "/" ? "/" : std::string(path) + '/'; }
 
 // Visits the rows of `table` below a path, starting above the key `from`. Sets `from` to the last visited key and

@@ -77,7 +77,9 @@ bool ZnodeTxnRun::allowed(const PlannedZnode& znode, uint32_t permissions) const
 }
 
 bool ZnodeTxnRun::has_right(auth::Verb verb, std::string_view path) const {
-  return rights_ == nullptr || rights_->allows(auth::Resource::Key, verb, path);
+  if (rights_ == nullptr) return true;
+  if (verb == auth::Verb::Write) return may_write_znode(state_, *rights_, path);
+  return rights_->allows(auth::Resource::Key, verb, path);
 }
 
 // Clients create all parents of their znodes, and expect to hear that the first ones exist.
@@ -115,7 +117,10 @@ Reason ZnodeTxnRun::plan_one(const CreateZnode& create, std::string& path) {
   if (parent_path.empty()) return Reason::BadArguments;
   PlannedZnode parent = load(parent_path);
   path = create.sequential ? sequential_name(create.path, parent.children_ever) : std::string(create.path);
-  if (!has_right(auth::Verb::Write, path)) return refuse_creation(path);
+  if (!has_right(auth::Verb::Write, path)) {
+    const bool is_new_parent = may_create_parent(state_, *rights_, create) && !load(path).exists;
+    if (!is_new_parent) return refuse_creation(path);
+  }
   if (!parent.exists) return Reason::ZnodeNotFound;
   if (!allowed(parent, perm::kCreate)) return Reason::PermissionDenied;
   if (!is_path(path)) return Reason::BadArguments;

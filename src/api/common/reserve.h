@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <string>
 
 #include "base/function.h"
@@ -18,10 +19,12 @@ struct ReserveUser {
   std::string subject;  // auth/judge.h
   node::Requester requester;
   std::string remote{};
+  std::shared_ptr<const auth::TriedCaller> tried{};
 
   node::Caller caller() const {
     node::Caller out = node::Caller::of(subject, requester);
     out.remote = remote;
+    out.tried = tried;
     return out;
   }
 };

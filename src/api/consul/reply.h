@@ -31,9 +31,11 @@ struct Credentials {
   std::string token;  // a secret of Consul or a login token; empty: none
   // Counts without a token. It is proven by a certificate or by the peer port. None: the default token counts.
   std::optional<std::string> subject;
-  // Only for the audit log: the address of the client, and the subject that the token had at the start.
+  // Only for the audit log: the address of the client, the subject that the token had at the start, and the result of
+  // names_in_request().
   std::string remote;
   std::string known_as;
+  std::string names;
 };
 
 struct Request {

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "api/common/request_metrics.h"
+#include "api/consul/acl/audit_target.h"
 #include "api/consul/acl/gate.h"
 #include "api/consul/acl/policy_repair.h"
 #include "api/consul/check_sealer.h"
@@ -118,7 +119,7 @@ class Server::Impl final : public HttpHandler {
     const bool is_for_acls = is_known && (path.starts_with("/v1/acl/") || path.starts_with("/v1/agent/token/"));
     const bool is_forwarded = upstream_ != nullptr && routed && !routed->route->local;
     std::string datacenter = routed && federation_ ? named_datacenter(*routed, options_) : "";
-    if (is_for_acls && !is_forwarded && datacenter.empty() && !gate_.enforces()) {
+    if (is_for_acls && !is_forwarded && datacenter.empty() && !gate_.enforces() && !gate_.on_trial()) {
       return reply(key, text_reply(401, "ACL support disabled"));
     }
     if (!routed) return reply(key, std::move(routed.error()));
@@ -128,6 +129,7 @@ class Server::Impl final : public HttpHandler {
     const bool may_block = request.target.has("index") || request.target.has("hash") || route.internal;
     if (!may_block) http_.time(key, http.method == "GET" ? read_times_ : write_times_);
     if (gate_.access().audits()) request.credentials.remote = http_.remote(key);
+    if (gate_.access().audits()) request.credentials.names = names_in_request(route, request);
     if (const Result<> allowed = is_for_acls ? check_origin(http, http_.peer(key)) : Result<>(); !allowed) {
       return conclude(key, route, request, allowed.error());
     }
@@ -145,7 +147,8 @@ class Server::Impl final : public HttpHandler {
       if (datacenter.empty() && is_for_primary && route.at_primary(request, context_)) datacenter = options_.primary();
       if (!datacenter.empty()) return forward(key, http, *routed, datacenter);
     }
-    gate_.enforces() ? admit(key, route, std::move(request)) : prepare(key, route, std::move(request));
+    if (gate_.on_trial()) gate_.try_out(route, request, http_.remote(key));
+    gate_.enforces() || is_for_acls ? admit(key, route, std::move(request)) : prepare(key, route, std::move(request));
   }
 
   void forward(HttpKey key, const wire::Http1Request& http, const Routed& routed, const std::string& datacenter) {

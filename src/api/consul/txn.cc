@@ -295,10 +295,8 @@ void demand_for(Demand& demand, std::string_view verb, const CheckDefinition& de
   if (service) demand.add(auth::Resource::Service, auth::Verb::Read, service->name);
 }
 
-// Checks the rights of an operation, and adds them to the needs of the draft.
-Result<> clear_operation(const TxnOperation& operation, const Request& request, Draft& draft) {
-  if (!request.clearance.limited()) return {};
-  Demand demand{request, draft.view(), request.clearance, {}};
+Needs needs_of(const TxnOperation& operation, const Request& request, const Clearance& clearance, Draft& draft) {
+  Demand demand{request, draft.view(), clearance, {}};
   std::visit(
       [&]<class Subject>(const Subject& subject) {
         if constexpr (std::is_same_v<Subject, CheckDefinition>) {
@@ -308,7 +306,13 @@ Result<> clear_operation(const TxnOperation& operation, const Request& request, 
         }
       },
       operation.subject);
-  for (auth::Need& need : demand.needs) {
+  return std::move(demand.needs);
+}
+
+// Checks the rights of an operation, and adds them to the needs of the draft.
+Result<> clear_operation(const TxnOperation& operation, const Request& request, Draft& draft) {
+  if (!request.clearance.limited()) return {};
+  for (auth::Need& need : needs_of(operation, request, request.clearance, draft)) {
     TRY(request.clearance.check(need, draft.view()));
     draft.author().needs.push_back(std::move(need));
   }
@@ -364,6 +368,16 @@ Result<Reply> run_txn(const Request& request, Draft& draft) {
 constexpr Route kTxnRoutes[] = {{.method = "PUT", .path = "/v1/txn", .write = run_txn}};
 
 }  // namespace
+
+void demand_for_txn(Demand& demand) {
+  const Result<std::vector<TxnOperation>> operations = parse_txn(demand.request.body);
+  if (!operations) return;
+  Rng unused(0);
+  Draft draft(demand.view, unused, {});
+  for (const TxnOperation& operation : *operations) {
+    std::ranges::move(needs_of(operation, demand.request, demand.clearance, draft), std::back_inserter(demand.needs));
+  }
+}
 
 std::span<const Route> txn_routes() { return kTxnRoutes; }
 

@@ -11,6 +11,8 @@
 #include "api/etcd/handlers.h"
 #include "base/coding.h"
 #include "base/json.h"
+#include "store/acl.h"
+#include "store/feature_level.h"
 
 namespace witan::api::etcd {
 namespace {
@@ -106,6 +108,9 @@ void access_check(Service& service, CallKey call, std::string_view message) {
     if (!exists && question.user != auth::kAnonymousRole) return service.fail(call, Error::UserNotFound);
     const std::string subject = exists ? auth::user_subject(question.user, 0) : "";
     Verdict verdict = judge_rights(service.access().judge(), subject, question, service.loop().wall());
+    const bool is_only_for_root = question.key == store::kMemberSettingsKey && question.verb == auth::Verb::Write &&
+                                  service.client().view().feature_level >= store::kFeatureOfNarrowRights;
+    if (verdict.acls_count && is_only_for_root) verdict = {false, "only root may change the settings of the members"};
     verdict.acls_count ? judge_acls(service, call, subject, question, std::move(verdict))
                        : reply_verdict(service, call, verdict);
   });

@@ -7,6 +7,7 @@
 
 #include "api/etcd/auth_calls.h"
 #include "api/etcd/handlers.h"
+#include "base/coding.h"
 #include "proto/etcd/rpc.pb.h"
 
 namespace witan::api::etcd {
@@ -79,7 +80,10 @@ void auth_status(Service& service, CallKey call, std::string_view message) {
     fill(*response.mutable_header(), service.header());
     response.set_enabled(service.access().enabled());
     response.set_authrevision(service.access().judge().tables().revision);
-    service.reply(call, response);
+    std::string bytes = response.SerializeAsString();
+    constexpr uint32_t kTrialField = 1000;  // far above the numbers that etcd may add
+    if (service.access().on_trial()) FieldWriter(bytes).uint(kTrialField, 1);
+    service.transport().reply(call, bytes);
   };
   service.client().view().leader == kNoMember ? answer() : service.client().sync(answer);
 }
@@ -102,6 +106,7 @@ void auth_disable(Service& service, CallKey call, std::string_view message) {
   if (!service.parse(call, message, request)) return;
   change_tables(service, call, [](const auth::Tables& /*tables*/, auth::Change& change) {
     change.put.settings.enabled = false;
+    change.put.settings.trial = false;
     return Result<>();
   });
 }
@@ -110,15 +115,29 @@ void auth_disable(Service& service, CallKey call, std::string_view message) {
 
 namespace {
 
-void answer_login(Service& service, CallKey call, const std::string& name, const Result<std::string>& subject) {
-  if (!service.access().enabled()) return service.fail(call, Error::AuthNotEnabled);
+// Clients go on without a token after this answer, so a trial gives it for a wrong password, too.
+void postpone_login(Service& service, CallKey call, const AccessControl::Login& login) {
+  service.transport().keep_login(call, login);
+  service.fail(call, Error::AuthNotEnabled);
+}
+
+void answer_login(Service& service, CallKey call, const AccessControl::Login& login,
+                  const Result<std::string>& subject) {
+  const std::string& name = login.user;
+  const bool on_trial = service.access().on_trial();
+  if (on_trial && !subject && subject.error().code == Code::Refused) {
+    service.access().note_missing({"etcd", auth::user_subject(name, 0), login.remote},
+                                  {auth::kMissingPassword, "login"});
+  }
+  const bool gets_verdict = service.access().enabled() || (on_trial && subject);
+  if (!gets_verdict) return postpone_login(service, call, login);
   if (!subject && subject.error().code != Code::Refused) return service.fail(call, status_of_access(subject.error()));
   if (!subject) {
     const auth::User* const user = service.access().judge().tables().user(name);
     return service.fail(call, user != nullptr && user->password.empty() ? Error::NoPasswordUser : Error::AuthFailed);
   }
   const std::optional<std::string> token = service.access().issue_token(name);
-  if (!token) return service.fail(call, Error::VerifyOnly);
+  if (!token) return on_trial ? postpone_login(service, call, login) : service.fail(call, Error::VerifyOnly);
   etcdserverpb::AuthenticateResponse response;
   fill(*response.mutable_header(), service.header());
   response.set_token(*token);
@@ -136,10 +155,8 @@ void auth_authenticate(Service& service, CallKey call, std::string_view message)
   }
   AccessControl::Login login{std::string(service.transport().remote(call)), request.name(), request.password(), true};
   auto log_in = [&service, call, login = std::move(login)](const auto&...) mutable {
-    if (!service.access().enabled()) return service.fail(call, Error::AuthNotEnabled);
-    auto answer = [&service, call, name = login.user](const auto& subject) {
-      answer_login(service, call, name, subject);
-    };
+    if (!service.access().judge().identifies_callers()) return postpone_login(service, call, login);
+    auto answer = [&service, call, login](const auto& subject) { answer_login(service, call, login, subject); };
     service.access().log_in(std::move(login), std::move(answer));
   };
   // Another member may have switched access control on just now.

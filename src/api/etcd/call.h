@@ -9,6 +9,7 @@
 #include <string_view>
 #include <utility>
 
+#include "api/common/access/access_control.h"
 #include "api/common/answer_memory.h"
 #include "api/etcd/errors.h"
 #include "base/chain.h"
@@ -60,6 +61,12 @@ class Transport {
   // The caller (auth/judge.h) and its address. Valid until the next call of a function that is not const.
   virtual std::string_view subject(CallKey /*call*/) const { return {}; }
   virtual std::string_view remote(CallKey /*call*/) const { return {}; }
+  // The caller as a trial of access control judges it.
+  virtual auth::TriedCaller tried_caller(CallKey /*call*/) { return {}; }
+  // Keeps a login that got no token with the connection of the call; see EarlyLogin.
+  virtual void keep_login(CallKey /*call*/, const AccessControl::Login& /*login*/) {}
+  // Sets the target of the call in the audit log, if the request does not name the target.
+  virtual void set_audit_target(CallKey /*call*/, std::string_view /*target*/) {}
   // True for a Watch call that was opened with an invalid token. Such a call has no rights.
   virtual bool has_invalid_token(CallKey /*call*/) const { return false; }
   // For the writes of the call. The requester leaves when the call ends.

@@ -6,10 +6,8 @@
 
 #include <fmt/format.h>
 
+#include "api/etcd/audit_target.h"
 #include "api/etcd/handlers.h"
-#include "api/etcd/request.h"
-#include "base/coding.h"
-#include "proto/etcd/rpc.pb.h"
 
 namespace witan::api::etcd {
 namespace {
@@ -27,48 +25,7 @@ bool passes(Gate gate, const auth::Standing& who) {
   return who.rights->is_root();
 }
 
-// Appends the keys that the transaction may change.
-void add_changed_keys(const TxnRequest& txn, std::string& keys) {
-  for (const std::vector<OperationRequest>* branch : {&txn.success, &txn.failure}) {
-    for (const OperationRequest& operation : *branch) {
-      std::string_view key;
-      if (const auto* put = std::get_if<PutRequest>(&operation.what)) key = put->key;
-      if (const auto* erase = std::get_if<DeleteRequest>(&operation.what)) key = erase->key;
-      if (const auto* inner = std::get_if<TxnRequest>(&operation.what)) add_changed_keys(*inner, keys);
-      if (key.empty() || keys.size() > AuditRecord::kMaxTarget) continue;
-      keys.append(keys.empty() ? "" : " ").append(key.substr(0, AuditRecord::kMaxTarget));
-    }
-  }
-}
-
-// The first field of a request is its key, name or id, and never a value or a password.
-std::string first_field_of(std::string_view message) {
-  constexpr char kNumberTag = 1 << 3;
-  constexpr char kBytesTag = 1 << 3 | 2;
-  FieldReader fields(message);
-  if (!fields.next()) return {};
-  if (message[0] == kNumberTag) return fmt::format("{:x}", fields.uint());
-  return std::string(message[0] == kBytesTag ? fields.bytes().substr(0, AuditRecord::kMaxTarget) : "");
-}
-
-// Returns the role, the kind of the right, the key and the end of its range.
-std::string grant_target_of(std::string_view message) {
-  etcdserverpb::AuthRoleGrantPermissionRequest request;
-  if (!request.ParseFromArray(message.data(), static_cast<int>(message.size()))) return {};
-  const authpb::Permission& right = request.perm();
-  std::string target = request.name() + ' ' + authpb::Permission::Type_Name(right.permtype()) + ' ' + right.key();
-  if (!right.range_end().empty()) target += ' ' + right.range_end();
-  return target.substr(0, AuditRecord::kMaxTarget);
-}
-
-// Returns the first three fields of a request that consists of names and keys.
-std::string names_target_of(std::string_view message) {
-  etcdserverpb::AuthRoleRevokePermissionRequest request;
-  if (!request.ParseFromArray(message.data(), static_cast<int>(message.size()))) return {};
-  std::string target = request.role() + ' ' + request.key();
-  if (!request.range_end().empty()) target += ' ' + request.range_end();
-  return target.substr(0, AuditRecord::kMaxTarget);
-}
+std::string_view name_of(const Method& method) { return method.path.substr(method.path.rfind('/') + 1); }
 
 }  // namespace
 
@@ -86,15 +43,28 @@ std::optional<std::string> Callers::identify(const Method& method, const wire::M
   std::optional<std::string> subject = access_.subject_of_any_token(token);
   // jetcd opens its stream of renewals again with the token that it has, and never logs in for this stream. An open
   // stream outlives its token, too.
-  if (!subject && method.open == lease_keep_alive) return access_.subject_of_expired_token(token);
+  // During a trial, no refusal makes a client replace its expired token.
+  if (!subject && (method.open == lease_keep_alive || access_.on_trial()))
+    return access_.subject_of_expired_token(token);
   return subject;
 }
 
 std::optional<Error> Callers::admit(wire::StreamId stream, const Method& method, const wire::Metadata& metadata) {
-  if (!access_.enabled() && !access_.audits()) return std::nullopt;
+  if (!access_.judge().identifies_callers() && !access_.audits()) return std::nullopt;
   Open& call = open_[stream.value];
   call = {.method = &method, .subject = certified_, .audited = method.audited};
-  if (!access_.enabled() || method.gate == Gate::Open) return std::nullopt;
+  if (method.gate == Gate::Open) return std::nullopt;
+  if (access_.on_trial()) try_out(stream, call, metadata);
+  if (!access_.enabled()) return std::nullopt;
+  const std::optional<Error> refusal = judge(call, metadata);
+  // The line of a denial needs the target, which is in the request.
+  if (!access_.audits() || method.unary == nullptr || refusal == Error::UserRate) return refusal;
+  call.refusal = refusal;
+  return std::nullopt;
+}
+
+std::optional<Error> Callers::judge(Open& call, const wire::Metadata& metadata) {
+  const Method& method = *call.method;
   std::optional<std::string> subject = identify(method, metadata);
   // As in etcd, each watcher is refused inside the stream, because jetcd logs in again only after such a refusal.
   if (!subject && method.open == watch_watch) {
@@ -109,28 +79,51 @@ std::optional<Error> Callers::admit(wire::StreamId stream, const Method& method,
   return Error::PermissionDenied;
 }
 
-void Callers::on_request(wire::StreamId stream, std::string_view message) {
-  const auto found = access_.audits() ? open_.find(stream.value) : open_.end();
-  if (found == open_.end() || found->second.target) return;
-  Open& call = found->second;
-  std::string& target = call.target.emplace();
-  if (call.method->unary == kv_txn) {
-    TxnRequest txn;
-    std::string scratch;
-    if (decode(message, txn, scratch) == TxnDecoding::Done) add_changed_keys(txn, target);
-    call.audited = !target.empty();
-  } else if (call.method->unary == auth_role_grant_permission) {
-    target = grant_target_of(message);
-  } else if (call.method->unary == auth_role_revoke_permission || call.method->unary == auth_user_grant_role ||
-             call.method->unary == auth_user_revoke_role) {
-    target = names_target_of(message);
-  } else if (call.method->open != watch_watch) {
-    target = first_field_of(message);
-    // These requests begin with the key of the leader, which begins with the name of the election.
-    if (call.method->unary == election_proclaim || call.method->unary == election_resign)
-      target = first_field_of(target);
-    if (call.method->unary == maintenance_alarm) call.audited = !target.empty();  // the action GET is omitted
+void Callers::try_out(wire::StreamId stream, Open& call, const wire::Metadata& metadata) {
+  const Method& method = *call.method;
+  const std::string name(name_of(method));
+  const std::optional<std::string> subject = identify(method, metadata);
+  call.subject = subject.value_or("");
+  const auth::TriedCaller caller = tried_caller(stream);
+  if (!subject) return access_.note_missing(caller, {auth::kMissingToken, name});
+  // The operator manages users during the trial, and the report must not consist of these commands.
+  if (method.path.starts_with("/etcdserverpb.Auth/") || method.path.starts_with("/witan.Access/")) return;
+  if (passes(method.gate, access_.standing_if_enabled(caller.subject))) return;
+  access_.note_missing(caller, {method.gate == Gate::User ? auth::kMissingUser : auth::kMissingRoot, name});
+}
+
+// A client with an early login sends no token now, but logs in again after its first refusal. A proxy may have put
+// other clients on the same connection, so the early login counts only for the report.
+auth::TriedCaller Callers::tried_caller(wire::StreamId stream) {
+  auth::TriedCaller caller{"etcd", std::string(subject(stream)), peer_.remote};
+  if (early_login_ == nullptr || !caller.subject.empty()) return caller;
+  caller.subject = early_login_->claimed_subject();
+  early_login_->check();
+  const EarlyLogin::State state = early_login_->state();
+  if (state == EarlyLogin::State::WrongPassword || state == EarlyLogin::State::NoSuchUser) {
+    access_.note_missing(caller, {auth::kMissingPassword, "login"});
   }
+  return caller;
+}
+
+void Callers::keep_login(const AccessControl::Login& login) {
+  early_login_ = std::make_unique<EarlyLogin>(access_, login);
+}
+
+std::optional<Error> Callers::on_request(wire::StreamId stream, std::string_view message) {
+  const auto found = access_.audits() ? open_.find(stream.value) : open_.end();
+  if (found == open_.end()) return std::nullopt;
+  Open& call = found->second;
+  if (!call.target) {
+    AuditTarget target = audit_target_of(*call.method, message);
+    call.target = std::move(target.text);
+    call.audited = call.audited && !target.only_reads;
+  }
+  return call.refusal;
+}
+
+void Callers::set_audit_target(wire::StreamId stream, std::string_view target) {
+  if (const auto found = open_.find(stream.value); found != open_.end()) found->second.target = target;
 }
 
 // Lock and Election keep only the text of an error, so the texts are compared.
@@ -150,9 +143,8 @@ Status Callers::end(wire::StreamId stream, const Status& status) {
   const Outcome outcome = denied                                ? Outcome::Denied
                           : status.code == wire::GrpcStatus::Ok ? Outcome::Done
                                                                 : Outcome::Failed;
-  const std::string_view name = call.method->path.substr(call.method->path.rfind('/') + 1);
   if (denied || call.audited)
-    access_.audit({"etcd", name, call.subject, peer_.remote, call.target.value_or(""), outcome});
+    access_.audit({"etcd", name_of(*call.method), call.subject, peer_.remote, call.target.value_or(""), outcome});
   return shown;
 }
 

@@ -3,12 +3,14 @@
 #pragma once
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
 
 #include <absl/container/flat_hash_map.h>
 
+#include "api/common/access/early_login.h"
 #include "api/etcd/service.h"
 #include "env/network.h"
 #include "wire/grpc.h"
@@ -26,8 +28,8 @@ class Callers {
 
   // Returns the reason for a refusal. Afterwards end() must be called, also after a refusal.
   std::optional<Error> admit(wire::StreamId stream, const Method& method, const wire::Metadata& metadata);
-  // Notes the target of a request for the audit log.
-  void on_request(wire::StreamId stream, std::string_view message);
+  // Notes the target of a request for the audit log. Returns a refusal that has waited for the target.
+  std::optional<Error> on_request(wire::StreamId stream, std::string_view message);
   // Returns the status that the client gets.
   Status end(wire::StreamId stream, const Status& status);
   void end(wire::StreamId stream) {
@@ -35,7 +37,10 @@ class Callers {
   }
 
   std::string_view subject(wire::StreamId stream) const;
-  // See Transport::has_invalid_token().
+  // See Transport for these four.
+  auth::TriedCaller tried_caller(wire::StreamId stream);
+  void keep_login(const AccessControl::Login& login);
+  void set_audit_target(wire::StreamId stream, std::string_view target);
   bool has_invalid_token(wire::StreamId stream) const;
 
  private:
@@ -45,8 +50,13 @@ class Callers {
     bool audited = false;
     bool invalid_token = false;
     std::optional<std::string> target;  // none: no request has arrived
+    std::optional<Error> refusal;       // is sent when the request arrives
   };
 
+  // Identifies the caller, counts the call and applies the gate. Returns the reason for a refusal.
+  std::optional<Error> judge(Open& call, const wire::Metadata& metadata);
+  // The same during a trial, which notes the reason.
+  void try_out(wire::StreamId stream, Open& call, const wire::Metadata& metadata);
   // Returns the subject of a call; nullopt if its token is invalid.
   std::optional<std::string> identify(const Method& method, const wire::Metadata& metadata);
 
@@ -54,6 +64,7 @@ class Callers {
   const env::PeerInfo& peer_;
   const std::string certified_;  // the subject of calls without a token
   absl::flat_hash_map<int32_t, Open> open_;
+  std::unique_ptr<EarlyLogin> early_login_;  // the last one of this connection
 };
 
 // The error that etcd has for a caller without a right.

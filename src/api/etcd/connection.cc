@@ -233,7 +233,7 @@ void Connection::on_message(wire::StreamId stream, std::string_view message) {
   service_.counts().clients.add(received_, client_, message.size());
   const auto it = calls_.find(stream.value);
   if (it == calls_.end()) return;
-  callers_.on_request(stream, message);
+  if (const auto error = callers_.on_request(stream, message)) return finish(stream, status_of(*error));
   Call& call = it->second;
   call.received = received_;
   if (call.handler != nullptr) return call.handler->on_message(message);

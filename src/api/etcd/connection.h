@@ -59,6 +59,7 @@ class Connection final : private env::ConnectionHandler, private wire::GrpcHandl
   void pause_reading(wire::StreamId stream, bool paused);
   StreamHandler* handler(wire::StreamId stream);
   std::string_view subject(wire::StreamId stream) const { return callers_.subject(stream); }
+  Callers& callers() { return callers_; }
   bool has_invalid_token(wire::StreamId stream) const { return callers_.has_invalid_token(stream); }
   node::Requester requester(wire::StreamId stream);
   std::string_view remote() const { return socket_->peer().remote; }

@@ -65,6 +65,9 @@ void auth_role_revoke_permission(Service& service, CallKey call, std::string_vie
 
 // witan.Access, which etcd does not have
 void access_check(Service& service, CallKey call, std::string_view message);
+void access_start_trial(Service& service, CallKey call, std::string_view message);
+void access_stop_trial(Service& service, CallKey call, std::string_view message);
+void access_trial_report(Service& service, CallKey call, std::string_view message);
 
 // v3lockpb.Lock
 std::unique_ptr<StreamHandler> lock_lock(Service& service, CallKey call);

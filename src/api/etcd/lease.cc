@@ -94,6 +94,8 @@ void lease_grant(Service& service, CallKey call, std::string_view message) {
     const node::Done* done = service.settle(call, outcome);
     if (done == nullptr) return;
     const auto& result = std::get<store::LeaseGrantResult>(done->reply.result);
+    if (service.access().audits())
+      service.transport().set_audit_target(call, fmt::format("{:x}", static_cast<uint64_t>(result.id.value)));
     etcdserverpb::LeaseGrantResponse response;
     fill(*response.mutable_header(), service.header(done->reply.revision, done->term));
     response.set_id(result.id.value);
@@ -138,7 +140,7 @@ void lease_time_to_live(Service& service, CallKey call, std::string_view message
 void lease_leases(Service& service, CallKey call, std::string_view message) {
   etcdserverpb::LeaseLeasesRequest request;
   if (!service.parse(call, message, request)) return;
-  service.client().leases(store::LeaseKind::Etcd,
+  service.client().leases(service.caller(call), store::LeaseKind::Etcd,
                           [&service, call](const node::Answer<std::vector<store::LeaseId>>& answer) {
                             if (!answer) return service.fail(call, status_of(answer.error()));
                             etcdserverpb::LeaseLeasesResponse response;

@@ -74,6 +74,17 @@ std::string_view Server::remote(CallKey call) const {
   const Connection* c = find(call);
   return c == nullptr ? std::string_view() : c->remote();
 }
+auth::TriedCaller Server::tried_caller(CallKey call) {
+  Connection* c = connections_.find(call.connection);
+  return c == nullptr ? auth::TriedCaller{.subject = std::string(auth::kMemberSubject)}
+                      : c->callers().tried_caller(call.stream);
+}
+void Server::keep_login(CallKey call, const AccessControl::Login& login) {
+  if (Connection* c = connections_.find(call.connection)) c->callers().keep_login(login);
+}
+void Server::set_audit_target(CallKey call, std::string_view target) {
+  if (Connection* c = connections_.find(call.connection)) c->callers().set_audit_target(call.stream, target);
+}
 bool Server::has_invalid_token(CallKey call) const {
   const Connection* c = find(call);
   return c != nullptr && c->has_invalid_token(call.stream);

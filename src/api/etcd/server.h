@@ -55,6 +55,9 @@ class Server final : public FrontEnd, public Transport, public node::ChangeListe
   void pause_reading(CallKey call, bool paused) override;
   std::string_view subject(CallKey call) const override;
   std::string_view remote(CallKey call) const override;
+  auth::TriedCaller tried_caller(CallKey call) override;
+  void keep_login(CallKey call, const AccessControl::Login& login) override;
+  void set_audit_target(CallKey call, std::string_view target) override;
   bool has_invalid_token(CallKey call) const override;
   node::Requester requester(CallKey call) override;
   StreamHandler* handler(CallKey call) override;

@@ -17,6 +17,19 @@ Service::Service(env::Loop& loop, node::Client& client, Transport& transport, co
 
 Service::~Service() = default;
 
+node::Caller Service::caller(CallKey call) const {
+  node::Caller out = node::Caller::of(transport_.subject(call));
+  if (access_.on_trial()) out.tried = std::make_shared<const auth::TriedCaller>(transport_.tried_caller(call));
+  return out;
+}
+
+node::Caller Service::writer(CallKey call) {
+  node::Caller out = caller(call);
+  out.requester = transport_.requester(call);
+  out.remote = transport_.remote(call);
+  return out;
+}
+
 Header Service::header(store::Revision revision, uint64_t term) const {
   return {.cluster = client_.cluster_id(), .member = client_.member_id(), .revision = revision, .term = term};
 }

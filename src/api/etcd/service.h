@@ -39,13 +39,9 @@ class Service {
   Transport& transport() { return transport_; }
   AccessControl& access() { return access_; }
   // Valid as long as Transport::subject().
-  node::Caller caller(CallKey call) const { return node::Caller::of(transport_.subject(call)); }
+  node::Caller caller(CallKey call) const;
   // The same for a write, which is dropped if the call ends before the write has left the member (core P6).
-  node::Caller writer(CallKey call) {
-    node::Caller out = node::Caller::of(transport_.subject(call), transport_.requester(call));
-    out.remote = transport_.remote(call);
-    return out;
-  }
+  node::Caller writer(CallKey call);
   WatchHub& watches() { return watches_; }
   const Options& options() const { return options_; }
   const Logger& log() const { return log_; }

@@ -117,6 +117,7 @@ void WatchStream::create(const etcdserverpb::WatchCreateRequest& request) {
   watcher.serial = ++last_serial_;
   watcher.range = std::move(range);
   watcher.parts = std::move(parts);
+  try_out(watcher);
   watcher.only_parts = !may_read_all(caller, watcher.range);
   for (const int filter : request.filters()) {
     if (filter == etcdserverpb::WatchCreateRequest::NOPUT) watcher.no_put = true;
@@ -180,7 +181,19 @@ std::string WatchStream::deny(const store::KeyRange& range) {
                      text_of(denial_of(subject())));
 }
 
+void WatchStream::try_out(const Watcher& watcher) {
+  const AccessControl& access = service_.access();
+  if (!access.on_trial()) return;
+  const auth::TriedCaller caller = service_.transport().tried_caller(call_);
+  const auth::Standing later = access.standing_if_enabled(caller.subject);
+  for (const store::KeyRange& range : watcher.parts.empty() ? std::vector{watcher.range} : watcher.parts) {
+    if (may_read_all(later, range)) continue;
+    access.note_missing(caller, auth::missing_right(auth::Resource::Key, auth::Verb::Read, {range.begin, range.end}));
+  }
+}
+
 void WatchStream::on_access() {
+  for (const auto& [id, watcher] : watchers_) try_out(watcher);
   const auth::Standing caller = standing();
   const bool was_enabled = std::exchange(access_enabled_, service_.access().enabled());
   const auto is_denied = [&](const auto& entry) { return !may_watch(caller, entry.second.range, entry.second.parts); };

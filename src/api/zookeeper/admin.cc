@@ -53,6 +53,13 @@ void AdminServer::run(HttpKey key, std::string_view name) {
   // The file and the properties of the member may contain passwords.
   const bool is_private =
       command->wanted.is_private() || command->name == "system_properties" || command->name == "initial_configuration";
+  if (is_private && operators_.access().on_trial()) {
+    const auth::TriedCaller caller{"zookeeper", subject_of_certificate(http_.peer(key)),
+                                   std::string(http_.remote(key))};
+    if (!operators_.access().standing_if_enabled(caller.subject).rights->is_root()) {
+      operators_.access().note_missing(caller, {auth::kMissingRoot, std::string(command->name)});
+    }
+  }
   if (is_private && !operators_.access().standing(subject_of_certificate(http_.peer(key))).rights->is_root()) {
     operators_.access().audit({"zookeeper", command->name, subject_of_certificate(http_.peer(key)), http_.remote(key),
                                "", AuditRecord::Outcome::Denied});

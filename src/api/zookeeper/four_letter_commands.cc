@@ -321,6 +321,9 @@ void FourLetterCommands::answer(std::string_view word, Function<void(std::option
   if (!info.allows(word)) {
     return done(fmt::format("{} is not executed because it is not in the whitelist.\n", word));
   }
+  if (known->wanted.is_private()) {
+    operators_.access().note_missing({.api = "zookeeper"}, {auth::kMissingRoot, std::string(word)});
+  }
   if (known->wanted.is_private() && operators_.access().enabled()) {
     return done(fmt::format("{} is not executed because access control is on.\n", word));
   }

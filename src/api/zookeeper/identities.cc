@@ -57,7 +57,7 @@ void Identities::add_sasl_user(std::string_view user, bool is_super) {
   set_subject(auth::user_subject(user, 0));
 }
 
-void Identities::use_access(const AccessControl& access, const env::PeerInfo& peer) {
+void Identities::use_access(AccessControl& access, const env::PeerInfo& peer) {
   access_ = &access;
   under_control_ = access.enabled();
   x509_ids_ = peer.encrypted;
@@ -67,17 +67,49 @@ void Identities::use_access(const AccessControl& access, const env::PeerInfo& pe
 
 // The last subject among the principals is the caller.
 void Identities::set_subject(std::string subject) {
-  if (access_ == nullptr || !access_->enabled()) return;
+  if (access_ == nullptr || !access_->judge().identifies_callers()) {
+    early_subject_ = std::move(subject);
+    return;
+  }
   add(subject);
   const auto at = std::ranges::find(views_, subject);
   std::rotate(at, at + 1, views_.end());
 }
 
+void Identities::keep_login(const AccessControl::Login& login) {
+  early_login_ =
+      std::make_unique<EarlyLogin>(*access_, login, [this](std::string proven) { set_subject(std::move(proven)); });
+  if (access_->on_trial()) early_login_->check();
+}
+
+// The digest of a name that is no user is only an identity for ACLs.
+auth::TriedCaller Identities::tried_caller() const {
+  auth::TriedCaller caller{"zookeeper", std::string(subject()), address_};
+  if (early_login_ == nullptr || early_login_->state() == EarlyLogin::State::NoSuchUser) return caller;
+  caller.subject = early_login_->claimed_subject();
+  early_login_->check();
+  if (early_login_->state() == EarlyLogin::State::WrongPassword) {
+    access_->note_missing(caller, {auth::kMissingPassword, "login"});
+  }
+  return caller;
+}
+
+bool Identities::is_identified() const {
+  if (early_login_ == nullptr) return true;
+  const auto is_digest = [](std::string_view principal) { return split(principal).first == kDigest; };
+  if (std::ranges::count_if(views_, is_digest) > 1) return false;  // only the last password is kept
+  return early_login_->state() == EarlyLogin::State::Proven || early_login_->state() == EarlyLogin::State::NoSuchUser;
+}
+
 bool Identities::review() {
   if (access_ == nullptr) return true;
   const bool was_on = std::exchange(under_control_, access_->enabled());
+  // Requests that were sent without the subject would be refused, but a client repeats those of a closed connection.
+  if (under_control_ && !was_on && (!early_subject_.empty() || !is_identified())) return false;
+  if (access_->on_trial() && !early_subject_.empty()) set_subject(std::exchange(early_subject_, {}));
+  if (access_->on_trial() && early_login_ != nullptr) early_login_->check();
   if (!under_control_) return true;
-  if (!was_on) return views_.size() == 1;
+  early_login_.reset();
   return std::ranges::none_of(views_, [this](std::string_view principal) {
     const std::string_view user = auth::user_of(principal);
     return !user.empty() && principal != auth::user_subject(user, 0) && !access_->standing(principal).known;
@@ -85,6 +117,12 @@ bool Identities::review() {
 }
 
 bool Identities::may_see(std::string_view path, store::ZnodePart part, std::string_view acl) const {
+  if (access_ != nullptr && access_->on_trial()) {
+    const auth::TriedCaller caller = tried_caller();
+    if (!store::may_see(*access_->standing_if_enabled(caller.subject).rights, path, part)) {
+      access_->note_missing(caller, store::right_to_see(path, part));
+    }
+  }
   if (access_ == nullptr || !access_->enabled()) return may_read(acl);
   const auth::RightsPtr rights = access_->standing(subject()).rights;
   return rights->is_root() || (store::may_see(*rights, path, part) && may_read(acl));

@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <deque>
+#include <memory>
 #include <optional>
 #include <span>
 #include <string>
@@ -10,6 +11,7 @@
 #include <vector>
 
 #include "api/common/access/access_control.h"
+#include "api/common/access/early_login.h"
 #include "api/zookeeper/reply_codec.h"
 #include "api/zookeeper/request_codec.h"
 #include "env/network.h"
@@ -30,16 +32,20 @@ class Identities {
   void add_sasl_user(std::string_view user, bool is_super);
 
   // Adds the identity of a certificate, and lets rights count from now on. `access` must outlive this object.
-  void use_access(const AccessControl& access, const env::PeerInfo& peer);
-  // Makes a user of the tables the caller of all further requests. Has no effect while access control is off.
+  void use_access(AccessControl& access, const env::PeerInfo& peer);
+  // Makes a user of the tables the caller of all further requests. Takes effect only with access control or its trial.
   void set_subject(std::string subject);
+  // Keeps the password of an auth packet that has arrived while access control was off. Requires use_access().
+  void keep_login(const AccessControl::Login& login);
+  // The caller as a trial judges it. Also verifies a kept password, and notes a wrong one. Requires use_access().
+  auth::TriedCaller tried_caller() const;
   std::string_view subject() const { return auth::subject_of(views_); }
   // False while access control is off.
   bool is_root() const {
     return access_ != nullptr && access_->enabled() && access_->standing(subject()).rights->is_root();
   }
   // Must be called after each change of the tables. Returns false if the connection must authenticate again: its
-  // password has changed, or it has authenticated before access control was switched on.
+  // password has changed, or access control was switched on before its password was verified.
   bool review();
 
   // The identities in the store's format, "scheme:id". Valid until an identity is added.
@@ -57,15 +63,19 @@ class Identities {
 
  private:
   void add(std::string principal);
+  // True if the present subject is the one that the connection would get by authenticating again.
+  bool is_identified() const;
   bool may_name(const Acl& entry) const;
 
   std::string address_;
   bool sasl_ids_;
-  bool x509_ids_ = false;                  // the connection uses TLS
-  const AccessControl* access_ = nullptr;  // null: access control counts as off
-  bool under_control_ = false;             // access control was on at the last review()
-  std::deque<std::string> principals_;     // a deque, because views_ points into the strings
+  bool x509_ids_ = false;               // the connection uses TLS
+  AccessControl* access_ = nullptr;     // null: access control counts as off
+  bool under_control_ = false;          // access control was on at the last review()
+  std::deque<std::string> principals_;  // a deque, because views_ points into the strings
   std::vector<std::string_view> views_;
+  std::string early_subject_;                // of a certificate or SASL, until access control or its trial begins
+  std::unique_ptr<EarlyLogin> early_login_;  // of the last digest
 };
 
 // ---- the scheme "digest": the id is derived from the user name and the password

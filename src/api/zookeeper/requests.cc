@@ -52,11 +52,9 @@ std::string_view audit_name(OpCode op) {
 std::string paths_of(const store::ZnodeTxn& txn) {
   std::string paths;
   for (const store::ZnodeOperation& operation : txn.operations) {
-    if (paths.size() > AuditRecord::kMaxTarget) break;
     std::visit(
         [&](const auto& what) {
-          if constexpr (requires { what.path; })
-            paths.append(paths.empty() ? "" : " ").append(what.path.substr(0, AuditRecord::kMaxTarget));
+          if constexpr (requires { what.path; }) add_target(paths, what.path);
         },
         operation.what);
   }
@@ -143,8 +141,14 @@ void Requests::run(Number number, const RequestBody& body) {
 
 node::Caller Requests::caller() const {
   const auto principals = authentication_.identities().principals();
-  return {
-      .session = session_.id, .generation = session_.generation, .principals = {principals.begin(), principals.end()}};
+  node::Caller out{.session = session_.id,
+                   .generation = session_.generation,
+                   .principals = {principals.begin(), principals.end()},
+                   .remote = replies_.remote()};
+  if (context_.access.on_trial()) {
+    out.tried = std::make_shared<const auth::TriedCaller>(authentication_.identities().tried_caller());
+  }
+  return out;
 }
 
 // ZooKeeper's older clients know no error for this, and requests must keep their order. So a request waits.
@@ -257,7 +261,9 @@ void Requests::read_all(Number number, const store::ZnodeReads& reads) {
   for (size_t i = 0; i < reads.reads.size(); ++i) {
     if (reads.reads[i].path == store::kConfigZnode) slot->configs.push_back(i);
   }
-  if (context_.access.audits()) slot->path = reads.reads[0].path;
+  if (context_.access.audits() && !slot->watch) {
+    for (const store::ZnodeRead& read : reads.reads) add_target(slot->path, read.path);
+  }
   node::LongRead how;
   if (slot->reads_many) {
     budget_.asked();
@@ -344,6 +350,8 @@ void Requests::handle(Number number, const SyncRequest& request) {
 // ---- the session --------------------------------------------------------------------------------
 
 void Requests::handle(Number number, const PingRequest& /*request*/) {
+  // The holder of a lock sends only pings, and a trial must find its wrong password, too.
+  if (context_.access.on_trial()) authentication_.identities().tried_caller();
   const RequestKey ping{.connection = connection_, .request = number};
   if (session_.read_only || context_.liveness.ping(ping, previous_round_)) replies_.reply_stateless(number, {});
 }
@@ -359,12 +367,15 @@ void Requests::handle(Number number, const AuthRequest& request) {
 // The digest of a name that is no user stays an identity for ACLs, and the connection keeps its rights.
 void Requests::log_in(Number number, std::string_view proof) {
   const std::string user(proof.substr(0, proof.find(':')));
-  if (!context_.access.enabled() || !proof.contains(':') ||
-      authentication_.identities().subject() == store::kSuperPrincipal) {
+  if (!proof.contains(':') || authentication_.identities().subject() == store::kSuperPrincipal) {
+    return replies_.fail(number, ErrorCode::Ok);
+  }
+  AccessControl::Login login{replies_.remote(), user, std::string(proof.substr(user.size() + 1)), true};
+  if (!context_.access.enabled()) {
+    authentication_.identities().keep_login(login);
     return replies_.fail(number, ErrorCode::Ok);
   }
   logging_in_ = true;
-  AccessControl::Login login{replies_.remote(), user, std::string(proof.substr(user.size() + 1)), true};
   login.hides_users = false;
   context_.access.log_in(std::move(login), callback([this, number, user](Result<std::string> subject) {
                            logging_in_ = false;
@@ -391,7 +402,7 @@ void Requests::handle(Number number, const SaslRequest& request) {
   auto answer = authentication_.answer_token(request.token, context_.loop.wall());
   // Only the last step of the exchange adds an identity.
   if (!answer || authentication_.identities().principals().size() > before) {
-    audit("sasl", "", answer ? ErrorCode::Ok : ErrorCode::AuthFailed);
+    audit("sasl", authentication_.sasl_user(), answer ? ErrorCode::Ok : ErrorCode::AuthFailed);
   }
   if (answer) return replies_.reply_stateless(number, std::move(*answer));
   ++context_.counters.authentications_failed;
@@ -423,6 +434,8 @@ void Requests::handle(Number number, const CloseSessionRequest& /*request*/) {
       caller(), revoke, callback([this, number](const node::Outcome& outcome) {
         const auto* done = std::get_if<node::Done>(&outcome);
         const bool moved = done != nullptr && error_of(done->reply.failure.reason) == ErrorCode::SessionMoved;
+        audit("closeSession", fmt::format("{:#x}", static_cast<uint64_t>(session_.id.value)),
+              done == nullptr || moved ? ErrorCode::ConnectionLoss : ErrorCode::Ok);
         if (done == nullptr || moved) return replies_.cut(number);
         replies_.fail_last(number, ErrorCode::Ok);  // the session has ended, by this request or before
       }));
@@ -439,8 +452,20 @@ void Requests::handle(Number number, const ReconfigRequest& request) {
                      .identities = authentication_.identities(),
                      .connection = guard_.watch(),
                      .requester = source_.requester()};
-  reconfigure(context_.client, context_.log, std::move(who), request, callback([this, number](ReconfigResult result) {
-                audit("reconfig", "", result ? ErrorCode::Ok : result.error().value_or(ErrorCode::ConnectionLoss));
+  std::string servers;
+  for (const JuteText& list : {request.joining_servers, request.leaving_servers, request.new_members}) {
+    add_target(servers, list.value_or(""));
+  }
+  if (context_.access.on_trial()) {
+    const auth::TriedCaller tried = authentication_.identities().tried_caller();
+    if (!context_.access.standing_if_enabled(tried.subject)
+             .rights->allows(auth::Resource::Operator, auth::Verb::Write)) {
+      context_.access.note_missing(tried, {auth::kMissingRoot, "reconfig"});
+    }
+  }
+  reconfigure(context_.client, context_.log, std::move(who), request,
+              callback([this, number, servers](ReconfigResult result) {
+                audit("reconfig", servers, result ? ErrorCode::Ok : result.error().value_or(ErrorCode::ConnectionLoss));
                 if (!result) return result.error() ? replies_.fail(number, *result.error()) : replies_.cut(number);
                 node::View view = context_.client.view();
                 view.members_version = result->members.version;

@@ -35,6 +35,12 @@ Result<AuthReport> auth_delete_role(const AuthCalls& calls, const Arguments& arg
 Result<AuthReport> auth_grant_right(const AuthCalls& calls, const Arguments& arguments);
 Result<AuthReport> auth_revoke_right(const AuthCalls& calls, const Arguments& arguments);
 
+Result<AuthReport> auth_start_trial(const AuthCalls& calls, const Arguments& arguments);
+Result<AuthReport> auth_report_trial(const AuthCalls& calls, const Arguments& arguments);
+Result<AuthReport> auth_stop_trial(const AuthCalls& calls, const Arguments& arguments);
+
+// Reports whether access control is on, off or on trial.
+Result<AuthReport> auth_status(const AuthCalls& calls, const Arguments& arguments);
 // Reports "<kind> <name>: <result>".
 AuthReport auth_change_report(std::string_view kind, std::string_view name, std::string_view result);
 // Reports one name on each line.

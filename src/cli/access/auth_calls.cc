@@ -61,6 +61,7 @@ struct AuthFormat : MessageFormat {
   static void fields(auto& v, Is<AccessState> auto& m) {
     v.field(2, m.enabled);
     v.field(3, m.revision);
+    v.field(1000, m.trial);
   }
   static void fields(auto& v, Is<AccessQuestion> auto& m) {
     v.field(1, m.user);
@@ -113,6 +114,26 @@ Result<AccessState> AuthCalls::state() const {
 Result<AccessVerdict> AuthCalls::check(const std::string& user, const KeyGrant& right) const {
   const AccessQuestion question{.user = user, .key = right.key, .write = right.kind != KeyGrant::Kind::Read};
   return exchange_with<AccessVerdict>(client_, "/witan.Access/Check", question);
+}
+
+Result<> AuthCalls::start_trial() const {
+  TRY(exchange_with<AuthTexts>(client_, "/witan.Access/StartTrial", AuthFields{}));
+  return {};
+}
+
+Result<> AuthCalls::stop_trial() const {
+  TRY(exchange_with<AuthTexts>(client_, "/witan.Access/StopTrial", AuthFields{}));
+  return {};
+}
+
+Result<auth::TrialReport> AuthCalls::trial_report(bool clear) const {
+  std::string request;
+  FieldWriter(request).uint(1, clear ? 1 : 0);
+  const std::string answer =
+      TRY(call_member(client_, "/witan.Access/TrialReport", request, client::Api::Effect::Changes));
+  std::optional<auth::TrialReport> report = auth::decode_trial_report(answer);
+  if (!report) return fail(Code::Unknown, "the server sent an invalid response");
+  return std::move(*report);
 }
 
 void use_token(const Client& client, std::string token) {

@@ -6,6 +6,7 @@
 #include <string_view>
 #include <vector>
 
+#include "auth/trial.h"
 #include "base/result.h"
 #include "witan/client.h"
 
@@ -22,6 +23,7 @@ struct KeyGrant {
 struct AccessState {
   bool enabled = false;
   uint64_t revision = 0;
+  bool trial = false;
 };
 
 struct AccessVerdict {
@@ -50,6 +52,10 @@ class AuthCalls {
   Result<std::vector<KeyGrant>> rights_of(const std::string& role) const;
   Result<AccessState> state() const;
   Result<AccessVerdict> check(const std::string& user, const KeyGrant& right) const;
+  Result<> start_trial() const;
+  Result<> stop_trial() const;
+  // With `clear`, the members forget the findings that they return.
+  Result<auth::TrialReport> trial_report(bool clear) const;
 
  private:
   const Client& client_;

@@ -10,6 +10,7 @@
 #include "cli/access/password_input.h"
 #include "cli/actions.h"
 #include "cli/key_text.h"
+#include "wire/json.h"
 
 namespace witan::cli {
 namespace {
@@ -31,6 +32,7 @@ constexpr AuthAdvice kAuthAdvice[] = {
     {"permission is not granted to the role", "Name the keys as they were granted; `witan auth role show` lists them."},
     {"invalid auth management", "While access control is on, the user root must exist and have the role root."},
     {"authentication is not enabled", "`witan auth enable` switches access control on."},
+    {"for service witan.Access", "The member is older than this command; upgrade all members."},
     {"permission denied", "Only users with the role root manage users and roles."},
 };
 
@@ -60,12 +62,6 @@ template <bool kEnabled>
 Result<AuthReport> auth_switch(const AuthCalls& calls, const Arguments& /*arguments*/) {
   TRY(calls.call(kEnabled ? "AuthEnable" : "AuthDisable"));
   return AuthReport{.text = access_line(kEnabled), .json = fmt::format("{{\"enabled\":{}}}\n", kEnabled)};
-}
-
-Result<AuthReport> auth_status(const AuthCalls& calls, const Arguments& /*arguments*/) {
-  const AccessState state = TRY(calls.state());
-  return AuthReport{.text = access_line(state.enabled),
-                    .json = fmt::format("{{\"enabled\":{},\"revision\":{}}}\n", state.enabled, state.revision)};
 }
 
 // The server has escaped the keys, but not the names.
@@ -150,6 +146,21 @@ std::vector<Subcommand> auth_user_commands() {
        .run = run_auth<auth_revoke_role>}};
 }
 
+std::vector<Subcommand> auth_trial_commands() {
+  const Parameter clear{.name = "--clear", .kind = AuthKind::Switch, .help = "start the next report empty"};
+  return {
+      {.name = "trial start",
+       .summary = "Try access control out: deny nothing, and note what would be denied",
+       .help = "`witan auth enable` ends the trial and switches access control on.\n",
+       .run = run_auth<auth_start_trial>},
+      {.name = "trial report",
+       .summary = "List who would have been denied what, on all members",
+       .help = "The exit code is 0 only if all members have answered and nothing would have been denied.\n",
+       .parameters = {clear},
+       .run = run_auth<auth_report_trial>},
+      {.name = "trial stop", .summary = "End the trial; access control stays off", .run = run_auth<auth_stop_trial>}};
+}
+
 std::vector<Subcommand> auth_role_commands() {
   return {{.name = "role add", .summary = "Add a role", .parameters = {kAuthRole}, .run = run_auth<auth_add_role>},
           {.name = "role list", .summary = "List the roles", .run = run_auth<auth_list_roles>},
@@ -175,6 +186,14 @@ std::vector<Subcommand> auth_role_commands() {
 }
 
 }  // namespace
+
+Result<AuthReport> auth_status(const AuthCalls& calls, const Arguments& /*arguments*/) {
+  const AccessState state = TRY(calls.state());
+  constexpr const char* kOnTrial = "access control is on trial and denies nothing; see `witan auth trial report`\n";
+  wire::JsonWriter out;
+  out.open('{').field("enabled", state.enabled).field("revision", state.revision).optional("trial", state.trial);
+  return AuthReport{.text = state.trial ? kOnTrial : access_line(state.enabled), .json = out.close('}').take() + '\n'};
+}
 
 AuthReport auth_change_report(std::string_view kind, std::string_view name, std::string_view result) {
   return {.text = fmt::format("{} {}: {}\n", kind, one_line_of(name), result),
@@ -212,7 +231,7 @@ CommandFamily auth_commands() {
                "The name anonymous stands for callers without credentials. The exit code is 1 if access is denied.\n",
        .parameters = {kAuthUser, auth_right_parameter("read|write"), kAuthKey},
        .run = run_auth<auth_check>}};
-  for (const auto& group : {auth_user_commands(), auth_role_commands()})
+  for (const auto& group : {auth_user_commands(), auth_role_commands(), auth_trial_commands()})
     all.insert(all.end(), group.begin(), group.end());
   return {.name = "auth", .summary = "Manage users, roles and access control", .subcommands = std::move(all)};
 }

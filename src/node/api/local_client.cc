@@ -90,6 +90,19 @@ bool LocalClient::may_write(const Caller& caller, auth::Resource resource) const
   return judge_.standing(auth::subject_of(caller.principals), loop_.wall()).rights->allows(resource, auth::Verb::Write);
 }
 
+Blob LocalClient::encode(const Caller& caller, const store::Body& body) {
+  if (caller.tried != nullptr) ask(&QueryPort::try_command, *caller.tried, encode_for({}, body));
+  return encode_for(caller, body, view_.feature_level);
+}
+
+void LocalClient::note_missing(const auth::TriedCaller& caller, const auth::MissingRight& missing) {
+  if (judge_.on_trial()) ask(&QueryPort::note_missing, caller, missing);
+}
+
+void LocalClient::trial_report(bool clear, Function<void(auth::TrialReport)> done) {
+  ask(&QueryPort::trial_report, clear, std::move(done));
+}
+
 void LocalClient::listen(ChangeListener& listener) {
   listener_ = &listener;
   ask(&QueryPort::attach);
@@ -98,7 +111,7 @@ void LocalClient::listen(ChangeListener& listener) {
 void LocalClient::wake_for(std::vector<store::KeyRange> ranges) { ask(&QueryPort::wake_for, std::move(ranges)); }
 
 void LocalClient::propose(const Caller& caller, const store::Body& body, Function<void(Outcome)> done) {
-  Blob command = encode_for(caller, body, view_.feature_level);
+  Blob command = encode(caller, body);
   if (command.size() > max_request_bytes_) {
     return loop_.post([done = std::move(done)]() mutable {
       done(NotApplied{Refusal::TooLarge, "the command is larger than the request limit"});
@@ -120,14 +133,14 @@ std::unique_ptr<LongRead> unless_empty(LongRead options) {
 
 void LocalClient::read(const Caller& caller, const store::Body& body, Consistency consistency, LongRead options,
                        Function<void(Answer<Done>)> done) {
-  submit(ReadRequest{.command = encode_for(caller, body),
+  submit(ReadRequest{.command = encode(caller, body),
                      .consistency = consistency,
                      .done = std::move(done),
                      .options = unless_empty(std::move(options))});
 }
 
 ProposalTicket LocalClient::propose_as(const Caller& caller, const store::Body& body, Function<void(Outcome)> done) {
-  Blob command = encode_for(caller, body);
+  Blob command = encode(caller, body);
   if (command.size() > max_request_bytes_) {
     // Refused in order with the other proposals of the session, which may already be on their way.
     submit(ProposalRequest{.command = {},
@@ -149,7 +162,7 @@ ProposalTicket LocalClient::propose_as(const Caller& caller, const store::Body& 
 
 void LocalClient::read_as(const Caller& caller, const store::Body& body, ProposalTicket after, LongRead options,
                           Function<void(Answer<Done>)> done) {
-  submit(ReadRequest{.command = encode_for(caller, body),
+  submit(ReadRequest{.command = encode(caller, body),
                      .consistency = Consistency::Local,
                      .done = std::move(done),
                      .after = after,
@@ -183,8 +196,9 @@ void LocalClient::lease_time(const Caller& caller, store::LeaseId lease, bool wi
   ask(&QueryPort::lease_time, Asker(caller, loop_.wall()), lease, with_keys, std::move(done));
 }
 
-void LocalClient::leases(store::LeaseKind kind, Function<void(Answer<std::vector<store::LeaseId>>)> done) {
-  ask(&QueryPort::leases, kind, std::move(done));
+void LocalClient::leases(const Caller& caller, store::LeaseKind kind,
+                         Function<void(Answer<std::vector<store::LeaseId>>)> done) {
+  ask(&QueryPort::leases, Asker(caller, loop_.wall()), kind, std::move(done));
 }
 
 void LocalClient::members(Consistency consistency, Function<void(Answer<std::vector<MemberInfo>>)> done) {

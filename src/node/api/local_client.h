@@ -29,6 +29,7 @@ class LocalClient final : public Client, public DeliveryPort {
   View view() const override { return view_; }
   const auth::Judge& judge() const override { return judge_; }
   store::Revision revision() const override { return revision_; }
+  void note_missing(const auth::TriedCaller& caller, const auth::MissingRight& missing) override;
   void listen(ChangeListener& listener) override;
   void wake_for(std::vector<store::KeyRange> ranges) override;
   void propose(const Caller& caller, const store::Body& body, Function<void(Outcome)> done) override;
@@ -48,7 +49,8 @@ class LocalClient final : public Client, public DeliveryPort {
   void lease_holders(std::vector<store::LeaseId> ids, Function<void(std::vector<HeldLease>)> done) override;
   void lease_time(const Caller& caller, store::LeaseId id, bool with_keys,
                   Function<void(Answer<LeaseTime>)> done) override;
-  void leases(store::LeaseKind kind, Function<void(Answer<std::vector<store::LeaseId>>)> done) override;
+  void leases(const Caller& caller, store::LeaseKind kind,
+              Function<void(Answer<std::vector<store::LeaseId>>)> done) override;
   void members(Consistency consistency, Function<void(Answer<std::vector<MemberInfo>>)> done) override;
   void settled_members(Function<void(Answer<std::vector<MemberInfo>>)> done) override;
   void change_members(const Caller& caller, MemberChange change,
@@ -57,6 +59,7 @@ class LocalClient final : public Client, public DeliveryPort {
   void status(Function<void(Status)> done) override;
   void state_stats(bool with_sessions, Function<void(StateStats)> done) override;
   void clocks(Function<void(ClockReport)> done) override;
+  void trial_report(bool clear, Function<void(auth::TrialReport)> done) override;
   void hash_kv(const Caller& caller, store::Revision revision,
                Function<void(std::expected<KvHash, HashFailure>)> done) override;
   void snapshot(const Caller& caller, Function<void(Answer<std::unique_ptr<SnapshotStream>>)> done) override;
@@ -74,6 +77,8 @@ class LocalClient final : public Client, public DeliveryPort {
     }));
   }
   void send();
+  // Encodes a proposal or a read. During a trial, also submits a copy of the command to the trial.
+  Blob encode(const Caller& caller, const store::Body& body);
   void set_access(auth::TablesPtr tables);
   bool may_write(const Caller& caller, auth::Resource resource) const;
   void count_state(std::vector<StateStats::Session> sessions, Function<void(StateStats)> done);

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <algorithm>
+#include <memory>
 #include <span>
 #include <string>
 #include <string_view>
@@ -34,7 +35,11 @@ inline NotApplied permission_denied() { return {Refusal::Denied, "permission den
 
 class Asker {
  public:
-  Asker(const Caller& caller, WallTime now) : subject_(auth::subject_of(caller.principals)), now_(now) {}
+  Asker(const Caller& caller, WallTime now)
+      : subject_(auth::subject_of(caller.principals)), tried_(caller.tried), now_(now) {}
+
+  // See Caller::tried.
+  const auth::TriedCaller* tried() const { return tried_.get(); }
 
   bool may_read(const store::Store& store, std::span<const store::KeyRange> ranges, store::Revision since) const {
     return test(store, [&](const store::Permit& permit) {
@@ -60,6 +65,7 @@ class Asker {
   }
 
   std::string subject_;
+  std::shared_ptr<const auth::TriedCaller> tried_;
   WallTime now_;
 };
 

@@ -39,7 +39,8 @@ class QueryPort {
                              Reply<std::vector<HeldLease>> done) = 0;
   virtual void lease_time(ClientId client, const Asker& asker, store::LeaseId lease, bool with_keys,
                           Reply<Answer<LeaseTime>> done) = 0;
-  virtual void leases(ClientId client, store::LeaseKind kind, Reply<Answer<std::vector<store::LeaseId>>> done) = 0;
+  virtual void leases(ClientId client, const Asker& asker, store::LeaseKind kind,
+                      Reply<Answer<std::vector<store::LeaseId>>> done) = 0;
 
   virtual void members(ClientId client, Consistency consistency, Reply<Answer<std::vector<MemberInfo>>> done) = 0;
   virtual void settled_members(ClientId client, Reply<Answer<std::vector<MemberInfo>>> done) = 0;
@@ -58,6 +59,11 @@ class QueryPort {
   virtual void open_snapshot(ClientId client, const Asker& asker, Reply<Answer<OpenedSnapshot>> done) = 0;
   virtual void read_snapshot(ClientId client, uint64_t id, size_t max_bytes, Reply<Answer<Blob>> done) = 0;
   virtual void close_snapshot(ClientId client, uint64_t id) = 0;
+
+  // See AccessTrial.
+  virtual void try_command(ClientId client, const auth::TriedCaller& caller, const Blob& command) = 0;
+  virtual void note_missing(ClientId client, const auth::TriedCaller& caller, const auth::MissingRight& missing) = 0;
+  virtual void trial_report(ClientId client, bool clear, Reply<auth::TrialReport> done) = 0;
 };
 
 }  // namespace witan::node

@@ -145,6 +145,7 @@ void ClientQueries::renew_sessions(ClientId client, std::vector<store::LeaseId> 
 
 void ClientQueries::renew_lease(ClientId client, const Asker& asker, store::LeaseId lease, store::LeaseKind kind,
                                 Reply<Answer<LeaseRenewal>> done) {
+  if (asker.tried() != nullptr) state_.trial().try_lease(*asker.tried(), auth::Verb::Write, lease);
   if (!asker.may_renew(state_.store(), lease)) {
     return answer(client, std::move(done), std::unexpected(permission_denied()));
   }
@@ -166,8 +167,7 @@ void ClientQueries::lease_time(ClientId client, const Asker& asker, store::Lease
   auto on_time = [this, client, asker, lease, with_keys, done = std::move(done)](Answer<LeaseTime> time) mutable {
     if (!time || !time->found || !with_keys) return answer(client, std::move(done), std::move(time));
     when_current(client, std::move(done), [this, client, asker, lease, time = std::move(*time)](auto reply) mutable {
-      if (asker.may_list(state_.store(), lease))
-        return add_lease_keys(client, lease, std::move(time), std::move(reply));
+      if (may_list(asker, lease)) return add_lease_keys(client, lease, std::move(time), std::move(reply));
       answer(client, std::move(reply), std::unexpected(permission_denied()));
     });
   };
@@ -186,16 +186,34 @@ void ClientQueries::add_lease_keys(ClientId client, store::LeaseId lease, LeaseT
       std::move(done));
 }
 
-void ClientQueries::leases(ClientId client, store::LeaseKind kind, Reply<Answer<std::vector<store::LeaseId>>> done) {
-  using Ids = std::vector<store::LeaseId>;
-  when_current(client, std::move(done), [this, client, kind](auto reply) {
-    state_.long_work().answer<Ids>(
-        client,
-        [reader = state_.store().start_leases(kind)]() mutable -> std::optional<Ids> {
-          if (!reader.step(kRowsAtOnce)) return std::nullopt;
-          return reader.finish();
-        },
-        std::move(reply));
+bool ClientQueries::may_list(const Asker& asker, store::LeaseId lease) {
+  if (asker.tried() != nullptr) state_.trial().try_lease(*asker.tried(), auth::Verb::Read, lease);
+  return asker.may_list(state_.store(), lease);
+}
+
+// Lists the leases in slices, and then judges them in slices.
+void ClientQueries::leases(ClientId client, const Asker& asker, store::LeaseKind kind,
+                           Reply<Answer<std::vector<store::LeaseId>>> done) {
+  when_current(client, std::move(done), [this, client, asker, kind](auto waiting) {
+    const auto reply = state_.subscribers().reply_to(client, std::move(waiting));
+    auto step = [this, asker, reply, reader = state_.store().start_leases(kind), ids = std::vector<store::LeaseId>(),
+                 judged = size_t{0}]() mutable {
+      if (ids.empty()) {
+        if (!reader.step(kRowsAtOnce)) return false;
+        ids = reader.finish();
+      }
+      for (size_t rows = 0; judged < ids.size(); ++judged) {
+        if (rows >= kRowsAtOnce) return false;
+        if (!may_list(asker, ids[judged])) {
+          reply(std::unexpected(permission_denied()));
+          return true;
+        }
+        rows += 1 + state_.store().lease(ids[judged]).value_or(store::LeaseInfo()).keys;
+      }
+      reply(std::move(ids));
+      return true;
+    };
+    state_.long_work().add(std::move(step), [reply] { reply(std::unexpected(state_replaced())); });
   });
 }
 
@@ -288,5 +306,20 @@ void ClientQueries::read_snapshot(ClientId client, uint64_t id, size_t max_bytes
 }
 
 void ClientQueries::close_snapshot(ClientId /*client*/, uint64_t id) { state_.client_snapshots().close(id); }
+
+// ---- The trial of access control ----------------------------------------------------------------
+
+void ClientQueries::try_command(ClientId /*client*/, const auth::TriedCaller& caller, const Blob& command) {
+  state_.trial().try_command(caller, command);
+}
+
+void ClientQueries::note_missing(ClientId /*client*/, const auth::TriedCaller& caller,
+                                 const auth::MissingRight& missing) {
+  state_.trial().note(caller, {missing});
+}
+
+void ClientQueries::trial_report(ClientId client, bool clear, Reply<auth::TrialReport> done) {
+  state_.trial().collect(state_.consensus(), state_.members(), clear, answering(client, std::move(done)));
+}
 
 }  // namespace witan::node

@@ -29,7 +29,8 @@ class ClientQueries final : public QueryPort {
                      Reply<std::vector<HeldLease>> done) override;
   void lease_time(ClientId client, const Asker& asker, store::LeaseId lease, bool with_keys,
                   Reply<Answer<LeaseTime>> done) override;
-  void leases(ClientId client, store::LeaseKind kind, Reply<Answer<std::vector<store::LeaseId>>> done) override;
+  void leases(ClientId client, const Asker& asker, store::LeaseKind kind,
+              Reply<Answer<std::vector<store::LeaseId>>> done) override;
 
   void members(ClientId client, Consistency consistency, Reply<Answer<std::vector<MemberInfo>>> done) override;
   void settled_members(ClientId client, Reply<Answer<std::vector<MemberInfo>>> done) override;
@@ -47,6 +48,11 @@ class ClientQueries final : public QueryPort {
   void read_snapshot(ClientId client, uint64_t id, size_t max_bytes, Reply<Answer<Blob>> done) override;
   void close_snapshot(ClientId client, uint64_t id) override;
 
+  // See AccessTrial.
+  void try_command(ClientId client, const auth::TriedCaller& caller, const Blob& command) override;
+  void note_missing(ClientId client, const auth::TriedCaller& caller, const auth::MissingRight& missing) override;
+  void trial_report(ClientId client, bool clear, Reply<auth::TrialReport> done) override;
+
  private:
   template <class Value, class Given>
   void answer(ClientId client, Reply<Value> done, Given value);
@@ -54,6 +60,8 @@ class ClientQueries final : public QueryPort {
   Function<void(Value)> answering(ClientId client, Reply<Value> done);
   template <class Value, class Then>
   void when_current(ClientId client, Reply<Answer<Value>> done, Then then);
+  // Whether the asker may read all keys of the lease. A trial notes the keys that the asker could not read.
+  bool may_list(const Asker& asker, store::LeaseId lease);
   void add_lease_keys(ClientId client, store::LeaseId lease, LeaseTime time, Reply<Answer<LeaseTime>> done);
 
   StateMachine& state_;

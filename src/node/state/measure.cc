@@ -52,6 +52,7 @@ constexpr Metric kLeases{"witan_leases", Gauge, "Leases and sessions that exist.
 constexpr Metric kSessions{"witan_sessions", Gauge, "Sessions of ZooKeeper clients that exist."};
 constexpr Metric kTerm{"witan_raft_term", Gauge, "The current raft term."};
 constexpr Metric kLevel{"witan_feature_level", Gauge, "The feature level of the cluster."};
+constexpr Metric kAccessTrial{"witan_access_trial", Gauge, "1 during a trial of access control, which denies nothing."};
 constexpr Metric kMaxLevel{"witan_max_feature_level", Gauge, "The highest feature level that this member accepts."};
 constexpr Metric kVoters{"witan_members", Gauge, "Members of the cluster by their role."};
 constexpr Metric kAlarms{"witan_alarms", Gauge, "Active alarms of all members."};
@@ -107,6 +108,7 @@ void StateMachine::measure(env::MetricPage& page) const {
   add(kSessions, usage.sessions);
   add(kTerm, status.term);
   add(kLevel, store_->level());
+  add(kAccessTrial, trial_.is_running() ? 1 : 0);
   add(kMaxLevel, options_.max_feature_level);
   add(kAlarms, status.alarms.size());
   add(kAccessEnabled, store_->access()->settings.enabled ? 1 : 0);

@@ -142,6 +142,7 @@ store::ChangeBatchPtr StateMachine::apply_command(const raft::Entry& entry) {
     subscribers_.deliver_changes(applied.changes);
   }
   if (std::holds_alternative<store::AccessChange>(command->body) && !applied.reply.failure) {
+    trial_.on_access();
     subscribers_.deliver_to_all(store_->access());
   }
   if (std::holds_alternative<store::Txn>(command->body)) ++counters_.txns;
@@ -384,6 +385,7 @@ void StateMachine::on_call(MemberId from, peer::Call call, peer::Responder respo
     case CallKind::RenewLeases: return leases_.answer_renewals(std::move(call), std::move(respond));
     case CallKind::LeaseTime: return leases_.answer_time(std::move(call), std::move(respond));
     case CallKind::Digest: return digest_checker_.answer_digest(std::move(call), std::move(respond));
+    case CallKind::Trial: return respond(trial_.answer(call.payload));
     case CallKind::Rebuild:
       if (from != raft_status_.leader)
         return respond(encode_refusal(Error{Code::Refused, "only the leader may request a rebuild"}));

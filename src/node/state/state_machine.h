@@ -27,6 +27,7 @@
 #include "node/ports/proposal.h"
 #include "node/ports/remote.h"
 #include "node/ports/state_port.h"
+#include "node/state/access_trial.h"
 #include "node/state/client_queries.h"
 #include "node/state/client_snapshots.h"
 #include "node/state/digest_checker.h"
@@ -117,6 +118,7 @@ class StateMachine final : public StatePort, public RequestPort {
   RequestTimes& times() { return times_; }
   const Arrival& arrival() const { return arrival_; }
   Lessor& leases() { return leases_; }
+  AccessTrial& trial() { return trial_; }
   LongWork& long_work() { return long_work_; }
   ClientSnapshots& client_snapshots() { return client_snapshots_; }
   const raft::Status& raft_status() const { return raft_status_; }
@@ -202,6 +204,7 @@ class StateMachine final : public StatePort, public RequestPort {
   Lessor leases_;
   LeaseEnds lease_ends_;
   Proposer proposer_;
+  AccessTrial trial_{loop_, store_};
   ClientQueries queries_{*this};
   DigestChecker digest_checker_;
   Upkeep upkeep_;

@@ -100,6 +100,7 @@ void StateMachine::replace_state(std::unique_ptr<store::Store> store, raft::Snap
   snapshot_trigger_.reset();
   std::erase_if(inbox_, [&](const raft::Entry& entry) { return entry.index <= applied_; });
   proposer_.replaced(applied_, applied_term_);
+  trial_.on_access();
   subscribers_.deliver_to_all(store_->access());
   if (store_->revision() > before) subscribers_.skip_changes(before, store_->revision());
   announce_sessions_since(*old);

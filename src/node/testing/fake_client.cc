@@ -310,7 +310,12 @@ void FakeClient::lease_time(const Caller& caller, store::LeaseId id, bool with_k
   loop_.post([time = std::move(time), done = std::move(done)]() mutable { done(std::move(time)); });
 }
 
-void FakeClient::leases(store::LeaseKind kind, Function<void(Answer<std::vector<store::LeaseId>>)> done) {
+void FakeClient::trial_report(bool /*clear*/, Function<void(auth::TrialReport)> done) {
+  loop_.post([done = std::move(done)]() mutable { done({}); });
+}
+
+void FakeClient::leases(const Caller& /*caller*/, store::LeaseKind kind,
+                        Function<void(Answer<std::vector<store::LeaseId>>)> done) {
   std::vector<store::LeaseId> ids;
   for (const store::LeaseInfo& lease : store_.leases(std::nullopt, 1'000'000)) {
     if (lease.kind == kind) ids.push_back(lease.id);

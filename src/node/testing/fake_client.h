@@ -101,7 +101,8 @@ class FakeClient final : public Client {
   void lease_holders(std::vector<store::LeaseId> ids, Function<void(std::vector<HeldLease>)> done) override;
   void lease_time(const Caller& caller, store::LeaseId id, bool with_keys,
                   Function<void(Answer<LeaseTime>)> done) override;
-  void leases(store::LeaseKind kind, Function<void(Answer<std::vector<store::LeaseId>>)> done) override;
+  void leases(const Caller& caller, store::LeaseKind kind,
+              Function<void(Answer<std::vector<store::LeaseId>>)> done) override;
   void members(Consistency consistency, Function<void(Answer<std::vector<MemberInfo>>)> done) override;
   void settled_members(Function<void(Answer<std::vector<MemberInfo>>)> done) override;
   void change_members(const Caller& caller, MemberChange change,
@@ -110,6 +111,7 @@ class FakeClient final : public Client {
   void status(Function<void(Status)> done) override;
   void state_stats(bool with_sessions, Function<void(StateStats)> done) override;
   void clocks(Function<void(ClockReport)> done) override;
+  void trial_report(bool clear, Function<void(auth::TrialReport)> done) override;
   void hash_kv(const Caller& caller, store::Revision revision,
                Function<void(std::expected<KvHash, HashFailure>)> done) override;
   void snapshot(const Caller& caller, Function<void(Answer<std::unique_ptr<SnapshotStream>>)> done) override;

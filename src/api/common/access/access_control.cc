@@ -6,6 +6,7 @@
 #include <absl/strings/escaping.h>
 #include <absl/time/time.h>
 
+#include "store/feature_level.h"
 #include "wire/json.h"
 
 namespace witan::api {
@@ -99,10 +100,32 @@ std::string AccessControl::new_id() {
 
 void AccessControl::enable(auth::Change& change) {
   change.put.settings.enabled = true;
+  change.put.settings.trial = false;
   if (change.put.settings.secret.empty()) change.put.settings.secret = new_secret(kSecretBytes);
 }
 
+// Logins of the trial are signed like later ones, so they stay valid when access control is switched on.
+Result<> AccessControl::start_trial(auth::Change& change) {
+  auth::Settings& settings = change.put.settings;
+  if (settings.enabled) {
+    return fail(Code::Refused, "access control is on, and a trial would deny nothing; run `witan auth disable` first");
+  }
+  if (const uint32_t level = client_.view().feature_level; level < store::kFeatureOfTrial) {
+    return fail(Code::Refused, fmt::format("a trial needs feature level {}, and the cluster has level {}: upgrade all "
+                                           "members and start them without --max-feature-level",
+                                           store::kFeatureOfTrial, level));
+  }
+  settings.trial = true;
+  if (settings.secret.empty()) settings.secret = new_secret(kSecretBytes);
+  return {};
+}
+
 // ---- The audit log
+
+void add_target(std::string& targets, std::string_view name) {
+  if (name.empty() || targets.size() >= AuditRecord::kMaxTarget) return;
+  targets.append(targets.empty() ? "" : " ").append(name.substr(0, AuditRecord::kMaxTarget));
+}
 
 void AccessControl::audit(const AuditRecord& record) const {
   if (!audits()) return;

@@ -39,6 +39,9 @@ struct AuditRecord {
   static constexpr size_t kMaxTarget = 512;
 };
 
+// Appends a name to the targets of a request, after a space. Omits an empty name, and names that no line has room for.
+void add_target(std::string& targets, std::string_view name);
+
 class AccessControl {
  public:
   // `loop` and `client` must outlive this object.
@@ -81,6 +84,19 @@ class AccessControl {
   std::string new_id();
   // Makes the change switch access control on.
   void enable(auth::Change& change);
+
+  // ---- The trial
+
+  // Makes the change start a trial. Error: Refused, if access control is on or the feature level is too low.
+  Result<> start_trial(auth::Change& change);
+  bool on_trial() const { return judge().on_trial(); }
+  auth::Standing standing_if_enabled(std::string_view subject) const {
+    return judge().standing_if_enabled(subject, loop_.wall());
+  }
+  // Has no effect outside a trial.
+  void note_missing(const auth::TriedCaller& caller, const auth::MissingRight& missing) const {
+    client_.note_missing(caller, missing);
+  }
 
   // ---- Limits
   // Counts a request. False: the caller exceeds its rate.

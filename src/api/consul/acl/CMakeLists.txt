@@ -1,2 +1,4 @@
-witan_part(SOURCES gate.cc guards.cc policies.cc policy_repair.cc records.cc roles.cc routes.cc rules.cc tokens.cc
-           HEADERS endpoints.h gate.h guards.h policy_repair.h records.h remote_access.h rules.h TESTS gate_test.cc rules_test.cc)
+witan_part(SOURCES audit_target.cc gate.cc guards.cc policies.cc policy_repair.cc
+                   records.cc roles.cc routes.cc rules.cc tokens.cc trial.cc
+           HEADERS audit_target.h endpoints.h gate.h guards.h policy_repair.h records.h remote_access.h rules.h trial.h
+           TESTS gate_test.cc rules_test.cc)

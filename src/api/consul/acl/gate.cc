@@ -2,7 +2,9 @@
 
 #include <utility>
 
+#include "api/consul/acl/audit_target.h"
 #include "api/consul/acl/guards.h"
+#include "api/consul/acl/trial.h"
 #include "api/consul/link/protocol.h"
 #include "api/consul/member_client.h"
 #include "wire/dns.h"
@@ -53,7 +55,7 @@ const std::string& Gate::token_of(const Credentials& credentials) {
 
 std::string Gate::exported_token(const Credentials& credentials) {
   const std::string& token = token_of(credentials);
-  if (token.empty() || !access_.enabled()) return token;
+  if (token.empty() || !access_.judge().identifies_callers()) return token;
   const auth::Token* const stored = access_.judge().token_with_secret(token);
   return (stored != nullptr ? stored->local : access_.subject_of_token(token).has_value()) ? "" : token;
 }
@@ -65,10 +67,10 @@ Result<std::string> Gate::subject_of(const Credentials& credentials) {
   std::optional<std::string> subject;
   if (const auth::Token* const stored = access_.judge().token_with_secret(token)) {
     subject = auth::token_subject(stored->accessor);
-  } else if (access_.enabled()) {
+  } else if (access_.judge().identifies_callers()) {
     subject = access_.subject_of_token(token);
   }
-  if (subject && access_.standing(*subject).known) return std::move(*subject);
+  if (subject && access_.standing_if_enabled(*subject).known) return std::move(*subject);
   return fail(Code::Refused, std::string(discovery::kUnknownToken));
 }
 
@@ -110,7 +112,7 @@ Result<> Gate::judge(const Route& route, Request& request) {
 Result<> Gate::clear(const Route& route, Request& request, Draft& draft) {
   if (enforces() || request.clearance.enforced()) TRY(judge(route, request));
   draft.author() = request.author;
-  if (remote_ != nullptr && enforces() && route.path == "/v1/agent/service/register") {
+  if (remote_ != nullptr && (enforces() || on_trial()) && route.path == "/v1/agent/service/register") {
     remote_->keep_registrar(token_of(request.credentials));
   }
   return {};
@@ -176,6 +178,47 @@ void Gate::conclude(Admission admission, Result<> verdict) {
   admission.done(std::move(admission.request), std::move(verdict));
 }
 
+// ---- The trial
+
+Result<Clearance> Gate::trial_clearance(const Credentials& credentials) {
+  std::string subject = TRY(subject_of(credentials));
+  return Clearance{access_.standing_if_enabled(subject).rights, std::move(subject)};
+}
+
+void Gate::try_out(const Route& route, const Request& request, std::string_view remote) {
+  // The operator manages tokens during the trial, and the report must not consist of these requests.
+  const bool manages_tokens = route.path.starts_with("/v1/acl/") || route.path == "/v1/agent/token/";
+  if (manages_tokens || guard_of(route) == for_everybody) return;
+  if (remote_ != nullptr) {
+    const Needs needs = needs_to_try(route, request, Clearance::none(), live_.view());
+    return remote_->try_out(token_of(request.credentials), encode_needs(needs));
+  }
+  const Result<Clearance> clearance = trial_clearance(request.credentials);
+  const auth::TriedCaller caller{route.path == kExtractPath ? "dns" : "consul", clearance ? clearance->subject : "",
+                                 std::string(remote)};
+  if (!clearance) return access_.note_missing(caller, {auth::kMissingToken, std::string(route.path)});
+  if (clearance->limited()) note_missing(caller, *clearance, needs_to_try(route, request, *clearance, live_.view()));
+}
+
+// The token of DNS is a setting of the member, so the finding names the member in the place of an address.
+void Gate::try_out(const dns::DnsNeed& lookup) {
+  const Result<Clearance> clearance = trial_clearance({.token = settings().dns_token});
+  const auth::TriedCaller caller{"dns", clearance ? clearance->subject : "", live_.view().options().name};
+  if (!clearance) return access_.note_missing(caller, {auth::kMissingToken, "--dns-token"});
+  if (clearance->limited()) note_missing(caller, *clearance, needs_to_try(lookup, *clearance, live_.view()));
+}
+
+void Gate::note_missing(const auth::TriedCaller& caller, const Clearance& clearance,
+                        std::span<const auth::Need> needs) {
+  for (const auth::Need& need : needs) {
+    if (!need.is_met_by(*clearance.rights)) {
+      access_.note_missing(caller, auth::missing_right(need));
+    } else if (!clearance.check(need, live_.view())) {
+      access_.note_missing(caller, {auth::kMissingAcl, need.root + need.name});
+    }
+  }
+}
+
 // ---- The audit log
 
 void Gate::audit(const Route& route, std::string_view argument, const Credentials& caller, const Result<Reply>& reply) {
@@ -185,21 +228,20 @@ void Gate::audit(const Route& route, std::string_view argument, const Credential
   // A report only renews the lease of an agent, and `show` changes no data.
   const bool changes = route.method != "GET" && route.method != "*" && route.path != kReportPath &&
                        route.show == nullptr && route.path != kSelectPath;
-  if (!denied && !changes) return;
+  if (!denied && !changes && route.path != "/v1/snapshot") return;
   // A client may put a secret in the place of an id.
   const bool may_be_secret = route.path.starts_with("/v1/acl/") && !route.path.starts_with("/v1/acl/policy/") &&
                              !route.path.starts_with("/v1/acl/role/") && (!reply || reply->status != 200);
-  std::string created;  // the name or accessor of a new record
-  if (argument.empty() && reply && reply->status == 200 && route.path.starts_with("/v1/acl/")) {
-    const wire::JsonDocument record(reply->head);
-    argument = created = record.root()["AccessorID"].text(record.root()["Name"].text());
-  }
+  std::string target(may_be_secret ? std::string_view() : argument);
+  if (const std::string id = reply ? id_in_reply(route, *reply) : ""; id != argument) add_target(target, id);
+  add_target(target, caller.names);
+  if (target.empty() && route.path.starts_with("/v1/agent/")) target = live_.view().options().name;
   const Outcome other = reply && reply->status < 400 ? Outcome::Done : Outcome::Failed;
   access_.audit({.api = "consul",
                  .operation = fmt::format("{} {}", route.method, route.path),
                  .subject = caller.known_as.empty() ? subject_of(caller).value_or("") : caller.known_as,
                  .remote = caller.remote,
-                 .target = may_be_secret ? std::string_view() : argument,
+                 .target = target,
                  .outcome = denied ? Outcome::Denied : other});
 }
 

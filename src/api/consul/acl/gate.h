@@ -8,6 +8,7 @@
 #include "api/common/access/access_control.h"
 #include "api/consul/acl/remote_access.h"
 #include "api/consul/routes.h"
+#include "dns/resolver.h"
 
 namespace witan::api::consul {
 
@@ -40,7 +41,15 @@ class Gate {
   // Judges a blocking query again.
   Result<Clearance> clear(const Route& route, const Request& request, const Credentials& credentials);
 
-  // Records a request that is denied, or whose method is not GET. `caller` must have `remote`.
+  // During a trial, enforces() is false, and /v1/acl works.
+  bool on_trial() const { return remote_ != nullptr ? remote_->on_trial() : access_.on_trial(); }
+  // The rights that the caller would have under access control. Only on a member. Error: Refused, for an invalid token.
+  Result<Clearance> trial_clearance(const Credentials& credentials);
+  // Note the rights that the caller of a new request, or DNS on a member, would lack. Both require on_trial().
+  void try_out(const Route& route, const Request& request, std::string_view remote);
+  void try_out(const dns::DnsNeed& lookup);
+
+  // Records a request that is denied, changes something or takes a snapshot. `caller` must have `remote`.
   void audit(const Route& route, std::string_view argument, const Credentials& caller, const Result<Reply>& reply);
 
  private:
@@ -53,6 +62,8 @@ class Gate {
 
   bool is_pending() const { return remote_ == nullptr && settings_.enabled && !access_.enabled(); }
   Result<std::string> subject_of(const Credentials& credentials);
+  // Notes the needs that the clearance does not meet.
+  void note_missing(const auth::TriedCaller& caller, const Clearance& clearance, std::span<const auth::Need> needs);
   Result<> judge(const Route& route, Request& request);
   void confirm(Admission admission, bool needs_leader);
   void conclude(Admission admission, Result<> verdict);

@@ -321,6 +321,7 @@ constexpr GuardRow kGuardRows[] = {
     {"GET", "/v1/internal/agent/endpoints", for_everybody},
     {"GET", "/v1/internal/agent/extract", by_endpoint},
     {"GET", "/v1/internal/agent/rights", by_endpoint},
+    {"PUT", "/v1/internal/agent/trial", by_endpoint},
     {"PUT", "/v1/internal/agent/sign", leaf_write},
     {"PUT", "/v1/internal/datacenter/hello", for_everybody},
     {"PUT", "/v1/internal/datacenter/select", by_endpoint},

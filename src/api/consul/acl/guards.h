@@ -35,6 +35,9 @@ using RouteGuard = void (*)(Demand&);
 // Marks a route that ignores the credentials.
 void for_everybody(Demand& demand);
 
+// Adds the needs of all operations of /v1/txn, as they are before the first operation. Only for a trial.
+void demand_for_txn(Demand& demand);
+
 struct GuardRow {
   std::string_view method;
   std::string_view path;

@@ -18,6 +18,9 @@ class RemoteAccess {
  public:
   virtual ~RemoteAccess() = default;
   virtual AccessMode mode() const = 0;
+  virtual bool on_trial() const = 0;
+  // Asks a member to try the needs of a request (encode_needs()) with the rights of the token.
+  virtual void try_out(const std::string& token, std::string needs) = 0;
   // The tokens of the agent, which /v1/agent/token changes.
   virtual discovery::AclOptions& settings() = 0;
 

@@ -1,4 +1,4 @@
-// /v1/acl and /v1/agent/token. The Server answers these paths with status 401 while access control is off.
+// /v1/acl and /v1/agent/token. The Server answers these paths with status 401 unless access control is on, or on trial.
 #include "api/consul/routes.h"
 
 #include <memory>
@@ -18,21 +18,33 @@ AclCall acl_call(const Request& request, Context& context) {
   return {request, access.judge().tables(), context.live.view().options(), access, context.loop.wall()};
 }
 
-// The Gate has made the tables current, and access control may have ended meanwhile.
+// Access control or its trial may have ended since the request arrived.
+Result<Reply> run_acl_reader(AclReader reader, Request request, Context& context) {
+  if (!context.gate.access().judge().identifies_callers()) return acls_are_off();
+  if (context.gate.on_trial()) {
+    // The clearance hides the secrets from callers who could not read them later. Clients ask for their own token to
+    // find out whether access control is on, and a trial must not turn that question into a refusal.
+    const Result<Clearance> clearance = context.gate.trial_clearance(request.credentials);
+    request.clearance = clearance.value_or(Clearance::none());
+    if (reader == get_own_token && auth::accessor_of(request.clearance.subject).empty()) return acls_are_off();
+  }
+  const AclCall call = acl_call(request, context);
+  Reply reply = TRY(reader(call));
+  reply.headers = index_headers(context.live, call.tables.revision);
+  return reply;
+}
+
+// The Gate has made the tables current.
 template <AclReader kReader>
 void read_acls(const Request& request, Context& context, Respond respond) {
-  const AclCall call = acl_call(request, context);
-  if (!call.access.enabled()) return respond(acls_are_off());
-  Result<Reply> reply = kReader(call);
-  if (reply) reply->headers = index_headers(context.live, call.tables.revision);
-  respond(std::move(reply));
+  respond(run_acl_reader(kReader, request, context));
 }
 
 void run_acl_editor(AclEditor editor, const Request& request, Context& context, Respond respond) {
   const auto reply = std::make_shared<Reply>();
-  auto plan = [editor, request, &context, reply](const auth::Tables& tables, auth::Change& change) -> Result<> {
+  auto plan = [editor, request, &context, reply](const auth::Tables& /*tables*/, auth::Change& change) -> Result<> {
     const AclCall call = acl_call(request, context);
-    *reply = TRY(tables.settings.enabled ? editor(call, change) : acls_are_off());
+    *reply = TRY(call.access.judge().identifies_callers() ? editor(call, change) : acls_are_off());
     if (reply->status == 200) purge_expired_tokens(call, change);
     return {};
   };

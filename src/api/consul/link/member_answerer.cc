@@ -36,6 +36,7 @@ std::string MemberAnswerer::resolve(std::string_view message, dns::DnsTransport 
   resolver_.set_reader(context_.gate.dns_clearance());
   const auto source = [&](const dns::DnsNeed& need) -> dns::DnsPart {
     if (!view.ready()) return {};
+    if (context_.gate.on_trial()) context_.gate.try_out(need);
     if (need.is_plain()) return {&view.catalog()};
     const bool is_known = need.datacenter.empty() || context_.federation->knows(need.datacenter);
     if (!is_known || need.kind == dns::DnsSubject::Kind::Unknown) return {.exists = is_known, .is_empty = true};

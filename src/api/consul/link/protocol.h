@@ -17,6 +17,7 @@ inline constexpr std::string_view kLeavePath = "/v1/internal/agent/leave";
 inline constexpr std::string_view kEndpointsPath = "/v1/internal/agent/endpoints";
 inline constexpr std::string_view kExtractPath = "/v1/internal/agent/extract";
 inline constexpr std::string_view kRightsPath = "/v1/internal/agent/rights";
+inline constexpr std::string_view kTrialPath = "/v1/internal/agent/trial";
 inline constexpr std::string_view kSignPath = "/v1/internal/agent/sign";
 
 // The requests of a server to another datacenter (docs/formats/federation.md).

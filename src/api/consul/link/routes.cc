@@ -116,6 +116,7 @@ std::string report_answer(const View& view, const AgentReport& report, Context& 
   wire::JsonWriter out;
   out.open('{').field("version", version_of(view)).optional("issuer", context.authority->issuer());
   if (mode != AccessMode::Off) out.field("access", mode == AccessMode::Allow ? "allow" : "deny");
+  out.optional("trial", context.gate.on_trial());
   if (changed_since(view, store::KeyRange::single(topic_of(registry::Subject::Node, node)), report.since)) {
     out.key("digests").open('{');
     for (const registry::ServicePtr& service : view.catalog().services_on(node)) {
@@ -314,7 +315,11 @@ void agent_rights(const Request& request, Context& context, Respond respond) {
   respond(json_reply(out.close('}').take()));
 }
 
+// The Gate has tried the needs in the body.
+Result<Reply> agent_trial(const Request& /*request*/, Context& /*context*/) { return empty_reply(); }
+
 constexpr Route kLinkRoutes[] = {
+    {.method = "PUT", .path = kTrialPath, .show = agent_trial, .internal = true, .for_client = true},
     {.method = "PUT", .path = kReportPath, .call = agent_report, .internal = true},
     {.method = "PUT", .path = kPublishPath, .call = agent_publish, .internal = true},
     {.method = "PUT", .path = kLeavePath, .write = agent_leave, .internal = true},

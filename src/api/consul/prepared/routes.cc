@@ -99,7 +99,10 @@ Result<> claim_query(const Request& request, Draft& draft, const PreparedQuery& 
 // Only the accessor is stored, because readers of the tree must not learn a secret. A writer who keeps the token of
 // another person must not direct it at another service.
 Result<std::string> accessor_for(const PreparedQuery& query, const PreparedQuery& before, Gate& gate) {
-  if (query.token.empty() || !gate.enforces()) return "";
+  // A trial keeps a known token for the time after the switch, and refuses no other.
+  const bool is_known = query.token == kHiddenToken || gate.access().judge().token_with_secret(query.token) != nullptr;
+  const bool keeps_token = gate.enforces() || (gate.on_trial() && is_known);
+  if (query.token.empty() || !keeps_token) return "";
   if (query.token == kHiddenToken) {
     const auto reach = [](const PreparedQuery& one) {
       return std::tie(one.selection.service, one.is_template, one.pattern, one.name);
