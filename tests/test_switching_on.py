@@ -9,7 +9,8 @@ from access_trial import TOKEN, Site
 from consul_agents import dig
 from consul_server import eventually
 
-PREPARE, REPORT, SWITCH = re.findall(r"```sh\n(.*?)```", (harness.REPOSITORY / "docs/switching-on.md").read_text(), re.S)
+PAGE = (harness.REPOSITORY / "docs/switching-on.md").read_text()
+PREPARE, REPORT, SWITCH = re.findall(r"```sh\n(.*?)```", PAGE, re.S)
 APP = f"app:{access.password_of('app')}"
 TTL_S = 6
 
