@@ -350,19 +350,22 @@ struct NarrowRights : StoreAccess {
 };
 
 TEST_F(NarrowRights, OnlyRootChangesTheSettingsOfTheMembers) {
-  const Put put{.key = kMemberSettingsKey};
+  constexpr std::string_view kSettings = "/witan/settings";
+  const Put put{.key = kSettings};
   EXPECT_FALSE(denied(kBob, put));  // an entry of level 6 keeps its meaning
   raise_level();
   EXPECT_TRUE(denied(kBob, put));
+  EXPECT_TRUE(denied(kBob, Put{.key = "/witan/restore"}));
+  EXPECT_TRUE(denied(kBob, DeleteRange{key("/witan/primary")}));
   EXPECT_TRUE(denied(kBob, Txn{.failure = {{put}}}));
   EXPECT_TRUE(denied(kBob, DeleteRange{{"/witan/", "/witan0"}}));
-  EXPECT_EQ(znode(kBob, SetZnode{.path = kMemberSettingsKey}), Reason::PermissionDenied);
-  EXPECT_EQ(znode(kBob, SetZnodeAcl{.path = kMemberSettingsKey}), Reason::PermissionDenied);
-  EXPECT_EQ(znode(kBob, DeleteZnode{.path = kMemberSettingsKey}), Reason::PermissionDenied);
-  EXPECT_FALSE(denied(kBob, Range{key(kMemberSettingsKey)}));
+  EXPECT_EQ(znode(kBob, SetZnode{.path = kSettings}), Reason::PermissionDenied);
+  EXPECT_EQ(znode(kBob, SetZnodeAcl{.path = kSettings}), Reason::PermissionDenied);
+  EXPECT_EQ(znode(kBob, DeleteZnode{.path = kSettings}), Reason::PermissionDenied);
+  EXPECT_FALSE(denied(kBob, Range{key(kSettings)}));
   EXPECT_FALSE(denied(kBob, Put{.key = "/witan/services/a"}));
-  EXPECT_FALSE(denied(kAdmin, DeleteRange{key(kMemberSettingsKey)}));
-  EXPECT_EQ(znode(kBob, CreateZnode{.path = kMemberSettingsKey}), Reason::PermissionDenied);
+  EXPECT_FALSE(denied(kAdmin, DeleteRange{key(kSettings)}));
+  EXPECT_EQ(znode(kBob, CreateZnode{.path = kSettings}), Reason::PermissionDenied);
 }
 
 TEST_F(NarrowRights, RightOnAPrefixCreatesOnlyEmptyParents) {

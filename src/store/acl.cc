@@ -199,6 +199,10 @@ auth::MissingRight right_to_see(std::string_view path, ZnodePart part) {
   return auth::missing_right(need);
 }
 
+bool has_member_settings(const KeyRangeView& range) {
+  return range.contains("/witan/settings") || range.contains("/witan/primary") || range.contains("/witan/restore");
+}
+
 ZnodePart part_of(ZnodeQuery query) {
   if (query == ZnodeQuery::Children || query == ZnodeQuery::Descendants) return ZnodePart::Children;
   return query == ZnodeQuery::Exists ? ZnodePart::Existence : ZnodePart::Data;

@@ -71,7 +71,8 @@ bool may_see(const auth::Rights& rights, std::string_view path, ZnodePart part);
 auth::MissingRight right_to_see(std::string_view path, ZnodePart part);
 ZnodePart part_of(ZnodeQuery query);
 
-// The settings of the members' registry. They decide where Consul's KV entries are, so only root may write this key.
-inline constexpr std::string_view kMemberSettingsKey = "/witan/settings";
+// True if the range has a key that steers the members: the settings of the registry, the trust domain of the primary
+// datacenter, or the mark of a restore. From kFeatureOfNarrowRights on, only root may write these keys.
+bool has_member_settings(const KeyRangeView& range);
 
 }  // namespace witan::store

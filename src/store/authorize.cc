@@ -28,7 +28,7 @@ bool reaches_children(const KeyRangeView& range, size_t length) {
 }
 
 bool is_only_for_root(const State& state, Verb verb, const KeyRangeView& range) {
-  return verb == Verb::Write && state.level() >= kFeatureOfNarrowRights && range.contains(kMemberSettingsKey);
+  return verb == Verb::Write && state.level() >= kFeatureOfNarrowRights && has_member_settings(range);
 }
 
 KeyRangeView one_key(std::string_view key) { return {.begin = key, .single = true}; }
@@ -41,7 +41,7 @@ bool may_write_znode(const State& state, const auth::Rights& rights, std::string
 }
 
 bool may_create_parent(const State& state, const auth::Rights& rights, const CreateZnode& create) {
-  if (state.level() < kFeatureOfNarrowRights || create.path == kMemberSettingsKey) return false;
+  if (state.level() < kFeatureOfNarrowRights || has_member_settings(one_key(create.path))) return false;
   if (create.ephemeral || create.sequential || !create.value.empty()) return false;
   const std::string begin = std::string(create.path) + '/';
   const std::string end = auth::end_of_prefix(begin);
