@@ -98,6 +98,15 @@ def test_report_names_refusals_and_omissions_of_consul_and_dns(site):
         ("anonymous", "dns", "read service", "db"), ("anonymous", "dns", "read node", "host")}
 
 
+def test_query_without_a_name_is_tried_by_the_rule_of_access_control(site):
+    site.run(START)
+    add_token(site, 'service "db" { policy = "write" }')
+    query = {"Service": {"Service": "db"}}
+    assert site.caller(token=TOKEN).consul("POST", "query", query).status == 200
+    assert site.caller().consul("POST", "query", query).status == 200
+    assert site.findings() == {("anonymous", "consul", "write query", "")}
+
+
 def test_agent_takes_part_and_keeps_its_session_through_the_switch(site):
     agent = site.agent()
     site.run(START)

@@ -78,8 +78,7 @@ void try_query_read(Demand& demand) {
 void try_query_write(Demand& demand) {
   const Request& request = demand.request;
   for (const Result<PreparedQuery>& query : {parse_query(request.body), query_with_id(demand.view, request.argument)}) {
-    if (query && (query->session.empty() || !query->name.empty()))
-      demand.add(Resource::Query, Verb::Write, query->name);
+    if (query) demand.needs.push_back(need_to_write(*query, demand.clearance, demand.view));
   }
 }
 

@@ -73,19 +73,6 @@ WaitPtr get_query(const Request& request, Context& context, Respond respond) {
 
 // ---- Writes
 
-// For a query without a name, the right to write its session or its service is sufficient, too.
-auth::Need need_to_write(const PreparedQuery& query, const Clearance& clearance, const View& view) {
-  if (!is_governed(query)) {
-    if (const SessionPtr session = view.session(query.session)) {
-      auth::Need on_session{auth::Resource::Session, auth::Verb::Write, session->node};
-      if (clearance.check(on_session, view)) return on_session;
-    }
-    auth::Need on_service{auth::Resource::Service, auth::Verb::Write, query.selection.service};
-    if (clearance.check(on_service, view)) return on_service;
-  }
-  return {auth::Resource::Query, auth::Verb::Write, query.name};
-}
-
 // Checks the right to write the query, and adds the right to the needs of the draft.
 Result<> claim_query(const Request& request, Draft& draft, const PreparedQuery& query) {
   if (!request.clearance.limited()) return {};
@@ -204,6 +191,18 @@ constexpr Route kPreparedRoutes[] = {
 };
 
 }  // namespace
+
+auth::Need need_to_write(const PreparedQuery& query, const Clearance& clearance, const View& view) {
+  if (!is_governed(query)) {
+    if (const SessionPtr session = view.session(query.session)) {
+      auth::Need on_session{auth::Resource::Session, auth::Verb::Write, session->node};
+      if (clearance.check(on_session, view)) return on_session;
+    }
+    auth::Need on_service{auth::Resource::Service, auth::Verb::Write, query.selection.service};
+    if (clearance.check(on_service, view)) return on_service;
+  }
+  return {auth::Resource::Query, auth::Verb::Write, query.name};
+}
 
 std::span<const Route> prepared_routes() { return kPreparedRoutes; }
 
