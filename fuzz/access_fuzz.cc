@@ -1,7 +1,7 @@
 // Feeds hostile bytes to the decoders of users and rights. Checks that accepted values survive encoding, that the
 // rights of each subject compile, and that a store with the accepted changes survives a snapshot.
 //
-// Input: parts with one byte of length each. Each part is tried as rights, as tables and as a change.
+// Input: parts with one byte of length each. Each part is tried as rights, as tables, as a change and as findings.
 #include <cstddef>
 #include <cstdint>
 #include <memory>
@@ -10,6 +10,7 @@
 #include <string_view>
 
 #include "auth/judge.h"
+#include "auth/trial.h"
 #include "base/check.h"
 #include "store/feature_level.h"
 #include "store/snapshot.h"
@@ -47,6 +48,13 @@ void check_tables(const auth::Judge& judge) {
   }
 }
 
+void check_findings(const auth::TrialReport& report) {
+  auth::TrialLog log;
+  log.add(report);
+  const std::optional<auth::TrialReport> again = auth::decode_trial_report(auth::encode(log.report()));
+  CHECK(again && again->rows.size() <= report.rows.size(), "findings do not survive their encoding");
+}
+
 void check_snapshot(Store& store) {
   SnapshotEncoder encoder(store);
   std::string bytes;
@@ -82,6 +90,7 @@ void run(std::string_view input) {
     if (const auto rights = auth::Rights::decode(part)) check_rights(*rights, input.substr(0, 2));
     if (const auto tables = auth::decode_tables(part))
       check_tables(auth::Judge(std::make_shared<const auth::Tables>(*tables)));
+    if (const auto report = auth::decode_trial_report(part)) check_findings(*report);
     apply_part(store, part);
   }
   check_tables(auth::Judge(store.access()));
