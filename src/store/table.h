@@ -130,10 +130,9 @@ class Table {
           walking_->passed = live->first;
           return std::pair<Key, Row>(live->first, live->second);
         }
-        std::pair<Key, std::optional<Row>> row(kept->first, std::move(kept->second));
-        walking_->kept.erase(kept);
-        walking_->passed = row.first;
-        if (row.second) return std::pair<Key, Row>(std::move(row.first), std::move(*row.second));
+        auto row = walking_->kept.extract(kept);
+        walking_->passed = row.key();
+        if (row.mapped()) return std::pair<Key, Row>(row.key(), std::move(*row.mapped()));
       }
     }
 
