@@ -29,7 +29,7 @@ class Authentication {
   // Returns the body of the reply to a SASL token. AuthFailed: the token is rejected, as are all later ones.
   std::expected<Chain, ErrorCode> answer_token(std::string_view token, WallTime now);
   // The user of the SASL exchange; empty if the client has named none yet.
-  std::string_view sasl_user() const { return exchange_ == nullptr ? std::string_view() : exchange_->user(); }
+  std::string_view sasl_user() const { return exchange_ == nullptr ? std::string_view() : exchange_->claimed_user(); }
 
  private:
   const Options& options_;

@@ -182,8 +182,9 @@ std::optional<std::string> DigestMd5::check(const Directives& given) {
   const auto expected = digest_of(given, "AUTHENTICATE", user, service_.host, password);
   const auto proof = digest_of(given, "", user, service_.host, password);
   const bool proved = expected && proof && same(*expected, *value("response"));
-  user_ = std::move(user);
+  claimed_user_ = user;
   if (!proved || known == users_.passwords.end()) return std::nullopt;
+  user_ = std::move(user);
   step_ = Step::Done;
   return "rspauth=" + *proof;
 }

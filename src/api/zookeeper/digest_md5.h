@@ -62,6 +62,8 @@ class DigestMd5 {
   bool done() const { return step_ == Step::Done; }
   const std::string& user() const { return user_; }
   bool is_super() const;
+  // The user that the response named, also with a wrong password. Only for the audit log.
+  const std::string& claimed_user() const { return claimed_user_; }
 
  private:
   enum class Step : uint8_t { Challenge, Response, Done, Refused };
@@ -74,6 +76,7 @@ class DigestMd5 {
   const Service service_;
   Step step_ = Step::Challenge;
   std::string user_;
+  std::string claimed_user_;
 };
 
 // Whether an ACL may contain `id` in the scheme "sasl". ZooKeeper accepts valid Kerberos principals: any text without
