@@ -122,10 +122,11 @@ def test_holder_is_shown_only_with_a_right(callers):
     def listed_user(caller):
         return console(caller, "sessions", kind="etcd").json["holders"][lease].get("user")
 
-    assert [listed_user(one) for one in (callers.root, alice, stranger)] == ["user alice", "user alice", None]
+    assert [listed_user(one) for one in (callers.root, alice, reader)] == ["user alice", "user alice", None]
+    assert console(stranger, "sessions", kind="etcd").status == 403
     callers.root.call("UserDelete", name="alice")
     callers.root.call("RoleDelete", role="alice")
-    assert listed_user(callers.new("alice")) is None
+    assert listed_user(callers.new("alice", b"/locks/")) is None
 
 
 def test_end_needs_the_rights_of_the_api_and_is_audited(callers, tmp_path):

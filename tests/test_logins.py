@@ -62,7 +62,9 @@ def test_lagging_member_accepts_a_fresh_login(make_consul):
             token = by_grpc.token = log_in()
             path, request, _ = access.METHODS["Range"]
             read = by_grpc.channel.unary_unary(path).future(request(key=b"a").SerializeToString(), timeout=30)
-            for one in clients:
+            as_page = {"Authorization": f"Bearer {token}", "Content-Type": "application/json"}
+            clients[0].channel.request("POST", "/ui/api/visitor", b"{}", as_page)
+            for one in clients[1:]:
                 one.channel.request("POST", "/v3/kv/range", b'{"key":"YQ=="}', {"Authorization": token})
             lagging.resume()
             assert read.result()

@@ -91,6 +91,13 @@ unsigned http_status_of(Code code) {
   }
 }
 
+// Another scheme is meant for a proxy.
+std::optional<std::string_view> bearer_token_of(const api::PageRequest& request) {
+  constexpr std::string_view kBearer = "Bearer ";
+  if (!request.authorization.starts_with(kBearer)) return std::nullopt;
+  return std::string_view(request.authorization).substr(kBearer.size());
+}
+
 }  // namespace
 
 class Console::Impl final : private node::ChangeListener {
@@ -123,7 +130,12 @@ class Console::Impl final : private node::ChangeListener {
     };
     // The answer follows all earlier deliveries, so the users and rights of this loop are then the member's.
     context_.client.status([this, endpoint, request, done = std::move(counted)](const node::Status& status) mutable {
-      begin(*endpoint, request, status, std::move(done));
+      if (!access_.may_lag_behind(bearer_token_of(request).value_or("")))
+        return begin(*endpoint, request, status, std::move(done));
+      // The token may be from a change that another member has just answered.
+      context_.client.sync([this, endpoint, request, status, done = std::move(done)](const auto& /*synced*/) mutable {
+        begin(*endpoint, request, status, std::move(done));
+      });
     });
   }
 
@@ -169,12 +181,9 @@ class Console::Impl final : private node::ChangeListener {
   }
 
   std::optional<std::string> subject_of(const api::PageRequest& request) {
-    constexpr std::string_view kBearer = "Bearer ";
-    std::string_view token = request.authorization;
-    // Another scheme is meant for a proxy.
-    if (!token.starts_with(kBearer) || !access_.enabled()) return api::subject_of_certificate(request.peer);
-    token.remove_prefix(kBearer.size());
-    return access_.subject_of_any_token(token);
+    const std::optional<std::string_view> token = bearer_token_of(request);
+    if (!token || !access_.enabled()) return api::subject_of_certificate(request.peer);
+    return access_.subject_of_any_token(*token);
   }
 
   std::optional<Visitor> identify(const api::PageRequest& request) {

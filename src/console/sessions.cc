@@ -63,7 +63,7 @@ Result<> list_leases(const CallPtr& call, const std::string& filter) {
     return fail(Code::Unavailable, "only a leader knows the times of leases, and this member has none");
   }
   using Ids = std::vector<store::LeaseId>;
-  call->context.client.leases(node::Caller::member(), store::LeaseKind::Etcd, [call, filter](node::Answer<Ids> all) {
+  call->context.client.leases(call->visitor.caller(), store::LeaseKind::Etcd, [call, filter](node::Answer<Ids> all) {
     if (!all) return call->finish(std::unexpected(error_of(all.error())));
     Ids ids = std::move(*all);
     if (!filter.empty()) std::erase_if(ids, [&](store::LeaseId id) { return !lease_text(id).contains(filter); });
