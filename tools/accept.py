@@ -19,7 +19,11 @@ MARKS = {
     "etcd": "accept and etcd",
     "soak": "soak",
 }
-PARTS = ("code", *MARKS)
+PARTS = ("code", "access", *MARKS)
+
+# The part `access` repeats the tests with these words in their names or in the names of their files.
+ACCESS_WORDS = ("access", "acl", "audit", "auth", "login", "rights", "security", "switching_on", "token")
+ACCESS_THREADS = "7"  # the default on eight cores
 
 
 def add_arguments(parser: argparse.ArgumentParser) -> None:
@@ -42,6 +46,12 @@ def build_release(commit: str) -> None:
         raise Failed(f"the release {commit} was not built; the clone must have its whole history: {error}") from error
 
 
+def run_access_tests(name: str | None, tally: suites.Tally) -> None:
+    """Each API thread has its own copy of users, rights and logins, and a small machine has only one such thread."""
+    suites.run_pytest("tests", tally, name=name or " or ".join(ACCESS_WORDS), marked="not long and not accept",
+                      at_once=3, variables={"WITAN_API_THREADS": ACCESS_THREADS})
+
+
 def command(options: argparse.Namespace) -> None:
     tally = suites.Tally()
     for part in [options.part] if options.part else PARTS:
@@ -49,6 +59,9 @@ def command(options: argparse.Namespace) -> None:
             stages.run(stages.BEYOND_CI, options.name, tally)
             continue
         project.build("release", "witan_installable")
+        if part == "access":
+            run_access_tests(options.name, tally)
+            continue
         if part == "upgrade":
             for commit in [options.name] if options.name in RELEASES else RELEASES:
                 build_release(commit)

@@ -124,7 +124,7 @@ def count_binaries(preset, outcome, results, tally):
             tally.failures.append(f"{preset} {module}: the test binary crashed or timed out")
 
 
-def run_pytest(folder, tally, *, name=None, marked=None, preset="release", at_once=1):
+def run_pytest(folder, tally, *, name=None, marked=None, preset="release", at_once=1, variables=None):
     """Runs the tests of a folder, `at_once` files at a time. Selects tests by a part of their name and by a mark."""
     say(f"python tests in {folder}/" + (f", {marked}" if marked else "") + f", {preset}")
     results = project.build_dir(preset) / f"pytest-{folder}.xml"
@@ -141,6 +141,7 @@ def run_pytest(folder, tally, *, name=None, marked=None, preset="release", at_on
         command += ["-n", str(at_once), "--dist", "loadfile"]
     program = project.build_dir(preset) / "witan"
     environment = os.environ | SANITIZER_ENVIRONMENT | {"WITAN_BIN": str(program), "PYTHONDONTWRITEBYTECODE": "1"}
+    environment |= variables or {}
     code = subprocess.run(command, cwd=ROOT, env=environment, stdin=subprocess.DEVNULL).returncode
     nothing_selected = 5
     before = len(tally.failures)
