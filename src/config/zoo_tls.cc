@@ -118,7 +118,7 @@ Result<> ZooTls::apply_client_ports(Config& config, ReadFile& read_file) const {
   if (auth != "none") {
     TRY(refuse_check("ssl.authProvider", "x509"));
     TRY(refuse_check("authProvider.x509", kX509Provider));
-    TRY(refuse_check("ssl.clientHostnameVerification", "false"));
+    if (text("ssl.clientHostnameVerification") == "true") TRY(refuse_check("ssl.clientHostnameVerification", "false"));
     config.tls.needs_client_crl = revocation_setting("ssl.");
     tls.clients = auth == "need" ? os::ClientCertificates::Required : os::ClientCertificates::Optional;
   }
