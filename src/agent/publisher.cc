@@ -192,7 +192,10 @@ void Publisher::postpone(const wire::Texts& denied) {
   }
   denied_.insert(denied.begin(), denied.end());
   if (std::exchange(refusal_, denied.front()) == denied.front()) return;
-  log_.warn("the cluster has not taken {}, because no token of this agent has the right service:write", refusal_);
+  log_.warn(
+      "the cluster has not taken {}: register it with a token that has service:write on its service, and on the "
+      "service that has this id now",
+      refusal_);
 }
 
 // A registration may have brought a token with the missing right.
