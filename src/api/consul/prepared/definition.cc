@@ -224,4 +224,18 @@ Result<PreparedQuery> resolve_query(const View& view, std::string_view id_or_nam
   return no_query();
 }
 
+bool is_governed(const PreparedQuery& query) { return !query.name.empty() || query.is_template; }
+
+auth::Need need_to_write(const PreparedQuery& query, const Clearance& clearance, const View& view) {
+  if (!is_governed(query)) {
+    if (const SessionPtr session = view.session(query.session)) {
+      auth::Need on_session{auth::Resource::Session, auth::Verb::Write, session->node};
+      if (clearance.check(on_session, view)) return on_session;
+    }
+    auth::Need on_service{auth::Resource::Service, auth::Verb::Write, query.selection.service};
+    if (clearance.check(on_service, view)) return on_service;
+  }
+  return {auth::Resource::Query, auth::Verb::Write, query.name};
+}
+
 }  // namespace witan::api::consul

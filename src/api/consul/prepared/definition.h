@@ -60,6 +60,9 @@ bool has_ended(const View& view, const PreparedQuery& query);
 // replaced. Errors: NotFound; Invalid.
 Result<PreparedQuery> resolve_query(const View& view, std::string_view id_or_name);
 
+// The id of a query without a name is its secret, so reading such a query needs no right.
+bool is_governed(const PreparedQuery& query);
+
 // The right that the caller needs to store or delete the query.
 // For a query without a name, the right to write its session or its service is sufficient, too.
 auth::Need need_to_write(const PreparedQuery& query, const Clearance& clearance, const View& view);

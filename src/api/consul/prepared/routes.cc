@@ -16,9 +16,6 @@ namespace {
 constexpr std::string_view kHiddenToken = "<hidden>";
 constexpr size_t kMaxPreparedQueries = 4096;
 
-// The id of a query without a name is its secret, so reading such a query needs no right.
-bool is_governed(const PreparedQuery& query) { return !query.name.empty() || query.is_template; }
-
 Result<> check_query_right(const Request& request, const View& view, const PreparedQuery& query, auth::Verb verb) {
   return is_governed(query) ? request.clearance.check({auth::Resource::Query, verb, query.name}, view) : Result<>();
 }
@@ -191,18 +188,6 @@ constexpr Route kPreparedRoutes[] = {
 };
 
 }  // namespace
-
-auth::Need need_to_write(const PreparedQuery& query, const Clearance& clearance, const View& view) {
-  if (!is_governed(query)) {
-    if (const SessionPtr session = view.session(query.session)) {
-      auth::Need on_session{auth::Resource::Session, auth::Verb::Write, session->node};
-      if (clearance.check(on_session, view)) return on_session;
-    }
-    auth::Need on_service{auth::Resource::Service, auth::Verb::Write, query.selection.service};
-    if (clearance.check(on_service, view)) return on_service;
-  }
-  return {auth::Resource::Query, auth::Verb::Write, query.name};
-}
 
 std::span<const Route> prepared_routes() { return kPreparedRoutes; }
 
