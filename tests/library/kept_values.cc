@@ -14,8 +14,8 @@ int main(int argc, char** argv) {
   for (std::string line; std::getline(std::cin, line);) {
     const auto entry = cache.get("/kept/key");
     const auto pick = service.pick();
-    std::cout << (entry ? entry->value : entry.error().message) << ", "
-              << (pick ? pick->address : pick.error().message) << '\n'
+    std::cout << (entry ? entry->value : entry.error().message) << ", " << (pick ? pick->address : pick.error().message)
+              << '\n'
               << std::flush;
   }
 }
