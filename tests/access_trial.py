@@ -13,6 +13,7 @@ import consul_server
 import harness
 
 TOKEN = "5e1f0000-0000-4000-8000-00000000a991"
+SHORTEST_OBSERVATION_S = 10
 # The commands of the manual reach the first member in the place of the default address.
 WITAN = """#!/bin/sh
 case "$*" in consul* | *--endpoints*) exec "$PROGRAM" "$@";; esac

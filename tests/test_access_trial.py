@@ -1,12 +1,14 @@
 """A trial of access control denies nothing, and reports who would be denied what."""
 
 import json
+import time
 
+import kazoo.security
 import pytest
 
 import access
 import zk_client as zk
-from access_trial import TOKEN, Site
+from access_trial import SHORTEST_OBSERVATION_S, TOKEN, Site
 from consul_agents import dig
 from consul_server import eventually
 
@@ -122,6 +124,51 @@ def test_agent_takes_part_and_keeps_its_session_through_the_switch(site):
     assert agent.call("GET", f"/v1/session/info/{session}", None, token).json
 
 
+@pytest.mark.threads
+def test_idle_clients_return_to_each_report_until_they_have_their_rights(site):
+    site.run(START)
+    site.server.stop()
+    site.server.start().wait_ready()
+    assert "on trial" in site.server.output.text()
+    zookeeper = site.kazoo(site.server, f"app:{access.password_of('app')}")
+    zookeeper.create("/app/private", ephemeral=True, makepath=True, acl=kazoo.security.CREATOR_ALL_ACL)
+    zookeeper.create("/idle/leader", ephemeral=True, makepath=True)
+    zookeeper.exists("/idle/config", watch=print)
+    zookeeper.get_children("/idle", watch=print)
+    site.start("etcd", f"etcdctl watch /idle/etcd --endpoints {site.server.endpoint}")
+    site.start("observer", f"curl -sN {site.server.endpoint}/v3/election/observe -d '{{\"name\":\"L2lkbGUvZQ==\"}}'")
+    site.start("consul", "witan consul watch -type key -key idle true")
+    wanted = {("user app", "zookeeper", "write key", "/idle/leader"), ("user app", "zookeeper", "read key", "/idle/*"),
+              ("user app", "zookeeper", "read key", "/idle/config"), ("anonymous", "etcd", "read key", "/idle/etcd"),
+              ("anonymous", "etcd", "read key", "/idle/e/*"), ("anonymous", "consul", "read kv", "idle")}
+    eventually(lambda: wanted <= site.findings())
+    site.report("--clear")
+    eventually(lambda: site.findings() == wanted)
+    site.run("""witan auth role grant app readwrite /idle/ --prefix
+                witan consul acl policy create -name idle -rules 'key "idle" { policy = "read" }'
+                witan consul acl role create -name anonymous -policy-name idle
+                witan auth role grant anonymous read /idle/ --prefix""")
+    eventually(lambda: not site.findings("--clear"))
+    assert "idle clients may be missing" in site.run("witan auth trial report", code=1)
+    eventually(lambda: site.report()["observed_ms"] >= 1000 * SHORTEST_OBSERVATION_S, 30)
+    assert "no request would have been denied" in site.run("witan auth trial report")
+
+
+def test_service_of_an_agent_is_reported_until_a_token_could_publish_it_again(site):
+    agent = site.agent()
+    for name in ("web", "db"):
+        assert agent.call("PUT", "/v1/agent/service/register", {"Name": name}).status == 200
+    site.run(START)
+
+    def services():
+        return {target for _, _, lacks, target in site.findings("--clear") if lacks == "write service"}
+
+    eventually(lambda: services() == {"web", "db"}, 30)
+    add_token(site, 'service "web" { policy = "write" }')
+    assert agent.call("PUT", "/v1/agent/service/register", {"Name": "web"}, {"X-Consul-Token": TOKEN}).status == 200
+    eventually(lambda: services() == {"db"}, 30)
+
+
 def test_trial_spans_members_and_restarts_and_shows_in_the_status(tmp_path):
     with Site(tmp_path, 3) as site:
         assert "trial start" in site.run("witan auth trial report", code=1)
@@ -135,9 +182,11 @@ def test_trial_spans_members_and_restarts_and_shows_in_the_status(tmp_path):
         last = site.cluster[2]
         last.stop()
         eventually(lambda: f"member {last.name} did not answer" in site.run("witan auth trial report", code=1))
+        restarted = time.monotonic()
         last.start().wait_ready()
         site.caller(server=last).put(b"/b")
         eventually(lambda: site.findings() == {("anonymous", "etcd", "write key", "/b")})
+        assert site.report()["observed_ms"] <= 1000 * (time.monotonic() - restarted)
         assert "on trial" in site.run("witan status", code=None)
         assert site.run("witan auth trial stop") == "access control is off\n"
         assert site.server.get("/v1/acl/roles").status == 401

@@ -66,6 +66,8 @@ def test_etcd(callers):
     assert_logged(callers, "UserChangePassword", "root", "denied")
     nobody.refusal("Txn", compare=[{"key": b"/compared"}], success=[{"request_range": {"key": b"/read"}}])
     assert_logged(callers, "Txn", "/compared /read", "denied")
+    access.run("etcdctl", "watch", "/a/", "--prefix", "--endpoints", callers.server.endpoint)
+    assert_logged(callers, "Watch", "/a/*", "denied")
     root.call("Alarm", action="DEACTIVATE", alarm="NOSPACE")
     assert_logged(callers, "Alarm", "DEACTIVATE NOSPACE 0")
 

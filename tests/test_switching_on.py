@@ -5,7 +5,7 @@ import time
 
 import access
 import harness
-from access_trial import TOKEN, Site
+from access_trial import SHORTEST_OBSERVATION_S, TOKEN, Site
 from consul_agents import dig
 from consul_server import eventually
 
@@ -53,8 +53,8 @@ def test_no_client_loses_its_lock(tmp_path):
         before = holders()
         assert all(before[1])
         site.run(REPORT, code=None)  # has the findings from before the grants
-        assert_held_for(TTL_S / 2)
-        assert site.run(REPORT) == "no request would have been denied\n"
+        assert_held_for(SHORTEST_OBSERVATION_S)
+        assert site.run(REPORT).startswith("no request would have been denied in the last ")
         site.run(SWITCH)
         assert site.caller().consul("PUT", "kv/app/a").status == 403
         assert_held_for(TTL_S + 2)

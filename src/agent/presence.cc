@@ -14,6 +14,9 @@ using api::consul::kReportInterval;
 constexpr Duration kEarlyReportPause = seconds(1);
 constexpr Duration kEndpointsInterval = seconds(60);
 constexpr Duration kLeavePatience = seconds(3);
+constexpr const char* kAgentTokenRemedy =
+    "; the node fails unless the agent's token has node:write on it. Set such a token with `witan consul acl "
+    "set-agent-token agent TOKEN`";
 
 }  // namespace
 
@@ -46,6 +49,7 @@ void Presence::report() {
   out.open('{').field("id", options.definitions.node_id).field("datacenter", options.datacenter);
   out.optional("meta", node->meta).field("since", parts_.publisher.knows_cluster() ? version_ : "");
   out.field("published", published).field("routine", in_good_standing_ && published);
+  if (parts_.access.on_trial()) out.field("tokens", parts_.access.registrars());
   in_good_standing_ = published;
   reporting_ = true;
   parts_.link.probe(
@@ -62,7 +66,10 @@ void Presence::on_reported(const Result<wire::Http1Answer>& answer, uint64_t act
   if (!answer || answer->status != 200) {
     in_good_standing_ = false;
     if (searching_) return report_in(parts_.link.search_pause());
-    if (answer && std::exchange(refusal_, answer->body) != answer->body) log_.warn("a report has failed: {}", refusal_);
+    if (answer && answer->body != refusal_) {
+      refusal_ = answer->body;
+      log_.warn("a report has failed: {}{}", refusal_, answer->status == 403 ? kAgentTokenRemedy : "");
+    }
     return report_in(answer && answer->status == 403 ? kReportInterval : milliseconds(500));
   }
   take_digests(answer->body, activity);

@@ -27,6 +27,7 @@ struct TrialFormat : MessageFormat {
     v.field(2, m.rows);
     v.field(3, m.dropped);
     v.field(4, m.silent_members);
+    v.field(5, m.observed_ms);
   }
 };
 

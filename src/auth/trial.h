@@ -53,11 +53,16 @@ struct TrialRow {
   int64_t last_ms = 0;  // the wall-clock time of the last request
 };
 
+// Idle clients and agents are tried every 3 s, and an agent first has to learn of the trial. The report of a shorter
+// time than this may lack their findings.
+inline constexpr Duration kShortestObservation = seconds(10);
+
 struct TrialReport {
   bool running = false;
   std::vector<TrialRow> rows;
   uint64_t dropped = 0;                     // findings for which the log had no room
   std::vector<std::string> silent_members;  // the names of the members whose findings are missing
+  int64_t observed_ms = 0;                  // all other members have the findings of at least this time
 };
 
 Blob encode(const TrialReport& report);

@@ -122,6 +122,8 @@ class Client : public StateClient {
   virtual void status(Function<void(Status)> done) = 0;
   virtual void state_stats(bool with_sessions, Function<void(StateStats)> done) = 0;
   virtual void clocks(Function<void(ClockReport)> done) = 0;
+  // During a trial, notes the ephemeral znodes of a session that its client could not delete under access control.
+  virtual void try_session(const auth::TriedCaller& /*caller*/, store::LeaseId /*session*/) {}
   // Collects the findings of a trial from all members. With `clear`, the members then forget their findings.
   virtual void trial_report(bool clear, Function<void(auth::TrialReport)> done) = 0;
   virtual void hash_kv(const Caller& caller, store::Revision revision,

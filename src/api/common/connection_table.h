@@ -63,6 +63,13 @@ class ConnectionTable {
       if (Connection* connection = find(id)) visit(*connection);
     }
   }
+  std::vector<uint32_t> sorted_ids() const {
+    std::vector<uint32_t> ids;
+    ids.reserve(connections_.size());
+    for (const auto& [id, connection] : connections_) ids.push_back(id);
+    std::ranges::sort(ids);
+    return ids;
+  }
   size_t size() const { return connections_.size(); }
   bool stopping() const { return stopping_; }
 
@@ -105,14 +112,6 @@ class ConnectionTable {
   }
 
  private:
-  std::vector<uint32_t> sorted_ids() const {
-    std::vector<uint32_t> ids;
-    ids.reserve(connections_.size());
-    for (const auto& [id, connection] : connections_) ids.push_back(id);
-    std::ranges::sort(ids);
-    return ids;
-  }
-
   void flush_changed() {
     std::vector<uint32_t> ids = std::exchange(changed_, {});
     std::ranges::sort(ids);

@@ -101,6 +101,7 @@ Queries::Queries(env::Loop& loop, const Parts& parts, Rng rng)
     : loop_(loop), live_(parts.live), gate_(parts.gate), mode_(gate_.mode()), encoder_(parts.encoder),
       http_(parts.http), rng_(rng) {
   live_.add(*this);
+  trial_rounds_.set_running(gate_.access().on_trial());
 }
 
 Queries::~Queries() = default;
@@ -142,6 +143,27 @@ Result<std::shared_ptr<Queries::Query>> Queries::share(const Route& route, Reque
 Queries::Waiter* Queries::find(HttpKey key) {
   const auto it = waiters_.find(key.connection);
   return it != waiters_.end() && it->second->key == key ? it->second.get() : nullptr;
+}
+
+void Queries::on_access() {
+  trial_rounds_.set_running(gate_.access().on_trial());
+  review_access();
+}
+
+std::vector<uint32_t> Queries::connections() const {
+  std::vector<uint32_t> ids;
+  ids.reserve(waiters_.size());
+  for (const auto& [id, waiter] : waiters_) ids.push_back(id);
+  return ids;
+}
+
+void Queries::try_out(uint32_t connection) {
+  const auto found = waiters_.find(connection);
+  if (found == waiters_.end()) return;
+  const Waiter& waiter = *found->second;
+  Request request = waiter.query->request;
+  request.credentials = waiter.credentials;
+  gate_.try_out(waiter.query->route, request, http_.remote(waiter.key));
 }
 
 // After Changed, the waiter has another query and is not blocked. After Refused, the waiter is destroyed.

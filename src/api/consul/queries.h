@@ -12,7 +12,9 @@
 #include <memory>
 #include <set>
 #include <string>
+#include <vector>
 
+#include "api/common/access/trial_rounds.h"
 #include "api/common/range_index.h"
 #include "api/consul/acl/gate.h"
 #include "api/consul/routes.h"
@@ -63,7 +65,11 @@ class Queries final : private ViewObserver {
 
   void on_topics(const std::set<std::string>& changed) override;
   void on_replaced() override;
-  void on_access() override { review_access(); }
+  void on_access() override;
+  // The ids of the connections with a waiter.
+  std::vector<uint32_t> connections() const;
+  // During a trial of access control, notes the rights that the waiter of a connection would lack.
+  void try_out(uint32_t connection);
 
   Result<std::shared_ptr<Query>> share(const Route& route, Request request);
   Waiter* find(HttpKey key);
@@ -98,6 +104,7 @@ class Queries final : private ViewObserver {
   size_t rows_of_turn_ = 0;
   std::deque<std::pair<HttpKey, bool>> postponed_;  // the arguments of answer()
   env::OncePerTurn next_turn_{loop_, [this] { answer_postponed(); }};
+  TrialRounds trial_rounds_{loop_, [this] { return connections(); }, [this](uint32_t id) { try_out(id); }};
   Guard guard_;
 };
 

@@ -89,6 +89,8 @@ class StreamHandler {
   virtual void on_writable() {}
   // Users or rights have changed. A handler that receives changes must stop that if its caller has lost the right.
   virtual void on_access() {}
+  // During a trial of access control, notes the rights that the caller would lack to continue the call.
+  virtual void try_out() {}
 };
 
 }  // namespace witan::api::etcd

@@ -320,6 +320,12 @@ void Connection::on_access() {
   }
 }
 
+void Connection::try_out() {
+  for (const int32_t stream : streams(false)) {
+    if (StreamHandler* open = handler(wire::StreamId(stream))) open->try_out();
+  }
+}
+
 void Connection::end_streams(const Status& status, bool leaderless_only) {
   for (const int32_t stream : streams(leaderless_only)) {
     if (StreamHandler* open = handler(wire::StreamId(stream))) open->on_cancel();

@@ -70,6 +70,8 @@ class Connection final : private env::ConnectionHandler, private wire::GrpcHandl
   void cancel_leaderless();
   // Calls StreamHandler::on_access() of all open calls.
   void on_access();
+  // Calls StreamHandler::try_out() of all open calls.
+  void try_out();
   // Graceful stop: rejects new calls, ends streams and lets unary calls finish.
   void stop();
   // Bytes kept for this connection: output that was not taken, and requests that wait for that.

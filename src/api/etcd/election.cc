@@ -125,6 +125,13 @@ class Observe final : public StreamHandler, private ChangeSink {
     if (skipped_) read_leader(node::Consistency::Local);
   }
   // The member judges the next read.
+  // The member tries each read of a caller, so the answer is not needed.
+  void try_out() override {
+    if (attachment_ == 0) return;
+    service_.client().read(service_.caller(call_), prefix_.first_created(), node::Consistency::Local,
+                           [](const auto&) {});
+  }
+
   void on_access() override {
     if (attachment_ != 0) read_leader(node::Consistency::Local);
   }

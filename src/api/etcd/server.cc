@@ -9,6 +9,7 @@ Server::Server(env::Loop& loop, node::Client& client, const Options& options, Lo
     : loop_(loop), client_(client), service_(loop, client, *this, options, std::move(log)),
       connections_(loop, options.max_connections) {
   client_.listen(*this);
+  trial_rounds_.set_running(service_.access().on_trial());
 }
 
 Server::~Server() { loop_.cancel(leaderless_timer_); }
@@ -115,6 +116,7 @@ void Server::on_changes(std::span<const store::ChangeBatchPtr> batches) { servic
 void Server::on_gap(store::Revision from, store::Revision to) { service_.watches().on_gap(from, to); }
 
 void Server::on_access() {
+  trial_rounds_.set_running(service_.access().on_trial());
   connections_.for_each([](Connection& connection) { connection.on_access(); });
 }
 

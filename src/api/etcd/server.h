@@ -6,6 +6,7 @@
 #include <memory>
 #include <utility>
 
+#include "api/common/access/trial_rounds.h"
 #include "api/common/connection_table.h"
 #include "api/common/front_end.h"
 #include "api/etcd/connection.h"
@@ -83,6 +84,10 @@ class Server final : public FrontEnd, public Transport, public node::ChangeListe
   Service service_;
   ConnectionTable<Connection> connections_;
   env::TimerId leaderless_timer_ = 0;
+  TrialRounds trial_rounds_{loop_, [this] { return connections_.sorted_ids(); },
+                            [this](uint32_t id) {
+                              if (Connection* const connection = connections_.find(id)) connection->try_out();
+                            }};
 };
 
 }  // namespace witan::api::etcd

@@ -5,6 +5,7 @@
 #include <fmt/format.h>
 #include <google/protobuf/unknown_field_set.h>
 
+#include "api/common/access/trial_rounds.h"
 #include "api/etcd/callers.h"
 #include "api/etcd/handlers.h"
 #include "api/etcd/lower.h"
@@ -117,7 +118,7 @@ void WatchStream::create(const etcdserverpb::WatchCreateRequest& request) {
   watcher.serial = ++last_serial_;
   watcher.range = std::move(range);
   watcher.parts = std::move(parts);
-  try_out(watcher);
+  if (service_.access().on_trial()) try_watcher(service_.transport().tried_caller(call_), watcher);
   watcher.only_parts = !may_read_all(caller, watcher.range);
   for (const int filter : request.filters()) {
     if (filter == etcdserverpb::WatchCreateRequest::NOPUT) watcher.no_put = true;
@@ -171,8 +172,8 @@ bool WatchStream::may_watch(const auth::Standing& caller, const store::KeyRange&
 }
 
 std::string WatchStream::deny(const store::KeyRange& range) {
-  service_.access().audit(
-      {"etcd", "Watch", subject(), service_.transport().remote(call_), range.begin, AuditRecord::Outcome::Denied});
+  service_.access().audit({"etcd", "Watch", subject(), service_.transport().remote(call_),
+                           auth::describe_names({range.begin, range.end}), AuditRecord::Outcome::Denied});
   // etcd's clients compare the reason with the whole text of an error.
   if (has_invalid_token()) {
     return fmt::format("rpc error: code = Unauthenticated desc = {}", text_of(Error::InvalidAuthToken));
@@ -181,19 +182,28 @@ std::string WatchStream::deny(const store::KeyRange& range) {
                      text_of(denial_of(subject())));
 }
 
-void WatchStream::try_out(const Watcher& watcher) {
+size_t WatchStream::try_watcher(const auth::TriedCaller& caller, const Watcher& watcher) {
   const AccessControl& access = service_.access();
-  if (!access.on_trial()) return;
-  const auth::TriedCaller caller = service_.transport().tried_caller(call_);
   const auth::Standing later = access.standing_if_enabled(caller.subject);
+  size_t findings = 0;
   for (const store::KeyRange& range : watcher.parts.empty() ? std::vector{watcher.range} : watcher.parts) {
     if (may_read_all(later, range)) continue;
     access.note_missing(caller, auth::missing_right(auth::Resource::Key, auth::Verb::Read, {range.begin, range.end}));
+    ++findings;
+  }
+  return findings;
+}
+
+void WatchStream::try_out() {
+  const auth::TriedCaller caller = service_.transport().tried_caller(call_);
+  size_t findings = 0;
+  for (const auto& [id, watcher] : watchers_) {
+    findings += try_watcher(caller, watcher);
+    if (findings >= TrialRounds::kMaxFindingsOfConnection) return;
   }
 }
 
 void WatchStream::on_access() {
-  for (const auto& [id, watcher] : watchers_) try_out(watcher);
   const auth::Standing caller = standing();
   const bool was_enabled = std::exchange(access_enabled_, service_.access().enabled());
   const auto is_denied = [&](const auto& entry) { return !may_watch(caller, entry.second.range, entry.second.parts); };

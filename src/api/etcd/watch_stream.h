@@ -33,6 +33,7 @@ class WatchStream final : public StreamHandler, private ChangeSink {
   void on_message(std::string_view message) override;
   void on_writable() override { catch_up(); }
   void on_access() override;
+  void try_out() override;
 
  private:
   enum class State : uint8_t { Live, Behind, Reading, Dead };
@@ -77,8 +78,8 @@ class WatchStream final : public StreamHandler, private ChangeSink {
   auth::Standing standing() const { return service_.access().standing(subject()); }
   // True if access control is on, and the stream was opened with an invalid token.
   bool has_invalid_token() const;
-  // During a trial of access control, notes the ranges that the caller could not watch.
-  void try_out(const Watcher& watcher);
+  // Notes the ranges that the caller could not watch under access control. Returns their number.
+  size_t try_watcher(const auth::TriedCaller& caller, const Watcher& watcher);
   // True if the stream, whose standing() is `caller`, may read all `parts`, or without parts the whole range.
   bool may_watch(const auth::Standing& caller, const store::KeyRange& range,
                  std::span<const store::KeyRange> parts) const;

@@ -4,6 +4,7 @@
 #include <utility>
 #include <variant>
 
+#include "api/common/access/trial_rounds.h"
 #include "store/feature_level.h"
 
 namespace witan::api::zookeeper {
@@ -267,6 +268,24 @@ void Connection::on_gap() {
 // The session continues, and its client sends its credentials again on the next connection.
 void Connection::on_access() {
   if (!authentication_.identities().review()) close("the client must authenticate again");
+}
+
+void Connection::try_out() {
+  if (gone_ || stage_ != Stage::Open) return;
+  const auth::TriedCaller caller = authentication_.identities().tried_caller();
+  context_.client.try_session(caller, session_.id);
+  const auth::RightsPtr rights = context_.access.standing_if_enabled(caller.subject).rights;
+  size_t findings = 0;
+  const auto try_watches = [&](WatchKinds kinds, store::ZnodePart part) {
+    for (const std::string_view path : context_.watches.listing(id_, kinds)) {
+      if (findings == TrialRounds::kMaxFindingsOfConnection) return;
+      if (store::may_see(*rights, path, part)) continue;
+      context_.access.note_missing(caller, store::right_to_see(path, part));
+      ++findings;
+    }
+  };
+  try_watches(kDataWatch | kPersistentWatch, store::ZnodePart::Data);
+  try_watches(kChildWatch | kRecursiveWatch, store::ZnodePart::Children);
 }
 
 // ---- for operators ------------------------------------------------------------------------------

@@ -41,6 +41,8 @@ class Connection final : private env::ConnectionHandler {
   void on_session(uint64_t generation);
   void on_gap();
   void on_access();
+  // During a trial of access control, notes the rights that the client lacks for its watches and ephemeral znodes.
+  void try_out();
 
   const std::string& address() const { return authentication_.identities().address(); }
   store::LeaseId session() const { return session_.id; }

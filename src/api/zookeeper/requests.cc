@@ -350,8 +350,6 @@ void Requests::handle(Number number, const SyncRequest& request) {
 // ---- the session --------------------------------------------------------------------------------
 
 void Requests::handle(Number number, const PingRequest& /*request*/) {
-  // The holder of a lock sends only pings, and a trial must find its wrong password, too.
-  if (context_.access.on_trial()) authentication_.identities().tried_caller();
   const RequestKey ping{.connection = connection_, .request = number};
   if (session_.read_only || context_.liveness.ping(ping, previous_round_)) replies_.reply_stateless(number, {});
 }

@@ -15,6 +15,7 @@ Server::Server(env::Loop& loop, node::Client& client, const Options& options, Lo
       connections_(loop, options.max_connections,
                    [this](uint32_t id, Connection& connection) { on_removed(id, connection); }) {
   client_.listen(*this);
+  trial_rounds_.set_running(context_.access.on_trial());
 }
 
 Server::~Server() { loop_.cancel(leaderless_timer_); }
@@ -90,6 +91,7 @@ void Server::on_gap(store::Revision /*from*/, store::Revision /*to*/) {
 }
 
 void Server::on_access() {
+  trial_rounds_.set_running(context_.access.on_trial());
   connections_.for_each([](Connection& connection) { connection.on_access(); });
 }
 

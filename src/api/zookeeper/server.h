@@ -9,6 +9,7 @@
 
 #include <absl/container/flat_hash_map.h>
 
+#include "api/common/access/trial_rounds.h"
 #include "api/common/change_interest.h"
 #include "api/common/connection_table.h"
 #include "api/zookeeper/connection.h"
@@ -102,6 +103,10 @@ class Server final : public node::ChangeListener, private ConnectionOwner, priva
   uint64_t unlogged_refusals_ = 0;
   Instant next_refusal_log_{};
   env::TimerId leaderless_timer_ = 0;
+  TrialRounds trial_rounds_{loop_, [this] { return connections_.sorted_ids(); },
+                            [this](uint32_t id) {
+                              if (Connection* const connection = connections_.find(id)) connection->try_out();
+                            }};
 };
 
 }  // namespace witan::api::zookeeper

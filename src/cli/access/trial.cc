@@ -13,14 +13,28 @@
 namespace witan::cli {
 namespace {
 
+bool is_too_early(const auth::TrialReport& report) {
+  return report.observed_ms < auth::kShortestObservation / milliseconds(1);
+}
+
+bool is_clean(const auth::TrialReport& report) {
+  return report.rows.empty() && report.silent_members.empty() && !is_too_early(report);
+}
+
 std::string trial_text(const auth::TrialReport& report) {
+  const std::string observed = wire::duration_text(seconds(report.observed_ms / 1000));
+  if (is_clean(report)) return fmt::format("no request would have been denied in the last {}\n", observed);
   std::vector<std::vector<std::string>> lines = {{"CALLER", "FROM", "API", "LACKS", "FOR", "TIMES", "LAST"}};
   for (const auth::TrialRow& row : report.rows) {
     lines.push_back({row.caller, row.host, row.api, row.right, row.target, std::to_string(row.count),
                      wire::time_text(WallTime{row.last_ms})});
     for (std::string& cell : lines.back()) cell = cell.empty() ? "-" : one_line_of(cell);
   }
-  std::string text = report.rows.empty() ? "no request would have been denied\n" : table(lines);
+  std::string text = report.rows.empty() ? "" : table(lines);
+  if (is_too_early(report)) {
+    text += fmt::format("The report covers only {}, so idle clients may be missing. Ask again in {}.\n", observed,
+                        wire::duration_text(auth::kShortestObservation));
+  }
   if (report.dropped > 0) {
     text += fmt::format("The report is full, and omits {} findings. Grant these rights, and use --clear.\n",
                         report.dropped);
@@ -40,6 +54,7 @@ std::string trial_json(const auth::TrialReport& report) {
     out.field("last", wire::time_text(WallTime{row.last_ms})).close('}');
   }
   out.close(']').field("omitted", report.dropped).field("silent_members", report.silent_members);
+  out.field("observed_ms", report.observed_ms);
   return out.close('}').take() + '\n';
 }
 
@@ -58,8 +73,8 @@ Result<AuthReport> auth_stop_trial(const AuthCalls& calls, const Arguments& argu
 Result<AuthReport> auth_report_trial(const AuthCalls& calls, const Arguments& arguments) {
   const auth::TrialReport report = TRY(calls.trial_report(arguments.has("--clear")));
   if (!report.running) return fail(Code::Refused, "no trial is running; `witan auth trial start` starts one");
-  const bool is_clean = report.rows.empty() && report.silent_members.empty();
-  return AuthReport{.text = trial_text(report), .json = trial_json(report), .exit_code = is_clean ? kDone : kError};
+  return AuthReport{
+      .text = trial_text(report), .json = trial_json(report), .exit_code = is_clean(report) ? kDone : kError};
 }
 
 }  // namespace witan::cli

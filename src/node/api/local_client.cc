@@ -99,6 +99,10 @@ void LocalClient::note_missing(const auth::TriedCaller& caller, const auth::Miss
   if (judge_.on_trial()) ask(&QueryPort::note_missing, caller, missing);
 }
 
+void LocalClient::try_session(const auth::TriedCaller& caller, store::LeaseId session) {
+  ask(&QueryPort::try_session, caller, session);
+}
+
 void LocalClient::trial_report(bool clear, Function<void(auth::TrialReport)> done) {
   ask(&QueryPort::trial_report, clear, std::move(done));
 }

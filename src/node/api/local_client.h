@@ -59,6 +59,7 @@ class LocalClient final : public Client, public DeliveryPort {
   void status(Function<void(Status)> done) override;
   void state_stats(bool with_sessions, Function<void(StateStats)> done) override;
   void clocks(Function<void(ClockReport)> done) override;
+  void try_session(const auth::TriedCaller& caller, store::LeaseId session) override;
   void trial_report(bool clear, Function<void(auth::TrialReport)> done) override;
   void hash_kv(const Caller& caller, store::Revision revision,
                Function<void(std::expected<KvHash, HashFailure>)> done) override;

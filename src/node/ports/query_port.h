@@ -62,6 +62,7 @@ class QueryPort {
 
   // See AccessTrial.
   virtual void try_command(ClientId client, const auth::TriedCaller& caller, const Blob& command) = 0;
+  virtual void try_session(ClientId client, const auth::TriedCaller& caller, store::LeaseId session) = 0;
   virtual void note_missing(ClientId client, const auth::TriedCaller& caller, const auth::MissingRight& missing) = 0;
   virtual void trial_report(ClientId client, bool clear, Reply<auth::TrialReport> done) = 0;
 };

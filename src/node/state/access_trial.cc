@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <optional>
 #include <string>
 #include <utility>
@@ -19,6 +20,7 @@ struct CollectedFindings {
   void add(const std::string& member, const std::optional<auth::TrialReport>& report) {
     if (report && report->running) {
       log.add(*report);
+      observed_ms = std::min(observed_ms, report->observed_ms);
     } else {
       silent_members.push_back(member);
     }
@@ -26,6 +28,7 @@ struct CollectedFindings {
     if (waiting > 0) return;
     auth::TrialReport all = log.report();
     all.running = true;
+    all.observed_ms = observed_ms;
     all.silent_members = std::move(silent_members);
     done(std::move(all));
   }
@@ -33,13 +36,31 @@ struct CollectedFindings {
   Function<void(auth::TrialReport)> done;
   size_t waiting = 1;  // this member, and the members that were called and have not answered
   auth::TrialLog log;
+  int64_t observed_ms = INT64_MAX;
   std::vector<std::string> silent_members;
 };
 
 }  // namespace
 
+AccessTrial::AccessTrial(env::Loop& loop, const std::unique_ptr<store::Store>& store, Logger logger)
+    : loop_(loop), store_(store), logger_(std::move(logger)) {
+  on_access();
+}
+
 void AccessTrial::on_access() {
-  if (!is_running()) log_ = {};
+  if (was_running_ == is_running()) return;
+  was_running_ = is_running();
+  restart_log();
+  if (is_running()) {
+    logger_.warn("access control is on trial and denies nothing; see `witan auth trial report`");
+  } else {
+    logger_.info("the trial has ended, and access control is {}", store_->access()->settings.enabled ? "on" : "off");
+  }
+}
+
+void AccessTrial::restart_log() {
+  log_ = {};
+  log_begin_ = loop_.now();
 }
 
 void AccessTrial::try_command(const auth::TriedCaller& caller, std::string_view command) {
@@ -61,6 +82,15 @@ void AccessTrial::try_lease(const auth::TriedCaller& caller, auth::Verb verb, st
   note(caller, missing);
 }
 
+// The ACLs of znodes bind ZooKeeper's clients without access control, too, so they are no findings.
+void AccessTrial::try_session(const auth::TriedCaller& caller, store::LeaseId session) {
+  const std::string_view subject = caller.subject;
+  auth::MissingRights missing;
+  store_->trial_permit({&subject, 1}, loop_.wall(), missing).allows_keys_of(auth::Verb::Write, session);
+  std::erase_if(missing, [](const auth::MissingRight& one) { return one.right == auth::kMissingAcl; });
+  note(caller, missing);
+}
+
 void AccessTrial::note(const auth::TriedCaller& caller, const auth::MissingRights& missing) {
   if (!is_running()) return;
   for (const auth::MissingRight& right : missing) log_.add(caller, right, loop_.wall());
@@ -69,7 +99,8 @@ void AccessTrial::note(const auth::TriedCaller& caller, const auth::MissingRight
 auth::TrialReport AccessTrial::own_report(bool clear) {
   auth::TrialReport report = log_.report();
   report.running = is_running();
-  if (clear) log_ = {};
+  report.observed_ms = (loop_.now() - log_begin_) / milliseconds(1);
+  if (clear) restart_log();
   return report;
 }
 

@@ -7,6 +7,7 @@
 
 #include "auth/trial.h"
 #include "base/function.h"
+#include "base/log.h"
 #include "env/loop.h"
 #include "node/ports/consensus_port.h"
 #include "node/ports/remote.h"
@@ -17,8 +18,8 @@ namespace witan::node {
 
 class AccessTrial {
  public:
-  // Both must outlive this object. A snapshot may replace the store.
-  AccessTrial(env::Loop& loop, const std::unique_ptr<store::Store>& store) : loop_(loop), store_(store) {}
+  // Both references must outlive this object. A snapshot may replace the store.
+  AccessTrial(env::Loop& loop, const std::unique_ptr<store::Store>& store, Logger logger);
 
   bool is_running() const { return store_->access()->settings.trial; }
   // Must be called after each change of the tables. Forgets the findings of a trial that has ended.
@@ -28,6 +29,8 @@ class AccessTrial {
   void try_command(const auth::TriedCaller& caller, std::string_view command);
   // Notes the rights that the caller lacks on the keys of a lease.
   void try_lease(const auth::TriedCaller& caller, auth::Verb verb, store::LeaseId lease);
+  // See Client::try_session().
+  void try_session(const auth::TriedCaller& caller, store::LeaseId session);
   void note(const auth::TriedCaller& caller, const auth::MissingRights& missing);
 
   // See Client::trial_report(). `done` may run within this call.
@@ -39,10 +42,15 @@ class AccessTrial {
  private:
   // Returns this member's findings.
   auth::TrialReport own_report(bool clear);
+  // Forgets all findings, and begins a new time of observation.
+  void restart_log();
 
   env::Loop& loop_;
   const std::unique_ptr<store::Store>& store_;
+  const Logger logger_;
+  bool was_running_ = false;  // at the last on_access()
   auth::TrialLog log_;
+  Instant log_begin_;  // log_ has all findings since then
 };
 
 }  // namespace witan::node

@@ -313,6 +313,10 @@ void ClientQueries::try_command(ClientId /*client*/, const auth::TriedCaller& ca
   state_.trial().try_command(caller, command);
 }
 
+void ClientQueries::try_session(ClientId /*client*/, const auth::TriedCaller& caller, store::LeaseId session) {
+  state_.trial().try_session(caller, session);
+}
+
 void ClientQueries::note_missing(ClientId /*client*/, const auth::TriedCaller& caller,
                                  const auth::MissingRight& missing) {
   state_.trial().note(caller, {missing});

@@ -50,6 +50,7 @@ class ClientQueries final : public QueryPort {
 
   // See AccessTrial.
   void try_command(ClientId client, const auth::TriedCaller& caller, const Blob& command) override;
+  void try_session(ClientId client, const auth::TriedCaller& caller, store::LeaseId session) override;
   void note_missing(ClientId client, const auth::TriedCaller& caller, const auth::MissingRight& missing) override;
   void trial_report(ClientId client, bool clear, Reply<auth::TrialReport> done) override;
 

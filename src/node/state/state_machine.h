@@ -204,7 +204,7 @@ class StateMachine final : public StatePort, public RequestPort {
   Lessor leases_;
   LeaseEnds lease_ends_;
   Proposer proposer_;
-  AccessTrial trial_{loop_, store_};
+  AccessTrial trial_{loop_, store_, logger_};
   ClientQueries queries_{*this};
   DigestChecker digest_checker_;
   Upkeep upkeep_;

@@ -196,8 +196,22 @@ void Gate::try_out(const Route& route, const Request& request, std::string_view 
   const Result<Clearance> clearance = trial_clearance(request.credentials);
   const auth::TriedCaller caller{route.path == kExtractPath ? "dns" : "consul", clearance ? clearance->subject : "",
                                  std::string(remote)};
-  if (!clearance) return access_.note_missing(caller, {auth::kMissingToken, std::string(route.path)});
-  if (clearance->limited()) note_missing(caller, *clearance, needs_to_try(route, request, *clearance, live_.view()));
+  const std::string_view target = route.path == kTrialPath ? "/v1/agent/*" : route.path;
+  if (!clearance) return access_.note_missing(caller, {auth::kMissingToken, std::string(target)});
+  if (!clearance->limited()) return;
+  note_missing(caller, *clearance, needs_to_try(route, request, *clearance, live_.view()));
+  if (route.path == kReportPath) note_missing(caller, *clearance, needs_beyond_registrars(request));
+}
+
+std::vector<auth::Need> Gate::needs_beyond_registrars(const Request& report) {
+  const wire::JsonDocument document(report.body);
+  if (!document.root()["tokens"]) return {};  // the agent has not learned of the trial yet
+  Needs needs = needs_to_publish(report.caller.agent, live_.view());
+  for (const std::string& secret : registrar_secrets(document.root()["tokens"].texts())) {
+    const Result<Clearance> registrar = trial_clearance({.token = secret, .subject = ""});
+    if (registrar) std::erase_if(needs, [&](const auth::Need& need) { return need.is_met_by(*registrar->rights); });
+  }
+  return needs;
 }
 
 // The token of DNS is a setting of the member, so the finding names the member in the place of an address.

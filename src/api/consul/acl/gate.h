@@ -4,6 +4,7 @@
 #include <memory>
 #include <string>
 #include <string_view>
+#include <vector>
 
 #include "api/common/access/access_control.h"
 #include "api/consul/acl/remote_access.h"
@@ -64,6 +65,8 @@ class Gate {
   Result<std::string> subject_of(const Credentials& credentials);
   // Notes the needs that the clearance does not meet.
   void note_missing(const auth::TriedCaller& caller, const Clearance& clearance, std::span<const auth::Need> needs);
+  // The rights that an agent needs to publish its services again, and that none of the tokens in its report has.
+  std::vector<auth::Need> needs_beyond_registrars(const Request& report);
   Result<> judge(const Route& route, Request& request);
   void confirm(Admission admission, bool needs_leader);
   void conclude(Admission admission, Result<> verdict);

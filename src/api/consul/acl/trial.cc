@@ -161,6 +161,16 @@ Needs needs_to_try(const dns::DnsNeed& lookup, const Clearance& clearance, const
   return std::move(demand.needs);
 }
 
+Needs needs_to_publish(std::string_view agent, const View& view) {
+  Needs needs;
+  for (const registry::ServicePtr& service : view.catalog().services_on(agent)) {
+    if (service->origin != registry::kOriginAgent) continue;
+    needs.push_back({Resource::Service, Verb::Write, service->name});
+    if (service->proxy) needs.push_back({Resource::Service, Verb::Write, service->proxy->destination});
+  }
+  return needs;
+}
+
 std::string encode_needs(const Needs& needs) {
   wire::JsonWriter out;
   out.open('[');

@@ -13,6 +13,8 @@ namespace witan::api::consul {
 Needs needs_to_try(const Route& route, const Request& request, const Clearance& clearance, const View& view);
 // The same for one step of a DNS lookup.
 Needs needs_to_try(const dns::DnsNeed& lookup, const Clearance& clearance, const View& view);
+// The rights with which an agent could publish its present services again, as the agent must after it has left.
+Needs needs_to_publish(std::string_view agent, const View& view);
 
 // The body of kTrialPath, with which an agent passes on the needs of a request that the agent answers itself.
 std::string encode_needs(const Needs& needs);

@@ -45,4 +45,12 @@ using Digests = std::map<std::string, uint64_t>;
 uint64_t digest_of(registry::Service service);
 uint64_t digest_of(const registry::Check& check);
 
+// The secrets whose rights count for the new services of an agent: the first ones that the agent has sent, and the
+// empty secret of anonymous callers.
+inline registry::Texts registrar_secrets(registry::Texts sent) {
+  if (sent.size() > kMaxRegistrars) sent.resize(kMaxRegistrars);
+  sent.emplace_back();
+  return sent;
+}
+
 }  // namespace witan::api::consul

@@ -207,10 +207,7 @@ void drop_record(Draft& draft, const Request& request, const std::string& key) {
 // The callers whose rights count for the new services of a publication.
 std::vector<Clearance> registrars_of(const Request& request, const wire::Json& tokens, Gate& gate) {
   std::vector<Clearance> registrars = {request.clearance};
-  wire::Texts secrets = tokens.texts();
-  secrets.resize(std::min(secrets.size(), kMaxRegistrars));
-  secrets.emplace_back();
-  for (const std::string& secret : secrets) {
+  for (const std::string& secret : registrar_secrets(tokens.texts())) {
     Result<Clearance> clearance = gate.identify({.token = secret, .subject = ""});
     if (clearance) registrars.push_back(std::move(*clearance));
   }
