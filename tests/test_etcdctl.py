@@ -12,6 +12,7 @@ import concurrent.futures
 import json
 import re
 import time
+import types
 
 import pytest
 
@@ -59,8 +60,12 @@ class Normaliser:
         self._cluster = cluster
         self._ids = {}
 
-    def _name(self, number):
-        return self._ids.setdefault(number, f"<id{len(self._ids) + 1}>")
+    def _name(self, *readings):
+        """`readings` are the numbers that one text may mean: a hexadecimal id can consist of decimal digits."""
+        known = (self._ids[number] for number in readings if number in self._ids)
+        name = next(known, f"<id{len(set(self._ids.values())) + 1}>")
+        self._ids.update(dict.fromkeys(readings, name))
+        return name
 
     def __call__(self, text):
         for i, server in enumerate(self._cluster.servers, 1):
@@ -68,7 +73,7 @@ class Normaliser:
             text = text.replace(server.peer_port.address, f"<peer{i}>")
         for pattern, mask in self.MASKS:
             text = pattern.sub(mask, text)
-        text = self.DECIMAL_ID.sub(lambda m: self._name(int(m.group())), text)
+        text = self.DECIMAL_ID.sub(lambda m: self._name(int(m.group()), int(m.group(), 16)), text)
         text = self.HEX_ID.sub(lambda m: self._name(int(m.group(), 16)), text)
         return self.TABLE_ROW.sub(lambda m: self.RUN.sub("", m.group()), text)
 
@@ -634,6 +639,13 @@ def _by_member(text):
         return f'="{",".join(sorted(match.group(1).split(",")))}"'
 
     return _by_line(re.sub(r'="([^"]*)"', sorted_list, text))
+
+
+def test_hexadecimal_id_of_decimal_digits_has_one_name():
+    spellings = ["2487606103761804", str(0x2487606103761804)]
+    for first, second in (spellings, reversed(spellings)):
+        normalise = Normaliser(types.SimpleNamespace(servers=[]))
+        assert normalise(f"{first} {second} abcdef0123456789") == "<id1> <id1> <id2>"
 
 
 def test_member_update_and_errors(both):
