@@ -106,7 +106,9 @@ void Loop::Impl::run_timers() {
     timers.erase(next);
     timer_times.erase(id);
     task();
-    next = timers.upper_bound({when, id});  // the task may have changed the timers
+    // Both the task and the destructors of its objects may change the timers.
+    task = nullptr;
+    next = timers.upper_bound({when, id});
   }
 }
 
@@ -174,7 +176,8 @@ void Loop::cancel(env::TimerId id) {
   impl_->check_thread();
   const auto found = impl_->timer_times.find(id);
   if (found == impl_->timer_times.end()) return;
-  impl_->timers.erase({found->second, id});
+  // The task is destroyed last, because the destructors of its objects may set and cancel timers.
+  const auto cancelled = impl_->timers.extract({found->second, id});
   impl_->timer_times.erase(found);
 }
 

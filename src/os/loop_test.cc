@@ -8,6 +8,8 @@
 
 #include <gtest/gtest.h>
 
+#include "env/timer.h"
+
 namespace witan::os {
 namespace {
 
@@ -67,6 +69,18 @@ TEST(Loop, TimersRunInOrderAndNeverEarly) {
   loop.run();
   EXPECT_FALSE(early);
   EXPECT_EQ(order, (std::vector<int>{10, 20, 30}));
+}
+
+TEST(Loop, ObjectOfATimersTaskMayCancelTheNextTimerWhenItIsDestroyed) {
+  Loop own("test");
+  bool cancelled_ran = false;
+  const Instant first = own.now();
+  auto next = std::make_unique<env::Timer>(own);
+  next->start(Duration(1), [&] { cancelled_ran = true; });
+  own.call_at(first, [owned = std::move(next)] {});
+  own.call_at(own.now() + milliseconds(1), [&] { own.stop(); });
+  own.run();
+  EXPECT_FALSE(cancelled_ran);
 }
 
 TEST(Loop, CancelledTimerNeverRunsEvenIfItIsDue) {
