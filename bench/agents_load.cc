@@ -12,13 +12,13 @@
 
 #include <fmt/format.h>
 
-#include "agent/agent.h"
-#include "base/check.h"
-#include "env/testing/memory_disk.h"
-#include "env/timer.h"
-#include "os/loop.h"
-#include "os/network.h"
-#include "os/worker.h"
+#include "api/agent/agent.h"
+#include "foundation/base/check.h"
+#include "foundation/env/testing/memory_disk.h"
+#include "foundation/env/timer.h"
+#include "foundation/os/loop.h"
+#include "foundation/os/network.h"
+#include "foundation/os/worker.h"
 
 namespace witan {
 namespace {

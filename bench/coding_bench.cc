@@ -5,8 +5,8 @@
 #include <string>
 #include <string_view>
 
-#include "base/check.h"
-#include "base/coding.h"
+#include "foundation/base/check.h"
+#include "foundation/base/coding.h"
 
 namespace witan {
 namespace {

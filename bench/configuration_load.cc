@@ -15,8 +15,8 @@
 
 #include <fmt/format.h>
 
-#include "base/check.h"
-#include "library/boot_clock.h"
+#include "client/library/boot_clock.h"
+#include "foundation/base/check.h"
 #include "witan/config.h"
 
 namespace witan {

@@ -6,9 +6,9 @@
 #include <string>
 #include <vector>
 
-#include "base/check.h"
-#include "wire/grpc_client.h"
-#include "wire/grpc_server.h"
+#include "foundation/base/check.h"
+#include "foundation/wire/grpc_client.h"
+#include "foundation/wire/grpc_server.h"
 
 namespace witan::wire {
 namespace {

@@ -20,14 +20,14 @@
 
 #include <fmt/format.h>
 
-#include "base/check.h"
-#include "base/time.h"
-#include "client/api.h"
-#include "client/messages.h"
-#include "client/mutex.h"
-#include "client/queue.h"
-#include "client/session.h"
-#include "library/engine.h"
+#include "client/connection/api.h"
+#include "client/connection/messages.h"
+#include "client/connection/mutex.h"
+#include "client/connection/queue.h"
+#include "client/connection/session.h"
+#include "client/library/engine.h"
+#include "foundation/base/check.h"
+#include "foundation/base/time.h"
 #include "witan/cache.h"
 #include "witan/client.h"
 

@@ -20,12 +20,12 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "base/check.h"
-#include "client/api.h"
-#include "client/messages.h"
-#include "library/access.h"
-#include "library/engine.h"
-#include "library/session_state.h"
+#include "client/connection/api.h"
+#include "client/connection/messages.h"
+#include "client/library/access.h"
+#include "client/library/engine.h"
+#include "client/library/session_state.h"
+#include "foundation/base/check.h"
 #include "witan/participant.h"
 #include "witan/placement.h"
 

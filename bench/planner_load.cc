@@ -19,9 +19,9 @@
 #include <fmt/ranges.h>
 #include <sys/resource.h>
 
-#include "base/check.h"
-#include "placement/layout.h"
-#include "placement/planner/planner.h"
+#include "foundation/base/check.h"
+#include "recipes/placement/layout.h"
+#include "recipes/placement/planner/planner.h"
 
 namespace witan::placement {
 namespace {

@@ -14,12 +14,12 @@
 
 #include <fmt/format.h>
 
-#include "base/check.h"
-#include "base/rng.h"
-#include "base/time.h"
-#include "env/timer.h"
-#include "library/access.h"
-#include "library/engine.h"
+#include "client/library/access.h"
+#include "client/library/engine.h"
+#include "foundation/base/check.h"
+#include "foundation/base/rng.h"
+#include "foundation/base/time.h"
+#include "foundation/env/timer.h"
 #include "witan/client.h"
 #include "witan/registry.h"
 

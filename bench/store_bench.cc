@@ -8,9 +8,9 @@
 
 #include <fmt/format.h>
 
-#include "base/rng.h"
-#include "store/snapshot.h"
-#include "store/store.h"
+#include "core/store/snapshot.h"
+#include "core/store/store.h"
+#include "foundation/base/rng.h"
 
 namespace witan::store {
 namespace {

@@ -16,9 +16,9 @@
 
 #include <fmt/format.h>
 
-#include "base/check.h"
-#include "base/function.h"
-#include "library/boot_clock.h"
+#include "client/library/boot_clock.h"
+#include "foundation/base/check.h"
+#include "foundation/base/function.h"
 #include "witan/tasks.h"
 
 namespace witan {

@@ -6,8 +6,8 @@
 
 #include <benchmark/benchmark.h>
 
-#include "os/disk.h"
-#include "wal/log.h"
+#include "core/wal/log.h"
+#include "foundation/os/disk.h"
 
 namespace witan::wal {
 namespace {

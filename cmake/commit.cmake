@@ -1,4 +1,5 @@
-# A script that every build runs: writes the constants of src/server/version.h to OUTPUT, unless they are unchanged.
+# A script that every build runs: writes the constants of src/program/server/version.h to OUTPUT, unless they are
+# unchanged.
 # SOURCE is the root of the project, VERSION its version.
 
 set(commit "")

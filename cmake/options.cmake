@@ -12,7 +12,7 @@ option(WITAN_FUZZ "Build the libFuzzer targets (clang only)" OFF)
 option(WITAN_TESTS "Also build unit tests and benchmarks" ON)
 option(WITAN_UNITY "Compile several sources of a module as one" ON)
 set(WITAN_UNITY_SIZE 40 CACHE STRING "Sources per unity file; more make a full build faster and a rebuild slower")
-option(WITAN_PLANTED_BUGS "Build with deliberate bugs that tests switch on (base/planted.h); never for releases" OFF)
+option(WITAN_PLANTED_BUGS "Build with deliberate bugs that tests switch on (planted.h); never for releases" OFF)
 
 # NDEBUG is never defined: our own assertions (CHECK) and those of the libraries are always active.
 # A release has the names of its functions, but no line tables, which would take a fifth of the build time.
@@ -67,15 +67,16 @@ if(WITAN_FUZZ)
 endif()
 
 # The speed of these modules matters little, so they are compiled like tests.
-set(WITAN_COLD_MODULES cli config server)
+set(WITAN_COLD_MODULES program/cli program/settings program/server)
 if(WITAN_SANITIZE)
-  list(APPEND WITAN_COLD_MODULES os library)
+  list(APPEND WITAN_COLD_MODULES foundation/os client/library)
 endif()
 if(NOT WITAN_FUZZ)
-  list(APPEND WITAN_COLD_MODULES migrate/zookeeper)
+  list(APPEND WITAN_COLD_MODULES program/migrate/zookeeper)
 endif()
 if(WITAN_SANITIZE AND NOT WITAN_FUZZ)
-  list(APPEND WITAN_COLD_MODULES client)
+  list(APPEND WITAN_COLD_MODULES client/connection)
 endif()
 # No fuzzer runs these modules, and the counters of coverage would slow down their tests.
-set(WITAN_UNFUZZED_MODULES client node os library verify sim cli server)
+set(WITAN_UNFUZZED_MODULES client/connection core/node foundation/os client/library simulation/verify
+    simulation/sim program/cli program/server)

@@ -17,6 +17,7 @@ set(WITAN_WARNINGS -w) # so that the parent's warnings and -Werror cannot fail o
 include(cmake/language.cmake)
 include(cmake/libraries.cmake)
 include(cmake/witan.cmake)
-foreach(module base env wire registry client messaging tasks configuration placement os library)
+foreach(module foundation/base foundation/env foundation/wire foundation/os services/registry client/connection
+               recipes/messaging recipes/tasks recipes/configuration recipes/placement client/library)
   add_subdirectory(src/${module})
 endforeach()

@@ -106,7 +106,7 @@ endfunction()
 
 # witan_part(SOURCES <a.cc>... HEADERS <a.h>... TESTS <a_test.cc>... DEPS <modules>... LIBS <targets>...)
 #
-# Adds the files of a subfolder to the module that names the subfolder in PARTS. The sources of a part are one unit of
+# Adds the files of a folder to the module that names the folder in PARTS. The sources of a part are one unit of
 # their own, and so are its tests, so that a change of the part compiles little.
 macro(witan_part)
   cmake_parse_arguments(PART "" "" "SOURCES;HEADERS;TESTS;DEPS;LIBS" ${ARGN})
@@ -116,9 +116,13 @@ macro(witan_part)
   foreach(kind SOURCES HEADERS TESTS)
     list(TRANSFORM PART_${kind} PREPEND "${part}/")
     if(WITAN_UNITY AND PART_${kind} AND NOT kind STREQUAL "HEADERS")
-      set(unit "${CMAKE_CURRENT_BINARY_DIR}/${part}_${kind}.cc")
-      list(JOIN PART_${kind} "\"\n#include \"${ARG_NAME}/" names)
-      file(CONFIGURE OUTPUT "${unit}" CONTENT "#include \"${ARG_NAME}/${names}\"\n")
+      string(REPLACE "../" "" unit "${CMAKE_CURRENT_BINARY_DIR}/${part}_${kind}.cc")
+      set(text "")
+      foreach(name IN LISTS PART_${kind})
+        cmake_path(SET name NORMALIZE "${ARG_NAME}/${name}")
+        string(APPEND text "#include \"${name}\"\n")
+      endforeach()
+      file(CONFIGURE OUTPUT "${unit}" CONTENT "${text}")
       list(APPEND ARG_ALONE "${unit}")
       set(PART_${kind} "${unit}")
     endif()
@@ -140,8 +144,9 @@ function(witan_check_headers TARGET MODULE HEADERS)
   endif()
   set(checks "")
   foreach(header IN LISTS HEADERS)
-    set(check "${CMAKE_CURRENT_BINARY_DIR}/header_check/${header}.cc")
-    file(CONFIGURE OUTPUT "${check}" CONTENT "#include \"@MODULE@/@header@\"\n#include \"@MODULE@/@header@\"\n" @ONLY)
+    cmake_path(SET header NORMALIZE "${MODULE}/${header}")
+    set(check "${PROJECT_BINARY_DIR}/header_check/${header}.cc")
+    file(CONFIGURE OUTPUT "${check}" CONTENT "#include \"@header@\"\n#include \"@header@\"\n" @ONLY)
     list(APPEND checks "${check}")
   endforeach()
   add_library(${TARGET}_headers OBJECT EXCLUDE_FROM_ALL ${checks})
@@ -182,7 +187,7 @@ endfunction()
 #
 # Generates C++ from .proto files. Without ROOT, the files are in the module's folder and import each other by paths
 # from src/ (`import "wire/frame.proto"`). With ROOT, they are in that folder of the module and import each other by
-# plain names. In both cases C++ code includes them by paths from src/: `#include "proto/etcd/kv.pb.h"`.
+# plain names. In both cases C++ code includes them by paths from src/: `#include "foundation/proto/etcd/kv.pb.h"`.
 #
 # The generated code is a separate library, witan_<module>_proto, without our warnings. The module is linked to it; the
 # two calls may come in any order. With TESTS_ONLY, only the module's test is linked to it, and the call must follow

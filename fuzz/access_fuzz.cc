@@ -9,12 +9,12 @@
 #include <string>
 #include <string_view>
 
-#include "auth/judge.h"
-#include "auth/trial.h"
-#include "base/check.h"
-#include "store/feature_level.h"
-#include "store/snapshot.h"
-#include "store/store.h"
+#include "core/auth/judge.h"
+#include "core/auth/trial.h"
+#include "core/store/feature_level.h"
+#include "core/store/snapshot.h"
+#include "core/store/store.h"
+#include "foundation/base/check.h"
 
 namespace witan::store {
 namespace {

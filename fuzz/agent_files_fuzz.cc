@@ -6,9 +6,9 @@
 #include <string_view>
 #include <tuple>
 
-#include "agent/record_file.h"
-#include "agent/testing/test_agent.h"
-#include "base/check.h"
+#include "api/agent/record_file.h"
+#include "api/agent/testing/test_agent.h"
+#include "foundation/base/check.h"
 
 namespace witan::agent {
 namespace {

@@ -5,11 +5,11 @@
 #include <string>
 #include <string_view>
 
-#include "base/check.h"
-#include "config/definitions_file.h"
-#include "config/zoo_file.h"
-#include "os/cluster_key.h"
-#include "os/input_file.h"
+#include "foundation/base/check.h"
+#include "foundation/os/cluster_key.h"
+#include "foundation/os/input_file.h"
+#include "program/settings/definitions_file.h"
+#include "program/settings/zoo_file.h"
 
 namespace witan::config {
 namespace {

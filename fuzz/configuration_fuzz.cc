@@ -5,9 +5,9 @@
 #include <string>
 #include <string_view>
 
-#include "base/check.h"
-#include "configuration/format.h"
-#include "configuration/inspect.h"
+#include "foundation/base/check.h"
+#include "recipes/configuration/format.h"
+#include "recipes/configuration/inspect.h"
 
 namespace witan::configuration {
 namespace {

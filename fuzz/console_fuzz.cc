@@ -7,9 +7,9 @@
 #include <string_view>
 #include <utility>
 
-#include "base/check.h"
-#include "console/testing/test_console.h"
-#include "wire/json.h"
+#include "api/console/testing/test_console.h"
+#include "foundation/base/check.h"
+#include "foundation/wire/json.h"
 
 namespace witan::console {
 namespace {

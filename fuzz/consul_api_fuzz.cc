@@ -7,9 +7,9 @@
 #include <absl/strings/str_split.h>
 
 #include "api/consul/testing/test_member.h"
-#include "base/check.h"
-#include "wire/json.h"
-#include "wire/testing/expand.h"
+#include "foundation/base/check.h"
+#include "foundation/wire/json.h"
+#include "foundation/wire/testing/expand.h"
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
   using namespace witan;

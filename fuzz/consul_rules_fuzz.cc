@@ -5,8 +5,8 @@
 #include <string_view>
 
 #include "api/consul/acl/rules.h"
-#include "auth/rights.h"
-#include "base/check.h"
+#include "core/auth/rights.h"
+#include "foundation/base/check.h"
 
 namespace witan::api::consul {
 namespace {

@@ -9,7 +9,7 @@
 #include <fmt/ranges.h>
 
 #include "api/consul/operators/archive.h"
-#include "base/check.h"
+#include "foundation/base/check.h"
 
 namespace {
 

@@ -11,9 +11,9 @@
 #define HAVE_STDBOOL_H 1  // otherwise ldns defines `bool` as a macro
 #include <ldns/ldns.h>
 
-#include "base/check.h"
-#include "dns/resolver.h"
-#include "wire/testing/expand.h"
+#include "foundation/base/check.h"
+#include "foundation/wire/testing/expand.h"
+#include "services/dns/resolver.h"
 
 namespace witan::dns {
 namespace {

@@ -10,9 +10,9 @@
 
 #include "api/etcd/service.h"
 #include "api/etcd/testing/test_api.h"
-#include "base/check.h"
-#include "base/fuzz_input.h"
-#include "wire/testing/expand.h"
+#include "foundation/base/check.h"
+#include "foundation/base/fuzz_input.h"
+#include "foundation/wire/testing/expand.h"
 
 namespace witan::api::etcd {
 namespace {

@@ -8,9 +8,9 @@
 
 #include <absl/strings/str_split.h>
 
-#include "base/check.h"
-#include "config/etcd/etcd_config.h"
-#include "config/etcd/flags.h"
+#include "foundation/base/check.h"
+#include "program/settings/etcd/etcd_config.h"
+#include "program/settings/etcd/flags.h"
 
 namespace witan::config {
 namespace {

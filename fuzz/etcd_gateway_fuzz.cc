@@ -12,8 +12,8 @@
 
 #include "api/etcd/gateway/routes.h"
 #include "api/etcd/server.h"
-#include "base/check.h"
-#include "node/testing/fake_client.h"
+#include "core/node/testing/fake_client.h"
+#include "foundation/base/check.h"
 
 namespace witan::api::etcd {
 namespace {

@@ -6,14 +6,14 @@
 #include <string>
 #include <string_view>
 
-#include "base/check.h"
-#include "base/fuzz_input.h"
-#include "migrate/etcd/access_records.h"
-#include "migrate/etcd/export.h"
-#include "migrate/etcd/import.h"
-#include "migrate/etcd/key_records.h"
-#include "migrate/etcd/testing/memory_file.h"
-#include "store/snapshot.h"
+#include "core/store/snapshot.h"
+#include "foundation/base/check.h"
+#include "foundation/base/fuzz_input.h"
+#include "program/migrate/etcd/access_records.h"
+#include "program/migrate/etcd/export.h"
+#include "program/migrate/etcd/import.h"
+#include "program/migrate/etcd/key_records.h"
+#include "program/migrate/etcd/testing/memory_file.h"
 
 namespace witan::migrate::etcd {
 namespace {

@@ -8,9 +8,9 @@
 #include <string>
 #include <string_view>
 
-#include "base/check.h"
-#include "wire/grpc_server.h"
-#include "wire/testing/expand.h"
+#include "foundation/base/check.h"
+#include "foundation/wire/grpc_server.h"
+#include "foundation/wire/testing/expand.h"
 
 namespace witan::wire {
 namespace {

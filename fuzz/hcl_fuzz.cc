@@ -5,11 +5,11 @@
 #include <string>
 #include <string_view>
 
-#include "base/check.h"
-#include "config/consul_settings.h"
-#include "config/document.h"
-#include "discovery/configured.h"
-#include "os/input_file.h"
+#include "foundation/base/check.h"
+#include "foundation/os/input_file.h"
+#include "program/settings/consul_settings.h"
+#include "program/settings/document.h"
+#include "services/discovery/configured.h"
 
 namespace witan::config {
 namespace {

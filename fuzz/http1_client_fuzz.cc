@@ -6,9 +6,9 @@
 #include <string>
 #include <string_view>
 
-#include "base/check.h"
-#include "wire/http1_client.h"
-#include "wire/testing/expand.h"
+#include "foundation/base/check.h"
+#include "foundation/wire/http1_client.h"
+#include "foundation/wire/testing/expand.h"
 
 namespace witan::wire {
 namespace {

@@ -6,9 +6,9 @@
 #include <string_view>
 #include <vector>
 
-#include "base/check.h"
-#include "wire/http1.h"
-#include "wire/testing/expand.h"
+#include "foundation/base/check.h"
+#include "foundation/wire/http1.h"
+#include "foundation/wire/testing/expand.h"
 
 namespace witan::wire {
 namespace {

@@ -10,9 +10,9 @@
 
 #include <absl/strings/escaping.h>
 
-#include "api/common/access/login_tokens.h"
-#include "api/common/access/token_uses.h"
-#include "base/check.h"
+#include "core/serving/access/login_tokens.h"
+#include "core/serving/access/token_uses.h"
+#include "foundation/base/check.h"
 
 namespace witan::api {
 namespace {

@@ -7,13 +7,13 @@
 
 #include "api/consul/federation/greeting.h"
 #include "api/consul/prepared/definition.h"
-#include "base/check.h"
-#include "client/server_version.h"
-#include "dns/part.h"
-#include "mesh/config_entries.h"
-#include "mesh/signer.h"
-#include "mirror/checkpoint.h"
-#include "proxy/plan.h"
+#include "client/connection/server_version.h"
+#include "foundation/base/check.h"
+#include "recipes/mirror/checkpoint.h"
+#include "services/dns/part.h"
+#include "services/mesh/config_entries.h"
+#include "services/mesh/signer.h"
+#include "services/proxy/plan.h"
 
 namespace witan {
 namespace {

@@ -11,16 +11,16 @@
 #include <utility>
 #include <vector>
 
-#include "base/chain.h"
-#include "base/check.h"
-#include "base/fuzz_input.h"
-#include "env/testing/test_loop.h"
-#include "env/testing/test_network.h"
-#include "messaging/caller.h"
-#include "messaging/directory.h"
-#include "messaging/roster.h"
-#include "messaging/server.h"
-#include "wire/grpc_client.h"
+#include "foundation/base/chain.h"
+#include "foundation/base/check.h"
+#include "foundation/base/fuzz_input.h"
+#include "foundation/env/testing/test_loop.h"
+#include "foundation/env/testing/test_network.h"
+#include "foundation/wire/grpc_client.h"
+#include "recipes/messaging/caller.h"
+#include "recipes/messaging/directory.h"
+#include "recipes/messaging/roster.h"
+#include "recipes/messaging/server.h"
 
 namespace witan::messaging {
 namespace {

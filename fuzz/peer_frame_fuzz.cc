@@ -7,10 +7,10 @@
 #include <string>
 #include <string_view>
 
-#include "base/check.h"
-#include "peer/codec.h"
-#include "peer/frame.h"
-#include "peer/testing/member.h"
+#include "core/peer/codec.h"
+#include "core/peer/frame.h"
+#include "core/peer/testing/member.h"
+#include "foundation/base/check.h"
 
 namespace witan::peer {
 namespace {

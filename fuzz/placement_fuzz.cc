@@ -12,10 +12,10 @@
 #include <variant>
 #include <vector>
 
-#include "base/check.h"
-#include "placement/board.h"
-#include "placement/routed_call.h"
-#include "placement/routes.h"
+#include "foundation/base/check.h"
+#include "recipes/placement/board.h"
+#include "recipes/placement/routed_call.h"
+#include "recipes/placement/routes.h"
 
 namespace witan::placement {
 namespace {

@@ -7,12 +7,12 @@
 #include <string>
 #include <string_view>
 
-#include "base/check.h"
-#include "base/coding.h"
-#include "base/crc32c.h"
-#include "env/testing/memory_disk.h"
-#include "wal/snapshot_files.h"
-#include "wal/snapshot_format.h"
+#include "core/wal/snapshot_files.h"
+#include "core/wal/snapshot_format.h"
+#include "foundation/base/check.h"
+#include "foundation/base/coding.h"
+#include "foundation/base/crc32c.h"
+#include "foundation/env/testing/memory_disk.h"
 
 namespace witan::wal {
 namespace {

@@ -5,10 +5,10 @@
 #include <string>
 #include <string_view>
 
-#include "base/check.h"
-#include "store/command.h"
-#include "store/snapshot.h"
-#include "store/store.h"
+#include "core/store/command.h"
+#include "core/store/snapshot.h"
+#include "core/store/store.h"
+#include "foundation/base/check.h"
 
 namespace witan::store {
 namespace {

@@ -6,12 +6,12 @@
 #include <string>
 #include <string_view>
 
-#include "base/check.h"
-#include "base/coding.h"
-#include "base/crc32c.h"
-#include "store/command.h"
-#include "store/snapshot.h"
-#include "store/store.h"
+#include "core/store/command.h"
+#include "core/store/snapshot.h"
+#include "core/store/store.h"
+#include "foundation/base/check.h"
+#include "foundation/base/coding.h"
+#include "foundation/base/crc32c.h"
 
 namespace witan::store {
 namespace {

@@ -13,10 +13,10 @@
 #include <variant>
 #include <vector>
 
-#include "base/check.h"
-#include "tasks/planner.h"
-#include "tasks/records.h"
-#include "tasks/task_line.h"
+#include "foundation/base/check.h"
+#include "recipes/tasks/planner.h"
+#include "recipes/tasks/records.h"
+#include "recipes/tasks/task_line.h"
 
 namespace witan::tasks {
 namespace {

@@ -8,12 +8,12 @@
 #include <string>
 #include <vector>
 
-#include "base/check.h"
-#include "env/testing/fake_socket.h"
-#include "env/testing/test_loop.h"
-#include "proxy/trunk.h"
-#include "proxy/tunnel.h"
-#include "wire/testing/expand.h"
+#include "foundation/base/check.h"
+#include "foundation/env/testing/fake_socket.h"
+#include "foundation/env/testing/test_loop.h"
+#include "foundation/wire/testing/expand.h"
+#include "services/proxy/trunk.h"
+#include "services/proxy/tunnel.h"
 
 namespace witan::proxy {
 namespace {

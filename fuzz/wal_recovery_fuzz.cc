@@ -7,12 +7,12 @@
 #include <string_view>
 #include <vector>
 
-#include "base/check.h"
-#include "base/coding.h"
-#include "base/crc32c.h"
-#include "env/testing/memory_disk.h"
-#include "wal/log.h"
-#include "wal/testing/model_log.h"
+#include "core/wal/log.h"
+#include "core/wal/testing/model_log.h"
+#include "foundation/base/check.h"
+#include "foundation/base/coding.h"
+#include "foundation/base/crc32c.h"
+#include "foundation/env/testing/memory_disk.h"
 
 namespace witan::wal {
 namespace {

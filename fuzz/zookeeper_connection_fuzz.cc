@@ -13,9 +13,9 @@
 
 #include "api/zookeeper/handshake.h"
 #include "api/zookeeper/testing/test_client.h"
-#include "base/check.h"
-#include "base/fuzz_input.h"
-#include "wire/testing/expand.h"
+#include "foundation/base/check.h"
+#include "foundation/base/fuzz_input.h"
+#include "foundation/wire/testing/expand.h"
 
 namespace witan::api::zookeeper {
 namespace {

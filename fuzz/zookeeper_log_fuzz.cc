@@ -8,10 +8,10 @@
 
 #include <zlib.h>
 
-#include "base/check.h"
-#include "migrate/zookeeper/directory.h"
-#include "migrate/zookeeper/report.h"
-#include "migrate/zookeeper/testing/file_builders.h"
+#include "foundation/base/check.h"
+#include "program/migrate/zookeeper/directory.h"
+#include "program/migrate/zookeeper/report.h"
+#include "program/migrate/zookeeper/testing/file_builders.h"
 
 namespace witan::migrate::zookeeper {
 namespace {

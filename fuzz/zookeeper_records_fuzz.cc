@@ -10,9 +10,9 @@
 #include "api/zookeeper/path.h"
 #include "api/zookeeper/request_codec.h"
 #include "api/zookeeper/testing/client_codec.h"
-#include "base/check.h"
-#include "wire/testing/expand.h"
-#include "wire/zookeeper_frames.h"
+#include "foundation/base/check.h"
+#include "foundation/wire/testing/expand.h"
+#include "foundation/wire/zookeeper_frames.h"
 
 namespace witan::api::zookeeper {
 namespace {

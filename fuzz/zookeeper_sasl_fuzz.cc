@@ -8,8 +8,8 @@
 
 #include "api/zookeeper/digest_md5.h"
 #include "api/zookeeper/testing/digest_client.h"
-#include "base/check.h"
-#include "wire/testing/expand.h"
+#include "foundation/base/check.h"
+#include "foundation/wire/testing/expand.h"
 
 namespace witan::api::zookeeper {
 namespace {

@@ -30,7 +30,7 @@ function(witan_install_program COMPONENT ZSH_FOLDER)
   install(FILES "${here}/witan.zsh" DESTINATION "${share}/zsh/${ZSH_FOLDER}" RENAME _witan ${part})
   # These programs are outside PATH, so that they do not hide an installed Consul, etcd or ZooKeeper.
   install(PROGRAMS "${here}/links/consul" "${here}/links/etcd" "${here}/links/witan"
-                   "${PROJECT_SOURCE_DIR}/src/server/zkServer.sh"
+                   "${PROJECT_SOURCE_DIR}/src/program/server/zkServer.sh"
           DESTINATION "${CMAKE_INSTALL_LIBEXECDIR}/witan" ${part})
 endfunction()
 
@@ -41,7 +41,7 @@ function(witan_install_library RUNTIME_PART HEADERS_PART)
           LIBRARY COMPONENT ${RUNTIME_PART} NAMELINK_COMPONENT ${HEADERS_PART} ${ARGN}
           INCLUDES DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}")
   install(DIRECTORY "${PROJECT_SOURCE_DIR}/include/witan" DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}" ${part})
-  install(FILES "${PROJECT_SOURCE_DIR}/src/messaging/messaging.proto" DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}/witan" ${part})
+  install(FILES "${PROJECT_SOURCE_DIR}/src/recipes/messaging/messaging.proto" DESTINATION "${CMAKE_INSTALL_INCLUDEDIR}/witan" ${part})
   install(EXPORT ${HEADERS_PART} NAMESPACE witan:: FILE witanConfig.cmake DESTINATION "${package}" ${part})
   install(FILES "${here}/witanConfigVersion.cmake" DESTINATION "${package}" ${part})
   install(FILES "${here}/witan.pc" DESTINATION "${CMAKE_INSTALL_LIBDIR}/pkgconfig" ${part})

@@ -17,7 +17,7 @@ import h2raw
 import harness
 
 ROUTES = re.findall(r'\{"([a-z/-]+)", "(/[\w./]+)"\}',
-                    (harness.REPOSITORY / "src" / "api" / "etcd" / "gateway" / "routes.cc").read_text())
+                    (harness.REPOSITORY / "src/api/etcd/gateway/routes.cc").read_text())
 PATHS = {name: f"/v3/{path}" for path, rpc in reversed(ROUTES) for name, method in access.METHODS.items()
          if method.path == rpc}
 

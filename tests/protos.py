@@ -18,7 +18,7 @@ FILES = ("kv", "rpc", "lock", "election", "health")
 
 
 def _load():
-    folder = pathlib.Path(os.environ.get("WITAN_PROTO_DIR", REPOSITORY / "src" / "proto" / "etcd")).resolve()
+    folder = pathlib.Path(os.environ.get("WITAN_PROTO_DIR", REPOSITORY / "src/foundation/proto/etcd")).resolve()
     if not (folder / "rpc.proto").exists():
         raise RuntimeError(f"there are no .proto files in {folder}; set WITAN_PROTO_DIR to their directory")
     out = tempfile.TemporaryDirectory(prefix="witan-protos-")

@@ -5,7 +5,7 @@ import random
 import protos
 import random_access
 
-pb = protos.compile_file(protos.REPOSITORY / "src" / "store" / "command.proto")
+pb = protos.compile_file(protos.REPOSITORY / "src/core/store/command.proto")
 
 PATHS = [b"/", b"/a", b"/a/b", b"/a/b/c", b"/a/d", b"/e", b"/e/f", b"/a/", b"k", b"/zookeeper/config", b"/zookeeper/x"]
 QUOTA = b"/zookeeper/quota/a"

@@ -9,7 +9,7 @@ import subprocess
 import consul_server
 import harness
 
-FILES = harness.REPOSITORY / "tests" / "released"
+FILES = harness.REPOSITORY / "tests/released"
 LEVELS = json.loads((FILES / "levels.json").read_text())  # the feature level of each released commit
 NEWEST_LEVEL = 7
 

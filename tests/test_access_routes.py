@@ -199,7 +199,7 @@ def new_things(root):
 
 
 def test_every_route_has_a_row():
-    guards = (harness.REPOSITORY / "src" / "api" / "consul" / "acl" / "guards.cc").read_text()
+    guards = (harness.REPOSITORY / "src/api/consul/acl/guards.cc").read_text()
     rows = [f"{method} {path}" for method, path in re.findall(r'\{"([A-Z*]+)", "/v1/([^"]*)"', guards)]
     assert sorted(rows) == sorted([*ROUTES, *NOT_SERVED])
 

@@ -10,7 +10,7 @@ import access
 import harness
 import zk_client as zk
 
-SOURCES = harness.REPOSITORY / "src" / "api"
+SOURCES = harness.REPOSITORY / "src/api"
 # The user "revoked" had the rights of "right" when it logged in.
 EVERYBODY = {"nobody", "wrong", "revoked", "right", "root"}
 USERS = EVERYBODY - {"nobody"}

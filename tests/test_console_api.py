@@ -84,7 +84,7 @@ def check_that_secrets_are_kept(address, token, etcd):
 
 
 def test_table_of_calls_has_every_endpoint():
-    source = (harness.REPOSITORY / "src" / "console" / "console.cc").read_text()
+    source = (harness.REPOSITORY / "src/api/console/console.cc").read_text()
     assert set(re.findall(r'\{"(\w+)", \w+\}', source)) == {name for name, _ in CALLS}
 
 

@@ -176,7 +176,7 @@ def test_answers_differ_from_consul_in_exactly_the_known_ways(real_consul_progra
 
 
 def test_known_differences_are_documented():
-    page = (harness.REPOSITORY / "docs" / "guarantees" / "consul-differences.md").read_text()
+    page = (harness.REPOSITORY / "docs/guarantees/consul-differences.md").read_text()
     assert [entry.reason for entry in KNOWN if entry.reason != NEWER and entry.reason not in page] == []
 
 

@@ -14,7 +14,7 @@ import pytest
 import harness
 import zookeeper_server
 
-SOURCES = sorted((harness.REPOSITORY / "tests" / "curator").glob("*.java"))
+SOURCES = sorted((harness.REPOSITORY / "tests/curator").glob("*.java"))
 JARS = [pathlib.Path("/usr/share/java") / f"{name}.jar"
         for name in ("curator-recipes", "curator-x-discovery", "slf4j-simple")]
 JAVAC = pathlib.Path("/usr/bin/javac")

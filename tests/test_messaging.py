@@ -20,7 +20,7 @@ import protos
 TIMEOUT_S = 30
 PATH = "/witan.messaging.v1.Messenger/Call"
 ECHO = ("sh", "-c", 'printf "%s " "$WITAN_MEMBER"; cat')
-api = protos.compile_file(harness.REPOSITORY / "src" / "messaging" / "messaging.proto")
+api = protos.compile_file(harness.REPOSITORY / "src/recipes/messaging/messaging.proto")
 
 
 class Group:

@@ -16,7 +16,7 @@ from consul_server import eventually
 from test_consul_dns import dig
 from test_messaging import wait_for
 
-TABLE = (harness.REPOSITORY / "docs" / "security.md").read_text().split("### Recipes")[1].split("\n#")[0]
+TABLE = (harness.REPOSITORY / "docs/security.md").read_text().split("### Recipes")[1].split("\n#")[0]
 NEIGHBOURS = ("other", ".other/key", "-2/key", ".~w/key", ".übung/key", "0")
 
 

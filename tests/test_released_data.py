@@ -93,7 +93,7 @@ def test_recorded_log_gives_the_released_state(tmp_path, release):
     releases.unpack(f"{release}-log", tmp_path)
     commands = [bytes.fromhex(line) for line in (tmp_path / "commands").read_text().split()]
     equal = replay.state_after(commands, tmp_path, None) == (tmp_path / "state").read_bytes()
-    assert equal, "new behaviour of apply needs a new feature level (src/store/feature_level.h)"
+    assert equal, "new behaviour of apply needs a new feature level (src/core/store/feature_level.h)"
 
 
 @each_release

@@ -35,7 +35,7 @@ def parent(tmp_path):
     (tmp_path / "CMakeLists.txt").write_text(PARENT)
     (tmp_path / "main.cc").write_text(test_library.TEST_PROGRAM)
     (tmp_path / "base").mkdir()
-    for name in ("options.cmake", "language.cmake", "libraries.cmake", "witan.cmake", "base/check.h"):
+    for name in ("options.cmake", "language.cmake", "libraries.cmake", "witan.cmake", "foundation/base/check.h"):
         (tmp_path / name).write_text("Witan must not read this file of the parent\n")
     run("cmake", "-B", "build", "-G", "Ninja", cwd=tmp_path)
     return tmp_path

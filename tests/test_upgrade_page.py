@@ -24,7 +24,7 @@ def settings_of(member):
 
 
 def test_members_of_2e35ca0_move_to_the_package(tmp_path):
-    page = (harness.REPOSITORY / "docs" / "upgrade.md").read_text()
+    page = (harness.REPOSITORY / "docs/upgrade.md").read_text()
     names, prepare, upgrade, raise_level, go_back = re.findall(r"^```sh\n(.*?)^```$", page, re.MULTILINE | re.DOTALL)
     shared = tmp_path / "shared"
     library_package.run("cpack", "-B", shared, cwd=library_package.build_directory(), umask=0o022)

@@ -9,7 +9,7 @@ import stages
 import suites
 from project import ROOT, Failed, say
 
-RELEASES = json.loads((ROOT / "tests" / "released" / "levels.json").read_text())
+RELEASES = json.loads((ROOT / "tests/released/levels.json").read_text())
 
 # The marks of the black-box tests of each part.
 MARKS = {

@@ -173,7 +173,7 @@ def stay(witan: Path, shop: Path) -> None:
 
 def command(options: argparse.Namespace) -> None:
     project.build("release", "witan", "witan_shared", tests=False)
-    library = project.build_dir("release") / "src" / "library"
+    library = project.build_dir("release") / "src/client/library"
     shop = project.build_dir("release") / "shop"
     compiler = ["g++", "-std=c++20", f"-I{ROOT / 'include'}", str(ROOT / "examples" / "shop.cc"), "-o", str(shop)]
     if subprocess.run([*compiler, f"-L{library}", "-lwitan", f"-Wl,-rpath,{library}"], check=False).returncode != 0:

@@ -146,7 +146,8 @@ def clang_tidy(files: list[str], analysis: Sequence[str]) -> bool:
     command = ["env", "GLIBC_TUNABLES=glibc.malloc.hugetlb=1", CLANG_TIDY, f"-p={ROOT / UNITS}", "--quiet"]
     command += ["--header-filter=.*"]
     # clang-tidy guesses the flags of a file that the build does not compile. The builds check the warnings.
-    folders = (ROOT / "src", ROOT / "include", ROOT / "build/tidy/generated", ROOT / "build/tidy/generated/proto/etcd")
+    generated = ROOT / "build/tidy/generated"
+    folders = (ROOT / "src", ROOT / "include", generated, generated / "foundation/proto/etcd")
     command += ["--extra-arg=-Wno-error", *(f"--extra-arg=-I{folder}" for folder in folders)]
     command += analysis
     cache = lint_cache.LintCache(lint_cache.default_folder(), ROOT, files)

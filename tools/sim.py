@@ -42,8 +42,8 @@ KINDS = ("--library", "--consul", "--access", "--datacenters", *RECIPES)
 MOST = 10_000_000  # maximum number of seeds in one run
 TWICE = 20  # every 20th world runs twice, and the results are compared
 # Deliberate bugs that random worlds must find, and the highest seed at which they must have found them. It is several
-# times the usual seed, because every change of the code changes the worlds. The scenarios of src/sim/scenarios find all
-# bugs.
+# times the usual seed, because every change of the code changes the worlds. The scenarios of
+# src/simulation/sim/scenarios find all bugs.
 FOUND_WITHIN = {
     "acknowledge-before-sync": 60,
     "vote-not-persisted": 300,
@@ -311,7 +311,7 @@ def bugs():
 
 def recorded(name):
     """Returns the seed and the scenario that the tables of docs/guarantees give for the bug, or (None, None)."""
-    pages = "".join(page.read_text() for page in sorted((ROOT / "docs" / "guarantees").glob("*.md")))
+    pages = "".join(page.read_text() for page in sorted((ROOT / "docs/guarantees").glob("*.md")))
     row = re.search(rf"\| {name} \| (\d+) \|[^|]*\| `(\w+\.\w+)`", pages)
     return (int(row[1]), row[2]) if row else (None, None)
 
@@ -335,7 +335,7 @@ def find_bug(name, first, limit, *only):
 
 def failing_scenario(name, pattern="*"):
     """Returns the first scenario that fails with the bug, or None. A crash during a scenario counts as a failure."""
-    scenarios = project.build_dir("planted") / "src" / "sim" / "sim_test"
+    scenarios = project.build_dir("planted") / "src/simulation/sim/simulation_sim_test"
     done = subprocess.run(
         [str(scenarios), "--bug", name, "--gtest_fail_fast", "--gtest_color=no", f"--gtest_filter={pattern}"],
         capture_output=True, text=True, errors="replace", timeout=600,
@@ -349,7 +349,7 @@ def test_bugs(tally):
     """Checks that the simulator finds every deliberate bug."""
     try:
         project.configure("planted")
-        project.build("planted", "witan-sim", "sim_test")
+        project.build("planted", "witan-sim", "simulation_sim_test")
     except Failed as failure:
         say(str(failure))
         tally.failures.append("building planted")

@@ -17,6 +17,7 @@ import project
 import sim
 import skips
 import tidy
+import tidy_table
 from project import ROOT, Failed, say
 
 SANITIZER_ENVIRONMENT = {
@@ -75,9 +76,15 @@ def unit_tests(every, name):
     """Selects from `every` (names of ctest) the module `name`, a group of modules (api), or cases of any module."""
     if not name:
         return UnitTests(every)
-    tests = [test for test in every if module_of(test) == name or test.startswith(f"{name}/")]
+    tests = [test for test in every if selects(name, module_of(test))]
     binaries = sorted({module_of(test).replace("/", "_") + "_test" for test in tests or every})
     return UnitTests(tests or every, binaries, None if tests else f"*{name}*")
+
+
+def selects(name, module):
+    """The group may be left out: `raft` selects core/raft. An API needs its group, because `etcd` selects by name."""
+    group, _, short = module.partition("/")
+    return f"{module}/".startswith(f"{name}/") or (group != "api" and f"{short}/".startswith(f"{name}/"))
 
 
 def module_of(test):
@@ -166,7 +173,7 @@ def run_preset(preset, name, tally, *programs):
 
 
 def names_module(name):
-    return name is not None and (ROOT / "src" / name).is_dir()
+    return name is not None and any(selects(name, module) for module in tidy_table.MODULES)
 
 
 def run_short(options, tally):

@@ -14,7 +14,7 @@ def found(rule, files):
 
 
 def functions(text):
-    return [(f.name, f.first, f.last) for f in Source("src/base/x.cc", text).functions]
+    return [(f.name, f.first, f.last) for f in Source("src/foundation/base/x.cc", text).functions]
 
 
 # ---- reading C++
@@ -68,25 +68,25 @@ def test_functions_are_found_with_their_lines(text, expected):
 @pytest.mark.parametrize(
     "path, header, allowed",
     [
-        ("src/raft/raft.cc", "base/result.h", True),
-        ("src/raft/raft.cc", "raft/log.h", True),
-        ("src/raft/raft.cc", "env/loop.h", False),
-        ("src/base/result.h", "raft/types.h", False),
-        ("src/wal/wal.h", "raft/types.h", True),
-        ("src/wal/wal.h", "raft/raft.h", False),
-        ("src/api/etcd/kv.cc", "node/client.h", True),
-        ("src/api/etcd/kv.cc", "node/outcome.h", True),
-        ("src/api/etcd/kv.cc", "node/node.h", False),
-        ("src/api/etcd/kv.cc", "raft/types.h", False),
+        ("src/core/raft/raft.cc", "foundation/base/result.h", True),
+        ("src/core/raft/raft.cc", "core/raft/log.h", True),
+        ("src/core/raft/raft.cc", "foundation/env/loop.h", False),
+        ("src/foundation/base/result.h", "core/raft/types.h", False),
+        ("src/core/wal/wal.h", "core/raft/types.h", True),
+        ("src/core/wal/wal.h", "core/raft/raft.h", False),
+        ("src/api/etcd/kv.cc", "core/node/client.h", True),
+        ("src/api/etcd/kv.cc", "core/node/outcome.h", True),
+        ("src/api/etcd/kv.cc", "core/node/node.h", False),
+        ("src/api/etcd/kv.cc", "core/raft/types.h", False),
         ("src/api/etcd/kv.cc", "api/zookeeper/session.h", False),
-        ("src/api/etcd/kv.cc", "api/common/watch_hub.h", True),
-        ("src/api/common/watch_hub.h", "api/etcd/event.h", False),
-        ("src/server/main.cc", "raft/raft.h", True),
-        ("src/server/main.cc", "sim/world.h", False),
-        ("src/sim/world.cc", "os/loop.h", False),
-        ("src/raft/raft_test.cc", "wal/wal.h", True),
-        ("src/raft/raft_test.cc", "server/options.h", False),
-        ("fuzz/wal.cc", "wal/wal.h", True),
+        ("src/api/etcd/kv.cc", "core/serving/watch_hub.h", True),
+        ("src/core/serving/watch_hub.h", "api/etcd/event.h", False),
+        ("src/program/server/main.cc", "core/raft/raft.h", True),
+        ("src/program/server/main.cc", "simulation/sim/world.h", False),
+        ("src/simulation/sim/world.cc", "foundation/os/loop.h", False),
+        ("src/core/raft/raft_test.cc", "core/wal/wal.h", True),
+        ("src/core/raft/raft_test.cc", "program/server/options.h", False),
+        ("fuzz/wal.cc", "core/wal/wal.h", True),
     ],
 )
 def test_module_dependencies(path, header, allowed):
@@ -96,44 +96,52 @@ def test_module_dependencies(path, header, allowed):
 @pytest.mark.parametrize(
     "path, header, allowed",
     [
-        ("src/node/state/proposer.cc", "node/state/subscribers.h", True),
-        ("src/node/state/proposer.cc", "node/ports/consensus_port.h", True),
-        ("src/node/state/proposer.cc", "node/client.h", True),
-        ("src/node/state/proposer.cc", "node/consensus/consensus.h", False),
-        ("src/node/state/proposer.cc", "node/node.h", False),
-        ("src/node/consensus/consensus.cc", "node/state/state_machine.h", False),
-        ("src/node/api/local_client.cc", "node/state/state_machine.h", False),
-        ("src/node/ports/state_port.h", "node/state/state_machine.h", False),
-        ("src/node/node.cc", "node/state/state_machine.h", True),
-        ("src/node/state/subscribers_test.cc", "node/api/local_client.h", True),
+        ("src/core/node/state/proposer.cc", "core/node/state/subscribers.h", True),
+        ("src/core/node/state/proposer.cc", "core/node/ports/consensus_port.h", True),
+        ("src/core/node/state/proposer.cc", "core/node/client.h", True),
+        ("src/core/node/state/proposer.cc", "core/node/consensus/consensus.h", False),
+        ("src/core/node/state/proposer.cc", "core/node/node.h", False),
+        ("src/core/node/consensus/consensus.cc", "core/node/state/state_machine.h", False),
+        ("src/core/node/api/local_client.cc", "core/node/state/state_machine.h", False),
+        ("src/core/node/ports/state_port.h", "core/node/state/state_machine.h", False),
+        ("src/core/node/node.cc", "core/node/state/state_machine.h", True),
+        ("src/core/node/state/subscribers_test.cc", "core/node/api/local_client.h", True),
     ],
 )
 def test_loops_of_node_include_each_other_only_through_ports(path, header, allowed):
     assert (found(rules.check_loops, {path: f'#include "{header}"\n'}) == []) == allowed
 
 
+def test_groups_include_only_groups_before_them():
+    order = list(tidy_table.GROUPS)
+    assert all(order.index(used) < order.index(group) for group in order for used in tidy_table.GROUPS[group])
+    include = '#include "recipes/tasks/keys.h"\n'
+    assert found(rules.check_groups, {"src/program/cli/keys.cc": include})
+    assert not found(rules.check_groups, {"src/recipes/tasks/commands/show.cc": include})
+
+
 def test_include_without_module_is_rejected():
-    assert "is in no module" in found(rules.check_modules, {"src/raft/raft.cc": '#include "log.h"\n'})[0]
+    assert "is in no module" in found(rules.check_modules, {"src/core/raft/raft.cc": '#include "log.h"\n'})[0]
 
 
 @pytest.mark.parametrize(
     "path, include, allowed",
     [
-        ("src/raft/raft.cc", "<vector>", True),
-        ("src/raft/raft.cc", "<absl/container/btree_map.h>", True),
-        ("src/raft/raft.cc", "<boost/asio/ip/tcp.hpp>", False),
-        ("src/os/net.cc", "<boost/asio/ip/tcp.hpp>", True),
-        ("src/os/net.h", "<boost/asio/ip/tcp.hpp>", False),
-        ("src/os/file.cc", "<sys/stat.h>", True),
-        ("src/wal/file.cc", "<sys/stat.h>", False),
-        ("src/wire/http2.cc", "<nghttp2/nghttp2.h>", True),
+        ("src/core/raft/raft.cc", "<vector>", True),
+        ("src/core/raft/raft.cc", "<absl/container/btree_map.h>", True),
+        ("src/core/raft/raft.cc", "<boost/asio/ip/tcp.hpp>", False),
+        ("src/foundation/os/net.cc", "<boost/asio/ip/tcp.hpp>", True),
+        ("src/foundation/os/net.h", "<boost/asio/ip/tcp.hpp>", False),
+        ("src/foundation/os/file.cc", "<sys/stat.h>", True),
+        ("src/core/wal/file.cc", "<sys/stat.h>", False),
+        ("src/foundation/wire/http2.cc", "<nghttp2/nghttp2.h>", True),
         ("src/api/etcd/kv.cc", "<nghttp2/nghttp2.h>", False),
-        ("src/api/etcd/kv.cc", '"proto/etcd/kv.pb.h"', True),
-        ("src/api/etcd/kv.h", '"proto/etcd/kv.pb.h"', False),
-        ("src/raft/raft.cc", '"raft/log.pb.h"', False),
-        ("src/raft/raft.cc", "<leveldb/db.h>", False),
-        ("src/raft/raft_test.cc", "<gtest/gtest.h>", True),
-        ("src/raft/raft.cc", "<gtest/gtest.h>", False),
+        ("src/api/etcd/kv.cc", '"foundation/proto/etcd/kv.pb.h"', True),
+        ("src/api/etcd/kv.h", '"foundation/proto/etcd/kv.pb.h"', False),
+        ("src/core/raft/raft.cc", '"core/raft/log.pb.h"', False),
+        ("src/core/raft/raft.cc", "<leveldb/db.h>", False),
+        ("src/core/raft/raft_test.cc", "<gtest/gtest.h>", True),
+        ("src/core/raft/raft.cc", "<gtest/gtest.h>", False),
     ],
 )
 def test_library_dependencies(path, include, allowed):
@@ -168,20 +176,20 @@ def test_library_dependencies(path, include, allowed):
     ],
 )
 def test_forbidden_code(line):
-    assert found(rules.check_words, {"src/raft/raft.cc": line + "\n"})
+    assert found(rules.check_words, {"src/core/raft/raft.cc": line + "\n"})
 
 
 @pytest.mark.parametrize(
     "line", ["operand(x);", "grand_total();", "world.sleep;", "static_assert(true);", "// std::thread", "int unthread;"]
 )
 def test_code_similar_to_forbidden_code(line):
-    assert found(rules.check_words, {"src/raft/raft.cc": line + "\n"}) == []
+    assert found(rules.check_words, {"src/core/raft/raft.cc": line + "\n"}) == []
 
 
 def test_os_and_tests_may_start_threads():
     line = "std::thread worker(f);\n"
-    assert found(rules.check_words, {"src/os/loop.cc": line}) == []
-    assert found(rules.check_words, {"src/raft/raft_test.cc": line}) == []
+    assert found(rules.check_words, {"src/foundation/os/loop.cc": line}) == []
+    assert found(rules.check_words, {"src/core/raft/raft_test.cc": line}) == []
 
 
 @pytest.mark.parametrize(
@@ -196,7 +204,7 @@ def test_os_and_tests_may_start_threads():
     ],
 )
 def test_mutable_statics_are_rejected(text):
-    assert found(rules.check_statics, {"src/raft/raft.cc": text})
+    assert found(rules.check_statics, {"src/core/raft/raft.cc": text})
 
 
 @pytest.mark.parametrize(
@@ -214,14 +222,14 @@ def test_mutable_statics_are_rejected(text):
     ],
 )
 def test_other_declarations_are_no_mutable_statics(text):
-    assert found(rules.check_statics, {"src/raft/raft.cc": text}) == []
+    assert found(rules.check_statics, {"src/core/raft/raft.cc": text}) == []
 
 
 def test_loop_over_a_hash_container_is_rejected():
     header = "struct A {\n  absl::flat_hash_map<std::string, std::vector<int>> rows_;\n  std::map<int, int> sorted_;\n"
     body = "void A::f() {\n  for (const auto& [key, row] : rows_) g(row);\n  for (auto& row : sorted_) g(row);\n}\n"
-    problems = found(rules.check_hash_order, {"src/store/a.h": header + "};\n", "src/store/a.cc": body})
-    assert len(problems) == 1 and "src/store/a.cc:2" in problems[0]
+    problems = found(rules.check_hash_order, {"src/core/store/a.h": header + "};\n", "src/core/store/a.cc": body})
+    assert len(problems) == 1 and "src/core/store/a.cc:2" in problems[0]
 
 
 # ---- sizes, lists, text
@@ -229,37 +237,38 @@ def test_loop_over_a_hash_container_is_rejected():
 
 def test_function_over_the_limit():
     body = "int f() {\n" + "  g();\n" * 68 + "}\n"
-    assert found(rules.check_sizes, {"src/raft/raft.cc": body}) == []
-    assert "f has 71 lines" in found(rules.check_sizes, {"src/raft/raft.cc": body.replace("{\n", "{\n  g();\n")})[0]
+    assert found(rules.check_sizes, {"src/core/raft/raft.cc": body}) == []
+    assert "f has 71 lines" in found(rules.check_sizes,
+                                     {"src/core/raft/raft.cc": body.replace("{\n", "{\n  g();\n")})[0]
 
 
 def test_file_over_the_limit():
-    assert found(rules.check_sizes, {"src/raft/raft.h": "//\n" * 400}) == []
-    assert found(rules.check_sizes, {"src/raft/raft.h": "//\n" * 401})
-    assert found(rules.check_sizes, {"src/raft/raft.cc": "//\n" * 1001})
+    assert found(rules.check_sizes, {"src/core/raft/raft.h": "//\n" * 400}) == []
+    assert found(rules.check_sizes, {"src/core/raft/raft.h": "//\n" * 401})
+    assert found(rules.check_sizes, {"src/core/raft/raft.cc": "//\n" * 1001})
 
 
 def test_source_that_is_not_listed():
     listing = "witan_module(NAME raft SOURCES raft.cc # log_test.cc\n  TESTS deep/x_test.cc)\n"
-    files = {"src/raft/CMakeLists.txt": listing, "src/raft/raft.cc": "", "src/raft/deep/x_test.cc": ""}
+    files = {"src/core/raft/CMakeLists.txt": listing, "src/core/raft/raft.cc": "", "src/core/raft/deep/x_test.cc": ""}
     assert found(rules.check_listed, files) == []
-    assert "log_test.cc" in found(rules.check_listed, files | {"src/raft/log_test.cc": ""})[0]
-    assert found(rules.check_listed, files | {"src/raft/raft.h": ""})
+    assert "log_test.cc" in found(rules.check_listed, files | {"src/core/raft/log_test.cc": ""})[0]
+    assert found(rules.check_listed, files | {"src/core/raft/raft.h": ""})
 
 
 def test_source_without_cmakelists():
-    assert found(rules.check_listed, {"CMakeLists.txt": "a.cc", "src/raft/a.cc": ""})
+    assert found(rules.check_listed, {"CMakeLists.txt": "a.cc", "src/core/raft/a.cc": ""})
 
 
 @pytest.mark.parametrize(
     "path, text",
     [
-        ("src/raft/a.cc", "int a; \n"),
-        ("src/raft/a.cc", "\tint a;\n"),
-        ("src/raft/a.cc", "// " + "x" * 118 + "\n"),
-        ("src/raft/a.cc", "// TO" + "DO later\n"),
-        ("src/raft/a.h", "int f();\n"),
-        ("src/raft/MyFile.cc", "\n"),
+        ("src/core/raft/a.cc", "int a; \n"),
+        ("src/core/raft/a.cc", "\tint a;\n"),
+        ("src/core/raft/a.cc", "// " + "x" * 118 + "\n"),
+        ("src/core/raft/a.cc", "// TO" + "DO later\n"),
+        ("src/core/raft/a.h", "int f();\n"),
+        ("src/core/raft/MyFile.cc", "\n"),
         ("README.md", "no newline"),
     ],
 )
@@ -268,34 +277,36 @@ def test_untidy_text(path, text):
 
 
 def test_tidy_text():
-    files = {"src/raft/a.h": "#pragma once\n\nint f();\n", "README.md": "long " * 50 + "line\n"}
+    files = {"src/core/raft/a.h": "#pragma once\n\nint f();\n", "README.md": "long " * 50 + "line\n"}
     assert found(rules.check_text, files) == []
 
 
 # ---- deliberate bugs
 
 BANK = {
-    "src/base/planted.h": "enum class Bug : uint8_t {\n  None,\n  Early,\n};\n#ifdef WITAN_PLANTED_BUGS\n#endif\n",
-    "src/base/planted.cc": 'constexpr std::array kBugs = {\n    BugInfo{Bug::Early, "early", "Too early."},\n};\n',
-    "src/raft/a.cc": "void f() {\n  if (planted(Bug::Early)) g();\n}\n",
+    "src/foundation/base/planted.h":
+        "enum class Bug : uint8_t {\n  None,\n  Early,\n};\n#ifdef WITAN_PLANTED_BUGS\n#endif\n",
+    "src/foundation/base/planted.cc":
+        'constexpr std::array kBugs = {\n    BugInfo{Bug::Early, "early", "Too early."},\n};\n',
+    "src/core/raft/a.cc": "void f() {\n  if (planted(Bug::Early)) g();\n}\n",
 }
 
 
 def test_bug_with_one_description_and_one_use():
     assert found(rules.check_planted, BANK) == []
-    assert found(rules.check_planted, {"src/raft/a.cc": "int a;\n"}) == []
+    assert found(rules.check_planted, {"src/core/raft/a.cc": "int a;\n"}) == []
 
 
 @pytest.mark.parametrize(
     "change, text",
     [
-        ({"src/raft/a.cc": "// planted(Bug::Early)\n"}, "planted.h:3: Early: not used"),
-        ({"src/raft/a.cc": "", "src/raft/a_test.cc": "if (planted(Bug::Early)) g();\n"}, "not used"),
-        ({"src/raft/a.cc": "if (planted(Bug::Early)) g();\n" * 4}, "used at 4 places"),
-        ({"src/base/planted.cc": "constexpr std::array kBugs = {};\n"}, "described 0 times"),
-        ({"src/base/planted.cc": BANK["src/base/planted.cc"] * 2}, "described 2 times"),
-        ({"src/wal/b.cc": "void h() { plant(Bug::Early); }\n"}, "wal/b.cc:1: `plant(`"),
-        ({"src/wal/b.cc": "#ifdef WITAN_PLANTED_BUGS\n#endif\n"}, "`WITAN_PLANTED_BUGS`"),
+        ({"src/core/raft/a.cc": "// planted(Bug::Early)\n"}, "planted.h:3: Early: not used"),
+        ({"src/core/raft/a.cc": "", "src/core/raft/a_test.cc": "if (planted(Bug::Early)) g();\n"}, "not used"),
+        ({"src/core/raft/a.cc": "if (planted(Bug::Early)) g();\n" * 4}, "used at 4 places"),
+        ({"src/foundation/base/planted.cc": "constexpr std::array kBugs = {};\n"}, "described 0 times"),
+        ({"src/foundation/base/planted.cc": BANK["src/foundation/base/planted.cc"] * 2}, "described 2 times"),
+        ({"src/core/wal/b.cc": "void h() { plant(Bug::Early); }\n"}, "core/wal/b.cc:1: `plant(`"),
+        ({"src/core/wal/b.cc": "#ifdef WITAN_PLANTED_BUGS\n#endif\n"}, "`WITAN_PLANTED_BUGS`"),
         ({"bench/b.cc": "void h() { plant(Bug::Early); }\n"}, "bench/b.cc:1"),
     ],
 )
@@ -306,13 +317,13 @@ def test_bug_without_description_or_with_wrong_use(change, text):
 
 def test_simulator_and_tests_may_switch_on_bugs():
     line = "void h() { plant(Bug::Early); }\n"
-    assert found(rules.check_planted, BANK | {"src/sim/hunt.cc": line, "src/raft/a_test.cc": line}) == []
+    assert found(rules.check_planted, BANK | {"src/simulation/sim/hunt.cc": line, "src/core/wal/a_test.cc": line}) == []
 
 
 # ---- tests named in docs/
 
 PROMISES = {
-    "src/wal/log_test.cc": "TEST(Log, Truncates) {\n}\nTEST_F(LogOnDisk,\n       IsSynced) {\n}\n",
+    "src/core/wal/log_test.cc": "TEST(Log, Truncates) {\n}\nTEST_F(LogOnDisk,\n       IsSynced) {\n}\n",
     "tests/test_log.py": "def test_cut():\n    pass\n\n\ndef helper():\n    pass\n",
 }
 
@@ -341,10 +352,10 @@ def test_docs_name_a_missing_test(name):
 @pytest.mark.parametrize(
     "path, text",
     [
-        ("src/raft/a.cc", "int a;\n\n// Who waits for a.\nint b;\n"),
-        ("src/raft/a.cc", "int a;\nint b;\n/* Of the leader. */\n"),
-        ("src/raft/a.h", "struct A {\n  int x;\n  int y;  // what was sent\n};\n"),
-        ("src/raft/a.cc", "\n\n// ---- What is sent ----\n"),
+        ("src/core/raft/a.cc", "int a;\n\n// Who waits for a.\nint b;\n"),
+        ("src/core/raft/a.cc", "int a;\nint b;\n/* Of the leader. */\n"),
+        ("src/core/raft/a.h", "struct A {\n  int x;\n  int y;  // what was sent\n};\n"),
+        ("src/core/raft/a.cc", "\n\n// ---- What is sent ----\n"),
         ("tests/test_a.py", "import os\n\n# Nobody reads it.\n"),
         ("tests/test_a.py", '\n\ndef f(): """Those that run."""\n'),
         ("cmake/a.cmake", "set(a)\n\nset(b) # whose name is b\n"),
@@ -359,10 +370,10 @@ def test_comment_that_begins_with_a_pronoun(path, text):
 @pytest.mark.parametrize(
     "path, text",
     [
-        ("src/raft/a.cc", "// Clients that wait for a.\n// What they read is old.\n"),
-        ("src/raft/a.h", "int x;  // of the leader\n"),
-        ("src/raft/a.cc", "// Of course not.\n\n// what() of the exception.\n\n// Whole entries.\n"),
-        ("src/raft/a.cc", 'auto text = "// What";\n'),
+        ("src/core/raft/a.cc", "// Clients that wait for a.\n// What they read is old.\n"),
+        ("src/core/raft/a.h", "int x;  // of the leader\n"),
+        ("src/core/raft/a.cc", "// Of course not.\n\n// what() of the exception.\n\n// Whole entries.\n"),
+        ("src/core/raft/a.cc", 'auto text = "// What";\n'),
         ("tests/test_a.py", 'text = "# What"\nother = """What"""\n'),
         ("docs/a.md", "What it is\n"),
     ],
@@ -382,7 +393,7 @@ CITED = PROMISES | {
     "docs/core.md": "* **F1.** One.\n* **L5a.** Two.\n",
     "docs/formats/wal.md": "",
     "src/api/kv.proto": "service KV {\n  rpc Range(A) returns (B) {}\n}\n",
-    "src/wal/log.h": "constexpr int kBlockSize = 1;\n",
+    "src/core/wal/log.h": "constexpr int kBlockSize = 1;\n",
 }
 
 
@@ -392,7 +403,7 @@ CITED = PROMISES | {
     "gRPC's PROTOCOL-HTTP2.md|a reference to the node|ZooKeeperServer.processSasl|by design".split("|"),
 )
 def test_citation_that_exists(citation):
-    assert found(tidy_comments.check_citations, CITED | {"src/wal/a.cc": f"// See {citation}.\n"}) == []
+    assert found(tidy_comments.check_citations, CITED | {"src/core/wal/a.cc": f"// See {citation}.\n"}) == []
 
 
 @pytest.mark.parametrize(
@@ -401,9 +412,9 @@ def test_citation_that_exists(citation):
     "reference 1.13|(reference: KV)|design 7|the design page|the reference".split("|"),
 )
 def test_citation_of_something_missing(citation):
-    files = CITED | {"src/wal/a.cc": f"// Reads a block,\n// see {citation}.\n"}
+    files = CITED | {"src/core/wal/a.cc": f"// Reads a block,\n// see {citation}.\n"}
     (problem,) = found(tidy_comments.check_citations, files)
-    assert problem.startswith("src/wal/a.cc:2: ")
+    assert problem.startswith("src/core/wal/a.cc:2: ")
 
 
 # ---- exceptions
@@ -426,5 +437,6 @@ def test_exception_without_a_reason_is_a_problem():
 
 
 def test_header_includes_the_precompiled_headers_that_it_uses():
-    files = {"src/base/a.h": "#include <map>\n", "src/base/b.h": '#include "base/a.h"\nstd::map<int, std::set<int>> x;'}
-    assert found(rules.check_precompiled, files) == ["src/base/b.h:2: std::set needs <set> [include]"]
+    files = {"src/foundation/base/a.h": "#include <map>\n",
+             "src/foundation/base/b.h": '#include "foundation/base/a.h"\nstd::map<int, std::set<int>> x;'}
+    assert found(rules.check_precompiled, files) == ["src/foundation/base/b.h:2: std::set needs <set> [include]"]

@@ -44,6 +44,9 @@ def module_of(path):
     if not path.startswith("src/"):
         return None
     inside = path.removeprefix("src/")
+    part = re.match(r"recipes/\w+/(\w+)/", inside)
+    if part and part[1] in table.RECIPE_PARTS:
+        return table.RECIPE_PARTS[part[1]]
     matching = [module for module in table.MODULES if inside.startswith(module + "/")]
     return max(matching, key=len, default=None)
 
@@ -69,7 +72,7 @@ def check_modules(tree):
                 continue
             target = module_of("include/" + header) or module_of("src/" + header)
             if target is None:
-                text = f'"{header}" is in no module; use a path from src/, such as "raft/log.h"'
+                text = f'"{header}" is in no module; use a path from src/, such as "core/raft/log.h"'
                 yield Problem("include", source.path, line, text)
             elif module is None or target == module:
                 continue
@@ -82,8 +85,18 @@ def may_include(module, target, header, test):
     if target in table.NEVER.get(module, ()):
         return False
     if test:
-        return target not in ("server", "cli")
+        return target not in (table.SERVER, table.CLI)
     return table.ANYTHING in allowed.modules or target in allowed.modules or header in allowed.headers
+
+
+def check_groups(tree):
+    """Includes between the groups of src/ point in one direction."""
+    for source in tree.product:
+        group = source.path.split("/")[1]
+        for line, _, header in source.includes:
+            target = header.split("/")[0]
+            if target in table.GROUPS and target not in (group, *table.GROUPS.get(group, ())):
+                yield Problem("groups", source.path, line, f"the group {group} may not include {header}")
 
 
 def check_loops(tree):
@@ -91,7 +104,7 @@ def check_loops(tree):
     for source in tree.product:
         folder = next((name for name in table.NODE_FOLDERS if source.path.startswith(f"src/{name}")), None)
         for line, _, header in source.includes if folder else ():
-            if header.startswith("node/") and not header.startswith((folder, *table.NODE_SHARED)):
+            if header.startswith("core/node/") and not header.startswith((folder, *table.NODE_SHARED)):
                 text = f"{folder} may not include {header}; loops call each other through node/ports/"
                 yield Problem("loops", source.path, line, text)
 
@@ -331,6 +344,7 @@ def check_lines(path, text):
 
 RULES = (
     check_modules,
+    check_groups,
     check_loops,
     check_libraries,
     check_precompiled,

@@ -12,88 +12,101 @@ class Module:
     libraries: tuple = ()  # in addition to COMMON_LIBRARIES
 
 
-BELOW_API = ("base", "env", "auth", "wire")
-API_USES = (*BELOW_API, "proto", "api/common")
-# The client interface of node: client.h, and the headers of the types in it.
-NODE_CLIENT = (
-    "client",
-    "state_client",
-    "caller",
-    "requester",
-    "outcome",
-    "change_listener",
-    "member_change",
-    "member_status",
-)
-STORE_TYPES = ("command", "types", "acl", "feature_level", "lease_holder")
-API_SEES = (*(f"node/{name}.h" for name in NODE_CLIENT), *(f"store/{name}.h" for name in STORE_TYPES))
-STATE_SEES = tuple(name for name in API_SEES if name != "node/client.h")
-REGISTRY = ("registry", "mesh", "discovery", "checks", "dns")
-RAFT_TYPES = ("raft/types.h", "raft/message.h")
-RECIPES = ("messaging", "tasks", "configuration")
+# The folders of src/, and the other groups that the product code in each may include.
+GROUPS = {
+    "foundation": (),
+    "core": ("foundation",),
+    "services": ("foundation", "core"),
+    "api": ("foundation", "core", "services"),
+    "client": ("foundation", "services"),
+    "simulation": ("foundation", "core", "services", "api", "client"),
+    "program": ("foundation", "core", "services", "api", "client"),
+    "recipes": ("foundation", "core", "client", "simulation", "program"),
+}
 
-# In the order of the layers, from bottom to top.
+BASE, ENV, WIRE, OS = "foundation/base", "foundation/env", "foundation/wire", "foundation/os"
+AUTH, SERVING, REGISTRY, MESH = "core/auth", "core/serving", "services/registry", "services/mesh"
+CONNECTION, LIBRARY, SIM, VERIFY = "client/connection", "client/library", "simulation/sim", "simulation/verify"
+CLI, SETTINGS, SERVER = "program/cli", "program/settings", "program/server"
+
+# The subfolders of a recipe that are parts of other modules, and follow the rules of those modules.
+RECIPE_PARTS = {"library": LIBRARY, "commands": CLI, "sim": SIM, "verify": VERIFY}
+
+
+def headers(module, *names):
+    return tuple(f"{module}/{name}.h" for name in names)
+
+
+BELOW_API = (BASE, ENV, WIRE, AUTH)
+API_USES = (*BELOW_API, "foundation/proto", SERVING)
+# The client interface of node: client.h, and the headers of the types in it.
+NODE_CLIENT = headers("core/node", "client", "state_client", "caller", "requester", "outcome", "change_listener",
+                      "member_change", "member_status")
+API_SEES = (*NODE_CLIENT, *headers("core/store", "command", "types", "acl", "feature_level", "lease_holder"))
+STATE_SEES = tuple(name for name in API_SEES if name != "core/node/client.h")
+CATALOG = (REGISTRY, "services/discovery")
+CONSUL_SERVICES = (*CATALOG, MESH, "services/checks", "services/dns")
+RAFT_TYPES = headers("core/raft", "types", "message")
+RECIPE_USES = (BASE, ENV, WIRE, CONNECTION)
+RECIPES = ("recipes/messaging", "recipes/tasks", "recipes/configuration")
+
 MODULES = {
     "witan": Module(),
-    "base": Module((), ("witan/result.h",), ("isal", "openssl")),
-    "env": Module(("base",)),
-    "env/testing": Module(("base", "env")),
-    "raft": Module(("base",)),
-    "verify": Module(("base",)),
-    "auth": Module(("base",), libraries=("openssl", "crypt")),
-    "store": Module(("base", "auth"), libraries=("protobuf", "zstd")),
-    "wire": Module(("base",), libraries=("protobuf", "nghttp2", "beast", "json", "url", "ldns", "zlib")),
-    "proto": Module(),
-    "health": Module(("base",)),
-    "registry": Module(("base", "env", "wire")),
-    "mesh": Module(("base", "auth", "wire"), libraries=("openssl",)),
-    "client": Module(("base", "env", "wire", "registry")),
-    **dict.fromkeys(RECIPES, Module(("base", "env", "wire", "client"))),
-    "placement": Module(("base", "env", "wire", "client", "messaging")),
-    "mirror": Module(("base", "env", "wire", "client")),
-    "proxy": Module(("base", "env", "wire", "mesh")),
-    "wal": Module(("base", "env"), RAFT_TYPES, ("zstd",)),
-    "peer": Module(("base", "env", "wire"), RAFT_TYPES, ("protobuf",)),
-    "node": Module(("base", "env", "raft", "auth", "store", "wal", "peer")),
-    "api/common": Module(BELOW_API, API_SEES),
-    "discovery": Module(
-        (*BELOW_API, "registry"), (*STATE_SEES, "api/common/answer_memory.h", "api/common/member_keys.h")
+    BASE: Module((), ("witan/result.h",), ("isal", "openssl")),
+    ENV: Module((BASE,)),
+    "foundation/env/testing": Module((BASE, ENV)),
+    WIRE: Module((BASE,), libraries=("protobuf", "nghttp2", "beast", "json", "url", "ldns", "zlib")),
+    "foundation/proto": Module(),
+    OS: Module((BASE, ENV), libraries=("asio", "openssl", "spdlog", "prometheus", "posix")),
+    "core/raft": Module((BASE,)),
+    AUTH: Module((BASE,), libraries=("openssl", "crypt")),
+    "core/store": Module((BASE, AUTH), libraries=("protobuf", "zstd")),
+    "core/wal": Module((BASE, ENV), RAFT_TYPES, ("zstd",)),
+    "core/peer": Module((BASE, ENV, WIRE), RAFT_TYPES, ("protobuf",)),
+    "core/node": Module((BASE, ENV, AUTH, "core/raft", "core/store", "core/wal", "core/peer")),
+    SERVING: Module(BELOW_API, API_SEES),
+    "services/status": Module((BASE,)),
+    REGISTRY: Module((BASE, ENV, WIRE)),
+    MESH: Module((BASE, AUTH, WIRE), libraries=("openssl",)),
+    "services/proxy": Module((BASE, ENV, WIRE, MESH)),
+    "services/discovery": Module(
+        (*BELOW_API, REGISTRY), (*STATE_SEES, *headers(SERVING, "answer_memory", "member_keys"))
     ),
-    "checks": Module((*BELOW_API, "registry", "discovery"), STATE_SEES),
-    "dns": Module(
-        (*BELOW_API, "registry", "discovery"),
-        tuple(f"api/common/{name}.h" for name in ("connection_table", "front_end", "request_metrics")),
+    "services/checks": Module((*BELOW_API, *CATALOG), STATE_SEES),
+    "services/dns": Module(
+        (*BELOW_API, *CATALOG), headers(SERVING, "connection_table", "front_end", "request_metrics")
     ),
     "api/etcd": Module(API_USES, API_SEES, ("protobuf", "json")),
-    "api/zookeeper": Module(API_USES, (*API_SEES, "store/znode_events.h", "store/path.h"), ("json",)),
-    "api/consul": Module((*API_USES, *REGISTRY), API_SEES, ("re2",)),
-    "agent": Module((*BELOW_API, *REGISTRY, "api/common", "api/consul"), (*STATE_SEES, "store/store.h")),
-    "console": Module((*BELOW_API, "api/common", "health", "registry", "mesh", "discovery"), API_SEES),
-    "migrate/zookeeper": Module(
-        ("base", "env"),
-        ("store/acl.h", "store/builder.h", "store/path.h", "store/store.h"),
-        ("zlib", "snappy"),
+    "api/zookeeper": Module(API_USES, (*API_SEES, *headers("core/store", "znode_events", "path")), ("json",)),
+    "api/consul": Module((*API_USES, *CONSUL_SERVICES), API_SEES, ("re2",)),
+    "api/agent": Module((*BELOW_API, *CONSUL_SERVICES, SERVING, "api/consul"), (*STATE_SEES, "core/store/store.h")),
+    "api/console": Module((*BELOW_API, *CATALOG, SERVING, "services/status", MESH), API_SEES),
+    CONNECTION: Module((BASE, ENV, WIRE, REGISTRY)),
+    **dict.fromkeys((*RECIPES, "recipes/mirror"), Module(RECIPE_USES)),
+    "recipes/placement": Module((*RECIPE_USES, "recipes/messaging")),
+    LIBRARY: Module(
+        ("witan", BASE, ENV, OS, REGISTRY, CONNECTION, *RECIPES, "recipes/placement"), libraries=("posix",)
     ),
-    "migrate/etcd": Module(("base", "env", "auth"), ("store/history_builder.h", "store/path.h", "store/store.h")),
-    "os": Module(("base", "env"), libraries=("asio", "openssl", "spdlog", "prometheus", "posix")),
-    "library": Module(
-        ("witan", "base", "env", "registry", "client", *RECIPES, "placement", "os"), libraries=("posix",)
+    VERIFY: Module((BASE,)),
+    SIM: Module((ANYTHING,), libraries=("protobuf",)),
+    "program/migrate/zookeeper": Module(
+        (BASE, ENV), headers("core/store", "acl", "builder", "path", "store"), ("zlib", "snappy")
     ),
-    "sim": Module((ANYTHING,), libraries=("protobuf",)),
-    "cli": Module((ANYTHING,), libraries=("protobuf", "posix")),
-    "config": Module((ANYTHING,), libraries=("toml++", "re2", "yaml")),
-    "server": Module((ANYTHING,), libraries=("cli11",)),
+    "program/migrate/etcd": Module((BASE, ENV, AUTH), headers("core/store", "history_builder", "path", "store")),
+    CLI: Module((ANYTHING,), libraries=("protobuf", "posix")),
+    SETTINGS: Module((ANYTHING,), libraries=("toml++", "re2", "yaml")),
+    SERVER: Module((ANYTHING,), libraries=("cli11",)),
 }
 # The folders of node's three loops, and the folder of the messages between them. A file in one of these may include,
 # of node, only its own folder and NODE_SHARED.
-NODE_FOLDERS = ("node/api/", "node/state/", "node/consensus/", "node/ports/")
-NODE_SHARED = ("node/ports/", *(f"node/{name}.h" for name in (*NODE_CLIENT, "calls", "membership", "observer")))
+NODE_FOLDERS = ("core/node/api/", "core/node/state/", "core/node/consensus/", "core/node/ports/")
+NODE_SHARED = ("core/node/ports/", *NODE_CLIENT, *headers("core/node", "calls", "membership", "observer"))
 # Exceptions from ANYTHING
 NEVER = {
-    "sim": ("os", "library", "cli", "config", "server"),
-    "cli": ("sim", "config", "server"),
-    "config": ("sim", "server"),
-    "server": ("sim",),
+    SIM: (OS, LIBRARY, CLI, SETTINGS, SERVER),
+    CLI: (SIM, SETTINGS, SERVER),
+    SETTINGS: (SIM, SERVER),
+    SERVER: (SIM,),
 }
 
 # Library of a header in <>: the longest matching prefix decides.
@@ -162,38 +175,38 @@ PRECOMPILED = {
 
 # Modules with threads. The client library has blocking functions that may be called from any thread, and the commands
 # of cli call these functions while they wait for signals.
-THREADED = ("os", "library", "cli")
+THREADED = (OS, LIBRARY, CLI)
 
 # Standard headers with access to the system, and the modules that may include them.
 SYSTEM_HEADERS = {
     **dict.fromkeys(("thread", "mutex", "shared_mutex", "condition_variable", "future"), THREADED),
     **dict.fromkeys(("semaphore", "latch", "barrier", "stop_token"), (*THREADED, "witan")),
-    **dict.fromkeys(("fstream", "filesystem", "iostream", "csignal"), ("os", "server", "cli")),
-    "ctime": (*THREADED, "server"),
+    **dict.fromkeys(("fstream", "filesystem", "iostream", "csignal"), (OS, SERVER, CLI)),
+    "ctime": (*THREADED, SERVER),
     **dict.fromkeys(("random", "coroutine"), ()),
 }
 
 # (pattern, reason, modules that may use it)
 FORBIDDEN_PATTERNS = (
-    (r"\b\w*_clock::now\b", "a clock: pass the time as an argument", ("os",)),
-    (r"\brandom_device\b|(?<![\w.>])s?rand(?:om)?\s*\(|\bmt19937\w*", "randomness: use base::Rng", ("os",)),
+    (r"\b\w*_clock::now\b", "a clock: pass the time as an argument", (OS,)),
+    (r"\brandom_device\b|(?<![\w.>])s?rand(?:om)?\s*\(|\bmt19937\w*", "randomness: use base::Rng", (OS,)),
     (r"\bstd::shuffle\b|\bstd::\w+_distribution\b", "its result differs between compilers: use base::Rng", ()),
     (r"\bstd::(?:j?thread|this_thread|async|launch)\b", "a thread: only os starts threads", THREADED),
     (r"\bstd::(?:\w*mutex|condition_variable)\b|\babsl::Mutex\w*", "a lock: post a value instead", THREADED),
-    (r"\b(?:u|nano)?sleep(?:_for|_until)?\s*\(", "sleeping: wait for an event or a timer", ("os",)),
-    (r"\b(?:secure_)?getenv\s*\(", "the environment: pass the configuration as a value", ("server", "cli")),
+    (r"\b(?:u|nano)?sleep(?:_for|_until)?\s*\(", "sleeping: wait for an event or a timer", (OS,)),
+    (r"\b(?:secure_)?getenv\s*\(", "the environment: pass the configuration as a value", (SERVER, CLI)),
     (r"\bco_(?:await|return|yield)\b", "a coroutine: g++ 12.2 miscompiles common forms of coroutines", ()),
     (r"\benable_shared_from_this\b", "shared ownership: address the object by id and generation", ()),
     (r"\bassert\s*\(", "assert: use CHECK, which is always active", ()),
-    (r"\bthread_local\b", "state of a thread: keep state in the node", ("os",)),
-    (r"(?:map|set)\s*<\s*(?:const\s+)?[\w:]+\s*\*", "a key that is a pointer: its order changes between runs", ("os",)),
+    (r"\bthread_local\b", "state of a thread: keep state in the node", (OS,)),
+    (r"(?:map|set)\s*<\s*(?:const\s+)?[\w:]+\s*\*", "a key that is a pointer: its order changes between runs", (OS,)),
 )
 
 # Deliberate bugs: the files that declare and describe them, the modules that may switch them on, and the maximum number
 # of places in the product that may contain one bug.
-BUG_FILES = ("src/base/planted.h", "src/base/planted.cc")
+BUG_FILES = ("src/foundation/base/planted.h", "src/foundation/base/planted.cc")
 BUG_SWITCH = "WITAN_PLANTED_BUGS"
-BUG_TESTERS = ("sim", "verify")
+BUG_TESTERS = (SIM, VERIFY)
 BUG_PLACES = 3
 
 FUNCTION_LINES = 70

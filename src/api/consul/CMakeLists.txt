@@ -5,8 +5,9 @@ witan_module(
   HEADERS check_sealer.h codec.h context.h filter.h member_client.h names.h queries.h reply.h router.h routes.h
           server.h upstream.h wait.h testing/test_member.h
   TESTS committer_test.cc filter_test.cc queries_test.cc reaper_test.cc testing/test_member.cc
-  DEPS base env auth store wire registry mesh api/common discovery checks dns
-  TEST_DEPS env/testing
+  DEPS foundation/base foundation/env core/auth core/store foundation/wire services/registry services/mesh core/serving
+       services/discovery services/checks services/dns
+  TEST_DEPS foundation/env/testing
   TEST_LIBS witan_fake_client
   LIBS absl::strings absl::time witan::re2
   PARTS acl connect federation link members operators prepared)

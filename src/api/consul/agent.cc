@@ -1,4 +1,5 @@
-// The endpoints of /v1/agent for services and checks. They act on the node of the caller (discovery/identity.h).
+// The endpoints of /v1/agent for services and checks. They act on the node of the caller
+// (services/discovery/identity.h).
 #include <algorithm>
 #include <utility>
 
@@ -6,9 +7,9 @@
 
 #include "api/consul/codec.h"
 #include "api/consul/routes.h"
-#include "base/digest.h"
-#include "base/json.h"
-#include "discovery/registration.h"
+#include "foundation/base/digest.h"
+#include "foundation/base/json.h"
+#include "services/discovery/registration.h"
 
 namespace witan::api::consul {
 namespace {

@@ -7,8 +7,8 @@
 
 #include "api/consul/codec.h"
 #include "api/consul/routes.h"
-#include "base/json.h"
-#include "discovery/registration.h"
+#include "foundation/base/json.h"
+#include "services/discovery/registration.h"
 
 namespace witan::api::consul {
 namespace {

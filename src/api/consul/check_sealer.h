@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "api/consul/context.h"
-#include "env/timer.h"
+#include "foundation/env/timer.h"
 
 namespace witan::api::consul {
 

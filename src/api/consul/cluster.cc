@@ -1,8 +1,8 @@
 // The endpoints that describe the cluster, and the endpoints of the features that are switched off.
 #include "api/consul/operators/pool.h"
 #include "api/consul/routes.h"
-#include "base/json.h"
-#include "discovery/registration.h"
+#include "foundation/base/json.h"
+#include "services/discovery/registration.h"
 
 namespace witan::api::consul {
 namespace {

@@ -1,5 +1,5 @@
 #include "api/consul/codec.h"
-#include "base/json.h"
+#include "foundation/base/json.h"
 
 #include <algorithm>
 #include <utility>
@@ -8,7 +8,7 @@
 #include <absl/strings/escaping.h>
 #include <fmt/format.h>
 
-#include "discovery/proxies.h"
+#include "services/discovery/proxies.h"
 
 namespace witan::api::consul {
 

@@ -6,8 +6,8 @@
 #include <string_view>
 
 #include "api/consul/names.h"
-#include "registry/catalog.h"
-#include "wire/json.h"
+#include "foundation/wire/json.h"
+#include "services/registry/catalog.h"
 
 namespace witan::api::consul {
 

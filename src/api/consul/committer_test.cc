@@ -2,7 +2,7 @@
 #include <gtest/gtest.h>
 
 #include "api/consul/testing/test_member.h"
-#include "store/feature_level.h"
+#include "core/store/feature_level.h"
 
 namespace witan::api::consul::testing {
 namespace {

@@ -4,11 +4,11 @@
 #include <string>
 
 #include "api/consul/names.h"
-#include "base/function.h"
-#include "base/log.h"
-#include "env/loop.h"
-#include "env/metrics.h"
-#include "node/client.h"
+#include "core/node/client.h"
+#include "foundation/base/function.h"
+#include "foundation/base/log.h"
+#include "foundation/env/loop.h"
+#include "foundation/env/metrics.h"
 
 namespace witan::api::consul {
 

@@ -14,7 +14,7 @@
 #include <fmt/format.h>
 #include <re2/re2.h>
 
-#include "wire/json.h"
+#include "foundation/wire/json.h"
 
 namespace witan::api::consul {
 

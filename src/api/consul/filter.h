@@ -13,7 +13,7 @@
 #include <memory>
 #include <string_view>
 
-#include "base/result.h"
+#include "foundation/base/result.h"
 
 namespace witan::api::consul {
 

@@ -7,8 +7,8 @@
 
 #include "api/consul/codec.h"
 #include "api/consul/routes.h"
-#include "base/json.h"
-#include "base/planted.h"
+#include "foundation/base/json.h"
+#include "foundation/base/planted.h"
 
 namespace witan::api::consul {
 namespace {

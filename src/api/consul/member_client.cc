@@ -6,7 +6,7 @@
 #include <absl/strings/ascii.h>
 #include <fmt/format.h>
 
-#include "env/timer.h"
+#include "foundation/env/timer.h"
 
 namespace witan::api::consul {
 namespace {

@@ -13,11 +13,11 @@
 #include <string_view>
 #include <vector>
 
-#include "api/common/answer_memory.h"
-#include "base/guard.h"
-#include "env/network.h"
-#include "env/operation.h"
-#include "wire/http1_client.h"
+#include "core/serving/answer_memory.h"
+#include "foundation/base/guard.h"
+#include "foundation/env/network.h"
+#include "foundation/env/operation.h"
+#include "foundation/wire/http1_client.h"
 
 namespace witan::api::consul {
 

@@ -1,9 +1,9 @@
 // The names of the module discovery that the endpoints use without their namespace.
 #pragma once
 
-#include "discovery/committer.h"
-#include "discovery/entries.h"
-#include "discovery/registration.h"
+#include "services/discovery/committer.h"
+#include "services/discovery/entries.h"
+#include "services/discovery/registration.h"
 
 namespace witan::api::consul {
 

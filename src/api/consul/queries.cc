@@ -4,7 +4,7 @@
 #include <utility>
 #include <vector>
 
-#include "base/planted.h"
+#include "foundation/base/planted.h"
 
 namespace witan::api::consul {
 namespace {

@@ -14,11 +14,11 @@
 #include <string>
 #include <vector>
 
-#include "api/common/access/trial_rounds.h"
-#include "api/common/range_index.h"
 #include "api/consul/acl/gate.h"
 #include "api/consul/routes.h"
-#include "discovery/live_view.h"
+#include "core/serving/access/trial_rounds.h"
+#include "core/serving/range_index.h"
+#include "services/discovery/live_view.h"
 
 namespace witan::api::consul {
 

@@ -4,8 +4,8 @@
 #include <optional>
 
 #include "api/consul/member_client.h"
-#include "wire/consul_refusal.h"
-#include "wire/gzip.h"
+#include "foundation/wire/consul_refusal.h"
+#include "foundation/wire/gzip.h"
 
 namespace witan::api::consul {
 

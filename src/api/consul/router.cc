@@ -6,9 +6,9 @@
 #include <absl/strings/ascii.h>
 #include <absl/strings/match.h>
 
-#include "api/common/access/access_control.h"
 #include "api/consul/member_client.h"
-#include "wire/gzip.h"
+#include "core/serving/access/access_control.h"
+#include "foundation/wire/gzip.h"
 
 namespace witan::api::consul {
 namespace {

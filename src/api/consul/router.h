@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "api/consul/routes.h"
-#include "wire/http1.h"
+#include "foundation/wire/http1.h"
 
 namespace witan::api::consul {
 

@@ -9,8 +9,8 @@
 #include "api/consul/context.h"
 #include "api/consul/reply.h"
 #include "api/consul/wait.h"
-#include "discovery/draft.h"
-#include "discovery/view.h"
+#include "services/discovery/draft.h"
+#include "services/discovery/view.h"
 
 namespace witan::api::consul {
 

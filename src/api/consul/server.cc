@@ -6,7 +6,6 @@
 #include <utility>
 #include <vector>
 
-#include "api/common/request_metrics.h"
 #include "api/consul/acl/audit_target.h"
 #include "api/consul/acl/gate.h"
 #include "api/consul/acl/policy_repair.h"
@@ -22,11 +21,12 @@
 #include "api/consul/queries.h"
 #include "api/consul/router.h"
 #include "api/consul/upstream.h"
-#include "checks/check_runner.h"
-#include "discovery/configured.h"
-#include "discovery/reaper.h"
-#include "discovery/registration.h"
-#include "store/feature_level.h"
+#include "core/serving/request_metrics.h"
+#include "core/store/feature_level.h"
+#include "services/checks/check_runner.h"
+#include "services/discovery/configured.h"
+#include "services/discovery/reaper.h"
+#include "services/discovery/registration.h"
 
 namespace witan::api::consul {
 namespace {

@@ -7,16 +7,16 @@
 
 #include <memory>
 
-#include "api/common/access/options.h"
-#include "api/common/front_end.h"
-#include "api/common/pages.h"
 #include "api/consul/context.h"
 #include "api/consul/federation/links.h"
 #include "api/consul/members/seat.h"
-#include "base/log.h"
-#include "checks/prober.h"
-#include "discovery/options.h"
-#include "env/datagram_socket.h"
+#include "core/serving/access/options.h"
+#include "core/serving/front_end.h"
+#include "core/serving/pages.h"
+#include "foundation/base/log.h"
+#include "foundation/env/datagram_socket.h"
+#include "services/checks/prober.h"
+#include "services/discovery/options.h"
 
 namespace witan::api::consul {
 

@@ -5,11 +5,11 @@
 #include <absl/strings/match.h>
 
 #include "api/consul/routes.h"
-#include "base/json.h"
-#include "base/planted.h"
-#include "discovery/entries.h"
-#include "discovery/registration.h"
-#include "store/lease_holder.h"
+#include "core/store/lease_holder.h"
+#include "foundation/base/json.h"
+#include "foundation/base/planted.h"
+#include "services/discovery/entries.h"
+#include "services/discovery/registration.h"
 
 namespace witan::api::consul {
 namespace {

@@ -11,9 +11,9 @@
 #include "api/consul/codec.h"
 #include "api/consul/queries.h"
 #include "api/consul/routes.h"
-#include "base/json.h"
-#include "discovery/entries.h"
-#include "discovery/registration.h"
+#include "foundation/base/json.h"
+#include "services/discovery/entries.h"
+#include "services/discovery/registration.h"
 
 namespace witan::api::consul {
 namespace {

@@ -1,10 +1,10 @@
 // Upstream: the members, as the registry of a client agent sees them.
 #pragma once
 
-#include "api/common/http_server.h"
 #include "api/consul/acl/remote_access.h"
 #include "api/consul/connect/leaf_source.h"
 #include "api/consul/router.h"
+#include "core/serving/http_server.h"
 
 namespace witan::api::consul {
 

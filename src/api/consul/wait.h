@@ -4,7 +4,7 @@
 #include <memory>
 
 #include "api/consul/reply.h"
-#include "env/operation.h"
+#include "foundation/env/operation.h"
 
 namespace witan::api::consul {
 

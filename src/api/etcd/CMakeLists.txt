@@ -1,19 +1,22 @@
 witan_module(
   NAME api/etcd
-  SOURCES access_check.cc auth.cc auth_roles.cc auth_users.cc callers.cc cluster.cc connection.cc counts.cc delete_guard.cc
+  SOURCES access_check.cc auth.cc auth_roles.cc auth_users.cc callers.cc cluster.cc connection.cc counts.cc
+          delete_guard.cc
           election.cc encode.cc errors.cc event.cc header.cc health.cc
           http.cc kv.cc large_reads.cc lease.cc lock.cc long_answer.cc lower.cc maintenance.cc member_urls.cc
-          methods.cc page_calls.cc queue_call.cc reads_many.cc request.cc server.cc service.cc snapshot.cc snapshot_padding.cc
+          methods.cc page_calls.cc queue_call.cc reads_many.cc request.cc server.cc service.cc snapshot.cc
+          snapshot_padding.cc
           access_trial.cc audit_target.cc reserve.cc watch.cc
   HEADERS audit_target.h auth_calls.h call.h callers.h connection.h counts.h delete_guard.h
           encode.h errors.h event.h handlers.h header.h http.h large_reads.h long_answer.h
-          lower.h member_urls.h options.h page_calls.h queue_call.h reads_many.h request.h server.h service.h snapshot_padding.h
+          lower.h member_urls.h options.h page_calls.h queue_call.h reads_many.h request.h server.h service.h
+          snapshot_padding.h
           reserve.h testing/test_api.h watch_hub.h watch_stream.h
   TESTS codec_test.cc errors_test.cc http_test.cc kv_test.cc large_reads_test.cc queue_test.cc server_test.cc
         services_test.cc testing/test_api.cc watch_model_test.cc watch_test.cc
   ALONE codec_test.cc # The other tests use generated classes with the same names as our requests.
-  DEPS base env auth store wire proto api/common
-  TEST_DEPS env/testing
+  DEPS foundation/base foundation/env core/auth core/store foundation/wire foundation/proto core/serving
+  TEST_DEPS foundation/env/testing
   TEST_LIBS witan_fake_client
   LIBS absl::strings
   PUBLIC_LIBS absl::flat_hash_map

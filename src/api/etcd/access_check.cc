@@ -9,10 +9,10 @@
 
 #include "api/etcd/auth_calls.h"
 #include "api/etcd/handlers.h"
-#include "base/coding.h"
-#include "base/json.h"
-#include "store/acl.h"
-#include "store/feature_level.h"
+#include "core/store/acl.h"
+#include "core/store/feature_level.h"
+#include "foundation/base/coding.h"
+#include "foundation/base/json.h"
 
 namespace witan::api::etcd {
 namespace {

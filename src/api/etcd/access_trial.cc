@@ -3,8 +3,8 @@
 
 #include "api/etcd/auth_calls.h"
 #include "api/etcd/handlers.h"
-#include "auth/trial.h"
-#include "base/coding.h"
+#include "core/auth/trial.h"
+#include "foundation/base/coding.h"
 
 namespace witan::api::etcd {
 

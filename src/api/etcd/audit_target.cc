@@ -8,9 +8,9 @@
 
 #include "api/etcd/handlers.h"
 #include "api/etcd/request.h"
-#include "auth/trial.h"
-#include "base/coding.h"
-#include "proto/etcd/rpc.pb.h"
+#include "core/auth/trial.h"
+#include "foundation/base/coding.h"
+#include "foundation/proto/etcd/rpc.pb.h"
 
 namespace witan::api::etcd {
 namespace {

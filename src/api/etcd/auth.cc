@@ -7,8 +7,8 @@
 
 #include "api/etcd/auth_calls.h"
 #include "api/etcd/handlers.h"
-#include "base/coding.h"
-#include "proto/etcd/rpc.pb.h"
+#include "foundation/base/coding.h"
+#include "foundation/proto/etcd/rpc.pb.h"
 
 namespace witan::api::etcd {
 

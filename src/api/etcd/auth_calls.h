@@ -4,8 +4,8 @@
 #include <string_view>
 
 #include "api/etcd/service.h"
-#include "auth/tables.h"
-#include "base/function.h"
+#include "core/auth/tables.h"
+#include "foundation/base/function.h"
 
 namespace witan::api::etcd {
 

@@ -6,7 +6,7 @@
 
 #include "api/etcd/auth_calls.h"
 #include "api/etcd/handlers.h"
-#include "proto/etcd/rpc.pb.h"
+#include "foundation/proto/etcd/rpc.pb.h"
 
 namespace witan::api::etcd {
 namespace {

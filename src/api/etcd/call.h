@@ -9,12 +9,12 @@
 #include <string_view>
 #include <utility>
 
-#include "api/common/access/access_control.h"
-#include "api/common/answer_memory.h"
 #include "api/etcd/errors.h"
-#include "base/chain.h"
-#include "node/requester.h"
-#include "wire/grpc.h"
+#include "core/node/requester.h"
+#include "core/serving/access/access_control.h"
+#include "core/serving/answer_memory.h"
+#include "foundation/base/chain.h"
+#include "foundation/wire/grpc.h"
 
 namespace witan::wire {
 struct PlainAnswer;
@@ -58,7 +58,7 @@ class Transport {
   virtual void hold(CallKey /*call*/, AnswerShare& /*share*/) {}
   // Pauses or resumes on_message() of this call.
   virtual void pause_reading(CallKey call, bool paused) = 0;
-  // The caller (auth/judge.h) and its address. Valid until the next call of a function that is not const.
+  // The caller (core/auth/judge.h) and its address. Valid until the next call of a function that is not const.
   virtual std::string_view subject(CallKey /*call*/) const { return {}; }
   virtual std::string_view remote(CallKey /*call*/) const { return {}; }
   // The caller as a trial of access control judges it.

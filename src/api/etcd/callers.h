@@ -10,10 +10,10 @@
 
 #include <absl/container/flat_hash_map.h>
 
-#include "api/common/access/early_login.h"
 #include "api/etcd/service.h"
-#include "env/network.h"
-#include "wire/grpc.h"
+#include "core/serving/access/early_login.h"
+#include "foundation/env/network.h"
+#include "foundation/wire/grpc.h"
 
 namespace witan::api::etcd {
 

@@ -4,7 +4,7 @@
 
 #include "api/etcd/handlers.h"
 #include "api/etcd/member_urls.h"
-#include "proto/etcd/rpc.pb.h"
+#include "foundation/proto/etcd/rpc.pb.h"
 
 namespace witan::api::etcd {
 namespace {

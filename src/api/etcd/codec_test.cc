@@ -12,8 +12,8 @@
 #include "api/etcd/event.h"
 #include "api/etcd/lower.h"
 #include "api/etcd/request.h"
-#include "base/rng.h"
-#include "proto/etcd/rpc.pb.h"
+#include "foundation/base/rng.h"
+#include "foundation/proto/etcd/rpc.pb.h"
 
 namespace witan::api::etcd {
 namespace {

@@ -10,8 +10,8 @@
 #include "api/etcd/http.h"
 #include "api/etcd/page_calls.h"
 #include "api/etcd/reads_many.h"
-#include "base/utf8.h"
-#include "wire/http1.h"
+#include "foundation/base/utf8.h"
+#include "foundation/wire/http1.h"
 
 namespace witan::api::etcd {
 namespace {

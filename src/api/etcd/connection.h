@@ -15,9 +15,9 @@
 #include "api/etcd/callers.h"
 #include "api/etcd/large_reads.h"
 #include "api/etcd/service.h"
-#include "base/guard.h"
-#include "env/network.h"
-#include "wire/grpc_server.h"
+#include "foundation/base/guard.h"
+#include "foundation/env/network.h"
+#include "foundation/wire/grpc_server.h"
 
 namespace witan::api::etcd {
 

@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
-#include "api/common/request_metrics.h"
 #include "api/etcd/service.h"
+#include "core/serving/request_metrics.h"
 
 namespace witan::api::etcd {
 namespace {

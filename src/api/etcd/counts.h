@@ -6,8 +6,8 @@
 #include <cstdint>
 #include <vector>
 
-#include "env/metrics.h"
-#include "wire/grpc.h"
+#include "foundation/env/metrics.h"
+#include "foundation/wire/grpc.h"
 
 namespace witan::api::etcd {
 

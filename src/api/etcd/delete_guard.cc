@@ -7,9 +7,9 @@
 #include <variant>
 #include <vector>
 
-#include "api/common/command_limits.h"
-#include "api/common/member_keys.h"
 #include "api/etcd/queue_call.h"
+#include "core/serving/command_limits.h"
+#include "core/serving/member_keys.h"
 
 namespace witan::api::etcd {
 namespace {

@@ -1,10 +1,10 @@
-// Keeps deletes of ranges away from the state of Consul's locks (api/common/member_keys.h). Such a delete is not simply
-// refused, because most ranges that span this state contain none of its keys.
+// Keeps deletes of ranges away from the state of Consul's locks (core/serving/member_keys.h). Such a delete is not
+// simply refused, because most ranges that span this state contain none of its keys.
 #pragma once
 
 #include "api/etcd/reserve.h"
 #include "api/etcd/service.h"
-#include "store/command.h"
+#include "core/store/command.h"
 
 namespace witan::api::etcd {
 

@@ -4,10 +4,10 @@
 #include <string>
 #include <utility>
 
-#include "api/common/member_keys.h"
 #include "api/etcd/handlers.h"
 #include "api/etcd/queue_call.h"
-#include "proto/etcd/election.pb.h"
+#include "core/serving/member_keys.h"
+#include "foundation/proto/etcd/election.pb.h"
 
 namespace witan::api::etcd {
 namespace {

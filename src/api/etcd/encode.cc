@@ -1,6 +1,6 @@
 #include "api/etcd/encode.h"
 
-#include "base/coding.h"
+#include "foundation/base/coding.h"
 
 namespace witan::api::etcd {
 namespace {

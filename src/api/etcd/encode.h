@@ -11,10 +11,10 @@
 #include <vector>
 
 #include "api/etcd/header.h"
-#include "base/blob.h"
-#include "base/chain.h"
-#include "store/command.h"
-#include "store/types.h"
+#include "core/store/command.h"
+#include "core/store/types.h"
+#include "foundation/base/blob.h"
+#include "foundation/base/chain.h"
 
 namespace witan::api::etcd {
 

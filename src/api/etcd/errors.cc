@@ -1,6 +1,6 @@
 #include "api/etcd/errors.h"
 
-#include "base/check.h"
+#include "foundation/base/check.h"
 
 namespace witan::api::etcd {
 namespace {

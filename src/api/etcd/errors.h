@@ -7,9 +7,9 @@
 #include <string>
 #include <string_view>
 
-#include "node/client.h"
-#include "store/command.h"
-#include "wire/grpc.h"
+#include "core/node/client.h"
+#include "core/store/command.h"
+#include "foundation/wire/grpc.h"
 
 namespace witan::api::etcd {
 

@@ -3,7 +3,7 @@
 #include <utility>
 
 #include "api/etcd/encode.h"
-#include "base/coding.h"
+#include "foundation/base/coding.h"
 
 namespace witan::api::etcd {
 namespace {

@@ -7,9 +7,9 @@
 #include <string_view>
 #include <vector>
 
-#include "base/blob.h"
-#include "base/chain.h"
-#include "store/types.h"
+#include "core/store/types.h"
+#include "foundation/base/blob.h"
+#include "foundation/base/chain.h"
 
 namespace witan::api::etcd {
 

@@ -1,6 +1,6 @@
 #include "api/etcd/header.h"
 
-#include "proto/etcd/rpc.pb.h"
+#include "foundation/proto/etcd/rpc.pb.h"
 
 namespace witan::api::etcd {
 

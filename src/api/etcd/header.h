@@ -4,9 +4,9 @@
 #include <cstdint>
 #include <string>
 
-#include "base/coding.h"
-#include "base/member_id.h"
-#include "store/types.h"
+#include "core/store/types.h"
+#include "foundation/base/coding.h"
+#include "foundation/base/member_id.h"
 
 namespace etcdserverpb {
 class ResponseHeader;

@@ -1,6 +1,6 @@
 // grpc.health.v1.Health. Only the service name "" is known, and its status is always SERVING.
 #include "api/etcd/handlers.h"
-#include "proto/etcd/health.pb.h"
+#include "foundation/proto/etcd/health.pb.h"
 
 namespace witan::api::etcd {
 namespace {

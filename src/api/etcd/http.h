@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "api/etcd/call.h"
-#include "wire/grpc_server.h"
+#include "foundation/wire/grpc_server.h"
 
 namespace witan::api::etcd {
 

@@ -9,8 +9,8 @@
 
 #include "api/etcd/server.h"
 #include "api/etcd/testing/test_api.h"
-#include "env/metrics.h"
-#include "env/testing/fake_socket.h"
+#include "foundation/env/metrics.h"
+#include "foundation/env/testing/fake_socket.h"
 
 namespace witan::api::etcd {
 namespace {

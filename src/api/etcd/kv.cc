@@ -11,8 +11,8 @@
 #include "api/etcd/long_answer.h"
 #include "api/etcd/lower.h"
 #include "api/etcd/request.h"
-#include "base/coding.h"
-#include "proto/etcd/rpc.pb.h"
+#include "foundation/base/coding.h"
+#include "foundation/proto/etcd/rpc.pb.h"
 
 namespace witan::api::etcd {
 namespace {

@@ -7,7 +7,7 @@
 #include <fmt/format.h>
 
 #include "api/etcd/testing/test_api.h"
-#include "proto/etcd/rpc.pb.h"
+#include "foundation/proto/etcd/rpc.pb.h"
 
 namespace witan::api::etcd::kv_test {
 

@@ -11,8 +11,8 @@
 
 #include <absl/container/flat_hash_map.h>
 
-#include "wire/grpc_server.h"
-#include "wire/limits.h"
+#include "foundation/wire/grpc_server.h"
+#include "foundation/wire/limits.h"
 
 namespace witan::api::etcd {
 

@@ -5,7 +5,7 @@
 
 #include "api/etcd/handlers.h"
 #include "api/etcd/reserve.h"
-#include "proto/etcd/rpc.pb.h"
+#include "foundation/proto/etcd/rpc.pb.h"
 
 namespace witan::api::etcd {
 namespace {

@@ -1,11 +1,11 @@
 // v3lockpb.Lock. In etcd: server/etcdserver/api/v3lock/lock.go on top of client/v3/concurrency/mutex.go.
 #include <string>
 
-#include "api/common/member_keys.h"
 #include "api/etcd/handlers.h"
 #include "api/etcd/lower.h"
 #include "api/etcd/queue_call.h"
-#include "proto/etcd/lock.pb.h"
+#include "core/serving/member_keys.h"
+#include "foundation/proto/etcd/lock.pb.h"
 
 namespace witan::api::etcd {
 namespace {

@@ -4,7 +4,7 @@
 
 #include "api/etcd/encode.h"
 #include "api/etcd/service.h"
-#include "store/command.h"
+#include "core/store/command.h"
 
 namespace witan::api::etcd {
 

@@ -1,5 +1,5 @@
 #include "api/etcd/lower.h"
-#include "api/common/member_keys.h"
+#include "core/serving/member_keys.h"
 
 #include <algorithm>
 #include <limits>

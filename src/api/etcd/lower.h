@@ -9,7 +9,7 @@
 #include "api/etcd/encode.h"
 #include "api/etcd/errors.h"
 #include "api/etcd/request.h"
-#include "store/command.h"
+#include "core/store/command.h"
 
 namespace witan::api::etcd {
 

@@ -5,7 +5,7 @@
 #include <fmt/format.h>
 
 #include "api/etcd/handlers.h"
-#include "proto/etcd/rpc.pb.h"
+#include "foundation/proto/etcd/rpc.pb.h"
 
 namespace witan::api::etcd {
 namespace {

@@ -5,10 +5,10 @@
 #include <cstdint>
 #include <string>
 
-#include "api/common/access/options.h"
-#include "api/common/answer_memory.h"
-#include "api/common/pages.h"
-#include "base/time.h"
+#include "core/serving/access/options.h"
+#include "core/serving/answer_memory.h"
+#include "core/serving/pages.h"
+#include "foundation/base/time.h"
 
 namespace witan::env {
 class Metrics;

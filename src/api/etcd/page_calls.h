@@ -6,10 +6,10 @@
 #include <map>
 #include <string_view>
 
-#include "api/common/pages.h"
 #include "api/etcd/service.h"
-#include "base/guard.h"
-#include "wire/grpc_server.h"
+#include "core/serving/pages.h"
+#include "foundation/base/guard.h"
+#include "foundation/wire/grpc_server.h"
 
 namespace witan::api::etcd {
 

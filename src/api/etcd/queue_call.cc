@@ -5,8 +5,8 @@
 
 #include <fmt/format.h>
 
-#include "api/common/member_keys.h"
-#include "base/planted.h"
+#include "core/serving/member_keys.h"
+#include "foundation/base/planted.h"
 
 namespace witan::api::etcd {
 

@@ -14,8 +14,8 @@
 #include "api/etcd/call.h"
 #include "api/etcd/service.h"
 #include "api/etcd/watch_hub.h"
-#include "base/function.h"
-#include "store/command.h"
+#include "core/store/command.h"
+#include "foundation/base/function.h"
 
 namespace witan::api::etcd {
 

@@ -5,8 +5,8 @@
 
 #include "api/etcd/queue_call.h"
 #include "api/etcd/testing/test_api.h"
-#include "proto/etcd/election.pb.h"
-#include "proto/etcd/lock.pb.h"
+#include "foundation/proto/etcd/election.pb.h"
+#include "foundation/proto/etcd/lock.pb.h"
 
 namespace witan::api::etcd {
 namespace {

@@ -1,8 +1,8 @@
 #include "api/etcd/request.h"
 
-#include "api/common/command_limits.h"
-#include "base/coding.h"
-#include "proto/etcd/rpc.pb.h"
+#include "core/serving/command_limits.h"
+#include "foundation/base/coding.h"
+#include "foundation/proto/etcd/rpc.pb.h"
 
 namespace witan::api::etcd {
 namespace {

@@ -3,8 +3,8 @@
 #include <string>
 #include <utility>
 
-#include "api/common/reserve.h"
-#include "base/coding.h"
+#include "core/serving/reserve.h"
+#include "foundation/base/coding.h"
 
 namespace witan::api::etcd {
 namespace {

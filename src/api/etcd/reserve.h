@@ -1,11 +1,11 @@
-// The field by which a request asks for the reserve (api/common/reserve.h). etcd does not have this field.
+// The field by which a request asks for the reserve (core/serving/reserve.h). etcd does not have this field.
 #pragma once
 
 #include <cstdint>
 #include <string_view>
 
 #include "api/etcd/service.h"
-#include "store/command.h"
+#include "core/store/command.h"
 
 namespace witan::api::etcd {
 

@@ -6,16 +6,16 @@
 #include <memory>
 #include <utility>
 
-#include "api/common/access/trial_rounds.h"
-#include "api/common/connection_table.h"
-#include "api/common/front_end.h"
 #include "api/etcd/connection.h"
 #include "api/etcd/options.h"
 #include "api/etcd/service.h"
-#include "base/log.h"
-#include "env/loop.h"
-#include "env/network.h"
-#include "node/client.h"
+#include "core/node/client.h"
+#include "core/serving/access/trial_rounds.h"
+#include "core/serving/connection_table.h"
+#include "core/serving/front_end.h"
+#include "foundation/base/log.h"
+#include "foundation/env/loop.h"
+#include "foundation/env/network.h"
 
 namespace witan::api::etcd {
 

@@ -8,11 +8,11 @@
 
 #include "api/etcd/server.h"
 #include "api/etcd/testing/test_api.h"
-#include "env/testing/fake_socket.h"
-#include "proto/etcd/election.pb.h"
-#include "proto/etcd/lock.pb.h"
-#include "proto/etcd/rpc.pb.h"
-#include "wire/grpc_client.h"
+#include "foundation/env/testing/fake_socket.h"
+#include "foundation/proto/etcd/election.pb.h"
+#include "foundation/proto/etcd/lock.pb.h"
+#include "foundation/proto/etcd/rpc.pb.h"
+#include "foundation/wire/grpc_client.h"
 
 namespace witan::api::etcd {
 namespace {

@@ -5,19 +5,19 @@
 #include <span>
 #include <string_view>
 
-#include "api/common/access/access_control.h"
 #include "api/etcd/call.h"
 #include "api/etcd/counts.h"
 #include "api/etcd/errors.h"
 #include "api/etcd/header.h"
 #include "api/etcd/options.h"
 #include "api/etcd/watch_hub.h"
-#include "base/guard.h"
-#include "base/log.h"
-#include "base/rng.h"
-#include "env/loop.h"
-#include "env/turns.h"
-#include "node/client.h"
+#include "core/node/client.h"
+#include "core/serving/access/access_control.h"
+#include "foundation/base/guard.h"
+#include "foundation/base/log.h"
+#include "foundation/base/rng.h"
+#include "foundation/env/loop.h"
+#include "foundation/env/turns.h"
 
 namespace google::protobuf {
 class MessageLite;

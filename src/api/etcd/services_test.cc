@@ -7,9 +7,9 @@
 #include "api/etcd/member_urls.h"
 #include "api/etcd/snapshot_padding.h"
 #include "api/etcd/testing/test_api.h"
-#include "base/digest.h"
-#include "proto/etcd/health.pb.h"
-#include "proto/etcd/rpc.pb.h"
+#include "foundation/base/digest.h"
+#include "foundation/proto/etcd/health.pb.h"
+#include "foundation/proto/etcd/rpc.pb.h"
 
 namespace witan::api::etcd {
 namespace {

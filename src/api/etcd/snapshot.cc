@@ -7,9 +7,9 @@
 
 #include "api/etcd/handlers.h"
 #include "api/etcd/snapshot_padding.h"
-#include "base/check.h"
-#include "base/digest.h"
-#include "proto/etcd/rpc.pb.h"
+#include "foundation/base/check.h"
+#include "foundation/base/digest.h"
+#include "foundation/proto/etcd/rpc.pb.h"
 
 namespace witan::api::etcd {
 namespace {

@@ -5,15 +5,15 @@
 #include <fmt/format.h>
 #include <google/protobuf/unknown_field_set.h>
 
-#include "api/common/access/trial_rounds.h"
 #include "api/etcd/callers.h"
 #include "api/etcd/handlers.h"
 #include "api/etcd/lower.h"
 #include "api/etcd/watch_stream.h"
-#include "base/coding.h"
-#include "base/planted.h"
-#include "proto/etcd/rpc.pb.h"
-#include "store/acl.h"
+#include "core/serving/access/trial_rounds.h"
+#include "core/store/acl.h"
+#include "foundation/base/coding.h"
+#include "foundation/base/planted.h"
+#include "foundation/proto/etcd/rpc.pb.h"
 
 namespace witan::api::etcd {
 namespace {

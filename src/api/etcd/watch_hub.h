@@ -1,8 +1,8 @@
 // The watch hub with the events of the etcd API, which are encoded once for all their watchers.
 #pragma once
 
-#include "api/common/watch_hub.h"
 #include "api/etcd/event.h"
+#include "core/serving/watch_hub.h"
 
 namespace witan::api::etcd {
 

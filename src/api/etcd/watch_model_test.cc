@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "api/etcd/testing/test_api.h"
-#include "base/rng.h"
-#include "proto/etcd/rpc.pb.h"
+#include "foundation/base/rng.h"
+#include "foundation/proto/etcd/rpc.pb.h"
 
 namespace witan::api::etcd {
 namespace {

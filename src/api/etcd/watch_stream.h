@@ -12,7 +12,7 @@
 #include "api/etcd/call.h"
 #include "api/etcd/service.h"
 #include "api/etcd/watch_hub.h"
-#include "env/timer.h"
+#include "foundation/env/timer.h"
 
 namespace etcdserverpb {
 class WatchCreateRequest;

@@ -5,7 +5,7 @@
 #include <vector>
 
 #include "api/etcd/testing/test_api.h"
-#include "proto/etcd/rpc.pb.h"
+#include "foundation/proto/etcd/rpc.pb.h"
 
 namespace witan::api::etcd {
 namespace {

@@ -11,13 +11,14 @@ witan_module(
           reply_stream.h request_codec.h testing/client_codec.h request_rules.h requests.h results.h root_znode.h
           server.h server_context.h testing/server_fixture.h statistics.h testing/test_client.h watch_restore.h
           watches.h
-  TESTS access_test.cc answer_queue_test.cc authentication_test.cc codes_test.cc config_updates_test.cc config_znode_test.cc
+  TESTS access_test.cc answer_queue_test.cc authentication_test.cc codes_test.cc config_updates_test.cc
+        config_znode_test.cc
         digest_md5_test.cc front_end_test.cc handshake_test.cc identities_test.cc ip_pattern_test.cc operators_test.cc
         path_test.cc reconfig_test.cc reply_codec_test.cc reply_stream_test.cc request_codec_test.cc
         testing/client_codec.cc request_rules_test.cc results_test.cc root_znode_test.cc sasl_test.cc server_test.cc
         testing/test_client.cc watch_restore_test.cc watches_test.cc
-  DEPS base env auth store wire api/common
-  TEST_DEPS env/testing
+  DEPS foundation/base foundation/env core/auth core/store foundation/wire core/serving
+  TEST_DEPS foundation/env/testing
   TEST_LIBS witan_fake_client
   LIBS absl::strings witan::json
   PUBLIC_LIBS absl::btree absl::flat_hash_map absl::flat_hash_set)

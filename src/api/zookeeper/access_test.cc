@@ -6,7 +6,7 @@
 #include <gtest/gtest.h>
 
 #include "api/zookeeper/testing/server_fixture.h"
-#include "auth/password.h"
+#include "core/auth/password.h"
 
 namespace witan::api::zookeeper::testing {
 namespace {

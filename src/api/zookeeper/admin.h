@@ -7,10 +7,10 @@
 #include <string_view>
 #include <utility>
 
-#include "api/common/http_server.h"
 #include "api/zookeeper/operators.h"
-#include "base/guard.h"
-#include "env/network.h"
+#include "core/serving/http_server.h"
+#include "foundation/base/guard.h"
+#include "foundation/env/network.h"
 
 namespace witan::api::zookeeper {
 

@@ -13,8 +13,8 @@
 #include "api/zookeeper/reply_codec.h"
 #include "api/zookeeper/results.h"
 #include "api/zookeeper/statistics.h"
-#include "base/chain.h"
-#include "base/time.h"
+#include "foundation/base/chain.h"
+#include "foundation/base/time.h"
 
 namespace witan::api::zookeeper {
 

@@ -10,8 +10,8 @@
 #include "api/zookeeper/identities.h"
 #include "api/zookeeper/options.h"
 #include "api/zookeeper/request_codec.h"
-#include "base/chain.h"
-#include "base/time.h"
+#include "foundation/base/chain.h"
+#include "foundation/base/time.h"
 
 namespace witan::api::zookeeper {
 

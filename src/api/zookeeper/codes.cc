@@ -1,7 +1,7 @@
 #include "api/zookeeper/codes.h"
 
-#include "node/member_change.h"
-#include "store/command.h"
+#include "core/node/member_change.h"
+#include "core/store/command.h"
 
 namespace witan::api::zookeeper {
 

@@ -4,7 +4,7 @@
 
 #include <utility>
 
-#include "store/command.h"
+#include "core/store/command.h"
 
 namespace witan::api::zookeeper {
 namespace {

@@ -4,8 +4,8 @@
 #include <variant>
 #include <vector>
 
-#include "store/acl.h"
-#include "store/path.h"
+#include "core/store/acl.h"
+#include "core/store/path.h"
 
 namespace witan::api::zookeeper {
 

@@ -6,8 +6,8 @@
 
 #include "api/zookeeper/config_znode.h"
 #include "api/zookeeper/watches.h"
-#include "base/blob.h"
-#include "node/client.h"
+#include "core/node/client.h"
+#include "foundation/base/blob.h"
 
 namespace witan::api::zookeeper {
 

@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "node/testing/fake_client.h"
-#include "store/path.h"
+#include "core/node/testing/fake_client.h"
+#include "core/store/path.h"
 
 namespace witan::api::zookeeper {
 namespace {

@@ -7,7 +7,7 @@
 
 #include <fmt/format.h>
 
-#include "env/network.h"
+#include "foundation/env/network.h"
 
 namespace witan::api::zookeeper {
 namespace {

@@ -15,10 +15,10 @@
 #include <span>
 #include <string>
 
-#include "base/blob.h"
-#include "base/time.h"
-#include "node/member_change.h"
-#include "store/command.h"
+#include "core/node/member_change.h"
+#include "core/store/command.h"
+#include "foundation/base/blob.h"
+#include "foundation/base/time.h"
 
 namespace witan::api::zookeeper {
 

@@ -4,8 +4,8 @@
 #include <utility>
 #include <variant>
 
-#include "api/common/access/trial_rounds.h"
-#include "store/feature_level.h"
+#include "core/serving/access/trial_rounds.h"
+#include "core/store/feature_level.h"
 
 namespace witan::api::zookeeper {
 namespace {

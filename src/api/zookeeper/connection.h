@@ -15,9 +15,9 @@
 #include "api/zookeeper/server_context.h"
 #include "api/zookeeper/statistics.h"
 #include "api/zookeeper/watches.h"
-#include "base/guard.h"
-#include "env/network.h"
-#include "wire/zookeeper_frames.h"
+#include "foundation/base/guard.h"
+#include "foundation/env/network.h"
+#include "foundation/wire/zookeeper_frames.h"
 
 namespace witan::api::zookeeper {
 

@@ -11,7 +11,7 @@
 #include <fmt/ranges.h>
 
 #include "api/zookeeper/path.h"
-#include "base/digest.h"
+#include "foundation/base/digest.h"
 
 namespace witan::api::zookeeper {
 namespace {

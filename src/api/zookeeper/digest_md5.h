@@ -11,7 +11,7 @@
 #include <string_view>
 #include <vector>
 
-#include "base/time.h"
+#include "foundation/base/time.h"
 
 namespace witan::api::zookeeper {
 

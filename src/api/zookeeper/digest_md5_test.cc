@@ -8,7 +8,7 @@
 #include <gtest/gtest.h>
 
 #include "api/zookeeper/testing/digest_client.h"
-#include "base/rng.h"
+#include "foundation/base/rng.h"
 
 namespace witan::api::zookeeper {
 namespace {

@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "base/function.h"
+#include "foundation/base/function.h"
 
 namespace witan::api::zookeeper {
 

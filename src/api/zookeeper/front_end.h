@@ -4,14 +4,14 @@
 
 #include <memory>
 
-#include "api/common/front_end.h"
 #include "api/zookeeper/admin.h"
 #include "api/zookeeper/four_letter_commands.h"
 #include "api/zookeeper/operators.h"
 #include "api/zookeeper/options.h"
 #include "api/zookeeper/server.h"
-#include "base/log.h"
-#include "env/connection_counts.h"
+#include "core/serving/front_end.h"
+#include "foundation/base/log.h"
+#include "foundation/env/connection_counts.h"
 
 namespace witan::api::zookeeper {
 

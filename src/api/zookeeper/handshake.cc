@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <string>
 
-#include "auth/signing.h"
+#include "core/auth/signing.h"
 
 namespace witan::api::zookeeper {
 namespace {

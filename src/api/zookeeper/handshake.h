@@ -10,9 +10,9 @@
 
 #include "api/zookeeper/reply_codec.h"
 #include "api/zookeeper/request_codec.h"
-#include "node/outcome.h"
-#include "store/command.h"
-#include "store/types.h"
+#include "core/node/outcome.h"
+#include "core/store/command.h"
+#include "core/store/types.h"
 
 namespace witan::api::zookeeper {
 

@@ -10,8 +10,8 @@
 #include "api/zookeeper/digest_md5.h"
 #include "api/zookeeper/ip_pattern.h"
 #include "api/zookeeper/path.h"
-#include "base/digest.h"
-#include "store/acl.h"
+#include "core/store/acl.h"
+#include "foundation/base/digest.h"
 
 namespace witan::api::zookeeper {
 namespace {

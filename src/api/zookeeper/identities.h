@@ -10,12 +10,12 @@
 #include <string_view>
 #include <vector>
 
-#include "api/common/access/access_control.h"
-#include "api/common/access/early_login.h"
 #include "api/zookeeper/reply_codec.h"
 #include "api/zookeeper/request_codec.h"
-#include "env/network.h"
-#include "store/acl.h"
+#include "core/serving/access/access_control.h"
+#include "core/serving/access/early_login.h"
+#include "core/store/acl.h"
+#include "foundation/env/network.h"
 
 namespace witan::api::zookeeper {
 
@@ -55,7 +55,7 @@ class Identities {
   // Converts an ACL to the store's format. Entries of the scheme "auth" are replaced by the connection's identities.
   // Their bytes are subtracted from `room`. Nullopt: INVALIDACL, also if `room` is too small.
   std::optional<std::string> lower_acl(const AclList& acl, size_t& room) const;
-  // Whether the client may read a znode with this ACL (store/acl.h).
+  // Whether the client may read a znode with this ACL (core/store/acl.h).
   bool may_read(std::string_view acl) const;
   // The same, and whether the client has the right to see this part of the znode.
   bool may_see(std::string_view path, store::ZnodePart part, std::string_view acl) const;

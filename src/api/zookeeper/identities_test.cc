@@ -6,7 +6,7 @@
 #include <string>
 #include <string_view>
 
-#include "store/acl.h"
+#include "core/store/acl.h"
 
 namespace witan::api::zookeeper {
 namespace {

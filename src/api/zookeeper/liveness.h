@@ -10,11 +10,11 @@
 #include <cstdint>
 #include <vector>
 
-#include "base/guard.h"
-#include "base/time.h"
-#include "env/loop.h"
-#include "node/client.h"
-#include "store/types.h"
+#include "core/node/client.h"
+#include "core/store/types.h"
+#include "foundation/base/guard.h"
+#include "foundation/base/time.h"
+#include "foundation/env/loop.h"
 
 namespace witan::api::zookeeper {
 

@@ -4,10 +4,10 @@
 #include <utility>
 #include <variant>
 
-#include "api/common/member_keys.h"
 #include "api/zookeeper/codes.h"
 #include "api/zookeeper/path.h"
-#include "store/acl.h"
+#include "core/serving/member_keys.h"
+#include "core/store/acl.h"
 
 namespace witan::api::zookeeper {
 namespace {

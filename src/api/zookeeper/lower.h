@@ -10,7 +10,7 @@
 #include "api/zookeeper/identities.h"
 #include "api/zookeeper/path.h"
 #include "api/zookeeper/request_codec.h"
-#include "store/command.h"
+#include "core/store/command.h"
 
 namespace witan::api::zookeeper {
 

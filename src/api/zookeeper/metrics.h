@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "api/zookeeper/operators.h"
-#include "env/metrics.h"
+#include "foundation/env/metrics.h"
 
 namespace witan::api::zookeeper {
 

@@ -11,13 +11,13 @@
 #include "api/zookeeper/options.h"
 #include "api/zookeeper/server.h"
 #include "api/zookeeper/statistics.h"
-#include "base/function.h"
-#include "base/guard.h"
-#include "base/time.h"
-#include "env/loop.h"
-#include "env/machine.h"
-#include "env/metrics.h"
-#include "node/client.h"
+#include "core/node/client.h"
+#include "foundation/base/function.h"
+#include "foundation/base/guard.h"
+#include "foundation/base/time.h"
+#include "foundation/env/loop.h"
+#include "foundation/env/machine.h"
+#include "foundation/env/metrics.h"
 
 namespace witan::api::zookeeper {
 

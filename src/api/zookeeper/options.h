@@ -7,11 +7,11 @@
 #include <memory>
 #include <string>
 
-#include "api/common/access/options.h"
-#include "api/common/answer_memory.h"
 #include "api/zookeeper/digest_md5.h"
-#include "base/time.h"
-#include "wire/zookeeper_frames.h"
+#include "core/serving/access/options.h"
+#include "core/serving/answer_memory.h"
+#include "foundation/base/time.h"
+#include "foundation/wire/zookeeper_frames.h"
 
 namespace witan::api::zookeeper {
 

@@ -2,7 +2,7 @@
 
 #include <fmt/format.h>
 
-#include "store/path.h"
+#include "core/store/path.h"
 
 namespace witan::api::zookeeper {
 namespace {

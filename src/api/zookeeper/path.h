@@ -10,8 +10,8 @@
 namespace witan::api::zookeeper {
 
 // Whether a znode can have this path. The path must be absolute, without empty, "." or ".." components, without a slash
-// at the end (except "/" itself), without the characters that ZooKeeper rejects, and within the limits of store/path.h.
-// Invalid UTF-8 is rejected, too: ZooKeeper decodes it as U+FFFD, which it rejects in a path.
+// at the end (except "/" itself), without the characters that ZooKeeper rejects, and within the limits of
+// core/store/path.h. Invalid UTF-8 is rejected, too: ZooKeeper decodes it as U+FFFD, which it rejects in a path.
 bool is_legal_path(std::string_view path);
 
 // Returns the text before the last slash: "/a/b/" -> "/a/b". Create and delete look up the parent before they check the

@@ -12,9 +12,9 @@
 
 #include <fmt/format.h>
 
-#include "base/result.h"
-#include "store/acl.h"
-#include "store/path.h"
+#include "core/store/acl.h"
+#include "core/store/path.h"
+#include "foundation/base/result.h"
 
 namespace witan::api::zookeeper {
 namespace {

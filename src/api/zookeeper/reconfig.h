@@ -10,11 +10,11 @@
 #include "api/zookeeper/codes.h"
 #include "api/zookeeper/identities.h"
 #include "api/zookeeper/request_codec.h"
-#include "base/function.h"
-#include "base/log.h"
-#include "node/client.h"
-#include "store/command.h"
-#include "store/types.h"
+#include "core/node/client.h"
+#include "core/store/command.h"
+#include "core/store/types.h"
+#include "foundation/base/function.h"
+#include "foundation/base/log.h"
 
 namespace witan::api::zookeeper {
 

@@ -1,7 +1,7 @@
 #include "api/zookeeper/reply_codec.h"
 
-#include "base/check.h"
-#include "wire/jute.h"
+#include "foundation/base/check.h"
+#include "foundation/wire/jute.h"
 
 namespace witan::api::zookeeper {
 namespace {

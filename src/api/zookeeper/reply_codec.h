@@ -11,8 +11,8 @@
 
 #include "api/zookeeper/codes.h"
 #include "api/zookeeper/request_codec.h"
-#include "base/blob.h"
-#include "base/chain.h"
+#include "foundation/base/blob.h"
+#include "foundation/base/chain.h"
 
 namespace witan::api::zookeeper {
 

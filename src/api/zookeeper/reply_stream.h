@@ -13,8 +13,8 @@
 #include "api/zookeeper/results.h"
 #include "api/zookeeper/server_context.h"
 #include "api/zookeeper/statistics.h"
-#include "base/chain.h"
-#include "env/network.h"
+#include "foundation/base/chain.h"
+#include "foundation/env/network.h"
 
 namespace witan::api::zookeeper {
 

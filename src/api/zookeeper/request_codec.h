@@ -11,7 +11,7 @@
 #include <variant>
 
 #include "api/zookeeper/codes.h"
-#include "wire/jute.h"
+#include "foundation/wire/jute.h"
 
 namespace witan::api::zookeeper {
 

@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "api/zookeeper/testing/client_codec.h"
-#include "base/rng.h"
+#include "foundation/base/rng.h"
 
 namespace witan::api::zookeeper {
 namespace {

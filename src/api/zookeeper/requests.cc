@@ -8,13 +8,13 @@
 #include <variant>
 #include <vector>
 
-#include "api/common/command_limits.h"
 #include "api/zookeeper/lower.h"
 #include "api/zookeeper/path.h"
 #include "api/zookeeper/reconfig.h"
 #include "api/zookeeper/request_rules.h"
-#include "base/planted.h"
-#include "store/path.h"
+#include "core/serving/command_limits.h"
+#include "core/store/path.h"
+#include "foundation/base/planted.h"
 
 namespace witan::api::zookeeper {
 namespace {

@@ -12,11 +12,11 @@
 #include "api/zookeeper/request_codec.h"
 #include "api/zookeeper/server_context.h"
 #include "api/zookeeper/watch_restore.h"
-#include "base/guard.h"
-#include "env/loop.h"
-#include "env/timer.h"
-#include "node/client.h"
-#include "wire/limits.h"
+#include "core/node/client.h"
+#include "foundation/base/guard.h"
+#include "foundation/env/loop.h"
+#include "foundation/env/timer.h"
+#include "foundation/wire/limits.h"
 
 namespace witan::api::zookeeper {
 

@@ -11,8 +11,8 @@
 #include "api/zookeeper/path.h"
 #include "api/zookeeper/reply_codec.h"
 #include "api/zookeeper/request_codec.h"
-#include "base/chain.h"
-#include "store/command.h"
+#include "core/store/command.h"
+#include "foundation/base/chain.h"
 
 namespace witan::api::zookeeper {
 

@@ -4,7 +4,7 @@
 #include <utility>
 #include <variant>
 
-#include "store/acl.h"
+#include "core/store/acl.h"
 
 namespace witan::api::zookeeper {
 

@@ -4,7 +4,7 @@
 #include <string>
 #include <utility>
 
-#include "node/client.h"
+#include "core/node/client.h"
 
 namespace witan::api::zookeeper {
 

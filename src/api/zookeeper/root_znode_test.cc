@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "node/testing/fake_client.h"
+#include "core/node/testing/fake_client.h"
 
 namespace witan::api::zookeeper {
 namespace {

@@ -5,7 +5,7 @@
 
 #include "api/zookeeper/ip_pattern.h"
 
-#include "api/common/request_metrics.h"
+#include "core/serving/request_metrics.h"
 
 namespace witan::api::zookeeper {
 

@@ -9,17 +9,17 @@
 
 #include <absl/container/flat_hash_map.h>
 
-#include "api/common/access/trial_rounds.h"
-#include "api/common/change_interest.h"
-#include "api/common/connection_table.h"
 #include "api/zookeeper/connection.h"
 #include "api/zookeeper/options.h"
 #include "api/zookeeper/server_context.h"
-#include "base/log.h"
-#include "env/connection_counts.h"
-#include "env/loop.h"
-#include "env/network.h"
-#include "node/client.h"
+#include "core/node/client.h"
+#include "core/serving/access/trial_rounds.h"
+#include "core/serving/change_interest.h"
+#include "core/serving/connection_table.h"
+#include "foundation/base/log.h"
+#include "foundation/env/connection_counts.h"
+#include "foundation/env/loop.h"
+#include "foundation/env/network.h"
 
 namespace witan::api::zookeeper {
 

@@ -3,7 +3,6 @@
 
 #include <cstdint>
 
-#include "api/common/access/access_control.h"
 #include "api/zookeeper/config_updates.h"
 #include "api/zookeeper/digest_md5.h"
 #include "api/zookeeper/four_letter_handler.h"
@@ -13,11 +12,12 @@
 #include "api/zookeeper/root_znode.h"
 #include "api/zookeeper/statistics.h"
 #include "api/zookeeper/watches.h"
-#include "base/log.h"
-#include "env/loop.h"
-#include "env/turns.h"
-#include "node/client.h"
-#include "store/types.h"
+#include "core/node/client.h"
+#include "core/serving/access/access_control.h"
+#include "core/store/types.h"
+#include "foundation/base/log.h"
+#include "foundation/env/loop.h"
+#include "foundation/env/turns.h"
 
 namespace witan::api::zookeeper {
 

@@ -8,9 +8,9 @@
 #include <vector>
 
 #include "api/zookeeper/codes.h"
-#include "base/time.h"
-#include "env/metrics.h"
-#include "store/types.h"
+#include "core/store/types.h"
+#include "foundation/base/time.h"
+#include "foundation/env/metrics.h"
 
 namespace witan::api::zookeeper {
 

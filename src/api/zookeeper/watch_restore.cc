@@ -2,9 +2,9 @@
 
 #include <optional>
 
-#include "base/planted.h"
-#include "store/path.h"
-#include "store/znode_events.h"
+#include "core/store/path.h"
+#include "core/store/znode_events.h"
+#include "foundation/base/planted.h"
 
 namespace witan::api::zookeeper {
 namespace {

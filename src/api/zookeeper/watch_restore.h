@@ -22,9 +22,9 @@
 #include "api/zookeeper/path.h"
 #include "api/zookeeper/request_codec.h"
 #include "api/zookeeper/watches.h"
-#include "node/client.h"
-#include "store/command.h"
-#include "store/types.h"
+#include "core/node/client.h"
+#include "core/store/command.h"
+#include "core/store/types.h"
 
 namespace witan::api::zookeeper {
 

@@ -14,7 +14,7 @@
 #include <fmt/format.h>
 
 #include "api/zookeeper/testing/server_fixture.h"
-#include "store/acl.h"
+#include "core/store/acl.h"
 
 namespace witan::api::zookeeper {
 namespace {

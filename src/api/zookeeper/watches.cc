@@ -4,8 +4,8 @@
 #include <bit>
 #include <utility>
 
-#include "store/path.h"
-#include "store/znode_events.h"
+#include "core/store/path.h"
+#include "core/store/znode_events.h"
 
 namespace witan::api::zookeeper {
 namespace {

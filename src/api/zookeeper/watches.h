@@ -14,10 +14,10 @@
 #include <absl/container/flat_hash_map.h>
 
 #include "api/zookeeper/codes.h"
-#include "base/blob.h"
-#include "base/chain.h"
-#include "store/acl.h"
-#include "store/types.h"
+#include "core/store/acl.h"
+#include "core/store/types.h"
+#include "foundation/base/blob.h"
+#include "foundation/base/chain.h"
 
 namespace witan::api::zookeeper {
 
@@ -42,7 +42,7 @@ struct WatchEvent {
   EventType type = EventType::NodeCreated;
   std::string_view path;  // the store's path
   store::Revision revision;
-  std::string_view acl;  // of the znode at `path` (store/acl.h)
+  std::string_view acl;  // of the znode at `path` (core/store/acl.h)
 };
 
 // The part of the znode that an event shows.

@@ -3,8 +3,8 @@
 #include <initializer_list>
 #include <string_view>
 
-#include "api/common/access/access_control.h"
 #include "api/consul/link/protocol.h"
+#include "core/serving/access/access_control.h"
 
 namespace witan::api::consul {
 namespace {

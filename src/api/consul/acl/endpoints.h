@@ -1,8 +1,8 @@
 // The endpoints behind acl_routes(). A reader is a function of the tables, and an editor is a plan of their change.
 #pragma once
 
-#include "api/common/access/access_control.h"
 #include "api/consul/reply.h"
+#include "core/serving/access/access_control.h"
 
 namespace witan::api::consul {
 

@@ -7,8 +7,8 @@
 #include "api/consul/acl/trial.h"
 #include "api/consul/link/protocol.h"
 #include "api/consul/member_client.h"
-#include "wire/dns.h"
-#include "wire/url.h"
+#include "foundation/wire/dns.h"
+#include "foundation/wire/url.h"
 
 namespace witan::api::consul {
 namespace {

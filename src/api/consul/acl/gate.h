@@ -6,10 +6,10 @@
 #include <string_view>
 #include <vector>
 
-#include "api/common/access/access_control.h"
 #include "api/consul/acl/remote_access.h"
 #include "api/consul/routes.h"
-#include "dns/resolver.h"
+#include "core/serving/access/access_control.h"
+#include "services/dns/resolver.h"
 
 namespace witan::api::consul {
 

@@ -8,8 +8,8 @@
 #include "api/consul/acl/guards.h"
 #include "api/consul/router.h"
 #include "api/consul/testing/test_member.h"
-#include "base/json.h"
-#include "store/acl.h"
+#include "core/store/acl.h"
+#include "foundation/base/json.h"
 
 namespace witan::api::consul {
 namespace {

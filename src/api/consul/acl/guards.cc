@@ -7,8 +7,8 @@
 
 #include "api/consul/connect/guards.h"
 #include "api/consul/members/failure.h"
-#include "base/check.h"
-#include "discovery/registration.h"
+#include "foundation/base/check.h"
+#include "services/discovery/registration.h"
 
 namespace witan::api::consul {
 

@@ -5,7 +5,7 @@
 
 #include "api/consul/acl/records.h"
 #include "api/consul/acl/rules.h"
-#include "base/json.h"
+#include "foundation/base/json.h"
 
 namespace witan::api::consul {
 namespace {

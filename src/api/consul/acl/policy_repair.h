@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "api/consul/context.h"
-#include "auth/tables.h"
-#include "env/timer.h"
+#include "core/auth/tables.h"
+#include "foundation/env/timer.h"
 
 namespace witan::api::consul {
 

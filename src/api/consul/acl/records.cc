@@ -7,8 +7,8 @@
 #include <absl/strings/escaping.h>
 #include <fmt/format.h>
 
-#include "base/digest.h"
-#include "base/json.h"
+#include "foundation/base/digest.h"
+#include "foundation/base/json.h"
 
 namespace witan::api::consul {
 namespace {

@@ -5,8 +5,8 @@
 #include <cstdint>
 #include <string>
 
-#include "base/function.h"
-#include "discovery/clearance.h"
+#include "foundation/base/function.h"
+#include "services/discovery/clearance.h"
 
 namespace witan::api::consul {
 

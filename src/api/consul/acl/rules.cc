@@ -9,9 +9,9 @@
 #include <absl/strings/ascii.h>
 #include <fmt/format.h>
 
-#include "base/json.h"
-#include "wire/hcl.h"
-#include "wire/json.h"
+#include "foundation/base/json.h"
+#include "foundation/wire/hcl.h"
+#include "foundation/wire/json.h"
 
 namespace witan::api::consul {
 namespace {

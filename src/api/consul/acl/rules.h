@@ -4,8 +4,8 @@
 #include <string_view>
 #include <vector>
 
-#include "auth/tables.h"
-#include "base/result.h"
+#include "core/auth/tables.h"
+#include "foundation/base/result.h"
 
 namespace witan::api::consul {
 

@@ -6,7 +6,7 @@
 #include <gtest/gtest.h>
 
 #include "api/consul/acl/policy_repair.h"
-#include "auth/rights.h"
+#include "core/auth/rights.h"
 
 namespace witan::api::consul {
 namespace {

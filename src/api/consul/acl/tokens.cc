@@ -7,7 +7,7 @@
 
 #include "api/consul/acl/guards.h"
 #include "api/consul/acl/records.h"
-#include "base/json.h"
+#include "foundation/base/json.h"
 
 namespace witan::api::consul {
 namespace {

@@ -5,7 +5,7 @@
 #include <string>
 
 #include "api/consul/acl/guards.h"
-#include "dns/resolver.h"
+#include "services/dns/resolver.h"
 
 namespace witan::api::consul {
 

@@ -10,7 +10,7 @@
 #include "api/consul/check_sealer.h"
 #include "api/consul/federation/forwarding.h"
 #include "api/consul/link/protocol.h"
-#include "base/printable.h"
+#include "foundation/base/printable.h"
 
 namespace witan::api::consul {
 namespace {

@@ -8,7 +8,7 @@
 
 #include "api/consul/connect/leaf_source.h"
 #include "api/consul/routes.h"
-#include "env/timer.h"
+#include "foundation/env/timer.h"
 
 namespace witan::api::consul {
 

@@ -3,8 +3,8 @@
 
 #include "api/consul/connect/guards.h"
 #include "api/consul/connect/stored_entries.h"
-#include "base/json.h"
-#include "discovery/proxies.h"
+#include "foundation/base/json.h"
+#include "services/discovery/proxies.h"
 
 namespace witan::api::consul {
 namespace {

@@ -3,8 +3,8 @@
 #include <gtest/gtest.h>
 
 #include "api/consul/testing/test_member.h"
-#include "mesh/config_entries.h"
-#include "wire/json.h"
+#include "foundation/wire/json.h"
+#include "services/mesh/config_entries.h"
 
 namespace witan::api::consul::testing {
 namespace {

@@ -5,7 +5,7 @@
 #include <fmt/format.h>
 
 #include "api/consul/connect/stored_entries.h"
-#include "base/printable.h"
+#include "foundation/base/printable.h"
 
 namespace witan::api::consul {
 namespace {

@@ -7,8 +7,8 @@
 #include "api/consul/acl/gate.h"
 #include "api/consul/connect/guards.h"
 #include "api/consul/connect/stored_entries.h"
-#include "base/json.h"
-#include "mesh/identity.h"
+#include "foundation/base/json.h"
+#include "services/mesh/identity.h"
 
 namespace witan::api::consul {
 namespace {

@@ -4,9 +4,9 @@
 #include <memory>
 #include <string>
 
-#include "base/function.h"
-#include "env/operation.h"
-#include "mesh/signer.h"
+#include "foundation/base/function.h"
+#include "foundation/env/operation.h"
+#include "services/mesh/signer.h"
 
 namespace witan::api::consul {
 

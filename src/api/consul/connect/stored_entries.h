@@ -6,7 +6,7 @@
 #include <vector>
 
 #include "api/consul/routes.h"
-#include "mesh/config_entries.h"
+#include "services/mesh/config_entries.h"
 
 namespace witan::api::consul {
 

@@ -8,9 +8,9 @@
 
 #include <fmt/format.h>
 
-#include "base/crc32c.h"
-#include "base/planted.h"
-#include "discovery/rows.h"
+#include "foundation/base/crc32c.h"
+#include "foundation/base/planted.h"
+#include "services/discovery/rows.h"
 
 namespace witan::api::consul {
 namespace {

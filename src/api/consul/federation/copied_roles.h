@@ -4,7 +4,7 @@
 
 #include <string_view>
 
-#include "auth/tables.h"
+#include "core/auth/tables.h"
 
 namespace witan::api::consul {
 

@@ -10,7 +10,7 @@
 #include "api/consul/link/protocol.h"
 #include "api/consul/members/leader.h"
 #include "api/consul/members/roster.h"
-#include "base/printable.h"
+#include "foundation/base/printable.h"
 
 namespace witan::api::consul {
 namespace {

@@ -17,7 +17,7 @@
 #include "api/consul/federation/greeting.h"
 #include "api/consul/federation/links.h"
 #include "api/consul/member_client.h"
-#include "env/timer.h"
+#include "foundation/env/timer.h"
 
 namespace witan::api::consul {
 

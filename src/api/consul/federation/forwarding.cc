@@ -7,7 +7,7 @@
 
 #include "api/consul/acl/gate.h"
 #include "api/consul/queries.h"
-#include "base/printable.h"
+#include "foundation/base/printable.h"
 
 namespace witan::api::consul {
 namespace {

@@ -2,8 +2,8 @@
 
 #include <fmt/format.h>
 
-#include "base/json.h"
-#include "wire/json.h"
+#include "foundation/base/json.h"
+#include "foundation/wire/json.h"
 
 namespace witan::api::consul {
 

@@ -6,8 +6,8 @@
 #include <string_view>
 #include <vector>
 
-#include "base/result.h"
-#include "env/address.h"
+#include "foundation/base/result.h"
+#include "foundation/env/address.h"
 
 namespace witan::api::consul {
 

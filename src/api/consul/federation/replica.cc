@@ -6,9 +6,9 @@
 #include <fmt/format.h>
 
 #include "api/consul/federation/copied_roles.h"
-#include "auth/judge.h"
-#include "mesh/config_entries.h"
-#include "mesh/roots.h"
+#include "core/auth/judge.h"
+#include "services/mesh/config_entries.h"
+#include "services/mesh/roots.h"
 
 namespace witan::api::consul {
 namespace {

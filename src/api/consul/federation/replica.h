@@ -6,7 +6,7 @@
 #include <string_view>
 
 #include "api/consul/reply.h"
-#include "auth/tables.h"
+#include "core/auth/tables.h"
 
 namespace witan::api::consul {
 

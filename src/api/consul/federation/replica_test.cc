@@ -2,7 +2,7 @@
 
 #include <gtest/gtest.h>
 
-#include "auth/judge.h"
+#include "core/auth/judge.h"
 
 namespace witan::api::consul {
 namespace {

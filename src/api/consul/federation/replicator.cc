@@ -12,8 +12,8 @@
 #include "api/consul/federation/replica.h"
 #include "api/consul/link/extract.h"
 #include "api/consul/link/protocol.h"
-#include "base/printable.h"
-#include "wire/consul_refusal.h"
+#include "foundation/base/printable.h"
+#include "foundation/wire/consul_refusal.h"
 
 namespace witan::api::consul {
 namespace {

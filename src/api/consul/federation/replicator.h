@@ -7,8 +7,8 @@
 #include <string>
 
 #include "api/consul/routes.h"
-#include "auth/tables.h"
-#include "env/timer.h"
+#include "core/auth/tables.h"
+#include "foundation/env/timer.h"
 
 namespace witan::api::consul {
 

@@ -9,9 +9,9 @@
 #include "api/consul/federation/forwarding.h"
 #include "api/consul/link/protocol.h"
 #include "api/consul/prepared/execution.h"
-#include "base/json.h"
-#include "dns/part.h"
-#include "wire/dns.h"
+#include "foundation/base/json.h"
+#include "foundation/wire/dns.h"
+#include "services/dns/part.h"
 
 namespace witan::api::consul {
 namespace {

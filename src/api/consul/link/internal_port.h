@@ -10,8 +10,8 @@
 #include <utility>
 #include <vector>
 
-#include "env/loop.h"
-#include "env/network.h"
+#include "foundation/env/loop.h"
+#include "foundation/env/network.h"
 
 namespace witan::api::consul {
 

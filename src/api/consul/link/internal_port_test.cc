@@ -3,8 +3,8 @@
 #include <gtest/gtest.h>
 
 #include "api/consul/member_client.h"
-#include "env/testing/fake_socket.h"
-#include "env/testing/test_loop.h"
+#include "foundation/env/testing/fake_socket.h"
+#include "foundation/env/testing/test_loop.h"
 
 namespace witan::api::consul {
 namespace {

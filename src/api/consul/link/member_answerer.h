@@ -9,9 +9,9 @@
 #include <vector>
 
 #include "api/consul/routes.h"
-#include "dns/part.h"
-#include "dns/server.h"
-#include "env/timer.h"
+#include "foundation/env/timer.h"
+#include "services/dns/part.h"
+#include "services/dns/server.h"
 
 namespace witan::api::consul {
 

@@ -5,8 +5,8 @@
 #include <string_view>
 #include <utility>
 
-#include "env/loop.h"
-#include "env/network.h"
+#include "foundation/env/loop.h"
+#include "foundation/env/network.h"
 
 namespace witan::api::consul {
 

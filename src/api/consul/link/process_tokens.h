@@ -4,7 +4,7 @@
 #include <string>
 #include <string_view>
 
-#include "discovery/options.h"
+#include "services/discovery/options.h"
 
 namespace witan::api::consul {
 

@@ -1,6 +1,6 @@
 #include "api/consul/link/protocol.h"
 
-#include "base/digest.h"
+#include "foundation/base/digest.h"
 
 namespace witan::api::consul {
 namespace {

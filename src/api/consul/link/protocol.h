@@ -6,8 +6,8 @@
 #include <string>
 #include <string_view>
 
-#include "base/time.h"
-#include "registry/records.h"
+#include "foundation/base/time.h"
+#include "services/registry/records.h"
 
 namespace witan::api::consul {
 

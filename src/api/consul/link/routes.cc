@@ -14,7 +14,7 @@
 #include "api/consul/connect/authority.h"
 #include "api/consul/link/extract.h"
 #include "api/consul/link/protocol.h"
-#include "base/json.h"
+#include "foundation/base/json.h"
 
 namespace witan::api::consul {
 namespace {

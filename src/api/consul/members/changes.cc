@@ -9,7 +9,7 @@
 
 #include "api/consul/members/leader.h"
 #include "api/consul/members/roster.h"
-#include "base/json.h"
+#include "foundation/base/json.h"
 
 namespace witan::api::consul {
 namespace {

@@ -5,7 +5,7 @@
 #include <optional>
 #include <vector>
 
-#include "node/client.h"
+#include "core/node/client.h"
 
 namespace witan::api::consul {
 

@@ -3,7 +3,7 @@
 
 #include <string_view>
 
-#include "discovery/view.h"
+#include "services/discovery/view.h"
 
 namespace witan::api::consul {
 

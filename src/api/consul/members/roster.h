@@ -12,7 +12,7 @@
 #include "api/consul/member_client.h"
 #include "api/consul/members/contacts.h"
 #include "api/consul/members/seat.h"
-#include "env/timer.h"
+#include "foundation/env/timer.h"
 
 namespace witan::api::consul {
 

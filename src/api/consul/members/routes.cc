@@ -9,8 +9,8 @@
 #include "api/consul/members/leader.h"
 #include "api/consul/members/roster.h"
 #include "api/consul/members/server_report.h"
-#include "base/json.h"
-#include "wire/json.h"
+#include "foundation/base/json.h"
+#include "foundation/wire/json.h"
 
 namespace witan::api::consul {
 namespace {

@@ -5,8 +5,8 @@
 #include <string>
 #include <vector>
 
-#include "env/address.h"
-#include "env/network.h"
+#include "foundation/env/address.h"
+#include "foundation/env/network.h"
 
 namespace witan::api::consul {
 

@@ -3,8 +3,8 @@
 #include <fmt/format.h>
 
 #include "api/consul/member_client.h"
-#include "wire/json.h"
-#include "wire/url.h"
+#include "foundation/wire/json.h"
+#include "foundation/wire/url.h"
 
 namespace witan::api::consul {
 namespace {

@@ -8,7 +8,7 @@
 #include <vector>
 
 #include "api/consul/members/seat.h"
-#include "base/result.h"
+#include "foundation/base/result.h"
 
 namespace witan::api::consul {
 

@@ -10,10 +10,10 @@
 #include <fmt/ranges.h>
 
 #include "api/consul/prepared/definition.h"
-#include "base/coding.h"
-#include "discovery/rows.h"
-#include "mesh/config_entries.h"
-#include "wire/json.h"
+#include "foundation/base/coding.h"
+#include "foundation/wire/json.h"
+#include "services/discovery/rows.h"
+#include "services/mesh/config_entries.h"
 
 namespace witan::api::consul {
 namespace {

@@ -8,10 +8,10 @@
 #include <utility>
 #include <vector>
 
-#include "base/digest.h"
-#include "base/result.h"
-#include "base/time.h"
-#include "wire/gzip.h"
+#include "foundation/base/digest.h"
+#include "foundation/base/result.h"
+#include "foundation/base/time.h"
+#include "foundation/wire/gzip.h"
 
 namespace witan::api::consul {
 

@@ -13,7 +13,7 @@
 #include <re2/re2.h>
 
 #include "api/consul/operators/endpoints.h"
-#include "base/json.h"
+#include "foundation/base/json.h"
 
 namespace witan::api::consul {
 namespace {

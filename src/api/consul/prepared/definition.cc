@@ -9,8 +9,8 @@
 #include <re2/re2.h>
 
 #include "api/consul/reply.h"
-#include "base/json.h"
-#include "wire/url.h"
+#include "foundation/base/json.h"
+#include "foundation/wire/url.h"
 
 namespace witan::api::consul {
 namespace {

@@ -13,7 +13,7 @@
 #include "api/consul/link/extract.h"
 #include "api/consul/link/protocol.h"
 #include "api/consul/prepared/definition.h"
-#include "dns/part.h"
+#include "services/dns/part.h"
 
 namespace witan::api::consul {
 namespace {

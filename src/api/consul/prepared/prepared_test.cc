@@ -5,7 +5,7 @@
 #include <gtest/gtest.h>
 
 #include "api/consul/testing/test_member.h"
-#include "wire/json.h"
+#include "foundation/wire/json.h"
 
 namespace witan::api::consul::testing {
 namespace {

@@ -8,7 +8,7 @@
 #include "api/consul/link/protocol.h"
 #include "api/consul/prepared/definition.h"
 #include "api/consul/prepared/execution.h"
-#include "base/json.h"
+#include "foundation/base/json.h"
 
 namespace witan::api::consul {
 namespace {

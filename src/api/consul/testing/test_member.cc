@@ -1,6 +1,6 @@
 #include "api/consul/testing/test_member.h"
 
-#include "wire/json.h"
+#include "foundation/wire/json.h"
 
 namespace witan::api::consul::testing {
 namespace {

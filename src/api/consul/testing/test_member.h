@@ -7,8 +7,8 @@
 #include <string_view>
 
 #include "api/consul/server.h"
-#include "env/testing/fake_socket.h"
-#include "node/testing/fake_client.h"
+#include "core/node/testing/fake_client.h"
+#include "foundation/env/testing/fake_socket.h"
 
 namespace witan::api::consul::testing {
 

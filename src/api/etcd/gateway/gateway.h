@@ -15,10 +15,10 @@
 #include "api/etcd/gateway/json_input.h"
 #include "api/etcd/gateway/json_mapping.h"
 #include "api/etcd/gateway/json_output.h"
-#include "base/function.h"
-#include "base/guard.h"
-#include "env/loop.h"
-#include "wire/grpc_server.h"
+#include "foundation/base/function.h"
+#include "foundation/base/guard.h"
+#include "foundation/env/loop.h"
+#include "foundation/wire/grpc_server.h"
 
 namespace witan::api::etcd {
 

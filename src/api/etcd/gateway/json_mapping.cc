@@ -7,8 +7,8 @@
 #include <google/protobuf/util/json_util.h>
 #include <google/protobuf/util/type_resolver_util.h>
 
-#include "base/check.h"
-#include "proto/etcd/rpc.pb.h"
+#include "foundation/base/check.h"
+#include "foundation/proto/etcd/rpc.pb.h"
 
 namespace witan::api::etcd {
 namespace {

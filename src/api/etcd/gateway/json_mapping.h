@@ -4,7 +4,7 @@
 #include <string>
 #include <string_view>
 
-#include "base/result.h"
+#include "foundation/base/result.h"
 
 namespace google::protobuf {
 class Descriptor;
@@ -21,7 +21,7 @@ struct RpcTypes {
   bool many_responses = false;
 };
 
-// Requires the gRPC path of a method of src/proto.
+// Requires the gRPC path of a method of src/foundation/proto.
 RpcTypes types_of_rpc(std::string_view path);
 
 // Ignores unknown fields. Error: Invalid, with the field and the reason.

@@ -5,7 +5,7 @@
 
 #include <google/protobuf/descriptor.h>
 
-#include "base/coding.h"
+#include "foundation/base/coding.h"
 
 namespace witan::api::etcd {
 namespace {

@@ -8,8 +8,8 @@
 #include <vector>
 
 #include "api/etcd/gateway/json_mapping.h"
-#include "base/chain.h"
-#include "base/result.h"
+#include "foundation/base/chain.h"
+#include "foundation/base/result.h"
 
 namespace witan::api::etcd {
 

@@ -10,7 +10,7 @@
 #include "api/etcd/gateway/json_output.h"
 #include "api/etcd/gateway/routes.h"
 #include "api/etcd/service.h"
-#include "base/rng.h"
+#include "foundation/base/rng.h"
 
 namespace witan::api::etcd::json_test {
 namespace {

@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "base/json.h"
+#include "foundation/base/json.h"
 
 namespace witan::api::etcd {
 namespace {

@@ -5,7 +5,7 @@
 
 #include <fmt/ranges.h>
 
-#include "base/check.h"
+#include "foundation/base/check.h"
 
 namespace witan::api::etcd::testing {
 

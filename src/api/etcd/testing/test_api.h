@@ -1,5 +1,5 @@
 // TestTransport and TestApi: run the handlers of this module without HTTP/2 and record their answers, for tests and the
-// fuzzer. node/testing/fake_client.h replaces the node.
+// fuzzer. core/node/testing/fake_client.h replaces the node.
 #pragma once
 
 #include <map>
@@ -12,7 +12,7 @@
 #include "api/etcd/call.h"
 #include "api/etcd/service.h"
 #include "api/etcd/watch_hub.h"
-#include "node/testing/fake_client.h"
+#include "core/node/testing/fake_client.h"
 
 namespace witan::api::etcd::testing {
 

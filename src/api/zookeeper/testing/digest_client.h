@@ -5,8 +5,8 @@
 #include <string>
 #include <string_view>
 
-#include "base/check.h"
-#include "base/digest.h"
+#include "foundation/base/check.h"
+#include "foundation/base/digest.h"
 
 namespace witan::api::zookeeper::testing {
 

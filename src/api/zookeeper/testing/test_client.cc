@@ -4,7 +4,7 @@
 
 #include <fmt/format.h>
 
-#include "wire/jute.h"
+#include "foundation/wire/jute.h"
 
 namespace witan::api::zookeeper::testing {
 namespace {

@@ -11,10 +11,10 @@
 
 #include "api/zookeeper/reply_codec.h"
 #include "api/zookeeper/server.h"
-#include "base/chain.h"
-#include "env/network.h"
-#include "env/testing/fake_socket.h"
-#include "node/testing/fake_client.h"
+#include "core/node/testing/fake_client.h"
+#include "foundation/base/chain.h"
+#include "foundation/env/network.h"
+#include "foundation/env/testing/fake_socket.h"
 
 namespace witan::api::zookeeper::testing {
 

@@ -1,0 +1,162 @@
+#include "api/agent/agent.h"
+
+#include <functional>
+#include <optional>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "api/agent/access.h"
+#include "api/agent/forwarder.h"
+#include "api/agent/local_store.h"
+#include "api/agent/lookups.h"
+#include "api/agent/presence.h"
+#include "api/agent/publisher.h"
+#include "api/agent/saved_state.h"
+#include "api/agent/saved_tokens.h"
+#include "api/consul/upstream.h"
+
+namespace witan::agent {
+namespace {
+
+using env::MetricKind;
+constexpr env::Metric kHasLeaderMetric{"witan_agent_has_leader", MetricKind::Gauge,
+                                       "1 if the agent uses a member that has a leader."};
+constexpr env::Metric kKeptMetric{"witan_agent_last_answers", MetricKind::Gauge, "Last known answers that are kept."};
+constexpr env::Metric kGivenMetric{"witan_agent_last_answers_given_total", MetricKind::Counter,
+                                   "HTTP requests that got a last known answer."};
+
+class ClientAgent final : public Agent, private api::consul::Upstream {
+ public:
+  ClientAgent(AgentOptions options, const AgentEnvironment& environment, std::unique_ptr<env::DirectoryLock> lock)
+      : options_(std::move(options)), loop_(environment.loop), log_(environment.parts.log),
+        rng_(options_.registry.seed), lock_(std::move(lock)),
+        directory_{loop_, environment.worker, environment.disk, options_.data_dir}, store_(loop_),
+        saved_(directory_, log_), answers_(directory_, log_), link_(
+                                                                  loop_, environment.network,
+                                                                  {.seeds = options_.endpoints,
+                                                                   .node = options_.registry.name,
+                                                                   .address = options_.registry.address,
+                                                                   .memory = options_.registry.answer_memory,
+                                                                   .seed = rng_.fork("link").next()},
+                                                                  [this] { presence_->report_soon(); }, log_),
+        access_(
+            directory_, {link_, answers_}, options_.registry, [this] { server_->review_access(); }, log_),
+        forwarder_(loop_, link_, answers_, access_, options_.registry.answer_memory),
+        lookups_(loop_, {link_, answers_, access_}, options_.registry, rng_.fork("dns")), dns_(loop_, lookups_) {}
+
+  Result<> start(api::consul::Server::Parts parts) {
+    Rng ids = rng_.fork("node id");
+    TRY(saved_.load(store_, options_.registry, ids));
+    TRY(access_.load());
+    if (options_.registry.acl.token_persistence) {
+      TRY(tokens_.load());
+      tokens_.apply_to(access_.settings());
+      parts.process.save_token = std::bind_front(&SavedTokens::save, &tokens_);
+    }
+    std::string& id = options_.registry.definitions.node_id;
+    if (id.empty()) id = saved_.node_id();
+    link_.learn(saved_.endpoints());
+    api::consul::Upstream& upstream = *this;
+    discovery::LiveView& live =
+        server_.emplace(loop_, store_, upstream, options_.registry, std::move(parts)).live_view();
+    saved_.follow(live);
+    publisher_.emplace(
+        loop_, Publisher::Parts{live, link_, access_}, [this] { return server_->is_configured(); }, log_);
+    presence_.emplace(Presence::Parts{loop_, live, link_, *publisher_, saved_, access_, signer_}, options_.peer_ports,
+                      log_);
+    return {};
+  }
+
+  void accept(std::unique_ptr<env::Connection> connection) override { server_->accept(std::move(connection)); }
+  void serve_dns(std::unique_ptr<env::DatagramSocket> socket) override { dns_.serve(std::move(socket)); }
+  void accept_dns(std::unique_ptr<env::Connection> connection) override { dns_.accept(std::move(connection)); }
+  void leave(Function<void(Result<>)> done) override { presence_->leave(std::move(done)); }
+
+  void reconfigure(const discovery::Definitions& definitions, Function<void(Result<>)> done) override {
+    discovery::Definitions with_id = definitions;
+    with_id.node_id = options_.registry.definitions.node_id;
+    access_.set_definitions(definitions);
+    server_->reconfigure(with_id, [this, done = std::move(done)](Result<> result) mutable {
+      presence_->report_soon();  // with the metadata of the node
+      result ? after_change(std::move(done)) : done(std::move(result));
+    });
+  }
+
+  void stop(Task done) override {
+    auto flush = [this, done = std::move(done)]() mutable {
+      saved_.flush([this, done = std::move(done)](const Result<>&) mutable {
+        answers_.flush([this, done = std::move(done)](const Result<>&) mutable {
+          access_.flush([done = std::move(done)](const Result<>&) mutable { done(); });
+        });
+      });
+    };
+    server_->stop([this, flush = std::move(flush)]() mutable { dns_.stop(std::move(flush)); });
+  }
+
+  void measure(env::MetricPage& page) override {
+    server_->measure(page);
+    dns_.measure(page);
+    page.add(kHasLeaderMetric, link_.has_leader() ? 1 : 0);
+    page.add(kKeptMetric, static_cast<double>(answers_.size()));
+    page.add(kGivenMetric, static_cast<double>(forwarder_.last_answers_given()));
+  }
+
+ private:
+  void forward(api::HttpServer& server, api::HttpKey key, const wire::Http1Request& http,
+               const api::consul::Routed& routed) override {
+    forwarder_.forward(server, key, http, routed);
+  }
+  api::consul::RemoteAccess& access() override { return access_; }
+  api::consul::LeafSource& leaf_source() override { return signer_; }
+  void end_wait(api::HttpKey key) override { forwarder_.end_wait(key); }
+  void end_all_waits() override { forwarder_.end_all_waits(); }
+  void cancel(api::HttpKey key) override { forwarder_.cancel(key); }
+
+  void after_change(Function<void(Result<>)> done) override {
+    publisher_->flush([this, done = std::move(done)]() mutable {
+      save([done = std::move(done)](Result<> saved) mutable {
+        if (!saved) saved.error().message.insert(0, "the change is made, but a restart of the agent would lose it: ");
+        done(std::move(saved));
+      });
+    });
+  }
+
+  void save(Function<void(Result<>)> done) {
+    access_.flush([this, done = std::move(done)](Result<> saved) mutable {
+      saved ? saved_.flush(std::move(done)) : done(std::move(saved));
+    });
+  }
+
+  AgentOptions options_;
+  env::Loop& loop_;
+  const Logger log_;
+  Rng rng_;
+  const std::unique_ptr<env::DirectoryLock> lock_;
+  const Directory directory_;
+  LocalStore store_;
+  SavedState saved_;
+  SavedTokens tokens_{directory_, log_};
+  LastAnswers answers_;
+  Link link_;
+  MemberSigner signer_{link_};
+  Access access_;
+  Forwarder forwarder_;
+  Lookups lookups_;
+  dns::DnsServer dns_;
+  std::optional<api::consul::Server> server_;
+  std::optional<Publisher> publisher_;
+  std::optional<Presence> presence_;
+};
+
+}  // namespace
+
+Result<std::unique_ptr<Agent>> Agent::open(AgentOptions options, AgentEnvironment environment) {
+  TRY(environment.disk.make_directory(options.data_dir));
+  auto lock = TRY(environment.disk.lock(options.data_dir));
+  auto agent = std::make_unique<ClientAgent>(std::move(options), environment, std::move(lock));
+  TRY(agent->start(std::move(environment.parts)));
+  return agent;
+}
+
+}  // namespace witan::agent

@@ -1,0 +1,265 @@
+#include "api/agent/forwarder.h"
+
+#include <algorithm>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include <absl/strings/ascii.h>
+#include <fmt/format.h>
+
+#include "api/consul/queries.h"
+#include "foundation/env/timer.h"
+#include "foundation/wire/consul_refusal.h"
+#include "foundation/wire/json.h"
+
+namespace witan::agent {
+namespace {
+
+using api::consul::QueryOptions;
+
+// A stale read waits this long for a member that seems to be alive, before it gets the last known answer.
+constexpr Duration kStalePatience = seconds(1);
+constexpr Duration kLongestSnapshot = seconds(600);
+
+// Equal for requests with equal answers.
+std::string answer_key(const api::consul::Request& request, std::string_view token) {
+  std::string key = wire::url_encode(request.target.path, "/") + (request.format.pretty ? "?pretty" : "?");
+  auto parameters = request.target.parameters;
+  std::ranges::sort(parameters);
+  for (const auto& [name, value] : parameters) {
+    if (!api::consul::is_query_option(name))
+      key += fmt::format("&{}={}", wire::url_encode(name), wire::url_encode(value));
+  }
+  return key + token_suffix(token);
+}
+
+std::optional<Duration> cache_directive(std::string_view header, std::string_view name) {
+  const std::string lower = absl::AsciiStrToLower(std::string(header));
+  const size_t at = lower.find(name);
+  if (at == std::string::npos) return std::nullopt;
+  const std::string_view rest = std::string_view(lower).substr(at + name.size());
+  return wire::parse_duration(std::string(rest.substr(0, rest.find_first_of(", "))) + 's');
+}
+
+// The age above which the client prefers an error to the last known answer.
+Duration oldest_usable(const QueryOptions& options, std::string_view cache_control) {
+  if (options.max_stale > Duration::zero()) return options.max_stale;
+  const std::optional<Duration> max_age = cache_directive(cache_control, "max-age=");
+  if (!options.cached || !max_age) return Duration::max();
+  return std::max(*max_age, cache_directive(cache_control, "stale-if-error=").value_or(Duration::zero()));
+}
+
+int64_t index_of(const wire::Http1Answer& answer) {
+  return static_cast<int64_t>(api::consul::parse_number(answer.header("x-consul-index"), "").value_or(0));
+}
+
+}  // namespace
+
+struct Forwarder::Exchange {
+  Exchange(env::Loop& loop, api::HttpServer& from, api::HttpKey of) : server(from), key(of), timer(loop) {}
+
+  api::HttpServer& server;
+  const api::HttpKey key;
+  const api::consul::Route* route = nullptr;
+  std::string target;  // of a blocking query
+  std::string token;
+  Blob bytes;  // of any other request
+  bool reads = false;
+  node::Requester requester;  // only for a write
+  QueryOptions options;       // the defaults, unless the route is a blocking query
+  Instant wait_until;
+  std::string answer_key;  // empty: the request has no last known answer
+  bool keeps_answer = false;
+  std::optional<ReadRights> rights;  // when the request was sent; none: the answer must not be kept
+  bool judges_token = false;         // "ACL not found" refers to `token` in this datacenter
+  Duration oldest_usable{};
+  std::unique_ptr<env::Operation> request;
+  env::Timer timer;  // gives the last known answer, or withdraws a write
+};
+
+Forwarder::Forwarder(env::Loop& loop, Link& link, LastAnswers& answers, Access& access, api::AnswerMemory memory)
+    : loop_(loop), link_(link), answers_(answers), access_(access), memory_(std::move(memory)) {}
+
+Forwarder::~Forwarder() = default;
+
+// Answers are not compressed, so that all clients share one last answer.
+void Forwarder::forward(api::HttpServer& server, api::HttpKey key, const wire::Http1Request& http,
+                        const api::consul::Routed& routed) {
+  Exchange& exchange = *(exchanges_[key.connection] = std::make_unique<Exchange>(loop_, server, key));
+  exchange.route = routed.route;
+  exchange.requester = routed.request.author.requester;
+  exchange.token = access_.or_default(routed.request.credentials.token);
+  exchange.reads = http.method == "GET" || http.method == "HEAD";
+  exchange.wait_until = loop_.now();
+  const wire::Target& target = routed.request.target;
+  exchange.judges_token = !target.has("dc") && !target.has("datacenter") && !routed.route->dc_in_body &&
+                          !target.path.starts_with("/v1/query");
+  // The member reports invalid options.
+  if (const auto options = api::consul::parse_query_options(target); options && routed.route->scope) {
+    const std::string_view path = routed.route->path;
+    exchange.options = *options;
+    exchange.answer_key = answer_key(routed.request, exchange.token);
+    exchange.keeps_answer = options->stale() || path.starts_with("/v1/health/") || path.starts_with("/v1/catalog/") ||
+                            answers_.find(exchange.answer_key) != nullptr;
+    exchange.oldest_usable = oldest_usable(*options, http.header("cache-control"));
+  }
+  if (exchange.options.index > store::Revision(0)) {
+    exchange.target = http.target;
+    exchange.wait_until = loop_.now() + exchange.options.wait;
+  } else {
+    exchange.bytes = link_.encode(exchange.reads ? "GET" : http.method, http.target, http.body, exchange.token);
+  }
+  start(exchange);
+}
+
+// An answer is kept together with the rights of its token, so these rights are fetched first.
+void Forwarder::start(Exchange& exchange) {
+  exchange.request.reset();
+  if (!exchange.keeps_answer) return send(exchange);
+  access_.before_read(exchange.token, [this, key = exchange.key] {
+    Exchange* const waiting = find(key);
+    if (waiting != nullptr && !waiting->request) send(*waiting);
+  });
+  if (exchange.options.stale()) await_last_answer(exchange);
+}
+
+void Forwarder::send(Exchange& exchange) {
+  const api::consul::Route& route = *exchange.route;
+  const bool from_view =
+      (route.read != nullptr && route.scope == nullptr) || route.show != nullptr || route.wait != nullptr;
+  Link::Request request{.repeatable = exchange.reads || route.repeatable,
+                        .needs_leader = !exchange.options.stale() && !from_view,
+                        .wait = std::max(exchange.wait_until - loop_.now(), Duration::zero()),
+                        .requester = exchange.requester};
+  if (route.path == "/v1/snapshot") request.wait = kLongestSnapshot;
+  if (exchange.options.stale()) request.patience += request.wait;
+  // The first value of a parameter counts, and a wait of zero would mean the default.
+  request.bytes = [this, &exchange] {
+    if (!exchange.answer_key.empty()) exchange.rights = access_.read_rights(exchange.token);
+    if (exchange.target.empty()) return exchange.bytes;
+    const Duration left = std::max<Duration>(exchange.wait_until - loop_.now(), milliseconds(1));
+    std::string target = exchange.target;
+    return link_.encode("GET", target.insert(target.find('?') + 1, fmt::format("wait={}ns&", left.count())), {},
+                        exchange.token);
+  };
+  exchange.request =
+      link_.send(std::move(request), [this, &exchange](auto answer) { on_answer(exchange, std::move(answer)); });
+}
+
+// A blocked query gets an answer that it knows already only at the end of its wait, so that its client does not spin.
+void Forwarder::await_last_answer(Exchange& exchange) {
+  const LastAnswer* const known = usable_answer(exchange);
+  if (known == nullptr) return;
+  const Duration wait = std::max(exchange.wait_until - loop_.now(), Duration::zero());
+  if (link_.is_down() && (wait == Duration::zero() || known->index > exchange.options.index.value)) {
+    return give_last_answer(exchange, *known);
+  }
+  exchange.timer.start(wait + wait / 16 + kStalePatience, [this, &exchange] {
+    if (const LastAnswer* const last = usable_answer(exchange)) give_last_answer(exchange, *last);
+  });
+}
+
+const LastAnswer* Forwarder::usable_answer(const Exchange& exchange) {
+  const LastAnswer* const known = exchange.options.stale() ? answers_.find(exchange.answer_key) : nullptr;
+  if (known == nullptr || !access_.may_reuse(exchange.token, known->rights)) return nullptr;
+  return milliseconds(loop_.wall().ms - known->confirmed.ms) <= exchange.oldest_usable ? known : nullptr;
+}
+
+void Forwarder::on_answer(Exchange& exchange, Result<wire::Http1Answer> answer) {
+  if (!answer) {
+    if (const LastAnswer* const known = usable_answer(exchange)) return give_last_answer(exchange, *known);
+    return finish(exchange, answer.error().code == Code::Exhausted ? 429 : 500,
+                  fmt::format("Content-Type: {}\r\n", api::consul::kPlainText), Blob(answer.error().message));
+  }
+  // The member cannot reach another datacenter, or its leader.
+  const bool is_outage = answer->status == 500 || wire::is_unconfirmed_refusal(*answer);
+  const LastAnswer* const known = is_outage ? usable_answer(exchange) : nullptr;
+  if (known != nullptr && known->index > exchange.options.index.value) return give_last_answer(exchange, *known);
+  // A member that stops ends all waits.
+  const int64_t index = index_of(*answer);
+  if (answer->header("connection") == "close" && index == exchange.options.index.value &&
+      exchange.wait_until > loop_.now()) {
+    return start(exchange);
+  }
+  const Blob body(std::exchange(answer->body, {}));
+  if (wire::is_final_refusal(*answer)) on_refusal(exchange, body);
+  if (answer->status == 200 || answer->status == 404) keep(exchange, *answer, body);
+  finish(exchange, answer->status, api::consul::passed_headers(*answer), body);
+}
+
+void Forwarder::on_refusal(const Exchange& exchange, std::string_view reason) {
+  if (!exchange.answer_key.empty()) {
+    answers_.drop(exchange.answer_key);
+    // An older answer to the same request may still arrive on another connection.
+    for (const auto& [connection, other] : exchanges_) {
+      if (other->answer_key == exchange.answer_key) other->rights.reset();
+    }
+  }
+  if (exchange.judges_token && reason == discovery::kUnknownToken) return access_.revoke(exchange.token);
+  access_.recheck(exchange.token);
+}
+
+// An answer that cannot be kept still outdates the last one.
+void Forwarder::keep(const Exchange& exchange, const wire::Http1Answer& answer, const Blob& body) {
+  if (exchange.answer_key.empty()) return;
+  if (!exchange.keeps_answer && answers_.find(exchange.answer_key) == nullptr) return;
+  if (!exchange.rights || !access_.may_reuse(exchange.token, *exchange.rights))
+    return answers_.drop(exchange.answer_key);
+  answers_.put(exchange.answer_key,
+               {answer.status, index_of(answer), std::string(answer.header("content-type")), body, loop_.wall(),
+                *exchange.rights},
+               body.size() <= 2 ? LastAnswers::Worth::Empty : LastAnswers::Worth::Full);
+}
+
+// The index never falls below that of the request, because clients take a lower index for a restore.
+void Forwarder::give_last_answer(Exchange& exchange, const LastAnswer& answer) {
+  ++last_answers_given_;
+  const int64_t age_ms = std::max<int64_t>(loop_.wall().ms - answer.confirmed.ms, 0);
+  std::string headers = fmt::format(
+      "X-Consul-Index: {}\r\nX-Consul-Knownleader: false\r\nX-Consul-Lastcontact: {}\r\n"
+      "X-Consul-Effective-Consistency: stale\r\n",
+      std::max(answer.index, exchange.options.index.value), age_ms);
+  const bool denies = access_.mode() == api::consul::AccessMode::Deny;
+  headers += fmt::format("X-Consul-Default-Acl-Policy: {}\r\n", denies ? "deny" : "allow");
+  if (exchange.options.cached) headers += fmt::format("X-Cache: HIT\r\nAge: {}\r\n", age_ms / 1000);
+  if (!answer.content_type.empty()) headers += fmt::format("Content-Type: {}\r\n", answer.content_type);
+  finish(exchange, answer.status, std::move(headers), answer.body);
+}
+
+// The answer counts as memory until the client has read it.
+void Forwarder::finish(Exchange& exchange, unsigned status, std::string headers, Blob body) {
+  const auto encoded = std::make_shared<api::consul::Encoded>(memory_);
+  encoded->status = status;
+  encoded->memory.resize(body.size());
+  encoded->pieces.push_back(std::move(body));
+  const auto owned = exchanges_.extract(exchange.key.connection);
+  api::consul::send(exchange.server, exchange.key, encoded, std::move(headers));
+}
+
+Forwarder::Exchange* Forwarder::find(api::HttpKey key) {
+  const auto it = exchanges_.find(key.connection);
+  return it != exchanges_.end() && it->second->key == key ? it->second.get() : nullptr;
+}
+
+void Forwarder::end_wait(api::HttpKey key) {
+  Exchange* const exchange = find(key);
+  if (exchange == nullptr) return;
+  if (exchange->requester.may_have_left()) {
+    return exchange->timer.start(api::consul::time_to_withdraw(exchange->requester),
+                                 [this, exchange] { on_answer(*exchange, api::consul::withdrawn()); });
+  }
+  if (exchange->wait_until <= loop_.now()) return;
+  exchange->wait_until = loop_.now();
+  start(*exchange);
+}
+
+void Forwarder::end_all_waits() {
+  for (auto it = exchanges_.begin(); it != exchanges_.end();) end_wait((it++)->second->key);
+}
+
+void Forwarder::cancel(api::HttpKey key) {
+  if (find(key) != nullptr) exchanges_.erase(key.connection);
+}
+
+}  // namespace witan::agent

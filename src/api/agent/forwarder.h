@@ -1,0 +1,56 @@
+// Forwarder: passes the requests of Consul's API that need the cluster to a member, and its answers back.
+//
+// A stale or cached read gets its last known answer if no member answers. The last answers of KV entries, sessions and
+// events are kept only for such reads, because they reach the disk; those of the catalog are kept for all reads.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+
+#include "api/agent/access.h"
+#include "api/agent/last_answers.h"
+#include "api/agent/link.h"
+#include "api/consul/router.h"
+
+namespace witan::agent {
+
+class Forwarder {
+ public:
+  // All references must outlive the forwarder.
+  Forwarder(env::Loop& loop, Link& link, LastAnswers& answers, Access& access, api::AnswerMemory memory);
+  ~Forwarder();
+
+  // See api::consul::Upstream.
+  void forward(api::HttpServer& server, api::HttpKey key, const wire::Http1Request& http,
+               const api::consul::Routed& routed);
+  void end_wait(api::HttpKey key);
+  void end_all_waits();
+  void cancel(api::HttpKey key);
+
+  uint64_t last_answers_given() const { return last_answers_given_; }
+
+ private:
+  struct Exchange;
+
+  Exchange* find(api::HttpKey key);
+  void start(Exchange& exchange);
+  void send(Exchange& exchange);
+  void await_last_answer(Exchange& exchange);
+  void on_answer(Exchange& exchange, Result<wire::Http1Answer> answer);
+  void on_refusal(const Exchange& exchange, std::string_view reason);
+  void keep(const Exchange& exchange, const wire::Http1Answer& answer, const Blob& body);
+  const LastAnswer* usable_answer(const Exchange& exchange);
+  void give_last_answer(Exchange& exchange, const LastAnswer& answer);
+  void finish(Exchange& exchange, unsigned status, std::string headers, Blob body);
+
+  env::Loop& loop_;
+  Link& link_;
+  LastAnswers& answers_;
+  Access& access_;
+  const api::AnswerMemory memory_;
+  std::map<uint32_t, std::unique_ptr<Exchange>> exchanges_;  // by connection
+  uint64_t last_answers_given_ = 0;
+};
+
+}  // namespace witan::agent

@@ -1,0 +1,215 @@
+#include "api/agent/link.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "api/consul/link/protocol.h"
+#include "foundation/env/timer.h"
+#include "foundation/wire/consul_refusal.h"
+
+namespace witan::agent {
+namespace {
+
+constexpr Duration kDownAfter = milliseconds(500);  // a refused connection leads to the next member much sooner
+constexpr Duration kSlowAnswer = seconds(1);        // makes the member doubtful
+constexpr Duration kAnswerTimeout = seconds(10);    // above the time for which a member waits for a leader
+constexpr Duration kResendPause = milliseconds(100);
+constexpr Duration kWarningInterval = seconds(30);
+// After a rolling restart, most agents use the member that was restarted first. So they move from time to time.
+constexpr int64_t kSpreadEveryS = 600;
+constexpr size_t kMaxAddresses = 256;
+
+bool was_not_applied(const wire::Http1Answer& answer) { return !answer.header(api::consul::kNotAppliedHeader).empty(); }
+
+}  // namespace
+
+// A request is at a member, or waits for its next attempt.
+class Link::Pending final : public env::Operation {
+ public:
+  Pending(Link& link, Request request, Done done)
+      : link_(link), id_(++link.last_pending_), request_(std::move(request)), done_(std::move(done)),
+        created_(link.loop_.now()), timer_(link.loop_) {
+    link_.pending_.emplace(id_, this);
+    if (!try_to_send()) resend_in(kResendPause);
+  }
+  ~Pending() override { link_.pending_.erase(id_); }
+  Pending(const Pending&) = delete;
+  Pending& operator=(const Pending&) = delete;
+
+  // A write stays at its member, whose answer may still come.
+  void on_link_changed() {
+    if (!done_ || (call_ && (client_ == link_.member_ || !request_.repeatable))) return;
+    call_.reset();
+    resend_in(Duration::zero());
+  }
+
+ private:
+  bool can_send() const { return request_.needs_leader ? link_.has_leader_ : link_.member_ != nullptr; }
+
+  bool try_to_send() {
+    if (!can_send()) return false;
+    client_ = link_.member_;
+    // A member adds up to a sixteenth to the wait of a blocking query.
+    call_ = client_->call(request_.bytes(), request_.wait + request_.wait / 16 + kAnswerTimeout,
+                          [this](Result<wire::Http1Answer> answer) { on_answer(std::move(answer)); });
+    if (request_.wait == Duration::zero()) timer_.start(kSlowAnswer, [this] { link_.on_doubt_(); });
+    return true;
+  }
+
+  void on_answer(Result<wire::Http1Answer> answer) {
+    call_.reset();
+    if (answer ? !was_not_applied(*answer) : answer.error().code == Code::Exhausted) return finish(std::move(answer));
+    if (!answer && answer.error().code == Code::Unavailable && client_ == link_.member_) {
+      link_.lose(answer.error().message);
+    }
+    link_.on_doubt_();
+    problem_ = answer ? answer->body : answer.error().message;
+    if (answer || answer.error().code == Code::Unavailable || request_.repeatable) return resend_in(kResendPause);
+    finish(fail(Code::Unknown, "rpc error making call: the request may have been applied; " + problem_));
+  }
+
+  void resend_in(Duration pause) {
+    timer_.start(pause, [this] {
+      if (request_.requester.may_have_left()) return finish(fail(Code::Unavailable, "No cluster leader"));
+      const Instant now = link_.loop_.now();
+      const Instant stuck_since = std::max(created_, request_.needs_leader ? link_.leader_lost_at_ : link_.lost_at_);
+      if (!can_send() && now > stuck_since + request_.patience) {
+        return finish(fail(Code::Unavailable,
+                           link_.member_ ? "No cluster leader" : "No known Consul servers: " + link_.problem_));
+      }
+      if (!problem_.empty() && now > created_ + request_.wait + request_.patience) {
+        return finish(fail(Code::Unavailable, problem_));
+      }
+      if (!try_to_send()) resend_in(kResendPause);
+    });
+  }
+
+  // The callback may destroy this object.
+  void finish(Result<wire::Http1Answer> answer) {
+    timer_.cancel();
+    std::exchange(done_, nullptr)(std::move(answer));
+  }
+
+  Link& link_;
+  const uint64_t id_;
+  Request request_;
+  Done done_;  // null after the result
+  const Instant created_;
+  std::string problem_;  // of the last failed attempt
+  Client client_;        // of the last attempt
+  std::unique_ptr<env::Operation> call_;
+  env::Timer timer_;
+};
+
+Link::Link(env::Loop& loop, env::Network& network, Options options, Task on_doubt, Logger log)
+    : loop_(loop), network_(network), options_(std::move(options)),
+      headers_(api::consul::node_headers(options_.node, options_.address)), on_doubt_(std::move(on_doubt)),
+      log_(std::move(log)), rng_(options_.seed), addresses_(options_.seeds), next_(rng_.below(1 << 16)),
+      lost_at_(loop.now()), leader_lost_at_(loop.now()), warn_at_(loop.now() + seconds(2)) {}
+
+Link::~Link() = default;
+
+Blob Link::encode(std::string_view method, std::string_view target, std::string_view body,
+                  std::string_view token) const {
+  return Blob(api::consul::member_request(method, target, headers_ + api::consul::token_header(token), body));
+}
+
+std::unique_ptr<env::Operation> Link::send(Request request, Done done) {
+  return std::make_unique<Pending>(*this, std::move(request), std::move(done));
+}
+
+bool Link::is_down() const { return !member_ && loop_.now() >= lost_at_ + kDownAfter; }
+
+void Link::learn(const std::vector<env::Address>& members) {
+  addresses_ = options_.seeds;
+  for (const env::Address& address : members) {
+    if (addresses_.size() < kMaxAddresses && std::ranges::count(addresses_, address) == 0)
+      addresses_.push_back(address);
+  }
+}
+
+Link::Client Link::next_candidate() {
+  if (has_leader_) {
+    if (loop_.now() < spread_at_) return member_;
+    spread_at_ = loop_.now() + seconds(rng_.between(kSpreadEveryS / 2, kSpreadEveryS * 3 / 2));
+    next_ = rng_.below(addresses_.size());
+  }
+  const env::Address& address = addresses_[next_++ % addresses_.size()];
+  if (member_ && member_->address() == address) return member_;
+  return std::make_shared<api::consul::MemberClient>(loop_, network_, address, options_.memory);
+}
+
+void Link::probe(const Blob& report, Done done) {
+  probe_.reset();
+  probed_ = next_candidate();
+  probe_ = probed_->call(report, api::consul::kReportTimeout,
+                         [this, done = std::move(done)](Result<wire::Http1Answer> answer) mutable {
+                           probe_.reset();
+                           judge(std::exchange(probed_, nullptr), answer);
+                           done(std::move(answer));
+                         });
+}
+
+// A pause follows each round over all members.
+Duration Link::search_pause() {
+  if (failed_probes_ % addresses_.size() != 0 || failed_probes_ == 0) return Duration::zero();
+  return milliseconds(rng_.between(200, 500));
+}
+
+void Link::judge(const Client& client, const Result<wire::Http1Answer>& answer) {
+  // An agent without the right on its node still serves clients that have rights.
+  const bool accepted =
+      answer && (answer->status == 200 || answer->status == 403 || answer->status == 429 || answer->status == 500);
+  if (accepted && !was_not_applied(*answer) && !wire::is_unconfirmed_refusal(*answer)) {
+    failed_probes_ = refused_at_probe_ = 0;
+    return use(client, true);
+  }
+  ++failed_probes_;
+  if (accepted) {
+    if (!member_ || client == member_) use(client, false);
+    return;
+  }
+  const std::string reason =
+      answer ? fmt::format("{}: {}", client->address().text(), answer->body.substr(0, 300)) : answer.error().message;
+  if (client == member_) lose(reason);
+  if (member_) return;
+  // A refusal says more than the silence of another member.
+  if (answer) refused_at_probe_ = failed_probes_;
+  if (answer || refused_at_probe_ == 0 || failed_probes_ >= refused_at_probe_ + addresses_.size()) problem_ = reason;
+  if (loop_.now() < warn_at_ || failed_probes_ < addresses_.size()) return;
+  warn_at_ = loop_.now() + kWarningInterval;
+  log_.warn("no member takes this agent, so DNS and stale reads get the last known answers: {}", problem_);
+}
+
+void Link::use(Client client, bool has_leader) {
+  if (client == member_ && has_leader == has_leader_) return;
+  if (client != member_) {
+    ++generation_;
+    log_.info("using the member at {}", client->address().text());
+    spread_at_ = loop_.now() + seconds(rng_.between(kSpreadEveryS / 2, kSpreadEveryS * 3 / 2));
+  }
+  member_ = std::move(client);
+  set_leader(has_leader);
+  wake_pending();
+}
+
+void Link::lose(const std::string& reason) {
+  log_.info("lost the member at {}", reason);
+  problem_ = reason;
+  member_ = nullptr;
+  lost_at_ = loop_.now();
+  set_leader(false);
+  wake_pending();
+}
+
+void Link::set_leader(bool has_leader) {
+  if (std::exchange(has_leader_, has_leader) && !has_leader) leader_lost_at_ = loop_.now();
+}
+
+void Link::wake_pending() {
+  for (const auto& [id, pending] : pending_) pending->on_link_changed();
+}
+
+}  // namespace witan::agent

@@ -1,0 +1,107 @@
+// Link: the member that an agent uses, and the requests to it.
+//
+// The reports of the agent choose the member (probe()). Other requests wait while there is none, and move to the next
+// member if they may be sent again.
+#pragma once
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "api/consul/member_client.h"
+#include "core/node/requester.h"
+#include "foundation/base/log.h"
+#include "foundation/base/rng.h"
+
+namespace witan::agent {
+
+class Link {
+ public:
+  struct Options {
+    std::vector<env::Address> seeds;  // not empty
+    std::string node;                 // the name and the address of the agent
+    std::string address;
+    api::AnswerMemory memory;
+    uint64_t seed = 0;
+  };
+
+  struct Request {
+    Function<Blob()> bytes;    // from encode(), for each attempt
+    bool repeatable = false;   // may be sent again after an unknown outcome
+    bool needs_leader = true;  // false: a member without a leader can answer, too
+    Duration wait{};           // for which the member may rightly keep the request
+    // The request fails if no member takes it for this time. As in Consul, this outlasts an election.
+    Duration patience = seconds(7);
+    // The request is not sent after a pause if its client may have left (core P6).
+    node::Requester requester{};
+  };
+
+  // Errors: Unavailable, if the request was certainly not applied; Unknown; Exhausted, for a large answer.
+  using Done = api::consul::MemberClient::Done;
+
+  // `loop` and `network` must outlive the link, and the link must outlive its operations. `on_doubt` asks for a probe
+  // before the usual time.
+  Link(env::Loop& loop, env::Network& network, Options options, Task on_doubt, Logger log);
+  ~Link();
+
+  // Returns the bytes of a request of this agent.
+  Blob encode(std::string_view method, std::string_view target, std::string_view body = {},
+              std::string_view token = {}) const;
+  // `done` runs after this call has returned.
+  [[nodiscard]] std::unique_ptr<env::Operation> send(Request request, Done done);
+  // Sends a report to the present member if it has a leader, or else to the next member, which replaces the present
+  // one if its answer is better. One probe runs at a time; a new one drops the last one.
+  void probe(const Blob& report, Done done);
+  // The time to wait before the next probe while there is no leader.
+  Duration search_pause();
+  // Replaces the addresses that are tried besides the seeds.
+  void learn(const std::vector<env::Address>& members);
+
+  // True if the present member had a leader at the last probe.
+  bool has_leader() const { return has_leader_; }
+  // True if no member has answered for a while, so that a reader with a last known answer should not wait.
+  bool is_down() const;
+  // Empty without a member.
+  std::string member_host() const { return member_ ? member_->address().host : ""; }
+  // Counts the members that were used one after the other.
+  uint64_t generation() const { return generation_; }
+
+ private:
+  class Pending;
+  using Client = std::shared_ptr<api::consul::MemberClient>;
+
+  Client next_candidate();
+  void judge(const Client& client, const Result<wire::Http1Answer>& answer);
+  void use(Client client, bool has_leader);
+  void lose(const std::string& reason);
+  void set_leader(bool has_leader);
+  void wake_pending();
+
+  env::Loop& loop_;
+  env::Network& network_;
+  const Options options_;
+  const std::string headers_;
+  Task on_doubt_;
+  const Logger log_;
+  Rng rng_;
+  std::vector<env::Address> addresses_;  // the seeds, then the learned ones
+  size_t next_ = 0;                      // the next candidate is at this index, modulo the number of addresses
+  size_t failed_probes_ = 0;             // in a row
+  size_t refused_at_probe_ = 0;          // the value of `failed_probes_` after the last refusal
+  Client member_;                        // null: none answers
+  bool has_leader_ = false;              // requires `member_`
+  uint64_t generation_ = 0;
+  Instant lost_at_;  // when `member_` became null
+  Instant leader_lost_at_;
+  Instant spread_at_;  // when a probe tries another member although the present one is good
+  std::string problem_ = "no member has answered yet";
+  Instant warn_at_;  // the earliest time of the next warning
+  Client probed_;
+  std::unique_ptr<env::Operation> probe_;
+  std::map<uint64_t, Pending*> pending_;
+  uint64_t last_pending_ = 0;
+};
+
+}  // namespace witan::agent

@@ -1,0 +1,168 @@
+// Channel: gRPC calls of a client to a cluster, over one connection to one of its members. The channel connects when a
+// call needs a connection, and connects again after the connection broke.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "client/connection/rejections.h"
+#include "foundation/base/function.h"
+#include "foundation/base/guard.h"
+#include "foundation/base/result.h"
+#include "foundation/base/rng.h"
+#include "foundation/base/time.h"
+#include "foundation/env/address.h"
+#include "foundation/env/loop.h"
+#include "foundation/env/network.h"
+#include "foundation/wire/grpc.h"
+#include "foundation/wire/grpc_client.h"
+
+namespace witan::client {
+
+// The outcome of a call, as far as the client can know it.
+enum class RpcOutcome : uint8_t {
+  Answered,  // the server ended the call with a status
+  NotSent,   // there was no connection: certainly not executed
+  Lost,      // the connection broke or the timeout passed after the call was sent: perhaps executed
+};
+
+struct RpcResult {
+  RpcOutcome outcome = RpcOutcome::Lost;
+  wire::GrpcStatus status = wire::GrpcStatus::Unknown;  // set by the server; only if Answered
+  std::string error;                                    // the server's text for the status, or the reason of the client
+  std::string message;                                  // the last message of the server
+  bool rejected = false;  // NotSent, and TLS fails until a file or a setting changes (Rejections)
+
+  bool ok() const { return outcome == RpcOutcome::Answered && status == wire::GrpcStatus::Ok; }
+};
+
+// All calls and callbacks run on the loop. A callback never runs inside the call that started the operation, and must
+// not destroy the channel.
+class Channel : private env::ConnectionHandler {
+ public:
+  // `loop` and `network` must outlive the channel. `rng` chooses among the endpoints.
+  Channel(env::Loop& loop, env::Network& network, Rng rng);
+  // Closes the connection and drops pending callbacks.
+  ~Channel() override;
+  Channel(const Channel&) = delete;
+  Channel& operator=(const Channel&) = delete;
+
+  // How the channel chooses the endpoint of a connection.
+  enum class Choice : uint8_t {
+    Random,
+    InTurn,  // round robin
+  };
+  // Sets the addresses for the next connection; an existing connection stays. Must be called with at least one address
+  // before the first call.
+  void set_endpoints(std::vector<env::Address> endpoints, Choice choice = Choice::Random);
+  // Enables pings while a call is open. The channel pings a server that was silent for `span`, and closes the
+  // connection after another `span` of silence. The default 0 disables pings. Servers reject intervals below 5 s.
+  void set_keep_alive(Duration span) { keep_alive_ = span; }
+  // The address of the last connection or attempt. Its host is empty before the first one.
+  const env::Address& endpoint() const { return endpoint_; }
+  bool connected() const { return connection_ != nullptr; }
+
+  using Headers = wire::GrpcClientConnection::Headers;
+  // Sets headers that are added to all later calls and streams. Earlier calls keep their headers, also if unsent.
+  void set_common_headers(Headers headers) { common_headers_ = std::move(headers); }
+
+  // Sends a unary call. `done` runs once, after `timeout` at the latest. The server learns the deadline, and the call
+  // is cancelled at the deadline and never started afterwards.
+  void call(std::string path, std::string request, Duration timeout, Function<void(RpcResult)> done,
+            Headers headers = {});
+
+  // Opens a stream, which lives until the server ends it or the connection breaks. `on_end` runs once. `headers` are
+  // sent in addition to gRPC's.
+  using StreamKey = uint64_t;  // never 0, and never reused
+  StreamKey open(std::string path, Function<void(std::string_view)> on_message, Function<void(RpcResult)> on_end,
+                 Headers headers = {});
+  // Opens a stream on which the client sends only `request`.
+  StreamKey open_download(std::string path, std::string request, Function<void(std::string_view)> on_message,
+                          Function<void(RpcResult)> on_end);
+  // Sends a message on a stream. Has no effect if the stream has ended.
+  void send(StreamKey key, std::string message);
+  // Resets the stream. Its callbacks are not called afterwards.
+  void close(StreamKey key);
+
+  // Closes the current connection, so that the next call chooses an endpoint again. Repeated calls for the same
+  // connection have no further effect.
+  void reconnect();
+  // Closes the connection and never connects again. Later unary calls end as NotSent, after their timeout at the
+  // latest. Later streams never end, so their owner must close() them.
+  void shut_down();
+
+ private:
+  struct Call {
+    std::string path;
+    std::string request;              // of a unary call or a download
+    std::vector<std::string> queued;  // messages for a stream that is not started yet
+    Headers headers;
+    Instant deadline = Instant::never();  // of a unary call
+    bool unary = true;
+    bool download = false;
+    wire::StreamId stream{0};  // 0: not started
+    env::TimerId timer = 0;
+    Function<void(std::string_view)> on_message;
+    Function<void(RpcResult)> done;
+
+    bool started() const { return stream != wire::StreamId(0); }
+  };
+
+  StreamKey add(Call call);
+  void start(StreamKey key, Call& call);
+  void on_timeout(StreamKey key);
+  void end(StreamKey key, RpcResult result);
+  std::vector<StreamKey> keys() const;
+
+  void connect();
+  void on_connected(Result<std::unique_ptr<env::Connection>> connection);
+  void on_bytes(std::string_view bytes) override;
+  void on_closed(std::string_view reason) override;
+  // Called when the server violates HTTP/2 or gRPC, before the connection is closed.
+  virtual void on_protocol_error() {}
+  void deliver_all();
+  void deliver(StreamKey key);
+  void flush();
+  void watch_connection();
+  void check_connection();
+  bool server_is_leaving() const { return grpc_ != nullptr && grpc_->goaway_code() >= 0; }
+  void leave_with_server();
+  enum class Unsent : uint8_t { Retry, Fail };
+  void disconnect(Unsent unsent, const std::string& reason);
+  // Closes a connection on which TLS has failed, and ends all calls as NotSent.
+  void on_rejected(const std::string& reason);
+  // Drops the connection or the attempt to connect, without ending calls.
+  void drop_connection();
+
+  env::Loop& loop_;
+  env::Network& network_;
+  Rng rng_;
+  std::vector<env::Address> endpoints_;
+  Choice choice_ = Choice::Random;
+  size_t next_endpoint_ = 0;  // for Choice::InTurn
+  env::Address endpoint_;
+  Headers common_headers_;
+  std::unique_ptr<wire::GrpcClientConnection> grpc_;  // exists as long as connection_
+  std::unique_ptr<env::Connection> connection_;
+  bool connecting_ = false;
+  bool answered_ = false;  // the server has sent bytes on connection_
+  Rejections rejections_;
+  bool shut_down_ = false;
+  Duration keep_alive_{};
+  env::TimerId keep_alive_timer_ = 0;  // runs as long as the connection exists
+  Instant last_received_;              // when the server last sent bytes
+  bool pinged_ = false;                // a ping was sent after last_received_
+  uint64_t attempt_ = 0;  // number of the current attempt to connect; the results of earlier ones are ignored
+  std::map<StreamKey, Call> calls_;
+  std::map<wire::StreamId, StreamKey> started_;  // the calls that use the connection
+  StreamKey last_key_ = 0;
+  Guard guard_;
+};
+
+}  // namespace witan::client

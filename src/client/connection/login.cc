@@ -1,0 +1,115 @@
+#include "client/connection/login.h"
+
+#include <algorithm>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "client/connection/api.h"
+#include "client/connection/messages.h"
+
+namespace witan::client {
+namespace {
+
+constexpr Duration kLoginTimeout = seconds(5);  // a server needs a tenth of a second to check a password
+
+// Texts of etcd 3.7.1 (api/v3rpc/rpctypes/error.go).
+constexpr std::string_view kNotEnabled = "etcdserver: authentication is not enabled";
+constexpr std::string_view kNoPassword = "auth: authentication failed, password was given for no password user";
+constexpr std::string_view kWrongPassword = "etcdserver: authentication failed, invalid user ID or password";
+constexpr std::string_view kDenied = "etcdserver: permission denied";
+constexpr std::string_view kRefusals[] = {
+    "etcdserver: invalid auth token",
+    "etcdserver: revision of auth store is old",
+    "etcdserver: user name is empty",
+    "auth: revision in header is old",  // older versions of etcd do not translate this error
+    "witan: access control was switched on; open the stream again with credentials",
+};
+
+}  // namespace
+
+Login::Login(env::Loop& loop, Channel& channel, User user) : loop_(loop), channel_(channel), user_(std::move(user)) {}
+
+void Login::wait(Duration timeout, Function<void(Result<>)> done) {
+  const uint64_t wait = ++last_wait_;
+  waits_.emplace(wait, std::move(done));
+  loop_.call_at(loop_.now() + timeout, guard_.wrap([this, wait] {
+    end_wait(wait, Error{Code::Unavailable, "no server has checked the password in time"});
+  }));
+  ask();
+}
+
+void Login::ask() {
+  if (asking_) return;
+  asking_ = true;
+  Channel::Headers headers;
+  if (needs_leader_) headers.emplace_back("hasleader", "true");
+  channel_.call("/etcdserverpb.Auth/Authenticate",
+                encode(AuthenticateRequest{.name = user_.name, .password = user_.password}), kLoginTimeout,
+                guard_.wrap([this](const RpcResult& result) { on_answer(result); }), std::move(headers));
+}
+
+void Login::on_answer(const RpcResult& result) {
+  asking_ = false;
+  // A member without a leader checks passwords, too, but may lack the user or the latest password. The rejection is
+  // final only if a member with a leader repeats the rejection.
+  if (result.error == kWrongPassword && !needs_leader_) {
+    needs_leader_ = true;
+    return ask();
+  }
+  AuthenticateResponse response;
+  has_token_ = result.ok() && decode(result.message, response) && !response.token.empty();
+  if (has_token_) channel_.set_common_headers({{"token", response.token}});
+  ready_ = has_token_ || result.error == kNotEnabled;
+  Result<> outcome;
+  if (ready_) {
+    ++token_;
+    needs_leader_ = false;
+  } else {
+    outcome = failure_of(result);
+  }
+  std::vector<uint64_t> waits;
+  for (const auto& [wait, done] : waits_) waits.push_back(wait);
+  for (const uint64_t wait : waits) end_wait(wait, outcome);
+}
+
+Error Login::failure_of(const RpcResult& result) const {
+  if (result.ok()) return {Code::Unavailable, "the server sent an invalid response"};
+  if (result.error == kWrongPassword || result.error == kNoPassword) {
+    return {Code::Invalid, fmt::format("{}: check that the user {} exists, and connect with its present password",
+                                       result.error, user_.name)};
+  }
+  Error error = error_of(result);
+  // The waiting requests were certainly not executed. Exhausted: too many clients log in at once.
+  if (error.code == Code::Unknown || error.code == Code::Exhausted) error.code = Code::Unavailable;
+  return error;
+}
+
+void Login::end_wait(uint64_t wait, Result<> result) {
+  auto node = waits_.extract(wait);
+  if (!node.empty()) node.mapped()(std::move(result));
+}
+
+// The reason of a cancelled watch has the prefix "rpc error: code = ... desc = ".
+bool Login::is_refusal(const Error& error) {
+  return std::ranges::any_of(kRefusals, [&](std::string_view text) { return error.message.ends_with(text); });
+}
+
+bool Login::is_denial(const Error& error) { return error.message.ends_with(kDenied); }
+
+bool Login::is_loss_of_access(const Error& error) {
+  const auto has = [&](std::string_view text) { return error.message.contains(text); };
+  return has(kDenied) || has(kWrongPassword) || has(kNoPassword) || std::ranges::any_of(kRefusals, has);
+}
+
+void Login::on_refused(uint64_t token) {
+  if (token != token_ || asking_) return;
+  ready_ = false;
+  has_token_ = false;
+  // A server rejects every request with an expired token, including Authenticate.
+  channel_.set_common_headers({});
+}
+
+}  // namespace witan::client

@@ -1,0 +1,147 @@
+#include "client/connection/picker.h"
+
+#include <algorithm>
+#include <ranges>
+#include <utility>
+
+#include "client/connection/messages.h"
+#include "foundation/base/check.h"
+#include "foundation/base/crc32c.h"
+
+namespace witan::client {
+namespace {
+
+// The entries that Picker::loads_ may gain between two removals, at least.
+constexpr size_t kSpareLoads = 64;
+
+// Returns the positions of the keys that start with `prefix`, which must not be empty.
+std::pair<size_t, size_t> positions_of(const Table& table, const std::string& prefix) {
+  return {table.count_below(prefix), table.count_below(prefix_end(prefix))};
+}
+
+bool is_usable(const Roster& roster, const std::string& path) {
+  const auto [first, end] = positions_of(roster.usable(), path);
+  return first != end;
+}
+
+// Returns "<node>/<id>".
+std::string_view hashed_name(std::string_view path) { return path.substr(0, path.find('/', path.find('/') + 1)); }
+
+}  // namespace
+
+Picker::Picker(Rng rng, std::string_view zone)
+    : rng_(rng), turn_(rng_.below(UINT32_MAX)), zone_prefix_(zone.empty() ? "" : Roster::prefix_of_zone(zone)) {}
+
+void Picker::quarantine(const Roster& roster, const std::string& path, Instant until) {
+  if (!is_usable(roster, path)) return;
+  quarantines_[path] = until;
+  version_.reset();
+}
+
+void Picker::refresh(const Roster& roster, Instant now) {
+  CHECK(roster.usable().size() != 0);
+  if (version_ == roster.version() && now < best_until_) return;
+  version_ = roster.version();
+  hashes_.clear();
+  std::erase_if(quarantines_, [&](const auto& each) { return each.second <= now || !is_usable(roster, each.first); });
+  best_until_ = Instant::never();
+  for (const auto& [path, end] : quarantines_) best_until_ = std::min(best_until_, end);
+
+  Candidates near = zone_prefix_.empty() ? Candidates() : candidates(roster, true);
+  best_ = near.size() != 0 ? near : candidates(roster, false);
+  all_in_quarantine_ = best_.size() == 0;
+  if (!all_in_quarantine_) return;
+  if (near.first != near.end) best_ = std::move(near);
+  best_.skipped.clear();
+}
+
+bool Picker::has_choice(const Roster& roster, Instant now) {
+  if (roster.usable().size() == 0) return false;
+  refresh(roster, now);
+  return !all_in_quarantine_;
+}
+
+Picker::Candidates Picker::candidates(const Roster& roster, bool near) const {
+  const Table& table = near ? roster.zoned() : roster.usable();
+  const auto [first, end] = near ? positions_of(table, zone_prefix_) : std::pair<size_t, size_t>(0, table.size());
+  Candidates found{.near = near, .first = first, .end = end};
+  for (const auto& [path, until] : quarantines_) {
+    auto [position, after] = positions_of(table, near ? zone_prefix_ + path : path);
+    while (position < after) found.skipped.push_back(position++);
+  }
+  return found;
+}
+
+const Item& Picker::candidate(const Roster& roster, size_t index) const {
+  // Finds the number of skipped positions before the candidate. skipped[i] - i - first candidates precede skipped[i].
+  const auto precedes = [&](size_t i) { return best_.skipped[i] - i - best_.first <= index; };
+  const std::ranges::iota_view all(size_t{0}, best_.skipped.size());
+  const auto skips = static_cast<size_t>(std::ranges::partition_point(all, precedes) - all.begin());
+  const size_t position = best_.first + index + skips;
+  if (!best_.near) return roster.usable().at(position);
+  return *roster.usable().find(roster.zoned().at(position).key().substr(zone_prefix_.size()));
+}
+
+const Item& Picker::round_robin(const Roster& roster, Instant now) {
+  refresh(roster, now);
+  return candidate(roster, turn_++ % best_.size());
+}
+
+const Item& Picker::random_of_two(const Roster& roster, Instant now) {
+  refresh(roster, now);
+  const size_t size = best_.size();
+  if (size == 1) return candidate(roster, 0);
+  const size_t index = rng_.below(size);
+  const Item& first = candidate(roster, index);
+  if (load_of(first) == 0) return first;
+  const Item& second = candidate(roster, (index + 1 + rng_.below(size - 1)) % size);
+  return load_of(first) <= load_of(second) ? first : second;
+}
+
+const Item& Picker::by_hash(const Roster& roster, Instant now, std::string_view key) {
+  refresh(roster, now);
+  if (hashes_.empty()) hash_candidates(roster);
+  const uint64_t key_hash = crc32c(key);
+  size_t chosen = 0;
+  uint64_t highest = 0;
+  for (size_t i = 0; i < hashes_.size(); ++i) {
+    // Rng mixes the bits, because a CRC is linear and would favour one instance.
+    const uint64_t score = Rng(key_hash << 32 | hashes_[i]).next();
+    if (score <= highest) continue;
+    highest = score;
+    chosen = i;
+  }
+  return candidate(roster, chosen);
+}
+
+void Picker::hash_candidates(const Roster& roster) {
+  const std::string_view prefix = best_.near ? zone_prefix_ : std::string_view();
+  size_t position = best_.first;
+  auto skipped = best_.skipped.begin();
+  (best_.near ? roster.zoned() : roster.usable()).for_each(prefix, [&](const Item& item) {
+    if (skipped != best_.skipped.end() && *skipped == position) {
+      ++skipped;
+    } else {
+      hashes_.push_back(crc32c(hashed_name(item.key().substr(prefix.size()))));
+    }
+    return ++position < best_.end;
+  });
+}
+
+long Picker::load_of(const Item& instance) const {
+  const auto found = loads_.find(instance.key());
+  return found == loads_.end() ? 0 : found->second.use_count();
+}
+
+std::shared_ptr<const void> Picker::add_load(const Item& instance) {
+  if (loads_.size() >= prune_at_) {
+    std::erase_if(loads_, [](const auto& each) { return each.second.expired(); });
+    prune_at_ = 2 * loads_.size() + kSpareLoads;
+  }
+  std::weak_ptr<const void>& known = loads_[std::string(instance.key())];
+  std::shared_ptr<const void> load = known.lock();
+  if (load == nullptr) known = load = std::make_shared<char>();
+  return load;
+}
+
+}  // namespace witan::client

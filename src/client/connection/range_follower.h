@@ -1,0 +1,68 @@
+// RangeFollower: delivers the keys of a range and then their changes in slices, so that a large range does not keep the
+// loop from renewing leases. Unlike Cache, the follower keeps no copy of the keys.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "client/connection/api.h"
+#include "client/connection/backoff.h"
+#include "client/connection/messages.h"
+#include "client/connection/pager.h"
+#include "client/connection/view_watch.h"
+#include "foundation/base/function.h"
+#include "foundation/base/result.h"
+#include "foundation/env/once_per_turn.h"
+#include "foundation/env/timer.h"
+
+namespace witan::client {
+
+// Keeps trying while no server answers. All calls and callbacks run on the loop of the Api. Callbacks must not destroy
+// the follower.
+class RangeFollower {
+ public:
+  struct Handlers {
+    Function<void(const Event&)> on_change;
+    Function<void()> on_current;  // is_current() has become true, or revision() has risen
+    // The delivered changes cannot be continued, because the history was compacted or the cluster was restored. Nothing
+    // is delivered until restart().
+    Function<void()> on_stale;
+    Function<void(const Error&)> on_error;  // the servers refuse the range; the last callback
+  };
+
+  // `api` must outlive the follower. `range_end` is as in RangeRequest.
+  RangeFollower(Api& api, std::string key, std::string range_end, Handlers handlers);
+
+  // Delivers all keys again. Requires that on_stale was the last callback.
+  void restart();
+  // Whether the delivered changes add up to the state of revision().
+  bool is_current() const { return watch_ != nullptr && backlog_.empty(); }
+  Revision revision() const { return revision_; }
+
+ private:
+  // Delivers the keys of a page, and starts the watch after the last page.
+  void on_page(Result<RangeResponse> page);
+  // Appends the events to the backlog.
+  void on_batch(ViewBatch batch);
+  // Delivers one slice of the backlog.
+  void deliver();
+  // Drops the watch and the backlog, and calls on_stale or on_error after a pause.
+  void stop(const Error& error);
+
+  Api& api_;
+  const std::string key_;
+  const std::string range_end_;
+  Handlers handlers_;
+  Revision revision_ = 0;  // of all pages, and then of the last change in backlog_; 0: no page has arrived
+  std::optional<Pager> pager_;
+  std::unique_ptr<ViewWatch> watch_;  // null until the last page has arrived
+  std::deque<Event> backlog_;
+  Backoff backoff_;
+  env::Timer timer_;
+  env::OncePerTurn deliver_;
+};
+
+}  // namespace witan::client

@@ -1,0 +1,71 @@
+// Roster: the instances of one service with their health, at one revision.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "client/connection/table.h"
+#include "foundation/env/loop.h"
+#include "services/registry/records.h"
+
+namespace witan::client {
+
+struct RosterEntry {
+  struct Meta {
+    std::string name;
+    std::string value;
+  };
+
+  std::string node;
+  std::string id;
+  std::string address;
+  uint16_t port = 0;
+  std::string zone;
+  std::vector<std::string> tags;
+  std::vector<Meta> meta;
+  registry::Status status = registry::Status::Passing;
+};
+
+// The path of an instance is "<node>/<id>/", in the segments of docs/formats/registry.md. The path of an entry of
+// another registry continues with '~' and its key. Copies of a roster share their memory, and may be used on different
+// threads. Changes and lookups take logarithmic time.
+class Roster {
+ public:
+  // Returns the start of the paths of an instance.
+  static std::string path_of(std::string_view node, std::string_view id);
+  // Returns the start of the keys of a zone in zoned().
+  static std::string prefix_of_zone(std::string_view zone);
+  // Decodes an item of usable().
+  static RosterEntry entry_of(const Item& item);
+
+  // Adds, replaces or removes an instance. Has no effect if the roster already has this state of the instance.
+  void set(const std::string& path, const std::optional<RosterEntry>& entry);
+  // Rises with each change.
+  uint64_t version() const { return version_; }
+
+  size_t size() const { return usable_.size() + critical_.size(); }
+  // Returns the lowest path that is not below `path`.
+  std::optional<std::string> first_from(std::string_view path) const;
+  // Returns all instances in the order of their paths.
+  std::vector<RosterEntry> entries() const;
+
+  // The instances that are not critical, by path.
+  const Table& usable() const { return usable_; }
+  // The usable instances that have a zone. Each key is the prefix of the zone and the path; the values are empty.
+  const Table& zoned() const { return zoned_; }
+
+  // As for a Table.
+  friend void discard(env::Loop& loop, Roster roster);
+
+ private:
+  Table usable_;
+  Table critical_;
+  Table zoned_;
+  uint64_t version_ = 0;
+};
+
+}  // namespace witan::client

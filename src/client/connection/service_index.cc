@@ -1,0 +1,223 @@
+#include "client/connection/service_index.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <absl/strings/ascii.h>
+#include <absl/strings/match.h>
+#include <fmt/format.h>
+
+#include "client/connection/slices.h"
+
+namespace witan::client {
+namespace {
+
+std::string_view first_segment(std::string_view path) { return path.substr(0, path.find('/')); }
+
+registry::Source source_of(const Item& item) { return {.key = std::string(item.key())}; }
+
+RangeRequest keys_below(const std::string& prefix) { return {.key = prefix, .range_end = prefix_end(prefix)}; }
+
+// Returns the worst status of the checks whose elements of `failures` start with `owner`.
+registry::Status worst_status(const std::set<std::string>& failures, const std::string& owner) {
+  const auto worst = failures.lower_bound(owner);
+  if (worst == failures.end() || !worst->starts_with(owner)) return registry::Status::Passing;
+  const bool critical = std::string_view(*worst).substr(owner.size()).starts_with("critical");
+  return critical ? registry::Status::Critical : registry::Status::Warning;
+}
+
+}  // namespace
+
+ServiceIndex::ServiceIndex(env::Loop& loop, std::string_view service, registry::Settings settings)
+    : loop_(loop), service_(absl::AsciiStrToLower(std::string(service))), prefix_(registry::service_prefix(service)),
+      settings_(std::move(settings)), outdated_({std::string()}) {}
+
+ServiceIndex::~ServiceIndex() {
+  discard(loop_, std::move(instances_));
+  discard(loop_, std::move(foreign_paths_));
+  discard(loop_, std::move(nodes_));
+  discard(loop_, std::move(unread_nodes_));
+  discard(loop_, std::move(outdated_));
+}
+
+// Other registries keep the case of a name in their keys. All spellings with the same first letter lie between the
+// spelling in upper case and the spelling in lower case.
+std::vector<RangeRequest> ServiceIndex::ranges() const {
+  std::vector<RangeRequest> all = {keys_below(prefix_)};
+  if (service_.empty()) return all;
+  const std::string upper = absl::AsciiStrToUpper(service_);
+  for (const registry::Texts* prefixes : {&settings_.curator, &settings_.endpoints}) {
+    for (const std::string& prefix : *prefixes) {
+      for (const char initial : std::set{upper[0], service_[0]}) {
+        all.push_back({.key = fmt::format("{}{}{}/", prefix, initial, upper.substr(1)),
+                       .range_end = prefix_end(fmt::format("{}{}{}/", prefix, initial, service_.substr(1)))});
+      }
+    }
+  }
+  return all;
+}
+
+std::vector<RangeRequest> ServiceIndex::take_ranges_of_node() {
+  if (unread_nodes_.empty()) return {};
+  const std::string name = std::move(unread_nodes_.extract(unread_nodes_.begin()).value());
+  return {keys_below(fmt::format("{}{}/", registry::kChecks, name)), {.key = std::string(registry::kNodes) + name}};
+}
+
+// ---- Keys ---------------------------------------------------------------------------------------
+
+void ServiceIndex::apply(const TableChange& change) {
+  const std::string_view key = change.item.key();
+  if (key.starts_with(prefix_)) {
+    apply_own(key.substr(prefix_.size()), change);
+  } else if (key.starts_with(registry::kChecks)) {
+    apply_check(first_segment(key.substr(registry::kChecks.size())), change);
+  } else if (key.starts_with(registry::kNodes)) {
+    apply_node(key.substr(registry::kNodes.size()), change);
+  } else if (!key.starts_with(registry::kRoot)) {
+    apply_foreign(change);
+  }
+}
+
+void ServiceIndex::apply_own(std::string_view names, const TableChange& change) {
+  if (std::ranges::count(names, '/') != 1) return;
+  const std::string path = std::string(names) + '/';
+  change.deleted ? remove_instance(path) : add_instance(path, change.item);
+}
+
+// The path depends on the value, because the node is named after the address.
+void ServiceIndex::apply_foreign(const TableChange& change) {
+  const std::string key(change.item.key());
+  const auto old = foreign_paths_.extract(key);
+  std::string path;
+  if (const auto service = change.deleted ? std::nullopt : decode_instance(change.item)) {
+    path = fmt::format("{}~{}", Roster::path_of(service->node, service->id), key);
+    foreign_paths_.emplace(key, path);
+    add_instance(path, change.item);
+  }
+  if (old && old.mapped() != path) remove_instance(old.mapped());
+}
+
+void ServiceIndex::apply_check(std::string_view node_name, const TableChange& change) {
+  const auto found = nodes_.find(node_name);
+  if (found == nodes_.end()) return;
+  Node& node = found->second;
+  const std::string key(change.item.key());
+  std::string now;
+  if (!change.deleted) {
+    const auto check = registry::decode_check(source_of(change.item), change.item.value());
+    if (check && check->status != registry::Status::Passing) {
+      now = fmt::format("{}/{}{}", registry::segment(check->service_id), status_name(check->status), key);
+    }
+  }
+  const auto old = node.checks.find(key);
+  const std::string before = old == node.checks.end() ? std::string() : old->second;
+  if (before == now) return;
+  const auto mark_owner = [&](std::string_view failure) {
+    const std::string_view id = first_segment(failure);
+    mark(id.empty() ? fmt::format("{}/", node_name) : fmt::format("{}/{}/", node_name, id));
+  };
+  if (!before.empty()) {
+    node.checks.erase(old);
+    node.failures.erase(before);
+    mark_owner(before);
+  }
+  if (!now.empty()) {
+    node.checks.emplace(key, now);
+    node.failures.insert(now);
+    mark_owner(now);
+  }
+}
+
+void ServiceIndex::apply_node(std::string_view name, const TableChange& change) {
+  const auto found = nodes_.find(name);
+  if (found == nodes_.end()) return;
+  std::optional<std::string> address;
+  if (!change.deleted) {
+    if (auto node = registry::decode_node(source_of(change.item), change.item.value())) address = node->address;
+  }
+  if (std::exchange(found->second.address, address) != address) mark(fmt::format("{}/", name));
+}
+
+void ServiceIndex::add_instance(const std::string& path, const Item& item) {
+  instances_.insert_or_assign(path, item);
+  const std::string node(first_segment(path));
+  if (nodes_.try_emplace(node).second) unread_nodes_.insert(node);
+  mark(path);
+}
+
+void ServiceIndex::remove_instance(const std::string& path) {
+  if (instances_.erase(path) == 0) return;
+  mark(path);
+  const std::string name(first_segment(path));
+  const auto next = instances_.lower_bound(name + '/');
+  if (next != instances_.end() && first_segment(next->first) == name) return;
+  Node node = std::move(nodes_.extract(name).mapped());
+  unread_nodes_.erase(name);
+  discard(loop_, std::move(node.checks));
+  discard(loop_, std::move(node.failures));
+}
+
+void ServiceIndex::mark(std::string prefix) {
+  const bool all_outdated = !outdated_.empty() && outdated_.begin()->empty();
+  if (!all_outdated) outdated_.insert(std::move(prefix));
+}
+
+// ---- The roster ---------------------------------------------------------------------------------
+
+// Returns nothing for a key that is a problem or belongs to another service. The first prefix of the settings that fits
+// decides the format, as in registry::Catalog.
+std::optional<registry::Service> ServiceIndex::decode_instance(const Item& item) const {
+  const auto if_valid = [](Result<registry::Service> service) {
+    return service ? std::optional(*std::move(service)) : std::nullopt;
+  };
+  const std::string_view key = item.key();
+  if (key.starts_with(prefix_)) return if_valid(registry::decode_service(source_of(item), item.value()));
+  for (const auto& [prefixes, read] : {std::pair(&settings_.curator, &registry::decode_curator),
+                                       std::pair(&settings_.endpoints, &registry::decode_endpoint)}) {
+    for (const std::string& prefix : *prefixes) {
+      if (!key.starts_with(prefix) || !key.substr(prefix.size()).contains('/')) continue;
+      const std::string_view names = key.substr(prefix.size());
+      if (!absl::EqualsIgnoreCase(std::string(first_segment(names)), service_)) return std::nullopt;
+      return if_valid(read(source_of(item), names, item.value()));
+    }
+  }
+  return std::nullopt;
+}
+
+std::optional<RosterEntry> ServiceIndex::entry_at(const std::string& path) const {
+  const auto found = instances_.find(path);
+  std::optional<registry::Service> service = found == instances_.end() ? std::nullopt : decode_instance(found->second);
+  if (!service) return std::nullopt;
+  const Node& node = nodes_.find(first_segment(path))->second;
+  const registry::Status own = worst_status(node.failures, registry::segment(service->id) + '/');
+  RosterEntry entry{.node = std::move(service->node),
+                    .id = std::move(service->id),
+                    .address = std::move(service->address),
+                    .port = service->port,
+                    .zone = std::move(service->zone),
+                    .tags = std::move(service->tags),
+                    .status = std::max(own, worst_status(node.failures, "/"))};
+  if (entry.address.empty()) entry.address = node.address.value_or(service->node_address);
+  for (const auto& [name, value] : service->meta) entry.meta.push_back({name, value});
+  return entry;
+}
+
+bool ServiceIndex::update(Roster& roster) {
+  for (size_t i = 0; i < kSliceKeys && !outdated_.empty(); ++i) {
+    const std::string& prefix = *outdated_.begin();
+    const std::string& from = std::max(prefix, cursor_);
+    std::optional<std::string> path = roster.first_from(from);
+    const auto known = instances_.lower_bound(from);
+    if (known != instances_.end() && (!path || known->first < *path)) path = known->first;
+    if (path && path->starts_with(prefix)) {
+      roster.set(*path, entry_at(*path));
+      cursor_ = *path + '\0';
+    } else {
+      outdated_.erase(outdated_.begin());
+    }
+  }
+  if (outdated_.empty()) cursor_.clear();
+  return outdated_.empty();
+}
+
+}  // namespace witan::client

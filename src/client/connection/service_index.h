@@ -1,0 +1,78 @@
+// ServiceIndex: the keys of the registry (docs/formats/registry.md) that decide the Roster of one service. No I/O.
+#pragma once
+
+#include <functional>
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "client/connection/messages.h"
+#include "client/connection/roster.h"
+#include "client/connection/table.h"
+#include "foundation/env/loop.h"
+#include "services/registry/records.h"
+
+namespace witan::client {
+
+// Holds the instances of the service, and for each of their nodes the address and the checks that do not pass. The key
+// of a check does not name its service, so these checks include those of other services on the same nodes.
+//
+// The instances are those of registry::Catalog, with one difference: a node without a key gets no address from other
+// instances, because they may belong to other services.
+class ServiceIndex {
+ public:
+  // `loop` frees the memory of the index in slices.
+  ServiceIndex(env::Loop& loop, std::string_view service, registry::Settings settings);
+  ~ServiceIndex();
+  ServiceIndex(const ServiceIndex&) = delete;
+  ServiceIndex& operator=(const ServiceIndex&) = delete;
+
+  // Returns the ranges that contain the instances of the service. The caller must apply their keys.
+  std::vector<RangeRequest> ranges() const;
+  // Returns the two ranges of a node that has become relevant, once for each such node; empty if there is none. The
+  // caller must apply their keys as they are at the revision of the index.
+  std::vector<RangeRequest> take_ranges_of_node();
+
+  // Takes logarithmic time. Ignores the keys of other services and nodes without decoding their values.
+  void apply(const TableChange& change);
+
+  // Brings one slice of the changed instances into `roster`, and returns true if none remain. The first updates also
+  // remove the instances that the index does not have. Requires: apply() is not called between two slices.
+  bool update(Roster& roster);
+
+ private:
+  template <class Value>
+  using Map = std::map<std::string, Value, std::less<>>;
+  struct Node {
+    std::optional<std::string> address;  // null: the node has no key
+    Map<std::string> checks;             // by key: the element of `failures`
+    // "<instance id>/<status><key>". The id is empty for a check of the node, and "critical" precedes "warning".
+    std::set<std::string> failures;
+  };
+
+  void apply_own(std::string_view names, const TableChange& change);
+  void apply_foreign(const TableChange& change);
+  void apply_check(std::string_view node_name, const TableChange& change);
+  void apply_node(std::string_view name, const TableChange& change);
+  void add_instance(const std::string& path, const Item& item);
+  void remove_instance(const std::string& path);
+  void mark(std::string prefix);
+  std::optional<registry::Service> decode_instance(const Item& item) const;
+  std::optional<RosterEntry> entry_at(const std::string& path) const;
+
+  env::Loop& loop_;
+  const std::string service_;  // in lower case
+  const std::string prefix_;   // of the service's keys below registry::kServices
+  const registry::Settings settings_;
+  Map<Item> instances_;             // by path
+  Map<std::string> foreign_paths_;  // by the key of another registry
+  Map<Node> nodes_;                 // by segment: the nodes of instances_
+  std::set<std::string, std::less<>> unread_nodes_;
+  std::set<std::string> outdated_;  // prefixes of the paths whose entries in the roster may be outdated
+  std::string cursor_;              // the outdated paths below this path are updated
+};
+
+}  // namespace witan::client

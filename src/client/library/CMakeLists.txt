@@ -1,0 +1,36 @@
+witan_module(
+  NAME client/library
+  SOURCES boot_clock.cc cache.cc client.cc client_config.cc counter.cc election.cc engine.cc engines.cc group.cc
+          holding.cc lease_stops.cc mutex.cc registry.cc session.cc testing.cc transaction.cc troubles.cc
+  HEADERS access.h boot_clock.h client_config.h engine.h engines.h holding_state.h lease_stops.h session_state.h
+          signals_blocked.h transaction_state.h user_code.h watch_state.h
+  TESTS cache_test.cc client_config_test.cc counter_test.cc library_test.cc registry_test.cc
+  DEPS foundation/base foundation/env services/registry client/connection foundation/os
+  LIBS Threads::Threads
+  PARTS synchronization
+        ../../recipes/configuration/library ../../recipes/messaging/library ../../recipes/placement/library
+        ../../recipes/tasks/library
+  SHARDS 2)
+
+if(TARGET client_library_test)
+  target_compile_definitions(client_library_test PRIVATE WITAN_BUILT_BIN="${CMAKE_BINARY_DIR}/witan")
+  if(WITAN_SANITIZE STREQUAL "thread")
+    target_compile_definitions(client_library_test PRIVATE WITAN_TSAN)
+  endif()
+endif()
+
+# The library for programs outside this repository. packaging/ installs it.
+if(NOT WITAN_SANITIZE)
+  add_library(witan_shared SHARED $<TARGET_OBJECTS:witan_client_library>)
+  add_library(witan::witan ALIAS witan_shared)
+  # The soname names the first release with this binary interface, so that programs of that release keep running.
+  set_target_properties(witan_shared PROPERTIES
+    OUTPUT_NAME witan EXPORT_NAME witan VERSION ${PROJECT_VERSION} SOVERSION 0.1.0 LINKER_LANGUAGE CXX)
+  target_link_libraries(witan_shared PRIVATE witan_client_library)
+  # nodelete: the library stays loaded after dlclose(), because its threads may still run.
+  target_link_options(witan_shared PRIVATE
+    -Wl,-z,nodelete -Wl,--as-needed -Wl,--no-undefined "-Wl,--version-script=${CMAKE_CURRENT_SOURCE_DIR}/exports.map")
+  set_target_properties(witan_shared PROPERTIES LINK_DEPENDS "${CMAKE_CURRENT_SOURCE_DIR}/exports.map")
+  target_compile_features(witan_shared INTERFACE cxx_std_20)
+  target_include_directories(witan_shared SYSTEM INTERFACE "$<BUILD_INTERFACE:${PROJECT_SOURCE_DIR}/include>")
+endif()

@@ -1,0 +1,308 @@
+#include "witan/registry.h"
+
+#include <condition_variable>
+#include <mutex>
+#include <optional>
+
+#include <fmt/format.h>
+
+#include "client/connection/login.h"
+#include "client/connection/picker.h"
+#include "client/connection/registration.h"
+#include "client/connection/registry.h"
+#include "client/connection/roster.h"
+#include "client/library/boot_clock.h"
+#include "client/library/engine.h"
+#include "client/library/session_state.h"
+#include "foundation/os/machine.h"
+
+namespace witan {
+namespace library {
+namespace {
+
+constexpr registry::Status status_of(Health health) { return static_cast<registry::Status>(health); }
+static_assert(status_of(Health::Warning) == registry::Status::Warning &&
+              status_of(Health::Critical) == registry::Status::Critical);
+
+registry::Probe record_of(const Probe& probe, const std::string& endpoint) {
+  registry::Probe out{.target = probe.target, .interval = probe.interval, .timeout = probe.timeout, .tls = probe.tls};
+  std::string scheme;
+  switch (probe.kind) {
+    case Probe::Kind::None: return {};
+    case Probe::Kind::Tcp: out.kind = registry::CheckKind::Tcp; break;
+    case Probe::Kind::Grpc: out.kind = registry::CheckKind::Grpc; break;
+    case Probe::Kind::Http:
+      out.kind = registry::CheckKind::Http;
+      scheme = probe.tls ? "https://" : "http://";
+      break;
+  }
+  if (out.target.empty() || out.target.starts_with('/')) out.target = scheme + endpoint + out.target;
+  return out;
+}
+
+registry::Service record_of(const std::string& service, const Instance& instance) {
+  return {.name = service,
+          .node = instance.node.empty() ? registry::node_of_address(instance.address) : instance.node,
+          .id = instance.id.empty() ? fmt::format("{}-{}", service, instance.port) : instance.id,
+          .address = instance.address,
+          .port = instance.port,
+          .zone = instance.zone,
+          .tags = instance.tags,
+          .meta = instance.meta};
+}
+
+Instance instance_of(client::RosterEntry entry) {
+  Instance instance{.address = std::move(entry.address),
+                    .port = entry.port,
+                    .zone = std::move(entry.zone),
+                    .tags = std::move(entry.tags),
+                    .node = std::move(entry.node),
+                    .id = std::move(entry.id),
+                    .health = static_cast<Health>(entry.status)};
+  for (auto& [name, value] : entry.meta) instance.meta.emplace(std::move(name), std::move(value));
+  return instance;
+}
+
+// A roster with the number of its view.
+struct NumberedRoster {
+  uint64_t number = 0;
+  client::Roster roster;
+  std::optional<Error> lost_access;  // if set, the roster is empty
+
+  ServiceView view() const {
+    ServiceView view{.number = number, .instances = {}};
+    view.instances.reserve(roster.size());
+    for (client::RosterEntry& entry : roster.entries()) view.instances.push_back(instance_of(std::move(entry)));
+    return view;
+  }
+};
+
+}  // namespace
+
+struct RegistrationState {
+  RegistrationState(const std::shared_ptr<SessionState>& owner, const client::RegistrationEntry& entry)
+      : session(owner), registration(owner->shared_engine(), [owner, entry](client::Api&) {
+          return std::make_unique<client::Registration>(owner->on_loop(), entry);
+        }) {}
+
+  const std::shared_ptr<SessionState> session;  // lives longer than the registration
+  OnLoop<client::Registration> registration;
+};
+
+struct RegistryState : OnLoop<client::Registry> {
+  using OnLoop::OnLoop;
+};
+
+// The latest roster of a service, written by the loop and read by user threads. The mutex is held only for constant
+// time, because the loop waits for it.
+struct LatestInstances {
+  void set(const Result<client::Roster>& found);
+  std::shared_ptr<const NumberedRoster> get() {
+    const std::lock_guard lock(mutex);
+    return current;
+  }
+
+  client::Registry::FollowerId follower = 0;  // used on the loop only
+  std::mutex mutex;                           // guards the fields below
+  std::condition_variable_any changed;
+  std::shared_ptr<const NumberedRoster> current = std::make_shared<const NumberedRoster>();
+  std::optional<Error> refusal;
+};
+
+void LatestInstances::set(const Result<client::Roster>& found) {
+  const std::lock_guard lock(mutex);
+  changed.notify_all();
+  // The first refusal may be that of a watch at a member that is behind.
+  const bool is_final = !found && refusal && client::Login::is_loss_of_access(found.error());
+  refusal = found ? std::nullopt : std::optional(found.error());
+  const bool has_roster = current->number != 0 && !current->lost_access;
+  if (is_final && has_roster) {
+    current =
+        std::make_shared<const NumberedRoster>(NumberedRoster{.number = current->number + 1, .lost_access = refusal});
+  }
+  if (!found || (has_roster && found->version() == current->roster.version())) return;
+  current = std::make_shared<const NumberedRoster>(NumberedRoster{current->number + 1, *found});
+}
+
+// All functions may be called from any thread.
+class ServiceState {
+ public:
+  ServiceState(std::shared_ptr<RegistryState> source, std::string name, ServiceOptions options,
+               std::vector<std::shared_ptr<ServiceState>> fallbacks = {})
+      : source_(std::move(source)), name_(std::move(name)), options_(std::move(options)),
+        fallbacks_(std::move(fallbacks)), picker_(Rng(os::random_seed()), options_.zone) {
+    if (engine().forked()) return;
+    source_->run([latest = latest_, service = name_](client::Registry& all) {
+      latest->follower = all.follow(service, [latest](const auto& found) { latest->set(found); });
+    });
+  }
+  ~ServiceState() {
+    if (!engine().forked()) source_->run([latest = latest_](client::Registry& all) { all.unfollow(latest->follower); });
+  }
+  ServiceState(const ServiceState&) = delete;
+  ServiceState& operator=(const ServiceState&) = delete;
+
+  Result<ServiceView> next(const ServiceView& known, const Wait& wait) const {
+    if (auto refused = engine().refusal()) return *std::move(refused);
+    std::unique_lock lock(latest_->mutex);
+    const auto differs = [&] { return latest_->current->number != known.number; };
+    latest_->changed.wait_for(lock, wait.stop(), wait.limit(), [&] { return latest_->refusal || differs(); });
+    if (differs()) {
+      lock.unlock();
+      return latest_->get()->view();
+    }
+    if (latest_->refusal) return *latest_->refusal;
+    return Error{Code::Timeout, fmt::format("the wait ended before there was a new view of the service {}", name_)};
+  }
+
+  ServiceView view() const {
+    if (engine().forked()) return {};
+    return latest_->get()->view();
+  }
+
+  Duration age() const {
+    const auto ask = [this](client::Api&, Done<Duration> done) {
+      const Instant confirmed = source_->object().confirmed(latest_->follower);
+      done(confirmed == Instant() ? Wait::kForever : boot_now() - confirmed);
+    };
+    return engine().wait<Duration>(ask).value_or(Wait::kForever);
+  }
+
+  // If no service has a choice, an instance that was reported as failed is better than none.
+  Result<Pick> pick(std::optional<std::string_view> key) {
+    if (auto refused = engine().refusal()) return *std::move(refused);
+    if (fallbacks_.empty() || has_own_choice()) return pick_own(key);
+    for (const auto& fallback : fallbacks_) {
+      if (!fallback->has_choice()) continue;
+      if (Result<Pick> other = fallback->pick(key)) return other;
+    }
+    Result<Pick> own = pick_own(key);
+    for (size_t i = 0; !own && i < fallbacks_.size(); ++i) {
+      if (Result<Pick> other = fallbacks_[i]->pick(key)) return other;
+    }
+    return own;
+  }
+
+  // Datacenters may have the same names of nodes and instances, so the address tells whose instance has failed.
+  void report_failure(const Instance& instance) {
+    if (fallbacks_.empty() || lists(instance)) return quarantine(instance);
+    for (const auto& fallback : fallbacks_) {
+      if (fallback->lists_anywhere(instance)) return fallback->report_failure(instance);
+    }
+  }
+
+ private:
+  bool has_own_choice() {
+    const auto current = latest_->get();
+    const std::lock_guard lock(picker_mutex_);
+    return picker_.has_choice(current->roster, boot_now());
+  }
+  bool has_choice() {
+    const auto has = [](const auto& one) { return one->has_choice(); };
+    return !engine().refusal() && (has_own_choice() || std::ranges::any_of(fallbacks_, has));
+  }
+
+  bool lists(const Instance& instance) const {
+    const auto is_same = [&](const Instance& one) {
+      return one.id == instance.id && one.node == instance.node && one.endpoint() == instance.endpoint();
+    };
+    return std::ranges::any_of(view().instances, is_same);
+  }
+  bool lists_anywhere(const Instance& instance) const {
+    return lists(instance) ||
+           std::ranges::any_of(fallbacks_, [&](const auto& one) { return one->lists_anywhere(instance); });
+  }
+
+  Result<Pick> pick_own(std::optional<std::string_view> key) {
+    const auto current = latest_->get();
+    if (current->lost_access) return *current->lost_access;
+    if (current->number == 0) return Error{Code::Unavailable, "the registry is not read yet"};
+    if (current->roster.usable().size() == 0) {
+      return Error{Code::NotFound,
+                   fmt::format("the service {} has no healthy instance ({} critical)", name_, current->roster.size())};
+    }
+    std::unique_lock lock(picker_mutex_);
+    const client::Item& chosen = choose(current->roster, key);
+    std::shared_ptr<const void> load = options_.balance == Balance::RandomOfTwo ? picker_.add_load(chosen) : nullptr;
+    lock.unlock();
+    return Pick(instance_of(client::Roster::entry_of(chosen)), std::move(load));
+  }
+
+  void quarantine(const Instance& instance) {
+    if (engine().forked()) return;
+    const auto current = latest_->get();
+    const std::lock_guard lock(picker_mutex_);
+    picker_.quarantine(current->roster, client::Roster::path_of(instance.node, instance.id),
+                       boot_now() + Wait(options_.quarantine).limit());
+  }
+
+  Engine& engine() const { return source_->engine(); }
+  const client::Item& choose(const client::Roster& roster, std::optional<std::string_view> key) {
+    const Instant now = boot_now();
+    if (key) return picker_.by_hash(roster, now, *key);
+    return options_.balance == Balance::RoundRobin ? picker_.round_robin(roster, now)
+                                                   : picker_.random_of_two(roster, now);
+  }
+
+  const std::shared_ptr<RegistryState> source_;
+  const std::string name_;
+  const ServiceOptions options_;
+  const std::vector<std::shared_ptr<ServiceState>> fallbacks_;
+  const std::shared_ptr<LatestInstances> latest_ = std::make_shared<LatestInstances>();
+  std::mutex picker_mutex_;  // the loop never takes this mutex
+  client::Picker picker_;
+};
+
+}  // namespace library
+
+std::string Instance::endpoint() const { return env::Address{address, port}.text(); }
+
+Registration::Registration(const Session& session, const std::string& service, const Instance& instance,
+                           const Probe& probe) {
+  const client::RegistrationEntry entry{.service = library::record_of(service, instance),
+                                        .probe = library::record_of(probe, instance.endpoint()),
+                                        .status = library::status_of(instance.health),
+                                        .token = os::random_seed()};
+  state_ = std::make_shared<library::RegistrationState>(session.state_, entry);
+}
+
+void Registration::set_health(Health health, std::string note) const {
+  if (state_->session->engine().forked()) return;
+  state_->registration.run([health, note = std::move(note)](client::Registration& registration) mutable {
+    registration.set_status(library::status_of(health), std::move(note));
+  });
+}
+
+Result<> Registration::confirm() const {
+  library::Engine& engine = state_->session->engine();
+  return engine.wait<void>([this, timeout = engine.timeout()](client::Api&, library::Done<void> done) {
+    state_->registration.object().confirm(timeout, std::move(done));
+  });
+}
+
+Registry::Registry(const Client& client)
+    : state_(std::make_shared<library::RegistryState>(
+          client.engine_, [](client::Api& api) { return std::make_unique<client::Registry>(api); })) {}
+
+Service::Service(const Registry& source, std::string name, ServiceOptions options)
+    : state_(std::make_shared<library::ServiceState>(source.state_, std::move(name), std::move(options))) {}
+
+Service::Service(const Registry& source, std::string name, ServiceOptions options,
+                 const std::vector<Service>& fallbacks) {
+  std::vector<std::shared_ptr<library::ServiceState>> states;
+  states.reserve(fallbacks.size());
+  for (const Service& one : fallbacks) states.push_back(one.state_);
+  state_ =
+      std::make_shared<library::ServiceState>(source.state_, std::move(name), std::move(options), std::move(states));
+}
+
+Result<ServiceView> Service::next(const ServiceView& known, const Wait& wait) const {
+  return state_->next(known, wait);
+}
+ServiceView Service::view() const { return state_->view(); }
+std::chrono::nanoseconds Service::age() const { return state_->age(); }
+Result<Pick> Service::pick() const { return state_->pick(std::nullopt); }
+Result<Pick> Service::pick(std::string_view key) const { return state_->pick(key); }
+void Service::report_failure(const Instance& instance) const { state_->report_failure(instance); }
+
+}  // namespace witan

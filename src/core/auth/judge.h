@@ -1,0 +1,90 @@
+// Judge: finds the rights of a subject in one version of the tables. The store has one, and so has each API loop.
+//
+// A *subject* names a caller whose credentials an API has verified. It is one of the principals of a command:
+//   ""                  a caller without credentials
+//   "user:7:alice"      a user who knew the password of revision 7; 0: proven by a certificate or by SASL
+//   "token:<accessor>"  a token of Consul
+//   "member:"           the member itself, which has all rights, like ZooKeeper's "super:"
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+
+#include <absl/container/flat_hash_map.h>
+
+#include "core/auth/rights.h"
+#include "core/auth/tables.h"
+#include "foundation/base/time.h"
+
+namespace witan::auth {
+
+inline constexpr std::string_view kMemberSubject = "member:";
+std::string user_subject(std::string_view name, uint32_t credentials);
+std::string token_subject(std::string_view accessor);
+// Empty if the subject is of another kind.
+std::string_view user_of(std::string_view subject);
+std::string_view accessor_of(std::string_view subject);
+// The subject among the principals of a command.
+std::string_view subject_of(std::span<const std::string_view> principals);
+// For logs: "user alice", "token <accessor>", "anonymous".
+std::string describe_subject(std::string_view subject);
+
+// A form of Token::secret by which a Judge recognizes the secret, and which is no secret itself. A hashed secret is
+// returned unchanged.
+std::string hashed_secret(std::string_view secret);
+
+// The owner of the leases and limits of all callers without credentials. No record has this revision.
+inline constexpr uint32_t kAnonymousOwner = 1;
+
+struct Standing {
+  // Never null. A certificate without a user has the rights of the anonymous role; a stale login or token has none.
+  RightsPtr rights;
+  bool known = true;   // false: the user or token does not exist, has expired, or has a new password
+  uint32_t owner = 0;  // 0: no limits apply
+};
+
+// Compiles rights at their first use. Not thread-safe, also through const references.
+class Judge {
+ public:
+  Judge() = default;
+  explicit Judge(TablesPtr tables) : tables_(std::move(tables)) {}
+
+  const Tables& tables() const { return *tables_; }
+  const TablesPtr& shared_tables() const { return tables_; }
+  bool enabled() const { return tables_->settings.enabled; }
+  // During a trial, access control is off, but callers are identified and the members report what they would deny.
+  bool on_trial() const { return tables_->settings.trial; }
+  bool identifies_callers() const { return enabled() || on_trial(); }
+
+  // While access control is off, everybody has the rights of root.
+  Standing standing(std::string_view subject, WallTime now) const;
+  // The rights that the subject has while access control is on.
+  Standing standing_if_enabled(std::string_view subject, WallTime now) const;
+  // Null if no token has this secret. The token may have expired.
+  const Token* token_with_secret(std::string_view secret) const;
+
+ private:
+  struct Cached {
+    Standing standing;
+    int64_t expires_at_ms = 0;
+  };
+
+  Cached look_up(std::string_view subject) const;
+  Cached anonymous() const;
+  RightsPtr rights_of(std::span<const std::string> roles, const Links& links) const;
+
+  TablesPtr tables_ = std::make_shared<const Tables>();
+  RightsPtr root_ = std::make_shared<const Rights>(Rights::root());
+  RightsPtr none_ = std::make_shared<const Rights>(Rights::compile({}, {}, false));
+  mutable absl::flat_hash_map<std::string, Cached> by_subject_;
+  mutable absl::flat_hash_map<std::string, RightsPtr> by_sources_;  // subjects with equal roles and links share rights
+  mutable size_t cached_intervals_ = 0;
+  mutable absl::flat_hash_map<std::string_view, const Token*> by_secret_;  // empty until the first look-up
+  mutable bool has_hashed_secrets_ = false;                                // in `by_secret_`
+};
+
+}  // namespace witan::auth

@@ -1,0 +1,168 @@
+#include "core/auth/tables.h"
+
+#include <algorithm>
+#include <functional>
+#include <iterator>
+#include <utility>
+
+#include "foundation/base/check.h"
+#include "foundation/base/message_codec.h"
+
+namespace witan::auth {
+namespace {
+
+// Unknown fields are errors, because members that ignore different fields would judge differently.
+struct TablesFormat : MessageFormat {
+  static constexpr bool kSkipUnknownFields = false;
+  // An empty record takes two bytes encoded and 200 decoded. Real elements are longer than eight bytes.
+  static constexpr size_t kMaxElements = kMaxTablesBytes / 8;
+
+  static void fields(auto& v, Is<Grant> auto& m) {
+    v.field(1, m.begin);
+    v.field(2, m.end);
+    v.field(3, m.type, Grant::Type::ReadWrite);
+  }
+  static void fields(auto& v, Is<Rule> auto& m) {
+    v.field(1, m.resource, kLastResource);
+    v.field(2, m.name);
+    v.field(3, m.prefix);
+    v.field(4, m.level, Rule::Level::Deny);
+  }
+  static void fields(auto& v, Is<Identity> auto& m) {
+    v.field(1, m.name);
+    v.field(2, m.datacenters);
+    v.field(3, m.elsewhere);
+  }
+  static void fields(auto& v, Is<Links> auto& m) {
+    v.field(1, m.policies);
+    v.field(2, m.services);
+    v.field(3, m.nodes);
+  }
+  static void fields(auto& v, Is<User> auto& m) {
+    v.field(1, m.name);
+    v.field(2, m.password);
+    v.field(3, m.roles);
+    v.field(4, m.created);
+    v.field(5, m.credentials);
+  }
+  static void fields(auto& v, Is<Role> auto& m) {
+    v.field(1, m.name);
+    v.field(2, m.id);
+    v.field(3, m.description);
+    v.field(4, m.grants);
+    v.field(5, m.links);
+    v.field(6, m.created);
+    v.field(7, m.modified);
+  }
+  static void fields(auto& v, Is<Policy> auto& m) {
+    v.field(1, m.id);
+    v.field(2, m.name);
+    v.field(3, m.description);
+    v.field(4, m.source);
+    v.field(5, m.rules);
+    v.field(6, m.datacenters);
+    v.field(7, m.elsewhere);
+    v.field(8, m.created);
+    v.field(9, m.modified);
+  }
+  static void fields(auto& v, Is<Token> auto& m) {
+    v.field(1, m.accessor);
+    v.field(2, m.secret);
+    v.field(3, m.description);
+    v.field(4, m.roles);
+    v.field(5, m.links);
+    v.field(6, m.local);
+    v.field(7, m.created_at_ms);
+    v.field(8, m.expires_at_ms);
+    v.field(9, m.created);
+    v.field(10, m.modified);
+  }
+  static void fields(auto& v, Is<Settings> auto& m) {
+    v.field(1, m.enabled);
+    v.field(2, m.default_allow);
+    v.field(3, m.bootstrapped_at);
+    v.field(4, m.secret);
+    v.field(5, m.sealing_secret);
+    v.field(6, m.trial);
+  }
+  static void fields(auto& v, Is<Tables> auto& m) {
+    v.field(1, m.revision);
+    v.field(2, m.settings);
+    v.field(3, m.users);
+    v.field(4, m.roles);
+    v.field(5, m.policies);
+    v.field(6, m.tokens);
+  }
+  static void fields(auto& v, Is<Change> auto& m) {
+    v.field(1, m.put);
+    v.field(2, m.removed_users);
+    v.field(3, m.removed_roles);
+    v.field(4, m.removed_policies);
+    v.field(5, m.removed_tokens);
+  }
+};
+using TablesCodec = MessageCodec<TablesFormat>;
+
+template <class Row>
+const Row* find_row(const std::vector<Row>& rows, std::string Row::* key, std::string_view wanted) {
+  const auto at = std::ranges::lower_bound(rows, wanted, std::less<>(), key);
+  return at != rows.end() && (*at).*key == wanted ? &*at : nullptr;
+}
+
+template <class Row>
+bool is_ordered(const std::vector<Row>& rows, std::string Row::* key) {
+  return std::ranges::adjacent_find(rows, std::greater_equal<>(), key) == rows.end();
+}
+
+template <class Row>
+void change_rows(std::vector<Row>& rows, std::string Row::* key, std::vector<std::string> removed,
+                 std::vector<Row> put) {
+  std::ranges::sort(removed);
+  std::erase_if(rows, [&](const Row& row) { return std::ranges::binary_search(removed, row.*key); });
+  for (Row& row : put) {
+    const auto at = std::ranges::lower_bound(rows, row.*key, std::less<>(), key);
+    if (at != rows.end() && (*at).*key == row.*key) {
+      *at = std::move(row);
+    } else {
+      rows.insert(at, std::move(row));
+    }
+  }
+}
+
+}  // namespace
+
+const User* Tables::user(std::string_view name) const { return find_row(users, &User::name, name); }
+const Role* Tables::role(std::string_view name) const { return find_row(roles, &Role::name, name); }
+const Policy* Tables::policy(std::string_view id) const { return find_row(policies, &Policy::id, id); }
+const Token* Tables::token(std::string_view accessor) const { return find_row(tokens, &Token::accessor, accessor); }
+
+Tables apply_change(const Tables& tables, Change change) {
+  CHECK(change.put.revision == tables.revision, "a change of revision {} meets {}", change.put.revision,
+        tables.revision);
+  Tables out = tables;
+  out.revision = change.next_revision();
+  out.settings = std::move(change.put.settings);
+  change_rows(out.users, &User::name, std::move(change.removed_users), std::move(change.put.users));
+  change_rows(out.roles, &Role::name, std::move(change.removed_roles), std::move(change.put.roles));
+  change_rows(out.policies, &Policy::id, std::move(change.removed_policies), std::move(change.put.policies));
+  change_rows(out.tokens, &Token::accessor, std::move(change.removed_tokens), std::move(change.put.tokens));
+  return out;
+}
+
+Blob encode(const Tables& tables) { return TablesCodec::encode(tables); }
+Blob encode(const Change& change) { return TablesCodec::encode(change); }
+
+std::optional<Tables> decode_tables(std::string_view bytes) {
+  Tables tables;
+  const bool valid = TablesCodec::decode(bytes, tables) && tables.revision > 0 &&
+                     is_ordered(tables.users, &User::name) && is_ordered(tables.roles, &Role::name) &&
+                     is_ordered(tables.policies, &Policy::id) && is_ordered(tables.tokens, &Token::accessor);
+  return valid ? std::optional(std::move(tables)) : std::nullopt;
+}
+
+std::optional<Change> decode_change(std::string_view bytes) {
+  Change change;
+  return TablesCodec::decode(bytes, change) ? std::optional(std::move(change)) : std::nullopt;
+}
+
+}  // namespace witan::auth

@@ -1,0 +1,181 @@
+// Tables: the replicated users, roles, policies and tokens, and Change, the only way to alter them. The rules of etcd
+// and Consul for these records are in their APIs. docs/formats/access.md specifies the encoding.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "foundation/base/blob.h"
+
+namespace witan::auth {
+
+// The user that etcd demands, and the role with all rights, which needs no record.
+inline constexpr std::string_view kRoot = "root";
+// The role of callers without credentials.
+inline constexpr std::string_view kAnonymousRole = "anonymous";
+// Consul's reserved ids. The two policies have no record, and the token has one only after a change.
+inline constexpr std::string_view kManagementPolicy = "00000000-0000-0000-0000-000000000001";
+inline constexpr std::string_view kReadOnlyPolicy = "00000000-0000-0000-0000-000000000002";
+inline constexpr std::string_view kAnonymousToken = "00000000-0000-0000-0000-000000000002";
+
+// Each change copies and encodes all tables on the state's loop, so their size limits a pause.
+inline constexpr size_t kMaxTablesBytes = size_t{4} << 20;
+
+// The things that rights refer to. Each has names of its own.
+enum class Resource : uint8_t {
+  Key,    // of the tree
+  Entry,  // of Consul's KV store, without the root
+  Service,
+  Node,
+  Session,  // by the name of its node
+  Event,
+  Agent,
+  Operator,   // has only the empty name, like Acl
+  Acl,        // writing it means all rights, because the writer can grant them
+  Query,      // a prepared query
+  Intention,  // by the name of its destination
+};
+inline constexpr Resource kLastResource = Resource::Intention;
+inline constexpr size_t kResources = static_cast<size_t>(kLastResource) + 1;
+
+// A permission of etcd. An empty `end` selects the key `begin`, and "\0" all keys from `begin` on.
+struct Grant {
+  enum class Type : uint8_t { Read, Write, ReadWrite };
+  std::string begin;
+  std::string end;
+  Type type = Type::Read;
+};
+
+// A rule of Consul. The most specific rule decides; among equal rules, the highest level.
+struct Rule {
+  enum class Level : uint8_t { Read, List, Write, Deny };
+  Resource resource = Resource::Entry;
+  std::string name;
+  bool prefix = false;
+  Level level = Level::Deny;
+
+  friend bool operator==(const Rule&, const Rule&) = default;
+};
+
+// A service identity or a node identity of Consul.
+struct Identity {
+  std::string name;
+  std::vector<std::string> datacenters;
+  bool elsewhere = false;  // `datacenters` excludes this cluster, so the identity grants nothing
+
+  friend bool operator==(const Identity&, const Identity&) = default;
+};
+
+// The sources of Consul's rules in a role or token. An id without a policy is ignored.
+struct Links {
+  std::vector<std::string> policies;
+  std::vector<Identity> services;
+  std::vector<Identity> nodes;
+
+  friend bool operator==(const Links&, const Links&) = default;
+};
+
+// `created` and `modified` are revisions of the tables. A change creates at most one user or token, so `created` also
+// identifies the owner of leases and limits.
+struct User {
+  std::string name;
+  std::string password;  // a bcrypt hash; empty: the user has only a certificate or SASL
+  std::vector<std::string> roles;
+  uint32_t created = 0;
+  uint32_t credentials = 0;  // the revision of the password; earlier logins are invalid
+};
+
+struct Role {
+  std::string name;
+  std::string id;  // a UUID, for Consul's API
+  std::string description;
+  std::vector<Grant> grants;
+  Links links;
+  uint32_t created = 0;
+  uint32_t modified = 0;
+};
+
+struct Policy {
+  std::string id;
+  std::string name;
+  std::string description;
+  std::string source;  // the text of `rules`, so that apply needs no parser
+  std::vector<Rule> rules;
+  std::vector<std::string> datacenters;
+  bool elsewhere = false;  // as in Identity
+  uint32_t created = 0;
+  uint32_t modified = 0;
+
+  friend bool operator==(const Policy&, const Policy&) = default;
+};
+
+struct Token {
+  std::string accessor;
+  std::string secret;
+  std::string description;
+  std::vector<std::string> roles;  // names
+  Links links;
+  bool local = false;
+  int64_t created_at_ms = 0;
+  int64_t expires_at_ms = 0;  // 0: never
+  uint32_t created = 0;
+  uint32_t modified = 0;
+
+  friend bool operator==(const Token&, const Token&) = default;
+};
+
+struct Settings {
+  bool enabled = false;
+  bool default_allow = false;    // Consul's data is open where no rule matches
+  uint32_t bootstrapped_at = 0;  // the revision of Consul's last bootstrap; 0: none
+  std::string secret;            // signs logins and the passwords of ZooKeeper's sessions; set before `enabled`
+  std::string sealing_secret;  // encrypts the key of the mesh's authority; set before the first key, and never changed
+  bool trial = false;          // the members report what they would deny; never together with `enabled`
+};
+
+// Each list is sorted by the first field of its records, which is unique.
+struct Tables {
+  uint32_t revision = 1;  // rises by 1 with each change
+  Settings settings;
+  std::vector<User> users;
+  std::vector<Role> roles;
+  std::vector<Policy> policies;
+  std::vector<Token> tokens;
+
+  // Null if there is no such record.
+  const User* user(std::string_view name) const;
+  const Role* role(std::string_view name) const;
+  const Policy* policy(std::string_view id) const;
+  const Token* token(std::string_view accessor) const;
+};
+using TablesPtr = std::shared_ptr<const Tables>;
+
+// Replaces the settings, removes records, and then adds or replaces records.
+struct Change {
+  Tables put;  // `revision` is the one that the tables must have; the lists may have any order
+  std::vector<std::string> removed_users;
+  std::vector<std::string> removed_roles;
+  std::vector<std::string> removed_policies;
+  std::vector<std::string> removed_tokens;
+
+  // A change of `tables` that changes nothing yet.
+  static Change of(const Tables& tables) { return {.put = {.revision = tables.revision, .settings = tables.settings}}; }
+  // The revision of the tables after this change.
+  uint32_t next_revision() const { return put.revision + 1; }
+};
+
+// Requires that the revisions are equal.
+Tables apply_change(const Tables& tables, Change change);
+
+Blob encode(const Tables& tables);
+Blob encode(const Change& change);
+// Nullopt if the bytes are damaged, or have a field that this program does not know.
+std::optional<Tables> decode_tables(std::string_view bytes);
+std::optional<Change> decode_change(std::string_view bytes);
+
+}  // namespace witan::auth

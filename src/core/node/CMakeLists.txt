@@ -1,0 +1,57 @@
+# Small units let `./dev test node` answer within 30 s after a change. Other builds are faster with one unit.
+if(WITAN_TESTS AND NOT WITAN_SANITIZE AND NOT WITAN_PLANTED_BUGS)
+  set(WITAN_UNITY_SIZE 8)
+endif()
+
+witan_module(
+  NAME core/node
+  SOURCES bootstrap.cc calls.cc data_directory.cc first_level.cc identity.cc membership.cc node.cc survivor.cc
+          api/local_client.cc
+          consensus/change_requests.cc consensus/cluster_clock.cc consensus/consensus.cc consensus/leader_stats.cc
+          consensus/leadership_transfer.cc consensus/log_end_query.cc consensus/log_writer.cc consensus/member_levels.cc
+          consensus/membership_server.cc consensus/proposal_appender.cc consensus/proposal_sender.cc
+          consensus/raft_driver.cc consensus/record_publisher.cc consensus/snapshot_transfer.cc
+          state/access_trial.cc
+          state/client_queries.cc state/client_snapshots.cc state/digest_checker.cc state/digests.cc
+          state/known_members.cc state/lease_deadlines.cc state/lease_ends.cc state/lessor.cc state/level_raiser.cc
+          state/measure.cc state/pending_proposals.cc state/proposer.cc state/read_executor.cc state/read_queue.cc
+          state/replay_check.cc state/request_times.cc state/snapshots.cc state/state_machine.cc
+          state/state_machine_snapshots.cc
+          state/state_rebuild.cc state/subscribers.cc state/upkeep.cc
+  HEADERS bootstrap.h caller.h calls.h change_listener.h client.h data_directory.h first_level.h identity.h
+          member_change.h member_status.h membership.h node.h observer.h outcome.h requester.h state_client.h survivor.h
+          api/local_client.h
+          consensus/change_requests.h consensus/cluster_clock.h consensus/consensus.h consensus/leader_stats.h
+          consensus/leadership_transfer.h consensus/log_end_query.h consensus/log_writer.h consensus/member_levels.h
+          consensus/membership_server.h consensus/proposal_appender.h consensus/proposal_sender.h
+          consensus/raft_driver.h consensus/record_publisher.h consensus/snapshot_port.h consensus/snapshot_transfer.h
+          ports/asker.h ports/client_port.h ports/consensus_port.h ports/member_calls.h ports/proposal.h
+          ports/query_port.h ports/remote.h ports/state_port.h
+          state/access_trial.h
+          state/client_queries.h state/client_snapshots.h state/digest_checker.h state/digests.h state/known_members.h
+          state/lease_deadlines.h state/lease_ends.h state/lessor.h state/level_raiser.h state/long_work.h
+          state/pending_proposals.h state/proposer.h state/read_executor.h state/read_queue.h state/replay_check.h
+          state/request_times.h
+          state/session_order.h state/snapshot_trigger.h state/snapshots.h state/state_counters.h state/state_machine.h
+          state/state_rebuild.h state/subscribers.h state/upkeep.h
+          testing/cluster.h testing/fake_client.h testing/test_client.h testing/test_raft.h
+  TESTS access_test.cc calls_test.cc change_test.cc data_directory_test.cc feature_level_test.cc first_level_test.cc
+        lease_end_test.cc membership_test.cc node_test.cc requester_test.cc session_test.cc survivor_test.cc
+        consensus/change_requests_test.cc consensus/cluster_clock_test.cc consensus/leader_stats_test.cc
+        consensus/leadership_transfer_test.cc consensus/log_end_query_test.cc consensus/membership_server_test.cc
+        consensus/proposal_appender_test.cc consensus/proposal_sender_test.cc consensus/raft_driver_test.cc
+        consensus/record_publisher_test.cc
+        state/digests_test.cc state/lease_deadlines_test.cc state/lease_ends_test.cc state/long_work_test.cc
+        state/pending_proposals_test.cc state/request_times_test.cc state/state_counters_test.cc
+        state/state_rebuild_test.cc
+        state/subscribers_test.cc state/upkeep_test.cc
+        testing/cluster.cc testing/test_raft.cc
+  DEPS foundation/base foundation/env core/auth core/raft core/store core/wal core/peer
+  TEST_DEPS foundation/env/testing
+  TEST_LIBS witan_fake_client)
+
+# The tests and fuzzers of the APIs use this client in place of a node.
+add_library(witan_fake_client STATIC EXCLUDE_FROM_ALL testing/fake_client.cc)
+witan_own_code(witan_fake_client)
+target_precompile_headers(witan_fake_client REUSE_FROM witan_precompiled)
+target_link_libraries(witan_fake_client PUBLIC witan_core_store witan_foundation_env_testing)

@@ -1,0 +1,118 @@
+#include "core/node/consensus/log_writer.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "foundation/base/planted.h"
+
+namespace witan::node {
+namespace {
+
+// A sync takes 10 ms on a rotating disk. Five times as much also delays every write noticeably.
+constexpr Duration kHealthyWrite = milliseconds(50);
+// Older writes say nothing about the disk.
+constexpr Duration kRecentWrites = std::chrono::minutes(5);
+
+}  // namespace
+
+LogWriter::LogWriter(std::unique_ptr<wal::Log> log, env::Loop& loop, env::Worker& worker)
+    : log_(std::move(log)), loop_(loop), worker_(worker), bytes_(log_->bytes()) {}
+
+void LogWriter::write(raft::Persist persist) {
+  queued_.push_back(std::move(persist));
+  if (!busy_since_) start();
+}
+
+// Writes all queued persists with one write and one sync.
+void LogWriter::start() {
+  if (queued_.empty() || failed_once_) return;
+  busy_since_ = loop_.now();
+  struct Work {
+    std::vector<raft::Persist> persists;
+    Result<> result;
+    uint64_t bytes = 0;
+  };
+  auto work = std::make_shared<Work>();
+  work->persists = std::exchange(queued_, {});
+  worker_.run(
+      [log = log_.get(), work] {
+        std::vector<wal::Batch> batches;
+        batches.reserve(work->persists.size());
+        for (const raft::Persist& persist : work->persists) {
+          std::optional<raft::Index> restart_after;
+          if (persist.reset) restart_after = persist.reset->index;
+          batches.push_back(wal::Batch{.hard_state = persist.hard_state,
+                                       .cut_from = persist.cut_from,
+                                       .entries = persist.entries,
+                                       .restart_after = restart_after});
+        }
+        work->result = log->append(batches);
+        work->bytes = log->bytes();
+      },
+      [this, work, begun = *busy_since_] {
+        count_write(begun);
+        busy_since_.reset();
+        if (!work->result) return fail_with(std::move(work->result.error()));
+        bytes_ = work->bytes;
+        start();
+        if (planted(Bug::AcknowledgeBeforeSync)) return;
+        for (raft::Persist& persist : work->persists) durable_(std::move(persist));
+      });
+  if (!planted(Bug::AcknowledgeBeforeSync)) return;
+  loop_.post([this, work] {
+    for (const raft::Persist& persist : work->persists) durable_(persist);
+  });
+}
+
+void LogWriter::count_write(Instant begun) {
+  const Instant now = loop_.now();
+  writes_.add(now - begun);
+  if (now - std::exchange(last_write_, now) > kRecentWrites) recent_.reset();
+  recent_ <<= 1;
+  recent_[0] = now - begun > kHealthyWrite;
+  if (slow_ && now - begun >= slow_limit_) slow_(begun, now);
+}
+
+void LogWriter::fail_with(Error error) {
+  if (std::exchange(failed_once_, true)) return;
+  if (failed_) failed_(std::move(error));
+}
+
+void LogWriter::read(raft::Index from, raft::Index to, size_t max_bytes,
+                     Function<void(std::vector<raft::Entry>)> done) {
+  auto found = std::make_shared<std::vector<raft::Entry>>();
+  worker_.run(
+      [log = log_.get(), found, from, to, max_bytes] {
+        // If the entries were deleted, the result is empty, and raft then sends a snapshot.
+        if (auto entries = log->read(from, to, max_bytes)) *found = std::move(*entries);
+      },
+      [found, done = std::move(done)]() mutable { done(std::move(*found)); });
+}
+
+void LogWriter::compact(raft::Index index) {
+  auto result = std::make_shared<Result<>>();
+  worker_.run([log = log_.get(), result, index] { *result = log->compact(index); },
+              [this, result] {
+                if (!*result) fail_with(std::move(result->error()));
+              });
+}
+
+void LogWriter::measure(env::MetricPage& page) const {
+  constexpr env::Metric kWrites{"etcd_disk_wal_fsync_duration_seconds", env::MetricKind::Histogram,
+                                "Time to write and sync a batch of the log."};
+  constexpr env::Metric kSlowShare{"witan_disk_slow_sync_ratio", env::MetricKind::Gauge,
+                                   "The share of the last 32 writes of the log that took more than 50 ms."};
+  page.add(kWrites, writes_);
+  const size_t slow = loop_.now() - last_write_ > kRecentWrites ? 0 : recent_.count();
+  page.add(kSlowShare, static_cast<double>(slow) / static_cast<double>(recent_.size()));
+}
+
+void LogWriter::drain(Task done) {
+  worker_.run([] {},
+              [this, done = std::move(done)]() mutable {
+                if (!busy_since_) return done();
+                drain(std::move(done));
+              });
+}
+
+}  // namespace witan::node

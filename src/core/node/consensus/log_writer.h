@@ -1,0 +1,70 @@
+// LogWriter: writes raft's Persist outputs to the log on its own worker. One write with one sync is in progress at a
+// time; outputs that arrive in the meantime share the next one (group commit).
+#pragma once
+
+#include <bitset>
+#include <memory>
+#include <optional>
+#include <vector>
+
+#include "core/raft/raft.h"
+#include "core/wal/log.h"
+#include "foundation/base/function.h"
+#include "foundation/base/time.h"
+#include "foundation/env/loop.h"
+#include "foundation/env/metrics.h"
+
+namespace witan::node {
+
+class LogWriter {
+ public:
+  // From now on the log is used on the worker only.
+  LogWriter(std::unique_ptr<wal::Log> log, env::Loop& loop, env::Worker& worker);
+
+  // Queues a write. The callback of on_durable() runs on the loop for every persist, in order, when it and all earlier
+  // ones are on disk. After a failure the callback of on_failure() runs once, and no further persist becomes durable.
+  void write(raft::Persist persist);
+  void on_durable(Function<void(raft::Persist)> durable) { durable_ = std::move(durable); }
+  void on_failure(Function<void(Error)> failed) { failed_ = std::move(failed); }
+  // `slow` runs after each write that has taken `limit` or longer, before the callback of on_durable().
+  void on_slow(Duration limit, Function<void(Instant begun, Instant ended)> slow) {
+    slow_limit_ = limit;
+    slow_ = std::move(slow);
+  }
+
+  // Reads the entries of [from, to] that the log still has, up to about `max_bytes`.
+  void read(raft::Index from, raft::Index to, size_t max_bytes, Function<void(std::vector<raft::Entry>)> done);
+  // Deletes the entries up to `index`, which a durable snapshot contains. If `index` is beyond the last entry, the log
+  // restarts after `index`.
+  void compact(raft::Index index);
+  // Runs `done` when all earlier calls are completed.
+  void drain(Task done);
+  // Start of the write in progress; nullopt: there is none. Used to detect a disk that stalls.
+  std::optional<Instant> busy_since() const { return busy_since_; }
+  // Size of the log on disk after the last completed write.
+  uint64_t bytes() const { return bytes_; }
+  // Adds the metrics of the log. Called on the loop.
+  void measure(env::MetricPage& page) const;
+
+ private:
+  void start();
+  void count_write(Instant begun);
+  void fail_with(Error error);
+
+  std::unique_ptr<wal::Log> log_;
+  env::Loop& loop_;
+  env::Worker& worker_;
+  Function<void(raft::Persist)> durable_;
+  Function<void(Error)> failed_;
+  std::vector<raft::Persist> queued_;
+  std::optional<Instant> busy_since_;
+  bool failed_once_ = false;
+  uint64_t bytes_ = 0;
+  env::DurationHistogram writes_;  // durations of writes including their sync
+  std::bitset<32> recent_;         // the last writes; a bit is set if the write was too slow for a healthy disk
+  Instant last_write_;
+  Duration slow_limit_{};
+  Function<void(Instant, Instant)> slow_;
+};
+
+}  // namespace witan::node

@@ -1,0 +1,68 @@
+#include "core/node/consensus/record_publisher.h"
+
+#include <utility>
+
+#include "core/node/calls.h"
+
+namespace witan::node {
+
+RecordPublisher::~RecordPublisher() { driver_.loop().cancel(timer_); }
+
+void RecordPublisher::publish(MemberRecord self, Task done) {
+  record_ = std::move(self);
+  done_ = std::move(done);
+  try_again();
+}
+
+void RecordPublisher::try_again() {
+  if (!record_) return;
+  const bool address_recorded = is_address_recorded();
+  if (!is_published() || (!address_recorded && old_leader_ != driver_.status().term)) {
+    send(address_recorded);
+  } else {
+    if (address_recorded) record_.reset();
+    if (done_) std::exchange(done_, Task())();
+    if (address_recorded) return;
+  }
+  driver_.loop().cancel(timer_);
+  // Repeated often, because only one membership change runs at a time, and all members of a new cluster publish at
+  // once.
+  timer_ = driver_.loop().call_at(driver_.loop().now() + milliseconds(50), [this] { try_again(); });
+}
+
+void RecordPublisher::send(bool address_recorded) {
+  const raft::Status& status = driver_.status();
+  const Duration timeout = driver_.options().election;
+  if (driver_.is_leader()) {
+    if (status.ready_to_serve) membership_.record(driver_.self(), *record_, [](Result<>) {});
+  } else if (status.leader != kNoMember) {
+    calls_.call_leader(CallKind::Publish, peer::Priority::Control, encode(*record_), timeout,
+                       [this, term = status.term](Result<Blob> reply) {
+                         if (reply && reply->size() == 0) old_leader_ = term;  // this version replies with an index
+                       });
+  } else if (!address_recorded) {
+    // The leader may have moved, too. Any member that knows the leader relays the record.
+    for (const raft::Member& member : driver_.raft().configuration().members) {
+      if (member.id == driver_.self()) continue;
+      calls_.call(member.id, CallKind::Publish, peer::Priority::Control, encode(*record_), timeout,
+                  [](Result<Blob>) {});
+    }
+  }
+}
+
+bool RecordPublisher::is_address_recorded() const {
+  const raft::Member* me = driver_.raft().configuration().find(driver_.self());
+  if (me == nullptr) return false;
+  const MemberRecord present = record_of(*me);
+  return present.moved_to == unlisted_url(present, *record_);
+}
+
+bool RecordPublisher::is_published() const {
+  const raft::Member* me = driver_.raft().configuration().find(driver_.self());
+  if (me == nullptr || !driver_.raft().configuration_committed()) return false;
+  const MemberRecord present = record_of(*me);
+  return present.name == record_->name && present.client_urls == record_->client_urls &&
+         present.zookeeper == record_->zookeeper && present.directory_uuid == record_->directory_uuid;
+}
+
+}  // namespace witan::node

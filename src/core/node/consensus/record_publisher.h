@@ -1,0 +1,41 @@
+// RecordPublisher: publishes this member's name, URLs and directory UUID in the membership after a start. Repeats the
+// request until the committed configuration contains the record.
+#pragma once
+
+#include <optional>
+
+#include "core/node/consensus/membership_server.h"
+#include "core/node/consensus/raft_driver.h"
+#include "core/node/membership.h"
+#include "core/node/ports/member_calls.h"
+#include "foundation/base/function.h"
+#include "foundation/env/loop.h"
+
+namespace witan::node {
+
+class RecordPublisher {
+ public:
+  RecordPublisher(RaftDriver& driver, MemberCalls& calls, MembershipServer& membership)
+      : driver_(driver), calls_(calls), membership_(membership) {}
+  ~RecordPublisher();
+
+  // Runs `done` when the committed configuration contains the record. Under a leader of an older version,
+  // `done` does not wait for a new peer address, which is published when a leader can record it.
+  void publish(MemberRecord self, Task done);
+
+ private:
+  void try_again();
+  void send(bool address_recorded);
+  bool is_published() const;  // apart from the peer address
+  bool is_address_recorded() const;
+
+  RaftDriver& driver_;
+  MemberCalls& calls_;
+  MembershipServer& membership_;
+  std::optional<MemberRecord> record_;  // set until it is published
+  Task done_;
+  std::optional<raft::Term> old_leader_;  // a term whose leader does not record peer addresses
+  env::TimerId timer_ = 0;
+};
+
+}  // namespace witan::node

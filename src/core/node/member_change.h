@@ -1,0 +1,85 @@
+// MemberChange: the changes of the cluster's membership that clients can request, and their results.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "foundation/base/member_id.h"
+#include "foundation/base/time.h"
+
+namespace witan::node {
+
+struct MemberInfo {
+  MemberId id;
+  std::string name;                      // empty: the member has not started yet
+  std::vector<std::string> peer_urls;    // with scheme
+  std::vector<std::string> client_urls;  // empty: the member has not started yet
+  bool is_learner = false;
+  uint32_t number = 0;         // 1 to 254
+  std::string zookeeper;       // "host:port" for ZooKeeper clients; empty: none
+  uint16_t election_port = 0;  // from a reconfig, only shown to clients; 0: none
+};
+
+struct AddMember {
+  std::vector<std::string> peer_urls;
+  bool learner = false;
+};
+struct RemoveMember {
+  MemberId id;
+};
+struct UpdateMember {
+  MemberId id;
+  std::vector<std::string> peer_urls;
+};
+struct PromoteMember {
+  MemberId id;
+};
+// A change of several members, which are given by number: ZooKeeper's `reconfig`.
+struct JoiningMember {
+  // The number of an existing member, which is then changed, or a number higher than all that were ever used.
+  uint32_t number = 0;
+  std::vector<std::string> peer_urls;  // a member that has all of these keeps its other URLs, too
+  std::string zookeeper;
+  bool learner = false;
+  uint16_t election_port = 0;  // as in MemberInfo
+  friend bool operator==(const JoiningMember&, const JoiningMember&) = default;
+};
+struct ReplaceMembers {
+  std::vector<JoiningMember> joining;
+  std::vector<uint32_t> leaving;  // a number in both lists stays; unknown numbers are ignored
+  bool whole = false;             // members that are not in `joining` are removed
+  std::optional<uint64_t> expected_version;
+  friend bool operator==(const ReplaceMembers&, const ReplaceMembers&) = default;
+};
+using MemberChange = std::variant<AddMember, RemoveMember, UpdateMember, PromoteMember, ReplaceMembers>;
+
+enum class MemberFailure : uint8_t {
+  NotFound,
+  IdExists,
+  PeerUrlExists,
+  BadUrls,
+  NotLearner,
+  LearnerNotReady,
+  TooManyLearners,
+  NumbersUsedUp,     // there are 254 members, or the requested number is taken or invalid (core M1a)
+  NotEnoughStarted,  // the change would leave too few started voters for a quorum
+  Unhealthy,         // the leader is not connected to a quorum
+  ChangeInProgress,
+  VersionMismatch,  // the membership no longer has the expected version
+  NoLeader,
+  Timeout,
+  Stopping,
+  Denied,  // the caller lacks the right; never sent between members
+};
+struct MembersChanged {
+  std::vector<MemberInfo> members;  // after the change, with the version and time that the next View contains
+  uint64_t version = 0;
+  WallTime changed;
+  MemberId subject;  // the member added or changed
+  uint64_t term = 0;
+};
+
+}  // namespace witan::node

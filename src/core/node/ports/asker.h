@@ -1,0 +1,72 @@
+// Asker: a Caller on its way to the state's loop, where its commands are encoded and its queries are judged.
+#pragma once
+
+#include <algorithm>
+#include <memory>
+#include <span>
+#include <string>
+#include <string_view>
+#include <variant>
+
+#include "core/node/caller.h"
+#include "core/node/outcome.h"
+#include "core/store/feature_level.h"
+#include "core/store/store.h"
+
+namespace witan::node {
+
+// `level` is the feature level of the state. Only a command that opens or attaches a lease depends on the level.
+inline Blob encode_for(const Caller& caller, const store::Body& body, uint32_t level = 0) {
+  const bool sets_holder = std::holds_alternative<store::LeaseGrant>(body) ||
+                           std::holds_alternative<store::SessionOpen>(body) ||
+                           std::holds_alternative<store::SessionAttach>(body);
+  std::string_view remote;
+  if (sets_holder && level >= store::kFeatureOfHolders)
+    remote = caller.remote.substr(0, store::LeaseHolder::kMaxAddress);
+  return store::encode(store::Command{.header = {.session = caller.session,
+                                                 .attach_generation = caller.generation,
+                                                 .principals = caller.principals,
+                                                 .needs = {caller.needs.begin(), caller.needs.end()},
+                                                 .remote = remote},
+                                      .body = body});
+}
+
+inline NotApplied permission_denied() { return {Refusal::Denied, "permission denied"}; }
+
+class Asker {
+ public:
+  Asker(const Caller& caller, WallTime now)
+      : subject_(auth::subject_of(caller.principals)), tried_(caller.tried), now_(now) {}
+
+  // See Caller::tried.
+  const auth::TriedCaller* tried() const { return tried_.get(); }
+
+  bool may_read(const store::Store& store, std::span<const store::KeyRange> ranges, store::Revision since) const {
+    return test(store, [&](const store::Permit& permit) {
+      return std::ranges::all_of(
+          ranges, [&](const store::KeyRange& range) { return permit.allows_past({range.begin, range.end}, since); });
+    });
+  }
+  bool may_renew(const store::Store& store, store::LeaseId lease) const {
+    return test(store, [&](const store::Permit& permit) { return permit.is_user() && permit.may_use(lease); });
+  }
+  bool may_list(const store::Store& store, store::LeaseId lease) const {
+    return test(store, [&](const store::Permit& permit) { return permit.allows_keys_of(auth::Verb::Read, lease); });
+  }
+  bool is_root(const store::Store& store) const {
+    return test(store, [](const store::Permit& permit) { return permit.rights()->is_root(); });
+  }
+
+ private:
+  template <class Test>
+  bool test(const store::Store& store, Test passes) const {
+    const std::string_view subject = subject_;
+    return !store.access()->settings.enabled || passes(store.permit({&subject, 1}, now_));
+  }
+
+  std::string subject_;
+  std::shared_ptr<const auth::TriedCaller> tried_;
+  WallTime now_;
+};
+
+}  // namespace witan::node

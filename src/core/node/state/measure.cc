@@ -1,0 +1,126 @@
+// The state's metrics. Metrics with the same meaning as in etcd have etcd's names, so that its public dashboards and
+// alerts work; the names of the others begin with witan_.
+#include <variant>
+
+#include "core/node/state/state_machine.h"
+#include "foundation/env/metrics.h"
+
+namespace witan::node {
+namespace {
+
+using enum env::MetricKind;
+using env::Metric;
+
+constexpr Metric kHasLeader{"etcd_server_has_leader", Gauge, "Whether a leader is known: 1 if so, 0 if not."};
+constexpr Metric kIsLeader{"etcd_server_is_leader", Gauge, "Whether this member is the leader: 1 if so, 0 if not."};
+constexpr Metric kIsLearner{"etcd_server_is_learner", Gauge, "Whether this member is a learner: 1 if so, 0 if not."};
+constexpr Metric kLeaderChanges{"etcd_server_leader_changes_seen_total", Counter,
+                                "Leaders that this member has seen since its start."};
+constexpr Metric kCommitted{"etcd_server_proposals_committed_total", Counter,
+                            "The index of the last log entry that this member knows to be committed."};
+constexpr Metric kApplied{"etcd_server_proposals_applied_total", Counter,
+                          "The index of the last log entry that this member has applied."};
+constexpr Metric kPending{"etcd_server_proposals_pending", Gauge,
+                          "Proposals of this member's clients without an outcome yet."};
+constexpr Metric kFailed{"etcd_server_proposals_failed_total", Counter,
+                         "Proposals of this member's clients that were refused, lost, or not answered in time."};
+constexpr Metric kSlowApply{"etcd_server_slow_apply_total", Counter,
+                            "Batches of log entries that took more than 100 ms to apply."};
+constexpr Metric kApplying{"etcd_disk_backend_commit_duration_seconds", Histogram,
+                           "Time to apply a batch of committed log entries. (The state is in memory: there is no "
+                           "database file to commit to.)"};
+constexpr Metric kQuota{"etcd_server_quota_backend_bytes", Gauge,
+                        "The memory quota of the data in bytes; 0: there is none."};
+constexpr Metric kTotalSize{"etcd_mvcc_db_total_size_in_bytes", Gauge,
+                            "Memory of the data in bytes, including memory that compaction has not freed yet."};
+constexpr Metric kSizeInUse{"etcd_mvcc_db_total_size_in_use_in_bytes", Gauge,
+                            "Memory of the data and its history in bytes. The quota limits it."};
+constexpr Metric kHistorySize{"witan_history_bytes", Gauge, "Memory of the keys' history in bytes."};
+constexpr Metric kPuts{"etcd_mvcc_put_total", Counter, "Keys written by all clients of the cluster."};
+constexpr Metric kDeletes{"etcd_mvcc_delete_total", Counter, "Keys deleted by all clients of the cluster."};
+constexpr Metric kTxns{"etcd_mvcc_txn_total", Counter, "Applied transactions of all clients of the cluster."};
+constexpr Metric kRanges{"etcd_mvcc_range_total", Counter, "Reads requested by this member's clients."};
+constexpr Metric kKeys{"etcd_debugging_mvcc_keys_total", Gauge, "Keys that exist."};
+constexpr Metric kRevision{"etcd_debugging_mvcc_current_revision", Gauge, "The revision of the data."};
+constexpr Metric kCompacted{"etcd_debugging_mvcc_compact_revision", Gauge,
+                            "The revision that the history was compacted to; -1 before the first compaction."};
+constexpr Metric kGranted{"etcd_debugging_lease_granted_total", Counter, "Leases and sessions that were granted."};
+constexpr Metric kRevoked{"etcd_debugging_lease_revoked_total", Counter,
+                          "Leases and sessions that were ended by their clients."};
+constexpr Metric kExpired{"etcd_debugging_server_lease_expired_total", Counter, "Leases and sessions that expired."};
+constexpr Metric kLeases{"witan_leases", Gauge, "Leases and sessions that exist."};
+constexpr Metric kSessions{"witan_sessions", Gauge, "Sessions of ZooKeeper clients that exist."};
+constexpr Metric kTerm{"witan_raft_term", Gauge, "The current raft term."};
+constexpr Metric kLevel{"witan_feature_level", Gauge, "The feature level of the cluster."};
+constexpr Metric kAccessTrial{"witan_access_trial", Gauge, "1 during a trial of access control, which denies nothing."};
+constexpr Metric kMaxLevel{"witan_max_feature_level", Gauge, "The highest feature level that this member accepts."};
+constexpr Metric kVoters{"witan_members", Gauge, "Members of the cluster by their role."};
+constexpr Metric kAlarms{"witan_alarms", Gauge, "Active alarms of all members."};
+constexpr Metric kAccessEnabled{"witan_access_enabled", Gauge, "1 while access control is on."};
+constexpr Metric kClock{"witan_clock_seconds", Gauge,
+                        "This member's clock at the time of this request, in seconds since the Unix epoch."};
+
+constexpr Duration kSlow = milliseconds(100);
+
+}  // namespace
+
+void StateCounters::add_apply(Duration took) {
+  apply_times.add(took);
+  if (took > kSlow) ++slow_applies;
+}
+
+void StateCounters::add_changes(const store::ChangeBatch& batch, Instant now) {
+  for (const store::Change& change : batch.changes) {
+    ++(change.after ? puts : deletes);
+    written.add(now, env::prefix_of(change.key), change.key.size() + (change.after ? change.after->value.size() : 0));
+  }
+}
+
+void StateMachine::measure(env::MetricPage& page) const {
+  const auto add = [&](const Metric& metric, auto value) { page.add(metric, static_cast<double>(value)); };
+  const Status status = this->status();
+  const store::Usage usage = store_->usage();
+  add(kHasLeader, status.leader != kNoMember);
+  add(kIsLeader, raft_status_.role == raft::Role::Leader);
+  add(kIsLearner, status.is_learner);
+  add(kLeaderChanges, counters_.leader_changes);
+  add(kCommitted, status.commit_index);
+  add(kApplied, status.applied_index);
+  add(kPending, proposer_.pending());
+  add(kFailed, proposer_.failed());
+  add(kSlowApply, counters_.slow_applies);
+  page.add(kApplying, counters_.apply_times);
+  add(kQuota, status.quota_bytes);
+  add(kTotalSize, status.bytes_allocated);
+  add(kSizeInUse, status.bytes_in_use);
+  add(kHistorySize, usage.history_bytes);
+  add(kPuts, counters_.puts);
+  add(kDeletes, counters_.deletes);
+  add(kTxns, counters_.txns);
+  add(kRanges, counters_.reads);
+  add(kKeys, usage.keys);
+  add(kRevision, status.revision.value);
+  add(kCompacted, status.compacted.value);
+  add(kGranted, counters_.leases_granted);
+  add(kRevoked, counters_.leases_revoked);
+  add(kExpired, counters_.leases_expired);
+  add(kLeases, usage.leases);
+  add(kSessions, usage.sessions);
+  add(kTerm, status.term);
+  add(kLevel, store_->level());
+  add(kAccessTrial, trial_.is_running() ? 1 : 0);
+  add(kMaxLevel, options_.max_feature_level);
+  add(kAlarms, status.alarms.size());
+  add(kAccessEnabled, store_->access()->settings.enabled ? 1 : 0);
+  page.add(kClock, static_cast<double>(loop_.wall().ms) / 1000);
+  times_.measure(page);
+  read_executor_.prefixes().report(loop_.now(), "", page.activity.reads);
+  counters_.written.report(loop_.now(), "", page.activity.writes);
+  const raft::Configuration& configuration = members_.newest();
+  size_t learners = 0;
+  for (const raft::Member& member : configuration.members) learners += configuration.is_learner(member.id) ? 1 : 0;
+  page.add(kVoters, static_cast<double>(configuration.members.size() - learners), "role=\"voter\"");
+  page.add(kVoters, static_cast<double>(learners), "role=\"learner\"");
+}
+
+}  // namespace witan::node

@@ -1,0 +1,56 @@
+// ReadExecutor: reads the store for clients. Long reads run in slices, so that other tasks run in between (core P4a).
+// Runs on the state's loop.
+#pragma once
+
+#include <cstddef>
+
+#include "core/node/client.h"
+#include "core/node/ports/client_port.h"
+#include "core/node/state/long_work.h"
+#include "core/node/state/request_times.h"
+#include "core/node/state/subscribers.h"
+#include "core/raft/raft.h"
+#include "core/store/store.h"
+#include "foundation/env/loop.h"
+
+namespace witan::node {
+
+class ReadExecutor {
+ public:
+  struct Parts {
+    Subscribers& subscribers;
+    LongWork& long_work;
+    const raft::Status& raft_status;  // has the term for the replies
+    RequestTimes& times;
+  };
+
+  // `slice` is the number of keys that a read examines in one slice.
+  ReadExecutor(env::Loop& loop, size_t slice, const Parts& parts)
+      : loop_(loop), slice_(slice), subscribers_(parts.subscribers), long_work_(parts.long_work),
+        raft_status_(parts.raft_status), times_(parts.times) {}
+
+  // Executes the read on `store` as it is now, and delivers the answer to the client.
+  void execute(const store::Store& store, ClientId client, ReadRequest request);
+  void refuse(ClientId client, ReadRequest request, NotApplied why);
+  const env::HotList& prefixes() const { return prefixes_; }
+
+ private:
+  void read_range(const store::Store& store, ClientId client, ReadRequest request, const store::Range& range);
+  template <class Reader, class Finish>
+  void read_in_slices(ClientId client, ReadRequest request, Reader reader, Finish finish);
+  // The number of keys that the first slice of the read may examine.
+  size_t first_slice_keys(const ReadRequest& request) const;
+  void count_first_slice(size_t keys);
+  void answer(ClientId client, ReadRequest request, store::Reply reply);
+
+  env::Loop& loop_;
+  const size_t slice_;
+  Subscribers& subscribers_;
+  LongWork& long_work_;
+  const raft::Status& raft_status_;
+  RequestTimes& times_;
+  env::HotList prefixes_;
+  size_t first_slices_ = 0;  // keys examined by the first slices of all reads in this turn of the loop
+};
+
+}  // namespace witan::node

@@ -1,0 +1,184 @@
+#include "core/node/survivor.h"
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "core/node/first_level.h"
+#include "core/node/membership.h"
+#include "core/node/state/snapshots.h"
+#include "core/wal/recovery.h"
+#include "core/wal/snapshot_files.h"
+#include "foundation/base/check.h"
+#include "foundation/base/rng.h"
+
+namespace witan::node {
+namespace {
+
+// Gives read-only access to code that would also delete outdated files.
+class ReadOnlyDisk final : public env::Disk {
+ public:
+  explicit ReadOnlyDisk(env::Disk& disk) : disk_(disk) {}
+  Result<std::unique_ptr<env::File>> open(const std::string& path, env::OpenMode mode) override {
+    CHECK(mode != env::OpenMode::Create, "a read-only disk cannot create {}", path);
+    return disk_.open(path, env::OpenMode::Read);
+  }
+  Result<std::vector<std::string>> list(const std::string& directory) override { return disk_.list(directory); }
+  Result<std::unique_ptr<env::DirectoryLock>> lock(const std::string& directory) override {
+    return disk_.lock(directory);
+  }
+  Result<> make_directory(const std::string&) override { return {}; }
+  Result<> rename(const std::string&, const std::string&) override { return {}; }
+  Result<> remove(const std::string&) override { return {}; }
+  Result<> sync_directory(const std::string&) override { return {}; }
+
+ private:
+  env::Disk& disk_;
+};
+
+Options in_directory(const std::string& data_dir) {
+  Options options;
+  options.data_dir = data_dir;
+  return options;
+}
+
+Result<> apply(const raft::Entry& entry, Survivor& survivor) {
+  survivor.last_term = entry.term;
+  survivor.last_index = entry.index;
+  if (entry.kind == raft::EntryKind::Command) {
+    const auto command = store::decode(entry.data.view());
+    if (!command) {
+      return fail(command.error().code,
+                  fmt::format("entry {} of the log cannot be applied: {}", entry.index, command.error().message));
+    }
+    survivor.store->apply(entry.index.value, *command, false);
+    return {};
+  }
+  survivor.store->advance(entry.index.value);
+  if (entry.kind != raft::EntryKind::Membership) return {};
+  survivor.configuration = TRY(raft::decode_configuration(entry.data.view()));
+  return {};
+}
+
+Result<> read_state(const Options& options, const DiskContext& context, Survivor& survivor) {
+  ReadOnlyDisk disk(context.disk);
+  auto files = TRY(wal::SnapshotFiles::open(disk, snapshot_directory(options), Logger(context.log, "snapshot")));
+  auto newest = TRY(load_newest(*files));
+  raft::SnapshotMeta meta;
+  survivor.store = std::make_unique<store::Store>();
+  if (newest) {
+    meta = std::move(newest->meta);
+    survivor.store = std::move(newest->store);
+  }
+  auto log = TRY(wal::recover(disk, log_directory(options), meta.index, Logger(context.log, "log")));
+  if (log.state.segments.empty()) {
+    return fail(Code::Corrupt,
+                fmt::format("{} has no log; restore a backup instead: witan restore --help", log_directory(options)));
+  }
+  const wal::LogIndex& index = log.state.index;
+  if (index.last() >= meta.index && index.first() > meta.index + 1) {
+    return fail(Code::Corrupt, fmt::format("{}: the log begins with entry {}, but the newest snapshot ends at {}; "
+                                           "restore a backup instead: witan restore --help",
+                                           options.data_dir, index.first(), meta.index));
+  }
+  survivor.hard_state = log.state.hard_state;
+  survivor.hard_state.commit = std::max(survivor.hard_state.commit, meta.index);
+  survivor.last_term = meta.term;
+  survivor.last_index = meta.index;
+  survivor.configuration = std::move(meta.configuration);
+  keep_entries_after({.index = meta.index, .term = meta.term, .configuration = {}}, log.entries);
+  const auto applied = read_applied_state(disk, options.data_dir, survivor.identity.cluster_id);
+  TRY(settle_first_level(
+      survivor.store,
+      {.snapshots = *files, .entries = log.entries, .applied = applied, .written_at = options.written_at}));
+  for (const raft::Entry& entry : log.entries) {
+    TRY(apply(entry, survivor));
+    if (applied && applied->index == entry.index && applied->term == entry.term) {
+      TRY(compare_replay(*applied, survivor.store->digest(), options.data_dir));
+    }
+  }
+  return {};
+}
+
+// The configuration that follows `before`, with `self` as the only member.
+raft::Configuration single_member(const raft::Configuration& before, const raft::Member& self, WallTime now) {
+  raft::Configuration after = before;
+  after.joint = false;
+  after.members = {{.id = self.id, .incoming = raft::Suffrage::Voter, .outgoing = {}, .info = self.info}};
+  for (const raft::Member& member : before.members) {
+    if (member.id != self.id) after.removed.push_back(member.id);
+  }
+  std::ranges::sort(after.removed);
+  ++after.version;
+  after.changed = now;
+  return after;
+}
+
+}  // namespace
+
+Result<Survivor> read_survivor(const std::string& data_dir, const DiskContext& context, uint32_t written_at) {
+  Options options = in_directory(data_dir);
+  options.written_at = written_at;
+  // Read before the directory is locked, because locking creates a file in it.
+  auto identity = TRY(read_identity(context.disk, data_dir));
+  if (!identity) {
+    return fail(Code::NotFound,
+                fmt::format("{} is not the data directory of a member: name the one that the member was "
+                            "started with (--data-dir), or its folder 'witan' under `consul agent` or a zoo.cfg",
+                            data_dir));
+  }
+  Survivor survivor;
+  survivor.lock = TRY(lock_directory(options, context.disk));
+  survivor.identity = std::move(*identity);
+  TRY(read_state(options, context, survivor));
+  return survivor;
+}
+
+Result<Identity> create_cluster_from_survivor(const std::string& data_dir, const DiskContext& context,
+                                              Survivor survivor, int64_t revision_bump) {
+  const raft::Member* const self = survivor.configuration.find(survivor.identity.member);
+  if (self == nullptr) {
+    return fail(Code::Refused, fmt::format("member {} is not in the newest list of members that it has: it was "
+                                           "removed, or never caught up. Recover another member, or restore a backup",
+                                           survivor.identity.member));
+  }
+  Identity identity = survivor.identity;
+  identity.cluster_id = Rng(context.seed).fork("cluster").next();
+  identity.initial_configuration.clear();
+  identity.known_members.clear();
+  TRY(survivor.store->begin_cluster(identity.cluster_id, revision_bump));
+  raft::Configuration configuration = single_member(survivor.configuration, *self, survivor.store->largest_stamp());
+  // The snapshot gets the index after the last entry. A start prefers a snapshot that is newer than the log, and clears
+  // the log.
+  const raft::SnapshotMeta meta{.index = survivor.last_index + 1,
+                                .term = std::max(survivor.hard_state.term, survivor.last_term),
+                                .configuration = std::move(configuration)};
+  survivor.store->advance(meta.index.value);
+  auto files = TRY(wal::SnapshotFiles::open(context.disk, snapshot_directory(in_directory(data_dir)),
+                                            Logger(context.log, "snapshot")));
+  auto writer = TRY(files->write(meta));
+  TRY(append_state(*writer, *survivor.store));
+
+  TRY(begin_change(context.disk, data_dir, Change::Recover));
+  // The identity is written first. A member of the old cluster with the new configuration would elect itself while the
+  // other members run.
+  Result<> done = write_identity(context.disk, data_dir, identity);
+  if (done) {
+    if (const auto finished = writer->finish(); !finished) done = std::unexpected(finished.error());
+  }
+  if (done) done = end_change(context.disk, data_dir, Change::Recover);
+  if (done) return identity;
+  const auto newest = files->newest();
+  const bool absent = newest && (!*newest || (*newest)->meta.index < meta.index);
+  if (absent && write_identity(context.disk, data_dir, survivor.identity) &&
+      end_change(context.disk, data_dir, Change::Recover)) {
+    return std::unexpected(done.error());
+  }
+  return fail(done.error().code,
+              fmt::format("{}; {} is partly changed and cannot be used: repeat the command after the error is fixed",
+                          done.error().message, data_dir));
+}
+
+}  // namespace witan::node

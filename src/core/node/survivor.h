@@ -1,0 +1,40 @@
+// Recovery of a cluster that has lost its majority for good: reads the state of one member, and makes this member the
+// only member of a new cluster.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "core/node/data_directory.h"
+#include "core/node/identity.h"
+#include "core/raft/types.h"
+#include "core/store/store.h"
+#include "foundation/base/result.h"
+
+namespace witan::node {
+
+struct Survivor {
+  std::unique_ptr<env::DirectoryLock> lock;
+  Identity identity;
+  raft::HardState hard_state;         // `commit` may be lower than what the cluster has committed
+  raft::Term last_term;               // of the last entry
+  raft::Index last_index;             // of the last entry
+  raft::Configuration configuration;  // the newest one in the log
+  // The state after all entries of the log. The last entries may not have been committed, but all committed entries
+  // that reached this member are included.
+  std::unique_ptr<store::Store> store;
+};
+
+// Reads the directory of a stopped member without changing it. The result holds the directory's lock. Blocks until the
+// state is read. Errors: NotFound (not a member's directory), Exists (a process uses it), Corrupt, Io,
+// Refused (see settle_first_level(), also for `written_at`).
+Result<Survivor> read_survivor(const std::string& data_dir, const DiskContext& context, uint32_t written_at = 0);
+
+// Makes the member the only voter of a new cluster with a new id, on the state that was read. The other members are
+// recorded as removed, and both clusters refuse connections of each other. After an error the directory is unchanged.
+// After a crash during the call, a start refuses the directory, and repeating the call completes the recovery.
+// `revision_bump`: see Store::begin_cluster(). Errors: Refused (the member was removed), Invalid (the bump), Io.
+Result<Identity> create_cluster_from_survivor(const std::string& data_dir, const DiskContext& context,
+                                              Survivor survivor, int64_t revision_bump);
+
+}  // namespace witan::node

@@ -1,0 +1,142 @@
+#include "core/serving/access/access_control.h"
+
+#include <array>
+#include <utility>
+
+#include <absl/strings/escaping.h>
+#include <absl/time/time.h>
+
+#include "core/store/feature_level.h"
+#include "foundation/wire/json.h"
+
+namespace witan::api {
+namespace {
+
+constexpr size_t kSecretBytes = 32;
+
+}  // namespace
+
+AccessControl::AccessControl(env::Loop& loop, node::StateClient& client, const AccessOptions& options)
+    : loop_(loop), client_(client), options_(options), rng_(options.seed), passwords_(loop, options_),
+      tokens_(options_, client.cluster_id()), changes_(loop, client) {}
+
+// ---- Logins
+
+void AccessControl::log_in(Login login, Function<void(Result<std::string>)> done) {
+  if (login.may_be_stale && client_.view().leader == kNoMember) return verify(std::move(login), std::move(done));
+  client_.sync(guard_.wrap([this, login = std::move(login), done = std::move(done)](const auto& synced) mutable {
+    if (synced || login.may_be_stale) return verify(std::move(login), std::move(done));
+    done(fail(Code::Unavailable, synced.error().message));
+  }));
+}
+
+// The password may change while the old one is verified, so the user is looked up again.
+void AccessControl::verify(Login login, Function<void(Result<std::string>)> done) {
+  const auth::User* const user = judge().tables().user(login.user);
+  std::string subject = user == nullptr ? "" : auth::user_subject(user->name, user->credentials);
+  auto answer = [this, subject = std::move(subject), done = std::move(done)](const Result<bool>& matches) mutable {
+    if (!matches) return done(matches.error());
+    if (*matches && judge().standing_if_enabled(subject, loop_.wall()).known) return done(std::move(subject));
+    done(fail(Code::Refused, "the name or the password is wrong"));
+  };
+  if (user == nullptr && !login.hides_users) {
+    return loop_.post(guard_.wrap([refuse = std::move(answer)]() mutable { refuse(false); }));
+  }
+  passwords_.verify(login.remote, std::move(login.password), user == nullptr ? "" : user->password, std::move(answer));
+}
+
+std::optional<std::string> AccessControl::issue_token(std::string_view user) const {
+  return tokens_.issue(judge().tables(), user, loop_.wall());
+}
+
+std::optional<std::string> AccessControl::subject_of_token(std::string_view token) {
+  return tokens_.verify(judge().tables(), token, loop_.wall());
+}
+
+std::optional<std::string> AccessControl::subject_of_any_token(std::string_view token) {
+  if (std::optional<std::string> user = subject_of_token(token)) return user;
+  const auth::Token* const of_consul = judge().token_with_secret(token);
+  if (of_consul == nullptr) return std::nullopt;
+  std::string subject = auth::token_subject(of_consul->accessor);
+  return standing(subject).known ? std::optional(std::move(subject)) : std::nullopt;
+}
+
+std::optional<std::string> AccessControl::subject_of_expired_token(std::string_view token) const {
+  return tokens_.verify_signature(judge().tables(), token);
+}
+
+bool AccessControl::may_lag_behind(std::string_view token) const {
+  if (token.empty()) return false;
+  const std::optional<uint64_t> revision = tokens_.stated_revision(token);
+  const bool may_be_newer =
+      revision ? *revision > judge().tables().revision : enabled() && judge().token_with_secret(token) == nullptr;
+  return may_be_newer && client_.view().leader != kNoMember;
+}
+
+bool is_user(const auth::Standing& caller) {
+  const auto has_keys = [&](auth::Verb verb) { return caller.rights->allows_some(auth::Resource::Key, verb, {}); };
+  return caller.owner != auth::kAnonymousOwner || has_keys(auth::Verb::Read) || has_keys(auth::Verb::Write);
+}
+
+// ---- Changes of the tables
+
+void AccessControl::hash_password(std::string_view remote, std::string password,
+                                  Function<void(Result<std::string>)> done) {
+  passwords_.hash(remote, std::move(password), new_secret(auth::kSaltBytes), std::move(done));
+}
+
+std::string AccessControl::new_secret(size_t bytes) {
+  if (options_.random) return options_.random(bytes);
+  std::string out(bytes, '\0');
+  for (char& byte : out) byte = static_cast<char>(rng_.next());
+  return out;
+}
+
+std::string AccessControl::new_id() {
+  std::string id = absl::BytesToHexString(new_secret(16));
+  for (const size_t dash : std::array<size_t, 4>{8, 13, 18, 23}) id.insert(dash, 1, '-');
+  return id;
+}
+
+void AccessControl::enable(auth::Change& change) {
+  change.put.settings.enabled = true;
+  change.put.settings.trial = false;
+  if (change.put.settings.secret.empty()) change.put.settings.secret = new_secret(kSecretBytes);
+}
+
+// Logins of the trial are signed like later ones, so they stay valid when access control is switched on.
+Result<> AccessControl::start_trial(auth::Change& change) {
+  auth::Settings& settings = change.put.settings;
+  if (settings.enabled) {
+    return fail(Code::Refused, "access control is on, and a trial would deny nothing; run `witan auth disable` first");
+  }
+  if (const uint32_t level = client_.view().feature_level; level < store::kFeatureOfTrial) {
+    return fail(Code::Refused, fmt::format("a trial needs feature level {}, and the cluster has level {}: upgrade all "
+                                           "members and start them without --max-feature-level",
+                                           store::kFeatureOfTrial, level));
+  }
+  settings.trial = true;
+  if (settings.secret.empty()) settings.secret = new_secret(kSecretBytes);
+  return {};
+}
+
+// ---- The audit log
+
+void add_target(std::string& targets, std::string_view name) {
+  if (name.empty() || targets.size() >= AuditRecord::kMaxTarget) return;
+  targets.append(targets.empty() ? "" : " ").append(name.substr(0, AuditRecord::kMaxTarget));
+}
+
+void AccessControl::audit(const AuditRecord& record) const {
+  if (!audits()) return;
+  constexpr std::array<std::string_view, 3> kOutcomes = {"done", "denied", "failed"};
+  wire::JsonWriter out;
+  out.open('{').field(
+      "time", absl::FormatTime("%Y-%m-%dT%H:%M:%E3SZ", absl::FromUnixMillis(loop_.wall().ms), absl::UTCTimeZone()));
+  out.field("api", record.api).field("operation", record.operation);
+  out.field("caller", auth::describe_subject(record.subject.substr(0, AuditRecord::kMaxTarget)));
+  out.field("remote", record.remote).field("target", record.target.substr(0, AuditRecord::kMaxTarget));
+  options_.audit(out.field("outcome", kOutcomes[static_cast<size_t>(record.outcome)]).close('}').take());
+}
+
+}  // namespace witan::api

@@ -1,0 +1,128 @@
+// AccessControl: what a front end needs to identify its callers, limit them, record their requests, and change the
+// tables. The decisions about keys are the store's (core C6). Each front end has one.
+#pragma once
+
+#include <cstddef>
+#include <optional>
+#include <string>
+#include <string_view>
+
+#include "core/auth/judge.h"
+#include "core/node/state_client.h"
+#include "core/serving/access/login_tokens.h"
+#include "core/serving/access/options.h"
+#include "core/serving/access/passwords.h"
+#include "core/serving/access/table_changes.h"
+#include "foundation/base/rng.h"
+#include "foundation/env/network.h"
+
+namespace witan::api {
+
+// The subject of a client with a verified certificate, on a port whose certificates name users; otherwise empty.
+inline std::string subject_of_certificate(const env::PeerInfo& peer) {
+  return peer.common_name.empty() ? std::string() : auth::user_subject(peer.common_name, 0);
+}
+
+// True for a user or token, and for a caller without credentials whose role has a right on keys.
+bool is_user(const auth::Standing& caller);
+
+// One request in the audit log. No field may contain a secret.
+struct AuditRecord {
+  enum class Outcome : uint8_t { Done, Denied, Failed };
+  std::string_view api;  // "etcd", "zookeeper" or "consul"
+  std::string_view operation;
+  std::string_view subject;
+  std::string_view remote;
+  std::string_view target;  // the key, path or name; cut at kMaxTarget bytes
+  Outcome outcome = Outcome::Done;
+
+  static constexpr size_t kMaxTarget = 512;
+};
+
+// Appends a name to the targets of a request, after a space. Omits an empty name, and names that no line has room for.
+void add_target(std::string& targets, std::string_view name);
+
+class AccessControl {
+ public:
+  // `loop` and `client` must outlive this object.
+  AccessControl(env::Loop& loop, node::StateClient& client, const AccessOptions& options);
+
+  const AccessOptions& options() const { return options_; }
+  const auth::Judge& judge() const { return client_.judge(); }
+  bool enabled() const { return judge().enabled(); }
+  auth::Standing standing(std::string_view subject) const { return judge().standing(subject, loop_.wall()); }
+
+  // ---- Logins
+  // Checks a password against current tables, or against this member's if there is no leader and `may_be_stale` is
+  // true. `done` gets the subject after the call has returned. Errors: Refused, for a wrong name or password;
+  // Exhausted; Unavailable.
+  struct Login {
+    std::string remote;
+    std::string user;
+    std::string password;
+    bool may_be_stale = false;
+    // An unknown user takes as long as a wrong password. False for an API whose answer shows the difference anyway.
+    bool hides_users = true;
+  };
+  void log_in(Login login, Function<void(Result<std::string>)> done);
+  // See LoginTokens.
+  std::optional<std::string> issue_token(std::string_view user) const;
+  std::optional<std::string> subject_of_token(std::string_view token);
+  // The subject of a login token, or of the secret of a token of Consul; nullopt if it is unknown or has expired.
+  std::optional<std::string> subject_of_any_token(std::string_view token);
+  // The subject of a login token whose only fault may be its age.
+  std::optional<std::string> subject_of_expired_token(std::string_view token) const;
+  // True if the token may be newer than the tables of this loop, so that its request should wait for a sync().
+  bool may_lag_behind(std::string_view token) const;
+
+  // ---- Changes of the tables
+  TableChanges& changes() { return changes_; }
+  // See Passwords::hash().
+  void hash_password(std::string_view remote, std::string password, Function<void(Result<std::string>)> done);
+  std::string new_secret(size_t bytes);
+  // A random UUID.
+  std::string new_id();
+  // Makes the change switch access control on.
+  void enable(auth::Change& change);
+
+  // ---- The trial
+
+  // Makes the change start a trial. Error: Refused, if access control is on or the feature level is too low.
+  Result<> start_trial(auth::Change& change);
+  bool on_trial() const { return judge().on_trial(); }
+  auth::Standing standing_if_enabled(std::string_view subject) const {
+    return judge().standing_if_enabled(subject, loop_.wall());
+  }
+  // Has no effect outside a trial.
+  void note_missing(const auth::TriedCaller& caller, const auth::MissingRight& missing) const {
+    client_.note_missing(caller, missing);
+  }
+
+  // ---- Limits
+  // Counts a request. False: the caller exceeds its rate.
+  bool admit(std::string_view subject) {
+    return options_.limits == nullptr || options_.limits->admit(standing(subject), loop_.now());
+  }
+  // For store::LeaseGrant::max_owned.
+  uint32_t max_leases(std::string_view subject) const {
+    return options_.limits == nullptr ? 0 : options_.limits->leases_of(standing(subject));
+  }
+
+  // ---- The audit log. APIs record all requests that change something, logins, and denied requests.
+  bool audits() const { return options_.audit != nullptr; }
+  void audit(const AuditRecord& record) const;
+
+ private:
+  void verify(Login login, Function<void(Result<std::string>)> done);
+
+  env::Loop& loop_;
+  node::StateClient& client_;
+  const AccessOptions options_;
+  Rng rng_;
+  Passwords passwords_;
+  LoginTokens tokens_;
+  TableChanges changes_;
+  Guard guard_;
+};
+
+}  // namespace witan::api

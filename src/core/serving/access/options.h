@@ -1,0 +1,39 @@
+// AccessOptions: the settings of one member for logins, limits and the audit log. All its API loops share them.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+
+#include "core/auth/password.h"
+#include "core/auth/signing.h"
+#include "core/serving/access/user_limits.h"
+#include "foundation/base/time.h"
+#include "foundation/env/loop.h"
+
+namespace witan::api {
+
+class MatchedPasswords;
+class TokenUses;
+
+// The functions are called on any thread.
+struct AccessOptions {
+  // Returns bytes for secrets. Null: they follow from `seed`, which is fit only for tests and the simulator.
+  std::function<std::string(size_t bytes)> random;
+  uint64_t seed = 0;
+  // Hashes passwords. Must stop before the API loops are destroyed. Null: the API's own loop does that.
+  env::Loop* hashing = nullptr;
+  // Used only on `hashing`. Null: each front end hashes a password once itself.
+  std::shared_ptr<MatchedPasswords> matched_passwords;
+  unsigned hash_cost = auth::kDefaultCost;
+  Duration token_ttl = seconds(300);
+  std::shared_ptr<const auth::Signer> jwt;  // null: logins get simple tokens
+  std::shared_ptr<TokenUses> token_uses;    // null: a use extends a token only for its own front end
+  std::shared_ptr<UserLimits> limits;       // null: none
+  // Takes one line of the audit log, without its end. Must not block. Null: there is no such log.
+  std::function<void(std::string line)> audit;
+};
+
+}  // namespace witan::api

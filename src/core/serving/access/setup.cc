@@ -1,0 +1,92 @@
+#include "core/serving/access/setup.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace witan::api {
+
+AccessSetup::AccessSetup(env::Loop& loop, node::Client& client, const AccessOptions& options, AccessWishes wishes,
+                         Logger log)
+    : loop_(loop), client_(client), access_(loop, client, options), wishes_(std::move(wishes)), log_(std::move(log)),
+      retry_(loop), busy_(wishes_.root_password.has_value()) {
+  client_.listen(*this);
+  client_.wake_for({});
+  if (!wishes_.root_password) return;
+  access_.hash_password("", *wishes_.root_password, [this](const Result<std::string>& hash) {
+    root_hash_ = hash.value();
+    busy_ = false;
+    run();
+  });
+}
+
+void AccessSetup::stop(Task done) {
+  stopped_ = true;
+  loop_.post(std::move(done));
+}
+
+void AccessSetup::run() {
+  const bool has_work = is_first_ || (wishes_.enable && !access_.enabled());
+  if (!has_work || busy_ || stopped_ || client_.view().leader == kNoMember) return;
+  busy_ = true;
+  const auto planner = [this](const auth::Tables& tables, auth::Change& change) {
+    plan(tables, change);
+    return Result<>();
+  };
+  access_.changes().run(std::string(auth::kMemberSubject), planner,
+                        [this](const Result<>& changed) { on_changed(changed); });
+}
+
+// A change creates at most one user or token, so the password comes first and alone.
+void AccessSetup::plan(const auth::Tables& tables, auth::Change& change) {
+  auth::Settings& settings = change.put.settings;
+  // Imported tables may be enabled without the secret that signs tokens.
+  if (wishes_.enable || (settings.enabled && wishes_.root_password)) access_.enable(change);
+  settings.default_allow = wishes_.default_allow.value_or(settings.default_allow);
+  const uint32_t revision = change.next_revision();
+  if (wishes_.root_password) {
+    const auth::User* const before = tables.user(auth::kRoot);
+    auth::User root = before != nullptr ? *before : auth::User{.name = std::string(auth::kRoot), .created = revision};
+    if (std::ranges::count(root.roles, auth::kRoot) == 0) root.roles.emplace_back(auth::kRoot);
+    std::ranges::sort(root.roles);
+    root.password = root_hash_;
+    root.credentials = revision;
+    change.put.users.push_back(std::move(root));
+  } else if (!wishes_.management_secret.empty() && settings.bootstrapped_at == 0 &&
+             access_.judge().token_with_secret(wishes_.management_secret) == nullptr) {
+    settings.bootstrapped_at = revision;
+    change.put.tokens.push_back({.accessor = access_.new_id(),
+                                 .secret = wishes_.management_secret,
+                                 .description = "Initial Management Token",
+                                 .links = {.policies = {std::string(auth::kManagementPolicy)}},
+                                 .created_at_ms = loop_.wall().ms,
+                                 .created = revision,
+                                 .modified = revision});
+  }
+}
+
+void AccessSetup::on_changed(const Result<>& changed) {
+  if (!changed) {
+    // The first attempt of a new cluster can precede the mark of its feature level, so only a retry is logged.
+    const bool is_retry = std::exchange(has_failed_, true);
+    if (is_retry && std::exchange(problem_, changed.error().message) != changed.error().message && !stopped_) {
+      log_.warn("the settings of access control are not stored yet: {}", problem_);
+    }
+    return retry_.start(seconds(1), [this] {
+      busy_ = false;
+      run();
+    });
+  }
+  busy_ = false;
+  if (wishes_.root_password) {
+    log_.warn("the user root has the password of --reset-root-password-file now; remove that flag");
+    access_.audit(
+        {.api = "server", .operation = "ResetRootPassword", .subject = auth::kMemberSubject, .target = auth::kRoot});
+    wishes_.root_password.reset();
+  } else {
+    wishes_ = {.enable = wishes_.enable};
+    is_first_ = false;
+  }
+  run();
+}
+
+}  // namespace witan::api

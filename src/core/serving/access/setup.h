@@ -1,0 +1,60 @@
+// AccessSetup: makes the changes of the tables that the files and flags of a member ask for. They need no credentials,
+// because an operator who can start a member can read all its data anyway.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "core/serving/access/access_control.h"
+#include "core/serving/front_end.h"
+#include "foundation/base/log.h"
+#include "foundation/env/timer.h"
+
+namespace witan::api {
+
+struct AccessWishes {
+  bool enable = false;                       // also after a client has switched access control off
+  std::optional<bool> default_allow;         // set once at each start
+  std::string management_secret;             // of a token of root that is created unless the cluster was bootstrapped
+  std::optional<std::string> root_password;  // creates the user root, or replaces its password
+
+  bool any() const { return enable || default_allow || !management_secret.empty() || root_password; }
+};
+
+// A front end without a port. It tries again each second until a change is made.
+class AccessSetup final : public FrontEnd, private node::ChangeListener {
+ public:
+  // `loop` and `client` must outlive this object. Requires that auth::check_password() accepts the password.
+  AccessSetup(env::Loop& loop, node::Client& client, const AccessOptions& options, AccessWishes wishes, Logger log);
+
+  void accept(std::unique_ptr<env::Connection> /*connection*/) override {}
+  void stop(Task done) override;
+  void measure(env::MetricPage& /*page*/) override {}
+
+ private:
+  void on_changes(std::span<const store::ChangeBatchPtr> /*batches*/) override {}
+  void on_gap(store::Revision /*from*/, store::Revision /*to*/) override {}
+  void on_view(const node::View& /*view*/) override { run(); }
+  void on_access() override { run(); }
+  void on_stop() override { stopped_ = true; }
+
+  void run();
+  void plan(const auth::Tables& tables, auth::Change& change);
+  void on_changed(const Result<>& changed);
+
+  env::Loop& loop_;
+  node::Client& client_;
+  AccessControl access_;
+  AccessWishes wishes_;  // the wishes that are not fulfilled yet
+  std::string root_hash_;
+  const Logger log_;
+  env::Timer retry_;
+  std::string problem_;
+  bool is_first_ = true;
+  bool has_failed_ = false;
+  bool busy_ = false;
+  bool stopped_ = false;
+};
+
+}  // namespace witan::api

@@ -1,0 +1,302 @@
+// Store::apply(): executes the command of one log entry. A change of any result needs a new level (feature_level.h).
+#include <algorithm>
+#include <cstdint>
+#include <span>
+#include <string_view>
+#include <utility>
+#include <variant>
+
+#include "core/store/authorize.h"
+#include "core/store/batch_writer.h"
+#include "core/store/scan.h"
+#include "core/store/state.h"
+#include "core/store/store.h"
+#include "core/store/txn.h"
+#include "core/store/znode_txn.h"
+#include "foundation/base/check.h"
+#include "foundation/base/planted.h"
+
+namespace witan::store {
+namespace {
+
+constexpr std::string_view kLeader[] = {auth::kMemberSubject};
+
+// Only a leader proposes commands without an origin: the ends of leases, compactions, alarms.
+std::span<const std::string_view> principals_of(const Header& header) {
+  return header.origin.member == kNoMember ? std::span<const std::string_view>(kLeader) : header.principals;
+}
+
+// Applies one command. Each body has an overload of run(), which checks for failures first, in the order of etcd.
+class Applier {
+ public:
+  Applier(State& state, const Header& header, bool want_reply)
+      : state_(state), header_(header), want_reply_(want_reply), permit_(state, principals_of(header), header.stamp),
+        writer_(state, header.stamp) {}
+
+  Applied apply(const Body& body) {
+    Applied out;
+    out.reply.failure = permit_.allows(header_, body)
+                            ? std::visit([&](const auto& b) { return run(b, out.reply); }, body)
+                            : Failure{.reason = Reason::PermissionDenied};
+    CHECK(!out.reply.failure || !writer_.changed(), "a failed command has changed the state");
+    out.changes = writer_.commit();
+    out.reply.revision = state_.revision;
+    return out;
+  }
+
+ private:
+  // Under a CORRUPT alarm most commands fail, as in etcd. Range, LeaseCheckpoint, AlarmChange and SettingsChange are
+  // still executed.
+  Failure refuse_corrupt() const {
+    return {.reason = state_.alarms.active(AlarmKind::Corrupt) ? Reason::CorruptCluster : Reason::None};
+  }
+  // Under a NOSPACE alarm commands that need space fail. Deletes, compactions and ends of leases free space, so they
+  // are executed.
+  Failure refuse_growth() const {
+    Failure failure = refuse_corrupt();
+    if (!failure && state_.alarms.active(AlarmKind::NoSpace)) failure.reason = Reason::NoSpace;
+    return failure;
+  }
+  Failure refuse_growth(bool despite_quota) const {
+    return despite_quota && state_.level() >= kFeatureOfHealth ? refuse_corrupt() : refuse_growth();
+  }
+  Failure refuse_session() const {
+    if (header_.session == LeaseId(0)) return {};
+    if (!state_.leases.has(header_.session, LeaseKind::ZooKeeper)) return {.reason = Reason::SessionExpired};
+    const bool current = state_.leases.find(header_.session)->generation == header_.attach_generation ||
+                         planted(Bug::SessionMoveIgnored);
+    return {.reason = current ? Reason::None : Reason::SessionMoved};
+  }
+
+  // The subject for the holder of a lease; empty while callers are not identified.
+  std::string_view subject() const {
+    const bool is_recorded = state_.level() >= kFeatureOfHolders && state_.access.judge().identifies_callers();
+    return is_recorded ? auth::subject_of(header_.principals).substr(0, LeaseHolder::kMaxSubject) : std::string_view();
+  }
+  // A holder at the address of this command.
+  LeaseHolder holder_of(std::string_view who) const {
+    if (state_.level() < kFeatureOfHolders) return {};
+    return LeaseHolder({.subject = who, .address = header_.remote});
+  }
+  // A ZooKeeper client logs in after its session was opened, so the transactions of the session name its subject.
+  void record_login() {
+    const std::string_view who = subject();
+    if (who.empty() || header_.session == LeaseId(0)) return;
+    const LeaseHolder& holder = state_.leases.find(header_.session)->holder;
+    if (holder.subject() == who) return;
+    state_.leases.set_holder(header_.session, LeaseHolder({.subject = who, .address = holder.address()}));
+  }
+
+  Failure run(const Nothing&, Reply&) { return {}; }
+
+  Failure run(const Put& put, Reply& reply) {
+    Failure failure = refuse_growth();
+    if (!failure) failure = check_lease(state_, put);
+    if (!failure) failure = check_put(state_, put);
+    if (failure) return failure;
+    VersionRef previous = writer_.put(put);
+    if (want_reply_) reply.result = PutResult{put.want_previous ? std::move(previous) : VersionRef()};
+    return {};
+  }
+
+  Failure run(const DeleteRange& del, Reply& reply) {
+    const Failure failure = refuse_corrupt();
+    if (failure) return failure;
+    DeleteResult result;
+    result.deleted = writer_.delete_range(del.range, del.want_previous && want_reply_ ? &result.previous : nullptr);
+    if (want_reply_) reply.result = std::move(result);
+    return {};
+  }
+
+  // Changes nothing. A Range is logged only to read at a defined position among the writes.
+  Failure run(const Range& range, Reply& reply) {
+    const Failure failure = state_.readable(range.revision);
+    if (failure || !want_reply_) return failure;
+    Scan scan(state_, range, range.revision > Revision(0) ? range.revision : state_.revision, nullptr);
+    scan.step(SIZE_MAX);
+    reply.result = scan.finish();
+    return {};
+  }
+
+  Failure run(const Txn& txn, Reply& reply) {
+    Failure failure = has_put(txn) ? refuse_growth(txn.despite_quota) : refuse_corrupt();
+    if (failure) return failure;
+    const TxnRun run(state_, txn);
+    failure = run.check();
+    if (failure) return failure;
+    TxnResult result = run.run(writer_, want_reply_);
+    if (want_reply_) reply.result = std::move(result);
+    return {};
+  }
+
+  Failure run(const Compact& compact, Reply&) {
+    Failure failure = refuse_corrupt();
+    if (failure) return failure;
+    if (compact.revision <= state_.compacted)
+      return {.reason = Reason::RevisionCompacted, .compacted = state_.compacted};
+    if (compact.revision > state_.revision) return {.reason = Reason::RevisionInFuture};
+    state_.compacted = compact.revision;
+    state_.former_acls.compact(compact.revision);
+    return {};
+  }
+
+  Failure run(const LeaseGrant& grant, Reply& reply) {
+    Failure failure = refuse_growth(grant.despite_quota);
+    if (failure) return failure;
+    if (grant.ttl_ms > LeaseTable::kMaxTtlMs) return {.reason = Reason::LeaseTtlTooLarge};
+    if (grant.id != LeaseId(0) && state_.leases.find(grant.id) != nullptr) return {.reason = Reason::LeaseExists};
+    const uint32_t owner = permit_.standing().owner;
+    if (grant.max_owned != 0 && state_.leases.owned_by(owner) >= grant.max_owned)
+      return {.reason = Reason::QuotaExceeded};
+    const LeaseId id = grant.id == LeaseId(0) ? state_.leases.allocate() : grant.id;
+    const int64_t least = grant.kind == LeaseKind::Etcd ? state_.settings.min_lease_ttl_ms : 1;
+    const int64_t ttl_ms = std::max(grant.ttl_ms, least);
+    const uint64_t generation = grant.kind == LeaseKind::ZooKeeper ? 1 : 0;
+    state_.leases.insert(id, {.kind = grant.kind,
+                              .owner = owner,
+                              .ttl_ms = ttl_ms,
+                              .generation = generation,
+                              .holder = holder_of(subject())});
+    // Set even without `want_reply`, because every member needs to know new leases.
+    reply.result = LeaseGrantResult{.id = id, .ttl_ms = ttl_ms, .generation = generation};
+    return {};
+  }
+
+  // Deletes the keys that the lease owns at this entry in one revision, sorted, up to lease_keys_at_once (core L4,
+  // L4a).
+  Failure run(const LeaseRevoke& revoke, Reply&) {
+    Failure failure = refuse_corrupt();
+    if (failure) return failure;
+    if (!state_.leases.has(revoke.id, revoke.kind)) return {.reason = Reason::LeaseNotFound};
+    // The session was attached again after its end was proposed, so the session stays (core L5c).
+    if (revoke.generation != 0 && revoke.generation != state_.leases.find(revoke.id)->generation) {
+      return {.reason = Reason::SessionMoved};
+    }
+    delete_owned(revoke.id, revoke.kind);
+    return {};
+  }
+
+  Failure run(const LeaseCleanup& cleanup, Reply&) {
+    const Failure failure = refuse_corrupt();
+    if (failure) return failure;
+    const LeaseRow* const lease = state_.leases.find(cleanup.id);
+    if (lease == nullptr || !lease->ending) return {.reason = Reason::LeaseNotFound};
+    delete_owned(cleanup.id, lease->kind);
+    return {};
+  }
+
+  void delete_owned(LeaseId id, LeaseKind kind) {
+    const bool in_slices = state_.level() >= kFeatureOfEnding;
+    const size_t at_once = in_slices ? static_cast<size_t>(state_.settings.lease_keys_at_once) : SIZE_MAX;
+    for (const Blob& key : state_.leases.keys(id, at_once)) {
+      // The keys of a session are znodes, possibly hidden ones. An etcd lease can own a key below /zookeeper, which is
+      // not a hidden znode.
+      if (kind == LeaseKind::ZooKeeper) {
+        writer_.delete_znode(key);
+      } else {
+        writer_.delete_range({.begin = key, .single = true}, nullptr);
+      }
+    }
+    state_.leases.owns_keys(id) ? state_.leases.begin_ending(id) : state_.leases.erase(id);
+  }
+
+  // From level 3 on allowed under a NOSPACE alarm, because a ZooKeeper client needs a session to delete znodes.
+  Failure run(const SessionOpen& open, Reply& reply) {
+    const Failure failure = state_.level() >= kFeatureOfEnding ? refuse_corrupt() : refuse_growth();
+    if (failure) return failure;
+    const LeaseId id = state_.leases.allocate_session(open.member_number, open.salt);
+    const int64_t ttl_ms = std::clamp<int64_t>(open.ttl_ms, 1, LeaseTable::kMaxTtlMs);
+    state_.leases.insert(id, {.kind = LeaseKind::ZooKeeper,
+                              .owner = permit_.standing().owner,
+                              .ttl_ms = ttl_ms,
+                              .generation = 1,
+                              .holder = holder_of(subject())});
+    reply.result = LeaseGrantResult{.id = id, .ttl_ms = ttl_ms, .generation = 1};
+    return {};
+  }
+
+  Failure run(const SessionAttach& attach, Reply& reply) {
+    const Failure failure = refuse_corrupt();
+    if (failure) return failure;
+    if (!state_.leases.has(attach.id, LeaseKind::ZooKeeper)) return {.reason = Reason::SessionExpired};
+    if (permit_.rights() != nullptr && state_.leases.find(attach.id)->owner != 0 && !attach.proven) {
+      return {.reason = Reason::SessionExpired};
+    }
+    const uint64_t generation = state_.leases.reattach(attach.id, attach.ttl_ms);
+    state_.leases.set_holder(attach.id, holder_of(state_.leases.find(attach.id)->holder.subject()));
+    reply.result =
+        LeaseGrantResult{.id = attach.id, .ttl_ms = state_.leases.find(attach.id)->ttl_ms, .generation = generation};
+    return {};
+  }
+
+  // Checks the session before anything else (core L4, L5).
+  Failure run(const ZnodeTxn& txn, Reply& reply) {
+    Failure failure = refuse_session();
+    if (!failure) failure = grows(txn) ? refuse_growth() : refuse_corrupt();
+    if (failure) return failure;
+    ZnodeTxnRun run(state_, txn, header_, permit_.rights());
+    failure = run.plan();
+    if (failure) return failure;
+    record_login();
+    ZnodeTxnResult result = run.run(writer_, want_reply_);
+    if (want_reply_) reply.result = std::move(result);
+    return {};
+  }
+
+  // ZnodeReads are executed by Store::read_znodes() and have no effect in the log.
+  Failure run(const ZnodeReads&, Reply&) { return {}; }
+
+  Failure run(const LeaseCheckpoint& checkpoint, Reply&) {
+    for (const LeaseCheckpoint::Item& item : checkpoint.items) state_.leases.checkpoint(item.id, item.remaining_ms);
+    return {};
+  }
+
+  Failure run(const AlarmChange& change, Reply& reply) {
+    reply.result = AlarmResult{state_.alarms.apply(change)};
+    return {};
+  }
+
+  Failure run(const SettingsChange& change, Reply&) {
+    Settings& settings = state_.settings;
+    if (change.memory_quota_bytes != 0) settings.memory_quota_bytes = std::max<int64_t>(change.memory_quota_bytes, -1);
+    if (change.history_bytes > 0) settings.history_bytes = change.history_bytes;
+    if (change.min_lease_ttl_ms > 0) {
+      settings.min_lease_ttl_ms = std::min<int64_t>(change.min_lease_ttl_ms, LeaseTable::kMaxTtlMs);
+    }
+    if (change.enforce_znode_quotas != 0) settings.enforce_znode_quotas = change.enforce_znode_quotas > 0;
+    if (change.lease_keys_at_once > 0) settings.lease_keys_at_once = change.lease_keys_at_once;
+    return {};
+  }
+
+  // Runs under all alarms, so that an operator can always take a right away.
+  Failure run(const AccessChange& change, Reply&) {
+    return {.reason = state_.level() >= kFeatureOfAccess ? state_.access.apply(change.change) : Reason::BadArguments};
+  }
+
+  State& state_;
+  const Header& header_;
+  const bool want_reply_;
+  const Permit permit_;
+  BatchWriter writer_;
+};
+
+}  // namespace
+
+Applied Store::apply(uint64_t index, const Command& command, bool want_reply) {
+  advance(index);
+  state_->largest_stamp = std::max(state_->largest_stamp, command.header.stamp);
+  if (const auto marked = marked_level(command)) {
+    assume_first_level(*marked);
+    state_->marked_level = std::max(state_->marked_level, *marked);
+  }
+  return Applier(*state_, command.header, want_reply).apply(command.body);
+}
+
+void Store::advance(uint64_t index) {
+  if (!planted(Bug::NonIdempotentReplay)) {
+    CHECK(index > state_->applied_index, "entry {} was applied after entry {}", index, state_->applied_index);
+  }
+  state_->applied_index = index;
+}
+
+}  // namespace witan::store

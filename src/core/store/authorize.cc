@@ -1,0 +1,249 @@
+#include "core/store/authorize.h"
+
+#include <algorithm>
+#include <string>
+#include <type_traits>
+#include <variant>
+
+#include "core/store/acl.h"
+#include "core/store/state.h"
+
+namespace witan::store {
+
+using auth::Resource;
+using auth::Verb;
+
+namespace {
+
+template <class T, class... Listed>
+constexpr bool is_one_of = (std::is_same_v<T, Listed> || ...);
+
+// True if `range` can contain a child of the znode whose path is the first `length` bytes of the range's beginning.
+// Requires that the next byte is at most '/': "/a-" is between "/a" and its children.
+bool reaches_children(const KeyRangeView& range, size_t length) {
+  if (range.end.empty()) return true;
+  if (range.begin[length] != '/') return range.end > std::string(range.begin.substr(0, length)) + '/';
+  const size_t slash = range.begin.find('/', length + 1);
+  return slash == std::string_view::npos || range.end > auth::end_of_prefix(range.begin.substr(0, slash + 1));
+}
+
+bool is_only_for_root(const State& state, Verb verb, const KeyRangeView& range) {
+  return verb == Verb::Write && state.level() >= kFeatureOfNarrowRights && has_member_settings(range);
+}
+
+KeyRangeView one_key(std::string_view key) { return {.begin = key, .single = true}; }
+
+}  // namespace
+
+bool may_write_znode(const State& state, const auth::Rights& rights, std::string_view path) {
+  if (rights.is_root()) return true;
+  return rights.allows(Resource::Key, Verb::Write, path) && !is_only_for_root(state, Verb::Write, one_key(path));
+}
+
+bool may_create_parent(const State& state, const auth::Rights& rights, const CreateZnode& create) {
+  if (state.level() < kFeatureOfNarrowRights || has_member_settings(one_key(create.path))) return false;
+  if (create.ephemeral || create.sequential || !create.value.empty()) return false;
+  const std::string begin = std::string(create.path) + '/';
+  const std::string end = auth::end_of_prefix(begin);
+  // An ACL decides who may create children, so a parent that other callers share must stay open.
+  if (!create.acl.empty()) return rights.allows(Resource::Key, Verb::Write, auth::Names{begin, end});
+  return rights.allows_some(Resource::Key, Verb::Write, {begin, end});
+}
+
+bool acl_allows(const auth::Rights* rights, std::span<const std::string_view> principals, uint32_t permissions,
+                std::string_view acl) {
+  return (rights != nullptr && rights->is_root()) || allows(acl, principals, permissions);
+}
+
+Permit::Permit(const State& state, std::span<const std::string_view> principals, WallTime now)
+    : state_(state), principals_(principals), now_(now) {
+  const auth::Judge& judge = state.access.judge();
+  if (judge.enabled()) standing_ = judge.standing(auth::subject_of(principals), now);
+}
+
+Permit::Permit(const State& state, std::span<const std::string_view> principals, WallTime now,
+               auth::MissingRights& missing)
+    : state_(state), principals_(principals), now_(now),
+      standing_(state.access.judge().standing_if_enabled(auth::subject_of(principals), now)), missing_(&missing) {}
+
+bool Permit::is_user() const {
+  if (rights() == nullptr || (standing_.known && standing_.owner != auth::kAnonymousOwner)) return true;
+  return rights()->allows_some(Resource::Key, Verb::Read, {}) ||
+         rights()->allows_some(Resource::Key, Verb::Write, {}) || overlook(auth::kMissingUser, one_key("leases"));
+}
+
+bool Permit::allows(const Header& header, const Body& body) const {
+  if (rights() == nullptr || rights()->is_root()) return true;
+  const bool of_registry = std::holds_alternative<Txn>(body) || std::holds_alternative<LeaseGrant>(body);
+  if (of_registry && !header.needs.empty()) {
+    return std::ranges::all_of(header.needs, [this](const auth::Need& need) { return meets(need); });
+  }
+  return std::visit(
+      [&]<class T>(const T& what) {
+        if constexpr (is_one_of<T, Put, DeleteRange, Range, Txn>) {
+          return allows(what);
+        } else if constexpr (std::is_same_v<T, LeaseGrant>) {
+          return what.kind == LeaseKind::Etcd && is_user();
+        } else if constexpr (std::is_same_v<T, LeaseRevoke>) {
+          if (what.kind == LeaseKind::ZooKeeper) return what.id == header.session;
+          return is_user() && allows_keys_of(Verb::Write, what.id);
+        } else if constexpr (is_one_of<T, ZnodeTxn, ZnodeReads>) {
+          if (missing_ != nullptr) try_out(what);
+          return true;
+        } else if constexpr (std::is_same_v<T, AlarmChange>) {
+          return overlook(auth::kMissingRoot, one_key("Alarm"));
+        } else {
+          // A ZooKeeper client needs a session before it can log in.
+          return is_one_of<T, SessionOpen, SessionAttach>;
+        }
+      },
+      body);
+}
+
+// ---- Keys
+
+bool Permit::allows(Verb verb, const KeyRangeView& range) const {
+  if (rights() == nullptr || rights()->is_root()) return true;
+  if (!rights()->allows(Resource::Key, verb, auth::Names{range.begin, range.end, range.single})) {
+    return overlook(verb, range);
+  }
+  if (is_only_for_root(state_, verb, range)) return overlook(auth::kMissingRoot, range);
+  return acls_allow(verb, range) || overlook(auth::kMissingAcl, range);
+}
+
+bool Permit::allows_past(const KeyRangeView& range, Revision since) const {
+  if (rights() == nullptr || rights()->is_root()) return true;
+  return allows(Verb::Read, range) && state_.former_acls.are_readable(range, since, principals_);
+}
+
+// A count of no keys returns only the revision, which the client library needs whatever its rights are.
+bool Permit::allows(const Range& range) const {
+  const KeyRangeView& keys = range.range;
+  if (range.count_only && !keys.single && !keys.end.empty() && keys.end == keys.begin) return true;
+  const bool is_past = range.revision > Revision(0) && range.revision < state_.revision;
+  return is_past ? allows_past(range.range, range.revision + 1) : allows(Verb::Read, range.range);
+}
+
+bool Permit::allows(const Put& put) const {
+  const KeyRangeView key{.begin = put.key, .single = true};
+  return allows(Verb::Write, key) && (!put.want_previous || allows(Verb::Read, key)) && may_use(put.lease);
+}
+
+bool Permit::allows(const DeleteRange& erase) const {
+  return allows(Verb::Write, erase.range) && (!erase.want_previous || allows(Verb::Read, erase.range));
+}
+
+// Checks both branches, because the choice of the branch reveals the state.
+bool Permit::allows(const Txn& txn) const {
+  const auto readable = [this](const Compare& compare) { return allows(Verb::Read, compare.range); };
+  const auto allowed = [this](const Operation& operation) {
+    return std::visit([this](const auto& what) { return allows(what); }, operation.what);
+  };
+  return std::ranges::all_of(txn.compares, readable) && std::ranges::all_of(txn.success, allowed) &&
+         std::ranges::all_of(txn.failure, allowed);
+}
+
+bool Permit::meets(const auth::Need& need) const {
+  const auth::RightsPtr held =
+      need.subject.empty() ? standing_.rights : state_.access.judge().standing(need.subject, now_).rights;
+  if (!need.is_met_by(*held)) return false;
+  if (need.resource != Resource::Entry) return true;
+  const std::string key = need.root + need.name;
+  return acls_allow(need.verb, {key, need.prefix ? auth::end_of_prefix(key) : "", !need.prefix});
+}
+
+// ---- Leases
+
+bool Permit::allows_keys_of(Verb verb, LeaseId lease) const {
+  if (rights() == nullptr || rights()->is_root()) return true;
+  return state_.leases.all_keys(lease,
+                                [&](std::string_view key) { return allows(verb, {.begin = key, .single = true}); });
+}
+
+// The test of the owner comes first, so that the cost of a put does not grow with the keys of the caller's lease.
+bool Permit::may_use(LeaseId lease) const {
+  const LeaseRow* const row = rights() == nullptr || lease == LeaseId(0) ? nullptr : state_.leases.find(lease);
+  return row == nullptr || row->owner == standing_.owner || allows_keys_of(Verb::Write, lease);
+}
+
+// ---- Trials
+
+bool Permit::overlook(Verb verb, const KeyRangeView& range) const {
+  if (missing_ == nullptr) return false;
+  // A lease may have a million keys. A refusal ends the search.
+  constexpr size_t kMaxMissing = 128;
+  missing_->push_back(auth::missing_right(Resource::Key, verb, {range.begin, range.end, range.single}));
+  return missing_->size() < kMaxMissing;
+}
+
+bool Permit::overlook(const char* right, const KeyRangeView& range) const {
+  if (missing_ == nullptr) return false;
+  missing_->push_back({right, auth::describe_names({range.begin, range.end, range.single})});
+  return true;
+}
+
+// The ACLs of znodes bind ZooKeeper's clients without access control, too, so only the rights are tried.
+void Permit::try_out(const ZnodeTxn& txn) const {
+  const auto try_operation = [this]<class T>(const T& what) {
+    if constexpr (std::is_same_v<T, CreateZnode>) {
+      const bool is_known =
+          may_see(*rights(), what.path, ZnodePart::Existence) && state_.znodes().find(what.path).exists;
+      if (is_known && !what.sequential) return;
+      if (may_create_parent(state_, *rights(), what)) return;
+    }
+    if constexpr (std::is_same_v<T, CheckZnode>) {
+      if (!rights()->allows(Resource::Key, Verb::Read, what.path)) overlook(Verb::Read, one_key(what.path));
+    } else if constexpr (!std::is_same_v<T, RefuseZnode>) {
+      if (!may_write_znode(state_, *rights(), what.path)) overlook(Verb::Write, one_key(what.path));
+    }
+  };
+  for (const ZnodeOperation& operation : txn.operations) std::visit(try_operation, operation.what);
+}
+
+void Permit::try_out(const ZnodeReads& reads) const {
+  for (const ZnodeRead& read : reads.reads) {
+    if (read.query == ZnodeQuery::Ephemerals || may_see(*rights(), read.path, part_of(read.query))) continue;
+    missing_->push_back(right_to_see(read.path, part_of(read.query)));
+  }
+}
+
+// ---- The ACLs of znodes, for callers of other APIs
+
+// A write may create, change or delete a key, so it needs all that ZooKeeper demands for these.
+bool Permit::acls_allow(Verb verb, const KeyRangeView& range) const {
+  const ZnodeTable::Rows& rows = state_.znode_rows.rows();
+  if (rows.size() == 0) return true;
+  const auto permits = [&](std::string_view key, const ZnodeRow& row) {
+    if (is_hidden(key)) return true;
+    if (verb != Verb::Write) return store::allows(row.acl, principals_, perm::kRead);
+    return store::allows(row.acl, principals_, perm::kWrite) &&
+           (range.single || store::allows(row.acl, principals_, perm::kDelete));
+  };
+  if (const ZnodeRow* const first = rows.find(range.begin); first != nullptr && !permits(range.begin, *first)) {
+    return false;
+  }
+  for (auto row = rows.upper_bound(range.begin); row != rows.end() && range.contains(row->first); ++row) {
+    if (!permits(row->first, row->second)) return false;
+  }
+  if (verb != Verb::Write) return true;
+  if (range.single)
+    return parent_allows(range.begin, state_.znodes().exists(range.begin) ? perm::kDelete : perm::kCreate);
+  // The parents of the keys of a range are in the range, or are prefixes of its beginning.
+  for (size_t length = 0; length < range.begin.size(); ++length) {
+    const auto next = static_cast<unsigned char>(range.begin[length]);
+    if (next > '/' || (length == 0 && next != '/')) continue;
+    const Blob acl = state_.znode_rows.acl_of(length == 0 ? "/" : range.begin.substr(0, length));
+    if (!store::allows(acl, principals_, perm::kDelete) && reaches_children(range, length)) return false;
+  }
+  return true;
+}
+
+// A missing parent would be implied, so the nearest existing ancestor decides.
+bool Permit::parent_allows(std::string_view key, uint32_t permission) const {
+  if (!is_znode(key) || key == "/") return true;
+  std::string_view parent = parent_of(key);
+  while (!state_.znodes().exists(parent)) parent = parent_of(parent);
+  return store::allows(state_.znode_rows.acl_of(parent), principals_, permission);
+}
+
+}  // namespace witan::store

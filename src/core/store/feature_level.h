@@ -1,0 +1,43 @@
+// Feature levels (core C5). The level of a state decides which commands may be logged, and by which rules they are
+// applied. docs/formats/command.md lists the rules of each level.
+//
+// The rules of a released level never change. New behaviour of apply, of the digest or of snapshots needs a new
+// constant here, and a condition on State::level() where the behaviour differs.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string_view>
+
+#include "foundation/base/blob.h"
+
+namespace witan::store {
+
+struct Command;
+
+inline constexpr uint32_t kFeatureOfZnodes = 2;  // sessions and znodes; the level of release a93e439
+// Leases whose keys are deleted by several entries, new sessions during NOSPACE, and writes to /zookeeper/config.
+inline constexpr uint32_t kFeatureOfEnding = 3;
+inline constexpr uint32_t kFeatureOfConsul = 4;  // leases of Consul's sessions; the level of release 2e35ca0
+inline constexpr uint32_t kFeatureOfLevels = 5;  // the level is part of the digest
+inline constexpr uint32_t kFeatureOfHealth = 5;  // transactions and leases with `despite_quota`
+inline constexpr uint32_t kFeatureOfAccess = 6;  // users, roles and tokens; leases with owners
+// The trial of access control, sealed secrets of checks, the holders of leases, and the rights on parents of znodes and
+// on the members' settings.
+inline constexpr uint32_t kFeatureOfTrial = 7;
+inline constexpr uint32_t kFeatureOfSealedChecks = 7;
+inline constexpr uint32_t kFeatureOfHolders = 7;
+inline constexpr uint32_t kFeatureOfNarrowRights = 7;
+inline constexpr uint32_t kFeatureLevel = 7;  // the highest level that this program supports
+
+// A mark is the entry that states a level: the command Nothing with that level in its header. So a program without
+// marks accepts the mark of a level that it supports, and stops at a higher one. The first mark of a log states the
+// level of the entries before it. Further marks raise the level. Requires level >= kFeatureOfZnodes.
+Blob encode_mark(uint32_t level);
+// The level that `command` states; nullopt if the command is no mark.
+std::optional<uint32_t> marked_level(const Command& command);
+
+// The level in the header of an encoded command; 0 if the bytes are not a command.
+uint32_t needed_level(std::string_view command);
+
+}  // namespace witan::store

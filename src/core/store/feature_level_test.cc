@@ -1,0 +1,114 @@
+#include "core/store/feature_level.h"
+
+#include <string>
+
+#include <fmt/format.h>
+#include <gtest/gtest.h>
+
+#include "core/store/snapshot_layout.h"
+#include "core/store/testing/tree.h"
+#include "foundation/base/coding.h"
+
+namespace witan::store::feature_level_test {
+namespace {
+
+void mark(Store& store, uint32_t level) {
+  const Blob bytes = encode_mark(level);
+  store.apply(store.applied_index() + 1, decode(bytes.view()).value(), false);
+}
+
+TEST(FeatureLevel, TheEndOfALargeLeaseIsOneEntryAtLevel2) {
+  for (const uint32_t level : {2u, 4u, 5u}) {
+    Tester t;
+    mark(t.store, level);
+    t.grant(7);
+    for (int i = 0; i < 1200; ++i) t.put(fmt::format("k{}", i), "v", 7);
+    t.must(LeaseRevoke{.id = LeaseId(7)});
+    EXPECT_EQ(t.store.usage().keys, level == 2 ? 0u : 200u) << level;
+  }
+}
+
+TEST(FeatureLevel, NoSessionOpensWithoutSpaceAtLevel2) {
+  for (const uint32_t level : {2u, 4u, 5u}) {
+    Tester t;
+    mark(t.store, level);
+    t.must(AlarmChange{.member = MemberId(1), .kind = AlarmKind::NoSpace, .active = true});
+    EXPECT_EQ(t.apply(SessionOpen{.member_number = 1, .ttl_ms = 1000}).reply.failure.reason,
+              level == 2 ? Reason::NoSpace : Reason::None);
+  }
+}
+
+TEST(FeatureLevel, OnlyMarkedCommandsPassTheQuotaAndOnlyFromLevel5) {
+  const Txn plain{.success = {{Put{.key = "k", .value = "v"}}}};
+  const Txn marked{.success = plain.success, .despite_quota = true};
+  const LeaseGrant grant{.ttl_ms = 5000, .despite_quota = true};
+  for (const uint32_t level : {2u, 4u, 5u}) {
+    Tester t;
+    mark(t.store, level);
+    t.must(AlarmChange{.member = MemberId(1), .kind = AlarmKind::NoSpace, .active = true});
+    const Reason expected = level < 5 ? Reason::NoSpace : Reason::None;
+    EXPECT_EQ(t.apply(marked).reply.failure.reason, expected) << level;
+    EXPECT_EQ(t.apply(grant).reply.failure.reason, expected) << level;
+    EXPECT_EQ(t.apply(plain).reply.failure.reason, Reason::NoSpace);
+    EXPECT_EQ(t.apply(Txn{.success = {{marked}}}).reply.failure.reason, Reason::NoSpace);
+    EXPECT_EQ(t.apply(LeaseGrant{.ttl_ms = 5000}).reply.failure.reason, Reason::NoSpace);
+    t.must(AlarmChange{.member = MemberId(1), .kind = AlarmKind::Corrupt, .active = true});
+    EXPECT_EQ(t.apply(marked).reply.failure.reason, Reason::CorruptCluster);
+  }
+}
+
+TEST(FeatureLevel, ACommandThatPassesTheQuotaNeedsLevel5) {
+  const auto level_of = [](Body body) { return needed_level(encode(Command{.body = std::move(body)}).view()); };
+  EXPECT_EQ(level_of(Txn{}), 1u);
+  EXPECT_EQ(level_of(Txn{.despite_quota = true}), 5u);
+  EXPECT_EQ(level_of(Txn{.failure = {{Txn{.despite_quota = true}}}}), 5u);
+  EXPECT_EQ(level_of(LeaseGrant{.kind = LeaseKind::Consul, .despite_quota = true}), 5u);
+}
+
+TEST(FeatureLevel, TheConfigZnodeCannotBeSetAtLevel2) {
+  for (const uint32_t level : {2u, 4u, 5u}) {
+    Tree t;
+    t.who = {"super:"};
+    mark(t.store, level);
+    ZnodeTxn txn;
+    txn.operations.push_back({SetZnode{.path = "/zookeeper/config", .value = "x"}});
+    EXPECT_EQ(t.run(txn).reply.failure.reason, level == 2 ? Reason::BadArguments : Reason::None);
+  }
+}
+
+TEST(FeatureLevel, TheFirstMarkStatesTheLevelAndLaterMarksOnlyRaiseIt) {
+  Tester t;
+  t.must(Nothing{});
+  EXPECT_FALSE(t.store.level_is_marked());
+  mark(t.store, 2);
+  t.store.assume_first_level(4);
+  EXPECT_EQ(t.store.level(), 2u);
+  mark(t.store, 5);
+  mark(t.store, 4);
+  EXPECT_EQ(t.store.level(), 5u);
+  const auto restored = restore(snapshot_of(t.store));
+  ASSERT_TRUE(restored);
+  EXPECT_EQ((*restored)->level(), 5u);
+  EXPECT_EQ((*restored)->first_level(), 2u);
+}
+
+TEST(FeatureLevel, DigestAndSnapshotFormatAreThoseOfTheReleaseOfTheLevel) {
+  Store store;
+  const Digest unmarked = store.digest();
+  for (const auto& [level, format] : {std::pair(2u, 2u), std::pair(4u, 3u), std::pair(5u, 4u)}) {
+    mark(store, level);
+    EXPECT_EQ(get_fixed32(snapshot_of(store).data() + kSnapshotMagic.size()), format);
+    EXPECT_EQ(store.digest() == unmarked, level < 5);
+  }
+}
+
+TEST(FeatureLevel, ASnapshotOfAHigherLevelIsRefused) {
+  Store store;
+  store.apply(1, Command{.header = {.feature_level = kFeatureLevel + 1}}, false);
+  const auto restored = restore(snapshot_of(store));
+  ASSERT_FALSE(restored);
+  EXPECT_EQ(restored.error().code, Code::Refused);
+}
+
+}  // namespace
+}  // namespace witan::store::feature_level_test

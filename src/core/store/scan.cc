@@ -1,0 +1,174 @@
+#include "core/store/scan.h"
+
+#include <algorithm>
+#include <tuple>
+
+#include "foundation/base/check.h"
+
+namespace witan::store {
+namespace {
+
+// The maximum number of changes to visit for a count in the past. Beyond it, walking over the keys is cheaper.
+constexpr size_t kCountChanges = 4096;
+// A sorted read with a limit up to this value keeps only the first items. The read selects them whenever it has
+// collected 2 * kFewItems items.
+constexpr int64_t kFewItems = 1024;
+
+int64_t growth(const ChangeBatch& batch, const KeyRangeView& range) {
+  int64_t sum = 0;
+  for (const Change& change : batch.changes) {
+    if (range.contains(change.key))
+      sum += static_cast<int64_t>(static_cast<bool>(change.after)) - static_cast<bool>(change.before);
+  }
+  return sum;
+}
+
+template <class T>
+int order_of(const T& a, const T& b) {
+  return a < b ? -1 : b < a ? 1 : 0;
+}
+
+int compare_by(SortTarget target, const KeyVersion& a, const KeyVersion& b) {
+  switch (target) {
+    case SortTarget::Key: break;
+    case SortTarget::Version: return order_of(a.version->version, b.version->version);
+    case SortTarget::CreateRevision: return order_of(a.version->create_revision, b.version->create_revision);
+    case SortTarget::ModRevision: return order_of(a.version->mod_revision, b.version->mod_revision);
+    case SortTarget::Value: return a.version->value.view().compare(b.version->value.view());
+  }
+  return a.key.view().compare(b.key.view());
+}
+
+}  // namespace
+
+std::optional<int64_t> count_at(const State& state, const KeyRangeView& range, Revision at, const ChangeBatch* pending,
+                                size_t max_changes) {
+  if (range.single) {
+    const VersionChain* const chain = state.index.chain_of(range.begin);
+    return chain != nullptr && chain->at(at) != nullptr ? 1 : 0;
+  }
+  int64_t count = static_cast<int64_t>(state.index.count_live(range.begin, range.end.empty() ? nullptr : &range.end));
+  if (at > state.revision) return count;
+  // Reverts the changes of later revisions: created keys did not exist at `at`, deleted keys did.
+  size_t changes = 0;
+  if (pending != nullptr) count -= growth(*pending, range);
+  for (Revision r = state.revision; r > at; r = r - 1) {
+    const ChangeBatch& batch = *state.history.at(r).batch;
+    changes += batch.changes.size() + 1;
+    if (changes > max_changes) return std::nullopt;
+    count -= growth(batch, range);
+  }
+  return count;
+}
+
+Scan::Scan(const State& state, const Range& range, Revision at, const ChangeBatch* pending)
+    : state_(state), range_(range), at_(at), current_(state.revision) {
+  const bool filters = range.min_mod != Revision(0) || range.max_mod != Revision(0) ||
+                       range.min_create != Revision(0) || range.max_create != Revision(0);
+  const bool key_order = range.target == SortTarget::Key && range.order != SortOrder::Descend;
+  sorts_ = !key_order;
+  // The limit can restrict the collected items only in key order, or if there are no filters and no order. In key order
+  // the limit counts the items that pass the filters.
+  const bool first_keys_only = range.order == SortOrder::None && !filters;
+  collect_ = range.limit > 0 && (key_order || first_keys_only) ? range.limit + (sorts_ ? 1 : 0) : -1;
+  if (range.limit == INT64_MAX) collect_ = -1;
+  count_ = count_at(state, range.range, at, pending, kCountChanges);
+  if (range.count_only && count_) done_ = true;
+}
+
+void Scan::make_independent(Pins& pins) {
+  begin_ = range_.range.begin;
+  end_ = range_.range.end;
+  range_.range.begin = begin_;
+  range_.range.end = end_;
+  pin_ = pins.hold(at_);
+}
+
+bool Scan::advance(size_t& left) {
+  if (!done_ && !complete_) complete_ = walk(left);
+  if (!done_ && complete_) {
+    pin_ = Pin();
+    done_ = !sorts_ || sort(left);
+  }
+  return done_;
+}
+
+bool Scan::walk(size_t& left) {
+  Index::Cursor cursor = state_.index.lower_bound(stopped_ ? std::string_view(resume_) : range_.range.begin);
+  for (; !cursor.done() && range_.range.contains(cursor.key()); cursor.next()) {
+    if (left == 0) {
+      resume_ = cursor.key();
+      stopped_ = true;
+      return false;
+    }
+    --left;
+    const Version* const version = cursor.chain().at(at_);
+    if (version == nullptr) continue;
+    if (!visit(cursor.key(), *version, left)) break;
+    if (range_.range.single) break;
+  }
+  return true;
+}
+
+// Returns false if the walk can end.
+bool Scan::visit(const Blob& key, const Version& version, size_t& left) {
+  ++walked_;
+  if (range_.count_only || !passes(version)) return true;
+  if (collect_ < 0 || found_ < collect_) {
+    items_.push_back({key, VersionChain::share(&version)});
+    ++found_;
+    if (sorts_ && range_.limit > 0 && range_.limit <= kFewItems && std::ssize(items_) >= 2 * kFewItems) {
+      left -= std::min(left, items_.size());
+      keep_first();
+    }
+    return true;
+  }
+  more_ = true;
+  return !count_;
+}
+
+bool Scan::passes(const Version& version) const {
+  const auto at_least = [](Revision bound, Revision r) { return bound == Revision(0) || r >= bound; };
+  const auto at_most = [](Revision bound, Revision r) { return bound == Revision(0) || r <= bound; };
+  return at_least(range_.min_mod, version.mod_revision) && at_most(range_.max_mod, version.mod_revision) &&
+         at_least(range_.min_create, version.create_revision) && at_most(range_.max_create, version.create_revision);
+}
+
+bool Scan::Before::operator()(const KeyVersion& a, const KeyVersion& b) const {
+  const int order = compare_by(target, a, b);
+  if (order != 0) return descends ? order > 0 : order < 0;
+  return a.key.view() < b.key.view();
+}
+
+// Keeps only the first items in the requested order, up to the limit.
+void Scan::keep_first() {
+  const auto limit = static_cast<size_t>(range_.limit);
+  if (limit >= items_.size()) return;
+  const Before before{range_.target, range_.order == SortOrder::Descend};
+  std::nth_element(items_.begin(), items_.begin() + static_cast<ptrdiff_t>(limit), items_.end(), before);
+  items_.resize(limit);
+  more_ = true;
+}
+
+bool Scan::sort(size_t& left) {
+  if (range_.limit > 0 && range_.limit <= kFewItems) keep_first();
+  if (!sorting_) {
+    sorting_.emplace(std::move(items_), Before{range_.target, range_.order == SortOrder::Descend});
+    items_.clear();
+  }
+  if (!sorting_->step(left)) return false;
+  items_ = sorting_->finish();
+  if (range_.limit <= 0 || items_.size() <= static_cast<uint64_t>(range_.limit)) return true;
+  items_.resize(static_cast<size_t>(range_.limit));
+  more_ = true;
+  return true;
+}
+
+RangeResult Scan::finish() {
+  CHECK(done_, "finish() needs a scan that is done");
+  // A sorted scan has collected the whole range, and a transaction keeps the results of many scans.
+  if (sorts_ && more_) items_.shrink_to_fit();
+  return {.items = take_items(), .count = count_.value_or(walked_), .more = more_, .revision = current_};
+}
+
+}  // namespace witan::store

@@ -1,0 +1,76 @@
+// Scan: reads one range in slices.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+
+#include "core/store/sliced_sort.h"
+#include "core/store/state.h"
+
+namespace witan::store {
+
+// Reads a Range at one revision, in any number of steps. Results are in etcd's order, including its special cases:
+// filters and explicit orders apply to the whole range before the limit; a target without an order sorts only the first
+// limit + 1 keys.
+struct Scan {
+ public:
+  // `at` is the revision to read; the caller has checked that it is readable. `pending` is the batch of the running
+  // transaction, or null. The strings of `range` must outlive the scan.
+  Scan(const State& state, const Range& range, Revision at, const ChangeBatch* pending);
+
+  // Copies the strings of the range and pins the revision, so that commands may be applied between steps.
+  void make_independent(Pins& pins);
+
+  bool step(size_t budget) { return advance(budget); }
+  // Like step(), and subtracts the cost from `left`.
+  bool advance(size_t& left);
+  bool done() const { return done_; }
+  bool streams() const { return !sorts_; }
+  Revision at() const { return at_; }
+  std::vector<KeyVersion> take_items() { return std::exchange(items_, {}); }
+  RangeResult finish();
+
+ private:
+  // Compares by the requested target and order.
+  struct Before {
+    SortTarget target;
+    bool descends;
+    bool operator()(const KeyVersion& a, const KeyVersion& b) const;
+  };
+
+  bool walk(size_t& left);
+  bool visit(const Blob& key, const Version& version, size_t& left);
+  bool passes(const Version& version) const;
+  bool sort(size_t& left);
+  void keep_first();
+
+  const State& state_;
+  Range range_;
+  Revision at_;
+  // The current revision when the scan began. The result reports this revision, so that a watch from current_ + 1
+  // misses no change.
+  Revision current_;
+  std::string begin_, end_;  // the strings of range_ after make_independent()
+  Pin pin_;
+
+  bool sorts_ = false;            // the requested order is not the key order
+  int64_t collect_ = 0;           // the maximum number of items to collect; negative: no maximum
+  std::optional<int64_t> count_;  // set if the count is known without a walk
+  int64_t walked_ = 0;            // live keys visited
+  int64_t found_ = 0;             // items collected, including those taken
+  bool more_ = false;
+  bool complete_ = false;  // the whole range was visited
+  bool done_ = false;
+  std::string resume_;  // the next step starts at this key if stopped_
+  bool stopped_ = false;
+  std::vector<KeyVersion> items_;
+  std::optional<SlicedSort<KeyVersion, Before>> sorting_;
+};
+
+// Counts the keys of `range` that existed at `at`. Uses only the index for the current revision, and otherwise up to
+// `max_changes` changes of the history. Returns nullopt if more changes would be needed. `pending` as in Scan.
+std::optional<int64_t> count_at(const State& state, const KeyRangeView& range, Revision at, const ChangeBatch* pending,
+                                size_t max_changes);
+
+}  // namespace witan::store

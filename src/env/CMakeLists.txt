@@ -1,8 +1,0 @@
-witan_module(
-  NAME env
-  SOURCES activity.cc address.cc metrics.cc
-  HEADERS activity.h address.h connection_counts.h datagram_socket.h dialer.h disk.h launcher.h loop.h machine.h metrics.h
-          network.h once_per_turn.h operation.h timer.h tls_rejection.h turns.h
-  TESTS activity_test.cc env_test.cc metrics_test.cc turns_test.cc
-  DEPS base
-  PUBLIC_LIBS absl::btree absl::flat_hash_map)

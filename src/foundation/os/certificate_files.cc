@@ -1,0 +1,180 @@
+#include "foundation/os/certificate_files.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <sstream>
+#include <string_view>
+#include <vector>
+
+#include <fmt/format.h>
+#include <openssl/err.h>
+#include <openssl/pem.h>
+#include <openssl/pkcs12.h>
+#include <openssl/ssl.h>
+
+#include "foundation/os/input_file.h"
+#include "foundation/os/openssl_pointer.h"
+
+namespace witan::os {
+namespace {
+
+// The certificates and the private key of one file.
+struct FileContents {
+  std::vector<OpenSslPointer<X509, X509_free>> certificates;
+  OpenSslPointer<EVP_PKEY, EVP_PKEY_free> key;
+};
+
+// Without this function, OpenSSL would ask for a pass phrase on the terminal.
+int copy_pass_phrase(char* out, int size, int, void* password) {
+  return static_cast<int>(static_cast<std::string*>(password)->copy(out, static_cast<size_t>(size)));
+}
+
+// Returns the reason of OpenSSL's last error, and clears the errors.
+std::string take_file_error() {
+  const unsigned long error = ERR_peek_last_error();
+  ERR_clear_error();
+  const char* const reason = error == 0 ? nullptr : ERR_reason_error_string(error);
+  return reason == nullptr ? "none found" : reason;
+}
+
+// OpenSSL refuses indentation, blank lines in a block, and a block that begins in the last line of another block.
+std::string strict_pem(const std::string& text) {
+  std::istringstream lines(text);
+  std::string out;
+  for (std::string line; std::getline(lines >> std::ws, line);) {
+    if (const size_t at = line.find("-----BEGIN "); at != std::string::npos && line.starts_with("-----END ")) {
+      line.insert(at, 1, '\n');
+    }
+    out.append(line).push_back('\n');
+  }
+  return out;
+}
+
+Result<FileContents> parse_pem(const std::string& bytes, std::string password) {
+  const std::string text = strict_pem(TRY(normalize_text(bytes)));
+  FileContents out;
+  OpenSslPointer<BIO, BIO_free> pem(BIO_new_mem_buf(text.c_str(), -1));
+  while (X509* const next = PEM_read_bio_X509_AUX(pem.get(), nullptr, copy_pass_phrase, &password)) {
+    out.certificates.emplace_back(next);
+  }
+  if (ERR_GET_REASON(ERR_peek_last_error()) != PEM_R_NO_START_LINE) return fail(Code::Invalid, take_file_error());
+  pem.reset(BIO_new_mem_buf(text.c_str(), -1));
+  if (text.contains("PRIVATE KEY-----")) {
+    out.key.reset(PEM_read_bio_PrivateKey(pem.get(), nullptr, copy_pass_phrase, &password));
+  }
+  ERR_clear_error();
+  return out;
+}
+
+Result<FileContents> parse_pkcs12(PKCS12* store, const std::string& password) {
+  EVP_PKEY* key = nullptr;
+  X509* own = nullptr;
+  STACK_OF(X509)* others = nullptr;
+  if (PKCS12_parse(store, password.c_str(), &key, &own, &others) != 1) {
+    return fail(Code::Invalid, take_file_error() + " (the password is wrong, or PKCS#12 uses an outdated cipher)");
+  }
+  FileContents out;
+  out.key.reset(key);
+  if (own != nullptr) out.certificates.emplace_back(own);
+  while (X509* const next = sk_X509_shift(others)) out.certificates.emplace_back(next);
+  sk_X509_free(others);
+  return out;
+}
+
+Result<FileContents> parse_certificate_file(const std::string& path, const std::string& password) {
+  const std::string bytes = TRY(read_whole_file(path));
+  if (bytes.starts_with("\xfe\xed\xfe\xed") || bytes.starts_with("\xce\xce\xce\xce")) {
+    return fail(Code::Invalid,
+                "JKS is not supported: convert the file with keytool -importkeystore -srckeystore FILE "
+                "-destkeystore FILE.p12 -deststoretype pkcs12");
+  }
+  const auto* der = reinterpret_cast<const unsigned char*>(bytes.data());
+  const OpenSslPointer<PKCS12, PKCS12_free> store(d2i_PKCS12(nullptr, &der, static_cast<long>(bytes.size())));
+  ERR_clear_error();
+  return store != nullptr ? parse_pkcs12(store.get(), password) : parse_pem(bytes, password);
+}
+
+std::unexpected<Error> unusable_file(const std::string& path, std::string_view content, std::string_view why) {
+  return fail(Code::Invalid, fmt::format("cannot use '{}' as the file with {}: {}", path, content, why));
+}
+
+constexpr std::string_view kNoneFound = "none found (expected PEM without a pass phrase, or PKCS#12)";
+
+Result<> use_authorities(SSL_CTX* context, const CertificateFiles& files, TlsUse use) {
+  constexpr std::string_view kContent = "the certificates of authorities";
+  int added = 0;
+  for (const std::string& path : authority_files(files.authorities)) {
+    const Result<FileContents> contents = parse_certificate_file(path, files.authorities_password);
+    if (!contents) return unusable_file(path, kContent, contents.error().message);
+    for (const auto& certificate : contents->certificates) {
+      added += X509_STORE_add_cert(SSL_CTX_get_cert_store(context), certificate.get());
+      // A client with several certificates chooses by these names.
+      if (use == TlsUse::Server) SSL_CTX_add_client_CA(context, certificate.get());
+    }
+  }
+  if (added == 0) return unusable_file(files.authorities, kContent, kNoneFound);
+  return {};
+}
+
+Result<> use_chain(SSL_CTX* context, const FileContents& contents) {
+  if (contents.certificates.empty()) return fail(Code::Invalid, std::string(kNoneFound));
+  for (const auto& next : contents.certificates) {
+    const bool first = next == contents.certificates.front();
+    const long used =
+        first ? SSL_CTX_use_certificate(context, next.get()) : SSL_CTX_add1_chain_cert(context, next.get());
+    if (used != 1) return fail(Code::Invalid, take_file_error());
+  }
+  return {};
+}
+
+Result<> use_private_key(SSL_CTX* context, const FileContents& contents) {
+  if (contents.key == nullptr) return fail(Code::Invalid, std::string(kNoneFound));
+  if (SSL_CTX_use_PrivateKey(context, contents.key.get()) == 1 && SSL_CTX_check_private_key(context) == 1) return {};
+  return fail(Code::Invalid, fmt::format("the key does not belong to the certificate ({})", take_file_error()));
+}
+
+Result<> use_own_certificate(SSL_CTX* context, const CertificateFiles& files, TlsUse use) {
+  const std::string content = use == TlsUse::Client ? "the client's certificate" : "the server's certificate";
+  Result<FileContents> contents = parse_certificate_file(files.certificate, files.key_password);
+  Result<> used = contents ? use_chain(context, *contents) : contents.error();
+  if (!used) return unusable_file(files.certificate, content, used.error().message);
+  if (files.key != files.certificate) contents = parse_certificate_file(files.key, files.key_password);
+  used = contents ? use_private_key(context, *contents) : contents.error();
+  if (!used) return unusable_file(files.key, "the private key of " + content, used.error().message);
+  return {};
+}
+
+}  // namespace
+
+std::vector<std::string> authority_files(const std::string& path) {
+  std::error_code error;
+  std::filesystem::directory_iterator entry(path, error);
+  if (error) return {path};
+  std::vector<std::string> out;
+  for (; entry != std::filesystem::directory_iterator(); entry.increment(error)) {
+    if (entry->is_regular_file(error)) out.push_back(entry->path());
+  }
+  std::ranges::sort(out);
+  return out;
+}
+
+Result<> load_certificate_files(SSL_CTX* context, const CertificateFiles& files, TlsUse use) {
+  if (!files.authorities.empty()) {
+    TRY(use_authorities(context, files, use));
+  } else if (use == TlsUse::Client && SSL_CTX_set_default_verify_paths(context) != 1) {
+    return fail(Code::Invalid, "cannot use the system's certificates of authorities");
+  }
+  return files.certificate.empty() ? Result<>() : use_own_certificate(context, files, use);
+}
+
+// The server names no authority to its clients, because a client of Go then withholds a certificate of a newer root.
+Result<> load_certificate_texts(SSL_CTX* context, const CertificateTexts& texts) {
+  const FileContents authorities = TRY(parse_pem(texts.authorities, ""));
+  if (authorities.certificates.empty()) return fail(Code::Invalid, "there is no certificate of an authority");
+  for (const auto& one : authorities.certificates) X509_STORE_add_cert(SSL_CTX_get_cert_store(context), one.get());
+  const FileContents own = TRY(parse_pem(texts.certificate + '\n' + texts.key, ""));
+  TRY(use_chain(context, own));
+  return use_private_key(context, own);
+}
+
+}  // namespace witan::os

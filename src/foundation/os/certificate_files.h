@@ -1,0 +1,41 @@
+// CertificateFiles: the files with which one end of a TLS connection checks the other end, and proves its own identity.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+#include "foundation/base/result.h"
+
+struct ssl_ctx_st;
+
+namespace witan::os {
+
+// A file is in PEM or PKCS#12 format; its contents decide.
+struct CertificateFiles {
+  std::string authorities;     // file or directory; empty: a client trusts the authorities of the system, a server none
+  std::string certificate;     // followed by its chain; empty: none
+  std::string key;             // the private key of `certificate`; may be the same file
+  std::string revocations{};   // revocation lists, in PEM or DER format; empty: none
+  std::string key_password{};  // of `certificate` and `key`
+  std::string authorities_password{};  // of a PKCS#12 file
+};
+
+// The same in PEM, without files.
+struct CertificateTexts {
+  std::string authorities;
+  std::string certificate;  // followed by its chain
+  std::string key;
+};
+
+enum class TlsUse : uint8_t { Client, Server };  // a server may also connect to other servers
+
+// Returns the regular files of a directory, or `path` if it is no directory.
+std::vector<std::string> authority_files(const std::string& path);
+
+// Loads all files but the revocation lists into an SSL_CTX. Error: Invalid, with the file and the cause.
+Result<> load_certificate_files(ssl_ctx_st* context, const CertificateFiles& files, TlsUse use);
+// Error: Invalid, with the cause.
+Result<> load_certificate_texts(ssl_ctx_st* context, const CertificateTexts& texts);
+
+}  // namespace witan::os

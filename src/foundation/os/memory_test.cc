@@ -1,0 +1,53 @@
+#include "foundation/os/memory.h"
+
+#include <unistd.h>
+
+#include <filesystem>
+#include <fstream>
+
+#include <gtest/gtest.h>
+
+namespace witan::os {
+namespace {
+
+class MemoryTest : public ::testing::Test {
+ protected:
+  ~MemoryTest() override { std::filesystem::remove_all(root_); }
+  void write(const std::string& path, const std::string& text) {
+    std::filesystem::create_directories((root_ + path).substr(0, (root_ + path).rfind('/')));
+    std::ofstream(root_ + path) << text;
+  }
+
+  const std::string root_ =
+      (std::filesystem::temp_directory_path() / ("witan-memory-test-" + std::to_string(getpid()))).string();
+};
+
+TEST_F(MemoryTest, IsTheMachinesMemoryWithoutALimit) {
+  EXPECT_EQ(usable_memory(root_), 0u) << "not known";
+  write("/proc/meminfo", "MemTotal:       1000 kB\nMemFree: 5 kB\n");
+  EXPECT_EQ(usable_memory(root_), 1'024'000u);
+  write("/proc/self/cgroup", "0::/system.slice/witan.service\n");
+  write("/sys/fs/cgroup/system.slice/witan.service/memory.max", "max\n");
+  EXPECT_EQ(usable_memory(root_), 1'024'000u);
+  EXPECT_GT(usable_memory(), uint64_t{1} << 20) << "this machine";
+}
+
+TEST_F(MemoryTest, LowestLimitOfTheVersion2GroupsApplies) {
+  write("/proc/meminfo", "MemTotal: 1000 kB\n");
+  write("/proc/self/cgroup", "0::/system.slice/witan.service\n");
+  write("/sys/fs/cgroup/system.slice/witan.service/memory.max", "500000\n");
+  EXPECT_EQ(usable_memory(root_), 500'000u);
+  write("/sys/fs/cgroup/system.slice/memory.max", "400000\n");
+  EXPECT_EQ(usable_memory(root_), 400'000u);
+}
+
+TEST_F(MemoryTest, Version1LimitIsFoundAtTheTopInAContainer) {
+  write("/proc/meminfo", "MemTotal: 1000 kB\n");
+  write("/proc/self/cgroup", "5:cpu,cpuacct:/docker/abc\n4:memory:/docker/abc\n0::/docker/abc\n");
+  write("/sys/fs/cgroup/cpu/docker/abc/memory.limit_in_bytes", "1\n");
+  write("/sys/fs/cgroup/memory/memory.limit_in_bytes", "300000\n");
+  EXPECT_EQ(usable_memory(root_), 300'000u);
+}
+
+}  // namespace
+}  // namespace witan::os

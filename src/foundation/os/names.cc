@@ -1,0 +1,136 @@
+#include "foundation/os/names.h"
+
+#include <netdb.h>
+#include <sys/socket.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <map>
+#include <mutex>
+#include <system_error>
+#include <thread>
+#include <utility>
+
+#include <fmt/format.h>
+#include <boost/asio/io_context.hpp>
+#include <boost/asio/ip/tcp.hpp>
+
+#include "foundation/os/loop_impl.h"
+#include "foundation/os/network.h"
+#include "foundation/os/resources.h"
+
+namespace witan::os {
+namespace asio = boost::asio;
+
+namespace {
+
+// True if a socket of this machine can be bound to the address.
+bool is_ours(const std::string& address) {
+  asio::io_context context;
+  boost::system::error_code error;
+  asio::ip::tcp::socket socket(context);
+  const asio::ip::tcp::endpoint endpoint(asio::ip::make_address(address, error), 0);
+  if (!error) socket.open(endpoint.protocol(), error);
+  if (!error) socket.bind(endpoint, error);
+  return !error;
+}
+
+}  // namespace
+
+Result<Addresses> look_up_host(const std::string& host) {
+  addrinfo hints{};
+  hints.ai_socktype = SOCK_STREAM;
+  addrinfo* found = nullptr;
+  const int error = ::getaddrinfo(host.c_str(), nullptr, &hints, &found);
+  const bool shortage = error == EAI_MEMORY || (error == EAI_SYSTEM && is_shortage(errno));
+  if (error != 0) return fail(shortage ? Code::Exhausted : Code::NotFound, ::gai_strerror(error));
+  const std::unique_ptr<addrinfo, void (*)(addrinfo*)> owner(found, ::freeaddrinfo);
+  Addresses out;
+  for (const addrinfo* one = found; one != nullptr; one = one->ai_next) {
+    char text[NI_MAXHOST];
+    if (::getnameinfo(one->ai_addr, one->ai_addrlen, text, sizeof text, nullptr, 0, NI_NUMERICHOST) != 0) continue;
+    if (std::ranges::find(out, text) == out.end()) out.emplace_back(text);
+  }
+  if (out.empty()) return fail(Code::NotFound, "the name has no address");
+  return out;
+}
+
+struct Names::State {
+  struct Waiter {
+    std::shared_ptr<Loop::Handle> handle;
+    Done done;
+  };
+
+  LookUp look_up;
+  NamesOptions options;
+  mutable std::mutex mutex;
+  std::map<std::string, std::vector<Waiter>> pending;  // guarded by mutex, like the members below
+  std::map<std::string, Addresses> known;
+  bool closed = false;
+
+  void finish(const std::string& host, const Result<Addresses>& result) {
+    std::vector<Waiter> waiters;
+    {
+      const std::lock_guard lock(mutex);
+      if (closed) return;
+      if (result && options.remember) known[host] = *result;
+      waiters = std::move(pending.extract(host).mapped());
+    }
+    for (Waiter& waiter : waiters) {
+      waiter.handle->post([done = std::move(waiter.done), result]() mutable { done(std::move(result)); });
+    }
+  }
+};
+
+Names::Names(LookUp look_up, NamesOptions options) : state_(std::make_shared<State>()) {
+  state_->options = options;
+  state_->look_up = look_up ? std::move(look_up) : look_up_host;
+}
+
+Names::~Names() {
+  const std::lock_guard lock(state_->mutex);
+  state_->closed = true;
+  state_->pending.clear();
+}
+
+void Names::find(Loop& loop, const std::string& host, Done done) {
+  {
+    const std::lock_guard lock(state_->mutex);
+    const auto [at, is_first] = state_->pending.try_emplace(host);
+    at->second.push_back({.handle = loop.impl().handle, .done = std::move(done)});
+    if (!is_first) return;
+    if (state_->pending.size() <= state_->options.max_look_ups) {
+      try {
+        // A look-up that hangs cannot be cancelled, so its thread is detached.
+        std::thread([state = state_, host] { state->finish(host, state->look_up(host)); }).detach();
+        return;
+      } catch (const std::system_error&) {  // no more threads: reported below
+      }
+    }
+  }
+  state_->finish(host, fail(Code::Exhausted, "too many other names are being looked up"));
+}
+
+Addresses Names::last_known(const std::string& host) const {
+  const std::lock_guard lock(state_->mutex);
+  const auto at = state_->known.find(host);
+  return at == state_->known.end() ? Addresses() : at->second;
+}
+
+void wait_for_own_name(const env::Address& listen, const Logger& log) {
+  boost::system::error_code not_literal;
+  asio::ip::make_address(listen.host, not_literal);
+  constexpr int kQuietRounds = 10;
+  for (int round = 0; not_literal; ++round) {
+    const Result<Addresses> found = look_up_host(listen.host);
+    if (found && std::ranges::any_of(*found, is_ours)) return;
+    if (round % kQuietRounds == 0) {
+      log.warn("cannot listen on {} yet: {}; waiting until the name resolves to this machine", listen.text(),
+               found ? fmt::format("the name resolves to {}, which is another machine", found->front())
+                     : fmt::format("the name has no address ({})", found.error().message));
+    }
+    ::sleep(1);
+  }
+}
+
+}  // namespace witan::os

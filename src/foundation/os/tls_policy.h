@@ -1,0 +1,65 @@
+// TlsPolicy: the rules of a port with certificates, and of the connections to such a port.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "foundation/base/log.h"
+#include "foundation/base/time.h"
+
+namespace witan::os {
+
+enum class ClientCertificates : uint8_t {
+  Ignored,
+  Optional,  // a certificate that a client sends must be valid
+  Required,
+};
+
+// The connections between members whose certificates must fit their hosts (certified_hosts.h).
+enum class ComparedHosts : uint8_t { None, Outgoing, All };
+
+struct TlsPolicy {
+  enum class Ends : uint8_t {
+    ClientAndServer,  // the server's certificate must have the host to which the client connects
+    Members,          // both certificates must be valid for servers; hosts are not compared
+    Group,            // every certificate of the authorities is valid for both ends; hosts are not compared
+  };
+
+  Ends ends = Ends::ClientAndServer;
+  ClientCertificates client_certificates = ClientCertificates::Ignored;
+  // The other end must have one of these names as its common name or as an alternative name; empty: any name.
+  std::vector<std::string> allowed_names{};
+  bool only_common_name = false;  // alternative names do not count for `allowed_names`
+  bool names_users = true;        // false: PeerInfo::common_name stays empty, so that no API takes the name for a user
+  // The name that a server must have instead of its host; empty: none. Among members, an accepted connection without
+  // this name must begin with `guest_preface`.
+  std::string server_name{};
+  std::string guest_preface{};
+  // Among members, one name of the server must satisfy this function; null: no such rule.
+  std::function<bool(std::string_view)> is_server_name{};
+  bool verifies_server = true;
+  // Both ends may close only their sending side. An end of the input without TLS's closing alert breaks the connection.
+  bool half_closes = false;
+  // With CertificateTexts: a protocol that both ends agree on in an extension of TLS 1.3, and which is then
+  // PeerInfo::alpn. Other programs ignore the extension, whereas a server of Go refuses an unknown name in ALPN.
+  std::string own_protocol{};
+  bool only_tls13 = false;
+  std::string ciphers{};                 // for TLS 1.2, from cipher_list_of(); empty: OpenSSL's default
+  std::vector<std::string> protocols{};  // of ALPN; a server prefers the first, and a client offers only the first
+  bool accepts_plain = false;            // the first bytes of a connection select plain text or TLS
+  std::string answer_to_plain{};         // otherwise sent to a client without TLS
+  // Each new connection first checks the files for changes, for a process without a thread that does so.
+  bool reloads_on_use = false;
+
+  Duration handshake = seconds(10);  // an accepted connection is closed if its handshake takes longer
+  // For each loop of a listener. At the limit, the host with the most unfinished handshakes loses its oldest.
+  size_t max_handshakes = 1024;
+  std::string port_name{};  // for the log: "the etcd port"
+  Logger log{};
+};
+
+}  // namespace witan::os

@@ -1,0 +1,215 @@
+#include "foundation/os/tls_rules.h"
+
+#include <arpa/inet.h>
+#include <strings.h>
+
+#include <algorithm>
+#include <array>
+#include <string>
+#include <vector>
+
+#include <openssl/ssl.h>
+#include <openssl/x509v3.h>
+
+#include "foundation/base/check.h"
+#include "foundation/os/openssl_pointer.h"
+#include "foundation/os/tls_stream.h"
+
+namespace witan::os {
+namespace {
+
+const TlsStream::Role& ruled_role(const SSL* ssl) { return *static_cast<TlsStream::Role*>(SSL_get_app_data(ssl)); }
+
+// Returns an empty text for a name with NUL, which a reader could take for a shorter name.
+std::string certified_text(const ASN1_STRING* name) {
+  unsigned char* bytes = nullptr;
+  const int size = ASN1_STRING_to_UTF8(&bytes, name);
+  std::string text = size > 0 ? std::string(reinterpret_cast<const char*>(bytes), static_cast<size_t>(size)) : "";
+  OPENSSL_free(bytes);
+  return text.contains('\0') ? std::string() : text;
+}
+
+std::string certified_address(const ASN1_STRING* address) {
+  const int size = ASN1_STRING_length(address);
+  std::array<char, INET6_ADDRSTRLEN> text{};
+  if (size == 4 || size == 16) {
+    ::inet_ntop(size == 4 ? AF_INET : AF_INET6, ASN1_STRING_get0_data(address), text.data(), text.size());
+  }
+  return text.data();
+}
+
+// The last of several common names counts, as in etcd.
+std::string common_name_of(const X509_NAME* subject) {
+  for (int i = X509_NAME_entry_count(subject) - 1; i >= 0; --i) {
+    const X509_NAME_ENTRY* const entry = X509_NAME_get_entry(subject, i);
+    if (OBJ_obj2nid(X509_NAME_ENTRY_get_object(entry)) == NID_commonName) {
+      return certified_text(X509_NAME_ENTRY_get_data(entry));
+    }
+  }
+  return {};
+}
+
+// Letters outside ASCII are not escaped, as in Java, so that ZooKeeper's ACLs match.
+std::string rfc2253_of(const X509_NAME* subject) {
+  const OpenSslPointer<BIO, BIO_free> out(BIO_new(BIO_s_mem()));
+  X509_NAME_print_ex(out.get(), subject, 0, XN_FLAG_RFC2253 & ~ASN1_STRFLGS_ESC_MSB);
+  std::string text(BIO_ctrl_pending(out.get()), '\0');
+  BIO_read(out.get(), text.data(), static_cast<int>(text.size()));
+  return text;
+}
+
+void read_certified_names(const X509* certificate, env::PeerInfo& peer) {
+  peer.common_name = common_name_of(X509_get_subject_name(certificate));
+  peer.subject = rfc2253_of(X509_get_subject_name(certificate));
+  peer.identities = {peer.common_name};
+  const OpenSslPointer<GENERAL_NAMES, GENERAL_NAMES_free> names(
+      static_cast<GENERAL_NAMES*>(X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr)));
+  for (int i = 0; i < sk_GENERAL_NAME_num(names.get()); ++i) {
+    int type = 0;
+    const void* const value = GENERAL_NAME_get0_value(sk_GENERAL_NAME_value(names.get(), i), &type);
+    const auto* const name = static_cast<const ASN1_STRING*>(value);
+    if (type == GEN_DNS || type == GEN_URI || type == GEN_EMAIL) peer.identities.push_back(certified_text(name));
+    if (type == GEN_IPADD) peer.identities.push_back(certified_address(name));
+  }
+  std::erase(peer.identities, "");
+}
+
+// Returns OpenSSL's code for the first rule of the policy that the certificate of the other end breaks.
+int judge_certificate(X509* certificate, const TlsStream::Role& role) {
+  const TlsPolicy& policy = *role.policy;
+  const bool among_members = policy.ends == TlsPolicy::Ends::Members;
+  if (among_members && X509_check_purpose(certificate, X509_PURPOSE_SSL_SERVER, 0) != 1) {
+    return X509_V_ERR_INVALID_PURPOSE;
+  }
+  env::PeerInfo peer;
+  read_certified_names(certificate, peer);
+  const auto has = [&](const std::string& name) { return has_certified_name(peer, name); };
+  const auto is_allowed = [&](const std::string& name) {
+    return policy.only_common_name ? name == peer.common_name : has(name);
+  };
+  if (!policy.allowed_names.empty() && std::ranges::none_of(policy.allowed_names, is_allowed)) {
+    return X509_V_ERR_APPLICATION_VERIFICATION;
+  }
+  if (role.is_client && policy.is_server_name && std::ranges::none_of(peer.identities, policy.is_server_name)) {
+    return X509_V_ERR_HOSTNAME_MISMATCH;
+  }
+  const bool needs_name = among_members && role.is_client && !policy.server_name.empty();
+  return needs_name && !has(policy.server_name) ? X509_V_ERR_HOSTNAME_MISMATCH : X509_V_OK;
+}
+
+int verify_by_policy(int valid, X509_STORE_CTX* chain) {
+  if (valid == 0) return 0;
+  const auto& role =
+      ruled_role(static_cast<const SSL*>(X509_STORE_CTX_get_ex_data(chain, SSL_get_ex_data_X509_STORE_CTX_idx())));
+  X509* const certificate = X509_STORE_CTX_get_current_cert(chain);
+  int verdict = role.context.revocations().contains(certificate) ? X509_V_ERR_CERT_REVOKED : X509_V_OK;
+  if (verdict == X509_V_OK && X509_STORE_CTX_get_error_depth(chain) == 0) {
+    verdict = judge_certificate(certificate, role);
+  }
+  if (verdict == X509_V_OK) return 1;
+  X509_STORE_CTX_set_error(chain, verdict);
+  return 0;
+}
+
+// Without a common protocol the handshake continues, because the first bytes select the protocol anyway.
+int choose_protocol(SSL* ssl, const unsigned char** chosen, unsigned char* chosen_size, const unsigned char* offered,
+                    unsigned offered_size, void*) {
+  for (const std::string& name : ruled_role(ssl).policy->protocols) {
+    std::string_view rest(reinterpret_cast<const char*>(offered), offered_size);
+    while (!rest.empty()) {
+      const std::string_view next = rest.substr(1, static_cast<unsigned char>(rest[0]));
+      rest.remove_prefix(1 + next.size());
+      if (next != name) continue;
+      *chosen = reinterpret_cast<const unsigned char*>(next.data());
+      *chosen_size = static_cast<unsigned char>(next.size());
+      return SSL_TLSEXT_ERR_OK;
+    }
+  }
+  return SSL_TLSEXT_ERR_NOACK;
+}
+
+// A server sends the extension only as the answer to the same name.
+int add_own_protocol(SSL* ssl, unsigned, unsigned, const unsigned char** out, size_t* size, X509*, size_t, int*,
+                     void*) {
+  const TlsStream::Role& role = ruled_role(ssl);
+  *out = reinterpret_cast<const unsigned char*>(role.policy->own_protocol.data());
+  *size = role.policy->own_protocol.size();
+  return *size > 0 && (role.is_client || role.has_own_protocol) ? 1 : 0;
+}
+
+int read_own_protocol(SSL* ssl, unsigned, unsigned, const unsigned char* in, size_t size, X509*, size_t, int*, void*) {
+  auto& role = *static_cast<TlsStream::Role*>(SSL_get_app_data(ssl));
+  role.has_own_protocol =
+      size > 0 && role.policy->own_protocol == std::string_view(reinterpret_cast<const char*>(in), size);
+  return 1;
+}
+
+int verify_mode_of(const TlsStream::Role& role) {
+  if (role.is_client) return role.verify ? SSL_VERIFY_PEER : SSL_VERIFY_NONE;
+  const ClientCertificates wanted = role.policy->client_certificates;
+  if (wanted == ClientCertificates::Ignored) return SSL_VERIFY_NONE;
+  return SSL_VERIFY_PEER | (wanted == ClientCertificates::Required ? SSL_VERIFY_FAIL_IF_NO_PEER_CERT : 0);
+}
+
+}  // namespace
+
+void enable_protocol_choice(SSL_CTX* context) { SSL_CTX_set_alpn_select_cb(context, choose_protocol, nullptr); }
+
+void enable_own_protocol(SSL_CTX* context) {
+  constexpr unsigned kExtension = 0xff57;  // in the range for private use (RFC 8446, 11)
+  CHECK(SSL_CTX_add_custom_ext(context, kExtension, SSL_EXT_CLIENT_HELLO | SSL_EXT_TLS1_3_ENCRYPTED_EXTENSIONS,
+                               add_own_protocol, nullptr, nullptr, read_own_protocol, nullptr) == 1);
+}
+
+void apply_policy(SSL* ssl) {
+  const TlsStream::Role& role = ruled_role(ssl);
+  SSL_set_verify(ssl, verify_mode_of(role), verify_by_policy);
+  // As in etcd and Consul, a trusted intermediate authority ends a chain.
+  X509_VERIFY_PARAM_set_flags(SSL_get0_param(ssl), X509_V_FLAG_PARTIAL_CHAIN);
+  if (role.policy->ends == TlsPolicy::Ends::Group) CHECK(SSL_set_purpose(ssl, X509_PURPOSE_ANY) == 1);
+  if (role.policy->only_tls13) CHECK(SSL_set_min_proto_version(ssl, TLS1_3_VERSION) == 1);
+  // Without a usable suite of TLS 1.2, only TLS 1.3 remains.
+  if (!role.policy->ciphers.empty() && SSL_set_cipher_list(ssl, role.policy->ciphers.c_str()) != 1) {
+    CHECK(SSL_set_min_proto_version(ssl, TLS1_3_VERSION) == 1);
+  }
+}
+
+env::PeerInfo describe_peer(const SSL* ssl, env::PeerInfo below) {
+  below.encrypted = true;
+  const unsigned char* protocol = nullptr;
+  unsigned size = 0;
+  SSL_get0_alpn_selected(ssl, &protocol, &size);
+  if (size > 0) below.alpn.assign(reinterpret_cast<const char*>(protocol), size);
+  const X509* const certificate = SSL_get0_peer_certificate(ssl);
+  if (certificate != nullptr && SSL_get_verify_result(ssl) == X509_V_OK) read_certified_names(certificate, below);
+  return below;
+}
+
+bool has_certified_name(const env::PeerInfo& peer, std::string_view name) {
+  return std::ranges::find(peer.identities, name) != peer.identities.end();
+}
+
+env::PeerInfo describe_self(const SSL_CTX* context) {
+  env::PeerInfo self;
+  read_certified_names(SSL_CTX_get0_certificate(context), self);
+  return self;
+}
+
+bool matches_host(std::string_view pattern, std::string_view host) {
+  if (host.ends_with('.')) host.remove_suffix(1);
+  if (pattern.starts_with("*.") && !host.starts_with('.') && host.contains('.')) {
+    pattern.remove_prefix(1);
+    host.remove_prefix(host.find('.'));
+  }
+  return !host.empty() && pattern.size() == host.size() && ::strncasecmp(pattern.data(), host.data(), host.size()) == 0;
+}
+
+bool is_peer_revoked(const SSL* ssl, const Revocations& revocations) {
+  const STACK_OF(X509)* const chain = SSL_get0_verified_chain(ssl);
+  for (int i = 0; i < sk_X509_num(chain); ++i) {
+    if (revocations.contains(sk_X509_value(chain, i))) return true;
+  }
+  return false;
+}
+
+}  // namespace witan::os

@@ -1,0 +1,7 @@
+# Messages that servers and clients share, in one folder for each API. The module consists of generated code only.
+witan_proto(
+  MODULE foundation/proto
+  ROOT etcd # the imports are plain file names
+  PROTOS auth.proto election.proto health.proto kv.proto lock.proto rpc.proto)
+
+witan_module(NAME foundation/proto)

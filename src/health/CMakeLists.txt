@@ -1,6 +1,0 @@
-witan_module(
-  NAME health
-  SOURCES cluster_status.cc member_metrics.cc
-  HEADERS cluster_status.h member_metrics.h
-  TESTS cluster_status_test.cc
-  DEPS base)

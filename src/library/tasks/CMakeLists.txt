@@ -1,2 +1,0 @@
-witan_part(SOURCES backlog.cc conversions.cc queue.cc schedules.cc work.cc zones.cc
-           HEADERS conversions.h queue_state.h zones.h TESTS queue_test.cc zones_test.cc DEPS tasks LIBS absl::time)

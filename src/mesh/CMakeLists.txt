@@ -1,7 +1,0 @@
-witan_module(
-  NAME mesh
-  SOURCES certificates.cc config_entries.cc identity.cc intentions.cc roots.cc signer.cc
-  HEADERS certificates.h config_entries.h identity.h intentions.h roots.h signer.h
-  TESTS intentions_test.cc signer_test.cc
-  DEPS base auth wire
-  LIBS OpenSSL::Crypto absl::strings)

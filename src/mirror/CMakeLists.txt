@@ -1,7 +1,0 @@
-witan_module(
-  NAME mirror
-  SOURCES changes.cc checkpoint.cc clusters.cc comparison.cc copier.cc inspection.cc mirror.cc verification.cc
-  HEADERS changes.h checkpoint.h clusters.h comparison.h copier.h inspection.h mirror.h verification.h
-  TESTS changes_test.cc mirror_test.cc ../client/testing/fake_etcd.cc
-  DEPS base env wire client
-  TEST_DEPS env/testing)

@@ -1,0 +1,101 @@
+// `witan auth role`.
+#include <fmt/format.h>
+
+#include "program/cli/access/auth_actions.h"
+#include "program/cli/key_text.h"
+
+namespace witan::cli {
+namespace {
+
+constexpr std::string_view kNoKeyEnd("\0", 1);
+
+std::string end_of_keys_with(std::string prefix) {
+  while (prefix.ends_with('\xff')) prefix.pop_back();
+  if (prefix.empty()) return std::string(kNoKeyEnd);
+  prefix.back() = static_cast<char>(static_cast<unsigned char>(prefix.back()) + 1);
+  return prefix;
+}
+
+Result<KeyGrant> read_key_grant(const Arguments& arguments) {
+  KeyGrant right{.key = arguments.text("KEY"), .end = arguments.text("--end")};
+  if (arguments.text("RIGHT") == "write") right.kind = KeyGrant::Kind::Write;
+  if (arguments.text("RIGHT") == "readwrite") right.kind = KeyGrant::Kind::ReadWrite;
+  if (arguments.has("--prefix")) {
+    if (!right.end.empty()) return fail(Code::Invalid, "--prefix and --end exclude each other");
+    right.end = end_of_keys_with(right.key);
+  } else if (!right.end.empty() && right.end <= right.key) {
+    return fail(Code::Invalid, "--end must sort after KEY");
+  }
+  if (right.key.empty() && right.end.empty()) return fail(Code::Invalid, "an empty KEY needs --prefix or --end");
+  if (right.key.empty()) right.key = kNoKeyEnd;  // the smallest key, because etcd refuses the empty one
+  return right;
+}
+
+void add_key_grant(AuthReport& report, const std::string& role, const KeyGrant& right) {
+  constexpr std::string_view kKinds[] = {"read", "write", "readwrite"};
+  const std::string_view kind = kKinds[static_cast<size_t>(right.kind)];
+  const std::string key = right.key == kNoKeyEnd && !right.end.empty() ? "" : right.key;
+  std::string text = "key " + one_line_of(key);
+  std::string json = json_field("key", key);
+  if (right.end == end_of_keys_with(key)) {
+    text = key.empty() ? "all keys" : "prefix " + one_line_of(key);
+    json += R"(,"prefix":true)";
+  } else if (!right.end.empty()) {
+    text = "from " + one_line_of(key) + (right.end == kNoKeyEnd ? "" : " before " + one_line_of(right.end));
+    json += ',' + json_field("end", right.end);
+  }
+  report.text += fmt::format("{}\t{}\t{}\n", one_line_of(role), kind, text);
+  report.json += fmt::format("{{{},\"right\":\"{}\",{}}}\n", json_field("role", role), kind, json);
+}
+
+}  // namespace
+
+// The role root need not exist in the tables.
+Result<AuthReport> auth_rights_report(const AuthCalls& calls, const std::string& role) {
+  AuthReport report;
+  if (role == "root") {
+    add_key_grant(report, role, {.kind = KeyGrant::Kind::ReadWrite, .end = std::string(kNoKeyEnd)});
+    return report;
+  }
+  const std::vector<KeyGrant> rights = TRY(calls.rights_of(role));
+  for (const KeyGrant& right : rights) add_key_grant(report, role, right);
+  return report;
+}
+
+Result<AuthReport> auth_add_role(const AuthCalls& calls, const Arguments& arguments) {
+  TRY(calls.call("RoleAdd", {.first = arguments.text("ROLE")}));
+  return auth_change_report("role", arguments.text("ROLE"), "added");
+}
+
+Result<AuthReport> auth_list_roles(const AuthCalls& calls, const Arguments& /*arguments*/) {
+  return auth_name_report("role", TRY(calls.call("RoleList")));
+}
+
+Result<AuthReport> auth_show_role(const AuthCalls& calls, const Arguments& arguments) {
+  return auth_rights_report(calls, arguments.text("ROLE"));
+}
+
+Result<AuthReport> auth_delete_role(const AuthCalls& calls, const Arguments& arguments) {
+  TRY(calls.call("RoleDelete", {.first = arguments.text("ROLE")}));
+  return auth_change_report("role", arguments.text("ROLE"), "deleted");
+}
+
+Result<AuthReport> auth_grant_right(const AuthCalls& calls, const Arguments& arguments) {
+  const std::string role = arguments.text("ROLE");
+  const KeyGrant right = TRY(read_key_grant(arguments));
+  const Result<> granted = calls.grant(role, right);
+  if (granted) return auth_change_report("role", role, "right granted");
+  if (!granted.error().message.ends_with("role name not found")) return granted.error();
+  const auto added = calls.call("RoleAdd", {.first = role});
+  if (!added && !added.error().message.ends_with("role name already exists")) return added.error();
+  TRY(calls.grant(role, right));
+  return auth_change_report("role", role, "added, and right granted");
+}
+
+Result<AuthReport> auth_revoke_right(const AuthCalls& calls, const Arguments& arguments) {
+  const KeyGrant right = TRY(read_key_grant(arguments));
+  TRY(calls.call("RoleRevokePermission", {.first = arguments.text("ROLE"), .second = right.key, .third = right.end}));
+  return auth_change_report("role", arguments.text("ROLE"), "right revoked");
+}
+
+}  // namespace witan::cli

@@ -1,0 +1,101 @@
+#include "program/cli/client_command.h"
+
+#include <cerrno>
+#include <cstdio>
+#include <cstring>
+#include <string>
+#include <string_view>
+#include <variant>
+
+#include <fmt/format.h>
+
+#include "client/library/access.h"
+#include "client/library/engine.h"
+#include "foundation/base/printable.h"
+#include "foundation/env/tls_rejection.h"
+#include "program/cli/access/auth_calls.h"
+#include "program/cli/actions.h"
+#include "program/cli/terminal.h"
+#include "witan/troubles.h"
+
+namespace witan::cli {
+namespace {
+
+std::string how_to_connect(const Connection& connection) {
+  const bool use_tls = connection.endpoints.starts_with("https://") || !connection.options.cacert.empty() ||
+                       !connection.options.cert.empty();
+  const std::string question = fmt::format(
+      "\nIs a server for etcd clients running at {}? --endpoints names other members", connection.endpoints);
+  return question + (use_tls ? ", and --cacert, --cert and --key the files with certificates."
+                             : " (https://HOST:PORT with TLS), and `witan status` shows their state.");
+}
+
+constexpr const char* kHowToLogIn = "\n--user NAME:PASSWORD names a user of the cluster.";
+
+std::string advice_for(const Connection& connection, const Error& error) {
+  if (error.message.ends_with("user name is empty")) return kHowToLogIn;
+  if (error.message.ends_with("invalid auth token")) return "\n`witan auth login` prints a new token.";
+  if (error.message.ends_with("permission denied")) {
+    const std::string_view log_in = connection.options.user.empty() ? kHowToLogIn : "";
+    return fmt::format("{}\n`witan auth check` explains the rights of a user, and `witan auth role grant` adds rights.",
+                       log_in);
+  }
+  if (env::is_tls_rejection(error.message)) return "\n--cacert, --cert and --key name the files with certificates.";
+  switch (error.code) {
+    case Code::Unavailable:
+      return how_to_connect(connection) + "\nMembers also cannot answer while most of the cluster is down.";
+    case Code::Timeout:
+    case Code::Unknown: return "\nThe change may have been made or not: read the key before you repeat the command.";
+    case Code::Exhausted:
+      return "\nThe servers limit each request (--max-request-bytes) and all data (--memory-quota)."
+             " `witan status` shows sizes, quotas and alarms.";
+    default: return {};
+  }
+}
+
+// Prints the failures that the client retries in the background. The command itself prints an error of its flags.
+Watch print_troubles(const Client& client, const Connection& connection) {
+  if (library::Access::engine(client)->refusal()) return {};
+  return watch_troubles(client, [connection](const Error& error) {
+    const std::string text =
+        fmt::format("witan: requests keep failing: {}{}\n", printable(error.message), advice_for(connection, error));
+    std::fputs(text.c_str(), stderr);
+  });
+}
+
+}  // namespace
+
+int fail_with(const ClientCommand& command, std::string_view task, const Error& error) {
+  const std::string text =
+      fmt::format("witan: cannot {}: {}{}\n", task, printable(error.message), advice_for(command.connection, error));
+  std::fputs(text.c_str(), stderr);
+  return kError;
+}
+
+int fail_reading(const ClientCommand& command, std::string_view task, Error error) {
+  if (error.code == Code::Timeout || error.code == Code::Unknown) error.code = Code::Unavailable;
+  return fail_with(command, task, error);
+}
+
+Result<> find_server(const Client& client) {
+  TRY(client.transaction().commit());
+  return {};
+}
+
+int print_now(std::string_view text) {
+  print_output(text);
+  if (std::fflush(stdout) == 0 && std::ferror(stdout) == 0) return kDone;
+  if (errno == EPIPE) return kError;  // The reader has all that it wants.
+  std::fprintf(stderr, "witan: cannot write to standard output: %s\n", std::strerror(errno));
+  return kError;
+}
+
+int run(const ClientCommand& command) {
+  const Client client(command.connection.endpoints, command.connection.options);
+  const std::string& token = command.connection.token;
+  if (!token.empty() && command.connection.options.user.empty()) use_token(client, token);
+  const Watch troubles = print_troubles(client, command.connection);
+  return std::visit([&](const auto& action) { return act(client, command, action); }, command.action);
+}
+
+}  // namespace witan::cli

@@ -1,0 +1,89 @@
+// ClientCommand: a command that uses a running cluster through the client library, such as `witan get` or `witan lock`.
+#pragma once
+
+#include <optional>
+#include <string>
+#include <variant>
+#include <vector>
+
+#include "foundation/base/time.h"
+#include "program/cli/subcommand.h"
+#include "witan/client.h"
+
+namespace witan::cli {
+
+// The exit codes of all commands. The text for users is in program/server/client_commands.cc.
+enum ExitCode : int {
+  kDone = 0,
+  kError = 1,
+  kUsage = 2,
+  kUnreadable = 3,  // `witan status` also uses 3 for problems
+  kMissing = 4,
+  kNotObtained = 124,    // as `timeout` does
+  kLost = 125,           // what was held was lost, and the program was stopped
+  kNotExecutable = 126,  // this and the next code are those of shells
+  kUnknownProgram = 127,
+  kSignal = 128,  // plus the number of the signal that ended the program
+};
+
+// How to reach the cluster. All commands connect with these values only.
+struct Connection {
+  std::string endpoints = "127.0.0.1:2379";
+  ClientOptions options{};
+  std::string token{};  // a login token or the secret of a Consul token; unused if `options` has a user
+};
+
+struct Get {
+  std::string key;
+  bool prefix = false;     // all keys that start with `key`
+  bool keys_only = false;  // print no values
+};
+
+struct Put {
+  std::string key;
+  std::optional<std::string> value;  // none: standard input
+};
+
+struct Delete {
+  std::string key;
+  bool prefix = false;
+};
+
+struct WatchKeys {
+  std::string key;
+  bool prefix = false;
+  Revision from = 0;  // 0: from now on
+};
+
+// `witan lock` and `witan elect`.
+struct Hold {
+  std::string name;
+  bool election = false;             // `name` is an election, not a lock
+  std::optional<std::string> value;  // tells others how to reach the leader; none: the host name
+  std::vector<std::string> program;  // runs while the lock or the leadership is held; empty: hold until a signal
+  Duration ttl = seconds(10);
+  Duration wait = Duration::max();
+};
+
+// `witan elect --observe`.
+struct Observe {
+  std::string name;
+};
+
+// `witan services`.
+struct ListServices {
+  std::string name;       // empty: all services
+  bool problems = false;  // print the unreadable keys instead
+};
+
+struct ClientCommand {
+  Connection connection{};
+  bool json = false;  // print objects of JSON, one a line
+  std::variant<Get, Put, Delete, WatchKeys, Hold, Observe, ListServices, RunSubcommand> action{};
+};
+
+// Runs the command and returns the exit code of the process. Called once, on the main thread, before other threads are
+// started. `witan lock` and `witan elect` leave signals blocked, because the process ends after them.
+int run(const ClientCommand& command);
+
+}  // namespace witan::cli

@@ -1,0 +1,120 @@
+// `witan backup` and `witan export etcd`.
+#include <string>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "foundation/base/printable.h"
+#include "foundation/wire/json.h"
+#include "program/cli/actions.h"
+#include "program/cli/cluster/backup_file.h"
+#include "program/cli/cluster/calls.h"
+#include "program/cli/cluster/contents.h"
+#include "program/cli/cluster/part_file.h"
+#include "program/migrate/etcd/export.h"
+
+namespace witan::cli {
+namespace {
+
+constexpr std::string_view kBackupHelp = R"(Examples:
+  witan backup /var/backups/witan.db
+      saves all data of the cluster; `witan restore` makes a new cluster from the file
+  witan backup etcd.db --endpoints OLD:2379
+      saves a snapshot of a real etcd, for `witan import etcd`
+
+The file has all writes that ended before the command began. It is checked before it replaces an existing file.
+)";
+
+constexpr std::string_view kExportHelp = R"(Examples:
+  witan export etcd snapshot.db
+      writes keys, history, leases, users and roles for `etcdutl snapshot restore`, and lists what etcd cannot hold
+  witan export etcd snapshot.db --backup witan.db
+      converts a backup, without a cluster
+
+The command needs as much memory as a member. The file is compared with the data before it replaces an existing file.
+)";
+
+Result<std::string> save_backup(const Client& client, const std::string& path, bool json) {
+  Progress progress;
+  const auto part = TRY(PartFile::create(path));
+  const Download download = TRY(download_snapshot(client, part->file(), progress));
+  const bool is_etcd = TRY(is_snapshot_of_etcd(part->file()));
+  if (is_etcd) {
+    TRY(migrate::etcd::open_snapshot(part->file(), migrate::etcd::Checksum::Required, progress.callback()));
+  } else {
+    TRY(check_backup("the received data", part->file(), &progress));
+  }
+  TRY(part->publish());
+  if (json) {
+    wire::JsonWriter out;
+    out.open('{').field("file", path).field("format", is_etcd ? "etcd" : "witan").field("bytes", download.bytes);
+    return out.field("revision", download.revision).close('}').take() + '\n';
+  }
+  return fmt::format("saved {}: {} bytes, with all changes up to revision {}; `witan {}` reads it\n", printable(path),
+                     download.bytes, download.revision, is_etcd ? "import etcd" : "restore");
+}
+
+Result<BackupContents> data_to_export(const Client& client, const Arguments& arguments, Progress& progress) {
+  if (arguments.has("--backup")) {
+    const auto file = TRY(os::Disk().open(arguments.text("--backup"), env::OpenMode::Read));
+    return read_backup(arguments.text("--backup"), *file, &progress);
+  }
+  const auto scratch = TRY(PartFile::create_scratch(arguments.text("FILE")));
+  TRY(download_snapshot(client, *scratch, progress));
+  if (TRY(is_snapshot_of_etcd(*scratch))) return fail(Code::Refused, "the server is etcd: use `witan backup`");
+  return read_backup("the received data", *scratch, &progress);
+}
+
+Result<std::string> export_to_etcd(const Client& client, const Arguments& arguments, bool json) {
+  Progress progress;
+  const std::string path = arguments.text("FILE");
+  const auto part = TRY(PartFile::create(path));
+  const std::unique_ptr<store::Store> store = TRY(data_to_export(client, arguments, progress)).store;
+  const std::vector<std::string> losses =
+      TRY(migrate::etcd::export_snapshot(*store, part->file(), progress.callback()));
+  TRY(part->publish());
+  if (json) {
+    wire::JsonWriter out;
+    write_contents(out.open('{').field("file", path), *store);
+    return out.field("notes", losses).close('}').take() + '\n';
+  }
+  std::string text =
+      fmt::format("wrote {}: {}; the file was read back and compared\n", printable(path), describe_contents(*store));
+  if (!losses.empty()) text += "etcd cannot hold everything:\n";
+  for (const std::string& loss : losses) text += fmt::format("  {}\n", loss);
+  return text;
+}
+
+int run_backup(const Client& client, const ClientCommand& command, const Arguments& arguments) {
+  const Result<std::string> report = save_backup(client, arguments.text("FILE"), command.json);
+  return report ? print_now(*report) : fail_reading(command, "save the backup", report.error());
+}
+
+int run_export(const Client& client, const ClientCommand& command, const Arguments& arguments) {
+  const Result<std::string> report = export_to_etcd(client, arguments, command.json);
+  return report ? print_now(*report) : fail_reading(command, "export the data", report.error());
+}
+
+constexpr Parameter kFileParameter{
+    .name = "FILE", .kind = Parameter::Kind::Name, .help = "the file to write", .required = true};
+
+}  // namespace
+
+CommandFamily backup_command() {
+  constexpr std::string_view kSummary = "Save all data of a running cluster in a file.";
+  return {"backup", kSummary, {{"", kSummary, kBackupHelp, {kFileParameter}, Subcommand::Program::None, run_backup}}};
+}
+
+CommandFamily export_commands() {
+  const Parameter backup{"--backup", Parameter::Kind::Name, "read this backup instead of a running cluster", "FILE"};
+  return {"export",
+          "Export the data for another service.",
+          {{"etcd",
+            "Write a snapshot that etcd restores.",
+            kExportHelp,
+            {kFileParameter, backup},
+            Subcommand::Program::None,
+            run_export}}};
+}
+
+}  // namespace witan::cli

@@ -1,0 +1,94 @@
+#include "program/cli/cluster/backup_file.h"
+
+#include <algorithm>
+#include <optional>
+#include <string_view>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "api/etcd/snapshot_padding.h"
+#include "core/store/snapshot.h"
+#include "foundation/base/digest.h"
+#include "foundation/base/function.h"
+#include "program/migrate/etcd/bolt_reader.h"
+
+namespace witan::cli {
+namespace {
+
+constexpr size_t kDigestBytes = 32;
+constexpr size_t kPieceBytes = size_t{1} << 20;
+constexpr std::string_view kStateMagic = "WITANSTO";  // docs/formats/snapshot.md
+
+Result<std::string> read_at(env::File& file, uint64_t offset, size_t size) {
+  std::string bytes(size, '\0');
+  const auto read = TRY(file.read_at(offset, bytes));
+  bytes.resize(read);
+  return bytes;
+}
+
+std::unexpected<Error> damaged(const std::string& name, std::string_view what) {
+  return fail(Code::Corrupt,
+              fmt::format("{} is damaged: {}; copy it again from its origin, or use an older backup", name, what));
+}
+
+// Returns the size of the state in the file, after the quick checks: the kind of the file, its size and its trailer.
+Result<uint64_t> state_bytes(const std::string& name, env::File& file) {
+  const auto size = TRY(file.size());
+  if (TRY(is_snapshot_of_etcd(file))) {
+    return fail(Code::Refused, fmt::format("{} is a database of etcd, which `witan import etcd` reads", name));
+  }
+  if (!TRY(read_at(file, 0, kStateMagic.size())).starts_with(kStateMagic)) {
+    return fail(Code::Invalid, fmt::format("{} is not a backup: name a file that `witan backup` wrote", name));
+  }
+  if (size < api::etcd::kSnapshotAlignment + kDigestBytes) return damaged(name, "its end is missing");
+  const uint64_t padded = size - kDigestBytes;
+  const auto trailer = TRY(read_at(file, padded - api::etcd::kSnapshotTrailerBytes, api::etcd::kSnapshotTrailerBytes));
+  const std::optional<uint64_t> length = api::etcd::snapshot_length(trailer, padded);
+  if (!length) return damaged(name, "its end is missing");
+  return *length;
+}
+
+// Passes the state to `take` in pieces, and returns the checksum if it matches.
+Result<std::string> scan_backup(const std::string& name, env::File& file, Progress* progress,
+                                Function<void(std::string_view)> take) {
+  const auto length = TRY(state_bytes(name, file));
+  const uint64_t padded = api::etcd::padded_snapshot_bytes(length);
+  Sha256 sha;
+  for (uint64_t offset = 0; offset < padded;) {
+    if (progress != nullptr) progress->show("reading the backup", offset, padded);
+    const auto piece = TRY(read_at(file, offset, std::min<uint64_t>(kPieceBytes, padded - offset)));
+    if (piece.empty()) return damaged(name, "it became shorter while it was read");
+    sha.update(piece);
+    if (offset < length) take(std::string_view(piece).substr(0, length - offset));
+    offset += piece.size();
+  }
+  const auto digest = sha.finish();
+  std::string checksum(digest.begin(), digest.end());
+  if (TRY(read_at(file, padded, kDigestBytes)) != checksum) return damaged(name, "its checksum does not match");
+  return checksum;
+}
+
+}  // namespace
+
+Result<bool> is_snapshot_of_etcd(env::File& file) {
+  const std::string head = TRY(read_at(file, 0, 32));
+  return migrate::etcd::is_bolt_database(head);
+}
+
+// The decoder keeps its first error for finish(). That error is misleading if the checksum does not match.
+Result<BackupContents> read_backup(const std::string& name, env::File& file, Progress* progress) {
+  store::SnapshotDecoder decoder;
+  const auto feed = [&](std::string_view piece) { (void)decoder.feed(piece); };
+  std::string checksum = TRY(scan_backup(name, file, progress, feed));
+  auto store = decoder.finish();
+  if (!store) return fail(store.error().code, fmt::format("{}: {}", name, store.error().message));
+  return BackupContents{.store = std::move(*store), .checksum = std::move(checksum)};
+}
+
+Result<> check_backup(const std::string& name, env::File& file, Progress* progress) {
+  TRY(scan_backup(name, file, progress, [](std::string_view) {}));
+  return {};
+}
+
+}  // namespace witan::cli

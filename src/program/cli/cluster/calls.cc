@@ -1,0 +1,77 @@
+#include "program/cli/cluster/calls.h"
+
+#include <memory>
+#include <utility>
+
+#include "client/library/access.h"
+#include "client/library/engine.h"
+#include "foundation/base/coding.h"
+
+namespace witan::cli {
+namespace {
+
+// Runs on the client's loop, while the caller waits. A slow disk so slows the stream down.
+struct Receiver {
+  Result<> write(std::string_view response) {
+    uint64_t remaining = 0;
+    std::string_view blob;
+    FieldReader fields(response);
+    while (fields.next()) {
+      if (fields.field() == 2) remaining = fields.uint();
+      if (fields.field() == 3) blob = fields.bytes();
+    }
+    if (!fields.ok()) return fail(Code::Unknown, "the server sent an invalid response");
+    TRY(file.write_at(download.bytes, {&blob, 1}));
+    download.bytes += blob.size();
+    progress.show("receiving the data", download.bytes, download.bytes + remaining);
+    return {};
+  }
+
+  void start(client::Channel& channel) {
+    const auto on_message = [this, &channel](std::string_view response) {
+      const Result<> written = write(response);
+      if (written) return;
+      channel.close(stream);
+      finish(written.error());
+    };
+    stream = channel.open_download("/etcdserverpb.Maintenance/Snapshot", "", on_message, [this](const auto& result) {
+      result.ok() ? finish(download) : finish(client::error_of(result));
+    });
+  }
+
+  // The caller destroys this object as soon as it has the result.
+  void finish(Result<Download> result) { std::exchange(done, nullptr)(std::move(result)); }
+
+  env::File& file;
+  Progress& progress;
+  library::Done<Download> done{};
+  client::Channel::StreamKey stream = 0;
+  Download download{};
+};
+
+}  // namespace
+
+Result<std::string> call_member(const Client& client, std::string_view path, std::string_view request,
+                                client::Api::Effect effect) {
+  library::Engine& engine = *library::Access::engine(client);
+  return engine.wait<std::string>([&](client::Api& api, library::Done<std::string> done) {
+    api.call(path, std::string(request), effect, engine.timeout(), std::move(done));
+  });
+}
+
+// A member sends its own state, which may lag. So a linearizable read on the same connection comes first.
+Result<Download> download_snapshot(const Client& client, env::File& file, Progress& progress) {
+  library::Engine& engine = *library::Access::engine(client);
+  Receiver receiver{file, progress};
+  return engine.wait<Download>([&](client::Api& api, library::Done<Download> done) {
+    receiver.done = std::move(done);
+    const client::RangeRequest no_key{.key = "witan", .range_end = "witan", .count_only = true};
+    api.range(no_key, engine.timeout(), [&](const Result<client::RangeResponse>& read) {
+      if (!read) return receiver.finish(read.error());
+      receiver.download.revision = read->header.revision;
+      receiver.start(api.channel());
+    });
+  });
+}
+
+}  // namespace witan::cli

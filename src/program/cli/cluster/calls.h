@@ -1,0 +1,28 @@
+// Blocking calls of etcd's API that the library has no functions for, over the connection and the login of a Client.
+// Errors are those of client::Api, with the text of the server.
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "client/connection/api.h"
+#include "foundation/base/result.h"
+#include "foundation/env/disk.h"
+#include "program/cli/cluster/progress.h"
+#include "witan/client.h"
+
+namespace witan::cli {
+
+Result<std::string> call_member(const Client& client, std::string_view path, std::string_view request,
+                                client::Api::Effect effect);
+
+struct Download {
+  uint64_t bytes = 0;
+  int64_t revision = 0;  // the file has at least this revision, and so all writes that ended before the call
+};
+
+// Writes the stream of Maintenance.Snapshot to the empty `file`. Further error: Io.
+Result<Download> download_snapshot(const Client& client, env::File& file, Progress& progress);
+
+}  // namespace witan::cli

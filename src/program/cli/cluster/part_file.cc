@@ -1,0 +1,66 @@
+#include "program/cli/cluster/part_file.h"
+
+#include <signal.h>
+#include <unistd.h>
+
+#include <array>
+#include <climits>
+#include <filesystem>
+#include <system_error>
+#include <utility>
+
+#include <fmt/format.h>
+
+namespace witan::cli {
+
+namespace {
+
+// Removes the file when a signal ends the process. A command has one such file, and the first one counts.
+void unlink_at_signal(const std::string& path) {
+  static std::array<char, PATH_MAX> doomed{};
+  if (doomed[0] != '\0') return;
+  path.copy(doomed.data(), doomed.size() - 1);
+  struct sigaction action{};
+  action.sa_flags = static_cast<int>(SA_RESETHAND);
+  action.sa_handler = [](int signal) {
+    ::unlink(doomed.data());
+    (void)::raise(signal);
+  };
+  for (const int signal : {SIGINT, SIGTERM, SIGHUP}) {
+    struct sigaction former{};
+    ::sigaction(signal, nullptr, &former);
+    if (former.sa_handler == SIG_DFL) ::sigaction(signal, &action, nullptr);
+  }
+}
+
+}  // namespace
+
+PartFile::PartFile(std::string path) : path_(std::move(path)), part_(fmt::format("{}.{}.part", path_, ::getpid())) {}
+
+PartFile::~PartFile() { ::unlink(part_.c_str()); }
+
+Result<std::unique_ptr<PartFile>> PartFile::create(const std::string& path) {
+  std::error_code ignored;
+  const std::filesystem::file_status status = std::filesystem::status(path, ignored);
+  if (path == "-" || (std::filesystem::exists(status) && !std::filesystem::is_regular_file(status))) {
+    return fail(Code::Invalid, fmt::format("{} is no regular file: name a file, which is replaced if it exists", path));
+  }
+  auto made = std::make_unique<PartFile>(path);
+  ::unlink(made->part_.c_str());  // of a killed command, because containers reuse process ids
+  unlink_at_signal(made->part_);
+  made->file_ = TRY(made->disk_.open(made->part_, env::OpenMode::Create));
+  return made;
+}
+
+Result<std::unique_ptr<env::File>> PartFile::create_scratch(const std::string& path) {
+  return std::move(TRY(create(path + ".scratch"))->file_);
+}
+
+Result<> PartFile::publish() {
+  TRY(file_->sync());
+  TRY(disk_.rename(part_, path_));
+  const std::string directory = std::filesystem::path(path_).parent_path();
+  return disk_.sync_directory(directory.empty() ? "." : directory);
+}
+
+}  // namespace witan::cli

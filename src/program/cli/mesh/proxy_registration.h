@@ -1,0 +1,44 @@
+// ProxyRegistration: keeps the instance of `witan proxy -register` in the catalog while the proxy runs.
+//
+// Proxies of one node may share an id, as when a successor starts on another port. The last proxy to start replaces the
+// instance. A proxy registers again only if the instance is missing, and deregisters only an instance with its address.
+#pragma once
+
+#include <optional>
+#include <stop_token>
+#include <string>
+#include <string_view>
+
+#include "foundation/base/log.h"
+#include "foundation/os/loop.h"
+#include "program/cli/consul_client.h"
+#include "services/proxy/plan.h"
+
+namespace witan::cli {
+
+// Requests block, so they run on a thread of their own and delay no connection of the proxy.
+class ProxyRegistration {
+ public:
+  // Requires: `plan` has a port to listen on. `id_suffix` may be empty.
+  ProxyRegistration(ConsulClient client, proxy::Plan plan, std::string_view id_suffix, Logger log);
+
+  // `on_failure` runs on the other thread if the first registration fails. Later failures are logged.
+  void start(Function<void(Error)> on_failure);
+  // Ends the thread, and deregisters the instance. Does nothing without start().
+  Result<> finish();
+
+ private:
+  Result<> put() const;
+  void repair_later();
+  std::string registered_host() const;
+
+  ConsulClient client_;
+  const proxy::Plan plan_;
+  const std::string name_;
+  const std::string id_;
+  const Logger log_;
+  std::stop_source stop_;
+  std::optional<os::LoopThread> thread_;  // last, because its tasks use the other members
+};
+
+}  // namespace witan::cli

@@ -1,0 +1,89 @@
+// `consul watch`.
+#include <signal.h>
+
+#include <atomic>
+#include <cstdio>
+#include <thread>
+
+#include <absl/strings/numbers.h>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "foundation/wire/json.h"
+#include "program/cli/operators/actions.h"
+#include "program/cli/operators/watch_handler.h"
+#include "program/cli/signal_queue.h"
+#include "program/cli/terminal.h"
+
+namespace witan::cli {
+namespace {
+
+Result<Watch> watch_of_flags(const GoFlags& flags) {
+  wire::JsonWriter out;
+  out.open('{').optional("tag", flags.all("tag"));
+  for (const std::string_view name : {"type", "key", "prefix", "service", "state", "name", "filter"}) {
+    out.optional(name, flags.text(name));
+  }
+  if (const std::string text = flags.text("passingonly"); !text.empty()) {
+    bool passing = false;
+    if (!absl::SimpleAtob(text, &passing)) return fail(Code::Invalid, "-passingonly: expected true or false");
+    out.field("passingonly", passing);
+  }
+  Watch watch = TRY(parse_watch_query(out.close('}').take()));
+  if (flags.text("shell") == "false") {
+    watch.args = flags.arguments;
+  } else {
+    watch.script = fmt::format("{}", fmt::join(flags.arguments, " "));
+  }
+  return watch;
+}
+
+// Returns when the handler has failed, or after a stop.
+Result<> run_watch_command(const Watch& watch, const ConsulClient& client) {
+  Result<> outcome;
+  const auto on_update = [&](const WatchUpdate& update) {
+    Job job = watch_job(watch, update, client.stop);
+    job.output_to = stdout;
+    const Result<JobResult> result = run_job(job);
+    if (!result) {
+      outcome = result.error();
+    } else if (result->exit_code != 0 && !result->stopped) {
+      outcome = fail(Code::Refused, fmt::format("exit status {}", result->exit_code));
+    }
+    return outcome.has_value();
+  };
+  follow_watch(watch, client, on_update,
+               [](const Error& error) { print_error("Watch errored, and is repeated: " + error.message); });
+  return in_context("Error executing handler", outcome);
+}
+
+}  // namespace
+
+Result<int> consul_watch(const ConsulClient& client, const GoFlags& flags) {
+  const Watch watch = TRY(watch_of_flags(flags));
+  if (flags.arguments.empty()) {
+    const std::optional<WatchUpdate> update =
+        TRY(in_context("Error querying Consul agent", WatchQuery(watch).next(client)));
+    size_t depth = 0;
+    return print_text(wire::indent_json(update->json, depth));
+  }
+  TRY(in_context("Error querying Consul agent", client.call("GET", ConsulUrl("agent/self"))));
+  SignalQueue signals;  // before the thread, which inherits the signal mask
+  Result<> outcome;
+  std::atomic<bool> ended = false;
+  std::jthread thread([&](const std::stop_token& stop) {
+    ConsulClient stoppable = client;
+    stoppable.stop = stop;
+    outcome = run_watch_command(watch, stoppable);
+    ended = true;
+  });
+  while (!ended) {
+    const int signal = signals.wait(milliseconds(100));
+    if (signal == SIGTSTP) SignalQueue::stop_job();
+    if (asks_to_end(signal)) thread.request_stop();
+  }
+  TRY(outcome);
+  return 0;
+}
+
+}  // namespace witan::cli

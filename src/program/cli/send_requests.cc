@@ -1,0 +1,115 @@
+#include "program/cli/send_requests.h"
+
+#include <memory>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "foundation/os/loop.h"
+#include "foundation/os/network.h"
+
+namespace witan::cli {
+namespace {
+
+// Sends the requests to one server and collects the answers.
+class ServerConnection final : private env::ConnectionHandler {
+ public:
+  ServerConnection(env::Loop& loop, const std::vector<Request>& requests, Function<void()> on_end)
+      : loop_(loop), requests_(requests), on_end_(std::move(on_end)) {}
+
+  void start(Result<std::unique_ptr<env::Connection>> connected) {
+    if (!connected) return end(connected.error().message);
+    socket_ = std::move(*connected);
+    reply_.sent = loop_.wall();
+    reply_.received.resize(requests_.size());
+    for (const Request& request : requests_) {
+      if (request.http) {
+        streams_.push_back(client_.start(request.path, {{":method", "GET"}, {"content-type", "text/plain"}}));
+        client_.half_close(streams_.back());
+      } else if (request.token.empty()) {
+        streams_.push_back(client_.call(request.path, request.message));
+      } else {
+        streams_.push_back(client_.call(request.path, request.message, {{"token", request.token}}));
+      }
+    }
+    socket_->start(*this);
+    flush();
+  }
+
+  // Returns the reply. Called after the loop has stopped: all servers have answered, or the timeout has passed.
+  Reply take(Duration timeout) {
+    if (!done_) reply_.error = fmt::format("no answer within {} s", timeout / seconds(1));
+    for (const wire::StreamId stream : streams_) reply_.answers.push_back(client_.answer(stream));
+    return std::move(reply_);
+  }
+
+ private:
+  void on_bytes(std::string_view bytes) override {
+    if (done_) return;
+    if (bytes.starts_with("HTTP/1.0 400") && bytes.contains("needs TLS")) {
+      return end("the port needs TLS: use https://, and --cacert, --cert and --key");
+    }
+    if (!client_.on_bytes(bytes)) return end("the server does not use gRPC");
+    flush();
+    bool complete = true;
+    for (size_t i = 0; i < streams_.size(); ++i) {
+      if (!client_.answer(streams_[i]).closed) {
+        complete = false;
+      } else if (reply_.received[i] == WallTime()) {
+        reply_.received[i] = loop_.wall();
+      }
+    }
+    if (complete) end("");
+  }
+  void on_closed(std::string_view reason) override { end(fmt::format("the connection ended: {}", reason)); }
+
+  void flush() {
+    Chain out;
+    out.append(client_.take_output());
+    socket_->write(std::move(out));
+  }
+
+  void end(std::string error) {
+    if (std::exchange(done_, true)) return;
+    reply_.error = std::move(error);
+    on_end_();
+  }
+
+  env::Loop& loop_;
+  const std::vector<Request>& requests_;
+  Function<void()> on_end_;
+  wire::GrpcClientConnection client_;
+  std::unique_ptr<env::Connection> socket_;
+  std::vector<wire::StreamId> streams_;
+  Reply reply_;
+  bool done_ = false;
+};
+
+}  // namespace
+
+std::vector<Reply> send_requests(const std::vector<env::Address>& servers, const std::vector<Request>& requests,
+                                 Duration timeout, const os::TlsClient& tls) {
+  if (servers.empty()) return {};
+  os::Network network;
+  os::Loop loop("requests");
+  size_t running = servers.size();
+  std::vector<std::unique_ptr<ServerConnection>> connections;
+  for (size_t i = 0; i < servers.size(); ++i) {
+    connections.push_back(std::make_unique<ServerConnection>(loop, requests, [&] {
+      if (--running == 0) loop.stop();
+    }));
+  }
+  loop.post([&] {
+    for (size_t i = 0; i < servers.size(); ++i) {
+      tls.connect(network, loop, servers[i], timeout,
+                  [connection = connections[i].get()](auto connected) { connection->start(std::move(connected)); });
+    }
+    loop.call_at(loop.now() + timeout, [&] { loop.stop(); });
+  });
+  loop.run();
+  std::vector<Reply> replies;
+  for (const auto& connection : connections) replies.push_back(connection->take(timeout));
+  return replies;
+}
+
+}  // namespace witan::cli

@@ -1,0 +1,127 @@
+// `witan services`.
+#include <cstdio>
+#include <string>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "foundation/wire/json.h"
+#include "program/cli/actions.h"
+#include "program/cli/key_text.h"
+#include "program/cli/status.h"
+#include "services/registry/catalog.h"
+
+namespace witan::cli {
+namespace {
+
+struct RegistryCopy {
+  registry::Catalog catalog;
+  std::vector<std::string> checkers;  // the members that run probes
+};
+
+// The prefixes that the right to discover one service covers.
+std::vector<std::string> prefixes_of_service(std::string_view name) {
+  return {registry::service_prefix(name), std::string(registry::kNodes), std::string(registry::kCheckers),
+          std::string(registry::kChecks)};
+}
+
+// Reads the prefixes `own` of the registry last, so that no instance is newer than the checks.
+Result<RegistryCopy> read_registry(const Client& client, const std::vector<std::string>& own) {
+  const Result<Entry> stored = client.get(std::string(registry::kSettings));
+  if (!stored && stored.error().code != Code::NotFound) return stored.error();
+  const auto settings = registry::decode_settings(stored ? stored->value : "{}").value_or(registry::Settings());
+  std::vector<std::string> prefixes = settings.curator;
+  prefixes.insert(prefixes.end(), settings.endpoints.begin(), settings.endpoints.end());
+  prefixes.insert(prefixes.end(), own.begin(), own.end());
+  RegistryCopy copy{registry::Catalog(settings), {}};
+  for (const std::string& prefix : prefixes) {
+    const Listing listing = TRY(client.list(prefix));
+    for (const Entry& entry : listing.entries) {
+      if (entry.key.starts_with(registry::kCheckers)) copy.checkers.push_back(entry.value);
+      copy.catalog.put({entry.key, entry.create_revision, entry.mod_revision}, entry.value);
+    }
+  }
+  return copy;
+}
+
+// The member that runs the check; empty if there is none.
+std::string_view runner_of(const registry::Check& check, const RegistryCopy& copy) {
+  if (check.probe.kind == registry::CheckKind::Script) return check.node;
+  return check.probe.uses_network() ? registry::checker_of(check, copy.checkers) : std::string_view();
+}
+
+std::string check_summary(const registry::Check& check, const RegistryCopy& copy) {
+  const std::string_view status = status_name(check.status);
+  if (check.origin == registry::kOriginAgent) return fmt::format("{} ({} of the agent)", status, check.id);
+  if (check.probe.kind == registry::CheckKind::Manual) return fmt::format("{} (set by a client)", status);
+  if (check.probe.kind == registry::CheckKind::Ttl) return fmt::format("{} (ttl)", status);
+  const std::string_view member = runner_of(check, copy);
+  return fmt::format("{} ({} by {})", status, kind_name(check.probe.kind), member.empty() ? "no member" : member);
+}
+
+std::string instance_table(const std::vector<registry::Instance>& instances, const RegistryCopy& copy) {
+  std::vector<std::vector<std::string>> rows = {{"SERVICE", "NODE", "ID", "ADDRESS", "HEALTH", "CHECKS"}};
+  for (const registry::Instance& instance : instances) {
+    const registry::Service& service = *instance.service;
+    std::vector<std::string> checks;
+    for (const registry::CheckPtr& check : instance.checks) checks.push_back(check_summary(*check, copy));
+    rows.push_back({service.name, service.node, service.id, env::Address{instance.address(), service.port}.text(),
+                    std::string(status_name(instance.status())),
+                    checks.empty() ? "none" : fmt::format("{}", fmt::join(checks, ", "))});
+    for (std::string& cell : rows.back()) cell = one_line_of(cell);
+  }
+  return table(rows);
+}
+
+std::string instance_json(const registry::Instance& instance, const RegistryCopy& copy) {
+  const registry::Service& service = *instance.service;
+  wire::JsonWriter out;
+  out.open('{').field("service", service.name).field("node", service.node).field("id", service.id);
+  out.field("address", instance.address()).field("port", service.port).field("zone", service.zone);
+  out.field("tags", service.tags).field("meta", service.meta).field("key", service.source.key);
+  out.field("health", status_name(instance.status())).key("checks").open('[');
+  for (const registry::CheckPtr& check : instance.checks) {
+    out.open('{').field("id", check->id).field("status", status_name(check->status)).field("output", check->output);
+    out.optional("kind", kind_name(check->probe.kind)).optional("target", check->probe.target);
+    out.optional("checker", runner_of(*check, copy)).close('}');
+  }
+  return out.close(']').close('}').take();
+}
+
+int print_unreadable(const registry::Catalog& catalog, bool json) {
+  std::string lines;
+  for (const auto& [key, reason] : catalog.problems()) {
+    lines += json ? fmt::format("{{{},{}}}\n", json_field("key", key), json_field("problem", reason))
+                  : fmt::format("{}\t{}\n", one_line_of(key), one_line_of(reason));
+  }
+  if (print_now(lines) != kDone) return kError;
+  return lines.empty() ? kDone : kUnreadable;
+}
+
+}  // namespace
+
+int act(const Client& client, const ClientCommand& command, const ListServices& options) {
+  Result<RegistryCopy> copy = read_registry(client, {std::string(registry::kRoot)});
+  // A caller without credentials is denied with Invalid.
+  const bool is_denied = !copy && (copy.error().code == Code::Refused || copy.error().code == Code::Invalid);
+  if (is_denied && !options.name.empty()) copy = read_registry(client, prefixes_of_service(options.name));
+  if (!copy) return fail_reading(command, "read the registry", copy.error());
+  const registry::Catalog& catalog = copy->catalog;
+  if (options.problems) return print_unreadable(catalog, command.json);
+  if (const size_t count = catalog.problems().size(); count > 0) {
+    std::fprintf(stderr, "witan: unreadable keys in the registry: %zu; see `witan services --problems`\n", count);
+  }
+  std::vector<registry::Instance> instances;
+  if (options.name.empty()) {
+    for (const registry::ServicePtr& service : catalog.services()) instances.push_back(catalog.instance(service));
+  } else if (instances = catalog.instances(options.name); instances.empty()) {
+    std::fprintf(stderr, "witan: the service %s has no instance\n", one_line_of(options.name).c_str());
+    return kMissing;
+  }
+  if (!command.json) return print_now(instance_table(instances, *copy));
+  std::string lines;
+  for (const registry::Instance& instance : instances) lines += instance_json(instance, *copy) + "\n";
+  return print_now(lines);
+}
+
+}  // namespace witan::cli

@@ -1,0 +1,84 @@
+#include "program/cli/status.h"
+
+#include <algorithm>
+#include <optional>
+
+#include <fmt/format.h>
+
+#include "foundation/base/printable.h"
+
+namespace witan::cli {
+namespace {
+
+// "12 B", "1.5 MiB"
+std::string size_text(int64_t bytes) {
+  constexpr std::string_view kUnits[] = {"B", "KiB", "MiB", "GiB", "TiB"};
+  auto value = static_cast<double>(bytes);
+  size_t unit = 0;
+  for (; value >= 1024 && unit + 1 < std::size(kUnits); ++unit) value /= 1024;
+  return unit == 0 ? fmt::format("{} B", bytes) : fmt::format("{:.1f} {}", value, kUnits[unit]);
+}
+
+// The columns WITAN, COMMIT and LEVEL.
+void add_program(const MemberStatus& member, std::vector<std::string>& row) {
+  if (member.feature_level == 0) {
+    row.insert(row.end(), 3, "-");
+  } else {
+    row.insert(row.end(), {member.witan_version, member.commit,
+                           fmt::format("{}/{}", member.feature_level, member.max_feature_level)});
+  }
+}
+
+}  // namespace
+
+std::string table(const std::vector<std::vector<std::string>>& rows) {
+  std::vector<size_t> widths;
+  for (const auto& row : rows) {
+    widths.resize(std::max(widths.size(), row.size()));
+    for (size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], row[i].size());
+  }
+  std::string out;
+  for (const auto& row : rows) {
+    for (size_t i = 0; i + 1 < row.size(); ++i) out += fmt::format("{:<{}}  ", row[i], widths[i]);
+    out += row.back() + "\n";
+  }
+  return out;
+}
+
+std::string text_of(const ClusterStatus& cluster) {
+  std::string out;
+  if (cluster.id != 0) {
+    const MemberStatus* const leader = cluster.leader();
+    const size_t count = cluster.members.size();
+    out += fmt::format("cluster {:x}, {} {}, {}\n\n", cluster.id, count, count == 1 ? "member" : "members",
+                       leader == nullptr ? "no leader"
+                                         : fmt::format("leader {} in term {}, revision {}", printable(name_of(*leader)),
+                                                       leader->term, leader->revision));
+  }
+  std::vector<std::vector<std::string>> rows = {{"MEMBER", "ADDRESS", "ROLE", "BEHIND", "SIZE", "IN USE", "QUOTA",
+                                                 "CLOCK", "VERSION", "WITAN", "COMMIT", "LEVEL"}};
+  for (const MemberStatus& member : cluster.members) {
+    std::vector<std::string> row = {name_of(member), member.address, std::string(role_of(member))};
+    if (member.answers()) {
+      const std::optional<int64_t> clock = cluster.clock_ms(member);
+      row.insert(row.end(), {fmt::format("{}", cluster.lag(member)), size_text(member.size), size_text(member.in_use),
+                             member.quota == 0 ? "none" : size_text(member.quota),
+                             clock ? health::clock_text(*clock) : "?", member.version});
+      add_program(member, row);
+    }
+    for (std::string& cell : row) cell = printable(cell);
+    rows.push_back(std::move(row));
+  }
+  out += table(rows) + "\n";
+  switch (condition_of(cluster)) {
+    case Condition::Healthy: out += "healthy\n"; break;
+    case Condition::NotServing: out += "NOT SERVING\n"; break;
+    case Condition::Degraded: out += "DEGRADED: the cluster serves its clients, but\n"; break;
+  }
+  for (const std::string& problem : problems_of(cluster)) out += fmt::format("  {}\n", printable(problem));
+  for (const std::string& step : advice_for(cluster)) out += fmt::format("to do: {}\n", printable(step));
+  for (const std::string& warning : warnings_of(cluster)) out += fmt::format("warning: {}\n", printable(warning));
+  return out;
+}
+
+}  // namespace witan::cli

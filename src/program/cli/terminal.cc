@@ -1,0 +1,21 @@
+#include "program/cli/terminal.h"
+
+#include <unistd.h>
+
+#include <cstdio>
+
+#include "foundation/base/printable.h"
+
+namespace witan::cli {
+
+std::string shown(std::string_view name) { return ::isatty(STDOUT_FILENO) == 1 ? printable(name) : std::string(name); }
+
+void print_output(std::string_view text) {
+  std::string escaped;
+  if (::isatty(STDOUT_FILENO) == 1) text = escaped = printable_lines(text);
+  std::fwrite(text.data(), 1, text.size(), stdout);
+}
+
+void print_error(std::string_view line) { std::fprintf(stderr, "%s\n", printable(line).c_str()); }
+
+}  // namespace witan::cli

@@ -1,0 +1,41 @@
+// CertificateWatcher: reloads the certificates of a process when their files change, and measures their expiry.
+#pragma once
+
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "foundation/base/log.h"
+#include "foundation/env/metrics.h"
+#include "foundation/os/loop.h"
+#include "foundation/os/tls_credentials.h"
+
+namespace witan::server {
+
+// The files are read on a thread of the watcher, so that a slow disk delays no client.
+class CertificateWatcher {
+ public:
+  struct Watched {
+    std::string use;  // a label of the metric: "clients"
+    std::shared_ptr<os::TlsCredentials> credentials;
+  };
+
+  // Without `watched`, no thread is started.
+  CertificateWatcher(std::vector<Watched> watched, Logger log);
+
+  // Reads all files again, later. Both functions may be called from any thread.
+  void reload();
+  void measure(env::MetricPage& page) const;
+
+ private:
+  void poll(env::Loop& loop);
+  void reload(const Watched& one, WallTime now);
+  void warn_if_expired(const Watched& one, WallTime now);
+
+  const std::vector<Watched> watched_;
+  const Logger log_;
+  std::optional<os::LoopThread> thread_;
+};
+
+}  // namespace witan::server

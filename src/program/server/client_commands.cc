@@ -1,0 +1,317 @@
+#include "program/server/client_commands.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+#include <CLI/CLI.hpp>
+
+#include "program/server/subcommands.h"
+#include "program/settings/values.h"
+
+namespace witan::server {
+
+constexpr std::string_view kExitCodesHelp = R"(Exit codes:
+  0    done
+  1    an error, which is printed
+  2    wrong usage
+  3    status: the cluster serves its clients, but has a problem; services --problems: a key is unreadable;
+       config: a follower does not use the active version, or a key is unreadable;
+       mirror --verify: the copy differs from its source
+  4    get, delete, task, config: the key, task or version does not exist; services: the service has no instance;
+       placement: the placement or the participant does not exist; auth: the user or role does not exist;
+       member: the member does not exist
+  124  lock, elect, group join, task wait, placement show, placement drain: the time of --wait has passed
+  125  lock, elect: the lock or the leadership was lost, and the program was stopped
+  126  lock, elect, task work, group join, placement join: the program cannot be executed
+  127  lock, elect, task work, group join, placement join: the program does not exist
+Otherwise, lock and elect return the exit code of the program, and 128 + N if signal N ended the program.
+placement join and controller return 128 + N after a second signal N.
+)";
+
+namespace {
+
+constexpr std::string_view kGetHelp = R"(Examples:
+  witan get /app/color
+      prints the value; a pipe or a file receives exactly the bytes of the value
+  witan get --prefix /app/
+      prints a line for each key that starts with /app/: the key, a tab and the value, with escapes as in C
+  witan get --prefix /app/ --json
+      prints an object for each key: {"key":"/app/color","value":"red","create_revision":2,"mod_revision":2,"version":1}
+
+In JSON, bytes that are not UTF-8 are in base64, and the name of the field ends in _base64: "value_base64":"/w==".
+)";
+
+constexpr std::string_view kPutHelp = R"(Examples:
+  witan put /app/color red
+      stores the value and prints the revision of the change
+  witan put /app/hosts < /etc/hosts
+      stores a file, byte for byte
+  witan put /app/offset -- --5
+      stores a value that begins with --
+)";
+
+constexpr std::string_view kDeleteHelp = R"(Examples:
+  witan delete /app/color
+      deletes a key; the exit code is 4 if there was none
+  witan delete --prefix /app/
+      deletes all keys that start with /app/, if there are any
+)";
+
+constexpr std::string_view kWatchHelp = R"(Examples:
+  witan watch /app/color
+      prints each change until Ctrl-C: put or delete, the key and the value, with tabs in between
+  witan watch --prefix /app/ --from 1
+      begins with the changes since revision 1 of the cluster
+  witan watch --prefix /app/ --json
+      prints an object for each change: {"type":"put","key":"/app/color","value":"red",…}
+
+In JSON, bytes that are not UTF-8 are in base64, and the name of the field ends in _base64: "value_base64":"/w==".
+)";
+
+constexpr std::string_view kHoldHelp = R"(
+If no server answers, the program gets SIGTERM after 70% of the TTL and SIGKILL after 90%: before another holder can
+exist. All processes that the program has started are killed, too. A machine can still be suspended at any moment, and
+an operator can delete the key. Therefore pass $ETCD_LOCK_REV with every write to another system, which rejects lower
+numbers than it has seen.
+)";
+
+constexpr std::string_view kLockHelp = R"(Examples:
+  witan lock /locks/backup -- echo "only one machine does this now"
+      waits for the lock, and runs the program while the lock is held
+  witan lock /locks/backup --wait 10s -- sh -c 'echo "$ETCD_LOCK_KEY has the fencing token $ETCD_LOCK_REV"'
+      waits for ten seconds at most
+  witan lock /locks/backup
+      prints the key of the lock, and holds the lock until Ctrl-C
+
+`etcdctl lock` and etcd's Go package `concurrency` share the same locks.
+)";
+
+constexpr std::string_view kElectHelp = R"(Examples:
+  witan elect /leaders/scheduler --value 10.0.0.5:9000 -- echo "this machine schedules"
+      waits for the leadership, and runs the program while this machine leads
+  witan elect /leaders/scheduler --observe
+      prints the value of the leader and of each later leader until Ctrl-C
+
+`etcdctl elect` and etcd's Go package `concurrency` take part in the same elections.
+)";
+
+constexpr std::string_view kServicesHelp = R"(Examples:
+  witan services
+      prints each instance with its address, its health, and the members that run its checks
+  witan services --json
+      prints an object for each instance, which also has its tags, its key and the output of its checks
+  witan services --problems
+      prints each key of the registry that readers skip, a tab and the reason
+)";
+
+Result<Duration> read_duration(std::string_view flag, const std::string& text, Duration least) {
+  const config::Parsed<Duration> duration = config::parse_duration(text);
+  if (!duration) return fail(Code::Invalid, fmt::format("{} {}: {}", flag, text, duration.error()));
+  if (*duration < least) return fail(Code::Invalid, fmt::format("{} {}: too short", flag, text));
+  return *duration;
+}
+
+// Returns a group such as `witan auth user`, which is added at its first use.
+CLI::App& command_group(CLI::App& family, const std::string& name) {
+  const auto found = family.get_subcommands([&](const CLI::App* part) { return part->get_name() == name; });
+  if (!found.empty()) return *found.front();
+  return *family.add_subcommand(name, fmt::format("Add, show, change and delete {}s", name))->require_subcommand(1);
+}
+
+}  // namespace
+
+std::string misplaced_program(const CLI::App& command) {
+  const CLI::Option* program = command.get_option_no_throw("PROGRAM");
+  if (program == nullptr || program->count() == 0) return {};
+  std::vector<std::string> words = command.remaining();
+  words.insert(words.begin(), program->results().front());
+  return fmt::format("-- is missing in front of the program: witan {} {} -- {}", command.get_name(),
+                     command.get_option("NAME")->as<std::string>(), fmt::join(words, " "));
+}
+
+// The only place where flags become the options of a connection.
+void ClientCommands::add_connection(CLI::App& command) {
+  command
+      .add_option("--endpoints", connection_.endpoints,
+                  "etcd API addresses of some members, separated by commas (default 127.0.0.1:2379)")
+      ->type_name("ADDRESSES");
+  command.add_option("--timeout", timeout_, "longest time for a request (default 5s)")->type_name("DURATION");
+  // The names are those of etcdctl.
+  ClientOptions& options = connection_.options;
+  command.add_option("--cacert", options.cacert, "the authorities that sign the certificates of the servers (TLS)")
+      ->type_name("FILE");
+  command.add_option("--cert", options.cert, "the certificate of this client (TLS)")->type_name("FILE");
+  command.add_option("--key", options.key, "the private key of --cert")->type_name("FILE");
+  command.add_option("--user", options.user, "the user of a cluster with passwords")->type_name("NAME:PASSWORD");
+  command.add_option("--token", connection_.token, "in place of --user: a token of `witan auth login` or of Consul")
+      ->type_name("TOKEN")
+      ->envname("WITAN_TOKEN");
+}
+
+CLI::App* ClientCommands::add(CLI::App& app, std::string name, std::string description, std::string_view examples) {
+  CLI::App* command = app.add_subcommand(std::move(name), std::move(description));
+  command->allow_extras();
+  command->footer(fmt::format("\n{}\n{}", examples, kExitCodesHelp));
+  add_connection(*command);
+  command->add_flag("--json", json_, "print JSON, one object per line");
+  return command;
+}
+
+CLI::App* ClientCommands::add_holder(CLI::App& app, std::string name, std::string description,
+                                     std::string_view examples) {
+  CLI::App* command = add(app, std::move(name), std::move(description), fmt::format("{}{}", examples, kHoldHelp));
+  command->add_option("NAME", key_, "the name; nothing else may be stored below NAME/")->required();
+  command->add_option("PROGRAM", misplaced_program_, "after --: the program to run, with its arguments");
+  command->add_option("--wait", wait_, "longest time to wait for other holders (default: no limit)")
+      ->type_name("DURATION");
+  command
+      ->add_option(
+          "--ttl", ttl_,
+          "time for which others wait if this machine fails, and for which it may be disconnected (default 10s)")
+      ->type_name("DURATION");
+  return command;
+}
+
+std::vector<const CLI::App*> ClientCommands::declare(CLI::App& app) {
+  CLI::App* get = add(app, "get", "Print the value of a key.", kGetHelp);
+  get->add_option("KEY", key_, "the key")->required();
+  get->add_flag("--prefix", prefix_, "print all keys that start with KEY");
+  get->add_flag("--keys", keys_only_, "print no values");
+
+  CLI::App* put = add(app, "put", "Store a value.", kPutHelp);
+  put->add_option("KEY", key_, "the key")->required();
+  put->add_option("VALUE", value_, "the value (default, and for -: standard input)");
+
+  CLI::App* erase = add(app, "delete", "Delete a key.", kDeleteHelp);
+  erase->alias("del");  // the name in etcdctl
+  erase->add_option("KEY", key_, "the key")->required();
+  erase->add_flag("--prefix", prefix_, "delete all keys that start with KEY");
+
+  CLI::App* watch = add(app, "watch", "Print the changes of a key.", kWatchHelp);
+  watch->add_option("KEY", key_, "the key")->required();
+  watch->add_flag("--prefix", prefix_, "print the changes of all keys that start with KEY");
+  watch->add_option("--from", from_, "the first revision to print (default: the next one)")
+      ->type_name("REVISION")
+      ->check(CLI::Range(int64_t{1}, int64_t{1} << 62));
+
+  CLI::App* lock = add_holder(app, "lock", "Run a program while a lock is held.", kLockHelp);
+
+  CLI::App* elect = add_holder(app, "elect", "Run a program while this machine is the leader.", kElectHelp);
+  CLI::Option* value =
+      elect->add_option("--value", value_, "tells others how to reach this leader (default: host name)");
+  elect->add_flag("--observe", observe_, "do not take part; print the value of each leader")->excludes(value);
+
+  CLI::App* services = add(app, "services", "Print the instances of services and their health.", kServicesHelp);
+  CLI::Option* service = services->add_option("NAME", key_, "the service (default: all)");
+  services->add_flag("--problems", problems_, "print the unreadable keys of the registry")->excludes(service);
+  std::vector<const CLI::App*> commands = {get, put, erase, watch, lock, elect, services};
+  for (const cli::CommandFamily& family : families_) commands.push_back(add_family(app, family));
+  return commands;
+}
+
+CLI::App* ClientCommands::add_family(CLI::App& app, const cli::CommandFamily& family) {
+  if (const cli::Subcommand* only = find_subcommand(family.name, "")) {
+    CLI::App* command = add(app, std::string(family.name), std::string(only->summary), only->help);
+    declare_parameters(*command, *only);
+    return command;
+  }
+  CLI::App* parent = app.add_subcommand(std::string(family.name), std::string(family.summary));
+  parent->require_subcommand(1);
+  parent->footer(fmt::format("\nwitan {} COMMAND --help shows the arguments and examples.", family.name));
+  for (const cli::Subcommand& subcommand : family.subcommands) {
+    const size_t space = subcommand.name.find(' ');
+    const bool has_group = space != std::string_view::npos;
+    CLI::App& group = has_group ? command_group(*parent, std::string(subcommand.name.substr(0, space))) : *parent;
+    const std::string name(subcommand.name.substr(has_group ? space + 1 : 0));
+    declare_parameters(*add(group, name, std::string(subcommand.summary), subcommand.help), subcommand);
+  }
+  return parent;
+}
+
+const cli::Subcommand* ClientCommands::find_subcommand(std::string_view family, std::string_view name) const {
+  const auto parent = std::ranges::find(families_, family, &cli::CommandFamily::name);
+  if (parent == families_.end()) return nullptr;
+  const auto found = std::ranges::find(parent->subcommands, name, &cli::Subcommand::name);
+  return found == parent->subcommands.end() ? nullptr : &*found;
+}
+
+Result<cli::RunSubcommand> ClientCommands::read_subcommand(const CLI::App& family) const {
+  const CLI::App& part = *family.get_subcommands().front();
+  const CLI::App& command = part.get_subcommands().empty() ? part : *part.get_subcommands().front();
+  const std::string name = &command == &part ? part.get_name() : part.get_name() + ' ' + command.get_name();
+  const cli::Subcommand& subcommand = *find_subcommand(family.get_name(), name);
+  cli::Arguments arguments = TRY(read_arguments(command, subcommand));
+  if (program_) arguments.program = *program_;
+  if (arguments.program.empty() && (program_ || subcommand.program == cli::Subcommand::Program::Required)) {
+    return fail(Code::Invalid,
+                fmt::format("a program must follow --; see witan {} {} --help", family.get_name(), command.get_name()));
+  }
+  return cli::RunSubcommand{.run = subcommand.run, .arguments = std::move(arguments)};
+}
+
+void ClientCommands::take_program(std::vector<std::string>& arguments) {
+  if (arguments.size() < 2) return;
+  const cli::Subcommand* subcommand = find_subcommand(arguments[0], arguments[1]);
+  const bool takes_program = subcommand != nullptr && subcommand->program != cli::Subcommand::Program::None;
+  if (!takes_program && arguments[0] != "lock" && arguments[0] != "elect") return;
+  const auto marker = std::ranges::find(arguments, "--");
+  if (marker == arguments.end()) return;
+  program_.emplace(marker + 1, arguments.end());
+  arguments.erase(marker, arguments.end());
+}
+
+Result<cli::Hold> ClientCommands::read_hold(const CLI::App& command) const {
+  const std::string name = command.get_name();
+  if (const std::string mistake = misplaced_program(command); !mistake.empty()) return fail(Code::Invalid, mistake);
+  if (program_ && program_->empty()) {
+    return fail(Code::Invalid, fmt::format("-- needs a program, for example: witan {} {} -- echo done", name, key_));
+  }
+  if (program_ && json_) return fail(Code::Invalid, "--json prints the key and is for use without a program");
+  cli::Hold hold{.name = key_, .election = name == "elect", .program = program_.value_or(std::vector<std::string>())};
+  if (hold.election && command.count("--value") > 0) hold.value = value_;
+  hold.ttl = TRY(read_duration("--ttl", ttl_, seconds(1)));
+  if (command.count("--wait") > 0) hold.wait = TRY(read_duration("--wait", wait_, Duration::zero()));
+  return hold;
+}
+
+Result<cli::ClientCommand> ClientCommands::read(const CLI::App& command) const {
+  const std::string name = command.get_name();
+  cli::ClientCommand out{.connection = connection_, .json = json_};
+  out.connection.options.timeout = TRY(read_duration("--timeout", timeout_, milliseconds(1)));
+  if (std::ranges::any_of(connection_.token, [](char c) { return c <= ' ' || c > '~'; })) {
+    return fail(Code::Invalid, "the token of --token or WITAN_TOKEN has a space or a special character");
+  }
+  if (!command.get_subcommands().empty()) {
+    out.action = TRY(read_subcommand(command));
+    return out;
+  }
+  if (const cli::Subcommand* only = find_subcommand(name, "")) {
+    cli::Arguments arguments = TRY(read_arguments(command, *only));
+    out.action = cli::RunSubcommand{.run = only->run, .arguments = std::move(arguments)};
+    return out;
+  }
+  // An empty prefix matches all keys. `delete` refuses it, because an unset variable in a script must not delete them.
+  const bool may_be_empty = (prefix_ && name != "delete") || name == "services";
+  if (key_.empty() && !may_be_empty) return fail(Code::Invalid, "the first argument must not be empty");
+  if (name == "get") {
+    out.action = cli::Get{.key = key_, .prefix = prefix_, .keys_only = keys_only_};
+  } else if (name == "put") {
+    const bool given = command.count("VALUE") > 0 && value_ != "-";
+    out.action = cli::Put{.key = key_, .value = given ? std::optional(value_) : std::nullopt};
+  } else if (name == "delete") {
+    out.action = cli::Delete{.key = key_, .prefix = prefix_};
+  } else if (name == "watch") {
+    out.action = cli::WatchKeys{.key = key_, .prefix = prefix_, .from = from_};
+  } else if (name == "services") {
+    out.action = cli::ListServices{.name = key_, .problems = problems_};
+  } else if (observe_) {
+    if (program_) return fail(Code::Invalid, "--observe only prints the leaders: remove the program");
+    out.action = cli::Observe{.name = key_};
+  } else {
+    out.action = TRY(read_hold(command));
+  }
+  return out;
+}
+
+}  // namespace witan::server

@@ -1,0 +1,87 @@
+#include "program/server/existing_data.h"
+
+#include <algorithm>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "program/migrate/zookeeper/files.h"
+
+namespace witan::server {
+namespace {
+
+std::vector<std::string> names_in(env::Disk& disk, const std::string& directory) {
+  return disk.list(directory).value_or(std::vector<std::string>());
+}
+
+bool has_entry(env::Disk& disk, const std::string& directory, std::string_view name) {
+  return std::ranges::count(names_in(disk, directory), name) > 0;
+}
+
+// An unreadable folder counts as data, because the other service usually runs as another user.
+bool has_used_folder(env::Disk& disk, const std::string& directory, const std::string& name) {
+  const auto names = disk.list(directory + '/' + name);
+  return names ? !names->empty() : has_entry(disk, directory, name);
+}
+
+bool has_zookeeper_data(env::Disk& disk, const std::string& directory) {
+  const auto files = migrate::zookeeper::list_files(disk, directory);
+  return files ? !files->snapshots.empty() || !files->logs.empty() : has_entry(disk, directory, "version-2");
+}
+
+Result<> check_other_data(env::Disk& disk, const std::string& directory, const std::string& data_dir) {
+  const auto refuse = [&](std::string_view owner, std::string_view advice) {
+    return fail(Code::Exists,
+                fmt::format("{} has data of {}, but an empty store would be served: {}", directory, owner, advice));
+  };
+  const bool is_own = directory == data_dir;
+  // `witan serve` uses the named directory, and the other commands use its folder "witan".
+  if (const std::string other = is_own ? directory + "/witan" : directory; has_entry(disk, other, "identity")) {
+    return refuse("Witan", fmt::format("name {} in --data-dir or WITAN_DATA_DIR", other));
+  }
+  if (has_used_folder(disk, directory, "member") || has_entry(disk, directory + "/snap", "db")) {
+    return refuse(
+        "etcd",
+        "save a snapshot of the running etcd with `witan backup FILE`, run `witan import etcd FILE --data-dir "
+        "NEW`, and start Witan in NEW; or use another directory");
+  }
+  if (has_used_folder(disk, directory, "raft") || has_entry(disk, directory, "raft.db")) {
+    return refuse(
+        "Consul",
+        "start Witan in another directory, and move the entries with `consul kv export` and `consul kv import`");
+  }
+  if (!has_zookeeper_data(disk, directory)) return {};
+  return refuse("ZooKeeper", fmt::format("run `witan import zookeeper {0} --data-dir {1}` and start Witan with its "
+                                         "data in {1}; or use another directory",
+                                         directory, is_own ? "NEW" : data_dir));
+}
+
+// A new member deletes all files of `folder`, as the remains of an interrupted start. Its own files are temporary or
+// begin with 16 hexadecimal digits.
+Result<> check_only_leftovers(env::Disk& disk, const std::string& folder) {
+  for (const std::string& name : names_in(disk, folder)) {
+    if (name.find_first_not_of("0123456789abcdef") == 16 || name.ends_with(".tmp") || name == "spare") continue;
+    return fail(
+        Code::Exists,
+        fmt::format("{0}/{1} is not a file of Witan, and a new member would empty {0}: use another data directory",
+                    folder, name));
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<> check_existing_data(const config::Config& config, env::Disk& disk) {
+  if (has_entry(disk, config.data_dir, "identity")) return {};
+  // A joining member gets the data of its cluster.
+  if (!config.join_existing) {
+    TRY(check_other_data(disk, config.data_dir, config.data_dir));
+    for (const std::string& directory : config.replaced_dirs) TRY(check_other_data(disk, directory, config.data_dir));
+  }
+  TRY(check_only_leftovers(disk, config.data_dir + "/log"));
+  return check_only_leftovers(disk, config.data_dir + "/snapshots");
+}
+
+}  // namespace witan::server

@@ -1,0 +1,62 @@
+#include "program/server/founding/candidacy.h"
+
+#include <string_view>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "core/node/bootstrap.h"
+#include "foundation/wire/json.h"
+
+namespace witan::server::founding {
+namespace {
+
+constexpr size_t kLargestCandidacy = 128 << 10;
+
+std::string candidacy_path(const std::string& directory) { return directory + "/founding"; }
+
+Result<Candidacy> read_candidacy(env::Disk& disk, const std::string& path) {
+  const auto file = TRY(disk.open(path, env::OpenMode::Read));
+  std::string text(kLargestCandidacy, '\0');
+  text.resize(TRY(file->read_at(0, text)));
+  const wire::JsonDocument document(text);
+  const wire::Json root = document.root();
+  Candidacy stored{{root["address"].text(), root["name"].text(), root["directory"].text()}, root["promised"].texts()};
+  if (document.check() && !stored.self.directory_uuid.empty()) return stored;
+  return fail(Code::Corrupt, fmt::format("{} is damaged; delete the file", path));
+}
+
+}  // namespace
+
+Result<Candidacy> open_candidacy(env::Disk& disk, const std::string& directory, Founder self, Rng& rng) {
+  Result<Candidacy> stored = read_candidacy(disk, candidacy_path(directory));
+  if (!stored && stored.error().code != Code::NotFound) return stored;
+  if (stored && stored->self.address == self.address && stored->self.name == self.name) return stored;
+  self.directory_uuid = node::make_uuid(rng);
+  Candidacy fresh{.self = std::move(self)};
+  TRY(store_candidacy(disk, directory, fresh));
+  return fresh;
+}
+
+Result<> store_candidacy(env::Disk& disk, const std::string& directory, const Candidacy& candidacy) {
+  wire::JsonWriter out;
+  out.open('{').field("address", candidacy.self.address).field("name", candidacy.self.name);
+  out.field("directory", candidacy.self.directory_uuid).field("promised", candidacy.promised);
+  const std::string text = out.close('}').take();
+  const std::string temporary = candidacy_path(directory) + ".tmp";
+  (void)disk.remove(temporary);  // may exist after a crash; if it cannot be removed, open() returns the error
+  const auto file = TRY(disk.open(temporary, env::OpenMode::Create));
+  const std::string_view pieces[] = {text};
+  TRY(file->write_at(0, pieces));
+  TRY(file->sync());
+  TRY(disk.rename(temporary, candidacy_path(directory)));
+  return disk.sync_directory(directory);
+}
+
+Result<> erase_candidacy(env::Disk& disk, const std::string& directory) {
+  const Result<> removed = disk.remove(candidacy_path(directory));
+  if (!removed && removed.error().code != Code::NotFound) return removed.error();
+  return disk.sync_directory(directory);
+}
+
+}  // namespace witan::server::founding

@@ -1,0 +1,29 @@
+// Candidacy: the file of a server that waits for the founding of its cluster (docs/formats/peer.md). The file is
+// deleted before the member runs, so its UUID proves that the server has never voted under a founder's id.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "api/consul/members/seat.h"
+#include "foundation/base/rng.h"
+#include "foundation/env/disk.h"
+
+namespace witan::server::founding {
+
+using api::consul::Founder;
+
+struct Candidacy {
+  Founder self;
+  // The addresses of the only servers with which this server may found a cluster, its own included. Sorted.
+  std::vector<std::string> promised;
+};
+
+// Returns the stored candidacy if it has the name and address of `self`, or else stores a new one with a new UUID.
+// Errors: Io.
+Result<Candidacy> open_candidacy(env::Disk& disk, const std::string& directory, Founder self, Rng& rng);
+// Both changes are durable when the function returns.
+Result<> store_candidacy(env::Disk& disk, const std::string& directory, const Candidacy& candidacy);
+Result<> erase_candidacy(env::Disk& disk, const std::string& directory);
+
+}  // namespace witan::server::founding

@@ -1,0 +1,211 @@
+#include "program/server/founding/entrance.h"
+
+#include <algorithm>
+#include <memory>
+#include <utility>
+#include <vector>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "core/node/calls.h"
+#include "core/node/data_directory.h"
+#include "core/node/membership.h"
+#include "foundation/os/signals.h"
+#include "program/server/founding/lobby.h"
+
+namespace witan::server::founding {
+namespace {
+
+constexpr std::string_view kSingleToken = "witan-cluster";  // the default of node::Options
+// A script that starts the servers one after the other would otherwise wait for the first server for ever.
+constexpr Duration kReadyWhileWaiting = seconds(1);
+
+std::string peer_url_of(const std::string& address) { return "http://" + address; }
+
+std::vector<node::Options::Initial> first_members(const std::vector<Founder>& founders) {
+  std::set<std::string> names;
+  for (const Founder& founder : founders) names.insert(founder.name);
+  std::vector<node::Options::Initial> out;
+  out.reserve(founders.size());
+  for (const Founder& founder : founders) {
+    out.push_back({.name = names.size() == founders.size() ? founder.name : founder.address,
+                   .peer_url = peer_url_of(founder.address),
+                   .directory_uuid = founder.directory_uuid});
+  }
+  return out;
+}
+
+template <class Addresses>
+node::Options joining_at(const Addresses& addresses, node::Options options) {
+  options.join_existing = true;
+  options.initial_cluster.clear();
+  for (const std::string& address : addresses) options.initial_cluster.push_back({address, peer_url_of(address)});
+  return options;
+}
+
+// The members that the directory knew when it was created.
+std::vector<Founder> first_members_of(const node::Identity& identity) {
+  std::vector<Founder> out;
+  const auto add = [&](const std::vector<std::string>& urls, const std::string& name, const std::string& uuid) {
+    if (const auto address = env::parse_address(urls.empty() ? "" : urls.front())) {
+      out.push_back({address->text(), name, uuid});
+    }
+  };
+  if (const auto joined = node::decode_members(identity.known_members)) {
+    for (const node::MemberInfo& member : joined->members) add(member.peer_urls, member.name, "");
+  }
+  if (const auto founded = raft::decode_configuration(identity.initial_configuration)) {
+    for (const raft::Member& member : founded->members) {
+      const node::MemberRecord record = node::record_of(member);
+      add(record.peer_urls, record.name, record.directory_uuid);
+    }
+  }
+  return out;
+}
+
+}  // namespace
+
+Entrance::Entrance(const config::Config& config, Parts parts)
+    : config_(config), parts_(parts), log_(parts.environment.log, "founding") {
+  seat_.peers = &parts_.environment.network;
+  if (!config.founding || config.join_existing) return;
+  seat_.address = seat_.address_if_alone = *config.peer_advertise;
+  if (config.founding->expect == 1) seat_.address_if_alone.port = config.founding->server_port;
+}
+
+std::set<std::string> Entrance::seeds() const {
+  std::set<std::string> out = {config_.peer_advertise->text()};
+  for (const env::Address& seed : config_.founding->seeds) out.insert(seed.text());
+  return out;
+}
+
+Result<std::optional<node::Options>> Entrance::enter(node::Options options) {
+  if (!config_.founding) return std::optional(std::move(options));
+  if (config_.join_existing) return std::optional(joining_at(seeds(), std::move(options)));
+  env::Disk& disk = parts_.environment.disk;
+  const auto lock = TRY(node::lock_directory(options, disk));
+  TRY(node::check_unfinished_change(disk, options.data_dir));
+  const std::optional<node::Identity> identity = TRY(node::read_identity(disk, options.data_dir));
+  if (identity && !identity->removed) return std::optional(std::move(options));
+  const size_t expect = config_.founding->expect;
+  if (identity || expect != 1 || seeds().size() > 1) {
+    Knowledge known = TRY(recall(identity));
+    const std::optional<Verdict> verdict = TRY(search(std::move(known)));
+    if (!verdict) return std::optional<node::Options>();
+    if (verdict->step == Verdict::Step::Join) {
+      log_.info("joining the cluster of {} as a learner", fmt::join(verdict->members, ", "));
+      // The old data is kept until now, so that a server that has left never founds a cluster.
+      if (identity) TRY(disk.remove(options.data_dir + "/identity"));
+      TRY(erase_candidacy(disk, options.data_dir));
+      return std::optional(joining_at(verdict->members, std::move(options)));
+    }
+    log_.info("founding a cluster of {}", fmt::join(addresses_of(verdict->founders), ", "));
+    options.initial_cluster = first_members(verdict->founders);
+    if (verdict->founders.size() > 1) return std::optional(std::move(options));
+  }
+  options.peer_url = seat_.address_if_alone.url();
+  options.initial_cluster = {{options.name, options.peer_url}};
+  return std::optional(std::move(options));
+}
+
+Result<Knowledge> Entrance::recall(const std::optional<node::Identity>& removed) const {
+  Knowledge known{.own = {.self = {config_.peer_advertise->text(), config_.name},
+                          .datacenter = config_.consul.options.datacenter,
+                          .expect = removed ? 0 : config_.founding->expect,
+                          .token = config_.initial_cluster_token.value_or(std::string(kSingleToken))},
+                  .seeds = seeds()};
+  if (removed) {
+    known.former_cluster = removed->cluster_id;
+    for (const Founder& member : first_members_of(*removed)) {
+      if (member.name != config_.name) known.seeds.insert(member.address);
+    }
+  }
+  if (known.own.expect == 0 && known.seeds.size() == 1) {
+    return fail(Code::Invalid,
+                removed ? fmt::format("this server has left its cluster: name a server of the cluster in -retry-join, "
+                                      "or empty {} to found a new cluster",
+                                      config_.data_dir)
+                        : "a new server needs -retry-join to join a cluster, or -bootstrap-expect to found one");
+  }
+  if (!config_.peer_listen) {
+    return fail(Code::Invalid, "a server without a peer port cannot find other servers: see the warnings above");
+  }
+  if (known.own.expect == 0) return known;
+  Rng rng = Rng(parts_.environment.seed).fork("candidacy");
+  Candidacy candidacy = TRY(open_candidacy(parts_.environment.disk, config_.data_dir, known.own.self, rng));
+  known.own.self = std::move(candidacy.self);
+  known.promised = std::move(candidacy.promised);
+  return known;
+}
+
+Result<std::optional<Verdict>> Entrance::search(Knowledge known) {
+  os::Loop& loop = parts_.loop;
+  const node::Environment& environment = parts_.environment;
+  Result<std::optional<Verdict>> result;
+  bool ended = false;  // a second stop() would end the next run of the loop
+  const os::Signals signals(loop, [&](int number) {
+    log_.info("signal {}: stopping", number);
+    result = std::optional<Verdict>();
+    if (!std::exchange(ended, true)) loop.stop();
+  });
+  Search search({loop, environment.network, environment.disk, config_.data_dir, log_}, std::move(known),
+                [&](Result<Verdict> verdict) {
+                  if (std::exchange(ended, true)) return;
+                  result = verdict ? Result<std::optional<Verdict>>(std::move(*verdict)) : verdict.error();
+                  loop.stop();
+                });
+  discovery::Options options = config_.consul.options;
+  options.name = config_.name;
+  options.address = config_.peer_advertise->host;
+  Lobby lobby(loop, search, std::move(options), {.name = config_.name, .address = *config_.peer_advertise});
+  parts_.port.set_registry(lobby.http_target());
+  std::vector<std::unique_ptr<env::Listener>> listeners;
+  const auto listen = [&](env::Network& network, const env::Address& address, env::AcceptTarget target) -> Result<> {
+    std::vector<env::AcceptTarget> targets;
+    targets.push_back(std::move(target));
+    listeners.push_back(TRY(network.listen(address, std::move(targets))));
+    return {};
+  };
+  TRY(listen(environment.network, *config_.peer_listen, lobby.peer_target()));
+  if (config_.consul.listen) TRY(listen(parts_.clients, *config_.consul.listen, lobby.http_target()));
+  for (const env::Address& more : config_.consul.more_listen) TRY(listen(parts_.clients, more, lobby.http_target()));
+  env::Timer ready(loop);
+  ready.start(kReadyWhileWaiting, [this] { parts_.supervisor.notify("READY=1\nSTATUS=waiting for other servers"); });
+  loop.run();
+  return result;
+}
+
+Result<node::Options> Entrance::settle(node::Options options) {
+  if (!config_.founding) return options;
+  env::Disk& disk = parts_.environment.disk;
+  TRY(erase_candidacy(disk, options.data_dir));
+  const node::Identity identity = TRY(node::read_identity(disk, options.data_dir)).value_or(node::Identity());
+  if (!identity.initial_configuration.empty()) seat_.founders = first_members_of(identity);
+  token_ = identity.token;
+  // A cluster that has grown from a single server keeps the token of that server.
+  if (token_ == kSingleToken || identity.initial_configuration.empty()) options.token.reset();
+  options.peer_port_optional = config_.founding->expect == 1;
+  return options;
+}
+
+Result<> Entrance::check(const node::Node& node) const {
+  if (!config_.founding) return {};
+  const size_t expect = config_.founding->expect;
+  if (expect == 1 && seeds().size() == 1 && !node.is_alone()) {
+    log_.warn("this server founds a second cluster if it loses its disk: replace -bootstrap by -retry-join");
+  }
+  const bool was_single = token_ == kSingleToken && seat_.founders.size() == 1 && node.is_alone();
+  if (expect <= 1 || !was_single) return {};
+  return fail(Code::Invalid,
+              fmt::format("the data directory {} belongs to a single server (token '{}'), but {} servers are expected: "
+                          "start this server with -bootstrap until the others have joined it, or empty the directory",
+                          config_.data_dir, token_, expect));
+}
+
+std::string Entrance::after_removal(const Error& error) const {
+  if (!seat_.address) return error.message;
+  return "this server is no member of its cluster any more. Start it again to let it join as a new member";
+}
+
+}  // namespace witan::server::founding

@@ -1,0 +1,170 @@
+#include "program/server/founding/verdict.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "foundation/base/json.h"
+
+namespace witan::server::founding {
+namespace {
+
+using Addresses = std::vector<std::string>;
+
+Verdict wait_because(std::string reason) { return {.reason = std::move(reason)}; }
+
+// A report counts only from the address that it names, so that each server has one report in a round.
+const ServerReport* report_from(const Round& round, const std::string& address) {
+  const auto found = round.find(address);
+  return found != round.end() && found->second && found->second->self.address == address ? &*found->second : nullptr;
+}
+
+std::string silence_of(const Round& round, const std::string& address) {
+  const auto found = round.find(address);
+  if (found == round.end()) return address + " is not asked yet";
+  if (!found->second) return found->second.error().message;
+  return fmt::format("{} advertises {}", address, found->second->self.address);
+}
+
+std::string state_of_seeds(const Knowledge& known, const Round& round) {
+  std::string text = fmt::format("the seeds are {}", fmt::join(known.seeds, ", "));
+  for (const auto& [address, report] : round) {
+    if (!report && known.seeds.contains(address)) text += "; " + report.error().message;
+  }
+  return text;
+}
+
+// Returns nullopt if no member of a cluster has answered.
+std::optional<Verdict> judge_members(const Knowledge& known, const Round& round) {
+  Verdict verdict{.step = Verdict::Step::Join};
+  uint64_t cluster = known.former_cluster;
+  for (const auto& [address, report] : round) {
+    if (!report || report->cluster_id == 0) continue;
+    if (cluster != 0 && report->cluster_id != cluster) {
+      return wait_because(fmt::format("{} belongs to cluster {:x}, {}", address, report->cluster_id,
+                                      known.former_cluster != 0
+                                          ? "but this directory has data of another one: empty it to join that cluster"
+                                          : "but other servers to another one: correct -retry-join"));
+    }
+    cluster = report->cluster_id;
+    verdict.members.push_back(address);
+    // The others have founded the cluster with this server, which has not created its log yet.
+    const std::string& uuid = known.own.self.directory_uuid;
+    if (uuid.empty() || std::ranges::count(report->founders, uuid, &Founder::directory_uuid) == 0) continue;
+    verdict.step = Verdict::Step::Found;
+    verdict.founders = report->founders;
+  }
+  return verdict.members.empty() ? std::nullopt : std::optional(std::move(verdict));
+}
+
+// Returns the reason for which the servers of this round must not found a cluster; empty if there is none.
+std::string obstacle(const Knowledge& known, const Round& round) {
+  const ServerReport& own = known.own;
+  if (!known.had_data.empty()) {
+    return "a server with data does not answer now: " + silence_of(round, *known.had_data.begin());
+  }
+  Addresses silent;
+  size_t seeds = known.seeds.size();
+  for (const auto& [address, report] : round) {
+    if (!report && known.seeds.contains(address)) {
+      if (report.error().code != Code::Unavailable) return "a seed may have data: " + report.error().message;
+      silent.push_back(report.error().message);
+    }
+    if (!report) continue;
+    if (report->self.address == own.self.address) {
+      if (report->self != own.self) return fmt::format("{} advertises the address of this server", address);
+      seeds -= known.seeds.count(address);  // a second name of this server
+    } else if (report->expect != 0 && (report->expect != own.expect || report->token != own.token)) {
+      return fmt::format("{} expects {} servers with the token {}, and this server {} with {}: make them equal",
+                         address, report->expect, json_string(report->token), own.expect, json_string(own.token));
+    }
+  }
+  // Two halves of a list that is longer than expected must not found one cluster each.
+  const size_t needed = seeds == own.expect ? seeds : seeds > own.expect ? seeds / 2 + 1 : 0;
+  if (seeds - silent.size() >= needed) return {};
+  return fmt::format("{} of the {} listed servers must answer: {}", needed, seeds, fmt::join(silent, "; "));
+}
+
+// Returns the addresses to promise. The error is the reason to wait.
+Result<Addresses> choose_founders(const Knowledge& known, const Round& round) {
+  const ServerReport& own = known.own;
+  std::set<std::string> found = {own.self.address};
+  std::string unreached;
+  for (const auto& [address, report] : round) {
+    if (!report || report->expect == 0) continue;
+    if (Addresses theirs = addresses_of(report->founders); !theirs.empty()) {
+      if (std::ranges::count(theirs, own.self.address) == 1) return theirs;
+      return fail(Code::Refused,
+                  fmt::format("{} found a cluster, which this server joins afterwards", fmt::join(theirs, ", ")));
+    }
+    found.insert(report->self.address);
+    for (const std::string& other : report->servers) {
+      if (other != own.self.address && !round.contains(other)) unreached = other;
+    }
+    if (report->self.address != own.self.address && report_from(round, report->self.address) == nullptr) {
+      unreached = report->self.address;
+    }
+  }
+  if (found.size() > own.expect) {
+    return fail(Code::Refused, fmt::format("{} empty servers run ({}), but {} are expected: stop the others until the "
+                                           "cluster is founded, or correct bootstrap_expect on all",
+                                           found.size(), fmt::join(found, ", "), own.expect));
+  }
+  if (!unreached.empty()) return fail(Code::Refused, silence_of(round, unreached));
+  if (found.size() == own.expect) return Addresses(found.begin(), found.end());
+  return fail(Code::Refused, fmt::format("{} of {} expected servers are found: {}; {}", found.size(), own.expect,
+                                         fmt::join(found, ", "), state_of_seeds(known, round)));
+}
+
+Verdict judge_founders(const ServerReport& own, const Addresses& addresses, const Round& round) {
+  constexpr std::string_view kWayOut = "if that is not possible, empty the data directories of all these servers";
+  if (addresses.size() != own.expect) {
+    return wait_because(fmt::format("this server has agreed to found a cluster of {}: set bootstrap_expect to {}; {}",
+                                    fmt::join(addresses, ", "), addresses.size(), kWayOut));
+  }
+  Verdict verdict;
+  for (const std::string& address : addresses) {
+    const ServerReport* report = address == own.self.address ? &own : report_from(round, address);
+    if (report == nullptr) {
+      return wait_because(fmt::format("this server has agreed to found a cluster of {}, but {}: start that server; {}",
+                                      fmt::join(addresses, ", "), silence_of(round, address), kWayOut));
+    }
+    verdict.founders.push_back(report->self);
+  }
+  for (const std::string& address : addresses) {
+    if (address == own.self.address || report_from(round, address)->founders == verdict.founders) continue;
+    verdict.reason = fmt::format("{} has not agreed to the founders {} yet", address, fmt::join(addresses, ", "));
+    return verdict;
+  }
+  verdict.step = Verdict::Step::Found;
+  return verdict;
+}
+
+}  // namespace
+
+std::vector<std::string> addresses_of(const std::vector<Founder>& founders) {
+  Addresses out;
+  out.reserve(founders.size());
+  for (const Founder& founder : founders) out.push_back(founder.address);
+  return out;
+}
+
+Verdict judge(const Knowledge& known, const Round& round) {
+  for (const auto& [address, report] : round) {
+    if (!report || report->datacenter == known.own.datacenter) continue;
+    return wait_because(fmt::format("{} is in the datacenter {}, and this server in {}: correct -retry-join", address,
+                                    json_string(report->datacenter), json_string(known.own.datacenter)));
+  }
+  if (std::optional<Verdict> verdict = judge_members(known, round)) return std::move(*verdict);
+  if (known.own.expect == 0) {
+    return wait_because("no member of a cluster answers; " + state_of_seeds(known, round));
+  }
+  if (std::string reason = obstacle(known, round); !reason.empty()) return wait_because(std::move(reason));
+  const Result<Addresses> addresses = known.promised.empty() ? choose_founders(known, round) : known.promised;
+  return addresses ? judge_founders(known.own, *addresses, round) : wait_because(addresses.error().message);
+}
+
+}  // namespace witan::server::founding

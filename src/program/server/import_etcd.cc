@@ -1,0 +1,86 @@
+#include "program/server/import_etcd.h"
+
+#include <utility>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "core/node/bootstrap.h"
+#include "foundation/wire/json.h"
+#include "program/cli/cluster/contents.h"
+#include "program/cli/cluster/progress.h"
+#include "program/migrate/etcd/import.h"
+#include "program/server/node_options.h"
+
+namespace witan::server {
+namespace {
+
+Result<migrate::etcd::Imported> read_etcd_snapshot(const ImportEtcd& options, env::Disk& disk,
+                                                   cli::Progress& progress) {
+  using migrate::etcd::Checksum;
+  if (disk.list(options.file)) {
+    return fail(Code::Invalid,
+                fmt::format("{} is a directory: save a snapshot of the running etcd with `witan backup`, "
+                            "and name that file",
+                            options.file));
+  }
+  const auto file = TRY(disk.open(options.file, env::OpenMode::Read));
+  auto imported = migrate::etcd::import_snapshot(
+      *file, options.skip_hash_check ? Checksum::Optional : Checksum::Required, progress.callback());
+  if (imported) return imported;
+  const Error& error = imported.error();
+  if (error.code != Code::Corrupt) return fail(error.code, fmt::format("{}: {}", options.file, error.message));
+  return fail(error.code, fmt::format("{} is damaged {}; copy it again from its origin, or save a new snapshot",
+                                      options.file, error.message));
+}
+
+// Runs before the file is read, which can take long.
+Result<> check_import_target(const ImportEtcd& options, const config::Config& target, env::Disk& disk) {
+  if (!options.has_name && target.initial_cluster.size() > 1) {
+    return fail(Code::Invalid, "--initial-cluster has several members: say with --name which of them this is");
+  }
+  TRY(node::make_initial_identity(node_options(target), ""));
+  return node::check_vacant(node_options(target), disk);
+}
+
+Result<node::Identity> create_imported_member(const ImportEtcd& options, const config::Config& target,
+                                              const node::DiskContext& context, migrate::etcd::Imported& imported) {
+  node::Backup backup{std::move(imported.store), imported.checksum, options.revision_bump};
+  node::Identity identity = TRY(node::create_member_from_backup(node_options(target), context, std::move(backup)));
+  if (options.has_name || target.initial_cluster.size() > 1) return identity;
+  // An identity without a name accepts the name of each start, because `etcd` and `witan serve` have other defaults.
+  identity.name.clear();
+  TRY(node::write_identity(context.disk, target.data_dir, identity));
+  return identity;
+}
+
+}  // namespace
+
+Result<std::string> import_etcd(const ImportEtcd& options, const node::DiskContext& context) {
+  if (options.target) TRY(check_import_target(options, *options.target, context.disk));
+  cli::Progress progress;
+  migrate::etcd::Imported imported = TRY(read_etcd_snapshot(options, context.disk, progress));
+  wire::JsonWriter json;
+  cli::write_contents(json.open('{').field("file", options.file), *imported.store);
+  json.field("notes", imported.notes);
+  std::string text =
+      fmt::format("read {}: {}; every record was compared\n", options.file, cli::describe_contents(*imported.store));
+  for (const std::string& note : imported.notes) text += fmt::format("note: {}\n", note);
+  if (!options.target) return options.json ? json.close('}').take() + '\n' : text + "nothing was written\n";
+
+  const config::Config& target = *options.target;
+  const store::Revision revision = imported.store->revision() + options.revision_bump;
+  progress.show("writing and checking the data directory");
+  const node::Identity identity = TRY(create_imported_member(options, target, context, imported));
+  json.field("data_dir", target.data_dir).field("cluster_id", fmt::format("{:x}", identity.cluster_id));
+  if (options.json) return json.close('}').take() + '\n';
+  text += fmt::format("wrote {}: {} of the new cluster {:x}, at revision {}\n", target.data_dir,
+                      target.initial_cluster.size() > 1 ? "member " + target.name : "the only member",
+                      identity.cluster_id, revision);
+  if (target.initial_cluster.size() > 1) {
+    text += "import the same file with the same --initial-cluster on every other member before it starts\n";
+  }
+  return text;
+}
+
+}  // namespace witan::server

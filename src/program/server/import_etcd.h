@@ -1,0 +1,16 @@
+// `witan import etcd SNAPSHOT`.
+#pragma once
+
+#include <string>
+
+#include "core/node/data_directory.h"
+#include "foundation/base/result.h"
+#include "program/server/command_line.h"
+
+namespace witan::server {
+
+// Reads and checks the whole snapshot. If there is a target, then creates its data directory, completely or not at all.
+// Shows the progress, and returns the report in complete lines. Memory: that of the state.
+Result<std::string> import_etcd(const ImportEtcd& options, const node::DiskContext& context);
+
+}  // namespace witan::server

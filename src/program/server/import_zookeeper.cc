@@ -1,0 +1,53 @@
+#include "program/server/import_zookeeper.h"
+
+#include <fmt/format.h>
+
+#include "program/migrate/zookeeper/directory.h"
+#include "program/migrate/zookeeper/make_store.h"
+#include "program/migrate/zookeeper/report.h"
+#include "program/server/node_options.h"
+
+namespace witan::server {
+namespace {
+
+namespace zookeeper = migrate::zookeeper;
+
+// Creates the data directory and returns the report about it.
+Result<std::string> create_data_directory(const config::Config& target, const node::DiskContext& context,
+                                          zookeeper::Imported& imported) {
+  auto store = TRY(zookeeper::make_store(imported));
+  const store::Revision revision = store->revision();
+  const auto compare = [&](const store::Store& written) { return zookeeper::compare(written, imported); };
+  const auto identity = TRY(node::create_cluster_from_state(node_options(target), context, std::move(store), compare));
+  return fmt::format(
+      "wrote {}: member {} of the new cluster {:x}, at zxid {:#x}; every node, list of ACLs and session was read back "
+      "and compared\n",
+      target.data_dir, target.name, identity.cluster_id, revision.value);
+}
+
+}  // namespace
+
+Result<> import_zookeeper(const ImportZookeeper& options, const node::DiskContext& context,
+                          Function<void(std::string_view)>& write) {
+  if (options.target) {
+    // Checked before the data is read, which can take long. create_cluster_from_state() checks it again.
+    const node::Options member = node_options(*options.target);
+    TRY(node::check_single_member(member));
+    TRY(node::check_vacant(member, context.disk));
+  }
+  auto imported = TRY(zookeeper::read_directory(
+      context.disk, {.data_dir = options.data_dir, .data_log_dir = options.data_log_dir, .check_digests = true}));
+  if (!options.target) {
+    if (options.json) {
+      zookeeper::write_json(imported, write);
+    } else {
+      write(zookeeper::describe(imported));
+    }
+    return {};
+  }
+  const std::string result = TRY(create_data_directory(*options.target, context, imported));
+  write(zookeeper::describe(imported) + result);
+  return {};
+}
+
+}  // namespace witan::server

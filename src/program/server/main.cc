@@ -1,0 +1,170 @@
+// main() of the witan program.
+
+#include <algorithm>
+#include <cstdio>
+#include <cstdlib>
+#include <exception>
+#include <string>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "foundation/os/cluster_key.h"
+#include "foundation/os/disk.h"
+#include "foundation/os/input_file.h"
+#include "foundation/os/interfaces.h"
+#include "foundation/os/log.h"
+#include "foundation/os/loop.h"
+#include "foundation/os/machine.h"
+#include "foundation/os/programs/executable.h"
+#include "foundation/os/programs/watchdog.h"
+#include "program/cli/client_command.h"
+#include "program/cli/status.h"
+#include "program/cli/terminal.h"
+#include "program/server/command_line.h"
+#include "program/server/consul_agent.h"
+#include "program/server/etcd_command.h"
+#include "program/server/import_etcd.h"
+#include "program/server/import_zookeeper.h"
+#include "program/server/recover.h"
+#include "program/server/restore.h"
+#include "program/server/serve.h"
+
+// Options for jemalloc. A loop moves between threads, and with an arena for each thread, each arena would keep the
+// freed memory of a large answer for ten seconds. The sizes of slabs, up to 14,336 bytes, get eight locks instead.
+extern "C" {
+[[gnu::visibility("default")]] extern const char* const malloc_conf;
+const char* const malloc_conf = "narenas:1,bin_shards:1-14336:8";
+}
+
+namespace witan::server {
+namespace {
+
+std::optional<std::string> environment(const std::string& name) {
+  const char* value = std::getenv(name.c_str());
+  if (value == nullptr) return {};
+  return std::string(value);
+}
+
+Result<std::string> read_file(const std::string& path) {
+  Result<std::string> text = os::read_text_file(path);
+  if (!text) text.error().message.insert(0, fmt::format("the configuration file {} cannot be read: ", path));
+  return text;
+}
+
+// Asks the user of `witan recover` for confirmation. Scripts use --yes instead.
+Result<> confirm() {
+  cli::print_output("Type yes to go on: ");
+  std::fflush(stdout);
+  char answer[16] = {};
+  if (std::fgets(answer, sizeof answer, stdin) != nullptr && std::string_view(answer) == "yes\n") return {};
+  return fail(Code::Refused, "nothing was changed; use --yes to skip this question");
+}
+
+// Runs a command that works on a data directory, and returns the exit code.
+int run_offline(const Invocation& invocation) {
+  os::Disk disk;
+  const auto log = os::make_log_sink({.level = LogLevel::Warn});
+  const node::DiskContext context{.disk = disk, .log = log.get(), .seed = os::random_seed()};
+  Function<void(std::string_view)> write = cli::print_output;
+  Result<> done;
+  if (invocation.import_zookeeper) {
+    done = import_zookeeper(*invocation.import_zookeeper, context, write);
+  } else if (invocation.recover) {
+    done = recover(*invocation.recover, context, write, confirm);
+  } else if (const auto report = invocation.restore ? restore(*invocation.restore, context)
+                                                    : import_etcd(*invocation.import_etcd, context)) {
+    cli::print_output(*report);
+  } else {
+    done = std::unexpected(report.error());
+  }
+  if (!done) {
+    std::fflush(stdout);
+    cli::print_error("witan: " + done.error().message);
+    return 1;
+  }
+  return std::fflush(stdout) == 0 && std::ferror(stdout) == 0 ? 0 : 1;
+}
+
+int print_failure(const Error& error) {
+  cli::print_error("witan: " + error.message);
+  return 1;
+}
+
+int make_certificates(CertCommand command) {
+  command.now = os::Loop("clock").wall();
+  const Result<std::string> report = run_cert(command);
+  if (!report) return print_failure(report.error());
+  cli::print_output(*report);
+  return std::fflush(stdout) == 0 ? 0 : 1;
+}
+
+int show_status(const ShowStatus& options) {
+  const Result<os::TlsClient> tls = os::TlsClient::load_for_grpc(options.certificates);
+  if (!tls) return print_failure(tls.error());
+  const Result<std::string> token =
+      options.user.empty() ? options.token : cli::token_for_status(options.endpoints, *tls, options.user);
+  if (!token) return print_failure(token.error());
+  const cli::ClusterStatus cluster = cli::query_cluster(options.endpoints, *tls, *token);
+  const auto refusing = std::ranges::find_if(cluster.members, &cli::MemberStatus::refuses_caller);
+  if (cluster.id == 0 && refusing != cluster.members.end()) {
+    return print_failure(
+        {Code::Refused, fmt::format("{} refuses the request: {}", refusing->address, refusing->error)});
+  }
+  cli::print_output(options.json ? health::json_of(cluster) : cli::text_of(cluster));
+  return static_cast<int>(health::condition_of(cluster));
+}
+
+int make_key(const MakeKey& options) {
+  if (options.path.empty()) {
+    if (os::is_unterminated_key_file("/proc/self/fd/1")) std::fputc('\n', stdout);  // `witan key >> FILE`
+    std::fputs(os::make_cluster_key().c_str(), stdout);
+    return std::fflush(stdout) == 0 ? 0 : 1;
+  }
+  const Result<> done = os::write_cluster_key(options.path);
+  return done ? 0 : print_failure(done.error());
+}
+
+int run(std::vector<std::string> words) {
+  config::ConfigSources sources{.environment = environment,
+                                .read_file = read_file,
+                                .list = [](const std::string& path) { return os::Disk().list(path); },
+                                .interfaces = os::network_interfaces,
+                                .host_name = os::describe_host().name};
+  for (const std::string& variable : os::environment_with({})) {
+    sources.variables.push_back(variable.substr(0, variable.find('=')));
+  }
+  const Invocation invocation = read_command_line(std::move(words), sources);
+  std::fputs(invocation.text.c_str(), invocation.exit_code == 0 ? stdout : stderr);
+  if (invocation.import_zookeeper || invocation.import_etcd || invocation.restore || invocation.recover) {
+    return run_offline(invocation);
+  }
+  if (invocation.status) return show_status(*invocation.status);
+  if (invocation.client) return cli::run(*invocation.client);
+  if (invocation.make_key) return make_key(*invocation.make_key);
+  if (invocation.cert) return make_certificates(*invocation.cert);
+  if (invocation.consul) return run_consul(*invocation.consul, sources);
+  if (invocation.etcd) return run_etcd(*invocation.etcd, sources);
+  if (!invocation.serve) return invocation.exit_code;
+  return serve(*invocation.serve);
+}
+
+}  // namespace
+}  // namespace witan::server
+
+int main(int argc, char** argv) {
+  witan::os::run_if_watchdog(argc, argv);
+  try {
+    std::vector<std::string> words(argv + 1, argv + argc);
+    // Test harnesses also use names such as consul.linux64.
+    const std::string_view program = argv[0];
+    const std::string_view name = program.substr(program.rfind('/') + 1);
+    if (name.starts_with("consul")) words.insert(words.begin(), "consul");
+    if (name == "etcd" || name.starts_with("etcd-") || name.starts_with("etcd.")) words.insert(words.begin(), "etcd");
+    return witan::server::run(std::move(words));
+  } catch (const std::exception& error) {
+    // The standard library throws if there is no memory or no thread; this program's code does not throw.
+    std::fprintf(stderr, "witan: %s\n", error.what());
+    return 1;
+  }
+}

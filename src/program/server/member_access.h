@@ -1,0 +1,41 @@
+// MemberAccess: the parts of access control that the front ends of a member share: the thread for passwords, the keys
+// for JWTs, the counters of the limits, and the audit log.
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+
+#include "core/serving/access/options.h"
+#include "core/serving/access/setup.h"
+#include "foundation/base/log.h"
+#include "foundation/base/result.h"
+#include "foundation/os/line_file.h"
+#include "foundation/os/loop.h"
+#include "program/settings/config.h"
+
+namespace witan::server {
+
+// Must outlive the front ends.
+class MemberAccess {
+ public:
+  // Reads the files that the configuration names. Errors: Io and Invalid, with the flag.
+  Result<> open(const config::Config& config, const Logger& log);
+  // Must be called before the API loops are destroyed, because the thread posts to them.
+  void stop() { hashing_.stop(); }
+
+  const api::AccessOptions& options() const { return options_; }
+  const api::AccessWishes& wishes() const { return wishes_; }
+
+ private:
+  os::LoopThread hashing_{"passwords"};
+  std::unique_ptr<os::LineFile> audit_;
+  api::AccessOptions options_;
+  api::AccessWishes wishes_;
+};
+
+// Returns a function that reads the number in Consul's file acl-bootstrap-reset of the data directory.
+std::function<std::optional<uint64_t>()> bootstrap_reset_of(const config::Config& config);
+
+}  // namespace witan::server

@@ -1,0 +1,67 @@
+#include "program/server/node_options.h"
+
+#include <algorithm>
+#include <string>
+#include <vector>
+
+#include "foundation/os/memory.h"
+#include "program/server/zookeeper_info.h"
+
+namespace witan::server {
+namespace {
+
+std::vector<std::string> urls(const config::Config& config) {
+  if (!config.etcd.client_urls.empty()) return config.etcd.client_urls;
+  // A port that also serves plain text keeps its old URL, because clients without TLS may follow the member list.
+  const config::ServerTls* const tls =
+      config.tls.of(config::ClientPort::Etcd, config.etcd_listen.value_or(env::Address()));
+  const std::string scheme = tls == nullptr || tls->accepts_plain ? "http://" : "https://";
+  std::vector<std::string> out;
+  for (const env::Address& address : config.etcd_advertise) out.push_back(scheme + address.text());
+  return out;
+}
+
+}  // namespace
+
+node::Options node_options(const config::Config& config) {
+  node::Options out;
+  out.name = config.name;
+  out.data_dir = config.data_dir;
+  out.peer_listen = config.peer_listen.value_or(env::Address());
+  out.peer_url = config.peer_advertise->url();
+  out.client_urls = urls(config);
+  for (const config::NamedAddress& member : config.initial_cluster) {
+    out.initial_cluster.push_back({.name = member.name,
+                                   .peer_url = member.address.url(),
+                                   .number = member.number,
+                                   .learner = member.learner,
+                                   .zookeeper = member.zookeeper,
+                                   .election_port = member.election_port});
+  }
+  out.join_existing = config.join_existing;
+  out.token = config.initial_cluster_token;
+  out.max_feature_level = config.max_feature_level;
+  out.written_at = config.written_at;
+  out.heartbeat = config.heartbeat;
+  out.election = config.election;
+  out.snapshot_entries = config.snapshot_entries;
+  out.snapshot_bytes = config.snapshot_bytes;
+  // Each API has its own limit for requests. The node's limit is higher, because a command may need some bytes more
+  // than its request.
+  const uint64_t largest = std::max(config.max_request_bytes, config.zookeeper.max_packet);
+  out.max_request_bytes = largest + largest / 8 + (64u << 10);
+  out.slow_request = config.slow_request;
+  out.auto_compaction = config.auto_compaction;
+  out.history_bytes = static_cast<int64_t>(config.history_bytes);
+  out.memory_quota = static_cast<int64_t>(config.memory_quota.value_or(os::usable_memory() / 2));
+  if (config.zookeeper.listen) {
+    out.zookeeper = config.zookeeper.advertise->text();
+    out.enforce_znode_quotas = config.zookeeper.enforce_quota;
+    // A renewal may be delayed by up to two report intervals before it reaches the leader.
+    out.idle_scan = config.zookeeper.container_check;
+    out.session_allowance = 2 * zookeeper_options(config).report_interval();
+  }
+  return out;
+}
+
+}  // namespace witan::server

@@ -1,0 +1,231 @@
+#include "program/server/secure_networks.h"
+
+#include <algorithm>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "api/consul/member_client.h"
+#include "core/peer/frame.h"
+#include "foundation/os/certificate_network.h"
+#include "foundation/os/certified_hosts.h"
+#include "foundation/os/plain_port.h"
+#include "program/server/process.h"
+#include "program/server/several_addresses.h"
+
+namespace witan::server {
+namespace {
+
+using config::ClientPort;
+using AcceptTargets = std::vector<env::AcceptTarget>;
+using ConnectDone = Function<void(Result<std::unique_ptr<env::Connection>>)>;
+
+std::string_view name_of_port(ClientPort port) {
+  switch (port) {
+    case ClientPort::Etcd: return "etcd";
+    case ClientPort::ZooKeeper: return "zookeeper";
+    case ClientPort::AdminServer: return "zookeeper-admin";
+    case ClientPort::Consul: return "consul";
+    case ClientPort::Dns: return "dns";
+  }
+  return "?";
+}
+
+os::TlsPolicy policy_of_port(ClientPort port, const config::TlsConfig& all, const config::ServerTls& tls,
+                             const Logger& log) {
+  os::TlsPolicy policy{.client_certificates = tls.clients,
+                       .names_users = all.client_cert_auth.value_or(tls.names_users),
+                       .only_tls13 = tls.only_tls13,
+                       .ciphers = tls.ciphers,
+                       .accepts_plain = tls.accepts_plain,
+                       .port_name = fmt::format("the {} port", name_of_port(port)),
+                       .log = log};
+  if (port == ClientPort::ZooKeeper) return policy;
+  if (port == ClientPort::Etcd) policy.protocols.emplace_back("h2");
+  policy.protocols.emplace_back("http/1.1");
+  policy.answer_to_plain = "HTTP/1.0 400 Bad Request\r\n\r\nThis port needs TLS: use https://.\n";
+  return policy;
+}
+
+// See PeerTls::only_common_name.
+bool compares_only_common_names(const config::PeerTls& peers, const env::PeerInfo& own, const Logger& log) {
+  if (!peers.only_common_name) return false;
+  if (std::ranges::count(peers.allowed_names, own.common_name) > 0) return true;
+  log.warn("--peer-cert-allowed-cn also accepts alternative names, because it lacks the common name of this member");
+  return false;
+}
+
+// See PeerTls::compared_hosts.
+bool compares_hosts(const config::Config& config, const env::PeerInfo& own, const Logger& log) {
+  const config::PeerTls& peers = config.tls.peers;
+  if (!peers.is_required() || peers.compared_hosts == os::ComparedHosts::None || !config.peer_advertise) return false;
+  if (os::fits_host(own, config.peer_advertise->host)) return true;
+  log.warn(
+      "any server with a certificate of the authority can act as a member: hosts are not compared, because the "
+      "certificate of this member is not valid for {}",
+      config.peer_advertise->host);
+  return false;
+}
+
+// Listens through one network, and connects through another.
+class SplitNetwork final : public env::Network {
+ public:
+  SplitNetwork(env::Network* listening, env::Network& connecting) : listening_(listening), connecting_(connecting) {}
+
+  Result<std::unique_ptr<env::Listener>> listen(const env::Address& address, AcceptTargets targets) override {
+    return listening_->listen(address, std::move(targets));
+  }
+  void connect(env::Loop& loop, const env::Address& address, Duration timeout, ConnectDone done) override {
+    connecting_.connect(loop, address, timeout, std::move(done));
+  }
+
+ private:
+  env::Network* listening_;
+  env::Network& connecting_;
+};
+
+}  // namespace
+
+class SecureNetworks::Port final : public env::Network {
+ public:
+  Port(const SecureNetworks& owner, ClientPort port) : owner_(owner), port_(port) {}
+
+  Result<std::unique_ptr<env::Listener>> listen(const env::Address& address, AcceptTargets targets) override {
+    env::Network& plain = *owner_.plain_clients_;
+    // The length at the beginning of a DNS query may look like TLS.
+    if (port_ == ClientPort::Dns) return plain.listen(address, std::move(targets));
+    const config::ServerTls* const tls = owner_.config_.tls.of(port_, address);
+    if (tls == nullptr) {
+      const std::string name = fmt::format("the {} port", name_of_port(port_));
+      return plain.listen(address, os::refusing_tls(std::move(targets), name, owner_.log_));
+    }
+    const bool is_common = tls == &owner_.config_.tls.clients;
+    os::CertificateNetwork secure(plain, is_common ? owner_.common_credentials_ : owner_.port_credentials_.at(port_),
+                                  policy_of_port(port_, owner_.config_.tls, *tls, owner_.log_));
+    auto listener = TRY(secure.listen(address, std::move(targets)));
+    owner_.log_.info("the {} port {} uses TLS{}{}", name_of_port(port_), listener->local().text(),
+                     tls->clients == os::ClientCertificates::Required ? " with client certificates" : "",
+                     tls->accepts_plain ? ", and also serves plain text" : "");
+    return listener;
+  }
+  void connect(env::Loop& loop, const env::Address& address, Duration timeout, ConnectDone done) override {
+    owner_.plain_clients_->connect(loop, address, timeout, std::move(done));
+  }
+
+ private:
+  const SecureNetworks& owner_;
+  const ClientPort port_;
+};
+
+Result<std::unique_ptr<SecureNetworks>> SecureNetworks::open(const config::Config& config, LogSink& log) {
+  auto networks = std::make_unique<SecureNetworks>(config, log);
+  TRY(networks->load_client_certificates());
+  TRY(networks->open_members());
+  networks->watcher_.emplace(std::move(networks->watched_), networks->log_);
+  return networks;
+}
+
+SecureNetworks::SecureNetworks(const config::Config& config, LogSink& log)
+    : config_(config), log_(&log, "tls"), plain_members_(keep(std::make_unique<os::Network>(network_options(log, 2)))),
+      plain_clients_(keep(std::make_unique<os::Network>(network_options(log, 1)))), members_(plain_members_) {
+  for (const ClientPort port :
+       {ClientPort::Etcd, ClientPort::ZooKeeper, ClientPort::AdminServer, ClientPort::Consul, ClientPort::Dns}) {
+    ports_[port] = keep(std::make_unique<Port>(*this, port));
+  }
+  if (config.tls.second_zookeeper) {
+    env::Network*& zookeeper = ports_[ClientPort::ZooKeeper];
+    zookeeper = keep(std::make_unique<SeveralAddresses>(*zookeeper, std::vector{*config.tls.second_zookeeper}));
+  }
+}
+
+SecureNetworks::~SecureNetworks() {
+  while (!networks_.empty()) networks_.pop_back();
+}
+
+env::Network* SecureNetworks::keep(std::unique_ptr<env::Network> network) {
+  return networks_.emplace_back(std::move(network)).get();
+}
+
+Result<> SecureNetworks::load_client_certificates() {
+  const config::TlsConfig& tls = config_.tls;
+  if (!tls.clients.files.certificate.empty()) {
+    common_credentials_ = TRY(os::TlsCredentials::load(tls.clients.files, os::TlsUse::Server));
+    watched_.push_back({"clients", common_credentials_});
+    secure_datacenters_ = keep(
+        std::make_unique<os::CertificateNetwork>(*plain_members_, common_credentials_, os::TlsPolicy{.log = log_}));
+  }
+  for (const config::SecureAddress& secure : tls.addresses) {
+    std::shared_ptr<os::TlsCredentials>& credentials = port_credentials_[secure.port];
+    if (credentials != nullptr) continue;
+    credentials = TRY(os::TlsCredentials::load(secure.tls.files, os::TlsUse::Server));
+    watched_.push_back({std::string(name_of_port(secure.port)), credentials});
+  }
+  return {};
+}
+
+Result<> SecureNetworks::open_members() {
+  if (config_.tls.upstream) {
+    const auto credentials = TRY(os::TlsCredentials::load(*config_.tls.upstream, os::TlsUse::Client));
+    watched_.push_back({"members", credentials});
+    members_ = keep(std::make_unique<os::CertificateNetwork>(*plain_members_, credentials, os::TlsPolicy{.log = log_}));
+    return {};
+  }
+  if (config_.client_agent ? !config_.client_agent->peer_ports : !config_.peer_listen) return {};
+  std::vector<os::ClusterKey> keys;
+  if (!config_.cluster_key_file.empty() && config_.tls.peers.is_required()) {
+    log_.warn("the cluster key is not used, because members need certificates (--peer-tls-mode)");
+  } else if (!config_.cluster_key_file.empty()) {
+    keys = TRY(os::read_cluster_keys(config_.cluster_key_file, log_.named("server")));
+    members_ = keep(secured(*plain_members_, keys, log_.named("peers")));
+  }
+  if (config_.peer_listen && keys.empty() && !config_.tls.peers.is_required() && config_.tls.demands_certificates()) {
+    log_.warn(
+        "clients need certificates, but the peer port {} gives access to all data without any: use --peer-cert-file, "
+        "--cluster-key-file or --peer-listen off",
+        config_.peer_listen->text());
+  }
+  if (config_.tls.peers.is_on()) members_ = TRY(secure_peers(std::move(keys), *members_));
+  const std::vector<env::Address>& more = config_.etcd.more_peer_listen;
+  if (!more.empty()) members_ = keep(std::make_unique<SeveralAddresses>(*members_, more));
+  return {};
+}
+
+Result<env::Network*> SecureNetworks::secure_peers(std::vector<os::ClusterKey> keys, env::Network& old_way) {
+  const config::PeerTls& peers = config_.tls.peers;
+  constexpr std::string_view kRefusal =
+      "this member accepts only connections with TLS: start the other one with --peer-cert-file and its companions";
+  os::TlsPolicy policy{.ends = os::TlsPolicy::Ends::Members,
+                       .client_certificates = os::ClientCertificates::Required,
+                       .allowed_names = peers.allowed_names,
+                       .server_name = peers.member_name,
+                       .guest_preface = std::string(peers.member_name.empty() ? "" : api::consul::kInternalPreface),
+                       .only_tls13 = peers.only_tls13,
+                       .ciphers = peers.ciphers,
+                       .accepts_plain = !peers.is_required() && keys.empty(),
+                       .answer_to_plain = peer::make_frame(peer::FrameType::Refuse, kRefusal).flatten(),
+                       .port_name = "the peer port",
+                       .log = log_.named("peers")};
+  const auto credentials = TRY(os::TlsCredentials::load(peers.files, os::TlsUse::Server, std::move(keys)));
+  watched_.push_back({"members", credentials});
+  const env::PeerInfo own = os::own_names(*credentials);
+  policy.only_common_name = compares_only_common_names(peers, own, log_);
+  // As in Consul, the rights of an agent are those of its token.
+  if (!peers.member_name.empty()) policy.names_users = config_.tls.client_cert_auth.value_or(false);
+  if (!peers.member_name.empty() && peers.mode != config::PeerTlsMode::Allow) {
+    os::TlsPolicy foreign = policy;
+    foreign.server_name.clear();
+    foreign.is_server_name = [domain = '.' + config_.consul.options.dns.domain](std::string_view name) {
+      return name.starts_with("server.") && name.ends_with(domain);
+    };
+    wan_ = keep(std::make_unique<os::CertificateNetwork>(*plain_members_, credentials, std::move(foreign)));
+  }
+  env::Network* const secure =
+      keep(std::make_unique<os::CertificateNetwork>(*plain_members_, credentials, std::move(policy)));
+  if (compares_hosts(config_, own, log_))
+    return keep(os::comparing_hosts(*secure, peers.compared_hosts, log_.named("peers")));
+  return peers.mode == config::PeerTlsMode::Allow ? keep(std::make_unique<SplitNetwork>(secure, old_way)) : secure;
+}
+
+}  // namespace witan::server

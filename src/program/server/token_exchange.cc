@@ -1,0 +1,64 @@
+#include "program/server/token_exchange.h"
+
+#include <algorithm>
+#include <string_view>
+#include <utility>
+
+#include "core/serving/access/token_uses.h"
+
+namespace witan::server {
+namespace {
+
+// Another member lacks the uses of one interval, so the interval is a small part of the TTL.
+constexpr int kExchangesInTtl = 4;
+constexpr Duration kLongestExchangeInterval = seconds(5);
+constexpr Duration kExchangeTimeout = seconds(1);
+
+}  // namespace
+
+TokenExchange::TokenExchange(env::Loop& loop, node::Node& node, const api::AccessOptions& options)
+    : loop_(loop), node_(node), uses_(*options.token_uses),
+      interval_(std::min(options.token_ttl / kExchangesInTtl, kLongestExchangeInterval)), timer_(loop) {
+  node.on_token_uses([this](MemberId from, std::string_view bytes) {
+    refusing_.erase(from);
+    Blob own(uses_.encode(loop_.wall()));
+    uses_.merge(bytes, loop_.wall());
+    return own;
+  });
+}
+
+void TokenExchange::start(Task informed) {
+  schedule();
+  if (node_.other_members().empty()) return informed();
+  informed_ = std::move(informed);
+  send(uses_.encode(loop_.wall()));
+}
+
+void TokenExchange::schedule() {
+  timer_.start(interval_, [this] {
+    schedule();
+    const std::string uses = uses_.encode(loop_.wall());
+    if (uses != api::TokenUses::kNone) send(uses);
+  });
+}
+
+void TokenExchange::send(const std::string& uses) {
+  const Blob bytes(uses);
+  for (const MemberId member : node_.other_members()) {
+    if (refusing_.contains(member)) continue;
+    ++unanswered_;
+    node_.send_token_uses(member, bytes, kExchangeTimeout,
+                          guard_.wrap([this, member](const Result<Blob>& answer) { on_answer(member, answer); }));
+  }
+}
+
+void TokenExchange::on_answer(MemberId member, const Result<Blob>& answer) {
+  --unanswered_;
+  if (answer) {
+    const bool merged = uses_.merge(answer->view(), loop_.wall());
+    if (!merged) refusing_.insert(member);
+  }
+  if (informed_ && (answer || unanswered_ == 0)) std::exchange(informed_, nullptr)();
+}
+
+}  // namespace witan::server

@@ -1,0 +1,44 @@
+// TokenExchange: sends the login tokens that are in use to the other members, and receives theirs, so that a client can
+// change its member without a new login. The uses are not logged, because a lost use only costs a login.
+#pragma once
+
+#include <cstddef>
+#include <set>
+#include <string>
+
+#include "core/node/node.h"
+#include "core/serving/access/options.h"
+#include "foundation/base/function.h"
+#include "foundation/base/guard.h"
+#include "foundation/env/timer.h"
+
+namespace witan::server {
+
+// Belongs to the loop of consensus.
+class TokenExchange {
+ public:
+  // All must outlive this object. Requires AccessOptions::token_uses.
+  TokenExchange(env::Loop& loop, node::Node& node, const api::AccessOptions& options);
+
+  // `informed` runs when one other member has answered, or all have failed; within this call if there is none.
+  void start(Task informed);
+
+ private:
+  // Sends the uses at each interval, unless there are none.
+  void schedule();
+  void send(const std::string& uses);
+  void on_answer(MemberId member, const Result<Blob>& answer);
+
+  env::Loop& loop_;
+  node::Node& node_;
+  api::TokenUses& uses_;
+  const Duration interval_;
+  env::Timer timer_;
+  Task informed_;  // null after its run
+  size_t unanswered_ = 0;
+  // Members of an earlier release, which log a warning for each call. Such a member calls after its upgrade.
+  std::set<MemberId> refusing_;
+  Guard guard_;
+};
+
+}  // namespace witan::server

@@ -1,0 +1,128 @@
+#include "program/settings/agent_config.h"
+
+#include <vector>
+
+#include <absl/strings/str_split.h>
+#include <fmt/format.h>
+
+#include "program/settings/address_template.h"
+#include "program/settings/tls_settings.h"
+#include "services/discovery/definitions.h"
+
+namespace witan::config {
+namespace {
+
+Parsed<void> set_agent_endpoints(Config& config, std::string_view text) {
+  config.client_agent->endpoints.clear();
+  for (const std::string& part : std::vector<std::string>(absl::StrSplit(std::string(text), ','))) {
+    std::string_view endpoint = trimmed(part);
+    if (endpoint.starts_with("https://")) {
+      endpoint.remove_prefix(std::string_view("https://").size());
+      if (!config.tls.upstream) config.tls.upstream.emplace();
+    }
+    const Result<env::Address> address = env::parse_address(endpoint);
+    if (!address) return std::unexpected(address.error().message);
+    config.client_agent->endpoints.push_back(*address);
+  }
+  return {};
+}
+
+Parsed<void> set_agent_address(Config& config, std::string_view text) {
+  if (text.starts_with('[') && text.ends_with(']')) text = text.substr(1, text.size() - 2);
+  const env::Address address{std::string(text)};
+  if (text.empty() || address.is_wildcard() || text.find_first_of("/, {") != std::string_view::npos ||
+      std::ranges::count(text, ':') == 1) {
+    return std::unexpected("expected one IP address or host name of this machine, without a port");
+  }
+  config.client_agent->address = text;
+  return {};
+}
+
+Parsed<void> set_agent_config_dir(Config& config, std::string_view text) {
+  if (text.empty()) return std::unexpected("expected the path of a directory");
+  config.consul.definitions_dir = text;
+  return {};
+}
+
+Parsed<void> set_agent_node_meta(Config& config, std::string_view text) {
+  registry::TextMap& meta = config.consul.options.definitions.node_meta;
+  for (const std::string& pair : std::vector<std::string>(absl::StrSplit(std::string(text), ','))) {
+    const size_t equals = pair.find('=');
+    if (equals == std::string::npos) return std::unexpected(fmt::format("'{}' is not of the form key=value", pair));
+    meta[pair.substr(0, equals)] = pair.substr(equals + 1);
+  }
+  if (const Result<> valid = discovery::validate_node_meta(meta); !valid) return std::unexpected(valid.error().message);
+  return {};
+}
+
+Setting with_help(std::string_view name, std::string_view help) {
+  Setting setting = *find_setting(name);
+  setting.help = help;
+  return setting;
+}
+
+std::vector<Setting> make_agent_settings() {
+  std::vector<Setting> out = {
+      {"endpoints", "ADDRESSES", "etcd API addresses of the members, separated by commas (required)",
+       set_agent_endpoints},
+      with_help("name", "name of this machine's node, unique in its cluster (default: the host name)"),
+      with_help("data-dir", "directory for registrations and last known answers (default ./witan-agent-data)"),
+      {"advertise", "HOST", "address of the node (default: the machine's only private address, or else 127.0.0.1)",
+       set_agent_address},
+      {"config-dir", "DIR", "directory of .json and .hcl files like that of --consul-definitions (default: none)",
+       set_agent_config_dir},
+      {"node-meta", "KEY=VALUE,...", "metadata of the node; may be repeated (default: none)", set_agent_node_meta},
+      with_help("consul-listen", "address for clients of Consul's HTTP API (default 127.0.0.1:8500)"),
+      with_help("consul-datacenter", "name of the datacenter, as on the members (default dc1)"),
+      *find_setting("consul-definitions"),
+      *find_setting("consul-default-token"),
+      *find_setting("token-persistence"),
+      {"agent-token", "SECRET", "token that may write this machine's node, while access control is on (default: none)",
+       [](Config& c, std::string_view t) { return set_filled_text(c.consul.options.acl.agent_token, t); }},
+      with_help("dns-listen", "address for DNS queries, over UDP and TCP (default 127.0.0.1:8600)"),
+  };
+  out.insert(out.end(), agent_tls_settings().begin(), agent_tls_settings().end());
+  for (const Setting& setting : settings()) {
+    const bool is_shared = setting.name.starts_with("dns-") || setting.name.starts_with("log-");
+    if (is_shared && setting.name != "dns-listen") out.push_back(setting);
+  }
+  return out;
+}
+
+}  // namespace
+
+std::span<const Setting> agent_settings() {
+  static const std::vector<Setting> all = make_agent_settings();
+  return all;
+}
+
+Config default_agent_config(const ConfigSources& sources) {
+  const std::vector<std::string> addresses = private_addresses(sources.interfaces());
+  Config config;
+  config.client_agent = ClientAgentConfig{.address = addresses.size() == 1 ? addresses[0] : "127.0.0.1"};
+  config.name = sources.host_name;
+  config.data_dir = "witan-agent-data";
+  return config;
+}
+
+Result<> check_client_agent(Config& config) {
+  if (config.client_agent->endpoints.empty()) {
+    return fail(Code::Invalid, "--endpoints is required: name the members, such as 10.0.0.1:2379,10.0.0.2:2379");
+  }
+  ConsulConfig& consul = config.consul;
+  TRY(check_tls(config));
+  if (!consul.dns_required) close_dns_beside_client_certificates(config);
+  if (!consul.listen && !consul.dns_listen) {
+    return fail(Code::Invalid, "the ports for HTTP and DNS are both off: no client could connect");
+  }
+  config.etcd_listen = config.peer_listen = config.zookeeper.listen = config.zookeeper.admin_listen = std::nullopt;
+  config.initial_cluster.clear();
+  config.join_existing = false;
+  consul.listen_required = consul.dns_required = true;
+  consul.options.own_node = consul.options.client_agent = true;
+  consul.options.name = config.name;
+  consul.options.address = config.client_agent->address;
+  return check(config);
+}
+
+}  // namespace witan::config

@@ -1,0 +1,34 @@
+// read_agent_config(): converts the flags and files of `consul agent` to the Config of a member or a client agent.
+#pragma once
+
+#include <span>
+#include <string>
+#include <vector>
+
+#include "foundation/base/result.h"
+#include "program/cli/go_flags.h"
+#include "program/settings/config.h"
+#include "program/settings/sources.h"
+
+namespace witan::config {
+
+struct AgentConfig {
+  Config member;         // with -dev, data_dir is empty
+  std::string pid_file;  // empty: none
+};
+
+// The flags of `consul agent` that have an effect, for GoFlags::describe().
+std::string agent_flags();
+// Also accepts the flags without effect.
+Result<cli::GoFlags> parse_agent_flags(std::span<const std::string> words);
+
+// Later sources override earlier ones: files in the order of the flags, other flags, -hcl, WITAN_ variables. The result
+// has passed check(), and its warnings name the settings without effect.
+//
+// Errors: Invalid or Io, with the next step.
+Result<AgentConfig> read_agent_config(const cli::GoFlags& flags, const ConfigSources& sources);
+
+// Checks the files of `flags` as read_agent_config() does, and returns the warnings.
+Result<std::vector<std::string>> validate_agent_files(const cli::GoFlags& flags, const ConfigSources& sources);
+
+}  // namespace witan::config

@@ -1,0 +1,237 @@
+#include "program/settings/etcd/etcd_config.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <absl/strings/str_replace.h>
+#include <absl/strings/str_split.h>
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "foundation/os/cipher_suites.h"
+#include "foundation/os/memory.h"
+#include "program/settings/etcd/flags.h"
+#include "program/settings/etcd/urls.h"
+
+namespace witan::config {
+namespace {
+
+// A flag of etcd, and the setting of `witan serve` with the same values.
+using EqualFlag = std::pair<std::string_view, std::string_view>;
+constexpr EqualFlag kEqualFlags[] = {
+    {"name", "name"},
+    {"data-dir", "data-dir"},
+    {"initial-cluster-state", "initial-cluster-state"},
+    {"initial-cluster-token", "initial-cluster-token"},
+    {"heartbeat-interval", "heartbeat-ms"},
+    {"election-timeout", "election-ms"},
+    {"max-request-bytes", "max-request-bytes"},
+    {"max-txn-ops", "max-txn-ops"},
+    {"enable-grpc-gateway", "etcd-gateway"},
+    {"auth-token", "auth-token"},
+    {"auth-token-ttl", "auth-token-ttl"},
+    {"bcrypt-cost", "bcrypt-cost"},
+};
+constexpr std::string_view kClientTlsFlags[] = {"cert-file", "key-file", "trusted-ca-file", "client-cert-auth",
+                                                "client-crl-file"};
+constexpr std::string_view kPeerTlsFlags[] = {"peer-cert-file", "peer-key-file", "peer-trusted-ca-file",
+                                              "peer-crl-file", "peer-cert-allowed-cn"};
+constexpr std::string_view kDefaultClientUrl = "http://localhost:2379";
+constexpr std::string_view kDefaultPeerUrl = "http://localhost:2380";
+
+class EtcdTranslation {
+ public:
+  EtcdTranslation(EtcdFlags flags, bool has_ipv6) : flags_(std::move(flags)), has_ipv6_(has_ipv6) {
+    config_.etcd.is_command = true;
+    config_.name = "default";
+    config_.data_dir = flags_.text("name", config_.name) + ".etcd";
+    config_.zookeeper.listen = config_.consul.listen = config_.consul.dns_listen = std::nullopt;
+    config_.auto_compaction = {};
+    config_.tls.clients.names_users = false;
+  }
+
+  Result<Config> run() {
+    for (const auto& [flag, setting] : kEqualFlags) TRY(copy(flag, setting));
+    TRY(set_client_ports());
+    TRY(set_peer_ports());
+    TRY(set_protocols());
+    TRY(set_history());
+    TRY(set_quota());
+    TRY(set_log());
+    warn_of("settings without effect here", flags_.ignored);
+    warn_of("settings that etcd does not have", flags_.unknown);
+    return std::move(config_);
+  }
+
+ private:
+  std::string where(std::string_view flag) const {
+    const EtcdValue* const value = flags_.find(flag);
+    return value != nullptr ? fmt::format("{} {}", value->where, value->text) : fmt::format("--{}", flag);
+  }
+  std::unexpected<Error> refuse(std::string_view flag, std::string_view why) const {
+    return fail(Code::Invalid, fmt::format("{}: {}", where(flag), why));
+  }
+  template <class T>
+  Result<T> checked(std::string_view flag, Parsed<T> parsed) const {
+    if (!parsed) return refuse(flag, parsed.error());
+    return std::move(*parsed);
+  }
+  Result<> set(std::string_view flag, std::string_view setting, std::string_view text) {
+    return apply_setting(config_, *find_setting(setting), text, where(flag));
+  }
+  Result<> copy(std::string_view flag, std::string_view setting) {
+    return flags_.find(flag) == nullptr ? Result<>() : set(flag, setting, flags_.text(flag));
+  }
+  void warn_of(std::string_view kind, const std::vector<std::string>& names) {
+    if (!names.empty()) config_.warnings.push_back(fmt::format("{}: {}", kind, fmt::join(names, ", ")));
+  }
+
+  // As in etcd, the scheme of a URL selects TLS, and certificates alone do not.
+  Result<> set_certificates(std::span<const std::string_view> names, bool has_tls, std::string_view urls) {
+    if (has_tls && flags_.find(names[0]) == nullptr) {
+      return refuse(urls, fmt::format("TLS needs --{} and --{}", names[0], names[1]));
+    }
+    if (!has_tls && flags_.find(names[0]) != nullptr) {
+      config_.warnings.push_back(fmt::format("--{} has no effect, because --{} has no https://", names[0], urls));
+    }
+    for (const std::string_view name : names) {
+      if (has_tls) TRY(copy(name, name));
+    }
+    return {};
+  }
+
+  // Appends the addresses of a flag to `addresses`. Returns whether one of them has TLS.
+  Result<bool> add_listeners(std::string_view flag, std::string_view fallback, std::vector<env::Address>& addresses) {
+    const std::string text = flags_.text(flag, fallback);
+    if (text.empty()) return false;
+    std::vector<EtcdUrl> urls = TRY(checked(flag, parse_etcd_urls(text)));
+    for (EtcdUrl& url : urls) {
+      if (has_ipv6_ && url.address.is_wildcard()) url.address.host = "::";  // as in etcd, for both protocols
+      if (std::ranges::count(taken_, url.address) > 0) {
+        return refuse(flag, fmt::format("{} is named twice: use another port", url.address.text()));
+      }
+      taken_.push_back(url.address);
+      addresses.push_back(url.address);
+      if (!url.has_tls) config_.tls.plain_addresses.push_back(url.address);
+    }
+    return std::ranges::any_of(urls, &EtcdUrl::has_tls);
+  }
+
+  Result<> set_client_ports() {
+    EtcdConfig& etcd = config_.etcd;
+    bool has_tls = TRY(add_listeners("listen-client-urls", kDefaultClientUrl, etcd.more_listen));
+    // etcd serves no gRPC on these ports, so without the gateway they give no access to data.
+    has_tls |= TRY(add_listeners("listen-client-http-urls", "", etcd.gateway ? etcd.more_listen : etcd.metrics_listen));
+    has_tls |= TRY(add_listeners("listen-metrics-urls", "", etcd.metrics_listen));
+    config_.etcd_listen = etcd.more_listen.front();
+    etcd.more_listen.erase(etcd.more_listen.begin());
+    constexpr std::string_view kAdvertise = "advertise-client-urls";
+    if (!flags_.from_file && flags_.find("listen-client-urls") != nullptr && flags_.find(kAdvertise) == nullptr) {
+      return fail(Code::Invalid, "--advertise-client-urls is required when --listen-client-urls is set explicitly");
+    }
+    const auto announced = TRY(checked(kAdvertise, parse_etcd_urls(flags_.text(kAdvertise, kDefaultClientUrl))));
+    std::ranges::transform(announced, std::back_inserter(etcd.client_urls), &EtcdUrl::text);
+    std::ranges::sort(etcd.client_urls);
+    return set_certificates(kClientTlsFlags, has_tls, "listen-client-urls");
+  }
+
+  Result<> set_peer_ports() {
+    constexpr std::string_view kListen = "listen-peer-urls";
+    constexpr std::string_view kAdvertise = "initial-advertise-peer-urls";
+    std::vector<env::Address>& more = config_.etcd.more_peer_listen;
+    const size_t plain_before = config_.tls.plain_addresses.size();
+    const bool has_tls = TRY(add_listeners(kListen, kDefaultPeerUrl, more));
+    if (has_tls && config_.tls.plain_addresses.size() > plain_before) {
+      return refuse(kListen, "use http:// or https:// in all URLs; WITAN_PEER_TLS_MODE moves a running cluster to TLS");
+    }
+    config_.peer_listen = more.front();
+    more.erase(more.begin());
+    const std::string announced = flags_.text(kAdvertise, kDefaultPeerUrl);
+    const std::string address = TRY(checked(kAdvertise, peer_address_of(announced)));
+    TRY(set(kAdvertise, "peer-advertise", address));
+    if (announced.contains(',')) config_.warnings.push_back("of the peer URLs, only " + address + " is announced");
+    if (const EtcdValue* const cluster = flags_.find("initial-cluster")) {
+      const std::string members = TRY(checked("initial-cluster", initial_cluster_of(cluster->text)));
+      TRY(set("initial-cluster", "initial-cluster", members));
+    }
+    // Members connect as they listen, so these URLs would get plain text.
+    for (const std::string_view flag : {kAdvertise, std::string_view("initial-cluster")}) {
+      if (!has_tls && flags_.text(flag).contains("https://"))
+        return refuse(flag, "--listen-peer-urls needs https://, too");
+    }
+    const bool skips_clients = flags_.text("peer-skip-client-san-verification") == "true";
+    config_.tls.peers.compared_hosts = skips_clients ? os::ComparedHosts::Outgoing : os::ComparedHosts::All;
+    config_.tls.peers.only_common_name = flags_.find("peer-cert-allowed-cn") != nullptr;
+    return set_certificates(kPeerTlsFlags, has_tls, kListen);
+  }
+
+  Result<> set_protocols() {
+    const std::string version = flags_.text("tls-min-version", "TLS1.2");
+    if (version != "TLS1.2" && version != "TLS1.3") return refuse("tls-min-version", "expected TLS1.2 or TLS1.3");
+    std::vector<std::string> suites = absl::StrSplit(flags_.text("cipher-suites"), ',', absl::SkipWhitespace());
+    for (std::string& suite : suites) suite = std::string(trimmed(suite));
+    const Result<std::string> ciphers = os::cipher_list_of(suites);
+    if (!ciphers) return refuse("cipher-suites", ciphers.error().message);
+    TlsConfig& tls = config_.tls;
+    tls.clients.ciphers = tls.peers.ciphers = *ciphers;
+    tls.clients.only_tls13 = tls.peers.only_tls13 = version == "TLS1.3" || (!suites.empty() && ciphers->empty());
+    return {};
+  }
+
+  Result<> set_history() {
+    constexpr std::string_view kProgress = "watch-progress-notify-interval";
+    // For etcd, 0 means the default.
+    if (parse_duration(flags_.text(kProgress, "0")) != Duration()) TRY(copy(kProgress, "progress-interval"));
+    const std::string mode = flags_.text("auto-compaction-mode", "periodic");
+    const std::string retention = flags_.text("auto-compaction-retention", "0");
+    if (mode != "periodic" && mode != "revision")
+      return refuse("auto-compaction-mode", "expected periodic or revision");
+    if (mode == "revision") {
+      if (retention != "0") flags_.ignored.emplace_back("auto-compaction-mode=revision (the size limits the history)");
+      return {};
+    }
+    const bool is_hours = retention.find_first_not_of("0123456789") == std::string::npos;
+    return set("auto-compaction-retention", "auto-compaction", is_hours ? retention + 'h' : retention);
+  }
+
+  // etcd's quota is for a file. The data is in memory here, so the quota never exceeds Witan's default.
+  Result<> set_quota() {
+    const std::string text = flags_.text("quota-backend-bytes", "0");
+    if (text == "0" || text.starts_with('-')) return {};
+    const uint64_t quota = TRY(checked("quota-backend-bytes", parse_bytes(text)));
+    if (os::usable_memory() == 0 || quota <= os::usable_memory() / 2) config_.memory_quota = quota;
+    return {};
+  }
+
+  Result<> set_log() {
+    const std::string level = flags_.text("log-level", "info");
+    TRY(set("log-level", "log-level", level == "panic" || level == "fatal" ? "error" : level));
+    const std::string format = flags_.text("log-format", "console");
+    return set("log-format", "log-format", format == "console" ? "text" : format);
+  }
+
+  EtcdFlags flags_;
+  bool has_ipv6_;
+  Config config_;
+  std::vector<env::Address> taken_;
+};
+
+}  // namespace
+
+Result<Config> read_etcd_config(const cli::GoFlags& flags, const ConfigSources& sources) {
+  EtcdFlags collected = TRY(collect_etcd_flags(flags, sources));
+  const auto is_ipv6 = [](const os::InterfaceAddress& one) { return one.address.contains(':'); };
+  const bool has_ipv6 = sources.interfaces && std::ranges::any_of(sources.interfaces(), is_ipv6);
+  Config config = TRY(EtcdTranslation(std::move(collected), has_ipv6).run());
+  TRY(apply_environment(config, sources));
+  TRY(read_named_files(config, sources));
+  if (const Result<> valid = check(config); !valid) {
+    return fail(Code::Invalid,
+                absl::StrReplaceAll(valid.error().message, {{"--election-ms", "--election-timeout"},
+                                                            {"--heartbeat-ms", "--heartbeat-interval"}}));
+  }
+  TRY(check_exposure(config));
+  return config;
+}
+
+}  // namespace witan::config

@@ -1,0 +1,112 @@
+#include "program/settings/ignored_zoo_settings.h"
+
+#include <algorithm>
+#include <iterator>
+
+namespace witan::config {
+namespace {
+
+// A setting without effect and the reason. A name that ends with '.' or '_' matches all names that begin with it.
+struct IgnoredSetting {
+  std::string_view name;
+  std::string_view reason;
+};
+constexpr IgnoredSetting kIgnored[] = {
+    {"dataLogDir", "everything is kept in dataDir"},
+    {"ssl.", "Witan has no such setting for TLS, and members always need certificates"},
+    {"authProvider.", "the schemes digest, ip and sasl are supported"},
+    {"allowSaslFailedClients", "a client that fails SASL is disconnected"},
+    {"letAnySaslUserDoX", "a SASL user has only its own identity"},
+    {"kerberos.", "SASL is DIGEST-MD5"},
+    {"quorum.auth.", "members do not use SASL among themselves"},
+    {"group.", "all participants have the same weight"},
+    {"weight.", "all participants have the same weight"},
+    {"metricsProvider.", "there is no port for metrics; use mntr or the AdminServer"},
+    {"audit.enable", "set WITAN_AUDIT_LOG to a file for the audit log"},
+    {"skipACL", "ACLs are always checked"},
+    {"localSessionsEnabled", "all sessions are global"},
+    {"localSessionsUpgradingEnabled", "all sessions are global"},
+    {"forceSync", "writes are always synced before they are acknowledged"},
+    {"leaderServes", "the leader always serves clients"},
+    {"maxCnxns", "each API loop has its own limit"},
+};
+
+// Tuning parameters of ZooKeeper that are not needed here.
+constexpr std::string_view kWithoutEffect[] = {"autopurge.",
+                                               "clientPortListenBacklog",
+                                               "cnxTimeout",
+                                               "commitLogCount",
+                                               "commitProcessor.",
+                                               "connectToLearnerMasterLimit",
+                                               "connection_",
+                                               "datadir.autocreate",
+                                               "digest.enabled",
+                                               "electionAlg",
+                                               "electionPortBindRetry",
+                                               "extendedTypesEnabled",
+                                               "fastleader.",
+                                               "flushDelay",
+                                               "fsync.warningthresholdms",
+                                               "globalOutstandingLimit",
+                                               "jute.maxbuffer.extrasize",
+                                               "jvm.pause.",
+                                               "learner.",
+                                               "maxResponseCacheSize",
+                                               "maxGetChildrenResponseCacheSize",
+                                               "maxBatchSize",
+                                               "multiAddress.",
+                                               "netty",
+                                               "nio.",
+                                               "observer.",
+                                               "preAllocSize",
+                                               "request_throttle_",
+                                               "requestThrottle",
+                                               "serverCnxnFactory",
+                                               "snapshot.",
+                                               "snapSizeLimitInKb",
+                                               "syncEnabled",
+                                               "throttledOpWaitTime",
+                                               "txnLogSizeLimitInKb",
+                                               "version",
+                                               "watchManagerName",
+                                               "znode.container."};
+
+// Security settings that are not supported. They are refused, because the user would not notice that the protection is
+// missing.
+constexpr IgnoredSetting kRefused[] = {
+    {"sessionRequireClientSASLAuth", "clients without a password would be served"},
+    {"enforce.auth.enabled", "clients would be served without authentication"},
+    {"quorum.auth.enableSasl", "members would not authenticate each other with SASL"},
+    {"quorum.auth.learnerRequireSasl", "members would not authenticate each other with SASL"},
+    {"quorum.auth.serverRequireSasl", "members would not authenticate each other with SASL"},
+};
+
+bool matches_setting(std::string_view pattern, std::string_view name) {
+  return name == pattern || ((pattern.ends_with('.') || pattern.ends_with('_')) && name.starts_with(pattern));
+}
+
+}  // namespace
+
+std::optional<std::string_view> why_ignored(std::string_view name) {
+  for (const IgnoredSetting& ignored : kIgnored) {
+    if (matches_setting(ignored.name, name)) return ignored.reason;
+  }
+  for (const std::string_view pattern : kWithoutEffect) {
+    if (matches_setting(pattern, name)) return "";
+  }
+  return std::nullopt;
+}
+
+std::optional<std::string_view> why_refused(std::string_view name) {
+  const auto* const refused = std::ranges::find(kRefused, name, &IgnoredSetting::name);
+  return refused == std::end(kRefused) ? std::nullopt : std::optional(refused->reason);
+}
+
+std::vector<std::string_view> ignored_zoo_settings() {
+  std::vector<std::string_view> names;
+  for (const IgnoredSetting& ignored : kIgnored) names.push_back(ignored.name);
+  names.insert(names.end(), std::begin(kWithoutEffect), std::end(kWithoutEffect));
+  return names;
+}
+
+}  // namespace witan::config

@@ -1,0 +1,62 @@
+// FollowerHooks: runs the commands --check and --reload of `witan config follow`.
+#pragma once
+
+#include <cstdint>
+#include <mutex>
+#include <shared_mutex>
+#include <stop_token>
+#include <string>
+#include <string_view>
+
+#include "foundation/base/result.h"
+#include "foundation/base/time.h"
+#include "program/cli/job.h"
+#include "program/cli/subcommand.h"
+#include "recipes/configuration/library/replace_file.h"
+
+namespace witan::cli {
+
+// The functions block, and may be called from any thread. The error of a command has one of these codes:
+//   Invalid      the command has run to its end, and has failed
+//   Unavailable  the command was stopped or killed, a program of it cannot be executed, or it asks for a retry
+//   Io           the shell has not started, or the candidate cannot be written
+class FollowerHooks {
+ public:
+  // A stopped command has ended after this time, which covers its notice and SIGKILL.
+  static constexpr Duration kEndTime = seconds(5);
+
+  // `file` must outlive the hooks.
+  FollowerHooks(const Arguments& arguments, library::ReplacedFile& file);
+
+  // Accepts all bytes if there is no --check.
+  Result<> check(std::string_view bytes);
+  // Ends a running check, and returns when its candidate is deleted. Later checks fail.
+  void stop_checks();
+
+  bool has_reload() const { return !reload_.empty(); }
+  Result<> reload(int64_t version) const;
+
+  Duration limit() const { return limit_; }  // of each command
+
+ private:
+  // Writes the candidate, and runs --check.
+  Result<> run_check(std::string_view bytes) const;
+  // Prints the error of a check, but not again at each retry.
+  void print_outcome(const Result<>& checked);
+  // Runs `line` in the shell. Adds the variables and limits of both commands to `job`.
+  Result<> run(const std::string& line, Job job) const;
+
+  const std::string name_;
+  const std::string path_;
+  const std::string check_;
+  const std::string reload_;
+  const Duration limit_;
+  library::ReplacedFile& file_;
+
+  std::stop_source stop_;             // of checks
+  std::shared_timed_mutex checking_;  // is shared by the running checks
+  std::mutex printing_;               // guards last_outcome_
+  Result<> last_outcome_;
+};
+
+}  // namespace witan::cli

@@ -1,0 +1,323 @@
+#include "recipes/configuration/follower.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "foundation/base/check.h"
+#include "foundation/wire/json.h"
+
+namespace witan::configuration {
+namespace {
+
+constexpr Duration kFetchTimeout = seconds(5);
+// The pause after a failure that only an operator or the machine can repair: a damaged key, no thread, a full disk.
+constexpr Duration kRepairPause = seconds(5);
+// The pauses between the examinations of an undecided version double from this one up to kRepairPause.
+constexpr Duration kFirstRetryPause = milliseconds(500);
+
+int64_t number_of(const std::optional<Version>& version) { return version ? version->id.number : 0; }
+
+}  // namespace
+
+// Code::Unknown is a verdict, because it is the code of an Error that names none.
+bool is_temporary(const Error& error) {
+  const Code code = error.code;
+  return code == Code::Unavailable || code == Code::Timeout || code == Code::Exhausted || code == Code::Io;
+}
+
+Follower::Follower(client::Session& session, Keys keys, FollowerOptions options, Handlers handlers)
+    : api_(session.api()), keys_(std::move(keys)), name_(std::move(options.name)),
+      parse_timeout_(options.parse_timeout), handlers_(std::move(handlers)), stable_(std::move(options.initial)),
+      unparsed_(std::move(options.unparsed)),
+      floor_(std::max({options.earlier_version, number_of(stable_), number_of(unparsed_)})),
+      stored_(stable_ ? stable_->id : VersionId()), cache_warning_(std::move(options.cache_warning)),
+      examination_timer_(api_.loop()), retry_timer_(api_.loop()), store_timer_(api_.loop()),
+      reporter_(session, keys_, options.token, [this] { step(); }),
+      cache_(api_, keys_.history(), keys_.offer() + '\0',
+             [this](const client::CacheUpdate& update) { on_update(update); }) {
+  cache_.on_refusal([this](const Error& error) {
+    read_error_ = error;
+    step();
+  });
+  step();
+}
+
+void Follower::report_failure(int64_t number, std::string reason) {
+  if (!used_ || used_->number != number) return;
+  failure_ = {*used_, std::move(reason)};
+  step();
+}
+
+void Follower::clear_failure() {
+  failure_.reset();
+  step();
+}
+
+void Follower::on_update(const client::CacheUpdate& update) {
+  // The error of a version's read stays during the pause before the next read.
+  if (!examining_ || parsing_) read_error_.reset();
+  for (const auto& [item, deleted] : update.changes) {
+    if (item.key() == keys_.history()) {
+      Result<History> history = deleted ? History() : decode_history(item.value());
+      history_warning_ = history ? "" : fmt::format("the key {} is unreadable", keys_.history());
+      if (history) history_ = *std::move(history);
+      // An operator may have deleted the whole configuration, and a push asks only followers that have a report.
+      if (deleted) reporter_.audit();
+    } else if (item.key() == keys_.offer()) {
+      const Result<Offer> offer = decode_offer(item.value());  // a deletion has no value
+      offer_ = offer ? std::optional(*offer) : std::nullopt;
+      if (offer) last_offer_ = offer->id;
+    }
+  }
+  step();
+}
+
+// ---- Selection ----------------------------------------------------------------------------------
+
+void Follower::step() {
+  const std::vector<VersionId> wanted = select();
+  forget();
+  if (!examining_) examine_next(wanted);
+  if (is_canary()) {
+    use(accepted_.at(offer_->id), true);
+  } else if (stable_) {
+    use(*stable_, false);
+  }
+  store();
+  reporter_.set(report());
+  handlers_.on_readiness(readiness(wanted));
+}
+
+// The cache file comes last, because a restore may have removed its version from the history.
+std::vector<VersionId> Follower::candidates() const {
+  std::vector<VersionId> ids;
+  ids.reserve(history_.versions.size() + 1);
+  for (const Activation& each : history_.versions) ids.push_back(each.id);
+  if (unparsed_ && !history_.contains(unparsed_->id)) ids.push_back(unparsed_->id);
+  return ids;
+}
+
+std::vector<VersionId> Follower::select() {
+  std::vector<VersionId> wanted;
+  for (const VersionId& id : candidates()) {
+    // 1. The program has version 2. 2. It restarts, and the parser of version 2 runs out of time or memory. 3. The
+    // parser would accept version 1. Test: ConfigurationTest.TemporaryErrorAtARestartCausesNoOlderVersion
+    if (!wanted.empty() && id.number < floor_) continue;
+    if (const auto found = accepted_.find(id); found != accepted_.end()) stable_ = found->second;
+    if (stable_ && stable_->id == id) {
+      floor_ = id.number;
+      unparsed_.reset();
+      break;
+    }
+    const auto rejection = rejected_.find(id);
+    if (rejection == rejected_.end() || rejection->second.kind != Rejection::Kind::Final) wanted.push_back(id);
+  }
+  return wanted;
+}
+
+void Follower::forget() {
+  const auto offered = [this](const VersionId& id) { return offer_ && offer_->id == id; };
+  std::erase_if(accepted_, [&](const auto& each) { return !offered(each.first); });
+  std::erase_if(rejected_, [&](const auto& each) {
+    const auto& [id, rejection] = each;
+    const bool is_candidate = history_.contains(id) || (unparsed_ && unparsed_->id == id);
+    // The report keeps the reason after the end of an offer. A missing key is only the effect of that end.
+    const bool explains_last_offer = id == last_offer_ && rejection.kind != Rejection::Kind::Unreadable;
+    return !is_candidate && !offered(id) && !explains_last_offer;
+  });
+}
+
+// A canary needs a version to return to. A follower that has lost its lease returns at once, because it may be cut off
+// from the news that the push has failed.
+bool Follower::is_canary() const {
+  if (!offer_ || !stable_ || !accepted_.contains(offer_->id) || (failure_ && failure_->id == offer_->id)) return false;
+  const client::Revision created = reporter_.created();
+  return created != 0 && created <= offer_->chosen_at && reporter_.id() <= offer_->last_canary;
+}
+
+// ---- Examination of one version -----------------------------------------------------------------
+
+void Follower::examine_next(std::vector<VersionId> wanted) {
+  // The offer comes last, so that a follower which accepts the offer has its own version already.
+  if (offer_ && !accepted_.contains(offer_->id)) wanted.push_back(offer_->id);
+  // New versions come before retries, and retries take turns, so that slow failures starve no other version.
+  std::optional<VersionId> next;
+  Instant next_at = Instant::never();
+  for (const VersionId& id : wanted) {
+    const auto rejection = rejected_.find(id);
+    if (rejection == rejected_.end()) return fetch(id);
+    if (rejection->second.retry_at < next_at) {
+      next = id;
+      next_at = rejection->second.retry_at;
+    }
+  }
+  if (!next) return;
+  const Instant now = api_.loop().now();
+  if (next_at <= now) return fetch(*next);
+  retry_timer_.start(next_at - now, [this] { step(); });
+}
+
+void Follower::fetch(const VersionId& id) {
+  CHECK(!examining_);
+  examining_ = id;
+  if (unparsed_ && unparsed_->id == id) {
+    // In a later turn, because parse() can call step().
+    examination_timer_.start({}, [this, id, bytes = unparsed_->bytes] { parse(id, bytes); });
+    return;
+  }
+  auto done = [this, id](Result<client::RangeResponse> response) {
+    if (!response) {
+      read_error_ = response.error();
+      examination_timer_.start(api_.pause(backoff_), [this] { end_examination(); });
+      return step();
+    }
+    read_error_.reset();
+    backoff_.reset();
+    const Result<std::string> bytes = version_in(*std::move(response), keys_, id);
+    if (bytes) return parse(id, Blob(*bytes));
+    reject(id, Rejection::Kind::Unreadable, bytes.error().message);
+    end_examination();
+  };
+  api_.range({.key = keys_.version(id.number)}, kFetchTimeout, guard_.wrap(std::move(done)));
+}
+
+void Follower::parse(const VersionId& id, const Blob& bytes) {
+  if (parsers_ == kMostParsers) {
+    reject(id, Rejection::Kind::Temporary, fmt::format("{} calls of the parser hang: restart the program", parsers_));
+    return end_examination();
+  }
+  const Result<> started = handlers_.parse(
+      bytes, guard_.wrap([this, id, bytes](Result<Parsed> parsed) { on_parsed(id, bytes, std::move(parsed)); }));
+  if (!started) {
+    reject(id, Rejection::Kind::Temporary, started.error().message);
+    return end_examination();
+  }
+  ++parsers_;
+  parsing_ = true;
+  examination_timer_.start(parse_timeout_, [this, id] {
+    reject(id, Rejection::Kind::Hanging,
+           fmt::format("the parser has not returned within {}", wire::duration_text(parse_timeout_)));
+    end_examination();
+  });
+}
+
+// A result after the timeout counts, too, because the process may only have been paused.
+void Follower::on_parsed(const VersionId& id, const Blob& bytes, Result<Parsed> parsed) {
+  --parsers_;
+  if (parsed) {
+    rejected_.erase(id);
+    accepted_[id] = {id, bytes, *std::move(parsed)};
+  } else {
+    accepted_.erase(id);
+    const Error& error = parsed.error();
+    reject(id, is_temporary(error) ? Rejection::Kind::Temporary : Rejection::Kind::Final, error.message);
+  }
+  if (examining_ == id && parsing_) return end_examination();
+  step();
+}
+
+void Follower::reject(const VersionId& id, Rejection::Kind kind, std::string reason) {
+  Rejection& rejection = rejected_[id];
+  rejection.kind = kind;
+  rejection.reason = std::move(reason);
+  rejection.pause = std::clamp(2 * rejection.pause, kFirstRetryPause, kRepairPause);
+  const bool retried = kind == Rejection::Kind::Temporary || kind == Rejection::Kind::Unreadable;
+  rejection.retry_at = retried ? api_.loop().now() + rejection.pause : Instant::never();
+}
+
+void Follower::end_examination() {
+  examination_timer_.cancel();
+  examining_.reset();
+  parsing_ = false;
+  step();
+}
+
+// ---- Effects ------------------------------------------------------------------------------------
+
+void Follower::use(const Version& version, bool canary) {
+  if (used_ != version.id || canary_ != canary) {
+    used_ = version.id;
+    canary_ = canary;
+    handlers_.use(version, canary);
+  }
+  if (!handlers_.announce || announcing_ || announced_ == version.id) return;
+  announcing_ = true;
+  announced_ = version.id;
+  handlers_.announce(version, guard_.wrap([this] {
+    announcing_ = false;
+    step();
+  }));
+}
+
+void Follower::store() {
+  if (!handlers_.store || storing_ || !stable_ || stable_->id == stored_) return;
+  storing_ = true;
+  stored_ = stable_->id;
+  store_timer_.cancel();
+  handlers_.store(*stable_, guard_.wrap([this](const Result<>& written) {
+    storing_ = false;
+    cache_warning_ = written ? "" : written.error().message;
+    if (!written) {
+      api_.troubles().on_refusal(written.error());
+      store_timer_.start(kRepairPause, [this] {
+        stored_ = {};
+        store();
+      });
+    }
+    step();
+  }));
+}
+
+Report Follower::report() const {
+  Report report{.name = name_,
+                .uses = used_,
+                .busy = announcing_ || (storing_ && cache_warning_.empty()),
+                .accepts = {},
+                .confirms = canary_ && offer_->confirm,
+                .problem = problem(),
+                .warning = history_warning_.empty() ? cache_warning_ : history_warning_,
+                .left = false};
+  const bool objects = offer_ && report.problem && report.problem->id == offer_->id;
+  if (offer_ && !objects && accepted_.contains(offer_->id)) report.accepts = offer_->id;
+  return report;
+}
+
+std::optional<Problem> Follower::problem() const {
+  const auto with = [this](const VersionId& id) -> std::optional<Problem> {
+    if (const auto found = rejected_.find(id); found != rejected_.end()) return Problem{id, found->second.reason};
+    return failure_ && failure_->id == id ? failure_ : std::nullopt;
+  };
+  std::optional<Problem> found;
+  if (offer_) found = with(offer_->id);
+  if (!found && !history_.versions.empty()) found = with(history_.versions.front().id);
+  if (!found && used_) found = with(*used_);
+  if (!found && last_offer_.number > used_.value_or(VersionId()).number) found = with(last_offer_);
+  return found;
+}
+
+Result<> Follower::readiness(const std::vector<VersionId>& wanted) const {
+  if (read_error_ && (read_error_->code == Code::Refused || read_error_->code == Code::Invalid)) return *read_error_;
+  const bool examined = std::ranges::all_of(wanted, [this](const VersionId& id) { return rejected_.contains(id); });
+  if (read_error_ && (cache_.revision() == 0 || !examined)) return fail(Code::Timeout, read_error_->message);
+  if (cache_.revision() == 0) return fail(Code::Timeout, "no server has answered");
+  if (!examined) return fail(Code::Timeout, "the active version is not parsed yet");
+  std::string reason = missing();
+  if (!reason.empty()) return fail(Code::Timeout, std::move(reason));
+  return {};
+}
+
+std::string Follower::missing() const {
+  if (stable_) {
+    if (storing_) return "the cache file is not written yet";
+    return reporter_.created() == 0 ? "the report of this program is not written yet" : "";
+  }
+  if (history_.versions.empty()) return history_warning_.empty() ? "no version was pushed yet" : history_warning_;
+  const VersionId& active = history_.versions.front().id;
+  const Rejection& rejection = rejected_.at(active);
+  const std::string_view verb = rejection.kind == Rejection::Kind::Final ? "rejects" : "has no verdict on";
+  return fmt::format("this program {} version {}: {}", verb, active.number, rejection.reason);
+}
+
+}  // namespace witan::configuration

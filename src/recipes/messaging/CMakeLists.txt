@@ -1,0 +1,11 @@
+witan_module(
+  NAME recipes/messaging
+  SOURCES broadcaster.cc caller.cc directory.cc follower.cc format.cc gather.cc link.cc membership.cc roster.cc
+          server.cc
+  HEADERS broadcaster.h caller.h directory.h event.h follower.h format.h gather.h link.h membership.h roster.h server.h
+  TESTS calls_test.cc group_test.cc ../../client/connection/testing/fake_etcd.cc
+  DEPS foundation/base foundation/env foundation/wire client/connection
+  TEST_DEPS foundation/env/testing)
+
+# For other languages; not compiled. The library links no protobuf: format.cc describes the same messages.
+target_sources(witan_recipes_messaging PRIVATE messaging.proto)

@@ -1,0 +1,134 @@
+// Caller: calls the members of a group, from the last known view (rules G2 to G4).
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "foundation/base/function.h"
+#include "foundation/base/guard.h"
+#include "foundation/base/result.h"
+#include "foundation/base/rng.h"
+#include "foundation/base/time.h"
+#include "foundation/env/loop.h"
+#include "foundation/env/network.h"
+#include "recipes/messaging/directory.h"
+#include "recipes/messaging/event.h"
+#include "recipes/messaging/format.h"
+#include "recipes/messaging/link.h"
+
+namespace witan::messaging {
+
+struct CallSpec {
+  enum class Target : uint8_t { Member, Any, Key };
+
+  Target target = Target::Member;
+  std::string name = {};  // the id or the key
+  std::string method;
+  std::string body = {};
+  bool idempotent = false;
+  Instant deadline;
+};
+
+struct Answer {
+  std::string member;  // the id of the last member that was tried; empty if there was none
+  Outcome outcome;
+};
+
+// A call that certainly did not run is sent to the next member, if its target allows one. A call with an unknown
+// outcome is sent again only if it is idempotent. All calls and callbacks run on the loop. A callback runs once, never
+// inside the call that started the operation, and must not destroy the caller.
+class Caller {
+ public:
+  static constexpr size_t kMaxUnanswered = size_t{256} << 20;  // bytes; further calls fail with Exhausted
+  static constexpr Duration kAvoidance = seconds(1);           // of a member that is overloaded, late or unreachable
+  // A call waits this long for a missing member, because the member may know of its join before this caller does.
+  static constexpr Duration kViewLag = milliseconds(500);
+
+  struct Identity {
+    std::string group;
+    std::string id;  // may be empty
+  };
+  // `loop` and `network` must outlive the caller. The destructor drops the callbacks.
+  Caller(env::Loop& loop, env::Network& network, Identity identity, Rng rng);
+  ~Caller();
+  Caller(const Caller&) = delete;
+  Caller& operator=(const Caller&) = delete;
+
+  // Takes the events of a Follower.
+  void apply(const std::vector<Event>& events);
+  // Takes a refusal of a Follower. Until the first view, all operations fail with this error.
+  void refuse(Error error);
+  const Directory& directory() const { return directory_; }
+
+  // Requires a valid method and at most kMaxBody bytes.
+  CallId call(CallSpec spec, Function<void(Answer)> done);
+
+  struct ViewWait {
+    size_t members = 0;
+    Instant deadline;
+    bool brief = false;  // waits for more members only for kViewLag
+  };
+  // Calls `done` when the view has enough members or the wait has ended. There is an error only if no view is known.
+  CallId await_view(ViewWait wait, Function<void(Result<>)> done);
+
+  // Ends an operation as its deadline would, inside this call. Ignores operations that have ended.
+  void cancel(CallId id);
+  void cancel_all();
+  // Whether there is no operation.
+  bool idle() const { return calls_.empty() && waits_.empty(); }
+  env::Loop& loop() const { return loop_; }
+
+  static Error too_many_calls();
+
+ private:
+  struct Call {
+    CallSpec spec;
+    Function<void(Answer)> done;
+    env::TimerId timer = 0;
+    size_t bytes = 0;                     // its share of unanswered_; 0 if the call was refused
+    std::string member = {};              // of the present or last attempt
+    Revision incarnation = 0;             // of `member`
+    uint64_t link = 0;                    // of the present attempt; 0: none
+    std::vector<std::string> tried = {};  // the members of the failed attempts
+    bool in_doubt = false;                // a failed attempt may have run
+  };
+  struct Wait {
+    Function<bool()> satisfied;
+    bool brief = false;
+    env::TimerId timer = 0;
+    Function<void(Result<>)> done;
+  };
+
+  void add_wait(CallId id, Instant deadline, Wait wait);
+  void end_wait(CallId id);
+  std::vector<CallId> wait_ids() const;
+  Directory::Entry* choose(const Call& call);
+  void on_view(CallId id, const Result<>& view);
+  void attempt(CallId id, Call& call, Directory::Entry& entry);
+  Link& link_to(Directory::Entry& entry);
+  void end_attempt(Call& call, const Outcome& outcome);
+  void on_outcome(CallId id, Outcome outcome);
+  void expire(CallId id);
+  void finish(CallId id, Outcome outcome);
+
+  env::Loop& loop_;
+  env::Network& network_;
+  const Identity identity_;
+  Directory directory_;
+  bool has_view_ = false;
+  std::optional<Error> refusal_;
+  std::map<uint64_t, std::unique_ptr<Link>> links_;
+  uint64_t last_link_ = 0;
+  std::map<CallId, Call> calls_;
+  std::map<CallId, Wait> waits_;  // of await_view(), and of the calls that have no member yet
+  CallId last_id_ = 0;
+  size_t unanswered_ = 0;  // bytes of calls_
+  Guard guard_;
+};
+
+}  // namespace witan::messaging

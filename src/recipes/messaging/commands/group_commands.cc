@@ -1,0 +1,322 @@
+// `witan group`: joins a group with a command that answers its calls, calls members, lists them, and broadcasts.
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <atomic>
+#include <cerrno>
+#include <memory>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "program/cli/actions.h"
+#include "program/cli/client_command.h"
+#include "program/cli/job.h"
+#include "program/cli/key_text.h"
+#include "program/cli/signal_queue.h"
+#include "program/cli/subcommand.h"
+#include "program/cli/terminal.h"
+#include "witan/messenger.h"
+
+namespace witan::cli {
+namespace {
+
+// The same codes mean other things here than for fail_with(), whose advice is about the servers.
+int fail_group_call(std::string_view task, const Error& error) {
+  print_error(fmt::format("witan: cannot {}: {}", task, error.message));
+  return kError;
+}
+
+// The argument BODY; standard input for "-" or without one. Errors: Invalid above `most` bytes.
+Result<std::string> message_body(const Arguments& arguments, size_t most) {
+  if (arguments.text("BODY", "-") != "-") return arguments.text("BODY");
+  std::string body;
+  std::array<char, 64 << 10> buffer{};
+  while (body.size() <= most) {
+    const ssize_t size = ::read(STDIN_FILENO, buffer.data(), buffer.size());
+    if (size == 0) return body;
+    if (size < 0 && errno != EINTR) return fail(Code::Io, "standard input cannot be read");
+    if (size > 0) body.append(buffer.data(), static_cast<size_t>(size));
+  }
+  return fail(Code::Invalid, fmt::format("standard input has more than the limit of {} bytes", most));
+}
+
+MessengerTls group_tls_of(const Arguments& arguments) {
+  return {.cacert = arguments.text("--call-cacert"),
+          .cert = arguments.text("--call-cert"),
+          .key = arguments.text("--call-key"),
+          .crl = arguments.text("--call-crl")};
+}
+
+std::string json_of_peer(const Peer& peer) {
+  return fmt::format(R"({{{},"incarnation":{},{},{}}})", json_field("id", peer.id), peer.incarnation,
+                     json_field("address", peer.address), json_field("data", peer.data));
+}
+
+// ---- join ---------------------------------------------------------------------------------------
+
+std::string_view name_of_event(GroupEvent::Kind kind) {
+  switch (kind) {
+    case GroupEvent::Kind::View: return "view";
+    case GroupEvent::Kind::Joined: return "joined";
+    case GroupEvent::Kind::Left: return "left";
+    case GroupEvent::Kind::Broadcast: return "broadcast";
+    case GroupEvent::Kind::Gap: return "gap";
+  }
+  return "?";
+}
+
+std::string line_of_event(const GroupEvent& event, bool json) {
+  const std::string_view kind = name_of_event(event.kind);
+  const bool broadcast = event.kind == GroupEvent::Kind::Broadcast;
+  std::string rest;
+  if (!json) {
+    for (const Peer& peer : event.members) rest += " " + one_line_of(peer.id);
+    if (broadcast) rest = fmt::format(" {} {}", one_line_of(event.topic), one_line_of(event.body));
+    return fmt::format("{}{}\n", kind, rest);
+  }
+  for (const Peer& peer : event.members) rest += (rest.empty() ? "" : ",") + json_of_peer(peer);
+  rest = broadcast ? fmt::format("{},{},{}", json_field("from", event.from), json_field("topic", event.topic),
+                                 json_field("body", event.body))
+                   : fmt::format(R"("members":[{}])", rest);
+  return fmt::format("{{\"event\":\"{}\",\"revision\":{},{}}}\n", kind, event.revision, rest);
+}
+
+// The runs of COMMAND.
+struct GroupJobs {
+  Result<std::string> run(const Request& request) const {
+    // An environment variable ends at a zero byte, so the command would see another name.
+    if ((request.method + request.from).contains('\0')) return fail(Code::Invalid, "a name contains a zero byte");
+    Job job;
+    job.words = program;
+    job.variables = {"WITAN_METHOD=" + request.method, "WITAN_FROM=" + request.from, "WITAN_MEMBER=" + id};
+    job.input = request.body;
+    job.max_output = kMaxCallBody;
+    job.stop = request.stop_token;
+    Result<JobResult> result = run_job(job);
+    // The command has run if its output was too long.
+    if (!result && result.error().code == Code::Exhausted) return fail(Code::Unknown, result.error().message);
+    if (!result) return std::move(result).error();
+    if (result->exit_code != 0) return fail(Code::Unknown, result->failure());
+    return std::move(result->output);
+  }
+
+  std::vector<std::string> program;
+  std::string id;
+};
+
+// Waits until `finished` is set. Returns the signal that ended the wait before that; 0 if none.
+int wait_for_group(SignalQueue& signals, const std::atomic<bool>& finished, const std::string& progress) {
+  constexpr Duration kPoll = milliseconds(20);
+  constexpr int kQuietPolls = 50;
+  for (int polls = 1; !finished; ++polls) {
+    const int signal = signals.wait(kPoll);
+    if (signal == SIGTSTP) SignalQueue::stop_job();
+    if (asks_to_end(signal)) return signal;
+    if (polls == kQuietPolls) print_error(progress);
+  }
+  return 0;
+}
+
+// The result of an asynchronous call. Shared with its callback, which may outlive the command.
+template <class T>
+struct GroupStep {
+  static Callback<T> callback(const std::shared_ptr<GroupStep>& step) {
+    return [step](Result<T> value) {
+      step->result = std::move(value);
+      step->finished = true;
+    };
+  }
+  Result<T> result;
+  std::atomic<bool> finished = false;
+};
+
+int join_group(const Client& client, const ClientCommand& command, const Arguments& arguments) {
+  SignalQueue signals;
+  const std::string name = arguments.text("NAME");
+  MessengerOptions options{.id = arguments.text("--id"), .advertise = arguments.text("--advertise")};
+  options.listen = arguments.text("--listen", options.listen);
+  options.tls = group_tls_of(arguments);
+  options.data = arguments.text("--data");
+  options.concurrency = static_cast<size_t>(arguments.number("--concurrency", 8));
+  if (const Result<> found = find_program(arguments.program[0]); !found) return fail_program(found.error());
+  if (const Result<> found = find_server(client); !found) return fail_reading(command, "join " + name, found.error());
+  const Messenger node(Session(client, arguments.duration("--ttl", seconds(10))), name, options);
+  node.handle("*", [jobs = GroupJobs{arguments.program, options.id}](const Request& call) { return jobs.run(call); });
+  const Watch events = node.subscribe([json = command.json](const Result<GroupEvent>& event) {
+    if (event) print_now(line_of_event(*event, json));
+  });
+
+  const auto start = std::make_shared<GroupStep<Peer>>();
+  node.start(arguments.duration("--wait", Wait::kForever), GroupStep<Peer>::callback(start));
+  const std::string waiting =
+      fmt::format("witan: waiting for a lease, and until the id {} is free in {}", options.id, name);
+  if (const int signal = wait_for_group(signals, start->finished, waiting)) return kSignal + signal;
+  if (!start->result) {
+    fail_group_call("join " + name, start->result.error());
+    return start->result.error().code == Code::Timeout ? kNotObtained : kError;
+  }
+  print_error(fmt::format("witan: {} is a member of {} at {}", options.id, name, start->result->address));
+  for (int signal = 0; !asks_to_end(signal); signal = signals.wait(seconds(60))) {
+    if (signal == SIGTSTP) SignalQueue::stop_job();
+  }
+
+  const auto leave = std::make_shared<GroupStep<void>>();
+  node.leave(Wait::kForever, GroupStep<void>::callback(leave));
+  const int signal = wait_for_group(signals, leave->finished, "witan: finishing the calls; a second signal ends them");
+  return signal == 0 ? kDone : kSignal + signal;
+}
+
+// ---- call, members and broadcast ----------------------------------------------------------------
+
+// A program that is no member.
+Messenger group_visitor(const Client& client, const Arguments& arguments) {
+  return {Session(client), arguments.text("NAME"), {.tls = group_tls_of(arguments)}};
+}
+
+std::string json_of_reply(const Reply& reply) {
+  return fmt::format("{{{},{}}}\n", json_field("member", reply.member), json_field("body", reply.body));
+}
+
+int print_gathered(Gathered gathered, bool json) {
+  std::ranges::sort(gathered.replies, {}, &Reply::member);
+  std::string text;
+  for (Reply& reply : gathered.replies) {
+    if (!json && reply.body.ends_with('\n')) reply.body.pop_back();
+    text += json ? json_of_reply(reply) : fmt::format("{}: {}\n", one_line_of(reply.member), one_line_of(reply.body));
+  }
+  for (const auto& [id, error] : gathered.missing) {
+    if (json) text += fmt::format("{{{},{}}}\n", json_field("member", id), json_field("error", error.message));
+    print_error("witan: " + error.message);
+  }
+  return print_now(text) == kDone && gathered.missing.empty() ? kDone : kError;
+}
+
+int call_group(const Client& client, const ClientCommand& command, const Arguments& arguments) {
+  const std::string method = arguments.text("METHOD");
+  const std::string task = "call " + one_line_of(method);
+  const bool all = arguments.has("--all");
+  if (int{all} + int{arguments.has("--to")} + int{arguments.has("--by-key")} > 1 ||
+      (all && arguments.has("--idempotent"))) {
+    print_error("witan: use only one of --to, --by-key and --all; --idempotent has no effect with --all");
+    return kUsage;
+  }
+  Result<std::string> body = message_body(arguments, kMaxCallBody);
+  if (!body) return fail_group_call(task, body.error());
+  const Messenger node = group_visitor(client, arguments);
+  const Duration timeout = command.connection.options.timeout;
+  if (const auto view = node.members(timeout); !view) return fail_reading(command, task, view.error());
+  if (all) {
+    Result<Gathered> gathered = node.gather(method, *std::move(body), timeout);
+    return gathered ? print_gathered(*std::move(gathered), command.json) : fail_group_call(task, gathered.error());
+  }
+  To to = arguments.has("--by-key") ? To::key(arguments.text("--by-key")) : To::any();
+  if (arguments.has("--to")) to = arguments.text("--to");
+  const Result<Reply> reply =
+      node.call(arguments.has("--idempotent") ? to.idempotent() : to, method, *std::move(body), timeout);
+  if (!reply) return fail_group_call(task, reply.error());
+  return print_now(command.json ? json_of_reply(*reply) : reply->body);
+}
+
+int list_group(const Client& client, const ClientCommand& command, const Arguments& arguments) {
+  const auto members = group_visitor(client, arguments).members(command.connection.options.timeout);
+  if (!members) return fail_reading(command, "list the members", members.error());
+  std::string text;
+  for (const Peer& peer : *members) {
+    text += command.json ? json_of_peer(peer)
+                         : fmt::format("{} {}{}{}", one_line_of(peer.id), one_line_of(peer.address),
+                                       peer.data.empty() ? "" : " ", one_line_of(peer.data));
+    text += '\n';
+  }
+  return print_now(text);
+}
+
+int broadcast_to_group(const Client& client, const ClientCommand& command, const Arguments& arguments) {
+  Result<std::string> body = message_body(arguments, kMaxBroadcastBody);
+  if (!body) return fail_group_call("broadcast", body.error());
+  const Result<Revision> sent = group_visitor(client, arguments).broadcast(arguments.text("TOPIC"), *std::move(body));
+  if (!sent && sent.error().code == Code::Unknown) return fail_group_call("broadcast", sent.error());
+  if (!sent) return fail_with(command, "broadcast", sent.error());
+  return command.json ? print_now(fmt::format("{{\"revision\":{}}}\n", *sent)) : kDone;
+}
+
+using GroupKind = Parameter::Kind;
+constexpr Parameter kGroupName{"NAME", GroupKind::Name, "the group", {}, true};
+constexpr Parameter kGroupBody{"BODY", GroupKind::Text, "the message (default: -, which reads standard input)"};
+constexpr Parameter kCallCacert{"--call-cacert", GroupKind::Name, "the authorities of the group, for calls with TLS",
+                                "FILE"};
+constexpr Parameter kCallCert{"--call-cert", GroupKind::Name, "the certificate of this program for calls", "FILE"};
+constexpr Parameter kCallKey{"--call-key", GroupKind::Name, "the private key of --call-cert", "FILE"};
+constexpr Parameter kCallCrl{"--call-crl", GroupKind::Name, "revocation lists for the certificates of the group",
+                             "FILE"};
+
+Subcommand join_subcommand() {
+  return {"join",
+          "Joins a group, and answers each call with a command.",
+          "  witan group join /groups/search --id s1 -- tr a-z A-Z\n\n"
+          "The command reads the body on standard input and writes the reply to standard output.\n"
+          "WITAN_METHOD, WITAN_FROM and WITAN_MEMBER are set. Another exit code than 0 fails the call.\n"
+          "Joins, leaves and broadcasts are printed. A signal ends the membership after the running calls.\n",
+          {kGroupName,
+           {"--id", GroupKind::Name, "the id of this member", "ID", true},
+           {"--listen", GroupKind::Name, "address for calls, which are open to all without TLS (default: 127.0.0.1:0)",
+            "HOST:PORT"},
+           {"--advertise", GroupKind::Name, "address by which others reach this member", "HOST[:PORT]"},
+           {"--data", GroupKind::Text, "anything that others need to know", "TEXT"},
+           {"--concurrency", GroupKind::Number, "commands that run at once (default: 8)", "N", false, 1, 1000},
+           {"--ttl", GroupKind::Duration, "a silent member is removed after this time (default: 10s)", "DURATION",
+            false, 1000},
+           {"--wait", GroupKind::Duration, "give up if the id is not free within this time", "DURATION", false, 1},
+           kCallCacert,
+           kCallCert,
+           kCallKey,
+           kCallCrl},
+          Subcommand::Program::Required,
+          join_group};
+}
+
+Subcommand call_subcommand() {
+  return {"call",
+          "Calls one member or all members, and prints the replies.",
+          "  witan group call /groups/search query cats --all\n\n"
+          "Without --to, --by-key and --all, any member gets the call. --timeout is the deadline of the call.\n",
+          {kGroupName,
+           {"METHOD", GroupKind::Name, "the method", {}, true},
+           kGroupBody,
+           {"--to", GroupKind::Name, "call the member with this id", "ID"},
+           {"--by-key", GroupKind::Text, "call the member for this key", "KEY"},
+           {"--all", GroupKind::Switch, "call all members; the exit code is 1 if a reply is missing"},
+           {"--idempotent", GroupKind::Switch, "send the call again if its connection breaks"},
+           kCallCacert,
+           kCallCert,
+           kCallKey,
+           kCallCrl},
+          Subcommand::Program::None,
+          call_group};
+}
+
+}  // namespace
+
+CommandFamily group_commands() {
+  return {"group",
+          "Exchanges calls and broadcasts within a group of programs.",
+          {join_subcommand(),
+           call_subcommand(),
+           {"members",
+            "Prints the id, the address and the data of each member.",
+            "  witan group members /groups/search\n",
+            {kGroupName},
+            Subcommand::Program::None,
+            list_group},
+           {"broadcast",
+            "Sends a message to all members, which receive all broadcasts in one order.",
+            "  witan group broadcast /groups/search flush index-7\n",
+            {kGroupName, {"TOPIC", GroupKind::Name, "the topic", {}, true}, kGroupBody},
+            Subcommand::Program::None,
+            broadcast_to_group}}};
+}
+
+}  // namespace witan::cli

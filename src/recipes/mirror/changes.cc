@@ -1,0 +1,115 @@
+#include "recipes/mirror/changes.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+#include "foundation/base/check.h"
+
+namespace witan::mirror {
+namespace {
+
+// The size of the struct is above that of the framing in a request.
+size_t size_of(const Change& change) {
+  return sizeof change + change.key.size() + (change.value ? change.value->size() : 0);
+}
+
+}  // namespace
+
+Result<> Prefixes::check() const {
+  if (!source.starts_with(kOwnKeys) && !destination.starts_with(kOwnKeys)) return {};
+  return fail(Code::Invalid, "the keys below /witan/ belong to their own cluster; choose another prefix");
+}
+
+std::optional<std::string> Prefixes::copy_of(std::string_view key) const {
+  std::string copy = destination + std::string(key.substr(source.size()));
+  if (copy.empty() || key.empty() || key.starts_with(kOwnKeys) || copy.starts_with(kOwnKeys)) return std::nullopt;
+  return copy;
+}
+
+std::optional<Limit> exceeded_limit(const Error& error) {
+  if (error.message.contains("too many operations")) return Limit::Operations;
+  // The second text comes from gRPC, for a request far above the server's own limit.
+  if (error.message.contains("request is too large") || error.message.contains("larger than max")) return Limit::Bytes;
+  return std::nullopt;
+}
+
+void Changes::add(Change change) {
+  bytes_ += size_of(change);
+  queue_.push_back(std::move(change));
+}
+
+void Changes::clear() {
+  queue_.clear();
+  bytes_ = 0;
+}
+
+size_t Changes::count_fitting(Size size) const {
+  std::set<std::string_view> keys;
+  size_t bytes = 0;
+  for (const Change& change : queue_) {
+    bytes += size_of(change);
+    const bool fits = keys.size() < size.changes && bytes <= size.bytes && !keys.contains(change.key);
+    if (!fits && !keys.empty()) break;
+    keys.insert(change.key);
+  }
+  return keys.size();
+}
+
+// Each difference of a comparison stands alone.
+bool Changes::ends_revision(size_t count) const {
+  const client::Revision revision = queue_[count - 1].revision;
+  return revision == 0 || count == queue_.size() || queue_[count].revision != revision;
+}
+
+Portion Changes::next_portion() const {
+  if (queue_.empty()) return {};
+  // As many whole revisions as the usual size allows.
+  const size_t usual = count_fitting(usual_);
+  size_t count = usual;
+  while (count > 0 && !ends_revision(count)) --count;
+  // Otherwise the first revision alone, unless it is known to be too large.
+  if (count == 0) {
+    const size_t largest = count_fitting(largest_);
+    count = usual;
+    while (count < largest && !ends_revision(count)) ++count;
+    if (!ends_revision(count)) count = usual;
+  }
+  Portion portion{.changes = count, .divides_revision = !ends_revision(count)};
+  for (size_t i = 0; i < count; ++i) portion.bytes += size_of(queue_[i]);
+  if (count < queue_.size()) portion.next_revision = queue_[count].revision;
+  return portion;
+}
+
+std::vector<client::RequestOp> Changes::operations(const Portion& portion) const {
+  std::vector<client::RequestOp> operations;
+  operations.reserve(portion.changes + 1);  // with the checkpoint
+  for (size_t i = 0; i < portion.changes; ++i) {
+    const Change& change = queue_[i];
+    if (change.value) {
+      operations.push_back({client::PutRequest{.key = change.key, .value = *change.value}});
+    } else {
+      operations.push_back({client::DeleteRangeRequest{.key = change.key}});
+    }
+  }
+  return operations;
+}
+
+void Changes::remove(const Portion& portion) {
+  CHECK(portion.changes <= queue_.size());
+  queue_.erase(queue_.begin(), queue_.begin() + static_cast<std::ptrdiff_t>(portion.changes));
+  bytes_ -= portion.bytes;
+}
+
+void Changes::on_refused(const Portion& portion, Limit limit) {
+  CHECK(portion.changes > 1);
+  if (limit == Limit::Operations) {
+    largest_.changes = portion.changes - 1;
+    usual_.changes = std::min(usual_.changes, portion.changes / 2);
+  } else {
+    largest_.bytes = portion.bytes - 1;
+    usual_.bytes = std::min(usual_.bytes, portion.bytes / 2);
+  }
+}
+
+}  // namespace witan::mirror

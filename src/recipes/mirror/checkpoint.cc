@@ -1,0 +1,50 @@
+#include "recipes/mirror/checkpoint.h"
+
+#include <fmt/format.h>
+
+#include "foundation/wire/json.h"
+#include "foundation/wire/url.h"
+
+namespace witan::mirror {
+namespace {
+
+constexpr uint32_t kCheckpointVersion = 1;
+
+// The mark keeps the empty prefix from making an empty segment.
+std::string mirror_key(std::string_view prefix, std::string_view part) {
+  return fmt::format("/witan/mirrors/{}*/{}", wire::url_encode(prefix), part);
+}
+
+}  // namespace
+
+std::string checkpoint_key(std::string_view prefix) { return mirror_key(prefix, "checkpoint"); }
+std::string election_name(std::string_view prefix) { return mirror_key(prefix, "election"); }
+
+std::string encode(const Checkpoint& checkpoint) {
+  wire::JsonWriter out;
+  out.open('{').field("version", kCheckpointVersion).field("cluster", checkpoint.cluster);
+  out.field("prefix", wire::url_encode(checkpoint.prefix, "/")).field("revision", checkpoint.revision);
+  out.optional("comparing", checkpoint.comparing).optional("partial", checkpoint.partial);
+  return out.close('}').take();
+}
+
+Result<Checkpoint> decode_checkpoint(std::string_view value) {
+  const wire::JsonDocument document(value);
+  const wire::Json in = document.root();
+  const std::optional<std::string> prefix = wire::url_decode(in["prefix"].text());
+  const auto cluster = in["cluster"].number<uint64_t>();
+  const auto revision = in["revision"].number<uint64_t>();
+  const auto comparing = in["comparing"].number<uint64_t>();
+  const bool partial = in["partial"].flag();
+  if (in["version"].number<uint32_t>() != kCheckpointVersion || !document.check() || !prefix ||
+      std::max(revision, comparing) >= INT64_MAX) {
+    return fail(Code::Corrupt, "the checkpoint is unreadable; a newer release may have written it");
+  }
+  return Checkpoint{.cluster = cluster,
+                    .prefix = *prefix,
+                    .revision = static_cast<client::Revision>(revision),
+                    .comparing = static_cast<client::Revision>(comparing),
+                    .partial = partial};
+}
+
+}  // namespace witan::mirror

@@ -1,0 +1,40 @@
+// Checkpoint: the key in the destination that tells how far the copy is (docs/formats/mirror.md).
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "client/connection/messages.h"
+#include "foundation/base/result.h"
+
+namespace witan::mirror {
+
+// In place of the id of a cluster: the source has lost revisions that the copy has.
+inline constexpr uint64_t kLostSource = 0;
+
+struct Checkpoint {
+  // Whether the copy is a whole state of the source, at `target` or later.
+  bool has_reached(client::Revision target) const { return revision >= target && !partial; }
+  // Whether the copy may have changes that a source with this revision lacks.
+  bool is_ahead_of(client::Revision source) const {
+    return std::max(partial ? revision + 1 : revision, comparing) > source;
+  }
+
+  uint64_t cluster = 0;            // the id of the source
+  std::string prefix;              // in the source
+  client::Revision revision = 0;   // the copy has all changes up to this revision; 0: a comparison is unfinished
+  client::Revision comparing = 0;  // the revision of the source in that comparison; 0: none, or not known
+  bool partial = false;            // the copy also has some changes of the next revision
+};
+
+// Both belong to the prefix in the destination.
+std::string checkpoint_key(std::string_view prefix);
+std::string election_name(std::string_view prefix);
+
+std::string encode(const Checkpoint& checkpoint);
+// Error: Corrupt.
+Result<Checkpoint> decode_checkpoint(std::string_view value);
+
+}  // namespace witan::mirror

@@ -1,0 +1,219 @@
+// `witan mirror`
+#include <cstdlib>
+#include <memory>
+#include <optional>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "client/library/client_config.h"
+#include "core/serving/http_server.h"
+#include "foundation/os/log.h"
+#include "foundation/os/loop.h"
+#include "foundation/os/machine.h"
+#include "foundation/os/network.h"
+#include "foundation/os/signals.h"
+#include "foundation/os/tls_client.h"
+#include "program/cli/actions.h"
+#include "program/cli/terminal.h"
+#include "recipes/mirror/commands/mirror_report.h"
+#include "recipes/mirror/mirror.h"
+
+namespace witan::cli {
+namespace {
+
+constexpr std::string_view kMirrorHelp = R"(Examples:
+  witan mirror /config/ --endpoints a:2379 --to b:2379
+  witan mirror /config/ --to b:2379 --to-prefix /dc1/config/ --metrics-listen 127.0.0.1:9379
+  witan mirror /config/ --endpoints a:2379 --to b:2379 --verify
+
+The source is at --endpoints; either cluster may be etcd. Several mirrors of one prefix elect the active one.
+The mirror deletes the keys below the destination's prefix that the source lacks.
+--verify only reads, also while mirrors run. It exits with 3 if the copy differs and is not repaired.
+)";
+
+// One cluster as the mirror reaches it.
+struct MirrorEnd {
+  Result<> open(os::Loop& loop, os::Network& plain, const Connection& connection) {
+    library::ClientConfig config = TRY(library::parse_client_config(connection.endpoints, connection.options));
+    os::TlsClient tls = TRY(os::TlsClient::load_for_grpc(config.certificates));
+    network.emplace(plain, std::move(tls));
+    Rng rng(os::random_seed());
+    channel.emplace(loop, *network, rng.fork("channel"));
+    api.emplace(loop, *channel, std::move(config.endpoints), rng.fork("api"));
+    if (!config.user && !connection.token.empty()) channel->set_common_headers({{"token", connection.token}});
+    if (config.user) api->set_user(std::move(*config.user));
+    return {};
+  }
+
+  std::optional<os::ClientNetwork> network;
+  std::optional<client::Channel> channel;
+  std::optional<client::Api> api;
+};
+
+class MetricsPort final : private api::HttpHandler {
+ public:
+  MetricsPort(env::Loop& loop, const mirror::Mirror& mirror) : loop_(loop), mirror_(mirror), http_(loop, *this, {}) {}
+
+  Result<> open(env::Network& network, const std::string& address) {
+    std::vector<env::AcceptTarget> targets;
+    targets.push_back(
+        {&loop_, [this](std::unique_ptr<env::Connection> connection) { http_.accept(std::move(connection)); }});
+    const env::Address parsed = TRY(env::parse_address(address));
+    listener_ = TRY(network.listen(parsed, std::move(targets)));
+    return {};
+  }
+
+ private:
+  void on_request(api::HttpKey key, const wire::Http1Request& request) override {
+    env::MetricPage page;
+    mirror_.measure(page);
+    const bool found = request.target == "/metrics";
+    http_.answer(key, {.status = found ? 200U : 404U,
+                       .content_type = "text/plain; version=0.0.4; charset=utf-8",
+                       .body = found ? page.text() : "the metrics are at /metrics\n"});
+  }
+
+  env::Loop& loop_;
+  const mirror::Mirror& mirror_;
+  api::HttpServer http_;
+  std::unique_ptr<env::Listener> listener_;
+};
+
+Connection destination_of(const Arguments& arguments) {
+  const char* const user = std::getenv("WITAN_TO_USER");  // NOLINT(concurrency-mt-unsafe): no thread sets variables
+  return {arguments.text("--to"),
+          {.cacert = arguments.text("--to-cacert"),
+           .cert = arguments.text("--to-cert"),
+           .key = arguments.text("--to-key"),
+           .user = arguments.text("--to-user", user == nullptr ? "" : user)}};
+}
+
+// The loop, the log and the connections of one mirror or verification.
+struct MirrorProcess {
+  Result<> open(const ClientCommand& command, const Arguments& arguments) {
+    const std::string prefix = arguments.text("PREFIX");
+    prefixes = {.source = prefix, .destination = arguments.text("--to-prefix", prefix)};
+    TRY(prefixes.check());
+    sink =
+        os::make_log_sink({.format = command.json ? os::LogFormat::Json : os::LogFormat::Text, .waiting_lines = 256});
+    TRY(source.open(loop, network, command.connection));
+    return destination.open(loop, network, destination_of(arguments));
+  }
+  Logger log() const { return {sink.get(), "mirror"}; }
+
+  mirror::Prefixes prefixes;
+  std::unique_ptr<LogSink> sink;
+  os::Network network{os::NetworkOptions{.drops_undelivered = true}};
+  os::Loop loop{"mirror"};
+  MirrorEnd source;
+  MirrorEnd destination;
+};
+
+Result<mirror::Progress> mirror_until_end(const ClientCommand& command, const Arguments& arguments,
+                                          mirror::Intent intent) {
+  MirrorProcess process;
+  TRY(process.open(command, arguments));
+  const mirror::Options options{.prefixes = process.prefixes,
+                                .name = os::describe_host().name,
+                                .ttl = arguments.duration("--ttl", seconds(10)),
+                                .intent = intent,
+                                .once = arguments.has("--once") || intent == mirror::Intent::Repair};
+  client::Api& destination = *process.destination.api;
+  Result<> result;
+  // The end of the session lets the next mirror take over at once.
+  const auto end = [&](Result<> ended) {
+    result = std::move(ended);
+    destination.close_sessions();
+    destination.flush(seconds(1), [&] { process.loop.stop(); });
+  };
+  mirror::Mirror running(*process.source.api, destination, options, end, process.log());
+  MetricsPort metrics(process.loop, running);
+  if (arguments.has("--metrics-listen")) TRY(metrics.open(process.network, arguments.text("--metrics-listen")));
+  const os::Signals signals(process.loop, [&](int /*number*/) {
+    running.stop(options.once ? fail(Code::Unavailable, "it was stopped before the copy was complete") : Result<>());
+  });
+  process.loop.run();
+  TRY(std::move(result));
+  return running.progress();
+}
+
+Result<mirror::Findings> verify_copy(const ClientCommand& command, const Arguments& arguments) {
+  MirrorProcess process;
+  TRY(process.open(command, arguments));
+  Result<mirror::Findings> result = fail(Code::Unavailable, "it was stopped before all keys were compared");
+  const auto end = [&](Result<mirror::Findings> findings) {
+    result = std::move(findings);
+    process.loop.stop();
+  };
+  mirror::Verification running({*process.source.api, *process.destination.api, process.prefixes}, end, process.log());
+  const os::Signals signals(process.loop, [&](int /*number*/) { process.loop.stop(); });
+  process.loop.run();
+  return result;
+}
+
+int fail_mirror(std::string_view task, const Error& error) {
+  print_error(fmt::format("witan: cannot {}: {}", task, error.message));
+  return kError;
+}
+
+int run_verification(const ClientCommand& command, const Arguments& arguments) {
+  constexpr int kCopyDiffers = 3;  // as other commands that work and find a problem
+  if (arguments.has("--overwrite")) {
+    print_error("witan: --verify does not go with --overwrite; use --verify --repair, or --overwrite --once");
+    return kUsage;
+  }
+  const Result<mirror::Findings> findings = verify_copy(command, arguments);
+  if (!findings) return fail_mirror("verify the copy", findings.error());
+  std::optional<mirror::Progress> repair;
+  if (!findings->equal() && arguments.has("--repair")) {
+    const Result<mirror::Progress> progress = mirror_until_end(command, arguments, mirror::Intent::Repair);
+    if (!progress) return fail_mirror("repair the copy", progress.error());
+    repair = *progress;
+  }
+  const int printed = print_now(command.json ? findings_json(*findings, repair) : findings_text(*findings, repair));
+  if (printed != kDone || findings->equal() || repair) return printed;
+  return kCopyDiffers;
+}
+
+int run_mirror(const Client& /*client*/, const ClientCommand& command, const Arguments& arguments) {
+  if (arguments.has("--verify")) return run_verification(command, arguments);
+  if (arguments.has("--repair")) {
+    print_error("witan: --repair needs --verify");
+    return kUsage;
+  }
+  const mirror::Intent intent = arguments.has("--overwrite") ? mirror::Intent::Overwrite : mirror::Intent::Continue;
+  const Result<mirror::Progress> progress = mirror_until_end(command, arguments, intent);
+  if (!progress) return fail_mirror("mirror", progress.error());
+  if (!command.json) {
+    return print_now(fmt::format("wrote {} changes; the copy has revision {} of the source\n", progress->changes,
+                                 progress->revision));
+  }
+  return print_now(fmt::format("{{\"changes\":{},\"revision\":{}}}\n", progress->changes, progress->revision));
+}
+
+}  // namespace
+
+CommandFamily mirror_command() {
+  using Kind = Parameter::Kind;
+  constexpr std::string_view kSummary = "Copy the keys with a prefix to another cluster, and keep the copy up to date.";
+  std::vector<Parameter> parameters = {
+      {"PREFIX", Kind::Text, "the prefix of the keys in the source", {}, true},
+      {"--to", Kind::Name, "the endpoints of the destination", "ENDPOINTS", true},
+      {"--to-prefix", Kind::Text, "the prefix in the destination (default: PREFIX)", "PREFIX"},
+      {"--to-cacert", Kind::Name, "as --cacert, for the destination", "FILE"},
+      {"--to-cert", Kind::Name, "as --cert, for the destination", "FILE"},
+      {"--to-key", Kind::Name, "as --key, for the destination", "FILE"},
+      {"--to-user", Kind::Name, "the user in the destination (default: WITAN_TO_USER)", "NAME:PASSWORD"},
+      {"--overwrite", Kind::Switch, "compare all keys first, and replace keys that came from elsewhere"},
+      {"--once", Kind::Switch, "end when the copy has all earlier changes"},
+      {"--verify", Kind::Switch, "compare the copy with the source, print the differences, and end"},
+      {"--repair", Kind::Switch, "with --verify: remove the differences"},
+      {"--ttl", Kind::Duration, "the time after which another mirror replaces a silent one (default 10s)", "DURATION",
+       false, 1000},
+      {"--metrics-listen", Kind::Name, "serve the lag and other metrics at /metrics", "ADDRESS"}};
+  return {
+      "mirror", kSummary, {{"", kSummary, kMirrorHelp, std::move(parameters), Subcommand::Program::None, run_mirror}}};
+}
+
+}  // namespace witan::cli

@@ -1,0 +1,83 @@
+#include "recipes/mirror/comparison.h"
+
+#include <optional>
+#include <utility>
+
+#include "foundation/base/check.h"
+
+namespace witan::mirror {
+namespace {
+
+// A page of large values may exceed its time on a slow link. After this many losses, the pager requests a single key.
+constexpr int kMostLostPages = 3;
+
+client::Pager pager_of(client::Api& api, const std::string& prefix, client::Revision revision) {
+  client::RangeRequest range = range_of(prefix);
+  range.revision = revision;
+  return {api, std::move(range), revision == 0 ? client::Pager::Revisions::Latest : client::Pager::Revisions::One};
+}
+
+// Removes and returns the first of `keys` if it is `key`.
+std::optional<client::KeyValue> take_key(std::deque<client::KeyValue>& keys, const std::string& key) {
+  if (keys.empty() || keys.front().key != key) return std::nullopt;
+  client::KeyValue first = std::move(keys.front());
+  keys.pop_front();
+  return first;
+}
+
+}  // namespace
+
+Comparison::Comparison(const Clusters& clusters, Revisions revisions)
+    : prefixes_(clusters.prefixes), source_{.name = "source",
+                                            .prefix_size = prefixes_.source.size(),
+                                            .pager = pager_of(clusters.source, prefixes_.source, revisions.source)},
+      destination_{.name = "destination",
+                   .prefix_size = prefixes_.destination.size(),
+                   .pager = pager_of(clusters.destination, prefixes_.destination, revisions.destination)} {
+  CHECK(revisions.source > 0);
+}
+
+void Comparison::step(Done done) {
+  Side& side = source_.needs_page() ? source_ : destination_;
+  CHECK(side.needs_page(), "merge() leaves a side without keys");
+  side.pager.read_page(kRequestTimeout,
+                       [this, &side, done = std::move(done)](Result<client::RangeResponse> page) mutable {
+                         if (!page && page.error().code == Code::Unknown && lost_pages_ < kMostLostPages) {
+                           ++lost_pages_;
+                           return step(std::move(done));
+                         }
+                         if (!page) return done(described(side.name, page.error()));
+                         lost_pages_ = 0;
+                         for (client::KeyValue& kv : page->kvs) {
+                           kv.key.erase(0, side.prefix_size);
+                           side.keys.push_back(std::move(kv));
+                         }
+                         done(merge());
+                       });
+}
+
+std::vector<Difference> Comparison::merge() {
+  std::vector<Difference> differences;
+  while (!finished() && !source_.needs_page() && !destination_.needs_page()) {
+    std::optional<Difference> difference = compare_lowest_key();
+    if (difference) differences.push_back(*std::move(difference));
+  }
+  return differences;
+}
+
+std::optional<Difference> Comparison::compare_lowest_key() {
+  const bool source_is_lower =
+      destination_.has_ended() || (!source_.has_ended() && source_.keys.front().key < destination_.keys.front().key);
+  const std::string suffix = (source_is_lower ? source_ : destination_).keys.front().key;
+  std::optional<client::KeyValue> original = take_key(source_.keys, suffix);
+  const std::optional<client::KeyValue> copy = take_key(destination_.keys, suffix);
+
+  std::optional<std::string> key = prefixes_.copy_of(prefixes_.source + suffix);
+  if (!key) return std::nullopt;
+  if (!original) return Difference{.kind = Difference::Kind::Extra, .repair = {.key = *std::move(key)}};
+  if (copy && copy->value == original->value && copy->lease == 0) return std::nullopt;
+  return Difference{.kind = copy ? Difference::Kind::Different : Difference::Kind::Missing,
+                    .repair = {.key = *std::move(key), .value = std::move(original->value)}};
+}
+
+}  // namespace witan::mirror

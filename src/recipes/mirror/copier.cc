@@ -1,0 +1,276 @@
+#include "recipes/mirror/copier.h"
+
+#include <algorithm>
+#include <utility>
+
+#include <fmt/format.h>
+
+#include "foundation/base/check.h"
+#include "foundation/base/planted.h"
+
+namespace witan::mirror {
+namespace {
+
+constexpr size_t kMaxWaitingBytes = size_t{16} << 20;  // then the watch pauses
+constexpr Duration kLagResolution = milliseconds(250);
+// The checkpoint of a quiet prefix follows the source at this interval, so that a compaction needs no comparison.
+constexpr Duration kQuietInterval = seconds(5);
+// Each attempt with a key that does not fit transfers its value twice.
+constexpr Duration kLargeKeyPause = seconds(2);
+
+}  // namespace
+
+Copier::Copier(const Clusters& clusters, Start start, Progress& progress, const Logger& log, Handlers handlers)
+    : clusters_(clusters), leadership_(std::move(start.leadership)), progress_(progress), log_(log),
+      handlers_(std::move(handlers)), checkpoint_(std::move(start.checkpoint)),
+      stored_at_(start.found.stored.mod_revision), committed_at_(clusters.loop().now()),
+      source_is_lost_(checkpoint_.is_ahead_of(start.found.source.revision)),
+      comparison_reason_(std::move(start.comparison_reason)),
+      milestone_(Milestone{start.found.begun, start.found.source.revision}), timer_(clusters.loop()) {
+  progress_.source_revision = start.found.source.revision;
+  if (comparison_reason_.empty() && !source_is_lost_) {
+    CHECK(checkpoint_.revision > 0, "an unfinished comparison is repeated");
+    log_.info("continuing after revision {} of the source", checkpoint_.revision);
+    progress_.revision = checkpoint_.revision;
+    watch({.cluster = checkpoint_.cluster, .revision = checkpoint_.revision});
+  }
+  timer_.start(Duration::zero(), [this] { proceed(); });
+}
+
+void Copier::proceed() {
+  if (busy_) return;
+  if (source_is_lost_) return give_up_source();
+  if (watch_ != nullptr && changes_.bytes() < kMaxWaitingBytes / 2) watch_->resume();
+  // The changes that have arrived come before a comparison, so that the order holds.
+  if (!changes_.empty()) return commit();
+  if (!comparison_reason_.empty()) return start_comparison();
+  if (comparison_) return continue_comparison();
+  if (received_ > checkpoint_.revision && clusters_.loop().now() - committed_at_ >= kQuietInterval) return commit();
+  note_progress(received_);
+}
+
+void Copier::fail_with(const Error& error) {
+  auto on_error = std::move(handlers_.on_error);
+  on_error(error);
+}
+
+void Copier::note_source(const client::ResponseHeader& source, client::Revision known) {
+  if (source.cluster_id != checkpoint_.cluster || source.revision < known) source_is_lost_ = true;
+  progress_.source_revision = std::max(progress_.source_revision, source.revision);
+}
+
+// The mark in the checkpoint also stops a later mirror, for which the revision of the source may be high enough again.
+void Copier::give_up_source() {
+  if (checkpoint_.cluster == kLostSource) return fail_with(lost_source());
+  watch_.reset();
+  changes_.clear();
+  commit();
+}
+
+// ---- Following
+
+void Copier::watch(const client::ViewStart& start) {
+  watched_from_ = received_ = start.revision;
+  const client::RangeRequest range = range_of(clusters_.prefixes.source);
+  const client::ViewOptions options{.key = range.key,
+                                    .range_end = range.range_end,
+                                    .start = start,
+                                    .completeness = client::Completeness::State,
+                                    .check_interval = kLagResolution,
+                                    .check_timeout = kRequestTimeout};
+  client::ViewWatch::Handlers handlers;
+  handlers.on_batch = [this](client::ViewBatch batch) { on_batch(std::move(batch)); };
+  handlers.on_end = [this](const client::ViewEnd& end) { on_watch_end(end); };
+  handlers.on_check = [this](const Result<client::Revision>& revision) {
+    if (!revision) return fail_with(described("source", revision.error()));
+    progress_.source_revision = std::max(progress_.source_revision, *revision);
+  };
+  watch_ = std::make_unique<client::ViewWatch>(clusters_.source, options, std::move(handlers));
+  if (milestone_) watch_->hurry_to(milestone_->revision);
+}
+
+void Copier::on_batch(client::ViewBatch batch) {
+  for (client::Event& event : batch.events) {
+    std::optional<std::string> key = clusters_.prefixes.copy_of(event.kv.key);
+    if (!key) continue;
+    Change change{.key = *std::move(key), .revision = event.kv.mod_revision};
+    if (event.type == client::EventType::Put) change.value = std::move(event.kv.value);
+    changes_.add(std::move(change));
+  }
+  // An earlier mirror has written a part of the next revision. The copy then differs from the state at which the watch
+  // has started, so a proof of progress does not apply before the events of that revision.
+  if (checkpoint_.partial && changes_.empty()) return;
+  received_ = batch.revision;
+  progress_.source_revision = std::max(progress_.source_revision, received_);
+  if (batch.confirmed && !milestone_) milestone_ = Milestone{*batch.confirmed, received_};
+  if (changes_.bytes() > kMaxWaitingBytes) watch_->pause();
+  proceed();
+}
+
+void Copier::on_watch_end(const client::ViewEnd& end) {
+  watch_.reset();
+  switch (end.reason) {
+    case client::ViewEnd::Reason::Refused: return fail_with(described("source", end.error));
+    case client::ViewEnd::Reason::Restored: source_is_lost_ = true; break;
+    case client::ViewEnd::Reason::Compacted:
+      // A watch of an old etcd resumes after its last event, but a later revision may be proven and not compacted.
+      if (received_ > watched_from_) return watch({.cluster = checkpoint_.cluster, .revision = received_});
+      comparison_reason_ = "the source has compacted its history";
+      break;
+  }
+  proceed();
+}
+
+void Copier::note_progress(client::Revision revision) {
+  progress_.revision = revision;
+  if (!milestone_ || revision < milestone_->revision) return;
+  progress_.current_at = milestone_->time;
+  milestone_.reset();
+  const auto alive = guard_.watch();
+  Task on_current = std::move(handlers_.on_current);
+  on_current();
+  if (!alive.expired()) handlers_.on_current = std::move(on_current);
+}
+
+// ---- Comparisons
+
+void Copier::start_comparison() {
+  CHECK(watch_ == nullptr && !comparison_);
+  busy_ = true;
+  const Instant sent = clusters_.loop().now();
+  clusters_.read_source(guard_.wrap([this, sent](const Result<client::ResponseHeader>& source) {
+    if (!source) return fail_with(source.error());
+    // A comparison with a source that has just lost its data would erase the copy.
+    note_source(*source, progress_.source_revision);
+    if (source_is_lost_) return give_up_source();
+    log_.info("comparing all keys ({})", comparison_reason_);
+    comparison_reason_.clear();
+    ++progress_.comparisons;
+    comparison_.emplace(clusters_, Comparison::Revisions{.source = source->revision});
+    reported_at_ = sent;
+    milestone_ = Milestone{sent, source->revision};
+    commit();
+  }));
+}
+
+void Copier::continue_comparison() {
+  const client::ViewStart compared = comparison_->source();
+  if (comparison_->finished()) {
+    log_.info("compared {} keys; following the source after revision {}", *compared.keys, compared.revision);
+    comparison_.reset();
+    watch(compared);
+    return commit();
+  }
+  if (clusters_.loop().now() - reported_at_ >= kReportInterval) {
+    reported_at_ = clusters_.loop().now();
+    log_.info("compared {} keys so far", *compared.keys);
+  }
+  // A verification waits only for a mirror that writes its checkpoint.
+  if (clusters_.loop().now() - committed_at_ >= kQuietInterval) return commit();
+  busy_ = true;
+  comparison_->step([this](Result<std::vector<Difference>> differences) {
+    if (!differences) return fail_with(differences.error());
+    busy_ = false;
+    if (comparison_->source().cluster != checkpoint_.cluster) source_is_lost_ = true;
+    for (Difference& difference : *differences) changes_.add(std::move(difference.repair));
+    proceed();
+  });
+}
+
+// ---- Transactions
+
+Checkpoint Copier::checkpoint_after(const Portion& portion) const {
+  Checkpoint next{.cluster = checkpoint_.cluster, .prefix = checkpoint_.prefix};
+  if (source_is_lost_) {
+    next.cluster = kLostSource;
+  } else if (comparison_) {
+    next.comparing = comparison_->source().revision;
+  } else if (planted(Bug::CheckpointAheadOfCopy)) {
+    next.revision = progress_.source_revision;
+  } else {
+    next.revision = portion.next_revision ? *portion.next_revision - 1 : received_;
+    next.partial = portion.divides_revision;
+  }
+  return next;
+}
+
+void Copier::commit() {
+  busy_ = true;
+  const Portion portion = changes_.next_portion();
+  const Checkpoint next = checkpoint_after(portion);
+  const std::string key = checkpoint_key(clusters_.prefixes.destination);
+  client::TxnRequest request{
+      .compare = {leadership_, client::Compare::mod_revision(key, client::CompareResult::Equal, stored_at_)},
+      .success = changes_.operations(portion)};
+  request.success.push_back({client::PutRequest{.key = key, .value = encode(next)}});
+  auto done = [this, portion, next](const Result<client::TxnResponse>& response) {
+    if (!response) return on_commit_error(portion, response.error());
+    if (!response->succeeded) {
+      return fail_with({Code::Refused, "the destination: the leadership or the checkpoint has changed"});
+    }
+    busy_ = false;
+    checkpoint_ = next;
+    stored_at_ = response->header.revision;
+    committed_at_ = clusters_.loop().now();
+    changes_.remove(portion);
+    progress_.changes += portion.changes;
+    const auto alive = guard_.watch();
+    // A mirror that ends at its milestone must not leave a part of a revision.
+    if (!checkpoint_.partial) note_progress(checkpoint_.revision);
+    if (!alive.expired()) proceed();
+  };
+  clusters_.destination.txn(request, kRequestTimeout, guard_.wrap(std::move(done)));
+}
+
+void Copier::on_commit_error(const Portion& portion, const Error& error) {
+  const std::optional<Limit> limit = exceeded_limit(error);
+  if (!limit) return fail_with(described("destination", error));
+  if (portion.changes > 1) {
+    changes_.on_refused(portion, *limit);
+    busy_ = false;
+    return proceed();
+  }
+  if (*limit == Limit::Bytes && portion.changes == 1 && changes_.front().value) return check_large_key(error);
+  const std::string key = portion.changes == 1 ? quoted_key(changes_.front().key) : "the checkpoint";
+  fail_with({Code::Invalid, fmt::format("the destination refuses the smallest transaction for {} ({}); raise its "
+                                        "--max-txn-ops or --max-request-bytes",
+                                        key, error.message)});
+}
+
+// ---- Keys that do not fit
+
+void Copier::check_large_key(const Error& refusal) {
+  auto done = [this, refusal, known = progress_.source_revision](const Result<client::RangeResponse>& original) {
+    if (!original) return fail_with(described("source", original.error()));
+    note_source(original->header, known);
+    if (source_is_lost_) return give_up_source();
+    on_large_key(*original, refusal);
+  };
+  const std::string key = clusters_.prefixes.original_of(changes_.front().key);
+  clusters_.source.range({.key = key}, kRequestTimeout, guard_.wrap(std::move(done)));
+}
+
+void Copier::on_large_key(const client::RangeResponse& original, const Error& refusal) {
+  const std::string key = quoted_key(clusters_.prefixes.original_of(changes_.front().key));
+  const size_t bytes = changes_.front().value->size();
+  if (original.kvs.empty() || original.kvs.front().value.size() < bytes) {
+    // The copy cannot take any state that has the value, so the copy goes to the present state.
+    comparison_reason_ = fmt::format("an earlier value of {} did not fit into the destination", key);
+    watch_.reset();
+    comparison_.reset();
+    changes_.clear();
+    return start_comparison();
+  }
+  // The write is repeated, because the limit may be raised meanwhile.
+  timer_.start(kLargeKeyPause, [this] {
+    busy_ = false;
+    proceed();
+  });
+  handlers_.on_blocked(
+      {Code::Exhausted,
+       fmt::format("the key {} with its value of {} bytes does not fit into the destination ({}); "
+                   "delete or shorten it in the source, or raise --max-request-bytes of the destination",
+                   key, bytes, refusal.message)});
+}
+
+}  // namespace witan::mirror

@@ -1,0 +1,97 @@
+// Mirror: keeps the keys with a prefix in one cluster equal to those in another cluster. It uses only etcd's API.
+//
+// The mirrors of one prefix elect the active one in the destination. That one runs a Copier, and another one after each
+// error.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "client/connection/election.h"
+#include "foundation/env/metrics.h"
+#include "recipes/mirror/copier.h"
+
+namespace witan::mirror {
+
+enum class Intent : uint8_t {
+  Continue,  // from the checkpoint
+  // Compares all keys, whatever the destination has at the start of this mirror. The next write of any mirror spends
+  // this intent, so that the intent cannot erase the copy of a source that is lost later.
+  Overwrite,
+  // Takes the leadership from other mirrors, and compares all keys of a copy that could be continued. Requires `once`.
+  Repair,
+};
+
+struct Options {
+  Prefixes prefixes;  // check() must accept them
+  std::string name;   // the value in the election
+  Duration ttl = seconds(10);
+  Intent intent = Intent::Continue;
+  bool once = false;  // the mirror ends when the copy has all changes from before its start, and at any error
+};
+
+class Mirror {
+ public:
+  // Both Apis have one loop, and must outlive the mirror. `on_end` runs once, and must not destroy the mirror.
+  Mirror(client::Api& source, client::Api& destination, Options options, Function<void(Result<>)> on_end, Logger log);
+  // Leaves the election in the background, without a call of `on_end`.
+  ~Mirror();
+  Mirror(const Mirror&) = delete;
+  Mirror& operator=(const Mirror&) = delete;
+
+  // Calls `on_end` with `result`, unless the mirror has ended.
+  void stop(Result<> result);
+  const Progress& progress() const { return progress_; }
+  void measure(env::MetricPage& page) const;
+
+ private:
+  // The destination as a mirror with Intent::Overwrite has first seen it.
+  struct Overwritable {
+    client::Revision stored_at = 0;  // the revision of the checkpoint; 0: none
+    bool is_foreign = false;         // no mirror of this source could continue the copy
+  };
+
+  // The steps of an attempt, in their order.
+  // Inspects the clusters if the intent depends on their state before the election.
+  void begin();
+  // Reads whether other mirrors run.
+  void read_election();
+  // Waits for the leadership until `limit`.
+  void campaign(Instant limit);
+  // Ends a waiting mirror when the active one has reached `target`; none: the present revision of the source.
+  void await_active_mirror(std::optional<client::Revision> target);
+  // Deletes the keys that are ahead in the election, until this mirror leads.
+  void displace_others();
+  // Refuses to copy a prefix into itself.
+  void check_overlap();
+  // Inspects the clusters, and starts the copier.
+  void copy();
+  // Applies the intent to the state of the copy.
+  Result<Copier::Start> plan_start(const Inspection& found);
+
+  // Logs a problem, unless it was the last one.
+  void warn(const Error& error);
+  // Ends the attempt, and begins another one if that can help.
+  void on_error(const Error& error);
+
+  const Clusters clusters_;
+  Options options_;  // a spent intent becomes Intent::Continue
+  std::optional<Overwritable> overwritable_;
+  Function<void(Result<>)> on_end_;  // null after the end
+  const Logger log_;
+  const Instant started_;
+  client::Session session_;
+  client::Session::ListenerId listener_ = 0;
+  client::Troubles::ListenerId trouble_listener_ = 0;  // of the destination
+  client::Election election_;
+  std::optional<client::Place> leadership_;
+  Progress progress_;
+  std::unique_ptr<Copier> copier_;
+  std::string problem_;  // the last one that was logged
+  env::Timer timer_;
+  std::optional<Guard> attempt_;  // disables the callbacks of an attempt that has ended
+};
+
+}  // namespace witan::mirror

@@ -1,0 +1,316 @@
+// Mirrors and verifications between two models of an old etcd, on virtual time.
+#include "recipes/mirror/mirror.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <deque>
+#include <optional>
+#include <string>
+#include <utility>
+
+#include "client/connection/testing/fake_etcd.h"
+#include "recipes/mirror/verification.h"
+
+namespace witan::mirror::mirror_test {
+
+using client::FakeEtcd;
+using testing::HasSubstr;
+
+// A process with connections to both clusters.
+struct Process final : LogSink {
+  Process(env::testing::TestLoop& loop, FakeEtcd& from, FakeEtcd& to, uint64_t seed)
+      : source(loop, from, seed), destination(loop, to, seed + 100) {}
+  bool enabled(LogLevel) const override { return true; }
+  void write(LogLevel, std::string_view, std::string_view message) override { log += std::string(message) + '\n'; }
+  std::string error() const { return end && !*end ? end->error().message : ""; }
+
+  client::TestClient source;
+  client::TestClient destination;
+  std::string log;
+  std::optional<Result<>> end;
+  std::optional<Mirror> mirror;
+};
+
+class MirrorTest : public testing::Test {
+ protected:
+  Process& connect() { return processes_.emplace_back(loop_, source_, copy_, processes_.size() + 1); }
+  Process& start(Options options = {}) {
+    Process& process = connect();
+    options.prefixes = {"/a/", "/a/"};
+    const auto on_end = [&process](Result<> result) {
+      process.end = std::move(result);
+      process.destination.api.close_sessions();
+    };
+    process.mirror.emplace(process.source.api, process.destination.api, options, on_end, Logger(&process, "mirror"));
+    return process;
+  }
+  Process& run(Options options = {}) {
+    Process& process = start(std::move(options));
+    settle();
+    return process;
+  }
+  void settle() { loop_.run_for(seconds(20)); }
+  // Calls `meanwhile` every few milliseconds.
+  Result<Findings> verify(Task meanwhile = [] {}) {
+    Process& process = connect();
+    std::optional<Result<Findings>> result;
+    Verification verification({process.source.api, process.destination.api, {"/a/", "/a/"}},
+                              [&](Result<Findings> findings) { result = std::move(findings); }, {});
+    for (int step = 0; step < 100'000 && !result; ++step) {
+      meanwhile();
+      loop_.run_for(milliseconds(1));
+    }
+    return result.value();
+  }
+  void fill(int keys, size_t bytes = 1) {
+    for (int i = 0; i < keys; ++i) source_.put("/a/" + std::to_string(i), std::string(bytes, 'x'));
+  }
+  Checkpoint checkpoint() const { return decode_checkpoint(copy_.find(checkpoint_key("/a/"))->value).value(); }
+  bool copy_has(const std::string& key) const { return copy_.find(key) != nullptr; }
+
+  env::testing::TestLoop loop_;
+  FakeEtcd source_{loop_};
+  FakeEtcd copy_{loop_};
+  std::deque<Process> processes_;
+};
+
+TEST_F(MirrorTest, EarlyProgressNeitherMovesTheCheckpointNorEndsTheMirror) {
+  run({.once = true});
+  fill(300);
+  source_.hold_history_after(100);
+  const Process& mirror = run({.once = true});
+  EXPECT_FALSE(mirror.end);
+  EXPECT_EQ(checkpoint().revision, 100);
+  source_.hold_history(false);
+  settle();
+  EXPECT_EQ(mirror.end, Result<>());
+  EXPECT_TRUE(verify().value().equal());
+}
+
+TEST_F(MirrorTest, OnceBesideARunningMirrorEndsWhenThatMirrorHasAllEarlierChanges) {
+  run();
+  source_.hold_history(true);
+  fill(3);
+  source_.put("/b", "");
+  const Process& once = run({.once = true});
+  const Process& overwrite = run({.intent = Intent::Overwrite, .once = true});
+  EXPECT_FALSE(once.end || overwrite.end);
+  source_.hold_history(false);
+  settle();
+  EXPECT_EQ(once.end, Result<>());
+  EXPECT_EQ(once.mirror->progress().revision, source_.revision());
+  EXPECT_THAT(overwrite.error(), HasSubstr("--overwrite is spent"));
+}
+
+TEST_F(MirrorTest, LateChangesOfAShortLivedKeyAreCopiedWithTheirOwnCheckpoints) {
+  run();
+  source_.hold_history(true);
+  source_.put("/a/1", "");
+  source_.erase("/a/1");
+  settle();
+  EXPECT_EQ(checkpoint().revision, 3);
+  source_.hold_history_after(2);
+  settle();
+  EXPECT_TRUE(copy_has("/a/1"));
+  EXPECT_EQ(checkpoint().revision, 2);
+  source_.hold_history(false);
+  settle();
+  EXPECT_FALSE(copy_has("/a/1"));
+}
+
+TEST_F(MirrorTest, PartOfARevisionIsNotTakenForAnUnchangedCopy) {
+  source_.put("/a/1", "");
+  source_.erase("/a/1");
+  copy_.put("/a/1", "");
+  copy_.put(checkpoint_key("/a/"), encode({.cluster = 1, .prefix = "/a/", .revision = 1, .partial = true}));
+  source_.hold_history(true);
+  const Process& mirror = run({.once = true});
+  EXPECT_FALSE(mirror.end);
+  source_.hold_history(false);
+  settle();
+  EXPECT_EQ(mirror.end, Result<>());
+  EXPECT_FALSE(copy_has("/a/1"));
+}
+
+TEST_F(MirrorTest, QuietPrefixNeedsNoComparisonAfterACompaction) {
+  fill(3);
+  Process& mirror = run();
+  for (int i = 0; i < 5; ++i) source_.put("/b", "");
+  settle();
+  source_.compact(source_.revision());
+  mirror.source.network.cut_all();
+  source_.put("/a/new", "");
+  settle();
+  EXPECT_TRUE(copy_has("/a/new"));
+  EXPECT_EQ(mirror.mirror->progress().comparisons, 1u);
+}
+
+TEST_F(MirrorTest, FitsTheLimitsOfBothClusters) {
+  fill(300);
+  fill(50, 1000);
+  source_.set_limits({.response_bytes = 4000});
+  copy_.set_limits({.operations = 8, .request_bytes = 2000, .response_bytes = 3000});
+  EXPECT_EQ(run({.once = true}).end, Result<>());
+  fill(100, 500);
+  EXPECT_EQ(run({.once = true}).end, Result<>());
+  EXPECT_TRUE(verify().value().equal());
+}
+
+TEST_F(MirrorTest, NamesAKeyThatCannotFitAndGoesOnOnceItIsGone) {
+  copy_.set_limits({.request_bytes = 2000});
+  source_.put("/a/large", std::string(3000, 'x'));
+  EXPECT_THAT(run({.once = true}).error(), HasSubstr("/a/large"));
+  const Process& mirror = run();
+  source_.put("/a/large", "short");
+  settle();
+  EXPECT_TRUE(copy_has("/a/large"));
+
+  source_.put("/a/huge", std::string(3000, 'x'));
+  source_.put("/a/later", "");
+  settle();
+  EXPECT_THAT(mirror.log, HasSubstr("\"/a/huge\" with its value of 3000 bytes"));
+  EXPECT_EQ(verify().value().missing, 2u);
+  source_.erase("/a/huge");
+  settle();
+  EXPECT_TRUE(verify().value().equal());
+  EXPECT_FALSE(mirror.end);
+}
+
+TEST_F(MirrorTest, GoesOnWhenTheLimitIsRaised) {
+  copy_.set_limits({.request_bytes = 2000});
+  fill(1, 3000);
+  run();
+  copy_.set_limits({});
+  settle();
+  EXPECT_TRUE(copy_has("/a/0"));
+}
+
+TEST_F(MirrorTest, SourceThatIsLostDuringAComparisonDoesNotEraseTheCopy) {
+  fill(5);
+  source_.put("/a/large", std::string(3000, 'x'));
+  copy_.set_limits({.request_bytes = 2000});
+  run({.once = true});
+  ASSERT_EQ(checkpoint().revision, 0);
+  source_.restore(1, 1);
+  EXPECT_THAT(run().error(), HasSubstr("has lost its data"));
+  EXPECT_TRUE(copy_has("/a/0"));
+}
+
+TEST_F(MirrorTest, LargeKeyThatVanishesWithTheSourceDoesNotEraseTheCopy) {
+  fill(5);
+  source_.put("/a/large", std::string(3000, 'x'));
+  copy_.set_limits({.request_bytes = 2000});
+  const Process& mirror = run();
+  source_.restore(1, 1);
+  settle();
+  EXPECT_THAT(mirror.error(), HasSubstr("has lost its data"));
+  EXPECT_TRUE(copy_has("/a/0"));
+}
+
+TEST_F(MirrorTest, OverwriteIsSpentByTheFirstCopyOfAnyMirror) {
+  fill(5);
+  copy_.put("/a/foreign", "");
+  start({.intent = Intent::Overwrite});
+  run({.intent = Intent::Overwrite});
+  EXPECT_FALSE(copy_has("/a/foreign"));
+  source_.restore(1, 1);
+  settle();
+  for (const Process& process : processes_) EXPECT_THAT(process.error(), HasSubstr("has lost its data"));
+  EXPECT_TRUE(copy_has("/a/0"));
+}
+
+TEST_F(MirrorTest, OverwriteThatBeganBesideAGoodCopyDoesNotEraseIt) {
+  fill(5);
+  Process& first = run();
+  const Process& second = run({.intent = Intent::Overwrite});
+  first.mirror->stop({});
+  source_.restore(1, 1);
+  settle();
+  EXPECT_THAT(second.error(), HasSubstr("has lost its data"));
+  EXPECT_TRUE(copy_has("/a/0"));
+}
+
+TEST_F(MirrorTest, OverwriteOutlastsTheLeaseOfADeadMirror) {
+  fill(5);
+  Process& dead = run();
+  dead.source.pause(true);
+  dead.destination.pause(true);
+  source_.restore(1, 1);
+  EXPECT_EQ(run({.intent = Intent::Overwrite, .once = true}).end, Result<>());
+  EXPECT_FALSE(copy_has("/a/0"));
+}
+
+TEST_F(MirrorTest, WaitingMirrorReportsAnOutageAndEndsAtADenial) {
+  run();
+  Process& waiting = run();
+  waiting.destination.network.freeze(true);
+  loop_.run_for(seconds(60));
+  EXPECT_THAT(waiting.log, HasSubstr("trying again"));
+  copy_.deny("LeaseGrant");
+  waiting.destination.network.freeze(false);
+  settle();
+  EXPECT_THAT(waiting.error(), HasSubstr("the destination: etcdserver: permission denied"));
+}
+
+TEST_F(MirrorTest, VerificationCountsOnlyRealDifferencesWhileTheSourceChanges) {
+  fill(400);
+  run();
+  const auto change = [this] { source_.put("/a/99", std::to_string(source_.revision())); };
+  EXPECT_TRUE(verify(change).value().equal());
+  for (int i = 100; i < 130; ++i) copy_.erase("/a/" + std::to_string(i));
+  copy_.put("/a/0", "other");
+  copy_.put("/a/x", "");
+  const Findings findings = verify(change).value();
+  EXPECT_TRUE(findings.at_checkpoint);
+  EXPECT_EQ(findings.keys, 400);
+  EXPECT_EQ(findings.missing, 30u);
+  EXPECT_EQ(findings.different, 1u);
+  EXPECT_EQ(findings.extra, 1u);
+  EXPECT_EQ(findings.examples.size(), Findings::kMostExamples);
+}
+
+TEST_F(MirrorTest, VerificationOfAStaleCopyFindsTheLaterChangesAndWritesNothing) {
+  run({.once = true});
+  fill(2);
+  source_.compact(source_.revision());
+  const client::Revision before = copy_.revision();
+  const Findings findings = verify().value();
+  EXPECT_EQ(findings.missing, 2u);
+  EXPECT_FALSE(findings.at_checkpoint);
+  EXPECT_EQ(copy_.revision(), before);
+}
+
+TEST_F(MirrorTest, VerificationThatCompactionsInterruptGivesNoVerdict) {
+  fill(2000);
+  const Result<Findings> findings = verify([this] {
+    source_.put("/b", "");
+    source_.compact(source_.revision());
+  });
+  ASSERT_FALSE(findings);
+  EXPECT_THAT(findings.error().message, HasSubstr("keep its history"));
+}
+
+TEST_F(MirrorTest, RepairWorksBesideRunningMirrorsWhichThenContinue) {
+  fill(5);
+  const Process& active = run();
+  const Process& waiting = run();
+  copy_.erase("/a/1");
+  EXPECT_EQ(run({.intent = Intent::Repair, .once = true}).end, Result<>());
+  EXPECT_TRUE(copy_has("/a/1"));
+  source_.put("/a/later", "");
+  settle();
+  EXPECT_TRUE(copy_has("/a/later"));
+  EXPECT_FALSE(active.end || waiting.end);
+}
+
+TEST_F(MirrorTest, RepairDoesNotEraseTheCopyOfALostSource) {
+  fill(5);
+  run({.once = true});
+  source_.restore(1, 1);
+  EXPECT_THAT(verify().value().obstacle, HasSubstr("has lost its data"));
+  EXPECT_THAT(run({.intent = Intent::Repair, .once = true}).error(), HasSubstr("has lost its data"));
+  EXPECT_TRUE(copy_has("/a/0"));
+}
+
+}  // namespace witan::mirror::mirror_test

@@ -1,0 +1,95 @@
+#include "recipes/mirror/verify/copies.h"
+
+#include <gtest/gtest.h>
+
+#include <map>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "simulation/verify/testing/helpers.h"
+
+namespace witan::verify::copies_test {
+
+// The source has a=1 at revision 2, and a=2 and b=2 at revision 3. Revision N is applied at N ms.
+class MirrorChecker : public testing::Test {
+ protected:
+  using Puts = std::map<std::string, std::string>;
+
+  MirrorChecker() {
+    write({{"s/a", "1"}});
+    write({{"s/a", "2"}, {"s/b", "2"}});
+  }
+  void write(const Puts& puts) {
+    std::vector<Change> changes;
+    for (const auto& [key, value] : puts) changes.push_back({.key = key, .after = Version{.value = value}});
+    truth_.append(truth_.revision() + 1, std::move(changes), at_ms(truth_.revision() + 1));
+  }
+  void copy(const Puts& puts, MirrorHistory::Checkpoint checkpoint) {
+    write(puts);
+    history_.checkpoints[truth_.revision()] = checkpoint;
+  }
+  std::vector<Violation> check() const { return check_mirror(truth_, history_); }
+
+  Truth truth_;
+  MirrorHistory history_{.source = "s/", .copy = "c/"};
+};
+
+TEST_F(MirrorChecker, AcceptsAComparisonAndADividedRevision) {
+  copy({{"c/a", "old"}}, {.revision = 0});
+  copy({{"c/a", "1"}}, {.revision = 2});
+  copy({{"c/b", "2"}}, {.revision = 2, .partial = true});
+  copy({{"c/a", "2"}}, {.revision = 3});
+  history_.successes = {{.acknowledged = 3, .ended = at_ms(7)}};
+  history_.verifications = {{.acknowledged = 3, .compared = {3, 5}, .differences = 2}};
+  EXPECT_ACCEPTED(check());
+}
+
+TEST_F(MirrorChecker, RejectsAMissingKey) {
+  copy({{"c/a", "2"}}, {.revision = 3});
+  EXPECT_BROKEN(check(), "equal");
+}
+
+TEST_F(MirrorChecker, RejectsAnUnmarkedPartOfTheNextRevision) {
+  copy({{"c/a", "1"}, {"c/b", "2"}}, {.revision = 2});
+  EXPECT_BROKEN(check(), "equal");
+}
+
+TEST_F(MirrorChecker, RejectsAValueOfNeitherRevision) {
+  copy({{"c/a", "old"}}, {.revision = 2, .partial = true});
+  EXPECT_BROKEN(check(), "equal");
+}
+
+TEST_F(MirrorChecker, RejectsAWriteWithoutACheckpoint) {
+  write({{"c/a", "1"}});
+  EXPECT_BROKEN(check(), "checkpoint");
+}
+
+TEST_F(MirrorChecker, RejectsAFallingCheckpoint) {
+  write({{"s/a", "3"}});
+  copy({{"c/a", "3"}, {"c/b", "2"}}, {.revision = 4});
+  copy({{"c/a", "2"}}, {.revision = 3});
+  EXPECT_BROKEN(check(), "backwards");
+}
+
+TEST_F(MirrorChecker, RejectsAnEarlySuccess) {
+  copy({{"c/a", "1"}}, {.revision = 2});
+  copy({{"c/a", "2"}, {"c/b", "2"}}, {.revision = 3});
+  history_.successes = {{.acknowledged = 3, .ended = at_ms(4)}};
+  EXPECT_BROKEN(check(), "once");
+}
+
+TEST_F(MirrorChecker, RejectsAWrongOrStaleVerdict) {
+  copy({{"c/a", "1"}}, {.revision = 2});
+  history_.verifications = {{.acknowledged = 3, .compared = {3, 4}}};
+  EXPECT_BROKEN(check(), "verdict");
+  history_.verifications = {{.acknowledged = 3, .compared = {2, 4}}};
+  EXPECT_BROKEN(check(), "verdict");
+}
+
+TEST_F(MirrorChecker, RejectsTheEndOfALastingMirror) {
+  history_.ends = {"the source was lost"};
+  EXPECT_BROKEN(check(), "ended");
+}
+
+}  // namespace witan::verify::copies_test

@@ -1,0 +1,154 @@
+// Board: the decisions of a placement's controller, from the keys below Keys::all() alone. No I/O and no clock.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <set>
+#include <utility>
+#include <vector>
+
+#include "client/connection/batcher.h"
+#include "client/connection/messages.h"
+#include "foundation/base/result.h"
+#include "foundation/base/time.h"
+#include "recipes/placement/decision.h"
+#include "recipes/placement/keys.h"
+#include "recipes/placement/partition.h"
+#include "recipes/placement/planner/planner.h"
+#include "recipes/placement/records.h"
+#include "recipes/placement/roster.h"
+#include "recipes/placement/scene.h"
+
+namespace witan::placement {
+
+// The orders of one partition, with its owners and holders. The first condition is that the key of the owners is
+// unchanged, so at most one of the steps that were derived from one state commits.
+struct Step {
+  PartitionId partition = 0;
+  uint64_t number = 0;
+  client::Write write;
+};
+
+// The input of a planner, with the meaning of its indexes.
+struct PlanJob {
+  PlanInput input;
+  Members hosts;
+  std::vector<PartitionId> rows;  // without the partitions that have a preference, except for a program's planner
+};
+
+// A change of a partition's keys takes logarithmic time. A change of a participant or of the definition makes all
+// partitions due for examination. The targets of the planner are not stored: a new board plans again from the owners.
+//
+// A partition gets one step at a time: the next one follows after its owners have changed, or after forget().
+class Board {
+ public:
+  // A partition, with the board's own notes.
+  struct Entry : Partition {
+    // The share of a member in the counters of Member.
+    struct Load {
+      MemberRef member;
+      bool primary = false;
+      bool pending = false;
+    };
+    Members target;       // of the last plan
+    Members next_owners;  // `owners` as they should be stored
+    std::vector<Load> loads;
+    std::vector<std::pair<MemberRef, Urgency>> wants;  // in Member::waiting
+    uint64_t step = 0;                                 // of the undecided step; 0: none
+    std::optional<Instant> repeats_at;                 // from then on, replicas that are no holders may copy again
+    bool holders_due = false;                          // the holders are to be stored
+    bool dirty = false;
+  };
+
+  // The partitions and the model of `definition` stay; the key of the definition sets the other fields.
+  Board(Keys keys, Definition definition, Revision controller = 0);
+  Board(const Board&) = delete;
+  Board& operator=(const Board&) = delete;
+
+  // Errors: Invalid if the key is foreign or unreadable. The assignment then stays as it is.
+  Result<> apply(const client::Event& change);
+
+  // The next functions require that the applied changes add up to the state of one revision.
+  // Reviews the participants if that is due. Returns the writes of their records.
+  std::vector<client::Write> review(Instant now);
+  // The time of the next review.
+  Instant next_due() const;
+  // Examines up to `limit` partitions. Returns whether none is left.
+  bool settle(size_t limit);
+  // Returns up to `limit` steps, most urgent first. Until settle() has returned true, these are only immediate ones.
+  std::vector<Step> next_steps(size_t limit);
+  // Withdraws a step that was not committed. Ignores a step that has ended.
+  void forget(PartitionId partition, uint64_t step);
+  // Whether no transition is pending or due.
+  bool is_idle() const;
+
+  // Whether a plan is due that is so quick that a failover should wait for it. The plan finds successors that leave
+  // the primaries even, so that no healthy primary has to move afterwards.
+  bool awaits_plan() const;
+  // Whether the planner should run now. Otherwise a failover goes first, and the planner keeps the new primaries.
+  bool wants_plan() const {
+    return plan_due_ && !planning_ && !is_frozen() && dirty_.empty() && (urgent_.empty() || awaits_plan());
+  }
+  // Takes linear time, like set_plan(), but only copies indexes. Requires that settle() has returned true.
+  PlanJob plan_job();
+  void begin_plan();
+  // Takes the result for the job: a layout, or else the job's present one.
+  void set_plan(const PlanJob& job, const Layout& layout);
+  void plan_again() { plan_due_ = true; }
+
+  const Definition& definition() const { return definition_; }
+  Revision definition_modified() const { return definition_modified_; }
+  Roster& roster() { return roster_; }
+  const Roster& roster() const { return roster_; }
+  const std::vector<Entry>& partitions() const { return entries_; }
+  // The participants of a preference that count, up to the number of replicas.
+  Members preferred(const Partition& partition) const;
+  // For a destruction in slices. No other function may be called afterwards.
+  std::vector<Entry> dismantle() { return std::move(entries_); }
+
+ private:
+  bool is_frozen() const { return !roster_.frozen().empty(); }
+  const Members& target_of(const Entry& entry) const { return planned_ ? entry.target : entry.owners; }
+  Result<> apply_definition(const client::Event& change);
+  void touch(PartitionId partition);
+  void touch_all();
+
+  Scene scene_of(const Entry& entry) const;
+  // Returns the orders of decide(), without the repetitions of copies whose pause has not ended.
+  std::vector<Directive> due_orders(PartitionId partition, const Scene& scene);
+  Members owners_after(const Entry& entry, const Scene& scene) const;
+  void examine(PartitionId partition);
+  void account(PartitionId partition, const Scene& scene, const std::vector<Directive>& wanted);
+  void relist(Member& member);
+  bool has_room(const Member& member, Urgency urgency) const;
+  std::optional<Step> step_of(PartitionId partition);
+  void add_order(client::Write& write, PartitionId partition, const Scene& scene, const Directive& order) const;
+  // Adds the changes of the owners and the holders to a step.
+  void add_records(client::Write& write, PartitionId partition, const Scene& scene) const;
+
+  const Keys keys_;
+  const Revision controller_;  // IdList::controller
+  Definition definition_;
+  Revision definition_modified_ = 0;
+  bool definition_changed_ = true;  // since the last review
+  Roster roster_;
+  std::vector<Entry> entries_;
+
+  std::deque<PartitionId> dirty_;                     // to be examined
+  std::set<PartitionId> urgent_;                      // have an immediate order
+  std::multiset<Want> heads_;                         // Member::head of all members
+  std::set<PartitionId> chores_;                      // their owners or holders are to be stored
+  std::set<std::pair<Instant, PartitionId>> pauses_;  // each Entry::repeats_at after now_
+  Instant now_;                                       // of the last review
+  size_t pending_ = 0;                                // the sum of Member::pending
+  size_t waiting_ = 0;                                // the size of all Member::waiting
+  uint64_t last_step_ = 0;
+
+  bool planned_ = false;  // Entry::target is valid
+  bool plan_due_ = true;
+  bool planning_ = false;  // between begin_plan() and set_plan()
+};
+
+}  // namespace witan::placement

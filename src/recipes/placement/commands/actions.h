@@ -1,0 +1,32 @@
+// The subcommands of `witan placement`. Each function returns the exit code.
+#pragma once
+
+#include <string_view>
+
+#include "program/cli/client_command.h"
+#include "program/cli/subcommand.h"
+
+namespace witan::cli {
+
+int create_placement(const Client& client, const ClientCommand& command, const Arguments& arguments);
+int ensure_placement(const Client& client, const ClientCommand& command, const Arguments& arguments);
+int set_placement(const Client& client, const ClientCommand& command, const Arguments& arguments);
+int delete_placement(const Client& client, const ClientCommand& command, const Arguments& arguments);
+int show_placement(const Client& client, const ClientCommand& command, const Arguments& arguments);
+int show_placement_plan(const Client& client, const ClientCommand& command, const Arguments& arguments);
+int drain_participant(const Client& client, const ClientCommand& command, const Arguments& arguments);
+int enable_participant(const Client& client, const ClientCommand& command, const Arguments& arguments);
+int reset_replicas(const Client& client, const ClientCommand& command, const Arguments& arguments);
+int join_placement(const Client& client, const ClientCommand& command, const Arguments& arguments);
+int control_placement(const Client& client, const ClientCommand& command, const Arguments& arguments);
+int list_holders(const Client& client, const ClientCommand& command, const Arguments& arguments);
+int admit_holder(const Client& client, const ClientCommand& command, const Arguments& arguments);
+int remove_holder(const Client& client, const ClientCommand& command, const Arguments& arguments);
+
+// As fail_with() and fail_reading(), but return kMissing for a placement or participant that does not exist.
+int fail_with_placement(const ClientCommand& command, std::string_view task, const Error& error);
+int fail_reading_placement(const ClientCommand& command, std::string_view task, const Error& error);
+// Prints the text, and returns kUsage.
+int fail_placement_usage(std::string_view text);
+
+}  // namespace witan::cli

@@ -1,0 +1,55 @@
+#include "recipes/placement/controller.h"
+
+#include <utility>
+
+#include "recipes/placement/reign.h"
+
+namespace witan::placement {
+
+Controller::Controller(client::Session& session, Keys keys, ControllerOptions options, ControllerHandlers handlers)
+    : session_(session), keys_(std::move(keys)), options_(std::move(options)), handlers_(std::move(handlers)),
+      timer_(session.api().loop()) {
+  // client::Queue enters again by itself as long as it has granted no place.
+  listener_ = session.listen({.on_lost = [this](LeaseId) { leads() ? enter_later() : void(); }});
+}
+
+Controller::~Controller() {
+  session_.unlisten(listener_);
+  resign();
+}
+
+void Controller::set_definition(const Definition& definition) {
+  const bool could_plan = can_plan();
+  definition_ = definition;
+  if (can_plan() != could_plan) can_plan() ? enter() : resign();
+}
+
+void Controller::enter() {
+  ticket_ = session_.queue().enter(keys_.election(), encode(ControllerRecord{.name = options_.name}), Instant::never(),
+                                   [this](const Result<client::Place>& place) { on_elected(place); });
+}
+
+void Controller::on_elected(const Result<client::Place>& place) {
+  if (!place) return place.error().code == Code::Exhausted ? enter_later() : handlers_.on_error(place.error());
+  backoff_.reset();
+  reign_ = std::make_unique<Reign>(session_.api(), Reign::Basis{keys_, *definition_, *place, options_}, handlers_,
+                                   [this](const Result<>& result) {
+                                     if (result) return enter_later();
+                                     resign();
+                                     handlers_.on_error(result.error());
+                                   });
+  if (handlers_.on_leading) handlers_.on_leading(true);
+}
+
+void Controller::resign() {
+  timer_.cancel();
+  session_.queue().leave(std::exchange(ticket_, 0));
+  if (std::exchange(reign_, nullptr) != nullptr && handlers_.on_leading) handlers_.on_leading(false);
+}
+
+void Controller::enter_later() {
+  resign();
+  timer_.start(session_.api().pause(backoff_), [this] { enter(); });
+}
+
+}  // namespace witan::placement

@@ -1,0 +1,90 @@
+#include "recipes/placement/holders.h"
+
+#include <algorithm>
+#include <charconv>
+
+#include <fmt/format.h>
+
+#include "foundation/base/check.h"
+
+namespace witan::placement {
+namespace {
+
+// Consumes a number and the '/' after the number. Returns 0 if the text does not begin like that.
+Revision take_revision(std::string_view& text) {
+  Revision revision = 0;
+  const char* end = std::from_chars(text.data(), text.data() + text.size(), revision).ptr;
+  text.remove_prefix(static_cast<size_t>(end - text.data()));
+  if (!text.starts_with('/')) return 0;
+  text.remove_prefix(1);
+  return revision;
+}
+
+}  // namespace
+
+bool matches(const Holder& entry, const Holder& running, Strictness strictness) {
+  if (entry.id != running.id) return false;
+  return entry.storage == running.storage || (entry.storage.empty() && strictness == Strictness::Automatic);
+}
+
+std::optional<size_t> Holders::find(const Holder& running, Strictness strictness) const {
+  for (size_t i = 0; i < current.size(); ++i) {
+    if (matches(current[i], running, strictness)) return i;
+  }
+  return {};
+}
+
+std::optional<size_t> Holders::find_former(const Holder& running, Strictness strictness) const {
+  for (size_t i = 0; i < former.size(); ++i) {
+    if (matches(former[i].holder, running, strictness)) return i;
+  }
+  return {};
+}
+
+bool Holders::has_id(std::string_view id) const { return std::ranges::count(current, id, &Holder::id) > 0; }
+
+void Holders::admit(const Holder& holder) {
+  CHECK(has_room_for(holder.id), "a partition has too many holders");
+  if (std::ranges::count(current, holder) > 0) return;
+  remove(holder.id);
+  std::erase_if(former, [&](const FormerHolder& each) { return matches(each.holder, holder, Strictness::Automatic); });
+  current.push_back(holder);
+}
+
+void Holders::remove(const std::string& id) {
+  const auto found = std::ranges::find(current, id, &Holder::id);
+  if (found == current.end()) return;
+  former.insert(former.begin(), {*found, epoch});
+  current.erase(found);
+  if (former.size() > kMaxHolders) former.pop_back();
+}
+
+// The last holder goes first, so that the former holders have the order of the holders.
+void Holders::remove_all() {
+  while (!current.empty()) remove(current.back().id);
+}
+
+void Holders::retire(const std::string& id) {
+  std::erase_if(current, [&](const Holder& each) { return each.id == id; });
+}
+
+void Holders::begin_epoch(const Holder& founder) {
+  remove_all();
+  epoch = next_epoch();
+  admit(founder);
+}
+
+std::string ticket_text(const Ticket& ticket) {
+  return fmt::format("{}/{}/{}", ticket.replica.number, ticket.order, ticket.replica.id);
+}
+
+Result<Ticket> parse_ticket(std::string_view text) {
+  const Revision incarnation = take_revision(text);
+  const Revision order = take_revision(text);
+  if (incarnation <= 0 || order <= 0 || !is_id(text)) {
+    return fail(Code::Invalid, "the text is no ticket: pass on the ticket of the replica's transition unchanged");
+  }
+  return Ticket{{std::string(text), incarnation}, order};
+}
+
+}  // namespace witan::placement

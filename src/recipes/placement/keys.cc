@@ -1,0 +1,95 @@
+#include "recipes/placement/keys.h"
+
+#include <algorithm>
+#include <charconv>
+
+#include <fmt/format.h>
+
+#include "client/connection/names.h"
+#include "recipes/placement/records.h"
+
+namespace witan::placement {
+namespace {
+
+// Reads the parts of a key from left to right. Each function consumes its part only if it returns true.
+class KeyReader {
+ public:
+  explicit KeyReader(std::string_view key) : rest_(key) {}
+
+  bool skip(std::string_view text) {
+    if (!rest_.starts_with(text)) return false;
+    rest_.remove_prefix(text.size());
+    return true;
+  }
+  bool id(std::string_view& out) {
+    out = rest_.substr(0, rest_.find('/'));
+    return is_id(out) && skip(out);
+  }
+  // A number has one spelling, so that two keys never have the same meaning.
+  template <class Number>
+  bool number(Number& out) {
+    const auto [end, error] = std::from_chars(rest_.data(), rest_.data() + rest_.size(), out);
+    const std::string_view digits(rest_.data(), end);
+    return error == std::errc() && (digits == "0" || digits.front() > '0') && skip(digits);
+  }
+  bool partition(PartitionId& out) { return number(out) && out < kMaxPartitions; }
+  bool replica(ParsedKey& out) {
+    return id(out.id) && skip("/") && number(out.incarnation) && out.incarnation > 0 && skip("/") &&
+           partition(out.partition) && done();
+  }
+  bool done() const { return rest_.empty(); }
+
+ private:
+  std::string_view rest_;
+};
+
+}  // namespace
+
+bool is_id(std::string_view text) {
+  return client::is_name(text, kMaxName) && text.find_first_of("/,") == std::string_view::npos;
+}
+
+std::string Keys::reports(const Incarnation& of) const { return fmt::format("{}{}/", reports(of.id), of.number); }
+std::string Keys::orders(const Incarnation& of) const { return fmt::format("{}{}/", orders(of.id), of.number); }
+std::string Keys::report(const Incarnation& of, PartitionId partition) const {
+  return fmt::format("{}/view/replicas/{}/{}/{}", name_, of.id, of.number, partition);
+}
+std::string Keys::order(const Incarnation& of, PartitionId partition) const {
+  return fmt::format("{}/orders/{}/{}/{}", name_, of.id, of.number, partition);
+}
+std::string Keys::slots(PartitionId partition) const { return fmt::format("{}/slots/{}/", name_, partition); }
+std::string Keys::slot(PartitionId partition, std::string_view state, uint32_t slot) const {
+  return fmt::format("{}/slots/{}/{}/{}", name_, partition, state, slot);
+}
+std::string Keys::owners(PartitionId partition) const { return fmt::format("{}/control/owners/{}", name_, partition); }
+std::string Keys::holders(PartitionId partition) const { return fmt::format("{}{}", holders(), partition); }
+std::string Keys::preference(PartitionId partition) const {
+  return fmt::format("{}/control/preferences/{}", name_, partition);
+}
+
+ParsedKey Keys::parse(std::string_view key) const {
+  using enum ParsedKey::Kind;
+  KeyReader in(key);
+  ParsedKey out;
+  const auto as = [&out](ParsedKey::Kind kind, bool valid) {
+    out.kind = kind;
+    return valid ? out : ParsedKey{};
+  };
+  if (!in.skip(name_)) return {};
+  if (in.skip("/view/replicas/")) return as(Report, in.replica(out));
+  if (in.skip("/orders/")) return as(Order, in.replica(out));
+  if (in.skip("/slots/")) {
+    return as(Slot, in.partition(out.partition) && in.skip("/") && in.id(out.state) && in.skip("/") &&
+                        in.number(out.slot) && in.done());
+  }
+  if (in.skip("/control/owners/")) return as(Owners, in.partition(out.partition) && in.done());
+  if (in.skip("/control/holders/")) return as(Holders, in.partition(out.partition) && in.done());
+  if (in.skip("/control/preferences/")) return as(Preference, in.partition(out.partition) && in.done());
+  if (in.skip("/control/members/")) return as(Member, in.id(out.id) && in.done());
+  if (in.skip("/control/drains/")) return as(Drain, in.id(out.id) && in.done());
+  if (in.skip("/control/controllers/")) return as(Controller, true);
+  if (in.skip("/view/live/")) return as(Live, in.id(out.id) && in.skip("/"));
+  return as(Definition, in.skip("/view/definition") && in.done());
+}
+
+}  // namespace witan::placement

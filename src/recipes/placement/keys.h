@@ -1,0 +1,93 @@
+// Keys: the keys of one placement (docs/formats/placement.md).
+#pragma once
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+
+#include "client/connection/messages.h"
+#include "recipes/placement/layout.h"
+
+namespace witan::placement {
+
+using client::LeaseId;
+using client::Revision;
+
+inline constexpr uint32_t kMaxPartitions = 100'000;
+
+// One registration of a participant.
+struct Incarnation {
+  std::string id;
+  Revision number = 0;  // the create revision of the registration
+};
+
+// The meaning of a key. The views point into the key.
+struct ParsedKey {
+  enum class Kind : uint8_t {
+    Foreign,
+    Definition,
+    Live,        // id
+    Report,      // id, incarnation, partition
+    Order,       // id, incarnation, partition
+    Slot,        // partition, state, slot
+    Owners,      // partition
+    Holders,     // partition
+    Preference,  // partition
+    Member,      // id
+    Drain,       // id
+    Controller,
+  };
+  Kind kind = Kind::Foreign;
+  std::string_view id{};
+  Revision incarnation = 0;
+  PartitionId partition = 0;  // below kMaxPartitions
+  std::string_view state{};
+  uint32_t slot = 0;
+};
+
+// Whether the text can be the id of a participant.
+bool is_id(std::string_view text);
+
+// A function whose name is a plural returns a prefix, which ends with '/'.
+class Keys {
+ public:
+  explicit Keys(std::string_view name) : name_(name) {}
+
+  const std::string& name() const { return name_; }
+  std::string all() const { return name_ + "/"; }
+
+  // Routers follow these keys.
+  std::string views() const { return name_ + "/view/"; }
+  std::string definition() const { return views() + "definition"; }
+  std::string lives() const { return views() + "live/"; }
+  // The name of a client::Queue, whose first place is the registration of the id.
+  std::string live(std::string_view id) const { return lives().append(id); }
+  std::string reports() const { return views() + "replicas/"; }
+  std::string reports(std::string_view id) const { return reports().append(id).append("/"); }
+  std::string reports(const Incarnation& of) const;
+  std::string report(const Incarnation& of, PartitionId partition) const;
+
+  std::string orders() const { return name_ + "/orders/"; }
+  std::string orders(std::string_view id) const { return orders().append(id).append("/"); }
+  std::string orders(const Incarnation& of) const;
+  std::string order(const Incarnation& of, PartitionId partition) const;
+  std::string slots(PartitionId partition) const;
+  std::string slot(PartitionId partition, std::string_view state, uint32_t slot) const;
+
+  // Only controllers and operators use these keys, except that participants also use the holders and read the owners.
+  std::string controls() const { return name_ + "/control/"; }
+  std::string election() const { return controls() + "controllers"; }  // the name of a client::Queue
+  std::string owners(PartitionId partition) const;
+  std::string holders() const { return controls() + "holders/"; }
+  std::string holders(PartitionId partition) const;
+  std::string preference(PartitionId partition) const;
+  std::string member(std::string_view id) const { return controls().append("members/").append(id); }
+  std::string drain(std::string_view id) const { return controls().append("drains/").append(id); }
+
+  ParsedKey parse(std::string_view key) const;
+
+ private:
+  std::string name_;
+};
+
+}  // namespace witan::placement

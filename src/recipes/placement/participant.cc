@@ -1,0 +1,245 @@
+#include "recipes/placement/participant.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+#include "foundation/base/check.h"
+
+namespace witan::placement {
+namespace {
+
+constexpr Duration kRegistrationTimeout = seconds(5);
+constexpr Duration kCheckForTwin = milliseconds(500);
+// After a loss, the participant joins again when its replicas are offline, but at the latest after this time.
+constexpr Duration kRejoinAfter = seconds(1);
+
+}  // namespace
+
+Participant::Participant(client::Session& session, Keys keys, ParticipantOptions options, Handlers handlers)
+    : session_(session), api_(session.api()), keys_(std::move(keys)), options_(std::move(options)),
+      handlers_(std::move(handlers)),
+      listener_(session.listen({.on_lost = [this](LeaseId) { lose("its lease has ended"); }})), batcher_(api_),
+      timer_(api_.loop()), hand_over_(api_.loop()), reconcile_(api_.loop(), [this] { reconcile(); }),
+      definition_watch_(api_, keys_, [this](const Result<Definition>& definition) { on_definition(definition); }) {
+  ledger_.on_change = [this](PartitionId partition) {
+    for (Replicas* each : all_replicas()) each->wake(partition);
+  };
+}
+
+Participant::~Participant() {
+  session_.unlisten(listener_);
+  session_.held_keys().remove(place_.key, place_.create_revision);
+  session_.queue().leave(ticket_);
+}
+
+std::vector<Replicas*> Participant::all_replicas() const {
+  std::vector<Replicas*> all;
+  if (replicas_) all.push_back(replicas_.get());
+  for (const auto& each : superseded_) all.push_back(each.get());
+  return all;
+}
+
+void Participant::finish(PartitionId partition, const Result<>& outcome) {
+  const std::vector<Replicas*> all = all_replicas();
+  const auto owner = std::ranges::find_if(all, [&](const Replicas* each) { return each->runs_handler(partition); });
+  CHECK(owner != all.end(), "a handler has returned twice");
+  (*owner)->finish(partition, outcome);
+}
+
+void Participant::release(Revision incarnation, PartitionId partition, uint64_t role) {
+  if (replicas_ && incarnation == this->incarnation()) replicas_->release(partition, role);
+}
+
+void Participant::on_definition(const Result<Definition>& definition) {
+  if (!definition) return abort(definition.error());
+  if (!result_ || phase_ == Phase::Ended) return;
+  if (definition->is_strict() && !options_.keeps_data) {
+    return abort({Code::Refused, fmt::format("the placement {} is strict, so its participants must maintain the "
+                                             "holders: use run_with_data()",
+                                             keys_.name())});
+  }
+  const bool is_first = !definition_;
+  definition_ = *definition;
+  if (is_first) {
+    handlers_.on_model(definition->model);
+    enter();
+  }
+  if (is_first && options_.controller) {
+    handlers_.controller.on_error = [this](const Error& error) { abort(error); };
+    controller_.emplace(session_, keys_, *options_.controller, std::move(handlers_.controller));
+  }
+  if (controller_) controller_->set_definition(*definition);
+}
+
+void Participant::stop() {
+  if (std::exchange(stopping_, true)) return;
+  reconcile_.schedule();
+  if (phase_ != Phase::In) return;
+  announce_leaving();
+  replicas_->leave();
+  hand_over_.start(options_.hand_over, [this] {
+    if (phase_ != Phase::In) return;
+    if (!replicas_->empty()) handlers_.on_notice("the hand-over has not ended in time, so the replicas go offline now");
+    phase_ = Phase::Falling;
+    replicas_->step_down(Reason::Stopped);
+    reconcile_.schedule();
+  });
+}
+
+void Participant::abort(const Error& error) {
+  if (result_) result_ = error;
+  stop();
+  reconcile_.schedule();
+  if (error.code != Code::NotFound) {
+    for (Replicas* each : all_replicas()) each->give_up_writes();
+  }
+  if (replicas_ == nullptr) return;
+  phase_ = Phase::Falling;
+  replicas_->step_down(Reason::Stopped);
+}
+
+void Participant::reconcile() {
+  if (!result_) controller_.reset();
+  std::erase_if(superseded_, [](const auto& each) { return each->empty(); });
+  const bool has_left = phase_ == Phase::In && stopping_ && announced_;
+  if ((has_left || phase_ == Phase::Falling) && replicas_->empty()) return deregister();
+  if (!stopping_) return;
+  if (phase_ == Phase::Entering) return deregister();
+  if (phase_ != Phase::Out || !superseded_.empty()) return;
+  phase_ = Phase::Ended;
+  timer_.cancel();
+  controller_.reset();
+  handlers_.on_end(result_);
+}
+
+// ---- The registration ---------------------------------------------------------------------------
+
+void Participant::enter() {
+  if (stopping_) return;
+  phase_ = Phase::Entering;
+  phase_guard_ = std::make_unique<Guard>();
+  twin_.reset();
+  ticket_ = session_.queue().enter(keys_.live(options_.id), encode(options_.profile), Instant::never(),
+                                   [this](const Result<client::Place>& place) { on_entered(place); });
+  timer_.start(kCheckForTwin, [this] { check_for_twin(); });
+}
+
+void Participant::on_entered(const Result<client::Place>& place) {
+  timer_.cancel();
+  phase_guard_.reset();
+  if (!place) {
+    ticket_ = 0;
+    phase_ = Phase::Out;
+    // A full quota is an error for a new participant. A participant that has run waits until there is room again.
+    if (place_.lease == 0 || place.error().code != Code::Exhausted) return abort(place.error());
+    return timer_.start(api_.pause(backoff_), [this] { enter(); });
+  }
+  if (stopping_) return;
+  backoff_.reset();
+  phase_ = Phase::In;
+  place_ = *place;
+  session_.held_keys().add(place_.key, place_.create_revision, [this] { lose("its key was deleted"); });
+  replicas_ = std::make_unique<Replicas>(
+      session_, keys_, Replicas::Registration{options_.id, place_, options_.profile.storage, ledger_}, *definition_,
+      handlers_.replicas,
+      [this](const Result<>& progress) { progress ? reconcile_.schedule() : abort(progress.error()); });
+  handlers_.on_notice(fmt::format("{} has joined {}", options_.id, keys_.name()));
+}
+
+// The registration of a program that has crashed ends with its lease. A registration that lasts belongs to a twin.
+void Participant::check_for_twin() {
+  const std::string prefix = keys_.live(options_.id) + "/";
+  api_.range({.key = prefix, .range_end = client::prefix_end(prefix)}, kRegistrationTimeout,
+             phase_guard_->wrap([this](const Result<client::RangeResponse>& registrations) {
+               timer_.start(kCheckForTwin, [this] { check_for_twin(); });
+               // A new leader of the cluster can extend leases.
+               registrations && !registrations->kvs.empty() ? on_twins(*registrations) : twin_.reset();
+             }));
+}
+
+void Participant::on_twins(const client::RangeResponse& registrations) {
+  const client::KeyValue& first = *std::ranges::min_element(registrations.kvs, {}, &client::KeyValue::create_revision);
+  const Instant now = api_.loop().now();
+  if (!twin_ || twin_->first != first.create_revision) {
+    twin_ = {first.create_revision, now};
+    if (first.lease == session_.lease() || first.lease == place_.lease) return;
+    return handlers_.on_notice(
+        fmt::format("the id {} is in use; waiting for the end of that program's lease", options_.id));
+  }
+  if (now - twin_->second < options_.patience) return;
+  const std::string address = decode<Profile>(first.value).value_or(Profile()).address;
+  abort({Code::Exists, fmt::format("another program{} has the id {} in {}: stop that program, or choose another id",
+                                   address.empty() ? "" : " at " + address, options_.id, keys_.name())});
+}
+
+void Participant::lose(const std::string& why) {
+  // A superseded registration whose key was deleted may still wait for its writes.
+  if (!session_.holds(place_.lease)) {
+    for (Replicas* each : all_replicas()) each->give_up_writes();
+  }
+  if (phase_ == Phase::Deregistering) return on_deregistered();
+  if (replicas_ == nullptr) return;
+  if (std::exchange(phase_, Phase::Falling) == Phase::In) {
+    handlers_.on_notice(fmt::format("{} has lost its replicas, because {}", options_.id, why));
+  }
+  replicas_->step_down(Reason::Lost);
+  reconcile_.schedule();
+  timer_.start(kRejoinAfter, [this] { supersede(); });
+}
+
+void Participant::supersede() {
+  replicas_->supersede();
+  superseded_.push_back(std::move(replicas_));
+  deregister();
+}
+
+// If the write fails, the participant steps down by itself at the end of the hand-over.
+void Participant::announce_leaving() {
+  Profile profile = options_.profile;
+  profile.leaving = true;
+  client::Write write;
+  write.require(place_.key, client::Condition::Kind::CreatedAt, place_.create_revision)
+      .put(place_.key, encode(profile), place_.lease);
+  batcher_.add(std::move(write), Instant::never(), [this](const Result<client::Written>& written) {
+    if (!written && is_lasting(written.error())) abort(written.error());
+    announced_ = true;
+    reconcile_.schedule();
+  });
+}
+
+// The orders are deleted last, because the controller can write orders as long as the registration exists.
+void Participant::deregister() {
+  const bool was_in = phase_ != Phase::Entering;
+  replicas_.reset();
+  timer_.cancel();
+  phase_ = Phase::Deregistering;
+  phase_guard_ = std::make_unique<Guard>();
+  session_.held_keys().remove(place_.key, place_.create_revision);
+  // The orders would stay as long as the lease, so only its loss or a refusal ends the attempts to delete them.
+  const bool is_refused = !result_ && is_lasting(result_.error());
+  if (!was_in || is_refused || !session_.holds(place_.lease))
+    timer_.start(kRegistrationTimeout, [this] { on_deregistered(); });
+  session_.queue().leave(std::exchange(ticket_, 0),
+                         phase_guard_->wrap([this, was_in] { was_in ? delete_orders() : on_deregistered(); }));
+}
+
+void Participant::delete_orders() {
+  if (!session_.holds(place_.lease)) return on_deregistered();
+  const std::string prefix = keys_.orders(Incarnation{options_.id, place_.create_revision});
+  api_.delete_range({.key = prefix, .range_end = client::prefix_end(prefix)}, kRegistrationTimeout,
+                    phase_guard_->wrap([this](const Result<client::DeleteRangeResponse>& deleted) {
+                      const Code code = deleted ? Code::Invalid : deleted.error().code;
+                      if (code != Code::Unknown && code != Code::Unavailable) return on_deregistered();
+                      timer_.start(api_.pause(backoff_), [this] { delete_orders(); });
+                    }));
+}
+
+void Participant::on_deregistered() {
+  phase_ = Phase::Out;
+  phase_guard_.reset();
+  timer_.start(Duration::zero(), [this] { enter(); });
+  reconcile_.schedule();
+}
+
+}  // namespace witan::placement

@@ -1,0 +1,124 @@
+// Participant: keeps an id registered in a placement, with the Replicas of each registration, and stands for the
+// election of the controller.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "client/connection/backoff.h"
+#include "client/connection/batcher.h"
+#include "client/connection/cache.h"
+#include "client/connection/queue.h"
+#include "client/connection/session.h"
+#include "foundation/base/function.h"
+#include "foundation/base/guard.h"
+#include "foundation/base/result.h"
+#include "foundation/base/time.h"
+#include "foundation/env/once_per_turn.h"
+#include "foundation/env/timer.h"
+#include "recipes/placement/controller.h"
+#include "recipes/placement/definition_watch.h"
+#include "recipes/placement/keys.h"
+#include "recipes/placement/records.h"
+#include "recipes/placement/replicas.h"
+
+namespace witan::placement {
+
+struct ParticipantOptions {
+  std::string id;                                 // must pass check_id()
+  Profile profile{};                              // must pass check()
+  Duration hand_over = seconds(10);               // between stop() and stepping down without orders
+  Duration patience = seconds(12);                // for another registration of the id
+  std::optional<ControllerOptions> controller{};  // none: does not stand for election
+  bool keeps_data = true;                         // false: refuses a strict placement
+};
+
+// All calls and callbacks run on the loop of the session. Callbacks must not call or destroy the participant.
+class Participant {
+ public:
+  struct Handlers {
+    ReplicaHandlers replicas;
+    ControllerHandlers controller;  // without on_error
+    // Runs once, before all handlers of replicas. The model does not change afterwards.
+    Function<void(const Model&)> on_model;
+    Function<void(std::string)> on_notice;
+    // The last callback, after stop() or after an error that a retry would repeat. No handler runs any more.
+    Function<void(Result<>)> on_end;
+  };
+
+  // `session` must outlive the participant.
+  Participant(client::Session& session, Keys keys, ParticipantOptions options, Handlers handlers);
+  // Before on_end, the destruction is a crash: the slots stay until the lease ends.
+  ~Participant();
+  Participant(const Participant&) = delete;
+  Participant& operator=(const Participant&) = delete;
+
+  // As in Replicas. `incarnation` is the result of incarnation() when the role was granted.
+  void finish(PartitionId partition, const Result<>& outcome);
+  void release(Revision incarnation, PartitionId partition, uint64_t role);
+  // The number of the present registration; 0 if there is none.
+  Revision incarnation() const { return replicas_ ? replicas_->incarnation().number : 0; }
+  // Asks the controller to hand the replicas over, and ends when they are offline.
+  void stop();
+
+ private:
+  void on_definition(const Result<Definition>& definition);
+  void abort(const Error& error);
+  void reconcile();
+  // The replicas of the present registration, and those of superseded registrations.
+  std::vector<Replicas*> all_replicas() const;
+
+  void enter();
+  void on_entered(const Result<client::Place>& place);
+  void check_for_twin();
+  void on_twins(const client::RangeResponse& registrations);
+  void lose(const std::string& why);
+  // Ends the lost registration without waiting for its handlers, so that the other partitions can return.
+  void supersede();
+  void announce_leaving();
+  void deregister();
+  void delete_orders();
+  void on_deregistered();
+
+  client::Session& session_;
+  client::Api& api_;
+  const Keys keys_;
+  const ParticipantOptions options_;
+  Handlers handlers_;
+  client::Session::ListenerId listener_ = 0;
+  std::optional<Definition> definition_;
+  std::optional<Controller> controller_;
+
+  enum class Phase : uint8_t {
+    Out,
+    Entering,
+    In,
+    Falling,        // the replicas step down, because the registration is lost or the participant ends
+    Deregistering,  // no replica is left, except for superseded ones
+    Ended,
+  } phase_ = Phase::Out;
+  client::Ticket ticket_ = 0;
+  client::Place place_;                               // of the last registration
+  std::optional<std::pair<Revision, Instant>> twin_;  // the registration that has the id, and since when it is known
+  HandlerLedger ledger_;
+  std::vector<std::unique_ptr<Replicas>> superseded_;  // of lost registrations, until they are offline
+  std::unique_ptr<Replicas> replicas_;                 // in the phases In and Falling
+  bool stopping_ = false;
+  bool announced_ = false;  // the registration says that the participant leaves
+  Result<> result_;
+
+  client::Backoff backoff_;
+  client::Batcher batcher_;
+  env::Timer timer_;  // for the next step of the present phase
+  env::Timer hand_over_;
+  env::OncePerTurn reconcile_;
+  DefinitionWatch definition_watch_;
+  std::unique_ptr<Guard> phase_guard_;  // of the requests of the phases Entering and Deregistering
+  Guard guard_;
+};
+
+}  // namespace witan::placement

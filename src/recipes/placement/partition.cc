@@ -1,0 +1,142 @@
+#include "recipes/placement/partition.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "recipes/placement/records.h"
+
+namespace witan::placement {
+namespace {
+
+bool is_deleted(const client::Event& change) { return change.type == client::EventType::Delete; }
+Revision revision_of(const client::Event& change) { return is_deleted(change) ? 0 : change.kv.mod_revision; }
+
+Result<> apply_order(ReplicaKeys& replica, const client::Event& change, const Model& model) {
+  replica.order_created = change.kv.create_revision;
+  replica.order_modified = revision_of(change);
+  replica.ordered.reset();
+  if (is_deleted(change)) return {};
+  const Order order = TRY(decode<Order>(change.kv.value));
+  replica.ordered = model.find(order.state, order.slot);
+  replica.slot = order.slot;
+  replica.epoch = order.epoch;
+  return replica.ordered ? Result<>() : fail(Code::Invalid, "the model has no such state or slot");
+}
+
+Result<> apply_report(ReplicaKeys& replica, const client::Event& change, const Model& model) {
+  replica.report_created = change.kv.create_revision;
+  replica.report_modified = revision_of(change);
+  replica.state = model.initial();
+  replica.acknowledged = replica.token = 0;
+  replica.error.clear();
+  if (is_deleted(change)) return {};
+  Report report = TRY(decode<Report>(change.kv.value));
+  const std::optional<StateId> state = model.find(report.state);
+  if (!state && report.state != kErrorName) return fail(Code::Invalid, "the model has no such state");
+  replica.state = state.value_or(model.initial());
+  replica.acknowledged = report.order;
+  replica.token = report.token;
+  if (!state) replica.error = report.error.empty() ? "no reason given" : std::move(report.error);
+  return {};
+}
+
+Members members_of(const IdList& list, Roster& roster) {
+  Members members;
+  for (const std::string& id : list.ids) members.push_back(roster.get(id));
+  return members;
+}
+
+// In the next three functions, an unreadable value leaves the earlier value in force.
+Result<> apply_preference(Partition& partition, const client::Event& change, Roster& roster) {
+  const IdList list = is_deleted(change) ? IdList() : TRY(decode<IdList>(change.kv.value));
+  partition.preference = members_of(list, roster);
+  return {};
+}
+
+Result<> apply_owners(Partition& partition, const client::Event& change, Roster& roster) {
+  partition.owners_modified = revision_of(change);
+  partition.owners_damaged = true;
+  if (is_deleted(change)) return {};
+  const IdList list = TRY(decode<IdList>(change.kv.value));
+  partition.owners = members_of(list, roster);
+  partition.tracks_holders = list.tracks_holders;
+  partition.owners_damaged = false;
+  return {};
+}
+
+Result<> apply_holders(Partition& partition, const client::Event& change) {
+  partition.holders_modified = revision_of(change);
+  partition.holders_damaged = true;
+  if (is_deleted(change)) return {};
+  partition.holders = TRY(decode<Holders>(change.kv.value));
+  partition.holders_damaged = false;
+  return {};
+}
+
+}  // namespace
+
+Result<> Partition::apply(const ParsedKey& key, const client::Event& change, const Model& model, Roster& roster) {
+  using Kind = ParsedKey::Kind;
+  if (key.kind == Kind::Preference) return apply_preference(*this, change, roster);
+  if (key.kind == Kind::Owners) return apply_owners(*this, change, roster);
+  if (key.kind == Kind::Holders) return apply_holders(*this, change);
+  if (key.kind == Kind::Slot) {
+    const std::optional<StateId> state = model.find(key.state, key.slot);
+    if (!state || !model.is_bounded(*state)) return fail(Code::Invalid, "the model has no such slot");
+    const Situation::Slot slot{*state, key.slot};
+    std::erase_if(slots, [&](const Slot& each) { return each.slot == slot; });
+    if (!is_deleted(change)) slots.push_back({slot, change.kv.value.substr(0, kMaxName)});
+    return {};
+  }
+  auto replica = std::ranges::find_if(replicas, [&](const ReplicaKeys& each) {
+    return each.incarnation == key.incarnation && each.member->id == key.id;
+  });
+  if (replica == replicas.end()) {
+    replica = replicas.insert(replica,
+                              {.member = roster.get(key.id), .incarnation = key.incarnation, .state = model.initial()});
+  }
+  Result<> read =
+      key.kind == Kind::Order ? apply_order(*replica, change, model) : apply_report(*replica, change, model);
+  if (replica->order_modified == 0 && replica->report_modified == 0) replicas.erase(replica);
+  return read;
+}
+
+const ReplicaKeys* Partition::replica_of(const Member& member) const {
+  const auto found = std::ranges::find_if(
+      replicas, [&](const ReplicaKeys& each) { return each.member.get() == &member && each.is_current(); });
+  return found == replicas.end() ? nullptr : &*found;
+}
+
+Candidate Partition::candidate(const Member& member, const Model& model) const {
+  Candidate made{.standing = member.standing(),
+                 .state = model.initial(),
+                 .primaries = static_cast<double>(member.primaries) / static_cast<double>(member.profile()->weight)};
+  const ReplicaKeys* replica = replica_of(member);
+  if (replica == nullptr) return made;
+  made.state = replica->state;
+  made.failed = !replica->error.empty();
+  made.pending = replica->is_pending();
+  // A replica without an order goes offline.
+  made.ordered = replica->order_modified == 0 ? model.initial() : replica->ordered;
+  made.stuck = !made.ordered;
+  if (made.stuck || !made.pending || made.failed || made.ordered == made.state) return made;
+  const auto slot = std::ranges::find(slots, Situation::Slot{*made.ordered, replica->slot}, &Slot::slot);
+  made.stuck = model.distance(made.state, *made.ordered) == 0 || (slot != slots.end() && slot->holder != member.id);
+  return made;
+}
+
+std::vector<Situation::Slot> Partition::taken_slots(const Model& model) const {
+  std::vector<Situation::Slot> taken;
+  taken.reserve(slots.size());
+  for (const Slot& each : slots) taken.push_back(each.slot);
+  for (const ReplicaKeys& each : replicas) {
+    // A replica whose slot was deleted takes the slot again.
+    const bool claims = each.is_current() && each.ordered && model.is_bounded(*each.ordered) && each.error.empty();
+    if (claims && (each.is_pending() || std::ranges::count(slots, each.member->id, &Slot::holder) == 0)) {
+      taken.push_back({*each.ordered, each.slot});
+    }
+  }
+  return taken;
+}
+
+}  // namespace witan::placement

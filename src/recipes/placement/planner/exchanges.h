@@ -1,0 +1,79 @@
+// Exchanges: enumerates the edges of the graph that the balancer searches.
+#pragma once
+
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <span>
+#include <vector>
+
+#include "foundation/base/rng.h"
+#include "recipes/placement/layout.h"
+#include "recipes/placement/planner/seating.h"
+
+namespace witan::placement::planner {
+
+// A host passes the seat to the host `to`.
+struct Exchange {
+  uint32_t seat = 0;  // in Seating::seats
+  HostIndex to = 0;
+};
+
+struct HostSeats {
+  std::vector<uint32_t> seats;  // that the host has or had, in the order in which the host gives them away
+  bool spare_offer = false;     // true if the host has an offer for a row in which it has no seat, and maybe otherwise
+};
+
+// Serves one search. The seats may change during the search; the prices and the levels must not.
+class Exchanges {
+ public:
+  // Without `levels`, an exchange can lead to any host. With `levels`, an exchange leads to the next higher level.
+  // No level is above the number of hosts plus 1.
+  Exchanges(const Seating& seating, std::span<const HostSeats> hosts, std::span<const int64_t> prices,
+            std::span<const uint32_t> levels, Rng& rng);
+
+  // Returns an exchange to a host that is not closed. The exchange keeps the row legal, and does not change the row's
+  // sum of costs and prices. A seat for which there is no exchange is not examined again.
+  std::optional<Exchange> next(HostIndex from);
+  // The host must be open.
+  void close(HostIndex host);
+
+ private:
+  struct Range {
+    uint32_t begin = 0;  // in order_
+    uint32_t end = 0;
+  };
+  // The hosts of the right level and price to take a seat as outsiders.
+  struct Takers {
+    Range all;  // equal to same_zone if no seat can leave the zone
+    Range same_zone;
+  };
+
+  uint32_t level_of(HostIndex host) const { return levels_.empty() ? 0 : levels_[host]; }
+  uint32_t level_after(HostIndex host) const { return levels_.empty() ? 0 : levels_[host] + 1; }
+  void index_takers();
+  uint32_t first_open(uint32_t position);
+  bool any_open(Range range) { return first_open(range.begin) < range.end; }
+  bool may_have_taker(HostIndex from);
+  HostIndex find_taker(size_t row, HostIndex from);
+  HostIndex find_outsider(std::span<const HostIndex> row, HostIndex from, Range range);
+  bool can_leave_zone(std::span<const HostIndex> row, HostIndex from) const;
+  bool zone_accepts(std::span<const HostIndex> row, HostIndex from, HostIndex to) const;
+
+  const Seating& seating_;
+  std::span<const HostSeats> hosts_;
+  std::span<const int64_t> prices_;
+  std::span<const uint32_t> levels_;
+  Rng& rng_;
+  std::vector<uint32_t> cursors_;        // by host, in HostSeats::seats
+  std::vector<bool> offering_;           // by host: HostSeats::spare_offer at the start
+  std::vector<uint32_t> open_offering_;  // by level: the open hosts of offering_
+  std::vector<HostIndex> order_;         // with outsiders: sorted by level, price and zone
+  std::vector<uint32_t> position_;       // by host, in order_
+  std::vector<uint32_t> skip_;      // by position: the position itself if the host is open, or else a later position
+  std::vector<uint32_t> zone_end_;  // by position: the end of the hosts with the same level, price and zone
+  std::vector<std::array<Takers, Seating::kOutsiderCost + 1>> takers_;  // by host, and by the cost of the host's seat
+};
+
+}  // namespace witan::placement::planner

@@ -1,0 +1,137 @@
+#include "recipes/placement/reign.h"
+
+#include "client/connection/slices.h"
+#include "foundation/base/planted.h"
+
+namespace witan::placement {
+namespace {
+
+constexpr size_t kPartitionsOfSlice = 1000;  // a few milliseconds
+// Writes without an answer. A failover waits behind these, which take about five transactions.
+constexpr size_t kMostUndecided = 128;
+// The thread of the planner can be busy with a callback of the program.
+constexpr Duration kPatienceForPlan = milliseconds(20);
+constexpr Duration kPlanAgainAfter = seconds(5);  // after a failure of the planner
+
+}  // namespace
+
+Reign::Reign(client::Api& api, Basis basis, ControllerHandlers& handlers, Function<void(Result<>)> on_end)
+    : api_(api), basis_(std::move(basis)), handlers_(handlers), on_end_(std::move(on_end)),
+      board_(basis_.keys, basis_.definition, basis_.place.create_revision), record_{.name = basis_.options.name},
+      batcher_(api), review_(api.loop()), retry_(api.loop()), replan_(api.loop()), patience_(api.loop()),
+      work_(api.loop(), [this] { work(); }),
+      follower_(api, basis_.keys.all(), client::prefix_end(basis_.keys.all()),
+                {.on_change = [this](const client::Event& change) { on_change(change); },
+                 .on_current = [this] { refuted_ ? retry() : work_.schedule(); },
+                 .on_stale = [this] { end({}); },
+                 .on_error = [this](const Error& error) { end(error); }}) {}
+
+Reign::~Reign() { client::discard(api_.loop(), board_.dismantle()); }
+
+// The status of the placement reports unreadable keys, so the controller need not.
+void Reign::on_change(const client::Event& change) {
+  [[maybe_unused]] const Result<> read = board_.apply(change);
+  if (change.kv.key != basis_.place.key) return;
+  const bool is_own =
+      change.type == client::EventType::Put && change.kv.create_revision == basis_.place.create_revision;
+  record_modified_ = is_own ? change.kv.mod_revision : 0;
+  const Result<ControllerRecord> stored = decode<ControllerRecord>(change.kv.value);
+  published_ = stored ? std::optional(*stored) : std::nullopt;
+}
+
+void Reign::end(Result<> result) {
+  if (std::exchange(ended_, true)) return;
+  api_.loop().post(guard_.wrap([this, result = std::move(result)] { std::exchange(on_end_, nullptr)(result); }));
+}
+
+void Reign::work() {
+  if (ended_ || !follower_.is_current()) return;
+  if (record_modified_ == 0) return end({});
+  if (board_.definition_modified() == 0) return;
+  const Instant now = api_.loop().now();
+  for (client::Write& write : board_.review(now)) commit(std::move(write), {});
+  if (!board_.settle(kPartitionsOfSlice)) work_.schedule();
+  // After an error, such as a full quota, other steps would fail in the same way.
+  if (!waits_for_plan() && (!retrying_ || refuted_)) {
+    for (Step& step : board_.next_steps(kMostUndecided - std::min(undecided_, kMostUndecided))) {
+      commit(std::move(step.write), {{step.partition, step.number}});
+    }
+  }
+  if (board_.wants_plan() && (basis_.options.has_planner || !board_.definition().own_planner)) begin_plan();
+  publish();
+  if (const Instant due = board_.next_due(); due != Instant::never()) review_.start(due - now, [this] { work(); });
+}
+
+bool Reign::waits_for_plan() {
+  const Instant now = api_.loop().now();
+  if (!board_.awaits_plan()) {
+    awaits_since_.reset();
+  } else if (!awaits_since_) {
+    awaits_since_ = now;
+    patience_.start(kPatienceForPlan, [this] { work(); });
+  }
+  return awaits_since_ && now < *awaits_since_ + kPatienceForPlan;
+}
+
+void Reign::commit(client::Write write, std::optional<std::pair<PartitionId, uint64_t>> step) {
+  using enum client::Condition::Kind;
+  write.require(basis_.keys.definition(), ModifiedAt, board_.definition_modified());
+  if (!planted(Bug::ControllerNotFenced)) write.require(basis_.place.key, CreatedAt, basis_.place.create_revision);
+  ++undecided_;
+  batcher_.add(std::move(write), Instant::never(), [this, step](const Result<client::Written>& written) {
+    --undecided_;
+    work_.schedule();
+    if (written && !written->refused_by) return backoff_.reset();
+    // The subject has changed, perhaps by an earlier request of this write. The change ends the step when it arrives.
+    if (written && written->refused_by == 0U) return;
+    if (step) failed_.push_back(*step);
+    on_failure(written);
+  });
+}
+
+// The board would repeat a write at once if the change that refutes the write has not arrived.
+void Reign::on_failure(const Result<client::Written>& written) {
+  if (!written && is_lasting(written.error())) return end(written.error());
+  // NotFound: the lease of a participant has ended, and its keys are about to vanish.
+  refuted_ = written || written.error().code == Code::NotFound;
+  if (!std::exchange(retrying_, true)) retry_.start(api_.pause(backoff_), [this] { retry(); });
+}
+
+void Reign::retry() {
+  retry_.cancel();
+  retrying_ = refuted_ = false;
+  for (const auto& [partition, step] : std::exchange(failed_, {})) board_.forget(partition, step);
+  board_.roster().retry();
+  published_over_ = 0;
+  work_.schedule();
+}
+
+void Reign::begin_plan() {
+  PlanJob job = board_.plan_job();
+  board_.begin_plan();
+  replan_.cancel();
+  PlanInput input = job.input;
+  handlers_.plan(board_.definition(), std::move(input),
+                 guard_.wrap([this, job = std::move(job)](const Result<Plan>& plan) {
+                   board_.set_plan(job, plan ? plan->layout : job.input.present);
+                   record_.problem = plan ? "" : shortened(plan.error().message);
+                   work_.schedule();
+                   if (plan) return;
+                   replan_.start(kPlanAgainAfter, [this] {
+                     board_.plan_again();
+                     work_.schedule();
+                   });
+                 }));
+}
+
+// A reader can repeat the built-in planner, but only the controller knows the results of a program's planner.
+void Reign::publish() {
+  record_.idle = board_.definition().own_planner && board_.is_idle();
+  if (published_ == record_ || std::exchange(published_over_, record_modified_) == record_modified_) return;
+  client::Write write;
+  write.require(basis_.place.key, client::Condition::Kind::ModifiedAt, record_modified_)
+      .put(basis_.place.key, encode(record_), basis_.place.lease);
+  commit(std::move(write), {});
+}
+
+}  // namespace witan::placement

@@ -1,0 +1,83 @@
+// Reign: the work of a controller while it leads. Follows all keys of the placement, and commits the board's steps.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "client/connection/api.h"
+#include "client/connection/backoff.h"
+#include "client/connection/batcher.h"
+#include "client/connection/queue.h"
+#include "client/connection/range_follower.h"
+#include "foundation/base/function.h"
+#include "foundation/base/guard.h"
+#include "foundation/base/result.h"
+#include "foundation/env/once_per_turn.h"
+#include "foundation/env/timer.h"
+#include "recipes/placement/board.h"
+#include "recipes/placement/controller.h"
+
+namespace witan::placement {
+
+// Each write commits only while the controller's key exists and the definition is unchanged. All calls and callbacks
+// run on the loop of the Api.
+class Reign {
+ public:
+  struct Basis {
+    Keys keys;
+    Definition definition;
+    client::Place place;  // in the election
+    ControllerOptions options;
+  };
+  // `on_end` gets no error if a new reign can go on: the key is lost, or the history was compacted. It runs in a turn
+  // of its own, and must destroy the reign. `api` and `handlers` must outlive the reign.
+  Reign(client::Api& api, Basis basis, ControllerHandlers& handlers, Function<void(Result<>)> on_end);
+  ~Reign();
+  Reign(const Reign&) = delete;
+  Reign& operator=(const Reign&) = delete;
+
+ private:
+  void on_change(const client::Event& change);
+  void end(Result<> result);
+  void work();
+  bool waits_for_plan();
+  void commit(client::Write write, std::optional<std::pair<PartitionId, uint64_t>> step);
+  void on_failure(const Result<client::Written>& written);
+  void retry();
+  void begin_plan();
+  void publish();
+
+  client::Api& api_;
+  const Basis basis_;
+  ControllerHandlers& handlers_;
+  Function<void(Result<>)> on_end_;
+  bool ended_ = false;
+  Board board_;
+
+  size_t undecided_ = 0;                                  // writes without a result
+  std::vector<std::pair<PartitionId, uint64_t>> failed_;  // steps that wait for retry()
+  bool retrying_ = false;                                 // retry_ runs
+  bool refuted_ = false;                 // the last failure was a refusal, so the next change is worth a retry
+  std::optional<Instant> awaits_since_;  // while Board::awaits_plan()
+  ControllerRecord record_;
+  std::optional<ControllerRecord> published_;  // the last write of the controller's key
+  Revision record_modified_ = 0;
+  Revision published_over_ = 0;
+
+  client::Backoff backoff_;
+  client::Batcher batcher_;
+  env::Timer review_;
+  env::Timer retry_;
+  env::Timer replan_;
+  env::Timer patience_;  // for a quick plan
+  env::OncePerTurn work_;
+  client::RangeFollower follower_;
+  Guard guard_;
+};
+
+}  // namespace witan::placement

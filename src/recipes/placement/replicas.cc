@@ -1,0 +1,600 @@
+#include "recipes/placement/replicas.h"
+
+#include <algorithm>
+#include <memory>
+#include <ranges>
+
+#include <fmt/format.h>
+
+#include "client/connection/slices.h"
+#include "foundation/base/check.h"
+#include "foundation/base/planted.h"
+#include "foundation/wire/json.h"
+
+namespace witan::placement {
+namespace {
+
+using enum client::Condition::Kind;
+
+// Handlers beyond the throttle, so that a failover does not wait for long copies.
+constexpr size_t kExtraHandlers = 8;
+constexpr size_t kMostOverdue = 256;  // each has a thread
+// A write is repeated after this time if no change of its keys has arrived, for example because its slot is taken.
+constexpr Duration kRewriteAfter = milliseconds(250);
+
+}  // namespace
+
+Replicas::Replicas(client::Session& session, const Keys& keys, Registration registration, const Definition& definition,
+                   ReplicaHandlers& handlers, Function<void(Result<>)> on_progress)
+    : session_(session), keys_(keys), incarnation_{std::move(registration.id), registration.place.create_revision},
+      registration_(std::move(registration.place)), self_{incarnation_.id, std::move(registration.storage)},
+      ledger_(registration.ledger), definition_(definition),
+      first_definition_(std::make_shared<const Definition>(definition)), model_(definition.model), handlers_(handlers),
+      on_progress_(std::move(on_progress)), batcher_(session.api()),
+      holder_reads_(session.api(), keys, definition.strictness), retry_(session.api().loop()),
+      reconcile_(session.api().loop(), [this] { reconcile(); }),
+      orders_(follow(keys.orders(incarnation_), &Replicas::on_order)),
+      reports_(follow(keys.reports(incarnation_), &Replicas::on_report)) {
+  for (client::Cache* cache : {&orders_, &reports_})
+    cache->on_refusal([this](const Error& error) { on_progress_(error); });
+}
+
+Replicas::~Replicas() {
+  for (const auto& [partition, replica] : replicas_) {
+    if (replica.running) session_.api().loop().cancel(replica.running->timer);
+    for (const Slot& slot : replica.slots)
+      session_.held_keys().remove(slot.role.place.key, slot.role.place.create_revision);
+  }
+}
+
+// ---- Changes of keys ----------------------------------------------------------------------------
+
+client::Cache Replicas::follow(const std::string& prefix,
+                               void (Replicas::*on_change)(PartitionId, const client::TableChange&)) {
+  return {session_.api(), prefix, client::prefix_end(prefix), [this, on_change](const client::CacheUpdate& update) {
+            for (const client::TableChange& change : update.changes) {
+              const ParsedKey key = keys_.parse(change.item.key());
+              if (key.kind == ParsedKey::Kind::Foreign || key.partition >= definition_.partitions) continue;
+              (this->*on_change)(key.partition, change);
+              touch(key.partition);
+            }
+          }};
+}
+
+Replicas::Replica& Replicas::replica_of(PartitionId partition) {
+  const auto [found, added] = replicas_.try_emplace(partition);
+  found->second.partition = partition;
+  if (added) found->second.state = model_.initial();
+  return found->second;
+}
+
+void Replicas::on_order(PartitionId partition, const client::TableChange& change) {
+  Replica& replica = replica_of(partition);
+  const Revision before = std::exchange(replica.order_created, change.deleted ? 0 : change.item.create_revision());
+  replica.order_modified = change.deleted ? 0 : change.item.mod_revision();
+  replica.command.reset();
+  replica.holders.reset();
+  if (const Result<Order> order = decode<Order>(change.item.value())) {
+    if (const auto state = model_.find(order->state, order->slot)) replica.command = {*state, *order};
+  }
+  if (before == 0 || before == replica.order_created || is_offline(replica)) return;
+  // An operator has deleted the order, or the lease has ended.
+  replica.falls = true;
+  end_roles(replica);
+}
+
+// The report is the only way in which a replica learns of its slot, because the response to the claim can be lost. Each
+// write of the report is conditional on the last one, so the watch shows every claim before the next write.
+void Replicas::on_report(PartitionId partition, const client::TableChange& change) {
+  Replica& replica = replica_of(partition);
+  replica.report_modified = change.deleted ? 0 : change.item.mod_revision();
+  replica.stored.reset();
+  Result<Report> report = decode<Report>(change.item.value());
+  if (!report) return;
+  const std::optional<Report::Claim> claim = std::exchange(report->claim, std::nullopt);
+  replica.stored = *std::move(report);
+  const std::optional<StateId> state = claim ? model_.find(claim->state, claim->slot) : std::nullopt;
+  if (!state || !model_.is_bounded(*state) || !session_.holds(registration_.lease)) return;
+  const RoleGrant role{.id = ++ledger_.last_role,
+                       .partition = partition,
+                       .bounded_state = claim->state,
+                       .place = {.key = keys_.slot(partition, claim->state, claim->slot),
+                                 .lease = registration_.lease,
+                                 .create_revision = replica.report_modified}};
+  replica.slots.push_back({*state, role});
+  session_.held_keys().add(role.place.key, role.place.create_revision,
+                           [this, partition, id = role.id] { release(partition, id); });
+  handlers_.on_role(role);
+}
+
+void Replicas::touch(PartitionId partition) {
+  if (!std::exchange(replicas_.at(partition).dirty, true)) dirty_.push_back(partition);
+  reconcile_.schedule();
+}
+
+void Replicas::reconcile() {
+  // After a pause of the process, this turn can come before the session's notice.
+  if (!session_.holds(registration_.lease) && stepping_down_ != Reason::Lost) step_down(Reason::Lost);
+  for (size_t left = client::kSliceKeys; left > 0 && !dirty_.empty(); --left) {
+    const auto found = replicas_.find(dirty_.front());
+    dirty_.pop_front();
+    Replica& replica = found->second;
+    replica.dirty = false;
+    examine(found->first, replica);
+    if (replica.is_leftover) publish_leftover(replica);
+    const bool has_keys = replica.order_modified != 0 || replica.report_modified != 0 || replica.freeing > 0;
+    if (is_offline(replica) && replica.slots.empty() && !replica.dirty &&
+        !(can_write() && (has_keys || replica.writing))) {
+      replicas_.erase(found);
+    }
+  }
+  if (!dirty_.empty()) reconcile_.schedule();
+  start_hops();
+  if (empty()) on_progress_({});
+}
+
+// Derives the next actions of a replica from its present state.
+void Replicas::examine(PartitionId partition, Replica& replica) {
+  if (leaving_ && replica.error) replica.falls = true;
+  const bool goes_down = stepping_down_ || replica.falls;
+  if (replica.error && goes_down && replica.was_reset && !replica.running) replica.error.reset();
+  if (is_offline(replica)) replica.falls = replica.was_reset = false;
+  end_unneeded_slots(replica);
+  if (replica.running) interrupt(partition, replica);
+  acknowledge(replica);
+  if (const std::optional<Goal> hop = next_hop(replica); hop && !lacks_slot(replica, hop->state)) {
+    due_.emplace(!model_.is_bounded(replica.state) && !model_.is_bounded(hop->state), partition);
+  }
+  if (!can_write() || replica.writing) return;
+  if (replica.written_over == std::pair(replica.order_modified, replica.report_modified)) return;
+  write_next(partition, replica);
+}
+
+// ---- Roles --------------------------------------------------------------------------------------
+
+void Replicas::release(PartitionId partition, uint64_t role) {
+  const auto found = replicas_.find(partition);
+  if (found == replicas_.end()) return;
+  Replica& replica = found->second;
+  if (replica.has_role && replica.role.id == role) {
+    replica.falls = true;
+    end_roles(replica);
+  }
+  for (Slot& slot : replica.slots) {
+    if (slot.role.id == role) end_slot(replica, slot);
+  }
+  touch(partition);
+}
+
+void Replicas::step_down(Reason reason) {
+  if (stepping_down_ == Reason::Lost) return;
+  stepping_down_ = reason;
+  for (auto& [partition, replica] : replicas_) {
+    if (reason == Reason::Lost) end_roles(replica);
+    touch(partition);
+  }
+}
+
+void Replicas::leave() {
+  leaving_ = true;
+  for (const auto& [partition, replica] : replicas_) touch(partition);
+}
+
+void Replicas::give_up_writes() {
+  gave_up_ = true;
+  for (const auto& [partition, replica] : replicas_) touch(partition);
+}
+
+void Replicas::end_role(Replica& replica) {
+  if (std::exchange(replica.has_role, false)) handlers_.on_role_ended(replica.role);
+}
+
+void Replicas::end_slot(Replica& replica, Slot& slot) {
+  if (std::exchange(slot.ended, true)) return;
+  session_.held_keys().remove(slot.role.place.key, slot.role.place.create_revision);
+  handlers_.on_role_ended(slot.role);
+  ++replica.freeing;
+  free_slot(slot.role);
+}
+
+void Replicas::end_roles(Replica& replica) {
+  for (Slot& slot : replica.slots) end_slot(replica, slot);
+  end_role(replica);
+}
+
+// An ended slot stays while the replica is in its state, because the hop out of the state names the role.
+void Replicas::end_unneeded_slots(Replica& replica) {
+  const StateId goal = replica.error ? model_.initial() : goal_of(replica).state;
+  const auto in_use = [&](const Slot& slot) {
+    return slot.state == replica.state || (replica.running && !replica.error && slot.state == replica.running->to);
+  };
+  for (Slot& slot : replica.slots) {
+    if (!in_use(slot) && slot.state != goal) end_slot(replica, slot);
+  }
+  std::erase_if(replica.slots, [&](const Slot& slot) { return slot.ended && !in_use(slot); });
+}
+
+// The deletion is a write of its own, because a full quota rejects the report.
+void Replicas::free_slot(const RoleGrant& role) {
+  if (!can_write()) return;
+  client::Write write;
+  write.require(role.place.key, CreatedAt, role.place.create_revision).erase(role.place.key);
+  batcher_.add(std::move(write), Instant::never(), [this, role](const Result<client::Written>& written) {
+    if (!can_write()) return;
+    if (written) {
+      --replicas_.at(role.partition).freeing;
+      return touch(role.partition);
+    }
+    on_write_error(written.error());
+    env::Loop& loop = session_.api().loop();
+    loop.call_at(loop.now() + kRewriteAfter, guard_.wrap([this, role] { free_slot(role); }));
+  });
+}
+
+Replicas::Slot* Replicas::slot_of(Replica& replica, StateId state) {
+  const auto newest_first = replica.slots | std::views::reverse;
+  const auto found = std::ranges::find(newest_first, state, &Slot::state);
+  return found == newest_first.end() ? nullptr : &*found;
+}
+
+bool Replicas::lacks_slot(Replica& replica, StateId state) const {
+  const Slot* slot = slot_of(replica, state);
+  return model_.is_bounded(state) && (slot == nullptr || slot->ended);
+}
+
+// ---- Transitions --------------------------------------------------------------------------------
+
+Replicas::Goal Replicas::goal_of(Replica& replica) const {
+  const bool is_idle = replica.error || replica.state == model_.initial();
+  if (leaving_ && is_idle && stepping_down_ != Reason::Lost) return {model_.initial(), Reason::Stopped};
+  if (replica.falls) return {model_.initial(), Reason::Lost};
+  if (lacks_slot(replica, replica.state)) return {stepping_down_ ? model_.initial() : model_.resting(), Reason::Lost};
+  if (stepping_down_) return {model_.initial(), *stepping_down_};
+  if (!replica.command) return {replica.state};
+  return {replica.command->state, replica.command->order.reason};
+}
+
+std::optional<Replicas::Goal> Replicas::next_hop(Replica& replica) const {
+  if (replica.running || is_blocked(replica)) return {};
+  const Goal goal = goal_of(replica);
+  if (!replica.error) {
+    if (model_.distance(replica.state, goal.state) == 0) return {};
+    return Goal{model_.next(replica.state, goal.state), goal.reason};
+  }
+  if (stepping_down_ || replica.falls) return replica.was_reset ? std::nullopt : std::optional(goal);
+  const bool is_new = replica.command && replica.order_modified > replica.acknowledged;
+  return is_new && goal.state == model_.initial() ? std::optional(goal) : std::nullopt;
+}
+
+// A replica in the error state answers an order that it cannot follow with the error, so that the order takes no room
+// of the throttle.
+void Replicas::acknowledge(Replica& replica) const {
+  if (!replica.command || must_retire(replica)) return;
+  if (is_blocked(replica) && error_of(replica)) replica.acknowledged = replica.order_modified;
+  const bool arrived = !replica.running && replica.state == replica.command->state;
+  if (replica.error ? !arrived && (!replica.running || replica.running->overdue) : arrived) {
+    replica.acknowledged = replica.order_modified;
+  }
+}
+
+void Replicas::start_hops() {
+  while (!due_.empty() && ledger_.running < static_cast<size_t>(definition_.throttle) + kExtraHandlers) {
+    const auto found = replicas_.find(due_.extract(due_.begin()).value().second);
+    if (found == replicas_.end()) continue;
+    const std::optional<Goal> hop = next_hop(found->second);
+    if (hop && !lacks_slot(found->second, hop->state)) start_hop(found->first, found->second, *hop);
+  }
+}
+
+void Replicas::start_hop(PartitionId partition, Replica& replica, Goal hop) {
+  if (replica.error) replica.was_reset = stepping_down_ || replica.falls;
+  if (ledger_.overdue >= kMostOverdue) {
+    replica.acknowledged = replica.order_modified;
+    fail_replica(replica, fmt::format("{} handlers have not returned after their timeout: restart the participant",
+                                      ledger_.overdue));
+    return touch(partition);
+  }
+  if (is_offline(replica)) {
+    replica.role = {.id = ++ledger_.last_role,
+                    .partition = partition,
+                    .place = {.key = keys_.order(incarnation_, partition),
+                              .lease = registration_.lease,
+                              .create_revision = replica.order_created}};
+    replica.has_role = true;
+    handlers_.on_role(replica.role);
+  }
+  env::Loop& loop = session_.api().loop();
+  replica.running = {.to = hop.state, .order = replica.order_modified};
+  replica.running->timer =
+      loop.call_at(loop.now() + definition_.transition_timeout, [this, partition] { time_out(partition); });
+  ++ledger_.running;
+  const Slot* slot = slot_of(replica, model_.is_bounded(hop.state) ? hop.state : replica.state);
+  // The goal decides, because a path upwards can begin with a state that is only passed through.
+  const Goal goal = goal_of(replica);
+  std::optional<Ascent> ascent;
+  if (!replica.error && replica.command && goal.reason == Reason::Assigned && goal.state < replica.state) {
+    ascent = {.ticket = {incarnation_, replica.order_modified},
+              .definition = first_definition_,
+              .epoch = replica.command->order.epoch,
+              .is_first_attempt = replica.acknowledged != replica.order_modified};
+  }
+  handlers_.on_hop({.partition = partition,
+                    .from = replica.error ? std::string(kErrorName) : model_.name(replica.state),
+                    .to = model_.name(hop.state),
+                    .reason = hop.reason,
+                    .role = slot != nullptr ? slot->role : replica.role,
+                    .ascent = std::move(ascent)});
+}
+
+// A hop downwards is never pointless, because the replica has to take the hop anyway.
+void Replicas::interrupt(PartitionId partition, Replica& replica) {
+  Running& running = *replica.running;
+  const StateId initial = model_.initial();
+  const bool upwards = model_.is_bounded(running.to) || replica.state == initial ||
+                       model_.distance(running.to, initial) > model_.distance(replica.state, initial);
+  const bool pointless = !replica.error && upwards &&
+                         (stepping_down_ || replica.falls || lacks_slot(replica, running.to) ||
+                          (leaving_ && !model_.serves(replica.state)));
+  if ((pointless || running.overdue) && !std::exchange(running.interrupted, true)) handlers_.on_interrupt(partition);
+}
+
+void Replicas::time_out(PartitionId partition) {
+  Replica& replica = replicas_.at(partition);
+  Running& running = *replica.running;
+  running.overdue = true;
+  running.timer = 0;
+  --ledger_.running;
+  ++ledger_.overdue;
+  ledger_.on_change(partition);
+  replica.acknowledged = running.order;
+  fail_replica(replica, fmt::format("the transition to {} timed out after {}", model_.name(running.to),
+                                    wire::duration_text(definition_.transition_timeout)));
+  touch(partition);
+}
+
+bool Replicas::runs_handler(PartitionId partition) const {
+  const auto found = replicas_.find(partition);
+  return found != replicas_.end() && found->second.running;
+}
+
+void Replicas::finish(PartitionId partition, const Result<>& outcome) {
+  Replica& replica = replicas_.at(partition);
+  CHECK(replica.running.has_value(), "a handler has returned twice");
+  const Running running = *std::exchange(replica.running, std::nullopt);
+  touch(partition);
+  ledger_.on_change(partition);
+  if (running.overdue) return void(--ledger_.overdue);
+  --ledger_.running;
+  session_.api().loop().cancel(running.timer);
+  if (!outcome) {
+    // The program has only obeyed if the role was lost meanwhile, so the replica starts again without an operator.
+    replica.falls = replica.falls || running.interrupted;
+    replica.acknowledged = running.order;
+    return fail_replica(replica, outcome.error().message);
+  }
+  replica.error.reset();
+  replica.state = running.to;
+  if (replica.state == model_.initial()) return end_role(replica);
+  if (!model_.serves(replica.state) || !replica.has_role || lacks_slot(replica, replica.state)) return;
+  const Slot* slot = slot_of(replica, replica.state);
+  handlers_.on_serving(slot != nullptr ? slot->role : replica.role, replica.state);
+}
+
+void Replicas::fail_replica(Replica& replica, std::string_view error) {
+  replica.error = shortened(error.empty() ? "the handler failed" : error);
+  replica.state = model_.initial();
+  end_roles(replica);
+}
+
+// ---- Leftovers ----------------------------------------------------------------------------------
+
+void Replicas::supersede() {
+  CHECK(stepping_down_.has_value(), "replicas that follow their orders are superseded");
+  for (auto& [partition, replica] : replicas_) {
+    if (is_offline(replica)) continue;
+    CHECK(!ledger_.leftovers.contains(partition), "two registrations have the same partition");
+    ledger_.leftovers.emplace(partition, std::nullopt);
+    replica.is_leftover = true;
+    touch(partition);
+  }
+}
+
+void Replicas::wake(PartitionId partition) {
+  if (replicas_.contains(partition)) touch(partition);
+  reconcile_.schedule();
+}
+
+bool Replicas::is_blocked(const Replica& replica) const {
+  return !replica.is_leftover && ledger_.leftovers.contains(replica.partition);
+}
+
+std::optional<std::string> Replicas::error_of(const Replica& replica) const {
+  return is_blocked(replica) ? ledger_.leftovers.at(replica.partition) : replica.error;
+}
+
+// Only an overdue handler counts as a failure. The controller would give up the data of a replica that is merely slow.
+void Replicas::publish_leftover(Replica& replica) {
+  std::optional<std::string>& published = ledger_.leftovers.at(replica.partition);
+  if (is_offline(replica)) {
+    replica.is_leftover = false;
+    ledger_.leftovers.erase(replica.partition);
+    ledger_.on_change(replica.partition);
+  } else if (!published && replica.running && replica.running->overdue) {
+    published = replica.error;
+    ledger_.on_change(replica.partition);
+  }
+}
+
+// ---- Holders ------------------------------------------------------------------------------------
+
+void Replicas::read_holders(Replica& replica) {
+  if (replica.reads_holders) return;
+  replica.reads_holders = true;
+  const PartitionId partition = replica.partition;
+  holder_reads_.read(partition, [this, partition, order = replica.order_modified](Result<StoredHolders> stored) {
+    const auto found = replicas_.find(partition);
+    if (found == replicas_.end()) return;
+    found->second.reads_holders = false;
+    if (!stored) {
+      on_holders_error(stored.error());
+      return retry_later(partition);
+    }
+    if (found->second.order_modified == order) found->second.holders = *std::move(stored);
+    touch(partition);
+  });
+}
+
+// Outside strict placements, a participant needs no rights below Keys::controls(): the controller records its epochs.
+void Replicas::on_holders_error(const Error& error) {
+  if (error.code != Code::Refused || definition_.is_strict()) return on_write_error(error);
+  holders_denied_ = true;
+}
+
+bool Replicas::must_retire(Replica& replica) const {
+  if (!replica.command || replica.command->order.retire.empty() || !definition_.is_strict()) return false;
+  if (replica.acknowledged == replica.order_modified || replica.state != 0 || lacks_slot(replica, 0)) return false;
+  if (!replica.holders) return true;
+  // The controller has counted the holders of its order's revision. After a later change, it must decide again.
+  const std::optional<Holders>& record = replica.holders->record;
+  if (!record || replica.holders->modified > replica.order_modified) return false;
+  return replica.command->order.retire != self_.id && std::ssize(record->current) > definition_.min_holders;
+}
+
+client::Write Replicas::retirement(Replica& replica) const {
+  const std::string key = keys_.holders(replica.partition);
+  const client::Place& slot = slot_of(replica, 0)->role.place;
+  Holders next = *replica.holders->record;
+  next.retire(replica.command->order.retire);
+  client::Write write;
+  write.require(key, ModifiedAt, replica.holders->modified).require(slot.key, CreatedAt, slot.create_revision);
+  write.put(key, encode(next));
+  return write;
+}
+
+bool Replicas::add_holders_to_claim(const Replica& replica, client::Write& claim) const {
+  const std::string key = keys_.holders(replica.partition);
+  const std::optional<Holders>& record = replica.holders->record;
+  claim.require(key, ModifiedAt, replica.holders->modified);
+  if (!record) return !definition_.is_strict();
+  if (record->find(self_, definition_.strictness)) return true;
+  if (replica.command->order.epoch != record->next_epoch()) return false;
+  // Only an operator gives up the holders of a strict placement, whatever the order says.
+  if (definition_.is_strict() && !record->current.empty() && !planted(Bug::HoldersIgnored)) return false;
+  Holders next = *record;
+  next.begin_epoch(self_);
+  claim.put(key, encode(next));
+  return true;
+}
+
+// ---- Writes -------------------------------------------------------------------------------------
+
+bool Replicas::can_write() const { return !gave_up_ && session_.holds(registration_.lease); }
+
+bool Replicas::is_offline(const Replica& replica) const {
+  return replica.state == model_.initial() && !replica.error && !replica.running;
+}
+
+Report Replicas::report_of(Replica& replica) const {
+  const Slot* slot = slot_of(replica, replica.state);
+  const std::optional<std::string> error = error_of(replica);
+  return {.state = error ? std::string(kErrorName) : model_.name(replica.state),
+          .order = replica.acknowledged,
+          .token = slot != nullptr ? slot->role.place.create_revision : 0,
+          .error = error.value_or("")};
+}
+
+// Each write that creates the report also requires the order. A late copy of the write therefore fails after the
+// deletion of both keys.
+void Replicas::write_next(PartitionId partition, Replica& replica) {
+  if (replica.order_modified == 0 && replica.report_modified == 0) return;
+  const std::optional<Goal> hop = next_hop(replica);
+  const bool is_wanted = !stepping_down_ && !leaving_ && replica.order_modified != 0 &&
+                         (!replica.command || replica.command->state != model_.initial());
+  const bool ends = is_offline(replica) && !is_wanted;
+  const Report report = report_of(replica);
+  const bool is_silent = replica.report_modified == 0 && replica.state == model_.initial() && report.error.empty();
+  const bool is_reported = is_silent || replica.stored == report;
+  // A change of the report goes first, because a taken slot rejects the claim, and the controller needs the state to
+  // see that.
+  const bool claims =
+      (is_reported || replica.report_modified == 0) && hop && lacks_slot(replica, hop->state) && replica.freeing == 0;
+  if (!claims && !ends && is_reported) {
+    if (!must_retire(replica)) return;
+    if (!replica.holders) return read_holders(replica);
+    return send(partition, replica, retirement(replica));
+  }
+
+  const std::string report_key = keys_.report(incarnation_, partition);
+  const std::string order_key = keys_.order(incarnation_, partition);
+  client::Write write;
+  write.require(report_key, ModifiedAt, replica.report_modified);
+  if (claims || ends || replica.report_modified == 0) write.require(order_key, ModifiedAt, replica.order_modified);
+  if (ends) {
+    write.erase(report_key).erase(order_key);
+  } else if (claims) {
+    CHECK(replica.command && replica.command->state == hop->state, "a path passes through a state with a bound");
+    return claim(replica, std::move(write));
+  } else {
+    write.put(report_key, encode(report), registration_.lease);
+  }
+  send(partition, replica, std::move(write));
+}
+
+void Replicas::claim(Replica& replica, client::Write write) {
+  if (model_.promotes_holders() && !holders_denied_) {
+    if (!replica.holders) return read_holders(replica);
+    const bool allowed = add_holders_to_claim(replica, write);
+    if (!allowed) return retry_later(replica.partition);
+  }
+  Report report = report_of(replica);
+  report.claim = {replica.command->order.state, replica.command->order.slot};
+  const std::string slot = keys_.slot(replica.partition, report.claim->state, report.claim->slot);
+  write.require(registration_.key, CreatedAt, registration_.create_revision);
+  if (!planted(Bug::SlotNotCompared)) write.require(slot, CreatedAt, 0);
+  write.put(slot, incarnation_.id, registration_.lease);
+  write.put(keys_.report(incarnation_, replica.partition), encode(report), registration_.lease);
+  send(replica.partition, replica, std::move(write));
+}
+
+void Replicas::send(PartitionId partition, Replica& replica, client::Write write) {
+  replica.writing = true;
+  replica.written_over = {replica.order_modified, replica.report_modified};
+  const auto sent = std::make_shared<const client::Write>(std::move(write));
+  batcher_.add(sent, Instant::never(), [this, partition, sent](const Result<client::Written>& written) {
+    if (!can_write()) return;
+    const std::string holders = keys_.holders(partition);
+    const bool uses_holders = std::ranges::count(sent->conditions, holders, &client::Condition::key) > 0;
+    if (!written) uses_holders ? on_holders_error(written.error()) : on_write_error(written.error());
+    Replica& writer = replicas_.at(partition);
+    writer.writing = false;
+    // No watch shows a change of the holders. They have changed if they have refuted the write, or if they are the
+    // first condition, and so the subject, of a committed write.
+    if (written && sent->conditions[written->refused_by.value_or(0)].key == holders) {
+      writer.holders.reset();
+      writer.written_over.reset();
+    }
+    touch(partition);
+    retry_later(partition);
+  });
+}
+
+void Replicas::retry_later(PartitionId partition) {
+  const bool is_first = retries_.empty();
+  retries_.insert(partition);
+  if (!is_first) return;
+  retry_.start(kRewriteAfter, [this] {
+    for (const PartitionId each : std::exchange(retries_, {})) {
+      if (!replicas_.contains(each)) continue;
+      replicas_.at(each).written_over.reset();
+      replicas_.at(each).holders.reset();
+      touch(each);
+    }
+  });
+}
+
+void Replicas::on_write_error(const Error& error) {
+  if (error.code == Code::NotFound) session_.check(registration_.lease);
+  if (is_lasting(error)) on_progress_(error);
+}
+
+}  // namespace witan::placement

@@ -1,0 +1,159 @@
+#include "recipes/placement/roster.h"
+
+#include <algorithm>
+#include <charconv>
+
+#include <fmt/format.h>
+
+namespace witan::placement {
+namespace {
+
+Profile lasting_part(Profile profile) {
+  profile.storage.clear();
+  profile.leaving = profile.expired = false;
+  return profile;
+}
+
+}  // namespace
+
+const MemberRef& Roster::get(std::string_view id) {
+  const auto found = members_.lower_bound(id);
+  if (found != members_.end() && found->first == id) return found->second;
+  return members_.emplace_hint(found, id, std::make_shared<Member>(Member{.id = std::string(id)}))->second;
+}
+
+MemberRef Roster::find(std::string_view id) const {
+  const auto found = members_.find(id);
+  return found == members_.end() ? nullptr : found->second;
+}
+
+// An unreadable value leaves the earlier one in force, so that the assignment stays.
+Result<> Roster::apply(const ParsedKey& key, const client::Event& change) {
+  next_due_ = {};
+  Member& member = *get(key.id);
+  if (key.kind == ParsedKey::Kind::Live) return apply_registration(member, change);
+  const bool deleted = change.type == client::EventType::Delete;
+  if (key.kind == ParsedKey::Kind::Drain) {
+    member.drain_modified = deleted ? 0 : change.kv.mod_revision;
+    member.drain = deleted ? std::nullopt : std::optional(TRY(decode<DrainRecord>(change.kv.value)));
+    return {};
+  }
+  member.writing = false;
+  member.record_modified = deleted ? 0 : change.kv.mod_revision;
+  member.record_damaged = true;
+  member.record = deleted ? std::nullopt : std::optional(TRY(decode<Profile>(change.kv.value)));
+  member.record_damaged = false;
+  return {};
+}
+
+Result<> Roster::apply_registration(Member& member, const client::Event& change) {
+  const client::KeyValue& kv = change.kv;
+  if (change.type == client::EventType::Delete) {
+    std::erase_if(member.registrations, [&](const auto& each) { return each.second.key == kv.key; });
+    return {};
+  }
+  // The key names the lease, because an operator's put detaches the key from the lease.
+  LeaseId lease = 0;
+  std::from_chars(kv.key.data() + kv.key.rfind('/') + 1, kv.key.data() + kv.key.size(), lease, 16);
+  if (lease == 0 || kv.key != fmt::format("{}/{:x}", keys_.live(member.id), lease)) {
+    return fail(Code::Invalid, "the key does not end with a lease");
+  }
+  const Result<Profile> profile = decode<Profile>(kv.value);
+  const Profile* known = member.profile();
+  if (!profile && known == nullptr) return profile.error();
+  member.registrations[kv.create_revision] = {kv.key, lease, kv.mod_revision, profile ? *profile : *known};
+  return profile ? Result<>() : profile.error();
+}
+
+void Roster::retry() {
+  next_due_ = {};
+  for (const auto& [id, member] : members_) member->writing = false;
+}
+
+std::string Roster::reason_to_freeze(const Definition& definition) const {
+  if (definition.maintenance) return "maintenance is on";
+  int64_t absent = 0;
+  int64_t live = 0;
+  for (const auto& [id, member] : members_) {
+    live += member->live() != nullptr ? 1 : 0;
+    absent += member->live() == nullptr && member->record && !member->drain ? 1 : 0;
+  }
+  if (absent * 100 <= definition.max_absent_percent * (absent + live)) return "";
+  return fmt::format("{} of {} participants are absent, which is more than {}%", absent, absent + live,
+                     definition.max_absent_percent);
+}
+
+// No delay runs while the placement is frozen, and each begins again afterwards.
+std::optional<Profile> Roster::wanted_record(Member& member, const Definition& definition, Instant now) {
+  if (member.live() != nullptr) member.left_in_order = member.live()->profile.leaving;
+  if (member.is_usable() || !frozen_.empty()) member.away_since.reset();
+  if (member.profile() == nullptr) return {};
+  Profile record = lasting_part(*member.profile());
+  if (member.is_usable()) return record;
+  record.expired = member.record && member.record->expired;
+  if (!frozen_.empty()) return record;
+  if (!member.away_since) member.away_since = now;
+  const Instant expiry = *member.away_since + definition.delay;
+  const Instant end = member.left_in_order || member.drain ? expiry : expiry + kRemembered;
+  for (const Instant due : {expiry, end}) {
+    if (due > now) next_due_ = std::min(next_due_, due);
+  }
+  record.expired = record.expired || now >= expiry;
+  return member.live() == nullptr && now >= end && !member.awaited ? std::nullopt : std::optional(record);
+}
+
+bool Roster::review_absence(Member& member, const Definition& definition, Instant now) {
+  if (member.live() != nullptr && member.standing() != Standing::Leaving) {
+    member.absent_since.reset();
+    return false;
+  }
+  if (!member.absent_since) member.absent_since = now;
+  const Instant end = *member.absent_since + definition.delay;
+  // The record of a drained participant expires while the participant still runs.
+  const bool given_up = !member.record || (member.record->expired && !member.drain);
+  if (given_up || now >= end) return false;
+  next_due_ = std::min(next_due_, end);
+  return true;
+}
+
+Roster::Review Roster::review(const Definition& definition, Instant now) {
+  Review review;
+  next_due_ = Instant::never();
+  const bool was_frozen = !std::exchange(frozen_, reason_to_freeze(definition)).empty();
+  review.fitness_changed = review.hosts_changed = was_frozen == frozen_.empty();
+  std::erase_if(members_, [](const auto& each) {
+    const Member& member = *each.second;
+    return each.second.use_count() == 1 && member.live() == nullptr && member.record_modified == 0 &&
+           member.drain_modified == 0 && !member.writing;
+  });
+  std::vector<std::pair<std::string, Profile>> hosts;
+  for (const auto& [id, member] : members_) {
+    const bool awaited = review_absence(*member, definition, now);
+    if (member->awaited != awaited) review.fitness_changed = true;
+    member->awaited = awaited;
+    const std::optional<Profile> record = wanted_record(*member, definition, now);
+    const bool counted = record && !record->expired && !(member->drain && member->drain->evacuate);
+    const std::pair seen(member->incarnation(), member->live() != nullptr ? member->standing() : Standing::Usable);
+    if (std::exchange(member->counted, counted) != counted) review.fitness_changed = true;
+    if (std::exchange(member->seen, seen) != seen) review.fitness_changed = true;
+    if (counted) hosts.emplace_back(id, *record);
+    const bool is_stored = record ? record == member->record && !member->record_damaged : member->record_modified == 0;
+    if (is_stored || std::exchange(member->writing, true)) continue;
+    client::Write& write = review.writes.emplace_back();
+    write.require(keys_.member(id), client::Condition::Kind::ModifiedAt, member->record_modified);
+    record ? write.put(keys_.member(id), encode(*record)) : write.erase(keys_.member(id));
+  }
+  if (hosts != hosts_) review.hosts_changed = true;
+  hosts_ = std::move(hosts);
+  return review;
+}
+
+Host host_of(std::string id, const Profile& profile) {
+  return {.id = std::move(id),
+          .zone = profile.zone,
+          .weight = static_cast<uint32_t>(profile.weight),
+          .capacity = profile.capacity == 0 ? Host::kUnlimited : static_cast<uint32_t>(profile.capacity),
+          .tags = profile.tags};
+}
+
+}  // namespace witan::placement

@@ -1,0 +1,151 @@
+#include "recipes/placement/scene.h"
+
+#include <algorithm>
+#include <tuple>
+#include <utility>
+
+#include "recipes/placement/tracking.h"
+
+namespace witan::placement {
+namespace {
+
+// One call of make_scene().
+class SceneBuilder {
+ public:
+  SceneBuilder(const Partition& partition, const Members& target, TargetState state, const Roster& roster,
+               const Definition& definition)
+      : partition_(partition), target_(target), state_(state), roster_(roster), definition_(definition),
+        model_(definition.model),
+        is_final_(state == TargetState::Planned && std::ranges::all_of(target, &Member::is_usable)) {}
+
+  Scene run() && {
+    scene_.holders = track_holders(partition_, definition_);
+    scene_.situation = {.taken = partition_.taken_slots(model_),
+                        .targets = target_.size(),
+                        .planning = state_ == TargetState::Planning,
+                        .may_begin_epoch = supply_of(partition_, scene_.holders, roster_, definition_) == Supply::None};
+    for (const MemberRef& member : target_) {
+      if (member->is_usable()) add(member);
+    }
+    for (const ReplicaKeys& replica : partition_.replicas) {
+      if (replica.is_current()) add(replica.member);
+    }
+    if (scene_.holders && model_.has_standby()) add_participants_with_data();
+    if (scene_.holders && definition_.is_strict()) list_idle_holders();
+    add_stand_ins();
+    return std::move(scene_);
+  }
+
+ private:
+  bool has(const MemberRef& member) const { return std::ranges::count(scene_.members, member) > 0; }
+
+  // Makes a live member a candidate, once.
+  void add(const MemberRef& member) {
+    if (has(member)) return;
+    Candidate candidate = partition_.candidate(*member, model_);
+    if (const auto found = std::ranges::find(target_, member); found != target_.end()) {
+      candidate.position = static_cast<size_t>(found - target_.begin());
+    }
+    // Other replicas stay if the planner has found no place for their successors.
+    candidate.yields =
+        is_final_ && !target_.empty() && !candidate.position && member->is_usable() && member->profile()->capacity > 0;
+    if (scene_.holders) {
+      candidate.holder = scene_.holders->find(member->as_holder(), definition_.strictness);
+      candidate.former = scene_.holders->find_former(member->as_holder(), definition_.strictness);
+    }
+    if (model_.promotes_holders() && !candidate.holder) check_promotion(*member, candidate);
+    scene_.situation.candidates.push_back(candidate);
+    scene_.members.push_back(member);
+  }
+
+  // A replica that is no holder may be on its way to a slot only to begin an epoch. The order is withdrawn if a holder
+  // returns before the claim.
+  void check_promotion(const Member& member, Candidate& candidate) const {
+    const bool claims = model_.is_bounded(candidate.heading()) && candidate.heading() != candidate.state;
+    if (!claims || candidate.failed) return;
+    candidate.founder =
+        scene_.situation.may_begin_epoch && partition_.replica_of(member)->epoch == scene_.holders->next_epoch();
+    if (!candidate.founder) candidate.stuck = true;
+  }
+
+  // Adds the present holders, and the former holders if an epoch begins, also where the plan has no place for them.
+  void add_participants_with_data() {
+    for (const Holder& holder : scene_.holders->current) {
+      if (const MemberRef member = present_member(holder, roster_, definition_)) add(member);
+    }
+    if (!scene_.situation.may_begin_epoch) return;
+    for (const FormerHolder& former : scene_.holders->former) {
+      const MemberRef member = present_member(former.holder, roster_, definition_);
+      if (member != nullptr && member->is_usable()) add(member);
+    }
+  }
+
+  // Fills Situation::idle_holders. A drain waits for the retirement, and promises only the minimum of replicas.
+  void list_idle_holders() {
+    for (size_t i = 0; i < scene_.holders->current.size(); ++i) {
+      const MemberRef member = roster_.find(scene_.holders->current[i].id);
+      if (member != nullptr && partition_.replica_of(*member) != nullptr) continue;
+      if (member != nullptr && member->drain) {
+        scene_.situation.idle_holders.push_back({i, definition_.least_replicas()});
+      } else if (std::ranges::count(target_, member) == 0) {
+        scene_.situation.idle_holders.push_back({i, static_cast<size_t>(definition_.replicas)});
+      }
+    }
+  }
+
+  // Adds candidates for the targets that are away, up to the minimum of replicas.
+  void add_stand_ins() {
+    // Without a target that is away, the planner has found no room, and a search for a stand-in would find none either.
+    if (state_ != TargetState::Planned || is_final_) return;
+    // With several replicas the data is in the replicas, so an empty stand-in must not start before the end of the
+    // delay. In a strict placement, the holders alone decide that.
+    if (definition_.replicas > 1 && scene_.members.empty() && !definition_.is_strict()) return;
+    for (size_t missing = shortage(definition_, scene_.situation); missing > 0; --missing) {
+      if (const MemberRef stand_in = find_stand_in()) add(stand_in);
+    }
+  }
+
+  // The next one of the preference, or else the participant with the fewest replicas, in another zone if possible.
+  MemberRef find_stand_in() const {
+    const auto is_spare = [&](const MemberRef& member) { return member->is_usable() && !has(member); };
+    if (!partition_.preference.empty()) {
+      const auto found = std::ranges::find_if(partition_.preference, is_spare);
+      return found == partition_.preference.end() ? nullptr : *found;
+    }
+    if (definition_.own_planner) return nullptr;
+    MemberRef best;
+    std::pair<bool, double> best_rank;
+    for (const auto& [id, member] : roster_.members()) {
+      if (!is_spare(member)) continue;
+      const Profile& profile = *member->profile();
+      const auto has_tag = [&](const std::string& tag) { return std::ranges::count(profile.tags, tag) > 0; };
+      const bool is_full = profile.capacity > 0 && std::cmp_greater_equal(member->replicas, profile.capacity);
+      if (is_full || !std::ranges::all_of(definition_.tags, has_tag)) continue;
+      const auto in_zone = [&](const MemberRef& other) {
+        return other->is_usable() && other->profile()->zone == profile.zone;
+      };
+      const std::pair rank(!profile.zone.empty() && std::ranges::any_of(scene_.members, in_zone),
+                           static_cast<double>(member->replicas) / static_cast<double>(profile.weight));
+      if (best == nullptr || rank < best_rank) std::tie(best, best_rank) = std::tie(member, rank);
+    }
+    return best;
+  }
+
+  const Partition& partition_;
+  const Members& target_;
+  const TargetState state_;
+  const Roster& roster_;
+  const Definition& definition_;
+  const Model& model_;
+  const bool is_final_;  // the target is planned, and all its participants are usable
+  Scene scene_;
+};
+
+}  // namespace
+
+Scene make_scene(const Partition& partition, const Members& target, TargetState state, const Roster& roster,
+                 const Definition& definition) {
+  return SceneBuilder(partition, target, state, roster, definition).run();
+}
+
+}  // namespace witan::placement

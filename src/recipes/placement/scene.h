@@ -1,0 +1,31 @@
+// Scene: the input of the controller's decision for one partition: the participants that matter, with their replicas
+// and their data. No I/O.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "recipes/placement/decision.h"
+#include "recipes/placement/holders.h"
+#include "recipes/placement/partition.h"
+#include "recipes/placement/records.h"
+#include "recipes/placement/roster.h"
+
+namespace witan::placement {
+
+struct Scene {
+  Situation situation;
+  Members members;                 // of each candidate
+  std::optional<Holders> holders;  // the result of track_holders()
+};
+
+enum class TargetState : uint8_t {
+  Planned,
+  Planning,  // the target is about to change
+  Frozen,    // the target is the owners
+};
+
+Scene make_scene(const Partition& partition, const Members& target, TargetState state, const Roster& roster,
+                 const Definition& definition);
+
+}  // namespace witan::placement

@@ -1,0 +1,86 @@
+#include "recipes/placement/sim/scene.h"
+
+#include <algorithm>
+
+namespace witan::sim {
+namespace {
+
+placement::Model draw_state_model(Rng& rng) {
+  using placement::Model;
+  switch (rng.below(7)) {
+    case 0: return Model::chain("online");
+    case 1: return Model::make({{"leader", 1}, {"offline"}}, {{"offline", "leader"}, {"leader", "offline"}}).value();
+    case 2:
+      return Model::make({{"writer", 2}, {"reader"}, {"copying"}, {"offline"}}, {{"offline", "copying"},
+                                                                                 {"copying", "reader"},
+                                                                                 {"reader", "writer"},
+                                                                                 {"writer", "reader"},
+                                                                                 {"reader", "offline"},
+                                                                                 {"copying", "offline"}})
+          .value();
+    case 3:
+      return Model::make({{"primary", 1}, {"backup", 2}, {"replica"}, {"closing"}, {"offline"}},
+                         {{"offline", "replica"},
+                          {"replica", "backup"},
+                          {"replica", "primary"},
+                          {"backup", "primary"},
+                          {"primary", "replica"},
+                          {"backup", "replica"},
+                          {"replica", "closing"},
+                          {"closing", "offline"},
+                          {"closing", "replica"}})
+          .value();
+    default: return Model::chain("replica", "primary");
+  }
+}
+
+placement::Model draw_strict_model(Rng& rng) {
+  if (rng.chance(2, 3)) return placement::Model::chain("replica", "primary");
+  const placement::ModelTransitions transitions{{"offline", "copying"}, {"copying", "replica"}, {"copying", "offline"},
+                                                {"replica", "primary"}, {"primary", "replica"}, {"replica", "offline"}};
+  return placement::Model::make({{"primary", 1}, {"replica"}, {"copying"}, {"offline"}}, transitions).value();
+}
+
+}  // namespace
+
+void draw_replicas(placement::Definition& definition, Rng& rng) {
+  definition.replicas = rng.between(1, std::min<int64_t>(static_cast<int64_t>(definition.model.most_replicas()), 4));
+  definition.min_replicas = rng.chance(2, 3) ? 0 : rng.between(1, definition.replicas);
+  if (definition.is_strict()) definition.min_holders = rng.between(1, std::min<int64_t>(definition.replicas, 2));
+}
+
+PlacementScene draw_scene(Rng& rng) {
+  // As in draw_faults(), each fault also occurs without the others.
+  const auto often = [&rng](int64_t most) {
+    return static_cast<uint64_t>(rng.chance(1, 3) ? 0 : rng.between(1, most));
+  };
+  PlacementScene scene{.definition = {.partitions = rng.between(4, 16),
+                                      .model = draw_state_model(rng),
+                                      .delay = milliseconds(rng.chance(1, 3) ? 0 : rng.between(100, 8000)),
+                                      .throttle = rng.chance(1, 4) ? 10 : rng.between(1, 3),
+                                      .total_throttle = rng.chance(1, 2) ? 1000 : rng.between(1, 6),
+                                      .transition_timeout = milliseconds(rng.between(1000, 5000)),
+                                      .max_absent_percent = rng.chance(1, 2) ? 100 : rng.between(0, 60)},
+                       .controllers = static_cast<PlacementScene::Controllers>(rng.below(3)),
+                       .zones = rng.below(4),
+                       .most_weight = rng.chance(1, 2) ? 1 : 4,
+                       .handler_time = milliseconds(rng.chance(1, 2) ? 20 : 400),
+                       .has_rogue = rng.chance(1, 3),
+                       .restarts = often(30),
+                       .controller_crashes = often(25),
+                       .bad_handlers = often(12),
+                       .releases = often(15),
+                       .drains = often(20),
+                       .changes = often(10),
+                       .deposals = often(10),
+                       .lost_disks = often(20),
+                       .lost_messages = often(10)};
+  if (rng.chance(2, 5)) {
+    scene.definition.strictness = placement::Strictness::Strict;
+    scene.definition.model = draw_strict_model(rng);
+  }
+  draw_replicas(scene.definition, rng);
+  return scene;
+}
+
+}  // namespace witan::sim

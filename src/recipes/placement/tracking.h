@@ -1,0 +1,29 @@
+// The controller's knowledge of who has the data of a partition, from the partition's keys (rules P9 to P11). No I/O.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "recipes/placement/holders.h"
+#include "recipes/placement/partition.h"
+#include "recipes/placement/records.h"
+#include "recipes/placement/roster.h"
+
+namespace witan::placement {
+
+// Returns the holders as they should be stored. None: a strict placement has lost the record, and has no primary.
+std::optional<Holders> track_holders(const Partition& partition, const Definition& definition);
+
+// The member of a holder or former holder; null unless the member is live with the entry's storage.
+MemberRef present_member(const Holder& entry, const Roster& roster, const Definition& definition);
+
+// The best that the holders of a partition offer.
+enum class Supply : uint8_t {
+  Present,  // a holder is online, or can come online
+  Awaited,  // the partition waits for a holder
+  None,     // a replica may begin an epoch
+};
+Supply supply_of(const Partition& partition, const std::optional<Holders>& holders, const Roster& roster,
+                 const Definition& definition);
+
+}  // namespace witan::placement

@@ -1,0 +1,41 @@
+#include "recipes/placement/verify/data.h"
+
+#include <algorithm>
+
+#include <fmt/format.h>
+
+namespace witan::verify {
+namespace {
+
+// Reports the first write that the copy lacks.
+void check_copy(size_t partition, const PartitionWrites& history, const PartitionWrites::Copy& copy,
+                Findings& findings) {
+  for (const PartitionWrites::Acknowledged& each : history.acknowledged) {
+    if (each.token >= copy.revision || copy.writes.contains(each.write)) continue;
+    const auto is_between = [&](int64_t loss) { return each.token < loss && loss < copy.revision; };
+    if (std::ranges::any_of(history.accepted_losses, is_between)) continue;
+    findings.add("durable",
+                 fmt::format("{} lacks the write {} of partition {} in revision {}", copy.participant, each.write,
+                             partition, copy.revision),
+                 {fmt::format("{}: acknowledged with the token {}", describe(each.when), each.token)});
+    return;
+  }
+}
+
+}  // namespace
+
+std::vector<Violation> check_placement_data(const std::vector<PartitionWrites>& partitions) {
+  Findings findings;
+  for (size_t partition = 0; partition < partitions.size(); ++partition) {
+    const PartitionWrites& history = partitions[partition];
+    for (const PartitionWrites::Copy& copy : history.copies) check_copy(partition, history, copy, findings);
+    for (const Instant told : history.told_new) {
+      if (history.acknowledged.empty() || told <= history.acknowledged.front().when) continue;
+      findings.add("new", fmt::format("partition {} is called new at {}", partition, describe(told)),
+                   {fmt::format("{}: the first acknowledged write", describe(history.acknowledged.front().when))});
+    }
+  }
+  return findings.take();
+}
+
+}  // namespace witan::verify

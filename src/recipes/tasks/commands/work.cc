@@ -1,0 +1,175 @@
+// `witan task work`.
+#include <sys/eventfd.h>
+#include <unistd.h>
+
+#include <atomic>
+#include <future>
+#include <mutex>
+#include <set>
+#include <stop_token>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <absl/strings/numbers.h>
+#include <absl/strings/str_split.h>
+#include <fmt/format.h>
+
+#include "foundation/os/descriptor.h"
+#include "program/cli/actions.h"
+#include "program/cli/job.h"
+#include "program/cli/key_text.h"
+#include "program/cli/pause.h"
+#include "program/cli/signal_queue.h"
+#include "program/cli/terminal.h"
+#include "recipes/tasks/commands/actions.h"
+#include "recipes/tasks/records.h"
+#include "witan/session.h"
+
+namespace witan::cli {
+namespace {
+
+// A supervisor that signals all processes of a worker reaches the last one within this time.
+constexpr Duration kSignalSpread = seconds(2);
+
+// The exit codes of --no-retry-on. Error: Invalid.
+Result<std::set<int>> final_exit_codes(const Arguments& arguments) {
+  constexpr int kHighest = 255;
+  std::set<int> codes;
+  for (const std::string& list : arguments.all("--no-retry-on")) {
+    for (const auto word : absl::StrSplit(list, ',')) {
+      int code = 0;
+      const bool is_number = absl::SimpleAtoi(word, &code);
+      if (!is_number || code < 1 || code > kHighest) {
+        return fail(Code::Invalid,
+                    fmt::format("--no-retry-on {}: expected exit codes from 1 to {}, such as 64,65", list, kHighest));
+      }
+      codes.insert(code);
+    }
+  }
+  return codes;
+}
+
+// Runs the program for each task, on several threads at once.
+class TaskProgram {
+ public:
+  TaskProgram(const Session& session, const ClientCommand& command, const Arguments& arguments,
+              std::set<int> final_codes)
+      : session_(session), json_(command.json), words_(arguments.program), final_codes_(std::move(final_codes)) {}
+
+  Result<std::string> run(TaskAttempt& task) {
+    const std::stop_callback on_hurry(hurry.get_token(), [&task] { task.release(); });
+    // The limit is that of the session, so that the program of a cancelled task gets its notice.
+    Result<JobResult> job =
+        run_job({.words = words_,
+                 .variables = {"WITAN_TASK_ID=" + task.id(), fmt::format("WITAN_TASK_ATTEMPT={}", task.attempt()),
+                               fmt::format("WITAN_TASK_TOKEN={}", task.fencing_token())},
+                 .input = task.data(),
+                 .max_output = tasks::kMaxData,
+                 .stop = task.stop_token(),
+                 .remaining = [this] { return session_.remaining(); },
+                 // The processes of a failed attempt would run beside the next attempt.
+                 .survivors = os::Survivors::DaemonsAfterSuccess});
+    if (!job && job.error().code != Code::Exhausted) return give_up(task, job.error());
+    // Another attempt would write too much again.
+    Result<std::string> outcome = job ? conclude(task, *std::move(job)) : Error{Code::Invalid, job.error().message};
+    report(task, outcome ? "" : outcome.error().message);
+    return outcome;
+  }
+
+  std::stop_source stop;
+  std::stop_source hurry;  // ends the grace time
+  std::atomic<int> exit_code = kDone;
+
+ private:
+  // Converts the end of the program to the result of a TaskHandler. Releases the task if the worker stops.
+  Result<std::string> conclude(TaskAttempt& task, JobResult job) {
+    // A program that was asked to stop may exit with 0 although its work is incomplete.
+    if (job.stopped) return fail(Code::Io, "stopped");
+    if (job.exit_code == 0) return std::move(job.output);
+
+    // 1. A supervisor sends SIGTERM to each process. 2. The program ends. 3. The worker gets its signal.
+    // Test: test_sigterm_for_worker_and_command_spends_no_attempt
+    const bool signalled = asks_to_end(job.signal()) || job.watchdog_signalled;
+    if (signalled) pause_for(kSignalSpread, stop.get_token());
+    // Any exit code can be the program's answer to a signal, so a stopping worker trusts only the final codes.
+    const bool is_final = final_codes_.contains(job.exit_code);
+    if (stop.stop_requested() && (signalled || !is_final)) {
+      task.release();
+      return fail(Code::Io, "stopped: " + job.failure());
+    }
+    return fail(is_final ? Code::Invalid : Code::Io, job.failure());
+  }
+
+  // A worker that cannot start its program would spend the attempts of all tasks.
+  Error give_up(TaskAttempt& task, const Error& error) {
+    stop.request_stop();
+    task.release();
+    if (exit_code == kDone) exit_code = fail_program(error);
+    return error;
+  }
+
+  // Prints the line of an attempt. `error` is empty after a success.
+  void report(const TaskAttempt& task, const std::string& error) {
+    const std::string line =
+        json_ ? fmt::format("{{{},\"attempt\":{},\"ok\":{}{}}}\n", json_field("id", task.id()), task.attempt(),
+                            error.empty(), error.empty() ? "" : "," + json_field("error", error))
+              : fmt::format("{}\t{}\t{}\n", one_line_of(task.id()), task.attempt(),
+                            error.empty() ? "ok" : one_line_of(error));
+    const std::lock_guard lock(output_);
+    if (print_now(line) == kDone) return;
+    exit_code = kError;
+    stop.request_stop();
+  }
+
+  const Session& session_;
+  const bool json_;
+  const std::vector<std::string>& words_;
+  const std::set<int> final_codes_;  // fail a task without further attempts
+  std::mutex output_;
+};
+
+}  // namespace
+
+int work_on_tasks(const Client& client, const ClientCommand& command, const Arguments& arguments) {
+  SignalQueue signals;
+  const std::string name = arguments.text("QUEUE");
+  const std::string task = "work on " + one_line_of(name);
+  const Result<std::set<int>> final_codes = final_exit_codes(arguments);
+  if (!final_codes) {
+    print_error("witan: " + final_codes.error().message);
+    return kUsage;
+  }
+  if (const Result<> found = find_program(arguments.program[0]); !found) return fail_program(found.error());
+  if (const Result<> found = find_server(client); !found) return fail_reading(command, task, found.error());
+  const Session session(client, arguments.duration("--ttl", seconds(10)));
+  const WorkOptions options{.capacity = static_cast<int>(arguments.number("--capacity", 1)),
+                            .tags = arguments.all("--tag"),
+                            .name = arguments.text("--name"),
+                            .grace = arguments.duration("--grace", {})};
+  TaskProgram program(session, command, arguments, *final_codes);
+  if (::isatty(STDERR_FILENO) == 1) print_error(fmt::format("Waiting for tasks of {}. Ctrl-C stops.", name));
+
+  // The worker runs on another thread, because this one receives the signals.
+  const os::Descriptor ended(::eventfd(0, EFD_CLOEXEC));
+  std::future<Result<>> worked = std::async(std::launch::async, [&] {
+    const auto handler = [&](TaskAttempt& attempt) { return program.run(attempt); };
+    Result<> result = TaskQueue(session, name).work(program.stop.get_token(), handler, options);
+    ::eventfd_write(ended.get(), 1);
+    return result;
+  });
+  while (worked.wait_for(seconds(0)) != std::future_status::ready) {
+    const int signal = signals.wait(Duration::max(), ended.get());
+    if (signal == SIGTSTP) SignalQueue::stop_job();
+    if (!asks_to_end(signal)) continue;
+    if (!program.stop.request_stop()) {
+      program.hurry.request_stop();
+    } else if (options.grace > Duration::zero()) {
+      print_error("witan: finishing the running tasks; a second signal ends them");
+    }
+  }
+  const Result<> result = worked.get();
+  return result ? program.exit_code.load() : fail_with(command, task, result.error());
+}
+
+}  // namespace witan::cli

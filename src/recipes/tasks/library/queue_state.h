@@ -1,0 +1,41 @@
+// TaskQueueState: the state that the handles of one TaskQueue share.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <utility>
+
+#include "client/library/engine.h"
+#include "client/library/session_state.h"
+#include "recipes/tasks/keys.h"
+#include "recipes/tasks/producer.h"
+
+namespace witan::library {
+
+class TaskQueueState {
+ public:
+  TaskQueueState(const std::shared_ptr<Engine>& the_engine, std::shared_ptr<SessionState> the_session,
+                 const std::string& name)
+      : engine(the_engine), session(std::move(the_session)), keys(name),
+        producer(engine, [keys = keys, timeout = engine->timeout()](client::Api& api) {
+          return std::make_unique<tasks::Producer>(api, keys, timeout);
+        }) {}
+
+  const std::shared_ptr<Engine> engine;
+  const std::shared_ptr<SessionState> session;  // null: the queue was made from a Client
+  const tasks::Keys keys;
+  OnLoop<tasks::Producer> producer;
+};
+
+using SharedTaskQueue = std::shared_ptr<TaskQueueState>;
+
+// Holds the queue until the call completes, because the producer's destructor would drop the call.
+template <class T, class Start>
+Call<T> producer_call(SharedTaskQueue state, Start start) {
+  return [state = std::move(state), start = std::move(start)](client::Api&, Done<T> done) mutable {
+    start(state->producer.object(),
+          [state, done = std::move(done)](Result<T> result) mutable { done(std::move(result)); });
+  };  // NOLINT(clang-analyzer-cplusplus.NewDeleteLeaks): the destructor of Function frees the closure
+}
+
+}  // namespace witan::library

@@ -1,0 +1,117 @@
+// The calls of TaskQueue that set and list schedules.
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "client/connection/listing.h"
+#include "recipes/tasks/library/conversions.h"
+#include "recipes/tasks/library/queue_state.h"
+#include "recipes/tasks/library/zones.h"
+#include "witan/tasks.h"
+
+namespace witan {
+namespace library {
+namespace {
+
+// The zone is looked up here, so that a misspelt name is reported to its author.
+Result<tasks::ScheduleRecord> checked_schedule_record(const TaskSchedule& schedule,
+                                                      const TaskScheduleOptions& options) {
+  tasks::ScheduleRecord record = TRY(task_schedule_record(schedule, options));
+  const std::string& zone = record.timetable.zone_name();
+  if (zone.empty() || find_system_zone(zone)) return record;
+  return fail(Code::Invalid, fmt::format("this machine has no time zone {}: check the name, or install tzdata", zone));
+}
+
+Call<void> schedule_task_call(SharedTaskQueue state, TaskSchedule schedule, const TaskScheduleOptions& options) {
+  Result<tasks::ScheduleRecord> record = checked_schedule_record(schedule, options);
+  auto start = [name = std::move(schedule.name), record = std::move(record)](tasks::Producer& producer,
+                                                                             Done<void> done) mutable {
+    if (!record) return done(std::move(record).error());
+    producer.schedule(name, *std::move(record), std::move(done));
+  };
+  return producer_call<void>(std::move(state), std::move(start));
+}
+
+struct ScheduleKeys {
+  client::Listing schedules;
+  client::Listing workers;
+};
+
+// Takes two reads, because the records of all tasks lie between the two ranges.
+Call<ScheduleKeys> list_schedules_call(const TaskQueueState& state) {
+  return [keys = state.keys, timeout = state.engine->timeout()](client::Api& api, Done<ScheduleKeys> done) {
+    const auto read = [&api, timeout](const std::string& prefix, Done<client::Listing> then) {
+      client::read_all(api, prefix, client::prefix_end(prefix), timeout, std::move(then));
+    };
+    read(keys.schedule(""), [read, keys, done = std::move(done)](Result<client::Listing> schedules) mutable {
+      if (!schedules) return done(std::move(schedules).error());
+      read(keys.worker(""),
+           [first = *std::move(schedules), done = std::move(done)](Result<client::Listing> workers) mutable {
+             if (!workers) return done(std::move(workers).error());
+             done(ScheduleKeys{std::move(first), *std::move(workers)});
+           });
+    });
+  };
+}
+
+std::optional<tasks::WorkerRecord> leading_task_worker(const tasks::Keys& keys, const client::Listing& workers) {
+  std::optional<tasks::WorkerRecord> leader;
+  Revision oldest = 0;
+  for (const client::KeyValue& kv : workers.kvs) {
+    const Result<tasks::WorkerRecord> record = tasks::decode_worker(kv.value);
+    if (!record || keys.parse(kv.key).kind != tasks::ParsedKey::Kind::Worker) continue;
+    if (leader && kv.create_revision > oldest) continue;
+    leader = *record;
+    oldest = kv.create_revision;
+  }
+  return leader;
+}
+
+Result<std::vector<TaskScheduleInfo>> task_schedule_infos(const tasks::Keys& keys, const Result<ScheduleKeys>& read) {
+  if (!read) return read.error();
+  const std::optional<tasks::WorkerRecord> leader = leading_task_worker(keys, read->workers);
+  std::vector<TaskScheduleInfo> infos;
+  for (const client::KeyValue& kv : read->schedules.kvs) {
+    const tasks::ParsedKey key = keys.parse(kv.key);
+    const Result<tasks::ScheduleRecord> record = tasks::decode_schedule(kv.value);
+    if (!record || key.kind != tasks::ParsedKey::Kind::Schedule) continue;
+    TaskScheduleInfo info = task_schedule_info(std::string(key.id), *record);
+    if (leader && leader->reads < tasks::format_of(*record)) {
+      info.error = fmt::format(
+          "the leading worker {} is of a release without time zones and skipping: upgrade or stop that worker",
+          leader->name);
+    }
+    infos.push_back(std::move(info));
+  }
+  return infos;
+}
+
+}  // namespace
+}  // namespace library
+
+Result<> TaskQueue::schedule(TaskSchedule schedule) const { return set_schedule(std::move(schedule), {}); }
+void TaskQueue::schedule(TaskSchedule schedule, Callback<void> done) const {
+  set_schedule(std::move(schedule), {}, std::move(done));
+}
+
+Result<> TaskQueue::set_schedule(TaskSchedule schedule, const TaskScheduleOptions& options) const {
+  return state_->engine->wait(library::schedule_task_call(state_, std::move(schedule), options));
+}
+void TaskQueue::set_schedule(TaskSchedule schedule, const TaskScheduleOptions& options, Callback<void> done) const {
+  state_->engine->begin(library::schedule_task_call(state_, std::move(schedule), options), std::move(done));
+}
+
+Result<std::vector<TaskScheduleInfo>> TaskQueue::schedules() const {
+  return library::task_schedule_infos(state_->keys, state_->engine->wait(library::list_schedules_call(*state_)));
+}
+void TaskQueue::schedules(Callback<std::vector<TaskScheduleInfo>> done) const {
+  auto convert = [keys = state_->keys, done = std::move(done)](const Result<library::ScheduleKeys>& read) {
+    done(library::task_schedule_infos(keys, read));
+  };
+  state_->engine->begin<library::ScheduleKeys>(library::list_schedules_call(*state_), std::move(convert));
+}
+
+}  // namespace witan

@@ -1,0 +1,184 @@
+// Worker: takes part in a queue. Registers, starts the tasks that are assigned to it, commits their outcomes, and leads
+// the queue while its registration is the oldest one.
+#pragma once
+
+#include <cstdint>
+#include <deque>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "client/connection/backoff.h"
+#include "client/connection/batcher.h"
+#include "client/connection/cache.h"
+#include "client/connection/queue.h"
+#include "client/connection/session.h"
+#include "foundation/base/function.h"
+#include "foundation/base/guard.h"
+#include "foundation/base/result.h"
+#include "foundation/base/time.h"
+#include "foundation/env/once_per_turn.h"
+#include "foundation/env/timer.h"
+#include "recipes/tasks/keys.h"
+#include "recipes/tasks/leader.h"
+#include "recipes/tasks/records.h"
+
+namespace witan::tasks {
+
+// One attempt of a task. The create revision of the place is the fencing token.
+struct Claim {
+  std::string id;
+  Record record;
+  client::Place place;  // the assignment
+};
+
+// The write that ends a claim with a result.
+Write completion(const Keys& keys, const Claim& claim, std::string result, WallTime now);
+
+struct Outcome {
+  enum class Kind : uint8_t {
+    Done,
+    Failed,    // spends the attempt, unless the worker has interrupted the handler in order to stop
+    Hopeless,  // fails the task without further attempts
+  };
+  Kind kind = Kind::Done;
+  std::string text{};  // the result or the error
+};
+
+struct WorkerOptions {
+  uint64_t random = 0;            // differs between all workers
+  WorkerRecord record{};          // must pass check()
+  Duration grace{};               // between stop() and the interruption of the handlers
+  Duration timeout = seconds(5);  // for the last writes of a worker that stops
+  FindZone find_zone = nullptr;   // null: the worker knows no time zone
+};
+
+// All calls and callbacks run on the loop of the session. Callbacks must not call or destroy the worker.
+class Worker {
+ public:
+  using RunId = uint64_t;  // identifies a call of the handler; never reused
+  struct Handlers {
+    // Starts the handler, which must end with finish(). No more handlers run than the capacity allows.
+    Function<void(RunId, const Claim&, std::string data)> on_run;
+    Function<void(RunId)> on_interrupt;  // the worker stops; the handler can still complete the task
+    Function<void(RunId)> on_lost;       // the claim has ended while the handler runs
+    // The last callback, after stop() or after an error that a retry would repeat. No handler runs any more.
+    Function<void(Result<>)> on_end;
+    AskRule rule = nullptr;
+  };
+
+  // `session` must outlive the worker.
+  Worker(client::Session& session, Keys keys, WorkerOptions options, Handlers handlers);
+  // Deletes the registration in the background. The leader then treats unfinished attempts as crashed.
+  ~Worker();
+  Worker(const Worker&) = delete;
+  Worker& operator=(const Worker&) = delete;
+
+  // The handler has returned. The outcome is dropped if the claim has ended.
+  void finish(RunId id, Outcome outcome);
+  // Gives the task back without spending the attempt. Ignores a claim that has ended.
+  void release(RunId id);
+  // Takes no more tasks, gives back the tasks that have not started, and waits for the handlers.
+  void stop();
+  bool leads() const { return leader_ != nullptr; }
+
+ private:
+  struct Attempt {
+    Claim claim;
+    std::string data{};
+    bool running = false;      // the handler has not returned
+    bool interrupted = false;  // by stop()
+    bool overdue = false;      // the handler ignores the end of its claim
+    enum class Phase : uint8_t { Claimed, Ending, Ended } phase = Phase::Claimed;  // Ending: a write has no answer
+    env::TimerId timer = 0;
+  };
+  struct Member {
+    Revision created = 0;
+    Revision modified = 0;
+    int64_t capacity = 0;
+    std::optional<ClockReading> clock;
+  };
+
+  // ---- The registration
+  void enter();
+  // Ends a new worker whose session gets no lease because of a quota. The session itself would keep asking.
+  void await_first_lease();
+  void on_entered(Result<client::Place> place);
+  void on_member(const client::TableChange& change);
+  void on_lease_lost();
+  void reconcile();
+  void check_place();
+  // The record that the registration should have now.
+  WorkerRecord wanted_record() const;
+  // Whether the registration shows the capacity and the clock of this worker.
+  bool is_published(const Member& own) const;
+  // Writes wanted_record() unless the registration is up to date.
+  void publish();
+  const Member* own_member() const;
+  int64_t wanted_capacity() const { return stopping_ ? 0 : options_.record.capacity - overdue_; }
+  void abort(const Error& error);
+  void wind_down();
+  void sweep();
+  void end(Result<> result);
+
+  // ---- Attempts
+  void on_assignment(const client::TableChange& change);
+  void read_data();
+  void on_data(const std::vector<RunId>& ids, const Result<client::TxnResponse>& response);
+  void start_handlers();
+  Attempt* find_claimed(RunId id);
+  void set_timer(Attempt& attempt, Duration delay, Task task);
+  void end_with(RunId id, const Record& record);
+  void commit(RunId id, const std::shared_ptr<const Write>& write);
+  void advance(RunId id, Attempt::Phase phase);
+
+  client::Cache follow(const std::string& prefix, void (Worker::*on_change)(const client::TableChange&));
+  void later(Task task);
+
+  client::Session& session_;
+  client::Api& api_;
+  const Keys keys_;
+  const WorkerOptions options_;
+  const std::string name_;  // the random part of the worker's name in keys
+  Handlers handlers_;
+  client::Session::ListenerId listener_ = 0;
+
+  client::Ticket ticket_ = 0;
+  std::optional<client::Place> place_;  // the registration
+  bool was_registered_ = false;
+  Revision published_over_ = 0;                      // the registration's revision that publish() replaces
+  std::map<std::string, Member> members_;            // by key
+  std::set<std::pair<Revision, std::string>> ages_;  // of members_
+  QueueClock clock_;                                 // of members_ except this worker
+  std::unique_ptr<Leader> leader_;
+
+  std::map<RunId, Attempt> attempts_;    // until the claim has ended and the handler has returned
+  std::map<std::string, RunId> by_key_;  // the claims that have not ended
+  RunId last_id_ = 0;
+  std::deque<RunId> unread_;  // need their data
+  std::deque<RunId> ready_;   // need a handler
+  bool reading_ = false;
+  int64_t running_ = 0;  // overdue_ <= running_ <= capacity
+  int64_t overdue_ = 0;
+
+  bool stopping_ = false;
+  // The steps of a worker that stops. After Swept, the worker knows all of its assignments and gets no more.
+  enum class Exit : uint8_t { Open, Sweeping, Swept, Leaving, Ended } exit_ = Exit::Open;
+  bool has_limit_ = false;  // stop_timer_ limits the last writes
+  Result<> result_;
+  std::optional<Error> full_quota_;  // has refused the last write of an outcome
+  env::Timer stop_timer_;
+
+  client::Backoff backoff_;
+  Batcher batcher_;
+  env::OncePerTurn reconcile_;
+  client::Cache registrations_;
+  client::Cache assignments_;
+  Guard guard_;
+};
+
+}  // namespace witan::tasks

@@ -1,0 +1,195 @@
+#include "recipes/tasks/worker_pool.h"
+
+#include <algorithm>
+
+#include "foundation/base/check.h"
+
+namespace witan::tasks {
+namespace {
+
+// One or two failures in a row are more often the fault of the tasks than that of the worker.
+constexpr uint32_t kFailuresOfFailing = 3;
+// The pause between the tasks of a failing worker doubles with each failure, up to 25.6 s. The first pause is short,
+// so that a series of bad tasks costs a healthy worker little.
+constexpr Duration kFirstRest = milliseconds(100);
+constexpr uint32_t kRestDoublings = 8;
+
+Standing standing_of(const WorkerPool::Member& member, const Demand& demand) {
+  if (member.failures >= kFailuresOfFailing) return Standing::Failing;
+  if (demand.failed_on.empty()) return Standing::Good;  // First attempts show whether a doubt is justified.
+  // A new leader knows of a failure only by the record of the task.
+  const bool failed_earlier = member.record->name == demand.failed_on && !member.has_succeeded;
+  return member.failures > 0 || failed_earlier ? Standing::Doubtful : Standing::Good;
+}
+
+// Orders the workers that may get a task; the default is the best.
+struct Preference {
+  Standing standing = Standing::Good;
+  bool has_failed_the_task = false;
+
+  friend auto operator<=>(const Preference&, const Preference&) = default;
+};
+
+}  // namespace
+
+// ---- Changes ------------------------------------------------------------------------------------
+
+template <class Edit>
+void WorkerPool::change(const std::string& worker, Edit edit) {
+  const auto found = members_.try_emplace(worker).first;
+  Member& member = found->second;
+  free_.erase({-member.room(), found->first});
+  edit(member);
+  if (member.room() > 0) free_.emplace(-member.room(), found->first);
+  if (!member.record && member.tasks.empty()) members_.erase(found);
+}
+
+void WorkerPool::apply(const std::string& worker, std::optional<WorkerRecord> record, Revision modified) {
+  change(worker, [&](Member& member) {
+    member.record = std::move(record);
+    member.modified = modified;
+  });
+}
+
+void WorkerPool::close(const std::string& worker) {
+  change(worker, [](Member& member) {
+    if (member.record) member.record->capacity = 0;
+  });
+}
+
+void WorkerPool::charge(std::string_view task, const Record& running) {
+  change(running.worker, [&](Member& member) {
+    member.tasks.insert(task);
+    if (!running.lost_on.empty()) member.lone_task = task;
+  });
+}
+
+void WorkerPool::discharge(std::string_view task, const std::string& worker) {
+  change(worker, [&](Member& member) {
+    member.tasks.erase(task);
+    if (member.lone_task == task) member.lone_task = {};
+  });
+}
+
+void WorkerPool::note_outcome(std::string_view task, const Record& running, const Record& next) {
+  Member& member = members_.at(running.worker);
+  if (next.state == State::Done) {
+    member.failures = 0;
+    member.last_failed.clear();
+    member.has_succeeded = true;
+    return;
+  }
+  // A task that was given back has one attempt less.
+  const bool has_failed =
+      (next.state == State::Waiting || next.state == State::Failed) && next.attempts == running.attempts;
+  if (!has_failed || member.last_failed == task) return;
+  ++member.failures;
+  member.last_failed = task;
+}
+
+// ---- Selection ----------------------------------------------------------------------------------
+
+void WorkerPool::begin_round(Instant now) {
+  now_ = now;
+  rest_ends_.erase(rest_ends_.begin(), rest_ends_.upper_bound(now));
+  draining_.clear();
+}
+
+const std::string* WorkerPool::select(const Demand& demand) {
+  if (!demand.worker.empty()) return select_bound(demand);
+  const bool runs_alone = has_crashed(demand.lost_on);
+  const Standing best = best_standing(demand);
+
+  // Among workers of equal preference the first one wins, which has the most room.
+  auto selected = members_.end();
+  Preference selected_preference;
+  for (const auto& [negated_room, id] : free_) {
+    const auto candidate = members_.find(id);
+    const Member& member = candidate->second;
+    if (!admits(member, demand, best) || draining_.contains(id) || (runs_alone && !member.tasks.empty())) continue;
+    const Preference preference{standing_of(member, demand), member.record->name == demand.failed_on};
+    if (selected != members_.end() && preference >= selected_preference) continue;
+    selected = candidate;
+    selected_preference = preference;
+    if (preference == Preference{.standing = best}) break;
+  }
+  if (selected == members_.end()) {
+    if (runs_alone) drain_one(demand, best);
+    return nullptr;
+  }
+
+  if (selected_preference.standing == Standing::Failing && best != Standing::Failing) {
+    Member& member = selected->second;
+    member.rests_until = now_ + kFirstRest * (1 << std::min(member.failures - kFailuresOfFailing, kRestDoublings));
+    rest_ends_.insert(member.rests_until);
+  }
+  return &selected->first;
+}
+
+const std::string* WorkerPool::select_bound(const Demand& demand) {
+  const auto bound = members_.find(demand.worker);
+  CHECK(bound != members_.end(), "a lane has outlived its worker");
+  const auto& [id, member] = *bound;
+  if (has_crashed(demand.lost_on) && !member.tasks.empty()) draining_.insert(id);
+  return member.room() > 0 && !draining_.contains(id) ? &id : nullptr;
+}
+
+Standing WorkerPool::best_standing(const Demand& demand) const {
+  Standing best = Standing::Failing;
+  for (const auto& [id, member] : members_) {
+    if (member.takes_tasks() && fits(*member.record, demand.tags)) best = std::min(best, standing_of(member, demand));
+    if (best == Standing::Good) break;
+  }
+  return best;
+}
+
+bool WorkerPool::admits(const Member& member, const Demand& demand, Standing best) const {
+  if (!member.takes_tasks() || !fits(*member.record, demand.tags)) return false;
+  const Standing standing = standing_of(member, demand);
+  // Without a better worker, waiting would gain nothing.
+  if (standing == best) return true;
+  if (standing == Standing::Failing && member.rests_until > now_) return false;
+  return standing <= demand.tolerated;
+}
+
+// The worker with the fewest tasks is selected again in later rounds, because it gets no new tasks.
+void WorkerPool::drain_one(const Demand& demand, Standing best) {
+  const Members::value_type* emptiest = nullptr;
+  for (const auto& entry : members_) {
+    const Member& member = entry.second;
+    if (!admits(member, demand, best)) continue;
+    // The task can follow on this worker, so the tasks of a crash do not drain one worker after the other.
+    if (!member.lone_task.empty()) return;
+    if (emptiest == nullptr || member.tasks.size() < emptiest->second.tasks.size()) emptiest = &entry;
+  }
+  if (emptiest != nullptr) draining_.insert(emptiest->first);
+}
+
+// ---- Questions ----------------------------------------------------------------------------------
+
+bool WorkerPool::has_crashed(const std::string& lost_on) const {
+  if (lost_on.empty()) return false;
+  const std::string_view process = process_of(lost_on);
+  for (auto each = members_.lower_bound(process); each != members_.end() && each->first.starts_with(process); ++each) {
+    if (each->first != lost_on && each->second.record) return false;
+  }
+  return true;
+}
+
+bool WorkerPool::is_registered(std::string_view worker) const {
+  const auto found = members_.find(worker);
+  return found != members_.end() && found->second.record;
+}
+
+bool WorkerPool::has_room_for(const std::vector<std::string>& tags) const {
+  return std::ranges::any_of(
+      free_, [&](const auto& entry) { return fits(*members_.find(entry.second)->second.record, tags); });
+}
+
+int64_t WorkerPool::total_room() const {
+  int64_t room = 0;
+  for (const auto& [negated_room, id] : free_) room -= negated_room;
+  return room;
+}
+
+}  // namespace witan::tasks

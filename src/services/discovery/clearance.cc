@@ -1,0 +1,86 @@
+#include "services/discovery/clearance.h"
+
+#include <array>
+
+#include <fmt/format.h>
+
+#include "core/store/acl.h"
+#include "foundation/base/json.h"
+
+namespace witan::discovery {
+namespace {
+
+using auth::Resource;
+
+bool znode_allows(const View::Acls& acls, std::string_view key, const Clearance& clearance, uint32_t permission) {
+  const auto found = acls.find(key);
+  const std::string_view principal = clearance.subject;
+  return found == acls.end() || store::allows(found->second, {&principal, principal.empty() ? 0U : 1U}, permission);
+}
+
+Error denial_of(std::string_view subject, const auth::Need& need) {
+  constexpr std::array<std::string_view, auth::kResources> kResources = {
+      "key", "key", "service", "node", "session", "event", "agent", "operator", "acl", "query", "intention"};
+  constexpr std::array<std::string_view, 3> kVerbs = {"read", "list", "write"};
+  std::string right = fmt::format("lacks permission '{}:{}'", kResources[static_cast<size_t>(need.resource)],
+                                  kVerbs[static_cast<size_t>(need.verb)]);
+  if (need.resource != Resource::Operator && need.resource != Resource::Acl) right += " on " + json_string(need.name);
+  if (const std::string_view user = auth::user_of(subject); !user.empty()) {
+    return {Code::Refused, fmt::format("{}: user {} {}", kDenied, json_string(user), right)};
+  }
+  if (!subject.empty()) {
+    return {Code::Refused,
+            fmt::format("{}: token with AccessorID '{}' {}", kDenied, auth::accessor_of(subject), right)};
+  }
+  return {Code::Refused, fmt::format("{}: anonymous token {}. The anonymous token is used implicitly when a request "
+                                     "does not specify a token.",
+                                     kDenied, right)};
+}
+
+}  // namespace
+
+// A denial has the code Unavailable if the tables that it rests on may be old.
+bool is_denial(const Error& error) {
+  return (error.code == Code::Refused || error.code == Code::Unavailable) &&
+         (error.message.starts_with(kDenied) || error.message.starts_with(kUnknownToken));
+}
+
+// The ACLs of znodes name users.
+std::string Clearance::digest() const {
+  if (!enforced()) return "";
+  return limited() ? rights->digest() + std::string(auth::user_of(subject)) : rights->digest();
+}
+
+bool Clearance::sees_the_same(const Clearance& other) const {
+  if (!enforced() || !other.enforced()) return enforced() == other.enforced();
+  return rights->digest() == other.rights->digest() &&
+         (!limited() || auth::user_of(subject) == auth::user_of(other.subject));
+}
+
+Result<> Clearance::check(const auth::Need& need, const View& view) const {
+  if (!limited()) return {};
+  const uint32_t permission = need.verb == auth::Verb::Write ? store::perm::kWrite : store::perm::kRead;
+  const bool is_entry = need.resource == Resource::Entry;
+  if (need.is_met_by(*rights) && (!is_entry || znode_allows(view.acls(), need.root + need.name, *this, permission))) {
+    return {};
+  }
+  return denial_of(subject, need);
+}
+
+bool EntryFilter::shows(std::string_view key) const {
+  if (!clearance_.limited()) return true;
+  return (clearance_.may_read(Resource::Entry, key.substr(root_size_)) || clearance_.may_read(Resource::Key, key)) &&
+         znode_allows(acls_, key, clearance_, store::perm::kRead);
+}
+
+void EntryFilter::skip_hidden(View::Keys::Cursor& cursor, std::string_view prefix) const {
+  if (!clearance_.limited() || cursor.size() == 0) return;
+  const auto reads_some = [&](Resource resource, std::string_view begin) {
+    return clearance_.rights->allows_some(resource, auth::Verb::Read, {begin, auth::end_of_prefix(begin)});
+  };
+  if (!reads_some(Resource::Entry, prefix.substr(root_size_)) && !reads_some(Resource::Key, prefix))
+    cursor.skip(prefix);
+  while (cursor.size() > 0 && !shows(cursor.front().first)) cursor.take();
+}
+
+}  // namespace witan::discovery

@@ -1,0 +1,44 @@
+#include "services/discovery/identity.h"
+
+#include <gtest/gtest.h>
+
+#include "services/discovery/testing/test_registry.h"
+
+namespace witan::discovery {
+namespace {
+
+Caller far_caller() { return {.address = "10.0.0.5"}; }
+
+registry::Service stored_by_address(std::string id) {
+  return {.name = "web", .node = "10.0.0.5", .id = std::move(id), .node_address = "10.0.0.5"};
+}
+
+TEST(Identity, EachAddressHasANodeUnlessTheProcessHasItsOwn) {
+  EXPECT_EQ(agent_node(testing::TestRegistry().view(), far_caller()).name, "10.0.0.5");
+  EXPECT_EQ(agent_node(testing::TestRegistry({.own_node = true}).view(), far_caller()).name, "n1");
+  EXPECT_EQ(agent_node(testing::TestRegistry({.own_node = true}).view(), {"10.0.0.5", "a1"}).name, "a1");
+}
+
+TEST(Identity, EntryThatWasStoredByAddressStaysWithItsCaller) {
+  testing::TestRegistry member({.own_node = true});
+  member.put(stored_by_address("old"));
+  member.put(registry::Service{.name = "web", .node = "n1", .id = "new", .origin = "http"});
+  EXPECT_EQ(node_of_service(member.view(), far_caller(), "old").name, "10.0.0.5");
+  EXPECT_EQ(node_of_service(member.view(), far_caller(), "other").name, "n1");
+  EXPECT_EQ(services_of(member.view(), far_caller()).size(), 2);
+  EXPECT_EQ(services_of(member.view(), {.address = "10.0.0.6"}).size(), 1);
+}
+
+TEST(Identity, NodeOfAClientAgentIsNotTheNodeOfItsAddress) {
+  for (const bool own_node : {false, true}) {
+    testing::TestRegistry member({.own_node = own_node});
+    member.put(registry::Node{.name = "a1", .address = "10.0.0.5", .origin = "agent"});
+    member.put(
+        registry::Service{.name = "web", .node = "a1", .id = "web", .node_address = "10.0.0.5", .origin = "agent"});
+    EXPECT_NE(node_of_service(member.view(), far_caller(), "web").name, "a1");
+    EXPECT_TRUE(services_of(member.view(), far_caller()).empty());
+  }
+}
+
+}  // namespace
+}  // namespace witan::discovery

@@ -1,0 +1,44 @@
+// Context: the state that the parts of one proxy share.
+#pragma once
+
+#include <cstddef>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "foundation/base/log.h"
+#include "foundation/base/rng.h"
+#include "foundation/env/network.h"
+#include "services/mesh/identity.h"
+
+namespace witan::proxy {
+
+// Outlives all parts.
+struct Context {
+  // Logs a line about one connection. Each second has a limited number of such lines.
+  void complain(std::string_view line) {
+    constexpr size_t kLinesPerSecond = 5;
+    if (loop.now() - second_begin >= seconds(1)) {
+      if (complaints > kLinesPerSecond) log.warn("{} further connections failed", complaints - kLinesPerSecond);
+      second_begin = loop.now();
+      complaints = 0;
+    }
+    if (++complaints <= kLinesPerSecond) log.warn("{}", line);
+  }
+
+  env::Loop& loop;
+  env::Network& api;     // reaches `servers`
+  env::Network& plain;   // reaches the local programs
+  env::Network& secure;  // both ends prove a certificate of the mesh
+  env::Network& shared;  // the same, and offers kTrunkProtocol
+  Logger log;
+  std::vector<env::Address> servers;  // agents or members; not empty
+  std::string token;
+  Rng rng;
+  mesh::Identity identity;        // of the own certificate
+  bool lost_certificate = false;  // at any time, by a final refusal
+  Instant second_begin;
+  size_t complaints = 0;
+};
+
+}  // namespace witan::proxy

@@ -1,0 +1,59 @@
+// Follower: repeats one read of Consul's API as a stale blocking query, or as a poll if the endpoint cannot block.
+// After a failure it goes to the next server, and its owner keeps the last data. After a final refusal it accepts
+// only an answer that the leader has confirmed, because a server that is behind may still know the revoked right.
+#pragma once
+
+#include <cstddef>
+#include <memory>
+#include <optional>
+#include <string>
+
+#include "foundation/base/guard.h"
+#include "foundation/env/timer.h"
+#include "foundation/wire/http1_client.h"
+#include "services/proxy/context.h"
+
+namespace witan::proxy {
+
+class Follower final : private env::ConnectionHandler {
+ public:
+  // None may destroy the follower.
+  struct Handlers {
+    // Gets each answer with status 200, and with `accepts_missing` also 404. The error counts as a failure.
+    Function<Result<>(const wire::Http1Answer&)> on_answer;
+    // The failure was logged. The code Invalid means that the server or `on_answer` has refused for a lasting reason.
+    Function<void(const Error&)> on_failure;
+    // Follows `on_failure` after a final refusal, at which the owner drops the data. Null: the data stays in use.
+    Task on_refusal;
+    bool accepts_missing = false;
+    bool polls = false;
+  };
+
+  // `target` ends with '?' or '&'. `subject` names the data in the log. `context` must outlive the follower.
+  Follower(Context& context, std::string target, std::string subject, Handlers handlers);
+
+ private:
+  void ask();
+  void send(std::unique_ptr<env::Connection> connection);
+  void on_bytes(std::string_view bytes) override;
+  void on_closed(std::string_view reason) override { finish(fail(Code::Unavailable, std::string(reason))); }
+  Result<> take(const wire::Http1Answer& answer);
+  void refuse(const wire::Http1Answer& answer);
+  void finish(const Result<>& result);
+
+  Context& context_;
+  const std::string target_;
+  const std::string subject_;
+  Handlers handlers_;
+  size_t server_ = 0;     // index in Context::servers
+  std::string position_;  // the parameter that makes the request block; empty: none
+  bool is_refused_;       // from a final refusal to the next answer
+  size_t failures_ = 0;   // in a row
+  std::string problem_;   // the last one that was logged
+  std::unique_ptr<env::Connection> connection_;
+  std::optional<wire::Http1AnswerDecoder> decoder_;
+  env::Timer timer_;
+  Guard guard_;
+};
+
+}  // namespace witan::proxy

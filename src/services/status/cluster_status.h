@@ -1,0 +1,94 @@
+// ClusterStatus: the state of a cluster, and the verdict on it that `witan status` and the console share. No I/O.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include "foundation/base/member_id.h"
+#include "foundation/base/time.h"
+
+namespace witan::health {
+
+// State reported by one member. The members after `error` are only valid if `error` is empty.
+struct MemberStatus {
+  MemberId id = kNoMember;  // kNoMember: unknown, because the endpoint did not answer
+  std::string name;         // empty: the member has not started yet
+  std::string address;      // the address of the request
+  bool learner = false;
+  std::string error;           // the reason if there was no usable answer
+  bool other_cluster = false;  // the member belongs to another cluster
+  std::string version;         // of etcd's API
+  MemberId leader = kNoMember;
+  uint64_t term = 0;
+  uint64_t committed = 0;  // log index
+  uint64_t applied = 0;
+  int64_t revision = 0;
+  int64_t size = 0;                 // bytes
+  int64_t in_use = 0;               // bytes
+  int64_t quota = 0;                // bytes; 0: no quota
+  std::optional<int64_t> clock_ms;  // difference between its clock and this machine's; positive: ahead
+  std::vector<std::string> errors;  // errors reported by the member, unchanged
+  std::string refusal;              // error of a read that a majority must confirm; empty after success
+  // From /metrics; empty or 0 for etcd, and for releases that do not report them.
+  std::string witan_version = {};
+  std::string commit = {};
+  uint32_t feature_level = 0;
+  uint32_t max_feature_level = 0;
+  // The time until the first of its certificates and authorities expires, by this machine's clock; none: no TLS.
+  std::optional<int64_t> certificate_left_s = {};
+  bool refuses_caller = false;             // `error` is a refusal of access control
+  double slow_syncs = 0;                   // the share of the last writes of its log that were slow
+  bool listed = true;                      // false: an endpoint that is not in the list of members, or there is no list
+  bool access_trial = false;               // access control is on trial
+  std::string unprotected_peer_port = {};  // its number; empty: there is no such risk
+
+  bool answers() const { return error.empty(); }
+  bool serves() const { return answers() && refusal.empty(); }
+};
+
+struct ClusterStatus {
+  uint64_t id = 0;  // 0: no endpoint answered
+  std::vector<MemberStatus> members;
+
+  const MemberStatus* leader() const;
+  // Number of log entries that any member reports as committed and `member` has not applied.
+  uint64_t lag(const MemberStatus& member) const;
+  // Difference between the clock of `member` and the median of the members' clocks. With an even number of clocks, this
+  // machine's clock decides.
+  std::optional<int64_t> clock_ms(const MemberStatus& member) const;
+  // 0 if the members are not known.
+  int voters() const;
+  // The voters that may still fail before the quorum is lost; negative if it is lost. Requires voters() > 0.
+  int failures_survived() const;
+};
+
+// The name of the member; without one, its id or its address.
+std::string name_of(const MemberStatus& member);
+// "leader", "follower", "learner", "no leader" or "unreachable".
+std::string_view role_of(const MemberStatus& member);
+// "+3 ms", "-12.5 s"
+std::string clock_text(int64_t ms);
+
+// Problems of the cluster, one sentence each; empty if the cluster is healthy.
+std::vector<std::string> problems_of(const ClusterStatus& cluster);
+// Risks, which do not change the condition: a certificate that expires within 30 days, a slow disk, an even number of
+// voters, an unprotected peer port, and a trial of access control.
+std::vector<std::string> warnings_of(const ClusterStatus& cluster);
+// The next steps for an operator after a lost quorum or an alarm.
+std::vector<std::string> advice_for(const ClusterStatus& cluster);
+
+// State of a cluster. The values are the exit codes of `witan status`; code 2 means wrong usage.
+enum class Condition : uint8_t {
+  Healthy = 0,
+  NotServing = 1,  // no member answers a read that a majority must confirm, or an alarm stops writes
+  Degraded = 3,    // the cluster serves its clients, but has a problem
+};
+Condition condition_of(const ClusterStatus& cluster);
+
+// The state and the verdict as one line of JSON.
+std::string json_of(const ClusterStatus& cluster);
+
+}  // namespace witan::health

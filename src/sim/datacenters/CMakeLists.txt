@@ -1,8 +1,0 @@
-witan_part(
-  SOURCES administrator.cc callers.cc deployment.cc faults.cc hosts.cc proxy_networks.cc recorder.cc seeded_openssl.cc
-          world.cc
-  HEADERS administrator.h callers.h deployment.h faults.h hosts.h names.h proxy_networks.h recorder.h seeded_openssl.h
-          world.h
-  TESTS worlds_test.cc
-  DEPS agent mesh proxy
-  LIBS OpenSSL::Crypto absl::strings)

@@ -1,1 +1,0 @@
-witan_part(SOURCES messaging_client.cc TESTS messaging_test.cc DEPS messaging)

@@ -1,1 +1,0 @@
-witan_part(SOURCES client.cc recorded.cc HEADERS recorded.h TESTS worlds_test.cc DEPS tasks)
