@@ -24,7 +24,7 @@ set(WITAN_ALL_MODULES
     client/connection recipes/messaging recipes/tasks recipes/configuration recipes/placement recipes/mirror
     client/library
     simulation/verify simulation/sim
-    program/migrate/zookeeper program/migrate/etcd program/cli program/settings program/server)
+    program/migrate/zookeeper program/migrate/etcd program/cli program/settings program/server program/main)
 foreach(module IN LISTS WITAN_ALL_MODULES)
   add_subdirectory(src/${module})
 endforeach()

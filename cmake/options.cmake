@@ -67,7 +67,7 @@ if(WITAN_FUZZ)
 endif()
 
 # The speed of these modules matters little, so they are compiled like tests.
-set(WITAN_COLD_MODULES program/cli program/settings program/server)
+set(WITAN_COLD_MODULES program/cli program/settings program/server program/main)
 if(WITAN_SANITIZE)
   list(APPEND WITAN_COLD_MODULES foundation/os client/library)
 endif()
@@ -79,4 +79,4 @@ if(WITAN_SANITIZE AND NOT WITAN_FUZZ)
 endif()
 # No fuzzer runs these modules, and the counters of coverage would slow down their tests.
 set(WITAN_UNFUZZED_MODULES client/connection core/node foundation/os client/library simulation/verify
-    simulation/sim program/cli program/server)
+    simulation/sim program/cli program/server program/main)

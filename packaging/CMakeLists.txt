@@ -30,7 +30,7 @@ function(witan_install_program COMPONENT ZSH_FOLDER)
   install(FILES "${here}/witan.zsh" DESTINATION "${share}/zsh/${ZSH_FOLDER}" RENAME _witan ${part})
   # These programs are outside PATH, so that they do not hide an installed Consul, etcd or ZooKeeper.
   install(PROGRAMS "${here}/links/consul" "${here}/links/etcd" "${here}/links/witan"
-                   "${PROJECT_SOURCE_DIR}/src/program/server/zkServer.sh"
+                   "${PROJECT_SOURCE_DIR}/src/program/main/zkServer.sh"
           DESTINATION "${CMAKE_INSTALL_LIBEXECDIR}/witan" ${part})
 endfunction()
 

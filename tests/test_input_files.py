@@ -83,7 +83,7 @@ def test_files_of_zookeeper_and_its_script(save):
             pass
         assert "member 7 in ./witan" in server.lines[0]
         assert "ACLs cannot name SASL users" in server.lines[1]
-        script = harness.REPOSITORY / "src/program/server/zkServer.sh"
+        script = harness.REPOSITORY / "src/program/main/zkServer.sh"
         assert "Mode: " in subprocess.check_output(["bash", script, "status", "./zoo.cfg"], text=True)
 
 

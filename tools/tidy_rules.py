@@ -85,7 +85,7 @@ def may_include(module, target, header, test):
     if target in table.NEVER.get(module, ()):
         return False
     if test:
-        return target not in (table.SERVER, table.CLI)
+        return module == table.MAIN or target not in (table.SERVER, table.CLI, table.MAIN)
     return table.ANYTHING in allowed.modules or target in allowed.modules or header in allowed.headers
 
 

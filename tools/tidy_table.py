@@ -27,7 +27,7 @@ GROUPS = {
 BASE, ENV, WIRE, OS = "foundation/base", "foundation/env", "foundation/wire", "foundation/os"
 AUTH, SERVING, REGISTRY, MESH = "core/auth", "core/serving", "services/registry", "services/mesh"
 CONNECTION, LIBRARY, SIM, VERIFY = "client/connection", "client/library", "simulation/sim", "simulation/verify"
-CLI, SETTINGS, SERVER = "program/cli", "program/settings", "program/server"
+CLI, SETTINGS, SERVER, MAIN = "program/cli", "program/settings", "program/server", "program/main"
 
 # The subfolders of a recipe that are parts of other modules, and follow the rules of those modules.
 RECIPE_PARTS = {"library": LIBRARY, "commands": CLI, "sim": SIM, "verify": VERIFY}
@@ -95,7 +95,8 @@ MODULES = {
     "program/migrate/etcd": Module((BASE, ENV, AUTH), headers("core/store", "history_builder", "path", "store")),
     CLI: Module((ANYTHING,), libraries=("protobuf", "posix")),
     SETTINGS: Module((ANYTHING,), libraries=("toml++", "re2", "yaml")),
-    SERVER: Module((ANYTHING,), libraries=("cli11",)),
+    SERVER: Module((ANYTHING,)),
+    MAIN: Module((ANYTHING,), libraries=("cli11",)),
 }
 # The folders of node's three loops, and the folder of the messages between them. A file in one of these may include,
 # of node, only its own folder and NODE_SHARED.
@@ -103,10 +104,11 @@ NODE_FOLDERS = ("core/node/api/", "core/node/state/", "core/node/consensus/", "c
 NODE_SHARED = ("core/node/ports/", *NODE_CLIENT, *headers("core/node", "calls", "membership", "observer"))
 # Exceptions from ANYTHING
 NEVER = {
-    SIM: (OS, LIBRARY, CLI, SETTINGS, SERVER),
-    CLI: (SIM, SETTINGS, SERVER),
-    SETTINGS: (SIM, SERVER),
-    SERVER: (SIM,),
+    SIM: (OS, LIBRARY, CLI, SETTINGS, SERVER, MAIN),
+    CLI: (SIM, SETTINGS, SERVER, MAIN),
+    SETTINGS: (SIM, SERVER, MAIN),
+    SERVER: (SIM, MAIN),
+    MAIN: (SIM,),
 }
 
 # Library of a header in <>: the longest matching prefix decides.
@@ -181,8 +183,8 @@ THREADED = (OS, LIBRARY, CLI)
 SYSTEM_HEADERS = {
     **dict.fromkeys(("thread", "mutex", "shared_mutex", "condition_variable", "future"), THREADED),
     **dict.fromkeys(("semaphore", "latch", "barrier", "stop_token"), (*THREADED, "witan")),
-    **dict.fromkeys(("fstream", "filesystem", "iostream", "csignal"), (OS, SERVER, CLI)),
-    "ctime": (*THREADED, SERVER),
+    **dict.fromkeys(("fstream", "filesystem", "iostream", "csignal"), (OS, SERVER, MAIN, CLI)),
+    "ctime": (*THREADED, SERVER, MAIN),
     **dict.fromkeys(("random", "coroutine"), ()),
 }
 
@@ -194,7 +196,7 @@ FORBIDDEN_PATTERNS = (
     (r"\bstd::(?:j?thread|this_thread|async|launch)\b", "a thread: only os starts threads", THREADED),
     (r"\bstd::(?:\w*mutex|condition_variable)\b|\babsl::Mutex\w*", "a lock: post a value instead", THREADED),
     (r"\b(?:u|nano)?sleep(?:_for|_until)?\s*\(", "sleeping: wait for an event or a timer", (OS,)),
-    (r"\b(?:secure_)?getenv\s*\(", "the environment: pass the configuration as a value", (SERVER, CLI)),
+    (r"\b(?:secure_)?getenv\s*\(", "the environment: pass the configuration as a value", (SERVER, MAIN, CLI)),
     (r"\bco_(?:await|return|yield)\b", "a coroutine: g++ 12.2 miscompiles common forms of coroutines", ()),
     (r"\benable_shared_from_this\b", "shared ownership: address the object by id and generation", ()),
     (r"\bassert\s*\(", "assert: use CHECK, which is always active", ()),

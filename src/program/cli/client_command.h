@@ -12,7 +12,7 @@
 
 namespace witan::cli {
 
-// The exit codes of all commands. The text for users is in program/server/client_commands.cc.
+// The exit codes of all commands. The text for users is in program/main/client_commands.cc.
 enum ExitCode : int {
   kDone = 0,
   kError = 1,

@@ -34,7 +34,6 @@
 #include "foundation/os/worker.h"
 #include "program/server/api_loop.h"
 #include "program/server/client_agent.h"
-#include "program/server/command_line.h"
 #include "program/server/existing_data.h"
 #include "program/server/founding/entrance.h"
 #include "program/server/member_access.h"

@@ -4,7 +4,7 @@
 #include <span>
 #include <string>
 
-#include "program/server/command_line.h"
+#include "program/main/command_line.h"
 
 namespace witan::server {
 

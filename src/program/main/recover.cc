@@ -1,4 +1,4 @@
-#include "program/server/recover.h"
+#include "program/main/recover.h"
 
 #include <chrono>
 #include <string>
@@ -11,7 +11,7 @@
 #include "core/node/survivor.h"
 #include "foundation/base/json.h"
 #include "foundation/base/printable.h"
-#include "program/server/restore.h"
+#include "program/main/restore.h"
 
 namespace witan::server {
 namespace {

@@ -6,7 +6,7 @@
 
 #include "core/node/data_directory.h"
 #include "foundation/base/result.h"
-#include "program/server/command_line.h"
+#include "program/main/command_line.h"
 
 namespace witan::server {
 

@@ -5,7 +5,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "program/server/command_line.h"
+#include "program/main/command_line.h"
 
 namespace witan::server {
 namespace {

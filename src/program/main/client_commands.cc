@@ -1,4 +1,4 @@
-#include "program/server/client_commands.h"
+#include "program/main/client_commands.h"
 
 #include <algorithm>
 #include <utility>
@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 #include <CLI/CLI.hpp>
 
-#include "program/server/subcommands.h"
+#include "program/main/subcommands.h"
 #include "program/settings/values.h"
 
 namespace witan::server {

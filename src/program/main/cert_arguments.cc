@@ -3,7 +3,7 @@
 
 #include <CLI/CLI.hpp>
 
-#include "program/server/cert_command.h"
+#include "program/main/cert_command.h"
 
 namespace witan::server {
 namespace {

@@ -1,4 +1,4 @@
-#include "program/server/command_line.h"
+#include "program/main/command_line.h"
 
 #include <algorithm>
 #include <functional>
@@ -11,8 +11,8 @@
 
 #include "foundation/base/printable.h"
 #include "program/cli/status.h"
-#include "program/server/client_commands.h"
-#include "program/server/completion.h"
+#include "program/main/client_commands.h"
+#include "program/main/completion.h"
 #include "program/server/version.h"
 #include "program/settings/agent_config.h"
 #include "program/settings/etcd/urls.h"

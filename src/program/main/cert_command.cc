@@ -1,4 +1,4 @@
-#include "program/server/cert_command.h"
+#include "program/main/cert_command.h"
 
 #include <algorithm>
 #include <filesystem>

@@ -1,4 +1,4 @@
-#include "program/server/etcd_command.h"
+#include "program/main/etcd_command.h"
 
 #include <filesystem>
 #include <system_error>

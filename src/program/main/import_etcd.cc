@@ -1,4 +1,4 @@
-#include "program/server/import_etcd.h"
+#include "program/main/import_etcd.h"
 
 #include <utility>
 #include <vector>

@@ -1,4 +1,4 @@
-#include "program/server/subcommands.h"
+#include "program/main/subcommands.h"
 
 #include <charconv>
 #include <string>

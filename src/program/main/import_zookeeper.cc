@@ -1,4 +1,4 @@
-#include "program/server/import_zookeeper.h"
+#include "program/main/import_zookeeper.h"
 
 #include <fmt/format.h>
 

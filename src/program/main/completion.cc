@@ -1,4 +1,4 @@
-#include "program/server/completion.h"
+#include "program/main/completion.h"
 
 #include <utility>
 #include <vector>

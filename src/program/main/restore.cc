@@ -1,4 +1,4 @@
-#include "program/server/restore.h"
+#include "program/main/restore.h"
 
 #include <utility>
 

@@ -9,7 +9,7 @@
 #include "foundation/base/function.h"
 #include "foundation/base/result.h"
 #include "program/cli/client_command.h"
-#include "program/server/cert_command.h"
+#include "program/main/cert_command.h"
 #include "program/settings/config.h"
 #include "program/settings/sources.h"
 

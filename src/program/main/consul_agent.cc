@@ -1,4 +1,4 @@
-#include "program/server/consul_agent.h"
+#include "program/main/consul_agent.h"
 
 #include <cerrno>
 #include <csignal>

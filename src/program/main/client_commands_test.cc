@@ -1,12 +1,12 @@
-#include "program/server/client_commands.h"
+#include "program/main/client_commands.h"
 
 #include <algorithm>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "program/server/command_line.h"
-#include "program/server/completion.h"
+#include "program/main/command_line.h"
+#include "program/main/completion.h"
 
 namespace witan::server {
 namespace {
