@@ -17,14 +17,15 @@ enable_testing()
 
 # All modules, from the bottom of the dependency table to its top. A module is a folder of src/ with a CMakeLists.txt.
 set(WITAN_ALL_MODULES
-    foundation/base foundation/env foundation/env/testing foundation/wire foundation/proto foundation/os
+    foundation/base foundation/env foundation/env/testing foundation/wire foundation/proto foundation/os foundation/http
     core/raft core/auth core/store core/wal core/peer core/node core/serving
     services/status services/registry services/mesh services/proxy services/discovery services/checks services/dns
+    services/watches
     api/etcd api/zookeeper api/consul api/agent api/console
     client/connection recipes/messaging recipes/tasks recipes/configuration recipes/placement recipes/mirror
     client/library
     simulation/verify simulation/sim
-    program/migrate/zookeeper program/migrate/etcd program/cli program/settings program/server program/main)
+    program/migrate/zookeeper program/migrate/etcd program/settings program/cli program/server program/main)
 foreach(module IN LISTS WITAN_ALL_MODULES)
   add_subdirectory(src/${module})
 endforeach()

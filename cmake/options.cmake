@@ -67,7 +67,7 @@ if(WITAN_FUZZ)
 endif()
 
 # The speed of these modules matters little, so they are compiled like tests.
-set(WITAN_COLD_MODULES program/cli program/settings program/server program/main)
+set(WITAN_COLD_MODULES services/watches program/cli program/settings program/server program/main)
 if(WITAN_SANITIZE)
   list(APPEND WITAN_COLD_MODULES foundation/os client/library)
 endif()

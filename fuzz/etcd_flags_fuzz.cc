@@ -18,7 +18,7 @@ namespace {
 void read_with(const std::vector<std::string>& words, const std::string& file) {
   const ConfigSources sources{.environment = [](const std::string&) { return std::optional<std::string>(); },
                               .read_file = [&](const std::string&) { return file; }};
-  const Result<cli::GoFlags> flags = parse_etcd_flags(words);
+  const Result<config::GoFlags> flags = parse_etcd_flags(words);
   if (!flags) return;
   const Result<Config> config = read_etcd_config(*flags, sources);
   if (!config) return;

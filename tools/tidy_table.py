@@ -26,6 +26,7 @@ GROUPS = {
 
 BASE, ENV, WIRE, OS = "foundation/base", "foundation/env", "foundation/wire", "foundation/os"
 AUTH, SERVING, REGISTRY, MESH = "core/auth", "core/serving", "services/registry", "services/mesh"
+HTTP, WATCHES = "foundation/http", "services/watches"
 CONNECTION, LIBRARY, SIM, VERIFY = "client/connection", "client/library", "simulation/sim", "simulation/verify"
 CLI, SETTINGS, SERVER, MAIN = "program/cli", "program/settings", "program/server", "program/main"
 
@@ -46,6 +47,7 @@ API_SEES = (*NODE_CLIENT, *headers("core/store", "command", "types", "acl", "fea
 STATE_SEES = tuple(name for name in API_SEES if name != "core/node/client.h")
 CATALOG = (REGISTRY, "services/discovery")
 CONSUL_SERVICES = (*CATALOG, MESH, "services/checks", "services/dns")
+HTTP_ON_LOOP = headers(HTTP, "exchange", "browser_guard")  # the other headers of http block
 RAFT_TYPES = headers("core/raft", "types", "message")
 RECIPE_USES = (BASE, ENV, WIRE, CONNECTION)
 RECIPES = ("recipes/messaging", "recipes/tasks", "recipes/configuration")
@@ -58,6 +60,7 @@ MODULES = {
     WIRE: Module((BASE,), libraries=("protobuf", "nghttp2", "beast", "json", "url", "ldns", "zlib")),
     "foundation/proto": Module(),
     OS: Module((BASE, ENV), libraries=("asio", "openssl", "spdlog", "prometheus", "posix")),
+    HTTP: Module((BASE, ENV, WIRE, OS)),
     "core/raft": Module((BASE,)),
     AUTH: Module((BASE,), libraries=("openssl", "crypt")),
     "core/store": Module((BASE, AUTH), libraries=("protobuf", "zstd")),
@@ -68,19 +71,20 @@ MODULES = {
     "services/status": Module((BASE,)),
     REGISTRY: Module((BASE, ENV, WIRE)),
     MESH: Module((BASE, AUTH, WIRE), libraries=("openssl",)),
-    "services/proxy": Module((BASE, ENV, WIRE, MESH)),
+    "services/proxy": Module((BASE, ENV, WIRE, MESH), HTTP_ON_LOOP),
     "services/discovery": Module(
-        (*BELOW_API, REGISTRY), (*STATE_SEES, *headers(SERVING, "answer_memory", "member_keys"))
+        (*BELOW_API, REGISTRY), (*STATE_SEES, *headers(SERVING, "answer_memory", "member_keys")), ("re2",)
     ),
-    "services/checks": Module((*BELOW_API, *CATALOG), STATE_SEES),
+    "services/checks": Module((*BELOW_API, *CATALOG), (*STATE_SEES, *HTTP_ON_LOOP)),
     "services/dns": Module(
         (*BELOW_API, *CATALOG), headers(SERVING, "connection_table", "front_end", "request_metrics")
     ),
+    WATCHES: Module((BASE, ENV, WIRE, OS, HTTP), ("services/discovery/filter.h",)),
     "api/etcd": Module(API_USES, API_SEES, ("protobuf", "json")),
     "api/zookeeper": Module(API_USES, (*API_SEES, *headers("core/store", "znode_events", "path")), ("json",)),
-    "api/consul": Module((*API_USES, *CONSUL_SERVICES), API_SEES, ("re2",)),
+    "api/consul": Module((*API_USES, *CONSUL_SERVICES), (*API_SEES, *HTTP_ON_LOOP), ("re2",)),
     "api/agent": Module((*BELOW_API, *CONSUL_SERVICES, SERVING, "api/consul"), (*STATE_SEES, "core/store/store.h")),
-    "api/console": Module((*BELOW_API, *CATALOG, SERVING, "services/status", MESH), API_SEES),
+    "api/console": Module((*BELOW_API, *CATALOG, SERVING, "services/status", MESH), (*API_SEES, *HTTP_ON_LOOP)),
     CONNECTION: Module((BASE, ENV, WIRE, REGISTRY)),
     **dict.fromkeys((*RECIPES, "recipes/mirror"), Module(RECIPE_USES)),
     "recipes/placement": Module((*RECIPE_USES, "recipes/messaging")),
@@ -105,9 +109,9 @@ NODE_SHARED = ("core/node/ports/", *NODE_CLIENT, *headers("core/node", "calls", 
 # Exceptions from ANYTHING
 NEVER = {
     SIM: (OS, LIBRARY, CLI, SETTINGS, SERVER, MAIN),
-    CLI: (SIM, SETTINGS, SERVER, MAIN),
-    SETTINGS: (SIM, SERVER, MAIN),
-    SERVER: (SIM, MAIN),
+    CLI: (SIM, SERVER, MAIN),
+    SETTINGS: (SIM, CLI, SERVER, MAIN),
+    SERVER: (SIM, CLI, MAIN),
     MAIN: (SIM,),
 }
 
@@ -176,13 +180,13 @@ PRECOMPILED = {
 }
 
 # Modules with threads. The client library has blocking functions that may be called from any thread, and the commands
-# of cli call these functions while they wait for signals.
-THREADED = (OS, LIBRARY, CLI)
+# of cli call these functions while they wait for signals. Each watch blocks a thread while its handler runs.
+THREADED = (OS, LIBRARY, CLI, WATCHES)
 
 # Standard headers with access to the system, and the modules that may include them.
 SYSTEM_HEADERS = {
     **dict.fromkeys(("thread", "mutex", "shared_mutex", "condition_variable", "future"), THREADED),
-    **dict.fromkeys(("semaphore", "latch", "barrier", "stop_token"), (*THREADED, "witan")),
+    **dict.fromkeys(("semaphore", "latch", "barrier", "stop_token"), (*THREADED, HTTP, "witan")),
     **dict.fromkeys(("fstream", "filesystem", "iostream", "csignal"), (OS, SERVER, MAIN, CLI)),
     "ctime": (*THREADED, SERVER, MAIN),
     **dict.fromkeys(("random", "coroutine"), ()),

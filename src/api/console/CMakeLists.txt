@@ -27,7 +27,7 @@ witan_module(
           testing/test_console.h
   TESTS console_test.cc
   DEPS foundation/base foundation/env core/auth core/store foundation/wire services/status services/registry
-       services/mesh core/serving services/discovery
+       services/mesh core/serving services/discovery foundation/http
   TEST_DEPS foundation/env/testing
   TEST_LIBS witan_fake_client
   LIBS witan_console_files absl::strings)

@@ -1,12 +1,9 @@
 #include "api/console/browser.h"
 
-#include <algorithm>
-
-#include <absl/strings/match.h>
 #include <fmt/format.h>
 
 #include "foundation/base/printable.h"
-#include "foundation/wire/dns.h"
+#include "foundation/http/browser_guard.h"
 #include "foundation/wire/url.h"
 
 // See embedded.cc.in.
@@ -36,18 +33,11 @@ wire::HttpHeaders security_headers() {
 }
 
 Result<> check_sender(const api::PageRequest& request, std::span<const std::string> hosts) {
-  // The scheme may differ from this port's, because a proxy may end TLS.
-  const bool is_own_page = request.origin == "http://" + request.host || request.origin == "https://" + request.host;
-  if (!request.origin.empty() && !is_own_page) {
+  if (http::has_foreign_origin(request.origin, request.host)) {
     return fail(Code::Refused, "the request comes from a foreign web page, or a proxy has changed its header Host");
   }
-  // A foreign page can point its own name at this port (DNS rebinding). With TLS, the certificate prevents that.
+  if (!http::has_foreign_host(request.host, request.peer, hosts)) return {};
   const std::string host = wire::host_of_authority(request.host);
-  const auto is_host = [&](const std::string& name) { return absl::EqualsIgnoreCase(name, host); };
-  if (request.peer.encrypted || host.empty() || is_host("localhost") || !wire::parse_ip(host).empty() ||
-      std::ranges::any_of(hosts, is_host)) {
-    return {};
-  }
   return fail(Code::Refused, fmt::format("open the console by its IP address, or add {} to the setting console-hosts",
                                          printable(host.substr(0, 253))));
 }

@@ -173,7 +173,7 @@ struct ServiceSummary {
   }
 
   Selection selection;
-  Filter filter;
+  discovery::Filter filter;
   std::string dc;
   std::shared_ptr<const registry::Catalog> catalog;
   registry::Catalog::Index<registry::ServicePtr>::Cursor services;
@@ -181,7 +181,7 @@ struct ServiceSummary {
 };
 
 Result<Reply> catalog_services(const Request& request, const View& view) {
-  const Filter filter = TRY(Filter::parse(request.target.get("filter")));
+  const discovery::Filter filter = TRY(discovery::Filter::parse(request.target.get("filter")));
   ServiceSummary summary{Selection(request), filter, view.options().datacenter, view.catalog().snapshot(),
                          view.catalog().service_cursor("")};
   const size_t rows = summary.services.size();
@@ -274,7 +274,7 @@ struct ServiceChecks {
   }
 
   Selection selection;
-  Filter filter;
+  discovery::Filter filter;
   std::shared_ptr<const registry::Catalog> catalog;
   registry::Catalog::Index<registry::ServicePtr>::Cursor services;
   registry::ServicePtr service;
@@ -283,7 +283,7 @@ struct ServiceChecks {
 };
 
 Result<Reply> health_checks(const Request& request, const View& view) {
-  const Filter filter = TRY(Filter::parse(request.target.get("filter")));
+  const discovery::Filter filter = TRY(discovery::Filter::parse(request.target.get("filter")));
   ServiceChecks checks{Selection(request), filter, view.catalog().snapshot(),
                        view.catalog().service_cursor(request.argument)};
   const size_t rows = checks.services.size();

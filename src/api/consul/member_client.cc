@@ -1,18 +1,17 @@
 #include "api/consul/member_client.h"
 
 #include <algorithm>
+#include <functional>
 #include <utility>
 
 #include <absl/strings/ascii.h>
 #include <fmt/format.h>
 
-#include "foundation/env/timer.h"
-
 namespace witan::api::consul {
 namespace {
 
 constexpr Duration kConnectTimeout = seconds(2);
-constexpr size_t kMaxIdleLines = 32;
+constexpr size_t kMaxIdleConnections = 32;
 // Half of the time after which a member closes an idle connection, so that no request crosses that end.
 constexpr Duration kLongestIdle = seconds(60);
 
@@ -45,146 +44,98 @@ std::string passed_headers(const wire::Http1Answer& answer, std::initializer_lis
   return lines;
 }
 
-// One connection. Bytes without a request break it.
-class MemberClient::Line final : private env::ConnectionHandler {
+class MemberClient::Call final : public env::Operation {
  public:
-  explicit Line(std::unique_ptr<env::Connection> connection) : connection_(std::move(connection)) {
-    connection_->start(*this);
-    write(Blob(kInternalPreface));
-  }
-
-  void write(const Blob& bytes) {
-    Chain chain;
-    chain.append(bytes);
-    connection_->write(std::move(chain));
-  }
-
-  env::ConnectionHandler* reader = nullptr;
-  bool broken = false;
-  Instant idle_since;
-
- private:
-  void on_bytes(std::string_view bytes) override {
-    if (reader != nullptr) return reader->on_bytes(bytes);
-    broken = true;
-  }
-  bool on_input_ended() override {
-    broken = true;
-    return false;
-  }
-  void on_closed(std::string_view reason) override {
-    broken = true;
-    if (reader != nullptr) reader->on_closed(reason);
-  }
-
-  const std::unique_ptr<env::Connection> connection_;
-};
-
-class MemberClient::Call final : public env::Operation, private env::ConnectionHandler {
- public:
-  Call(MemberClient& client, Blob request, Done done)
-      : client_(client), request_(std::move(request)), done_(std::move(done)), memory_(client.memory_),
-        timeout_(client.loop_) {}
-  ~Call() override { client_.discard(std::move(line_)); }
+  Call(MemberClient& client, Blob request, Duration timeout, Done done)
+      : client_(client), done_(std::move(done)), memory_(client.memory_),
+        exchange_(
+            client.loop_,
+            {.request = std::move(request), .timeout = timeout, .has_enough = std::bind_front(&Call::check, this)},
+            std::bind_front(&Call::finish, this)) {}
+  ~Call() override { client_.discard(exchange_.take_connection()); }
   Call(const Call&) = delete;
   Call& operator=(const Call&) = delete;
 
-  void start(Duration timeout) {
-    timeout_.start(timeout, [this] { fail_with("no answer in time"); });
-    if (std::unique_ptr<Line> idle = client_.take_idle()) return send(std::move(idle));
-    client_.network_.connect(client_.loop_, client_.address_, std::min(timeout, kConnectTimeout),
-                             guard_.wrap([this](Result<std::unique_ptr<env::Connection>> connection) {
-                               if (!done_) return;
-                               if (!connection) return fail_with(connection.error().message);
-                               send(std::make_unique<Line>(std::move(*connection)));
-                             }));
-  }
+  http::Exchange& exchange() { return exchange_; }
 
  private:
-  void send(std::unique_ptr<Line> line) {
-    line_ = std::move(line);
-    line_->reader = this;
-    line_->write(request_);
+  // Charges the memory of the answer, and recognizes the text with which a peer port asks for the cluster key.
+  Result<bool> check(std::string_view piece, const wire::Http1Answer& answer) {
+    if (answer.status == 0 && !piece.starts_with("HTTP/") && piece.contains("cluster key")) {
+      return fail(Code::Unknown, "the member has a cluster key; name its file in WITAN_CLUSTER_KEY_FILE");
+    }
+    const bool fits = memory_.resize(answer.body.size());
+    if (!fits) return fail(Code::Exhausted, "rate limit exceeded: large answers use too much memory; ask for less");
+    return false;
   }
 
-  void on_bytes(std::string_view bytes) override {
-    const Result<bool> complete = decoder_.feed(bytes);
-    if (!complete && bytes.contains("cluster key")) {
-      return fail_with("the member has a cluster key; name its file in WITAN_CLUSTER_KEY_FILE");
+  // Returns the connection to the client, and calls done_, which may destroy this object.
+  void finish(Result<wire::Http1Answer> answer) {
+    // An HTTP port refuses the preface, and other ports answer in another protocol.
+    const bool is_wrong_port = answer ? answer->status == 400 && answer->body.starts_with("malformed HTTP request")
+                                      : answer.error().code == Code::Invalid;
+    if (is_wrong_port) {
+      answer = fail(Code::Unknown,
+                    "this port does not serve agents; name the peer port (ports.serf_lan) or the etcd port of a "
+                    "member of this release");
     }
-    // An HTTP port refuses the preface.
-    if (!complete || (*complete && decoder_.answer().body.starts_with("malformed HTTP request"))) {
-      return fail_with(
-          "this port does not serve agents; name the peer port (ports.serf_lan) or the etcd port of a "
-          "member of this release");
+    if (answer && answer->header("connection") != "close") {
+      client_.keep(exchange_.take_connection());
+    } else {
+      client_.discard(exchange_.take_connection());
     }
-    if (!memory_.resize(decoder_.answer().body.size())) {
-      return finish(fail(Code::Exhausted, "rate limit exceeded: large answers use too much memory; ask for less"));
+    if (!answer && answer.error().code != Code::Exhausted) {
+      const std::string address = client_.address_.text();
+      if (!answer.error().message.contains(address)) answer.error().message.insert(0, address + ": ");
     }
-    if (!*complete) return;
-    if (decoder_.answer().header("connection") != "close") client_.keep(std::move(line_));
-    finish(decoder_.take_answer());
-  }
-  void on_closed(std::string_view reason) override { fail_with(reason); }
-
-  void fail_with(std::string_view reason) {
-    const std::string address = client_.address_.text();
-    const std::string message = reason.contains(address) ? std::string(reason) : fmt::format("{}: {}", address, reason);
-    finish(fail(line_ ? Code::Unknown : Code::Unavailable, message));
-  }
-  // The callback may destroy this object.
-  void finish(Result<wire::Http1Answer> result) {
-    timeout_.cancel();
-    client_.discard(std::move(line_));
-    std::exchange(done_, nullptr)(std::move(result));
+    std::exchange(done_, nullptr)(std::move(answer));
   }
 
   MemberClient& client_;
-  const Blob request_;
-  Done done_;                   // null after the result
-  std::unique_ptr<Line> line_;  // not null from the sending of the request to the result
-  wire::Http1AnswerDecoder decoder_{"GET", SIZE_MAX};
+  Done done_;
   AnswerShare memory_;
-  env::Timer timeout_;
-  Guard guard_;
+  http::Exchange exchange_;
 };
 
 MemberClient::MemberClient(env::Loop& loop, env::Network& network, env::Address address, AnswerMemory memory)
     : loop_(loop), network_(network), address_(std::move(address)), memory_(std::move(memory)) {}
 
-// The destructor may run within a callback of one of the lines.
+// The destructor may run within a callback of one of the connections.
 MemberClient::~MemberClient() {
   if (!idle_.empty() || !discarded_.empty()) loop_.post([idle = std::move(idle_), rest = std::move(discarded_)] {});
 }
 
 std::unique_ptr<env::Operation> MemberClient::call(const Blob& request, Duration timeout, Done done) {
-  auto call = std::make_unique<Call>(*this, request, std::move(done));
-  call->start(timeout);
+  std::unique_ptr<http::Connection> idle = take_idle();
+  const Blob bytes = idle ? request : Blob(std::string(kInternalPreface).append(request.view()));
+  auto call = std::make_unique<Call>(*this, bytes, timeout, std::move(done));
+  if (idle) {
+    call->exchange().send(std::move(idle));
+  } else {
+    network_.connect(loop_, address_, std::min(timeout, kConnectTimeout), call->exchange().send_when_connected());
+  }
   return call;
 }
 
-std::unique_ptr<MemberClient::Line> MemberClient::take_idle() {
+std::unique_ptr<http::Connection> MemberClient::take_idle() {
   while (!idle_.empty()) {
-    std::unique_ptr<Line> line = std::move(idle_.back());
+    Idle last = std::move(idle_.back());
     idle_.pop_back();
-    if (!line->broken && loop_.now() - line->idle_since < kLongestIdle) return line;
-    discard(std::move(line));
+    if (last.connection->is_reusable() && loop_.now() - last.since < kLongestIdle) return std::move(last.connection);
+    discard(std::move(last.connection));
   }
   return nullptr;
 }
 
-void MemberClient::keep(std::unique_ptr<Line> line) {
-  if (idle_.size() == kMaxIdleLines) return discard(std::move(line));
-  line->reader = nullptr;
-  line->idle_since = loop_.now();
-  idle_.push_back(std::move(line));
+void MemberClient::keep(std::unique_ptr<http::Connection> connection) {
+  if (idle_.size() == kMaxIdleConnections) return discard(std::move(connection));
+  idle_.push_back({std::move(connection), loop_.now()});
 }
 
-void MemberClient::discard(std::unique_ptr<Line> line) {
-  if (!line) return;
-  line->reader = nullptr;
+void MemberClient::discard(std::unique_ptr<http::Connection> connection) {
+  if (!connection) return;
   if (discarded_.empty()) loop_.post(guard_.wrap([this] { discarded_.clear(); }));
-  discarded_.push_back(std::move(line));
+  discarded_.push_back(std::move(connection));
 }
 
 }  // namespace witan::api::consul

@@ -17,7 +17,7 @@
 #include "foundation/base/guard.h"
 #include "foundation/env/network.h"
 #include "foundation/env/operation.h"
-#include "foundation/wire/http1_client.h"
+#include "foundation/http/exchange.h"
 
 namespace witan::api::consul {
 
@@ -69,19 +69,25 @@ class MemberClient {
   const env::Address& address() const { return address_; }
 
  private:
-  class Line;
+  struct Idle {
+    std::unique_ptr<http::Connection> connection;
+    Instant since;
+  };
   class Call;
 
-  std::unique_ptr<Line> take_idle();
-  void keep(std::unique_ptr<Line> line);
-  void discard(std::unique_ptr<Line> line);
+  // Returns a connection that can carry a request; null if there is none.
+  std::unique_ptr<http::Connection> take_idle();
+  // Makes the connection idle, unless too many are.
+  void keep(std::unique_ptr<http::Connection> connection);
+  // Closes the connection in the next turn. Accepts null.
+  void discard(std::unique_ptr<http::Connection> connection);
 
   env::Loop& loop_;
   env::Network& network_;
   const env::Address address_;
   const AnswerMemory memory_;
-  std::vector<std::unique_ptr<Line>> idle_;       // the last one was used last
-  std::vector<std::unique_ptr<Line>> discarded_;  // destroyed in the next turn, outside of their callbacks
+  std::vector<Idle> idle_;                                    // the last one was used last
+  std::vector<std::unique_ptr<http::Connection>> discarded_;  // destroyed in the next turn, outside of their callbacks
   Guard guard_;
 };
 

@@ -128,7 +128,7 @@ Result<std::shared_ptr<Queries::Query>> Queries::share(const Route& route, Reque
                 [](const auto& parameter) { return is_query_option(parameter.first) || parameter.first == "dc"; });
   std::string text = text_of(request);
   if (const auto known = by_text_.find(text); known != by_text_.end()) return known->second.lock();
-  TRY(Filter::parse(request.target.get("filter")));
+  TRY(discovery::Filter::parse(request.target.get("filter")));
   request.target.parameters.shrink_to_fit();
   do ++last_id_;
   while (by_id_.contains(last_id_));

@@ -10,13 +10,13 @@
 #include <utility>
 #include <vector>
 
-#include "api/consul/filter.h"
 #include "api/consul/names.h"
 #include "core/serving/answer_memory.h"
 #include "core/serving/http_server.h"
 #include "foundation/env/turns.h"
 #include "foundation/wire/json.h"
 #include "foundation/wire/url.h"
+#include "services/discovery/filter.h"
 
 namespace witan::api::consul {
 

@@ -1,6 +1,6 @@
 witan_module(
   NAME client/library
-  SOURCES boot_clock.cc cache.cc client.cc client_config.cc counter.cc election.cc engine.cc engines.cc group.cc
+  SOURCES cache.cc client.cc client_config.cc counter.cc election.cc engine.cc engines.cc group.cc
           holding.cc lease_stops.cc mutex.cc registry.cc session.cc testing.cc transaction.cc troubles.cc
   HEADERS access.h boot_clock.h client_config.h engine.h engines.h holding_state.h lease_stops.h session_state.h
           signals_blocked.h transaction_state.h user_code.h watch_state.h

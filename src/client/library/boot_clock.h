@@ -10,10 +10,11 @@
 #include "foundation/env/address.h"
 #include "foundation/env/loop.h"
 #include "foundation/env/network.h"
+#include "foundation/os/boot_time.h"
 
 namespace witan::library {
 
-Instant boot_now();
+using os::boot_now;
 
 // Wraps `loop` with CLOCK_BOOTTIME. A suspension still delays the timers that are already set. Objects must therefore
 // also compare their deadlines with now().

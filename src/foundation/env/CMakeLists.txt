@@ -6,4 +6,5 @@ witan_module(
           network.h once_per_turn.h operation.h timer.h tls_rejection.h turns.h
   TESTS activity_test.cc env_test.cc metrics_test.cc turns_test.cc
   DEPS foundation/base
-  PUBLIC_LIBS absl::btree absl::flat_hash_map)
+  PUBLIC_LIBS absl::btree absl::flat_hash_map
+  LIBS absl::strings)

@@ -2,15 +2,20 @@
 
 #include <charconv>
 
+#include <absl/strings/match.h>
 #include <fmt/format.h>
 
 namespace witan::env {
+
+bool Address::is_localhost() const {
+  return absl::EqualsIgnoreCase(host, "localhost") || absl::EqualsIgnoreCase(host, "localhost.");
+}
 
 bool Address::is_loopback() const {
   constexpr std::string_view kMapped = "::ffff:";
   const std::string_view ipv4 = std::string_view(host).substr(host.starts_with(kMapped) ? kMapped.size() : 0);
   const bool is_numeric = ipv4.find_first_not_of("0123456789.") == std::string_view::npos;
-  return host == "localhost" || host == "::1" || (is_numeric && ipv4.starts_with("127."));
+  return is_localhost() || host == "::1" || (is_numeric && ipv4.starts_with("127."));
 }
 
 std::string Address::text() const {

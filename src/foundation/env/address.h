@@ -17,6 +17,8 @@ struct Address {
   std::string url() const { return "http://" + text(); }
   // True for the host that listens on all addresses of a machine, and cannot be reached from others.
   bool is_wildcard() const { return host == "0.0.0.0" || host == "::"; }
+  // True for the name localhost in all its spellings.
+  bool is_localhost() const;
   // False for a name such as 127.example.com, which may be any machine.
   bool is_loopback() const;
   friend bool operator==(const Address&, const Address&) = default;

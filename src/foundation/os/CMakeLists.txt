@@ -20,7 +20,7 @@ witan_module(
           authority.h certificate_network.h new_file.h openssl_pointer.h plain_port.h refusal_log.h revocations.h
           tls_connector.h tls_credentials.h tls_policy.h tls_rules.h cipher_suites.h unix_socket.h pooled_loop.h
           thread_pool.h
-          tls_advice.h tls_client.h certified_hosts.h
+          tls_advice.h tls_client.h certified_hosts.h pause.h boot_time.h
   TESTS certificates_test.cc connection_counts_test.cc disk_test.cc log_test.cc loop_test.cc machine_test.cc
         memory_test.cc network_test.cc read_buffer_size_test.cc resolver_test.cc signals_test.cc tls_network_test.cc
         certificate_network_test.cc pooled_loop_test.cc worker_test.cc

@@ -1,18 +1,14 @@
 #include "foundation/os/resolver.h"
 
-#include <strings.h>
-
 #include <cstdint>
 #include <utility>
+
+#include "foundation/env/address.h"
 
 namespace witan::os {
 namespace {
 
 constexpr Duration kSilentLookUp = seconds(1);
-
-bool is_localhost_name(const std::string& host) {
-  return ::strcasecmp(host.c_str(), "localhost") == 0 || ::strcasecmp(host.c_str(), "localhost.") == 0;
-}
 
 }  // namespace
 
@@ -20,7 +16,7 @@ Resolver::Resolver(Loop& loop, Function<size_t()> room, Names::LookUp look_up)
     : loop_(loop), room_(std::move(room)), names_(std::move(look_up), {.max_look_ups = SIZE_MAX, .remember = false}) {}
 
 void Resolver::find(const std::string& host, Names::Done done) {
-  if (is_localhost_name(host)) return done(Addresses{"127.0.0.1", "::1"});
+  if (env::Address{host}.is_localhost()) return done(Addresses{"127.0.0.1", "::1"});
   if (const auto running = pending_.find(host); running != pending_.end()) {
     return running->second.push_back(std::move(done));
   }

@@ -89,6 +89,7 @@ class Http1AnswerDecoder::Impl {
     }
     return part_ == Part::End;
   }
+  bool ends_with_connection() const { return part_ == Part::Body && !head_.length; }
   Http1Answer& answer() { return answer_; }
 
  private:
@@ -226,6 +227,7 @@ Http1AnswerDecoder::Http1AnswerDecoder(std::string_view method, size_t kept_body
 Http1AnswerDecoder::~Http1AnswerDecoder() = default;
 
 Result<bool> Http1AnswerDecoder::feed(std::string_view bytes) { return impl_->feed(bytes); }
+bool Http1AnswerDecoder::ends_with_connection() const { return impl_->ends_with_connection(); }
 const Http1Answer& Http1AnswerDecoder::answer() const { return impl_->answer(); }
 Http1Answer Http1AnswerDecoder::take_answer() { return std::move(impl_->answer()); }
 

@@ -53,6 +53,8 @@ class Http1AnswerDecoder {
   // Returns true if the response is complete. A body without a length ends only with its connection. Must not be called
   // again after true or an error. Errors: Invalid.
   Result<bool> feed(std::string_view bytes);
+  // True while such a body is read.
+  bool ends_with_connection() const;
   const Http1Answer& answer() const;
   // Moves the complete answer out of the decoder.
   Http1Answer take_answer();

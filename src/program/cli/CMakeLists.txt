@@ -1,16 +1,13 @@
 witan_module(
   NAME program/cli
-  SOURCES client_command.cc consul_catalog.cc consul_client.cc consul_command.cc consul_contender.cc consul_kv.cc
-          consul_lock.cc ending.cc go_flags.cc hold.cc key_text.cc keys.cc program.cc query_cluster.cc send_requests.cc
-          job.cc key_listener.cc services.cc signal_queue.cc status.cc subcommand.cc terminal.cc
-          consul_tls.cc
-  HEADERS actions.h client_command.h consul_actions.h consul_client.h consul_command.h consul_contender.h ending.h
-          go_flags.h key_text.h program.h send_requests.h signal_queue.h status.h terminal.h
-          job.h key_listener.h pause.h subcommand.h
-          consul_tls.h
-  TESTS job_test.cc key_text_test.cc program_test.cc signal_queue_test.cc status_test.cc
+  SOURCES client_command.cc consul_catalog.cc consul_command.cc consul_contender.cc consul_kv.cc
+          consul_lock.cc ending.cc hold.cc key_text.cc keys.cc program.cc query_cluster.cc send_requests.cc
+          key_listener.cc services.cc signal_queue.cc status.cc subcommand.cc terminal.cc consul_flags.cc
+  HEADERS actions.h client_command.h consul_actions.h consul_command.h consul_contender.h ending.h key_text.h program.h
+          send_requests.h signal_queue.h status.h terminal.h key_listener.h subcommand.h consul_flags.h
+  TESTS key_text_test.cc program_test.cc signal_queue_test.cc status_test.cc
   DEPS foundation/base foundation/env foundation/wire foundation/proto services/status services/registry foundation/os
-       client/library
+       client/library foundation/http program/settings
   LIBS absl::strings
   PARTS access cluster mesh operators
         ../../recipes/configuration/commands ../../recipes/messaging/commands ../../recipes/mirror/commands

@@ -23,6 +23,9 @@ int fail_with(const ClientCommand& command, std::string_view task, const Error& 
 // The same for tasks that change nothing, so that their repetition does no harm.
 int fail_reading(const ClientCommand& command, std::string_view task, Error error);
 
+// Prints an error of os::run_job(), and returns the exit code of a shell for that error.
+int fail_program(const Error& error);
+
 // Returns the error if no server answers. Called before a watch, which would wait for a server without a message.
 Result<> find_server(const Client& client);
 

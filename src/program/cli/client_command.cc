@@ -82,6 +82,11 @@ Result<> find_server(const Client& client) {
   return {};
 }
 
+int fail_program(const Error& error) {
+  print_error("witan: " + error.message);
+  return error.code == Code::NotFound ? kUnknownProgram : kNotExecutable;
+}
+
 int print_now(std::string_view text) {
   print_output(text);
   if (std::fflush(stdout) == 0 && std::ferror(stdout) == 0) return kDone;

@@ -6,9 +6,9 @@
 #include <vector>
 
 #include "foundation/base/result.h"
-#include "program/cli/consul_client.h"
 #include "program/cli/consul_command.h"
-#include "program/cli/go_flags.h"
+#include "program/cli/consul_flags.h"
+#include "program/settings/go_flags.h"
 
 namespace witan::cli {
 

@@ -11,7 +11,7 @@
 #include "foundation/wire/json.h"
 #include "program/cli/access/acl_commands.h"
 #include "program/cli/consul_actions.h"
-#include "program/cli/consul_tls.h"
+#include "program/cli/consul_flags.h"
 #include "program/cli/mesh/actions.h"
 #include "program/cli/operators/actions.h"
 #include "program/cli/terminal.h"
@@ -159,19 +159,18 @@ constexpr ConsulCommand kConsulCommands[] = {
 
 Result<int> run_consul_action(const ConsulCommand& command, std::span<const std::string> words, HclReader read) {
   const bool offline = command.action == consul_version || command.action == consul_snapshot_inspect;
-  const std::string known =
-      fmt::format("{} {} {}", command.flags, offline ? "" : kConsulClientFlags, offline ? "" : kConsulTlsFlags);
+  const std::string known = fmt::format("{} {}", command.flags, offline ? "" : kConsulClientFlags);
   const GoFlags flags = TRY(GoFlags::parse(words, known));
   if (flags.help) {
     return print_text(fmt::format("Usage: consul {} [flags] {}\n\n{}\n\n{}", command.name, command.arguments,
                                   command.help, GoFlags::describe(known)));
   }
-  const size_t most = words_in(command.arguments).size();
+  const size_t most = config::words_in(command.arguments).size();
   if (flags.arguments.size() > most && !command.arguments.contains("...")) {
     return fail(Code::Invalid, fmt::format("Too many arguments (expected {}, got {})", most, flags.arguments.size()));
   }
   if (offline) return command.action({}, flags);
-  const ConsulClient client = TRY(in_context("Error connecting to Consul agent", ConsulClient::from(flags)));
+  const ConsulClient client = TRY(in_context("Error connecting to Consul agent", read_consul_client(flags)));
   return command.action != nullptr ? command.action(client, flags) : command.with_files(client, flags, read);
 }
 
@@ -196,7 +195,7 @@ int run_consul_command(std::span<const std::string> words, HclReader read) {
     return *consul_version({}, {});
   }
   for (const ConsulCommand& command : kConsulCommands) {
-    const std::vector<std::string_view> name = words_in(command.name);
+    const std::vector<std::string_view> name = config::words_in(command.name);
     if (words.size() < name.size() || !std::equal(name.begin(), name.end(), words.begin())) continue;
     Result<int> code = run_consul_action(command, words.subspan(name.size()), read);
     if (std::ferror(stdout) != 0) code = fail(Code::Io, "Error! The output could not be written");

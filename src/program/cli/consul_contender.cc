@@ -10,7 +10,7 @@ namespace witan::cli {
 
 Result<> Contender::refresh(const ConsulClient& client, Duration wait) {
   ConsulUrl url = is_semaphore() ? url_of("").with("recurse") : url_of(".lock");
-  if (wait > Duration::zero()) url.with("index", read_index_).with("wait", wire::duration_text(wait));
+  url.blocking(read_index_, wait);
   const KvPairs found = TRY(client.read(url.with("consistent")));
   read_index_ = found.index;
   modify_index_ = 0;

@@ -12,7 +12,7 @@
 
 #include "foundation/base/result.h"
 #include "foundation/base/time.h"
-#include "program/cli/consul_client.h"
+#include "program/cli/consul_flags.h"
 
 namespace witan::cli {
 

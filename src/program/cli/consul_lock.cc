@@ -12,10 +12,10 @@
 #include <fmt/ranges.h>
 
 #include "foundation/os/loop.h"
+#include "foundation/os/pause.h"
 #include "foundation/wire/json.h"
 #include "program/cli/consul_actions.h"
 #include "program/cli/consul_contender.h"
-#include "program/cli/pause.h"
 #include "program/cli/program.h"
 #include "program/cli/signal_queue.h"
 #include "program/cli/terminal.h"
@@ -51,7 +51,7 @@ class RenewedSession {
   void renew(ConsulClient client) {
     client.timeout = kLockRenewal;
     bool failing = false;
-    while (pause_for(kLockRenewal, client.stop)) {
+    while (os::pause_for(kLockRenewal, client.stop)) {
       const Instant sent = clock_.now();
       const auto renewed = client.call("PUT", ConsulUrl("session/renew/" + id_));
       if (renewed) valid_until_ = sent + kLockSessionTtl;
@@ -95,7 +95,7 @@ class LockMonitor {
     for (uint64_t failures = 0;;) {
       failures = contender_.refresh(client, kLockSessionTtl) ? 0 : failures + 1;
       if (!contender_.holds() || failures > retries_) break;
-      if (failures > 0 && !pause_for(seconds(1), client.stop)) break;
+      if (failures > 0 && !os::pause_for(seconds(1), client.stop)) break;
     }
     phase_ = Phase::Lost;
   }

@@ -5,7 +5,7 @@
 #include <unistd.h>
 
 #include "foundation/os/programs/executable.h"
-#include "program/cli/job.h"
+#include "foundation/os/programs/job.h"
 
 namespace witan::cli {
 namespace {
@@ -34,11 +34,11 @@ Result<std::unique_ptr<Program>> Program::start(const std::vector<std::string>& 
                                .unknown_format = os::UnknownFormat::RunsInShell,
                                .blocked_signals = signals.former_mask()};
   auto tree = os::ProcessTree::prepare({.words = words, .variables = variables, .rules = rules});
-  if (!tree) return program_error(words[0], tree.error());
+  if (!tree) return os::program_error(words[0], tree.error());
   std::unique_ptr<Program> program(new Program(*std::move(tree), signals));
   program->allow(times.limit);
   const int error = program->run();
-  if (error != 0) return program_error(words[0], os::execution_error(error));
+  if (error != 0) return os::program_error(words[0], os::execution_error(error));
   return program;
 }
 

@@ -70,9 +70,9 @@ Result<> write_pid_file(const std::string& path) {
 }
 
 Result<int> run_agent(std::span<const std::string> words, config::ConfigSources& sources) {
-  const cli::GoFlags flags = TRY(config::parse_agent_flags(words));
+  const config::GoFlags flags = TRY(config::parse_agent_flags(words));
   if (flags.help) {
-    std::fputs((kAgentHelp + cli::GoFlags::describe(config::agent_flags())).c_str(), stdout);
+    std::fputs((kAgentHelp + config::GoFlags::describe(config::agent_flags())).c_str(), stdout);
     return 0;
   }
   config::AgentConfig agent = TRY(read_agent_config(flags, sources));
@@ -99,9 +99,9 @@ Result<std::string> read_hcl(const std::string& source, std::string_view bytes) 
 }
 
 Result<int> run_validate(std::span<const std::string> words, const config::ConfigSources& sources) {
-  cli::GoFlags flags = TRY(cli::GoFlags::parse(words, kValidateFlags));
+  config::GoFlags flags = TRY(config::GoFlags::parse(words, kValidateFlags));
   if (flags.help) {
-    std::fputs((kValidateHelp + cli::GoFlags::describe(kValidateFlags)).c_str(), stdout);
+    std::fputs((kValidateHelp + config::GoFlags::describe(kValidateFlags)).c_str(), stdout);
     return 0;
   }
   for (std::string& path : std::exchange(flags.arguments, {})) flags.given.emplace_back("config-file", std::move(path));

@@ -35,13 +35,13 @@ security or behaviour which Witan lacks stops the start.
 }  // namespace
 
 int run_etcd(std::span<const std::string> words, const config::ConfigSources& sources) {
-  const Result<cli::GoFlags> flags = config::parse_etcd_flags(words);
+  const Result<config::GoFlags> flags = config::parse_etcd_flags(words);
   if (!flags) {
     cli::print_error(fmt::format("etcd: {}; see etcd --help", flags.error().message));
     return cli::kUsage;
   }
   if (flags->help) {
-    return cli::print_now(std::string(kEtcdHelp) + cli::GoFlags::describe(config::etcd_flags_with_effect()));
+    return cli::print_now(std::string(kEtcdHelp) + config::GoFlags::describe(config::etcd_flags_with_effect()));
   }
   // Scripts read the version of the API from the first line.
   if (flags->is_on("version")) {

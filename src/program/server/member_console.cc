@@ -108,7 +108,7 @@ void MemberConsole::serve(env::Loop& home, api::PageRequest request, Function<vo
 
 void MemberConsole::offer_address(config::ClientPort port, const env::Address& configured, env::Address local) {
   if (!config_.console || !url_.empty() || configured.host.contains('/')) return;
-  if (local.host == "0.0.0.0" || local.host == "::") local.host = config_.peer_advertise->host;
+  if (local.is_wildcard()) local.host = config_.peer_advertise->host;
   url_ = fmt::format("{}://{}/ui/", config_.tls.of(port, configured) == nullptr ? "http" : "https", local.text());
 }
 

@@ -40,9 +40,9 @@ void Reloader::set_watches(const config::Config& config) {
     if (!config.consul.watches.empty()) log_.warn("the watches do not run, because they need a fixed HTTP port");
     return;
   }
-  std::vector<cli::Watch> watches;
+  std::vector<watches::Watch> watches;
   watches.reserve(config.consul.watches.size());
-  for (const std::string& json : config.consul.watches) watches.push_back(cli::parse_watch(json).value());
+  for (const std::string& json : config.consul.watches) watches.push_back(watches::parse_watch(json).value());
   watches_->set(std::move(watches));
 }
 

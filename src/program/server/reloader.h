@@ -7,9 +7,9 @@
 #include "foundation/base/function.h"
 #include "foundation/base/guard.h"
 #include "foundation/base/log.h"
-#include "program/cli/operators/watch_runner.h"
 #include "program/server/process.h"
 #include "program/settings/config.h"
+#include "services/watches/watch_runner.h"
 
 namespace witan::server {
 
@@ -34,7 +34,7 @@ class Reloader {
   const config::Config& config_;
   Reconfigure reconfigure_;
   const Logger log_;
-  std::optional<cli::WatchRunner> watches_;  // none without an HTTP port
+  std::optional<watches::WatchRunner> watches_;  // none without an HTTP port
   Guard guard_;
 };
 

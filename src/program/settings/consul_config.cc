@@ -97,7 +97,7 @@ Result<> merge_agent_text(AgentSettings& agent, const std::string& source, std::
 }
 
 // As in Consul, both flags accept a file or a directory.
-std::vector<std::string> agent_files(const cli::GoFlags& flags, const ConfigSources& sources) {
+std::vector<std::string> agent_files(const GoFlags& flags, const ConfigSources& sources) {
   std::vector<std::string> files;
   for (const auto& [flag, path] : flags.given) {
     if (flag != "config-file" && flag != "config-dir") continue;
@@ -106,7 +106,7 @@ std::vector<std::string> agent_files(const cli::GoFlags& flags, const ConfigSour
   return files;
 }
 
-Result<AgentSettings> read_agent_settings(const cli::GoFlags& flags, const ConfigSources& sources) {
+Result<AgentSettings> read_agent_settings(const GoFlags& flags, const ConfigSources& sources) {
   if (!flags.arguments.empty()) return fail(Code::Invalid, "unexpected argument " + flags.arguments[0]);
   AgentSettings agent;
   if (flags.is_on("dev")) {
@@ -155,7 +155,7 @@ Result<std::vector<env::Address>> agent_addresses(const std::string& where, cons
   const Parsed<std::string> expanded = text.contains("{{") ? expand_addresses(text, sources.interfaces()) : text;
   if (!expanded) return invalid("in the template, " + expanded.error());
   std::vector<env::Address> out;
-  for (const std::string_view word : cli::words_in(trimmed(*expanded))) {
+  for (const std::string_view word : words_in(trimmed(*expanded))) {
     const Result<env::Address> address = agent_address(std::string(word), port);
     if (!address) return invalid(address.error().message);
     if (std::ranges::find(out, *address) == out.end()) out.push_back(*address);
@@ -471,18 +471,18 @@ std::string agent_flags() {
   return out;
 }
 
-Result<cli::GoFlags> parse_agent_flags(std::span<const std::string> words) {
-  return cli::GoFlags::parse(words, agent_flags().append(kOtherAgentFlags));
+Result<GoFlags> parse_agent_flags(std::span<const std::string> words) {
+  return GoFlags::parse(words, agent_flags().append(kOtherAgentFlags));
 }
 
-Result<AgentConfig> read_agent_config(const cli::GoFlags& flags, const ConfigSources& sources) {
+Result<AgentConfig> read_agent_config(const GoFlags& flags, const ConfigSources& sources) {
   const AgentSettings agent = TRY(read_agent_settings(flags, sources));
   Config config = TRY(config_of_agent(agent, flags.is_on("dev"), sources));
   config.reread = [flags, sources]() -> Result<Config> { return TRY(read_agent_config(flags, sources)).member; };
   return AgentConfig{std::move(config), agent.pid_file};
 }
 
-Result<std::vector<std::string>> validate_agent_files(const cli::GoFlags& flags, const ConfigSources& sources) {
+Result<std::vector<std::string>> validate_agent_files(const GoFlags& flags, const ConfigSources& sources) {
   AgentSettings agent = TRY(read_agent_settings(flags, sources));
   // The join addresses are often flags of the service's unit, which this command does not see.
   const bool lacks_servers = !agent.server && agent.join.empty();

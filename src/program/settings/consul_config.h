@@ -6,8 +6,8 @@
 #include <vector>
 
 #include "foundation/base/result.h"
-#include "program/cli/go_flags.h"
 #include "program/settings/config.h"
+#include "program/settings/go_flags.h"
 #include "program/settings/sources.h"
 
 namespace witan::config {
@@ -20,15 +20,15 @@ struct AgentConfig {
 // The flags of `consul agent` that have an effect, for GoFlags::describe().
 std::string agent_flags();
 // Also accepts the flags without effect.
-Result<cli::GoFlags> parse_agent_flags(std::span<const std::string> words);
+Result<GoFlags> parse_agent_flags(std::span<const std::string> words);
 
 // Later sources override earlier ones: files in the order of the flags, other flags, -hcl, WITAN_ variables. The result
 // has passed check(), and its warnings name the settings without effect.
 //
 // Errors: Invalid or Io, with the next step.
-Result<AgentConfig> read_agent_config(const cli::GoFlags& flags, const ConfigSources& sources);
+Result<AgentConfig> read_agent_config(const GoFlags& flags, const ConfigSources& sources);
 
 // Checks the files of `flags` as read_agent_config() does, and returns the warnings.
-Result<std::vector<std::string>> validate_agent_files(const cli::GoFlags& flags, const ConfigSources& sources);
+Result<std::vector<std::string>> validate_agent_files(const GoFlags& flags, const ConfigSources& sources);
 
 }  // namespace witan::config

@@ -11,7 +11,7 @@ namespace {
 class ConsulAgentConfig : public ::testing::Test {
  protected:
   Result<Config> read(std::string_view line) {
-    const std::vector<std::string_view> views = cli::words_in(line);
+    const std::vector<std::string_view> views = words_in(line);
     const std::vector<std::string> words(views.begin(), views.end());
     const auto variable = [this](const std::string& name) {
       return variables_.contains(name) ? std::optional(variables_[name]) : std::nullopt;
@@ -22,7 +22,7 @@ class ConsulAgentConfig : public ::testing::Test {
         .list = [this](const std::string& path) { return list(path); },
         .interfaces = [this] { return interfaces_; },
         .host_name = "host"};
-    const cli::GoFlags flags = TRY(parse_agent_flags(words));
+    const GoFlags flags = TRY(parse_agent_flags(words));
     return TRY(read_agent_config(flags, sources)).member;
   }
   std::string refusal(std::string_view line) {

@@ -6,8 +6,8 @@
 #include <fmt/format.h>
 
 #include "foundation/wire/json.h"
-#include "program/cli/go_flags.h"
 #include "program/settings/consul_acl.h"
+#include "program/settings/go_flags.h"
 #include "services/discovery/proxies.h"
 #include "services/mesh/config_entries.h"
 #include "services/mesh/roots.h"
@@ -108,7 +108,7 @@ wire::Json value_at(const wire::Json& object, std::string_view path) {
 std::set<std::string> keys_in_use(const wire::Json& root, std::span<const AgentKeys> table) {
   std::set<std::string> out;
   for (const AgentKeys& keys : table) {
-    for (const std::string_view name : cli::words_in(keys.names)) {
+    for (const std::string_view name : words_in(keys.names)) {
       const std::string path = fmt::format("{}{}{}", keys.parent, keys.parent.empty() ? "" : ".", name);
       const std::string value = value_at(root, path).encoded();
       if (value != "null" && value != "false" && value != "\"\"" && value != "[]" && value != "{}") out.insert(path);

@@ -9,8 +9,8 @@
 #include <fmt/ranges.h>
 
 #include "foundation/wire/json.h"
-#include "program/cli/operators/watch.h"
 #include "services/discovery/definitions.h"
+#include "services/watches/watch.h"
 
 namespace witan::config {
 namespace {
@@ -98,7 +98,7 @@ Result<> read_file_watch(const Document& document, const Value& watch, FileDefin
                               ": the watch is ignored, because Witan has no watches of this type");
       return {};
     }
-    TRY(cli::parse_watch(json));
+    TRY(watches::parse_watch(json));
     into.watches.emplace_back(json);
     return {};
   });

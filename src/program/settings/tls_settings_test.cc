@@ -39,7 +39,7 @@ Result<Config> of_consul(const std::string& hcl) {
                               .interfaces = [] { return std::vector<os::InterfaceAddress>(); },
                               .host_name = "host"};
   const std::vector<std::string> words = {"-dev", "-hcl", hcl};
-  const cli::GoFlags flags = TRY(parse_agent_flags(words));
+  const GoFlags flags = TRY(parse_agent_flags(words));
   return TRY(read_agent_config(flags, sources)).member;
 }
 

@@ -6,7 +6,7 @@
 #include <fmt/format.h>
 
 #include "foundation/os/input_file.h"
-#include "program/cli/go_flags.h"
+#include "program/settings/go_flags.h"
 
 namespace witan::config {
 namespace {
@@ -22,9 +22,7 @@ constexpr std::string_view kZooStoreKeys =
 constexpr std::string_view kZooChecks = "crl ocsp hostnameVerification clientHostnameVerification";
 constexpr std::string_view kX509Provider = "org.apache.zookeeper.server.auth.X509AuthenticationProvider";
 
-bool is_listed_in(std::string_view list, std::string_view name) {
-  return std::ranges::count(cli::words_in(list), name) > 0;
-}
+bool is_listed_in(std::string_view list, std::string_view name) { return std::ranges::count(words_in(list), name) > 0; }
 
 bool is_ssl_key(std::string_view list, std::string_view name) {
   if (!name.starts_with("ssl.")) return false;

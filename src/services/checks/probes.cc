@@ -12,8 +12,8 @@
 #include "foundation/base/coding.h"
 #include "foundation/base/json.h"
 #include "foundation/env/timer.h"
+#include "foundation/http/exchange.h"
 #include "foundation/wire/grpc_client.h"
-#include "foundation/wire/http1_client.h"
 #include "services/discovery/check_secrets.h"
 
 namespace witan::checks {
@@ -24,13 +24,6 @@ constexpr Duration kScriptTimeout = seconds(30);
 constexpr Duration kLongestNetworkProbe = seconds(300);
 constexpr Duration kShortageWarningInterval = seconds(10);
 constexpr int kMaxRedirects = 10;
-
-// True for the hosts that mean "this machine" in a target.
-bool is_local_host(const std::string& name) {
-  const std::string host = absl::AsciiStrToLower(name);
-  if (host.starts_with("127.")) return host.find_first_not_of("0123456789.") == host.npos;
-  return host == "localhost" || host == "localhost." || host == "::1" || host == "0.0.0.0" || host == "::";
-}
 
 // Parses "host:port" and ":port".
 Result<env::Address> parse_probe_address(const std::string& text) {
@@ -71,6 +64,7 @@ class TimedProbe : public ProbeRun {
     timer_.cancel();
     operation_ = nullptr;
     connection_ = nullptr;
+    exchange_ = nullptr;
     // The cut could leave a part of a secret that is not recognized later.
     result.output = discovery::without_secrets(result.output, probe()).substr(0, registry::kMaxOutput);
     std::exchange(setup_.done, nullptr)(std::move(result));
@@ -89,6 +83,7 @@ class TimedProbe : public ProbeRun {
   std::string error_prefix_;
   std::unique_ptr<env::Operation> operation_;
   std::unique_ptr<env::Connection> connection_;
+  std::unique_ptr<http::Exchange> exchange_;  // if not null, it gets the connection
 
  private:
   env::Timer timer_;
@@ -121,7 +116,8 @@ class NetworkProbe : public TimedProbe, protected env::ConnectionHandler {
   using TimedProbe::TimedProbe;
 
  protected:
-  virtual void on_connected() = 0;
+  virtual void on_connected() {}
+  void on_bytes(std::string_view) override {}
   void on_timeout() override { on_closed("i/o timeout"); }
   void on_closed(std::string_view reason) override { abort({Code::Unavailable, std::string(reason)}); }
 
@@ -130,11 +126,13 @@ class NetworkProbe : public TimedProbe, protected env::ConnectionHandler {
     std::optional<env::DialTls> tls;
     const std::string& name = probe().tls_server_name;
     if (with_tls) tls = {name.empty() ? address.host : name, !probe().tls_skip_verify, std::move(protocol)};
-    if (is_local_host(address.host) && !setup_.request.localhost.empty()) address.host = setup_.request.localhost;
+    const bool is_local = address.is_loopback() || address.is_wildcard();
+    if (is_local && !setup_.request.localhost.empty()) address.host = setup_.request.localhost;
     connection_ = nullptr;
     operation_ = setup_.dialer.dial(address, std::move(tls), [this, address](auto made) {
       if (!made)
         return abort({made.error().code, fmt::format("dial tcp {}: {}", address.text(), made.error().message)});
+      if (exchange_) return exchange_->send(std::make_unique<http::Connection>(std::move(*made)));
       connection_ = std::move(*made);
       connection_->start(*this);
       on_connected();
@@ -161,7 +159,6 @@ class TcpProbe final : public NetworkProbe {
     finish({registry::Status::Passing,
             fmt::format("{} connect {}: Success", probe().tls ? "TCP+TLS" : "TCP", probe().target), "connected"});
   }
-  void on_bytes(std::string_view) override {}
   void on_timeout() override {
     finish({.output = fmt::format("dial tcp {}: i/o timeout", probe().target), .summary = "timeout"});
   }
@@ -202,24 +199,19 @@ class HttpProbe final : public NetworkProbe {
   void start_call() {
     Result<std::string> encoded = wire::encode_http1_call(call_);
     if (!encoded) return reject(encoded.error());
-    unsent_ = std::move(*encoded);
-    received_ = 0;
-    decoder_.emplace(call_.method, registry::kMaxOutput);
+    auto has_enough = [this, received = size_t{0}](std::string_view piece, const auto& answer) mutable {
+      received += piece.size();
+      return is_redirect(answer) || received >= kMaxReceived;
+    };
+    exchange_ = std::make_unique<http::Exchange>(
+        setup_.loop,
+        http::ExchangeOptions{.request = Blob(*encoded), .kept_body = registry::kMaxOutput, .has_enough = has_enough},
+        [this](const auto& answer) { answer ? judge(*answer) : on_closed(answer.error().message); });
     connect({call_.url.host.empty() ? "localhost" : call_.url.host, call_.url.port}, call_.url.tls, "http/1.1");
   }
 
-  void on_connected() override { write(std::exchange(unsent_, {})); }
-
-  void on_bytes(std::string_view bytes) override {
-    received_ += bytes.size();
-    const Result<bool> complete = decoder_->feed(bytes);
-    if (is_redirect(decoder_->answer())) return follow(decoder_->answer());
-    if (!complete) return on_closed(complete.error().message);
-    if (*complete || received_ >= kMaxReceived) judge(decoder_->answer());
-  }
-
   void on_closed(std::string_view reason) override {
-    decoder_->answer().status == 0 ? NetworkProbe::on_closed(reason) : judge(decoder_->answer());
+    exchange_->partial_answer().status == 0 ? NetworkProbe::on_closed(reason) : judge(exchange_->partial_answer());
   }
 
   bool is_redirect(const wire::Http1Answer& answer) const {
@@ -246,6 +238,7 @@ class HttpProbe final : public NetworkProbe {
   }
 
   void judge(const wire::Http1Answer& answer) {
+    if (is_redirect(answer)) return follow(answer);
     ProbeResult result{.output = fmt::format("HTTP {} {}: {} {} Output: {}", method(), probe().target, answer.status,
                                              answer.reason, answer.body),
                        .summary = fmt::format("HTTP status {}", answer.status)};
@@ -255,9 +248,6 @@ class HttpProbe final : public NetworkProbe {
   }
 
   wire::Http1Call call_;
-  std::string unsent_;
-  std::optional<wire::Http1AnswerDecoder> decoder_;
-  size_t received_ = 0;
   int redirects_ = 0;
 };
 

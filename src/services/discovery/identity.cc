@@ -8,12 +8,13 @@
 namespace witan::discovery {
 namespace {
 
-bool is_loopback_caller(std::string_view address) {
+// Narrower than env::Address::is_loopback(): a caller that binds 127.0.0.2 gets a node of its own.
+bool is_caller_of_own_node(std::string_view address) {
   return address == "127.0.0.1" || address == "::1" || address == "::ffff:127.0.0.1";
 }
 
 std::string address_of_caller(const View& view, std::string_view address) {
-  if (is_loopback_caller(address)) return view.options().address;
+  if (is_caller_of_own_node(address)) return view.options().address;
   return std::string(address.starts_with("::ffff:") ? address.substr(7) : address);
 }
 
@@ -75,7 +76,7 @@ AgentNode agent_node(const View& view, const Caller& caller) {
   for (const registry::Member& member : view.membership().members) {
     if (member.address.host == address) return {member.name, address};
   }
-  return {is_loopback_caller(caller.address) ? options.name : registry::node_of_address(address), address};
+  return {is_caller_of_own_node(caller.address) ? options.name : registry::node_of_address(address), address};
 }
 
 AgentNode node_of_service(const View& view, const Caller& caller, std::string_view id) {

@@ -38,31 +38,26 @@ Follower::Follower(Context& context, std::string target, std::string subject, Ha
 }
 
 void Follower::ask() {
-  context_.api.connect(context_.loop, context_.servers[server_], kConnectTimeout, guard_.wrap([this](auto connection) {
-    connection ? send(std::move(*connection)) : finish(fail(Code::Unavailable, connection.error().message));
-  }));
+  const env::Address& server = context_.servers[server_];
+  std::string target = target_ + (is_refused_ ? "consistent" : "stale");
+  if (!position_.empty()) target += fmt::format("&{}&wait={}s", position_, kWait / seconds(1));
+  wire::Http1Call call{.method = "GET", .url = {.authority = server.text(), .target = std::move(target)}};
+  if (!context_.token.empty()) call.set_default("X-Consul-Token", context_.token);
+  const Result<std::string> request = wire::encode_http1_call(std::move(call));
+  if (!request) return finish(request.error());
+
+  const Duration timeout = position_.empty() ? 2 * kGrace : kWait + kGrace;
+  exchange_.emplace(context_.loop,
+                    http::ExchangeOptions{.request = Blob(*request), .kept_body = kMaxAnswer, .timeout = timeout},
+                    [this](const Result<wire::Http1Answer>& answer) { on_answer(answer); });
+  context_.api.connect(context_.loop, server, kConnectTimeout, exchange_->send_when_connected());
 }
 
-void Follower::send(std::unique_ptr<env::Connection> connection) {
-  const std::string wait = position_.empty() ? "" : fmt::format("&{}&wait={}s", position_, kWait / seconds(1));
-  Chain request;
-  request.append(fmt::format("GET {}{}{} HTTP/1.1\r\nHost: {}\r\nConnection: close\r\n{}\r\n", target_,
-                             is_refused_ ? "consistent" : "stale", wait, context_.servers[server_].text(),
-                             context_.token.empty() ? "" : "X-Consul-Token: " + context_.token + "\r\n"));
-  decoder_.emplace("GET", kMaxAnswer);
-  connection_ = std::move(connection);
-  connection_->start(*this);
-  connection_->write(std::move(request));
-  timer_.start(position_.empty() ? 2 * kGrace : kWait + kGrace, [this] { on_closed("no answer in time"); });
-}
-
-void Follower::on_bytes(std::string_view bytes) {
-  const Result<bool> complete = decoder_->feed(bytes);
-  if (!complete) return on_closed(complete.error().message);
-  if (!*complete) return;
-  const wire::Http1Answer& answer = decoder_->answer();
-  if (wire::is_final_refusal(answer) && !planted(Bug::ProxyTakesRefusalForOutage)) return refuse(answer);
-  finish(take(answer));
+void Follower::on_answer(const Result<wire::Http1Answer>& answer) {
+  exchange_.reset();
+  if (!answer) return finish(fail(Code::Unavailable, answer.error().message));
+  if (wire::is_final_refusal(*answer) && !planted(Bug::ProxyTakesRefusalForOutage)) return refuse(*answer);
+  finish(take(*answer));
 }
 
 void Follower::refuse(const wire::Http1Answer& answer) {
@@ -87,11 +82,10 @@ Result<> Follower::take(const wire::Http1Answer& answer) {
 }
 
 void Follower::finish(const Result<>& result) {
-  connection_.reset();
-  decoder_.reset();
   if (result) {
     failures_ = 0;
-    if (!std::exchange(problem_, "").empty()) context_.log.info("reading {} again", subject_);
+    if (!problem_.empty()) context_.log.info("reading {} again", subject_);
+    problem_.clear();
     return timer_.start(position_.empty() ? kPollInterval : kLeastInterval, [this] { ask(); });
   }
   const Error error{result.error().code,
@@ -104,7 +98,8 @@ void Follower::finish(const Result<>& result) {
     problem_ = error.message;
   }
   server_ = (server_ + 1) % context_.servers.size();
-  const bool is_new_round = ++failures_ % context_.servers.size() == 0;
+  ++failures_;
+  const bool is_new_round = failures_ % context_.servers.size() == 0;
   timer_.start(is_new_round ? milliseconds(context_.rng.between(250, 750)) : kLeastInterval, [this] { ask(); });
   if (handlers_.on_failure) handlers_.on_failure(error);
 }

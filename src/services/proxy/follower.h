@@ -4,18 +4,16 @@
 #pragma once
 
 #include <cstddef>
-#include <memory>
 #include <optional>
 #include <string>
 
-#include "foundation/base/guard.h"
 #include "foundation/env/timer.h"
-#include "foundation/wire/http1_client.h"
+#include "foundation/http/exchange.h"
 #include "services/proxy/context.h"
 
 namespace witan::proxy {
 
-class Follower final : private env::ConnectionHandler {
+class Follower {
  public:
   // None may destroy the follower.
   struct Handlers {
@@ -33,12 +31,14 @@ class Follower final : private env::ConnectionHandler {
   Follower(Context& context, std::string target, std::string subject, Handlers handlers);
 
  private:
+  // Sends the next query.
   void ask();
-  void send(std::unique_ptr<env::Connection> connection);
-  void on_bytes(std::string_view bytes) override;
-  void on_closed(std::string_view reason) override { finish(fail(Code::Unavailable, std::string(reason))); }
+  void on_answer(const Result<wire::Http1Answer>& answer);
+  // Passes the answer to the owner, and remembers its position.
   Result<> take(const wire::Http1Answer& answer);
+  // Makes the owner drop its data.
   void refuse(const wire::Http1Answer& answer);
+  // Schedules the next query; after an error, at the next server.
   void finish(const Result<>& result);
 
   Context& context_;
@@ -50,10 +50,8 @@ class Follower final : private env::ConnectionHandler {
   bool is_refused_;       // from a final refusal to the next answer
   size_t failures_ = 0;   // in a row
   std::string problem_;   // the last one that was logged
-  std::unique_ptr<env::Connection> connection_;
-  std::optional<wire::Http1AnswerDecoder> decoder_;
+  std::optional<http::Exchange> exchange_;
   env::Timer timer_;
-  Guard guard_;
 };
 
 }  // namespace witan::proxy

@@ -7,7 +7,7 @@
 #include "api/consul/acl/trial.h"
 #include "api/consul/link/protocol.h"
 #include "api/consul/member_client.h"
-#include "foundation/wire/dns.h"
+#include "foundation/http/browser_guard.h"
 #include "foundation/wire/url.h"
 
 namespace witan::api::consul {
@@ -263,18 +263,13 @@ void Gate::audit(const Route& route, std::string_view argument, const Credential
 
 Result<> check_origin(const wire::Http1Request& http, const env::PeerInfo& peer) {
   const std::string_view authority = http.header("host");
-  const std::string_view origin = http.header("origin");
-  if (!origin.empty() && origin != fmt::format("{}://{}", peer.encrypted ? "https" : "http", authority)) {
+  if (http::has_foreign_origin(http.header("origin"), authority)) {
     return fail(Code::Refused, fmt::format("{}: the request comes from a foreign web page", discovery::kDenied));
   }
-  // A page can point its own name at the loopback address (DNS rebinding).
+  // Programs on other machines use any name of this machine, so only the host of a local client is checked.
   const env::Address client{wire::host_of_authority(peer.remote)};
   const bool is_loopback = client.is_loopback() && client.host != "localhost";  // no browser uses a Unix socket
-  const std::string host = wire::host_of_authority(authority);
-  if (!is_loopback || peer.encrypted || is_internal(peer) || host.empty() || host == "localhost" ||
-      !wire::parse_ip(host).empty()) {
-    return {};
-  }
+  if (!is_loopback || is_internal(peer) || !http::has_foreign_host(authority, peer)) return {};
   return fail(Code::Refused,
               fmt::format("{}: use an IP address or localhost as the host of a loopback port", discovery::kDenied));
 }

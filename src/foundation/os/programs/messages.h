@@ -8,6 +8,7 @@
 #include <cstdint>
 
 #include "foundation/base/time.h"
+#include "foundation/os/boot_time.h"
 
 namespace witan::os {
 
@@ -45,7 +46,7 @@ struct WatchdogOrder {
 
   Kind kind = Kind::Run;
   int signal = 0;
-  Instant deadline{};  // by watchdog_now()
+  Instant deadline{};  // by boot_now()
 };
 
 struct ProgramStatus {

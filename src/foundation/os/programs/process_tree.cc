@@ -12,6 +12,7 @@
 #include <chrono>
 
 #include "foundation/base/check.h"
+#include "foundation/os/boot_time.h"
 #include "foundation/os/programs/executable.h"
 #include "foundation/os/programs/watchdog.h"
 
@@ -116,7 +117,7 @@ ProcessTree::~ProcessTree() {
 void ProcessTree::run() { send({.kind = WatchdogOrder::Kind::Run}); }
 
 void ProcessTree::allow(Duration limit) {
-  const Instant now = watchdog_now();
+  const Instant now = boot_now();
   send({.kind = WatchdogOrder::Kind::Allow, .deadline = now + std::min(limit, Instant::never() - now)});
 }
 

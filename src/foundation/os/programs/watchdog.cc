@@ -16,6 +16,7 @@
 #include <chrono>
 #include <ctime>
 
+#include "foundation/os/boot_time.h"
 #include "foundation/os/programs/descendants.h"
 #include "foundation/os/programs/lifeline.h"
 #include "foundation/os/programs/messages.h"
@@ -143,7 +144,7 @@ void Watchdog::run() {
 }
 
 void Watchdog::wait() const {
-  const Instant now = watchdog_now();
+  const Instant now = boot_now();
   Duration limit = std::chrono::hours(1);  // any time that fits into the argument of poll()
   if (stage_ == Stage::Watching || stage_ == Stage::Stopping) {
     limit = std::clamp(std::min(deadline_, stage_end_) - now, Duration::zero(), limit);
@@ -213,7 +214,7 @@ void Watchdog::read_orders() {
 void Watchdog::obey(const WatchdogOrder& order) {
   switch (order.kind) {
     case WatchdogOrder::Kind::Run:
-      if (watchdog_now() < deadline_) ::send(kProgramSocket, "!", 1, MSG_NOSIGNAL);
+      if (boot_now() < deadline_) ::send(kProgramSocket, "!", 1, MSG_NOSIGNAL);
       break;
     case WatchdogOrder::Kind::Allow: deadline_ = order.deadline; break;
     case WatchdogOrder::Kind::Signal:
@@ -243,7 +244,7 @@ void Watchdog::on_program_ended() {
 
 void Watchdog::advance() {
   if (!has_children_) stage_ = Stage::Done;
-  const Instant now = watchdog_now();
+  const Instant now = boot_now();
   const bool time_is_up = !owner_connected_ || now >= std::min(deadline_, stage_end_);
   // 1. The owner dies. 2. The program exits, because its pipes are closed. 3. The watchdog sees both events at once.
   // Test: ProcessTree.ProgramThatExitsAfterTheDeathOfItsOwnerLeavesNoProcess
@@ -265,7 +266,7 @@ void Watchdog::advance() {
 
 void Watchdog::enter(Stage stage, Duration longest) {
   stage_ = stage;
-  stage_end_ = watchdog_now() + longest;
+  stage_end_ = boot_now() + longest;
 }
 
 void Watchdog::begin_stop() {
@@ -358,12 +359,6 @@ void become_watchdog(int channel, const ProgramImage& image) {
 void run_if_watchdog(int argc, char** argv) {
   if (argc < 3 || argv[0] != kWatchdogName) return;
   become_watchdog(kWatchdogChannel, {.file = argv[1], .words = argv + 2, .environment = environ});
-}
-
-Instant watchdog_now() {
-  timespec now{};
-  ::clock_gettime(CLOCK_BOOTTIME, &now);
-  return Instant() + seconds(now.tv_sec) + Duration(now.tv_nsec);
 }
 
 }  // namespace witan::os

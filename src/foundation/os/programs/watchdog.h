@@ -30,7 +30,4 @@ struct ProgramImage {
 // Takes the arguments of main(). Returns only if this process was not started as a watchdog.
 void run_if_watchdog(int argc, char** argv);
 
-// The clock of deadlines. The clock advances while the machine is suspended, because leases expire in that time.
-Instant watchdog_now();
-
 }  // namespace witan::os

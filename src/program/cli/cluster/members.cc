@@ -14,6 +14,7 @@
 #include "foundation/base/printable.h"
 #include "foundation/proto/etcd/rpc.pb.h"
 #include "foundation/wire/json.h"
+#include "foundation/wire/url.h"
 #include "program/cli/actions.h"
 #include "program/cli/cluster/calls.h"
 #include "program/cli/terminal.h"
@@ -72,7 +73,8 @@ Request with_peer_urls(const Arguments& arguments) {
 
 bool has_local_url(const pb::Member& member) {
   return std::ranges::any_of(member.peerurls(), [](const std::string& url) {
-    return url.contains("://127.") || url.contains("://localhost:") || url.contains("://[::1]");
+    const Result<wire::HttpUrl> parsed = wire::parse_http_url(url);
+    return parsed && env::Address{parsed->host}.is_loopback();
   });
 }
 

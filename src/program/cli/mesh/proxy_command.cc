@@ -47,8 +47,7 @@ Result<proxy::Plan> plan_of_flags(const GoFlags& flags) {
 }
 
 Result<proxy::Options> proxy_options(const ConsulClient& client, const GoFlags& flags) {
-  proxy::Options options{.servers = client.others, .token = client.token, .seed = os::random_seed()};
-  options.servers.insert(options.servers.begin(), client.address);
+  proxy::Options options{.servers = client.servers, .token = client.token, .seed = os::random_seed()};
   if (!flags.text("service").empty()) {
     if (!flags.text("sidecar-for").empty() || !flags.text("proxy-id").empty()) {
       return fail(Code::Invalid, "-service excludes -sidecar-for and -proxy-id");

@@ -11,7 +11,7 @@
 
 #include "foundation/base/log.h"
 #include "foundation/os/loop.h"
-#include "program/cli/consul_client.h"
+#include "program/cli/consul_flags.h"
 #include "services/proxy/plan.h"
 
 namespace witan::cli {

@@ -11,14 +11,14 @@
 
 #include "foundation/wire/json.h"
 #include "program/cli/operators/actions.h"
-#include "program/cli/operators/watch_handler.h"
 #include "program/cli/signal_queue.h"
 #include "program/cli/terminal.h"
+#include "services/watches/watch_handler.h"
 
 namespace witan::cli {
 namespace {
 
-Result<Watch> watch_of_flags(const GoFlags& flags) {
+Result<watches::Watch> watch_of_flags(const GoFlags& flags) {
   wire::JsonWriter out;
   out.open('{').optional("tag", flags.all("tag"));
   for (const std::string_view name : {"type", "key", "prefix", "service", "state", "name", "filter"}) {
@@ -29,7 +29,7 @@ Result<Watch> watch_of_flags(const GoFlags& flags) {
     if (!absl::SimpleAtob(text, &passing)) return fail(Code::Invalid, "-passingonly: expected true or false");
     out.field("passingonly", passing);
   }
-  Watch watch = TRY(parse_watch_query(out.close('}').take()));
+  watches::Watch watch = TRY(watches::parse_watch_query(out.close('}').take()));
   if (flags.text("shell") == "false") {
     watch.args = flags.arguments;
   } else {
@@ -39,12 +39,12 @@ Result<Watch> watch_of_flags(const GoFlags& flags) {
 }
 
 // Returns when the handler has failed, or after a stop.
-Result<> run_watch_command(const Watch& watch, const ConsulClient& client) {
+Result<> run_watch_command(const watches::Watch& watch, const ConsulClient& client) {
   Result<> outcome;
-  const auto on_update = [&](const WatchUpdate& update) {
-    Job job = watch_job(watch, update, client.stop);
+  const auto on_update = [&](const watches::WatchUpdate& update) {
+    os::Job job = watches::watch_job(watch, update, client.stop);
     job.output_to = stdout;
-    const Result<JobResult> result = run_job(job);
+    const Result<os::JobResult> result = os::run_job(job);
     if (!result) {
       outcome = result.error();
     } else if (result->exit_code != 0 && !result->stopped) {
@@ -52,18 +52,18 @@ Result<> run_watch_command(const Watch& watch, const ConsulClient& client) {
     }
     return outcome.has_value();
   };
-  follow_watch(watch, client, on_update,
-               [](const Error& error) { print_error("Watch errored, and is repeated: " + error.message); });
+  watches::follow_watch(watch, client, on_update,
+                        [](const Error& error) { print_error("Watch errored, and is repeated: " + error.message); });
   return in_context("Error executing handler", outcome);
 }
 
 }  // namespace
 
 Result<int> consul_watch(const ConsulClient& client, const GoFlags& flags) {
-  const Watch watch = TRY(watch_of_flags(flags));
+  const watches::Watch watch = TRY(watch_of_flags(flags));
   if (flags.arguments.empty()) {
-    const std::optional<WatchUpdate> update =
-        TRY(in_context("Error querying Consul agent", WatchQuery(watch).next(client)));
+    const std::optional<watches::WatchUpdate> update =
+        TRY(in_context("Error querying Consul agent", watches::WatchQuery(watch).next(client)));
     size_t depth = 0;
     return print_text(wire::indent_json(update->json, depth));
   }

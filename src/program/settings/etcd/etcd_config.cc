@@ -218,7 +218,7 @@ class EtcdTranslation {
 
 }  // namespace
 
-Result<Config> read_etcd_config(const cli::GoFlags& flags, const ConfigSources& sources) {
+Result<Config> read_etcd_config(const GoFlags& flags, const ConfigSources& sources) {
   EtcdFlags collected = TRY(collect_etcd_flags(flags, sources));
   const auto is_ipv6 = [](const os::InterfaceAddress& one) { return one.address.contains(':'); };
   const bool has_ipv6 = sources.interfaces && std::ranges::any_of(sources.interfaces(), is_ipv6);

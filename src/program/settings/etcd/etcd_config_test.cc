@@ -22,7 +22,7 @@ Result<Config> of(const std::string& line, const Variables& variables = {}, cons
     return variables.contains(name) ? std::optional(variables.at(name)) : std::nullopt;
   };
   const std::vector<std::string> words = absl::StrSplit(line, ' ', absl::SkipEmpty());
-  const cli::GoFlags flags = TRY(parse_etcd_flags(words));
+  const GoFlags flags = TRY(parse_etcd_flags(words));
   return read_etcd_config(flags, {environment, [&](const std::string&) { return file; }, nullptr, nullptr, "host"});
 }
 Result<Config> of_file(const std::string& text) { return of("--config-file=f", {}, text); }

@@ -75,7 +75,7 @@ constexpr std::string_view kExperimental = "experimental-";
 std::string_view name_of_declared(std::string_view declared) { return declared.substr(0, declared.find('=')); }
 
 std::optional<std::string_view> declared_in(std::string_view list, std::string_view name) {
-  const std::vector<std::string_view> words = cli::words_in(list);
+  const std::vector<std::string_view> words = words_in(list);
   const auto found = std::ranges::find(words, name, name_of_declared);
   return found == words.end() ? std::nullopt : std::optional(*found);
 }
@@ -84,7 +84,7 @@ std::optional<std::string_view> declared_in(std::string_view list, std::string_v
 std::string all_etcd_flags() {
   std::string all =
       fmt::format("{0}watch-progress-notify-interval= {0}peer-skip-client-san-verification", kExperimental);
-  for (const std::string_view word : cli::words_in(kWithoutEffect)) all += fmt::format(" {}{}", kExperimental, word);
+  for (const std::string_view word : words_in(kWithoutEffect)) all += fmt::format(" {}{}", kExperimental, word);
   for (const UnsupportedFlag& flag : kUnsupportedFlags) all += fmt::format(" {}", flag.declared);
   return fmt::format("{} {} {}", all, kWithoutEffect, kWithEffect);
 }
@@ -103,12 +103,12 @@ void set_etcd_value(EtcdValues& values, std::string_view name, EtcdValue value) 
   values.insert_or_assign(std::string(name), std::move(value));
 }
 
-EtcdValues values_of_process(const cli::GoFlags& flags, const ConfigSources& sources, EtcdFlags& out) {
+EtcdValues values_of_process(const GoFlags& flags, const ConfigSources& sources, EtcdFlags& out) {
   EtcdValues values;
   std::ranges::copy_if(sources.variables, std::back_inserter(out.unknown),
                        [](const std::string& variable) { return variable.starts_with("ETCD_"); });
   const std::string all = all_etcd_flags();
-  for (const std::string_view declared : cli::words_in(all)) {
+  for (const std::string_view declared : words_in(all)) {
     const std::string_view name = name_of_declared(declared);
     const std::string variable = "ETCD" + environment_name(name).substr(std::string_view("WITAN").size());
     const std::string text = sources.environment(variable).value_or("");
@@ -160,14 +160,14 @@ std::string EtcdFlags::text(std::string_view name, std::string_view fallback) co
 
 std::string_view etcd_flags_with_effect() { return kWithEffect; }
 
-Result<cli::GoFlags> parse_etcd_flags(std::span<const std::string> words) {
-  cli::GoFlags flags = TRY(cli::GoFlags::parse(words, all_etcd_flags()));
+Result<GoFlags> parse_etcd_flags(std::span<const std::string> words) {
+  GoFlags flags = TRY(GoFlags::parse(words, all_etcd_flags()));
   if (flags.arguments.empty()) return flags;
   return fail(Code::Invalid,
               fmt::format("'{}' is not a valid flag; a switch takes its value after '='", flags.arguments[0]));
 }
 
-Result<EtcdFlags> collect_etcd_flags(const cli::GoFlags& flags, const ConfigSources& sources) {
+Result<EtcdFlags> collect_etcd_flags(const GoFlags& flags, const ConfigSources& sources) {
   EtcdFlags out;
   EtcdValues values = values_of_process(flags, sources, out);
   if (const auto file = values.extract("config-file"); !file.empty() && !file.mapped().text.empty()) {

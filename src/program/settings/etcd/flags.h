@@ -9,7 +9,7 @@
 #include <vector>
 
 #include "foundation/base/result.h"
-#include "program/cli/go_flags.h"
+#include "program/settings/go_flags.h"
 #include "program/settings/sources.h"
 
 namespace witan::config {
@@ -30,13 +30,13 @@ struct EtcdFlags {
   std::string text(std::string_view name, std::string_view fallback = {}) const;
 };
 
-// In the syntax of cli::GoFlags.
+// In the syntax of GoFlags.
 std::string_view etcd_flags_with_effect();
 // Error: Invalid, in the words of Go's package flag.
-Result<cli::GoFlags> parse_etcd_flags(std::span<const std::string> words);
+Result<GoFlags> parse_etcd_flags(std::span<const std::string> words);
 
 // Flags override variables. As in etcd, a file replaces both. Errors: Invalid, also for a flag that Witan cannot follow
 // and must not ignore; those of reading the file.
-Result<EtcdFlags> collect_etcd_flags(const cli::GoFlags& flags, const ConfigSources& sources);
+Result<EtcdFlags> collect_etcd_flags(const GoFlags& flags, const ConfigSources& sources);
 
 }  // namespace witan::config

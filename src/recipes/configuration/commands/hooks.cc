@@ -14,7 +14,7 @@ namespace witan::cli {
 namespace {
 
 // Whether the exit code of a shell says nothing about the version.
-bool is_inconclusive(const JobResult& result) {
+bool is_inconclusive(const os::JobResult& result) {
   constexpr int kTemporaryFailure = 75;  // EX_TEMPFAIL of sysexits(3)
   constexpr int kTimedOut = 124;         // of timeout(1)
   const int code = result.exit_code;
@@ -70,7 +70,7 @@ Result<> FollowerHooks::reload(int64_t version) const {
   return {};
 }
 
-Result<> FollowerHooks::run(const std::string& line, Job job) const {
+Result<> FollowerHooks::run(const std::string& line, os::Job job) const {
   job.words = {"/bin/sh", "-c", line};
   job.variables.push_back("WITAN_CONFIG_NAME=" + name_);
   job.variables.push_back("WITAN_CONFIG_FILE=" + path_);
@@ -80,7 +80,7 @@ Result<> FollowerHooks::run(const std::string& line, Job job) const {
   const Instant end = library::boot_now() + limit_ + job.notice;
   job.remaining = [end] { return end - library::boot_now(); };
 
-  Result<JobResult> result = run_job(job);
+  Result<os::JobResult> result = os::run_job(job);
   if (!result) {
     const bool has_run = result.error().code == Code::Exhausted;
     return fail(has_run ? Code::Unavailable : Code::Io, result.error().message);

@@ -10,7 +10,7 @@
 
 #include "foundation/base/result.h"
 #include "foundation/base/time.h"
-#include "program/cli/job.h"
+#include "foundation/os/programs/job.h"
 #include "program/cli/subcommand.h"
 #include "recipes/configuration/library/replace_file.h"
 
@@ -44,7 +44,7 @@ class FollowerHooks {
   // Prints the error of a check, but not again at each retry.
   void print_outcome(const Result<>& checked);
   // Runs `line` in the shell. Adds the variables and limits of both commands to `job`.
-  Result<> run(const std::string& line, Job job) const;
+  Result<> run(const std::string& line, os::Job job) const;
 
   const std::string name_;
   const std::string path_;

@@ -12,9 +12,9 @@
 
 #include <fmt/format.h>
 
+#include "foundation/os/programs/job.h"
 #include "program/cli/actions.h"
 #include "program/cli/client_command.h"
-#include "program/cli/job.h"
 #include "program/cli/key_text.h"
 #include "program/cli/signal_queue.h"
 #include "program/cli/subcommand.h"
@@ -90,13 +90,13 @@ struct GroupJobs {
   Result<std::string> run(const Request& request) const {
     // An environment variable ends at a zero byte, so the command would see another name.
     if ((request.method + request.from).contains('\0')) return fail(Code::Invalid, "a name contains a zero byte");
-    Job job;
+    os::Job job;
     job.words = program;
     job.variables = {"WITAN_METHOD=" + request.method, "WITAN_FROM=" + request.from, "WITAN_MEMBER=" + id};
     job.input = request.body;
     job.max_output = kMaxCallBody;
     job.stop = request.stop_token;
-    Result<JobResult> result = run_job(job);
+    Result<os::JobResult> result = os::run_job(job);
     // The command has run if its output was too long.
     if (!result && result.error().code == Code::Exhausted) return fail(Code::Unknown, result.error().message);
     if (!result) return std::move(result).error();
@@ -142,7 +142,7 @@ int join_group(const Client& client, const ClientCommand& command, const Argumen
   options.tls = group_tls_of(arguments);
   options.data = arguments.text("--data");
   options.concurrency = static_cast<size_t>(arguments.number("--concurrency", 8));
-  if (const Result<> found = find_program(arguments.program[0]); !found) return fail_program(found.error());
+  if (const Result<> found = os::find_program(arguments.program[0]); !found) return fail_program(found.error());
   if (const Result<> found = find_server(client); !found) return fail_reading(command, "join " + name, found.error());
   const Messenger node(Session(client, arguments.duration("--ttl", seconds(10))), name, options);
   node.handle("*", [jobs = GroupJobs{arguments.program, options.id}](const Request& call) { return jobs.run(call); });

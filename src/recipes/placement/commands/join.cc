@@ -20,9 +20,9 @@
 
 #include "foundation/base/utf8.h"
 #include "foundation/os/descriptor.h"
+#include "foundation/os/programs/job.h"
 #include "foundation/wire/json.h"
 #include "program/cli/actions.h"
-#include "program/cli/job.h"
 #include "program/cli/key_text.h"
 #include "program/cli/signal_queue.h"
 #include "program/cli/terminal.h"
@@ -82,7 +82,7 @@ class PlacementLog {
 };
 
 // The text of a failed command, which fits into a report. The end of standard error most likely has the cause.
-std::string transition_failure(JobResult job) {
+std::string transition_failure(os::JobResult job) {
   if (job.stopped) return "the command was stopped";
   constexpr size_t kKept = placement::kMaxError - std::string_view("exit code 255: ...").size();
   if (job.errors.size() > kKept) {
@@ -112,14 +112,14 @@ std::vector<std::string> transition_variables(DataTransition& transition) {
 }
 
 // Runs on several threads at once. Returns the text of the failure; empty after a success.
-std::string run_transition(Job job, const StateModel& model, DataTransition& transition) {
+std::string run_transition(os::Job job, const StateModel& model, DataTransition& transition) {
   for (std::string& variable : transition_variables(transition)) job.variables.push_back(std::move(variable));
   job.stop = transition.stop_token();
   // A promotion ends with its role, even while this process is paused, because another participant may get the role.
   const auto to = std::ranges::find(model.states, transition.to(), &StateModel::State::name);
   if (to != model.states.end() && to->bound > 0)
     job.remaining = [&transition] { return transition.role().remaining(); };
-  Result<JobResult> result = run_job(job);
+  Result<os::JobResult> result = os::run_job(job);
   if (!result) return result.error().message;
   // A command that was asked to stop may exit with 0 although its work is incomplete.
   return result->exit_code == 0 && !result->stopped ? "" : transition_failure(*std::move(result));
@@ -175,7 +175,7 @@ int join_placement(const Client& client, const ClientCommand& command, const Arg
   block_broken_pipes();
   const std::string name = arguments.text("NAME");
   const std::string task = "take part in " + one_line_of(name);
-  if (const Result<> found = find_program(arguments.program[0]); !found) return fail_program(found.error());
+  if (const Result<> found = os::find_program(arguments.program[0]); !found) return fail_program(found.error());
   const Result<PlacementSettings> settings = Placement(client, name).settings();
   if (!settings) return fail_reading_placement(command, task, settings.error());
   const DataOptions data{.storage = arguments.text("--storage")};
@@ -186,9 +186,9 @@ int join_placement(const Client& client, const ClientCommand& command, const Arg
   const auto log = std::make_shared<PlacementLog>(command.json);
   const Session session(client, arguments.duration("--ttl", seconds(10)));
   const Participant participant(session, name, participant_options(arguments, log));
-  const Job job{.words = arguments.program,
-                .variables = {"WITAN_ID=" + arguments.text("--id")},
-                .output_to = command.json ? stderr : stdout};
+  const os::Job job{.words = arguments.program,
+                    .variables = {"WITAN_ID=" + arguments.text("--id")},
+                    .output_to = command.json ? stderr : stdout};
   const DataTransitionHandler handler = [&](DataTransition& transition) -> Result<> {
     const std::string error = run_transition(job, settings->spec.model, transition);
     log->transition(transition, error);

@@ -16,10 +16,10 @@
 #include <fmt/format.h>
 
 #include "foundation/os/descriptor.h"
+#include "foundation/os/pause.h"
+#include "foundation/os/programs/job.h"
 #include "program/cli/actions.h"
-#include "program/cli/job.h"
 #include "program/cli/key_text.h"
-#include "program/cli/pause.h"
 #include "program/cli/signal_queue.h"
 #include "program/cli/terminal.h"
 #include "recipes/tasks/commands/actions.h"
@@ -60,16 +60,16 @@ class TaskProgram {
   Result<std::string> run(TaskAttempt& task) {
     const std::stop_callback on_hurry(hurry.get_token(), [&task] { task.release(); });
     // The limit is that of the session, so that the program of a cancelled task gets its notice.
-    Result<JobResult> job =
-        run_job({.words = words_,
-                 .variables = {"WITAN_TASK_ID=" + task.id(), fmt::format("WITAN_TASK_ATTEMPT={}", task.attempt()),
-                               fmt::format("WITAN_TASK_TOKEN={}", task.fencing_token())},
-                 .input = task.data(),
-                 .max_output = tasks::kMaxData,
-                 .stop = task.stop_token(),
-                 .remaining = [this] { return session_.remaining(); },
-                 // The processes of a failed attempt would run beside the next attempt.
-                 .survivors = os::Survivors::DaemonsAfterSuccess});
+    Result<os::JobResult> job =
+        os::run_job({.words = words_,
+                     .variables = {"WITAN_TASK_ID=" + task.id(), fmt::format("WITAN_TASK_ATTEMPT={}", task.attempt()),
+                                   fmt::format("WITAN_TASK_TOKEN={}", task.fencing_token())},
+                     .input = task.data(),
+                     .max_output = tasks::kMaxData,
+                     .stop = task.stop_token(),
+                     .remaining = [this] { return session_.remaining(); },
+                     // The processes of a failed attempt would run beside the next attempt.
+                     .survivors = os::Survivors::DaemonsAfterSuccess});
     if (!job && job.error().code != Code::Exhausted) return give_up(task, job.error());
     // Another attempt would write too much again.
     Result<std::string> outcome = job ? conclude(task, *std::move(job)) : Error{Code::Invalid, job.error().message};
@@ -83,7 +83,7 @@ class TaskProgram {
 
  private:
   // Converts the end of the program to the result of a TaskHandler. Releases the task if the worker stops.
-  Result<std::string> conclude(TaskAttempt& task, JobResult job) {
+  Result<std::string> conclude(TaskAttempt& task, os::JobResult job) {
     // A program that was asked to stop may exit with 0 although its work is incomplete.
     if (job.stopped) return fail(Code::Io, "stopped");
     if (job.exit_code == 0) return std::move(job.output);
@@ -91,7 +91,7 @@ class TaskProgram {
     // 1. A supervisor sends SIGTERM to each process. 2. The program ends. 3. The worker gets its signal.
     // Test: test_sigterm_for_worker_and_command_spends_no_attempt
     const bool signalled = asks_to_end(job.signal()) || job.watchdog_signalled;
-    if (signalled) pause_for(kSignalSpread, stop.get_token());
+    if (signalled) os::pause_for(kSignalSpread, stop.get_token());
     // Any exit code can be the program's answer to a signal, so a stopping worker trusts only the final codes.
     const bool is_final = final_codes_.contains(job.exit_code);
     if (stop.stop_requested() && (signalled || !is_final)) {
@@ -140,7 +140,7 @@ int work_on_tasks(const Client& client, const ClientCommand& command, const Argu
     print_error("witan: " + final_codes.error().message);
     return kUsage;
   }
-  if (const Result<> found = find_program(arguments.program[0]); !found) return fail_program(found.error());
+  if (const Result<> found = os::find_program(arguments.program[0]); !found) return fail_program(found.error());
   if (const Result<> found = find_server(client); !found) return fail_reading(command, task, found.error());
   const Session session(client, arguments.duration("--ttl", seconds(10)));
   const WorkOptions options{.capacity = static_cast<int>(arguments.number("--capacity", 1)),

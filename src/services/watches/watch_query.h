@@ -7,10 +7,10 @@
 #include <string>
 
 #include "foundation/base/function.h"
-#include "program/cli/consul_client.h"
-#include "program/cli/operators/watch.h"
+#include "foundation/http/consul_client.h"
+#include "services/watches/watch.h"
 
-namespace witan::cli {
+namespace witan::watches {
 
 struct WatchUpdate {
   uint64_t index = 0;
@@ -24,9 +24,9 @@ class WatchQuery {
 
   // Sends one request, which blocks unless it is the first. Returns nullopt if the data is unchanged. An update of an
   // event watch has only the new events. The query may be continued after an error.
-  Result<std::optional<WatchUpdate>> next(ConsulClient client);
+  Result<std::optional<WatchUpdate>> next(const http::ConsulClient& client);
   // The part of next() after the request.
-  Result<std::optional<WatchUpdate>> take(const ConsulAnswer& answer);
+  Result<std::optional<WatchUpdate>> take(const http::ConsulAnswer& answer);
 
  private:
   const Watch& watch_;
@@ -35,9 +35,9 @@ class WatchQuery {
   std::string last_event_;           // its id
 };
 
-// Repeats WatchQuery::next() until `on_update` returns false or ConsulClient::stop is requested. `on_outage` gets
+// Repeats WatchQuery::next() until `on_update` returns false or http::ConsulClient::stop is requested. `on_outage` gets
 // about one error a minute of each longer series.
-void follow_watch(const Watch& watch, const ConsulClient& client, Function<bool(WatchUpdate)> on_update,
+void follow_watch(const Watch& watch, const http::ConsulClient& client, Function<bool(WatchUpdate)> on_update,
                   Function<void(const Error&)> on_outage);
 
 // Asio throws if the process has no descriptor for a loop, and that must not end a member.
@@ -50,4 +50,4 @@ auto without_exception(Work work) -> decltype(work()) {
   }
 }
 
-}  // namespace witan::cli
+}  // namespace witan::watches

@@ -12,7 +12,7 @@
 #include "foundation/base/time.h"
 #include "foundation/os/programs/messages.h"
 
-namespace witan::cli {
+namespace witan::os {
 
 struct Job {
   std::vector<std::string> words;      // the program, which is searched in PATH, and its arguments
@@ -27,8 +27,8 @@ struct Job {
   // The time for which the job may still run, such as Holding::remaining(). Then the job is killed, even if this
   // process is stopped. Called many times a second; null: no limit.
   std::function<Duration()> remaining;
-  os::Survivors survivors = os::Survivors::Daemons;
-  // For jobs of a server. Both outputs go only to JobResult::errors, and os::ProgramOwner::Server applies.
+  Survivors survivors = Survivors::Daemons;
+  // For jobs of a server. Both outputs go only to JobResult::errors, and ProgramOwner::Server applies.
   bool isolated = false;
 };
 
@@ -37,7 +37,7 @@ struct JobResult {
   std::string output;
   std::string errors;    // the last 1,000 bytes of standard error, which is also passed on to that of this process
   bool stopped = false;  // by Job::stop, Job::timeout or Job::remaining
-  bool watchdog_signalled = false;  // as in os::ProgramStatus
+  bool watchdog_signalled = false;  // as in ProgramStatus
 
   // The signal that has ended the program, or the last command of a shell; 0 for any other exit code.
   int signal() const;
@@ -45,16 +45,14 @@ struct JobResult {
   std::string failure() const;
 };
 
-// Blocks until the program has ended, and all of its descendants but Job::survivors (os::ProcessTree). May be called on
+// Blocks until the program has ended, and all of its descendants but Job::survivors (ProcessTree). May be called on
 // several threads at once. Errors: NotFound if there is no such program; Io if it cannot be started; Exhausted if its
 // output exceeds Job::max_output, which stops the program.
 Result<JobResult> run_job(const Job& job);
 
 // Returns the error of run_job() for a program that does not exist or may not be executed.
 Result<> find_program(const std::string& program);
-// Converts an os::start_error() to the error of run_job().
+// Converts an start_error() to the error of run_job().
 Error program_error(const std::string& program, const Error& cause);
-// Prints such an error, and returns the exit code of a shell for it.
-int fail_program(const Error& error);
 
-}  // namespace witan::cli
+}  // namespace witan::os

@@ -9,7 +9,7 @@
 #include "foundation/base/result.h"
 #include "foundation/base/time.h"
 
-namespace witan::cli {
+namespace witan::watches {
 
 struct Watch {
   using Pairs = std::vector<std::pair<std::string, std::string>>;
@@ -41,4 +41,4 @@ Result<Watch> parse_watch(std::string_view json);
 // The same for an entry without the fields of a handler.
 Result<Watch> parse_watch_query(std::string_view json);
 
-}  // namespace witan::cli
+}  // namespace witan::watches

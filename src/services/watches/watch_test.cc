@@ -1,11 +1,11 @@
-#include "program/cli/operators/watch.h"
+#include "services/watches/watch.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
-#include "program/cli/operators/watch_query.h"
+#include "services/watches/watch_query.h"
 
-namespace witan::cli {
+namespace witan::watches {
 namespace {
 
 std::string request_of_watch(std::string_view json) {
@@ -81,4 +81,4 @@ TEST(WatchQuery, EachEventIsDeliveredOnce) {
 }
 
 }  // namespace
-}  // namespace witan::cli
+}  // namespace witan::watches

@@ -15,7 +15,7 @@
 
 #include "foundation/base/result.h"
 
-namespace witan::api::consul {
+namespace witan::discovery {
 
 struct FilterExpression;
 
@@ -33,4 +33,4 @@ class Filter {
   std::shared_ptr<const FilterExpression> root_;
 };
 
-}  // namespace witan::api::consul
+}  // namespace witan::discovery

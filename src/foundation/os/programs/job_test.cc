@@ -1,8 +1,8 @@
-#include "program/cli/job.h"
+#include "foundation/os/programs/job.h"
 
 #include <gtest/gtest.h>
 
-namespace witan::cli::job_test {
+namespace witan::os::job_test {
 namespace {
 
 Job shell(std::string script) { return {.words = {"sh", "-c", std::move(script)}}; }
@@ -42,4 +42,4 @@ TEST(Job, StopAndLossEndTheJob) {
 }
 
 }  // namespace
-}  // namespace witan::cli::job_test
+}  // namespace witan::os::job_test

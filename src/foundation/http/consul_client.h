@@ -12,13 +12,8 @@
 #include "foundation/base/time.h"
 #include "foundation/env/address.h"
 #include "foundation/os/tls_client.h"
-#include "program/cli/go_flags.h"
 
-namespace witan::cli {
-
-// The flags that ConsulClient::from() reads.
-inline constexpr std::string_view kConsulClientFlags =
-    "http-addr=ADDRESS datacenter=NAME stale token=TOKEN token-file=FILE";
+namespace witan::http {
 
 struct ConsulAnswer {
   unsigned status = 0;
@@ -47,24 +42,24 @@ class ConsulUrl {
   explicit ConsulUrl(std::string_view path);  // "kv/a" for /v1/kv/a
   ConsulUrl& with(std::string_view name, std::string_view value = {});
   ConsulUrl& with(std::string_view name, uint64_t value) { return with(name, std::to_string(value)); }
+  // Makes the server answer after a change since `index`, or after `wait`. Has no effect if either is zero.
+  ConsulUrl& blocking(uint64_t index, Duration wait);
+  Duration wait() const { return wait_; }
   const std::string& text() const { return text_; }
 
  private:
   std::string text_;
+  Duration wait_{};
 };
 
 struct ConsulClient {
-  env::Address address;
+  std::vector<env::Address> servers;  // each request goes to the first one that accepts the connection
   std::string datacenter;
   std::string token;
   bool stale = false;
-  Duration timeout = seconds(60);  // of one request
+  Duration timeout = seconds(60);  // of one request, after the wait of a blocking query
   std::stop_token stop;            // cancels a request
   os::TlsClient tls{};
-  std::vector<env::Address> others;  // follow `address` in a list; only a proxy uses them
-
-  // Also reads CONSUL_HTTP_ADDR, CONSUL_HTTP_TOKEN and the settings of read_consul_tls(). Error: Invalid.
-  static Result<ConsulClient> from(const GoFlags& flags);
 
   // Errors: NotFound for status 404, except in a read of KV entries; Refused for other statuses than 200; Unknown
   // without a complete answer. An answer above 1 GiB is an error.
@@ -75,4 +70,4 @@ struct ConsulClient {
   Result<bool> change(std::string_view method, const ConsulUrl& url, std::string_view body = {}) const;
 };
 
-}  // namespace witan::cli
+}  // namespace witan::http

@@ -1,12 +1,12 @@
-#include "program/cli/operators/watch.h"
+#include "services/watches/watch.h"
 
 #include <fmt/format.h>
 
-#include "api/consul/filter.h"
 #include "foundation/wire/http1_client.h"
 #include "foundation/wire/json.h"
+#include "services/discovery/filter.h"
 
-namespace witan::cli {
+namespace witan::watches {
 namespace {
 
 void add_watch_parameter(Watch& watch, const wire::Json& in, std::string_view name) {
@@ -47,7 +47,7 @@ Result<> read_checks_watch(const wire::Json& in, Watch& watch) {
 }
 
 Result<> read_catalog_watch(const wire::Json& in, Watch& watch) {
-  TRY(api::consul::Filter::parse(in["filter"].text()));
+  TRY(discovery::Filter::parse(in["filter"].text()));
   add_watch_parameter(watch, in, "filter");
   if (watch.type == "service") return read_service_watch(in, watch);
   if (watch.type == "checks") return read_checks_watch(in, watch);
@@ -130,4 +130,4 @@ Result<Watch> parse_watch_with(std::string_view json, Result<Watch> (*read)(cons
 Result<Watch> parse_watch(std::string_view json) { return parse_watch_with(json, read_whole_watch); }
 Result<Watch> parse_watch_query(std::string_view json) { return parse_watch_with(json, read_watch_query); }
 
-}  // namespace witan::cli
+}  // namespace witan::watches

@@ -11,7 +11,7 @@
 
 #include "foundation/base/result.h"
 
-namespace witan::cli {
+namespace witan::config {
 
 struct GoFlags {
   std::vector<std::pair<std::string, std::string>> given;  // in order; a switch has the value "true" or "false"
@@ -34,4 +34,4 @@ struct GoFlags {
 // Splits at spaces.
 std::vector<std::string_view> words_in(std::string_view text);
 
-}  // namespace witan::cli
+}  // namespace witan::config

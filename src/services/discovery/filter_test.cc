@@ -1,8 +1,8 @@
-#include "api/consul/filter.h"
+#include "services/discovery/filter.h"
 
 #include <gtest/gtest.h>
 
-namespace witan::api::consul {
+namespace witan::discovery {
 namespace {
 
 Result<bool> filter_sample(std::string_view filter) {
@@ -58,4 +58,4 @@ TEST(Filter, ExplodingFiltersAreRefused) {
 }
 
 }  // namespace
-}  // namespace witan::api::consul
+}  // namespace witan::discovery

@@ -1,11 +1,11 @@
-#include "program/cli/go_flags.h"
+#include "program/settings/go_flags.h"
 
 #include <algorithm>
 
 #include <absl/strings/numbers.h>
 #include <fmt/format.h>
 
-namespace witan::cli {
+namespace witan::config {
 namespace {
 
 std::string_view flag_name(std::string_view word) { return word.substr(0, word.find('=')); }
@@ -80,4 +80,4 @@ uint64_t GoFlags::number(std::string_view name, uint64_t fallback) const {
   return absl::SimpleAtoi(text(name), &value) ? value : fallback;
 }
 
-}  // namespace witan::cli
+}  // namespace witan::config

@@ -1,13 +1,13 @@
-#include "program/cli/operators/watch_query.h"
+#include "services/watches/watch_query.h"
 
 #include <algorithm>
 #include <utility>
 #include <vector>
 
+#include "foundation/os/pause.h"
 #include "foundation/wire/json.h"
-#include "program/cli/pause.h"
 
-namespace witan::cli {
+namespace witan::watches {
 namespace {
 
 constexpr Duration kWatchWait = seconds(300);
@@ -52,20 +52,17 @@ std::string events_after(const std::vector<wire::Json>& events, std::string& las
 
 }  // namespace
 
-Result<std::optional<WatchUpdate>> WatchQuery::next(ConsulClient client) {
-  ConsulUrl url(watch_.path);
+Result<std::optional<WatchUpdate>> WatchQuery::next(const http::ConsulClient& client) {
+  http::ConsulUrl url(watch_.path);
   for (const auto& [name, value] : watch_.parameters) url.with(name, value);
-  if (index_ != 0) {
-    url.with("index", index_).with("wait", wire::duration_text(kWatchWait));
-    client.timeout += kWatchWait;
-  }
-  const Result<ConsulAnswer> answer = client.call("GET", url);
+  url.blocking(index_, kWatchWait);
+  const Result<http::ConsulAnswer> answer = client.call("GET", url);
   if (answer) return take(*answer);
   index_ = 0;  // another process with other indexes may answer next
   return answer.error();
 }
 
-Result<std::optional<WatchUpdate>> WatchQuery::take(const ConsulAnswer& answer) {
+Result<std::optional<WatchUpdate>> WatchQuery::take(const http::ConsulAnswer& answer) {
   const wire::JsonDocument document(answer.body);
   const bool events = watch_.type == "event";
   std::string json;
@@ -83,7 +80,7 @@ Result<std::optional<WatchUpdate>> WatchQuery::take(const ConsulAnswer& answer) 
   return std::optional(WatchUpdate{index_, std::move(json)});
 }
 
-void follow_watch(const Watch& watch, const ConsulClient& client, Function<bool(WatchUpdate)> on_update,
+void follow_watch(const Watch& watch, const http::ConsulClient& client, Function<bool(WatchUpdate)> on_update,
                   Function<void(const Error&)> on_outage) {
   WatchQuery query(watch);
   size_t failures = 0;  // in a row
@@ -93,11 +90,11 @@ void follow_watch(const Watch& watch, const ConsulClient& client, Function<bool(
     failures = update ? 0 : failures + 1;
     if (failures % kFailuresOfReport == kFailuresOfOutage) on_outage(update.error());
     if (!update || !update->has_value()) {
-      pause_for(update ? kPauseWithoutNews : kPauseAfterFailure, client.stop);
+      os::pause_for(update ? kPauseWithoutNews : kPauseAfterFailure, client.stop);
     } else if (!on_update(std::move(**update))) {
       return;
     }
   }
 }
 
-}  // namespace witan::cli
+}  // namespace witan::watches

@@ -1,4 +1,4 @@
-#include "program/cli/job.h"
+#include "foundation/os/programs/job.h"
 
 #include <fcntl.h>
 #include <poll.h>
@@ -16,14 +16,12 @@
 #include <absl/strings/ascii.h>
 #include <fmt/format.h>
 
-#include "client/library/boot_clock.h"
+#include "foundation/os/boot_time.h"
 #include "foundation/os/descriptor.h"
 #include "foundation/os/programs/executable.h"
 #include "foundation/os/programs/process_tree.h"
-#include "program/cli/actions.h"
-#include "program/cli/terminal.h"
 
-namespace witan::cli {
+namespace witan::os {
 namespace {
 
 constexpr size_t kKeptErrors = 1000;  // bytes
@@ -42,8 +40,8 @@ struct JobPipe {
     return size > 0 ? static_cast<size_t>(size) : 0;
   }
 
-  os::Descriptor ours;
-  os::Descriptor theirs;
+  Descriptor ours;
+  Descriptor theirs;
   bool open = true;
 
  private:
@@ -55,22 +53,22 @@ struct JobPipe {
   }
 };
 
-// Closes the job's ends of the pipes. Errors: as os::start_error().
-Result<std::unique_ptr<os::ProcessTree>> prepare_job(const Job& job, JobPipe& output, JobPipe& errors) {
-  const os::Descriptor output_end = std::move(output.theirs);
-  const os::Descriptor errors_end = std::move(errors.theirs);
+// Closes the job's ends of the pipes. Errors: as start_error().
+Result<std::unique_ptr<ProcessTree>> prepare_job(const Job& job, JobPipe& output, JobPipe& errors) {
+  const Descriptor output_end = std::move(output.theirs);
+  const Descriptor errors_end = std::move(errors.theirs);
   // A file instead of a pipe, so that the job need not read its input.
-  const os::Descriptor input(::memfd_create("input", MFD_CLOEXEC));
-  if (!output_end.valid() || !errors_end.valid() || !input.valid()) return os::start_error(errno);
+  const Descriptor input(::memfd_create("input", MFD_CLOEXEC));
+  if (!output_end.valid() || !errors_end.valid() || !input.valid()) return start_error(errno);
   const ssize_t written = ::pwrite(input.get(), job.input.data(), job.input.size(), 0);
-  if (written != std::ssize(job.input)) return os::start_error(written < 0 ? errno : ENOMEM);
-  return os::ProcessTree::prepare(
+  if (written != std::ssize(job.input)) return start_error(written < 0 ? errno : ENOMEM);
+  return ProcessTree::prepare(
       {.words = job.words,
        .variables = job.variables,
        .streams = {input.get(), (job.isolated ? errors_end : output_end).get(), errors_end.get()},
        .rules = {.notice = job.notice,
                  .survivors = job.survivors,
-                 .owner = job.isolated ? os::ProgramOwner::Server : os::ProgramOwner::Command}});
+                 .owner = job.isolated ? ProgramOwner::Server : ProgramOwner::Command}});
 }
 
 // Returns whether any bytes have arrived.
@@ -90,13 +88,13 @@ bool collect_output(const Job& job, JobPipe& output, JobPipe& errors, JobResult&
 }
 
 // Runs the program, and collects its output until the tree has ended.
-JobResult supervise_job(const Job& job, os::ProcessTree& tree, JobPipe& output, JobPipe& errors) {
+JobResult supervise_job(const Job& job, ProcessTree& tree, JobPipe& output, JobPipe& errors) {
   JobResult result;
-  const Instant started = library::boot_now();
+  const Instant started = boot_now();
   if (job.remaining) tree.allow(job.remaining());
   tree.run();
-  while (tree.poll().phase != os::ProgramStatus::Phase::Ended) {
-    const bool late = library::boot_now() - started >= job.timeout;
+  while (tree.poll().phase != ProgramStatus::Phase::Ended) {
+    const bool late = boot_now() - started >= job.timeout;
     if (job.stop.stop_requested() || late || result.output.size() > job.max_output) tree.stop();
     std::array ready = {pollfd{.fd = tree.descriptor(), .events = POLLIN},
                         pollfd{.fd = output.open ? output.ours.get() : -1, .events = POLLIN},
@@ -116,7 +114,7 @@ JobResult supervise_job(const Job& job, os::ProcessTree& tree, JobPipe& output, 
 }  // namespace
 
 int JobResult::signal() const {
-  const int number = exit_code - os::kSignalExitBase;
+  const int number = exit_code - kSignalExitBase;
   return number > 0 && number < NSIG ? number : 0;
 }
 
@@ -128,11 +126,11 @@ std::string JobResult::failure() const {
 Result<JobResult> run_job(const Job& job) {
   JobPipe output;
   JobPipe errors;
-  const Result<std::unique_ptr<os::ProcessTree>> tree = prepare_job(job, output, errors);
+  const Result<std::unique_ptr<ProcessTree>> tree = prepare_job(job, output, errors);
   if (!tree) return program_error(job.words[0], tree.error());
   JobResult result = supervise_job(job, **tree, output, errors);
-  const os::ProgramStatus& status = (*tree)->poll();
-  if (status.start_errno != 0) return program_error(job.words[0], os::execution_error(status.start_errno));
+  const ProgramStatus& status = (*tree)->poll();
+  if (status.start_errno != 0) return program_error(job.words[0], execution_error(status.start_errno));
   if (result.output.size() > job.max_output) {
     return fail(Code::Exhausted, fmt::format("the program {} wrote more than {} bytes", job.words[0], job.max_output));
   }
@@ -143,7 +141,7 @@ Result<JobResult> run_job(const Job& job) {
 }
 
 Result<> find_program(const std::string& program) {
-  const Result<std::string> file = os::find_executable(program, os::environment_with({}));
+  const Result<std::string> file = find_executable(program, environment_with({}));
   if (!file) return program_error(program, file.error());
   return {};
 }
@@ -153,9 +151,4 @@ Error program_error(const std::string& program, const Error& cause) {
           fmt::format("the program {} cannot be started: {}", program, cause.message)};
 }
 
-int fail_program(const Error& error) {
-  print_error("witan: " + error.message);
-  return error.code == Code::NotFound ? kUnknownProgram : kNotExecutable;
-}
-
-}  // namespace witan::cli
+}  // namespace witan::os

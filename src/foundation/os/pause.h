@@ -7,7 +7,7 @@
 
 #include "foundation/base/time.h"
 
-namespace witan::cli {
+namespace witan::os {
 
 // Returns false after a stop request.
 inline bool pause_for(Duration duration, const std::stop_token& stop) {
@@ -17,4 +17,4 @@ inline bool pause_for(Duration duration, const std::stop_token& stop) {
   return !stop.stop_requested();
 }
 
-}  // namespace witan::cli
+}  // namespace witan::os

@@ -1,20 +1,20 @@
-#include "program/cli/operators/watch_runner.h"
+#include "services/watches/watch_runner.h"
 
 #include <algorithm>
 #include <atomic>
 #include <thread>
 #include <utility>
 
-#include "program/cli/operators/watch_handler.h"
+#include "services/watches/watch_handler.h"
 
-namespace witan::cli {
+namespace witan::watches {
 namespace {
 
 Result<> run_configured_handler(const Watch& watch, const WatchUpdate& update, const std::stop_token& stop) {
   if (!watch.http.url.empty()) return without_exception([&] { return call_watch_handler(watch.http, update, stop); });
-  Job job = watch_job(watch, update, stop);
+  os::Job job = watch_job(watch, update, stop);
   job.isolated = true;
-  const JobResult result = TRY(run_job(job));
+  const os::JobResult result = TRY(os::run_job(job));
   if (result.exit_code != 0) return fail(Code::Refused, result.failure());
   return {};
 }
@@ -29,8 +29,8 @@ struct WatchRunner::Running {
         }) {}
 
   void follow(const WatchRunner& runner, const std::stop_token& stop) const {
-    ConsulClient client;
-    client.address = runner.http_;
+    http::ConsulClient client;
+    client.servers = {runner.http_};
     client.stop = stop;
     client.tls = runner.tls_;
     client.token = watch.token;
@@ -73,4 +73,4 @@ void WatchRunner::set(std::vector<Watch> watches) {
   for (Watch& watch : watches) running_.push_back(std::make_unique<Running>(std::move(watch), *this));
 }
 
-}  // namespace witan::cli
+}  // namespace witan::watches

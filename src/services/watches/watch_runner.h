@@ -7,9 +7,9 @@
 #include "foundation/base/log.h"
 #include "foundation/env/address.h"
 #include "foundation/os/tls_client.h"
-#include "program/cli/operators/watch.h"
+#include "services/watches/watch.h"
 
-namespace witan::cli {
+namespace witan::watches {
 
 // Each watch has a thread. Its handler runs once at the start and then after each change, one call at a time. A query
 // that fails is repeated; a handler that fails is logged. An event watch skips the events from before its start.
@@ -36,4 +36,4 @@ class WatchRunner {
   std::vector<std::unique_ptr<Running>> ending_;  // were asked to stop
 };
 
-}  // namespace witan::cli
+}  // namespace witan::watches

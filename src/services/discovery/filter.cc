@@ -1,4 +1,4 @@
-#include "api/consul/filter.h"
+#include "services/discovery/filter.h"
 
 #include <algorithm>
 #include <optional>
@@ -16,7 +16,7 @@
 
 #include "foundation/wire/json.h"
 
-namespace witan::api::consul {
+namespace witan::discovery {
 
 struct FilterExpression {
   enum class Kind : uint8_t { Or, And, Not, Any, All, Equals, Contains, Matches, Empty, Nil } kind = Kind::Or;
@@ -340,4 +340,4 @@ Result<bool> Filter::matches(std::string_view json) const {
   return result;
 }
 
-}  // namespace witan::api::consul
+}  // namespace witan::discovery

@@ -1,0 +1,21 @@
+// The flags and variables with which the commands of `consul` reach a server.
+#pragma once
+
+#include <string_view>
+
+#include "foundation/http/consul_client.h"
+#include "program/settings/go_flags.h"
+
+namespace witan::cli {
+
+using config::GoFlags;
+using http::ConsulAnswer, http::ConsulClient, http::ConsulUrl, http::KvPair, http::KvPairs;
+
+inline constexpr std::string_view kConsulClientFlags =
+    "http-addr=ADDRESS datacenter=NAME stale token=TOKEN token-file=FILE "
+    "ca-file=FILE ca-path=DIRECTORY client-cert=FILE client-key=FILE tls-server-name=NAME";
+
+// Reads these flags, and the variables CONSUL_* that stand for them. Error: Invalid.
+Result<ConsulClient> read_consul_client(const GoFlags& flags);
+
+}  // namespace witan::cli
