@@ -7,6 +7,7 @@
 
 #include "foundation/base/coding.h"
 #include "foundation/base/crc32c.h"
+#include "foundation/env/replace_file.h"
 
 namespace witan::agent {
 namespace {
@@ -18,16 +19,7 @@ constexpr size_t kSavedBytesPerMs = 256;  // 16 MiB are saved once in a minute
 Result<size_t> write_records(env::Disk& disk, const std::string& directory, const std::string& path,
                              const Records& records) {
   const std::string bytes = encode_records(records);
-  const std::string temporary = path + ".tmp";
-  if (const Result<> removed = disk.remove(temporary); !removed && removed.error().code != Code::NotFound) {
-    return removed.error();
-  }
-  const auto file = TRY(disk.open(temporary, env::OpenMode::Create));
-  const std::string_view piece = bytes;
-  TRY(file->write_at(0, {&piece, 1}));
-  TRY(file->sync());
-  TRY(disk.rename(temporary, path));
-  TRY(disk.sync_directory(directory));
+  TRY(env::replace_file(disk, directory, path, bytes));
   return bytes.size();
 }
 

@@ -6,6 +6,7 @@
 
 #include "foundation/base/coding.h"
 #include "foundation/base/crc32c.h"
+#include "foundation/env/replace_file.h"
 
 namespace witan::node {
 namespace {
@@ -70,15 +71,7 @@ Result<> write_identity(env::Disk& disk, const std::string& directory, const Ide
   w.uint(8, identity.removed ? 1 : 0);
   std::string head(kMagic);
   put_fixed32(head, crc32c(body));
-
-  const std::string temporary = directory + "/identity.tmp";
-  (void)disk.remove(temporary);  // may exist after a crash; if it cannot be removed, open() below returns the error
-  auto file = TRY(disk.open(temporary, env::OpenMode::Create));
-  const std::string_view pieces[] = {head, body};
-  TRY(file->write_at(0, pieces));
-  TRY(file->sync());
-  TRY(disk.rename(temporary, directory + "/identity"));
-  return disk.sync_directory(directory);
+  return env::replace_file(disk, directory, directory + "/identity", head + body);
 }
 
 Error removed_error(const Identity& identity, const std::string& directory) {

@@ -10,14 +10,14 @@ witan_module(
           launcher.cc listener.cc log.cc loop.cc machine.cc memory.cc names.cc network.cc resolver.cc signals.cc
           line_file.cc
           stream.cc supervisor.cc tls_network.cc tls_stream.cc udp_socket.cc worker.cc
-          authority.cc certificate_network.cc new_file.cc plain_port.cc revocations.cc tls_connector.cc
+          authority.cc certificate_network.cc plain_port.cc revocations.cc tls_connector.cc
           tls_credentials.cc tls_rules.cc cipher_suites.cc unix_socket.cc pooled_loop.cc thread_pool.cc
           tls_advice.cc tls_client.cc certified_hosts.cc
   HEADERS certificate_files.h cluster_key.h connection_counts.h descriptor.h dialer.h disk.h input_file.h interfaces.h
           launcher.h listener.h log.h loop.h loop_impl.h machine.h memory.h names.h network.h read_buffer_size.h
           line_file.h
           resolver.h resources.h signals.h stream.h supervisor.h tls_network.h tls_stream.h udp_socket.h worker.h
-          authority.h certificate_network.h new_file.h openssl_pointer.h plain_port.h refusal_log.h revocations.h
+          authority.h certificate_network.h openssl_pointer.h plain_port.h refusal_log.h revocations.h
           tls_connector.h tls_credentials.h tls_policy.h tls_rules.h cipher_suites.h unix_socket.h pooled_loop.h
           thread_pool.h
           tls_advice.h tls_client.h certified_hosts.h pause.h boot_time.h
@@ -26,7 +26,7 @@ witan_module(
         certificate_network_test.cc pooled_loop_test.cc worker_test.cc
   ALONE interfaces.cc line_file.cc log.cc
   DEPS foundation/env
-  PARTS programs
+  PARTS files programs
   LIBS OpenSSL::SSL Boost::headers ${spdlog} absl::flat_hash_map Threads::Threads)
 
 # Asio is compiled once, in asio.cc, instead of in every file that includes it.

@@ -10,9 +10,10 @@
 
 #include "foundation/base/json.h"
 #include "foundation/os/authority.h"
+#include "foundation/os/files/new_file.h"
+#include "foundation/os/files/replace_file.h"
 #include "foundation/os/input_file.h"
 #include "foundation/os/machine.h"
-#include "foundation/os/new_file.h"
 
 namespace witan::server {
 namespace {
@@ -130,7 +131,7 @@ Result<std::string> create_certificates(const CertCommand& command, NewFiles& fi
 }
 
 // A lock file ensures that two commands do not lose each other's entries.
-Result<std::string> revoke_certificates(const CertCommand& command, NewFiles& files) {
+Result<std::string> revoke_certificates(const CertCommand& command) {
   const os::CertifiedKey authority = TRY(read_authority(command));
   const std::string path = cert_path(command, "ca.crl");
   std::vector<std::string> certificates;
@@ -150,20 +151,17 @@ Result<std::string> revoke_certificates(const CertCommand& command, NewFiles& fi
   TRY(lock.write(path + ".lock", "", os::FileReaders::All));
   const std::string old_list = TRY(read_cert_file(path));
   const std::string list = TRY(os::make_revocation_list(authority, old_list, certificates, command.now));
-  TRY(files.write(path + ".new", list, os::FileReaders::All));
-  std::error_code error;
-  std::filesystem::rename(path + ".new", path, error);
-  if (error) return fail(Code::Io, fmt::format("{} cannot be replaced: {}", path, error.message()));
+  TRY(os::replace_file(path, list, 0644));
   return report;
 }
 
 }  // namespace
 
 Result<std::string> run_cert(const CertCommand& command) {
+  if (command.action == CertCommand::Action::Revoke) return revoke_certificates(command);
   NewFiles files;
-  Result<std::string> report = command.action == CertCommand::Action::Authority ? create_authority(command, files)
-                               : command.action == CertCommand::Action::Revoke  ? revoke_certificates(command, files)
-                                                                                : create_certificates(command, files);
+  const bool is_authority = command.action == CertCommand::Action::Authority;
+  Result<std::string> report = is_authority ? create_authority(command, files) : create_certificates(command, files);
   if (report) files.keep();
   return report;
 }

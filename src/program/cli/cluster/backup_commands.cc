@@ -5,12 +5,12 @@
 #include <fmt/format.h>
 
 #include "foundation/base/printable.h"
+#include "foundation/os/files/part_file.h"
 #include "foundation/wire/json.h"
 #include "program/cli/actions.h"
 #include "program/cli/cluster/backup_file.h"
 #include "program/cli/cluster/calls.h"
 #include "program/cli/cluster/contents.h"
-#include "program/cli/cluster/part_file.h"
 #include "program/migrate/etcd/export.h"
 
 namespace witan::cli {
@@ -36,7 +36,7 @@ The command needs as much memory as a member. The file is compared with the data
 
 Result<std::string> save_backup(const Client& client, const std::string& path, bool json) {
   Progress progress;
-  const auto part = TRY(PartFile::create(path));
+  const auto part = TRY(os::PartFile::create(path));
   const Download download = TRY(download_snapshot(client, part->file(), progress));
   const bool is_etcd = TRY(is_snapshot_of_etcd(part->file()));
   if (is_etcd) {
@@ -59,7 +59,7 @@ Result<BackupContents> data_to_export(const Client& client, const Arguments& arg
     const auto file = TRY(os::Disk().open(arguments.text("--backup"), env::OpenMode::Read));
     return read_backup(arguments.text("--backup"), *file, &progress);
   }
-  const auto scratch = TRY(PartFile::create_scratch(arguments.text("FILE")));
+  const auto scratch = TRY(os::PartFile::create_scratch(arguments.text("FILE")));
   TRY(download_snapshot(client, *scratch, progress));
   if (TRY(is_snapshot_of_etcd(*scratch))) return fail(Code::Refused, "the server is etcd: use `witan backup`");
   return read_backup("the received data", *scratch, &progress);
@@ -68,7 +68,7 @@ Result<BackupContents> data_to_export(const Client& client, const Arguments& arg
 Result<std::string> export_to_etcd(const Client& client, const Arguments& arguments, bool json) {
   Progress progress;
   const std::string path = arguments.text("FILE");
-  const auto part = TRY(PartFile::create(path));
+  const auto part = TRY(os::PartFile::create(path));
   const std::unique_ptr<store::Store> store = TRY(data_to_export(client, arguments, progress)).store;
   const std::vector<std::string> losses =
       TRY(migrate::etcd::export_snapshot(*store, part->file(), progress.callback()));

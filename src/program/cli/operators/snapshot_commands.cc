@@ -1,20 +1,13 @@
 // `consul snapshot`.
-#include <sys/stat.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <array>
-#include <cerrno>
-#include <cstdio>
-#include <cstdlib>
-#include <filesystem>
-#include <system_error>
 #include <vector>
 
 #include <fmt/format.h>
 
 #include "api/consul/operators/archive.h"
-#include "foundation/os/descriptor.h"
+#include "foundation/os/files/part_file.h"
 #include "foundation/os/input_file.h"
 #include "foundation/wire/json.h"
 #include "program/cli/operators/actions.h"
@@ -44,29 +37,11 @@ Result<> verify_archive(ArchiveReader& reader) {
   return {};
 }
 
-// An older file stays whole until the new file is durable. Only the owner may read the file, because entries may be
-// secrets.
-Result<> replace_file(const std::string& path, std::string_view bytes) {
-  const auto failure = [] { return fail(Code::Io, std::generic_category().message(errno)); };
-  if (struct stat old{}; ::lstat(path.c_str(), &old) == 0 && !S_ISREG(old.st_mode)) {
-    return fail(Code::Invalid, "expected the name of a regular file");
-  }
-  std::string temporary = path + ".XXXXXX";
-  const os::Descriptor file(::mkstemp(temporary.data()));
-  if (!file.valid()) return failure();
-  for (ssize_t written = 0; !bytes.empty(); bytes.remove_prefix(written)) {
-    written = ::write(file.get(), bytes.data(), bytes.size());
-    if (written <= 0) break;
-  }
-  if (!bytes.empty() || ::fsync(file.get()) != 0 || std::rename(temporary.c_str(), path.c_str()) != 0) {
-    Result<> failed = failure();
-    ::unlink(temporary.c_str());
-    return failed;
-  }
-  const std::filesystem::path folder = std::filesystem::path(path).parent_path() / ".";
-  const os::Descriptor directory(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-  if (directory.valid() && ::fsync(directory.get()) != 0) return failure();
-  return {};
+// Entries may be secrets, so the archive is a PartFile.
+Result<> write_archive(const std::string& path, std::string_view bytes) {
+  const auto part = TRY(os::PartFile::create(path));
+  TRY(part->file().write_at(0, {&bytes, 1}));
+  return part->publish();
 }
 
 struct RecordStats {
@@ -135,7 +110,7 @@ Result<int> consul_snapshot_save(const ConsulClient& client, const GoFlags& flag
   const ConsulAnswer answer = TRY(in_context("Error saving snapshot", patient.call("GET", ConsulUrl("snapshot"))));
   ArchiveReader reader(answer.body, ArchiveReader::Depth::Checksums);
   TRY(verify_archive(reader));
-  TRY(in_context("Error writing snapshot file: " + path, replace_file(path, answer.body)));
+  TRY(in_context("Error writing snapshot file: " + path, write_archive(path, answer.body)));
   return print_line(fmt::format("Saved and verified snapshot to index {}", reader.meta().index));
 }
 

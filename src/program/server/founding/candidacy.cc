@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "core/node/bootstrap.h"
+#include "foundation/env/replace_file.h"
 #include "foundation/wire/json.h"
 
 namespace witan::server::founding {
@@ -42,15 +43,7 @@ Result<> store_candidacy(env::Disk& disk, const std::string& directory, const Ca
   wire::JsonWriter out;
   out.open('{').field("address", candidacy.self.address).field("name", candidacy.self.name);
   out.field("directory", candidacy.self.directory_uuid).field("promised", candidacy.promised);
-  const std::string text = out.close('}').take();
-  const std::string temporary = candidacy_path(directory) + ".tmp";
-  (void)disk.remove(temporary);  // may exist after a crash; if it cannot be removed, open() returns the error
-  const auto file = TRY(disk.open(temporary, env::OpenMode::Create));
-  const std::string_view pieces[] = {text};
-  TRY(file->write_at(0, pieces));
-  TRY(file->sync());
-  TRY(disk.rename(temporary, candidacy_path(directory)));
-  return disk.sync_directory(directory);
+  return env::replace_file(disk, directory, candidacy_path(directory), out.close('}').take());
 }
 
 Result<> erase_candidacy(env::Disk& disk, const std::string& directory) {

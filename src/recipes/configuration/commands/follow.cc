@@ -14,6 +14,7 @@
 #include <fmt/ranges.h>
 
 #include "client/library/boot_clock.h"
+#include "foundation/os/files/replace_file.h"
 #include "program/cli/actions.h"
 #include "program/cli/key_text.h"
 #include "program/cli/signal_queue.h"
@@ -23,7 +24,6 @@
 #include "recipes/configuration/follower.h"
 #include "recipes/configuration/format.h"
 #include "recipes/configuration/library/follow_file.h"
-#include "recipes/configuration/library/replace_file.h"
 
 namespace witan::cli {
 namespace {
@@ -67,7 +67,7 @@ class FollowedFile {
   const std::string name_;
   const std::string path_;
   const bool json_;
-  library::ReplacedFile file_;
+  os::ReplacedFile file_;
   FollowerHooks hooks_;
 
   std::mutex mutex_;  // guards the fields below, and is held during a reload. Only the main thread changes config_
@@ -139,7 +139,7 @@ void FollowedFile::apply() {
 
 Result<> FollowedFile::write() {
   // The mark is on disk, so that the next follower makes up for a reload that has failed or was interrupted.
-  if (hooks_.has_reload()) TRY(library::replace_file(reload_mark_of(path_), "", DEFFILEMODE));
+  if (hooks_.has_reload()) TRY(os::replace_file(reload_mark_of(path_), "", DEFFILEMODE));
   const std::vector<std::string> lost = TRY(file_.replace(*bytes_));
   if (!lost.empty()) {
     print_error(fmt::format("witan: {} has lost what this user may not set: {}. Run the follower as root to avoid that",

@@ -26,7 +26,7 @@ bool is_inconclusive(const os::JobResult& result) {
 
 }  // namespace
 
-FollowerHooks::FollowerHooks(const Arguments& arguments, library::ReplacedFile& file)
+FollowerHooks::FollowerHooks(const Arguments& arguments, os::ReplacedFile& file)
     : name_(arguments.text("NAME")), path_(arguments.text("FILE")), check_(arguments.text("--check")),
       reload_(arguments.text("--reload")), limit_(arguments.duration("--limit", seconds(10))), file_(file) {}
 
@@ -41,8 +41,8 @@ Result<> FollowerHooks::check(std::string_view bytes) {
 
 Result<> FollowerHooks::run_check(std::string_view bytes) const {
   if (stop_.stop_requested()) return fail(Code::Unavailable, "the follower was stopped");
-  const library::DraftFile candidate = TRY(file_.draft(bytes));
-  return run(check_, {.variables = {"WITAN_CONFIG_CANDIDATE=" + library::absolute_path(candidate.path())},
+  const os::DraftFile candidate = TRY(file_.draft(bytes));
+  return run(check_, {.variables = {"WITAN_CONFIG_CANDIDATE=" + os::absolute_path(candidate.path())},
                       .input = std::string(bytes),
                       .stop = stop_.get_token()});
 }

@@ -10,9 +10,9 @@
 
 #include "foundation/base/result.h"
 #include "foundation/base/time.h"
+#include "foundation/os/files/replace_file.h"
 #include "foundation/os/programs/job.h"
 #include "program/cli/subcommand.h"
-#include "recipes/configuration/library/replace_file.h"
 
 namespace witan::cli {
 
@@ -26,7 +26,7 @@ class FollowerHooks {
   static constexpr Duration kEndTime = seconds(5);
 
   // `file` must outlive the hooks.
-  FollowerHooks(const Arguments& arguments, library::ReplacedFile& file);
+  FollowerHooks(const Arguments& arguments, os::ReplacedFile& file);
 
   // Accepts all bytes if there is no --check.
   Result<> check(std::string_view bytes);
@@ -51,7 +51,7 @@ class FollowerHooks {
   const std::string check_;
   const std::string reload_;
   const Duration limit_;
-  library::ReplacedFile& file_;
+  os::ReplacedFile& file_;
 
   std::stop_source stop_;             // of checks
   std::shared_timed_mutex checking_;  // is shared by the running checks

@@ -25,11 +25,11 @@
 #include "client/library/signals_blocked.h"
 #include "client/library/user_code.h"
 #include "client/library/watch_state.h"
+#include "foundation/os/files/replace_file.h"
 #include "foundation/os/loop.h"
 #include "foundation/os/machine.h"
 #include "recipes/configuration/follower.h"
 #include "recipes/configuration/library/follow_file.h"
-#include "recipes/configuration/library/replace_file.h"
 
 namespace witan {
 namespace library {
@@ -61,9 +61,9 @@ Result<configuration::Parsed> adopt_config_value(Engine& engine, Result<ConfigVa
 }
 
 // Returns null for an empty path. The path becomes absolute, because the program may change its directory later.
-std::shared_ptr<ReplacedFile> cache_file_at(const std::string& path) {
+std::shared_ptr<os::ReplacedFile> cache_file_at(const std::string& path) {
   if (path.empty()) return nullptr;
-  return std::make_shared<ReplacedFile>(absolute_path(path), S_IRUSR | S_IWUSR);
+  return std::make_shared<os::ReplacedFile>(os::absolute_path(path), S_IRUSR | S_IWUSR);
 }
 
 }  // namespace
@@ -202,7 +202,7 @@ class ConfigState {
   const std::shared_ptr<SessionState> session_;  // lives longer than the follower
   Result<configuration::Keys> keys_;             // or the reason why there is no follower
   const std::shared_ptr<const ConfigParser> parser_;
-  const std::shared_ptr<ReplacedFile> cache_file_;  // may be null
+  const std::shared_ptr<os::ReplacedFile> cache_file_;  // may be null
   const std::shared_ptr<LatestConfig> latest_ = std::make_shared<LatestConfig>();
   const Cancelled cancelled_ = std::make_shared<std::atomic<bool>>(false);
   const ConfigThreads threads_;

@@ -18,8 +18,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "foundation/os/files/replace_file.h"
 #include "foundation/os/input_file.h"
-#include "recipes/configuration/library/replace_file.h"
 #include "witan/testing.h"
 
 namespace witan::config_test {
@@ -104,7 +104,7 @@ TEST_F(LibraryConfigTest, CacheFileStartsAProgramWithoutServersAndNeverHoldsACan
 
 TEST_F(LibraryConfigTest, DamagedCacheFileIsReplacedAndUnwritableOneIsReported) {
   ASSERT_TRUE(admin.push("1"));
-  ASSERT_TRUE(library::replace_file(file, "junk\n", 0600));
+  ASSERT_TRUE(os::replace_file(file, "junk\n", 0600));
   const Config<int> damaged(client, "/c", parse_number, {.cache_file = file});
   ASSERT_TRUE(damaged.wait_ready(60s));
   EXPECT_TRUE(os::read_whole_file(file)->ends_with("}\n1"));
@@ -131,15 +131,15 @@ TEST_F(LibraryConfigTest, LackOfMemoryAtAStartCausesNoOlderVersionThanTheCachedO
 }
 
 TEST_F(LibraryConfigTest, CacheFileKeepsItsModeAfterADeletion) {
-  ASSERT_TRUE(library::replace_file(file, "", 0400));
+  ASSERT_TRUE(os::replace_file(file, "", 0400));
   const Config<int> config(client, "/c", parse_number, {.cache_file = file, .fallback = "0"});
   ASSERT_TRUE(config.wait_ready(60s));
   ::unlink(file.c_str());
   ASSERT_TRUE(admin.push("1"));
   // The empty file has caused a warning, and a push does not wait for the write of a cache file with a warning.
   const auto deadline = std::chrono::steady_clock::now() + 60s;
-  while (!library::read_rights(file) && std::chrono::steady_clock::now() < deadline) std::this_thread::sleep_for(10ms);
-  EXPECT_EQ(library::read_rights(file)->mode, 0400u);
+  while (!os::read_rights(file) && std::chrono::steady_clock::now() < deadline) std::this_thread::sleep_for(10ms);
+  EXPECT_EQ(os::read_rights(file)->mode, 0400u);
 }
 
 TEST_F(LibraryConfigTest, CallbackMayFailACanaryAndSeesTheReturn) {

@@ -9,7 +9,7 @@
 
 #include "foundation/base/result.h"
 
-namespace witan::library {
+namespace witan::os {
 
 struct FileRights {
   uid_t owner = 0;
@@ -29,4 +29,4 @@ Result<std::vector<std::string>> give_rights(int descriptor, const FileRights& r
 // Converts errno to an error with only the cause: NotFound or Io.
 Error last_file_error();
 
-}  // namespace witan::library
+}  // namespace witan::os

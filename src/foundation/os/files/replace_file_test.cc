@@ -1,4 +1,4 @@
-#include "recipes/configuration/library/replace_file.h"
+#include "foundation/os/files/replace_file.h"
 
 #include <signal.h>
 #include <sys/resource.h>
@@ -16,7 +16,7 @@
 
 #include "foundation/os/input_file.h"
 
-namespace witan::library::replace_file_test {
+namespace witan::os::replace_file_test {
 
 namespace fs = std::filesystem;
 using namespace std::string_literals;
@@ -92,14 +92,14 @@ TEST_F(ReplacedFileTest, ChainOfLinksStaysWithoutATargetAndReturnsAfterADeletion
     fs::remove(directory + deleted);
     EXPECT_EQ(file.read(1).error().code, Code::NotFound);
     ASSERT_TRUE(file.replace(deleted));
-    EXPECT_EQ(*os::read_whole_file(directory + "target"), deleted);
+    EXPECT_EQ(*read_whole_file(directory + "target"), deleted);
     EXPECT_EQ(fs::read_symlink(path), "sub/middle");
     EXPECT_EQ(fs::read_symlink(directory + "sub/middle"), "../target");
   }
   fs::remove(path);
   fs::create_symlink(directory + "other", path);
   ASSERT_TRUE(file.replace("moved"));
-  EXPECT_EQ(*os::read_whole_file(directory + "other"), "moved");
+  EXPECT_EQ(*read_whole_file(directory + "other"), "moved");
 }
 
 TEST_F(ReplacedFileTest, LinkThatLeadsToNoFileIsAnErrorAndStays) {
@@ -137,4 +137,4 @@ TEST_F(ReplacedFileTest, OnlyAbandonedDraftsOfThisFileAreRemoved) {
   EXPECT_EQ(names(), (Names{fs::path(used.path()).filename(), ".witan-0123456789abcdef.b.json"}));
 }
 
-}  // namespace witan::library::replace_file_test
+}  // namespace witan::os::replace_file_test

@@ -1,4 +1,4 @@
-#include "recipes/configuration/library/file_rights.h"
+#include "foundation/os/files/file_rights.h"
 
 #include <linux/limits.h>
 #include <sys/stat.h>
@@ -10,7 +10,7 @@
 #include <system_error>
 #include <utility>
 
-namespace witan::library {
+namespace witan::os {
 namespace {
 
 constexpr const char* kAclAttribute = "system.posix_acl_access";
@@ -94,4 +94,4 @@ Result<std::vector<std::string>> give_rights(int descriptor, const FileRights& r
   return lost;
 }
 
-}  // namespace witan::library
+}  // namespace witan::os

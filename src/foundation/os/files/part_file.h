@@ -1,4 +1,5 @@
 // PartFile: a file that gets its name only when it is complete. Only its owner may read it.
+// Unlike a ReplacedFile, it is written in pieces and never inherits wider rights, because backups are large and secret.
 #pragma once
 
 #include <memory>
@@ -8,7 +9,7 @@
 #include "foundation/env/disk.h"
 #include "foundation/os/disk.h"
 
-namespace witan::cli {
+namespace witan::os {
 
 // Errors of all functions name the path.
 class PartFile {
@@ -29,10 +30,10 @@ class PartFile {
   Result<> publish();
 
  private:
-  os::Disk disk_;
+  Disk disk_;
   const std::string path_;
   const std::string part_;
   std::unique_ptr<env::File> file_;
 };
 
-}  // namespace witan::cli
+}  // namespace witan::os

@@ -1,4 +1,4 @@
-#include "recipes/configuration/library/replace_file.h"
+#include "foundation/os/files/replace_file.h"
 
 #include <fcntl.h>
 #include <sys/file.h>
@@ -17,7 +17,7 @@
 #include "foundation/os/input_file.h"
 #include "foundation/os/machine.h"
 
-namespace witan::library {
+namespace witan::os {
 namespace {
 
 // The name of a draft is this prefix, random hexadecimal digits, and draft_suffix().
@@ -71,9 +71,9 @@ Result<> ReplacedFile::check() {
 Result<std::string> ReplacedFile::read(size_t max_mib) {
   const std::lock_guard lock(mutex_);
   TRY(inspect());  // also rejects a pipe, whose read would block
-  const os::Descriptor file(::open(path_.c_str(), O_RDONLY | O_CLOEXEC));
+  const Descriptor file(::open(path_.c_str(), O_RDONLY | O_CLOEXEC));
   if (!file.valid()) return last_file_error();
-  return os::read_to_end(file.get(), max_mib);
+  return read_to_end(file.get(), max_mib);
 }
 
 Result<std::vector<std::string>> ReplacedFile::replace(std::string_view bytes) {
@@ -96,13 +96,13 @@ void ReplacedFile::remove_abandoned_drafts() {
   if (const Result<> inspected = inspect(); !inspected) return;
   const std::string directory = directory_of_file(target_);
   const std::string suffix = draft_suffix(path_);
-  const Result<std::vector<std::string>> names = os::Disk().list(directory);
+  const Result<std::vector<std::string>> names = Disk().list(directory);
   if (!names) return;
   for (const std::string& name : *names) {
     if (name.size() != kDraftPrefix.size() + kDraftDigits + suffix.size()) continue;
     if (!name.starts_with(kDraftPrefix) || !name.ends_with(suffix)) continue;
     const std::string path = directory + name;
-    const os::Descriptor file(::open(path.c_str(), O_RDONLY | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC));
+    const Descriptor file(::open(path.c_str(), O_RDONLY | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC));
     const bool abandoned = ::flock(file.get(), LOCK_EX | LOCK_NB) == 0;
     if (abandoned) ::unlink(path.c_str());
   }
@@ -141,11 +141,11 @@ Result<> ReplacedFile::follow_links() {
 }
 
 Result<DraftFile> ReplacedFile::write_draft(std::string_view bytes) const {
-  const std::string path = fmt::format("{}{}{:0{}x}{}", directory_of_file(target_), kDraftPrefix, os::random_seed(),
+  const std::string path = fmt::format("{}{}{:0{}x}{}", directory_of_file(target_), kDraftPrefix, random_seed(),
                                        kDraftDigits, draft_suffix(path_));
   // The draft is private until it has the rights of the file.
   const mode_t mode = rights_ ? S_IRUSR | S_IWUSR : mode_;
-  const os::Descriptor output(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode));
+  const Descriptor output(::open(path.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode));
   if (!output.valid()) return last_file_error();
   DraftFile written(path);
   TRY(write_all_bytes(output.get(), bytes));
@@ -163,7 +163,7 @@ Result<std::vector<std::string>> ReplacedFile::publish(std::string_view bytes) {
   }
   if (::rename(written.path().c_str(), target_.c_str()) != 0) return last_file_error();
   // A failure is ignored, because readers see the new content already.
-  const os::Descriptor directory(::open(directory_of_file(target_).c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+  const Descriptor directory(::open(directory_of_file(target_).c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
   if (directory.valid()) ::fsync(directory.get());
   return written.lost_;
 }
@@ -183,4 +183,4 @@ std::string absolute_path(const std::string& path) {
   return fmt::format("{}/{}", directory.data(), path);
 }
 
-}  // namespace witan::library
+}  // namespace witan::os

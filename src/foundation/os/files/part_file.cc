@@ -1,4 +1,4 @@
-#include "program/cli/cluster/part_file.h"
+#include "foundation/os/files/part_file.h"
 
 #include <signal.h>
 #include <unistd.h>
@@ -11,7 +11,7 @@
 
 #include <fmt/format.h>
 
-namespace witan::cli {
+namespace witan::os {
 
 namespace {
 
@@ -42,7 +42,9 @@ PartFile::~PartFile() { ::unlink(part_.c_str()); }
 Result<std::unique_ptr<PartFile>> PartFile::create(const std::string& path) {
   std::error_code ignored;
   const std::filesystem::file_status status = std::filesystem::status(path, ignored);
-  if (path == "-" || (std::filesystem::exists(status) && !std::filesystem::is_regular_file(status))) {
+  // /dev/stdout is a link to a regular file after a redirection, and the rename would replace the link.
+  const bool is_stream = path == "-" || path.starts_with("/dev/std");
+  if (is_stream || (std::filesystem::exists(status) && !std::filesystem::is_regular_file(status))) {
     return fail(Code::Invalid, fmt::format("{} is no regular file: name a file, which is replaced if it exists", path));
   }
   auto made = std::make_unique<PartFile>(path);
@@ -63,4 +65,4 @@ Result<> PartFile::publish() {
   return disk_.sync_directory(directory.empty() ? "." : directory);
 }
 
-}  // namespace witan::cli
+}  // namespace witan::os

@@ -1,4 +1,4 @@
-#include "foundation/os/new_file.h"
+#include "foundation/os/files/new_file.h"
 
 #include <fcntl.h>
 #include <unistd.h>

@@ -13,9 +13,9 @@
 
 #include "foundation/base/result.h"
 #include "foundation/os/descriptor.h"
-#include "recipes/configuration/library/file_rights.h"
+#include "foundation/os/files/file_rights.h"
 
-namespace witan::library {
+namespace witan::os {
 
 // A hidden file beside a ReplacedFile, with the same rights and the same end of the name. The destructor deletes it.
 class DraftFile {
@@ -30,7 +30,7 @@ class DraftFile {
   friend class ReplacedFile;
 
   std::string path_;               // empty after a move
-  os::Descriptor lock_;            // shows to other processes that the draft is in use
+  Descriptor lock_;                // shows to other processes that the draft is in use
   std::vector<std::string> lost_;  // as give_rights() returns them
 };
 
@@ -84,4 +84,4 @@ Result<> replace_file(const std::string& path, std::string_view bytes, mode_t mo
 // Returns the path from the root, so that a change of the directory has no effect. An empty path stays empty.
 std::string absolute_path(const std::string& path);
 
-}  // namespace witan::library
+}  // namespace witan::os
