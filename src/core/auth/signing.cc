@@ -15,17 +15,12 @@
 #include <openssl/rsa.h>
 
 #include "foundation/base/check.h"
+#include "foundation/base/openssl_pointer.h"
 
 namespace witan::auth {
 namespace {
 
-template <class T, void (*kFree)(T*)>
-struct Freeing {
-  void operator()(T* object) const { kFree(object); }
-};
-template <class T, void (*kFree)(T*)>
-using Owned = std::unique_ptr<T, Freeing<T, kFree>>;
-using SigningKey = Owned<EVP_PKEY, EVP_PKEY_free>;
+using SigningKey = OpenSslPointer<EVP_PKEY, EVP_PKEY_free>;
 
 const unsigned char* bytes_of(std::string_view text) { return reinterpret_cast<const unsigned char*>(text.data()); }
 unsigned char* room_of(std::string& text) { return reinterpret_cast<unsigned char*>(text.data()); }
@@ -45,11 +40,14 @@ int refuse_pass_phrase(char* /*out*/, int /*size*/, int /*writing*/, void* /*use
 
 // A public key may also be given as a certificate.
 SigningKey read_key(std::string_view pem, bool is_private) {
-  const auto open = [&] { return Owned<BIO, BIO_free_all>(BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size()))); };
+  const auto open = [&] {
+    return OpenSslPointer<BIO, BIO_free_all>(BIO_new_mem_buf(pem.data(), static_cast<int>(pem.size())));
+  };
   const auto read = is_private ? PEM_read_bio_PrivateKey : PEM_read_bio_PUBKEY;
   SigningKey key(read(open().get(), nullptr, refuse_pass_phrase, nullptr));
   if (key == nullptr && !is_private) {
-    const Owned<X509, X509_free> certificate(PEM_read_bio_X509(open().get(), nullptr, refuse_pass_phrase, nullptr));
+    const OpenSslPointer<X509, X509_free> certificate(
+        PEM_read_bio_X509(open().get(), nullptr, refuse_pass_phrase, nullptr));
     if (certificate != nullptr) key.reset(X509_get_pubkey(certificate.get()));
   }
   ERR_clear_error();
@@ -59,7 +57,7 @@ SigningKey read_key(std::string_view pem, bool is_private) {
 // JWS writes the two numbers of ECDSA one after the other, each with `size` bytes. OpenSSL uses DER.
 std::string numbers_of_der(std::string_view der, int size) {
   const unsigned char* at = bytes_of(der);
-  const Owned<ECDSA_SIG, ECDSA_SIG_free> numbers(d2i_ECDSA_SIG(nullptr, &at, static_cast<long>(der.size())));
+  const OpenSslPointer<ECDSA_SIG, ECDSA_SIG_free> numbers(d2i_ECDSA_SIG(nullptr, &at, static_cast<long>(der.size())));
   std::string out(2 * static_cast<size_t>(size), '\0');
   CHECK(numbers != nullptr && BN_bn2binpad(ECDSA_SIG_get0_r(numbers.get()), room_of(out), size) == size &&
         BN_bn2binpad(ECDSA_SIG_get0_s(numbers.get()), room_of(out) + size, size) == size);
@@ -68,7 +66,7 @@ std::string numbers_of_der(std::string_view der, int size) {
 
 std::string der_of_numbers(std::string_view both, int size) {
   if (both.size() != 2 * static_cast<size_t>(size)) return {};
-  const Owned<ECDSA_SIG, ECDSA_SIG_free> numbers(ECDSA_SIG_new());
+  const OpenSslPointer<ECDSA_SIG, ECDSA_SIG_free> numbers(ECDSA_SIG_new());
   CHECK(ECDSA_SIG_set0(numbers.get(), BN_bin2bn(bytes_of(both), size, nullptr),
                        BN_bin2bn(bytes_of(both) + size, size, nullptr)) == 1);
   std::string der(static_cast<size_t>(i2d_ECDSA_SIG(numbers.get(), nullptr)), '\0');
@@ -144,8 +142,8 @@ class OpenSslSigner final : public Signer {
   }
 
   // Null if OpenSSL refuses the key.
-  Owned<EVP_MD_CTX, EVP_MD_CTX_free> begin(decltype(EVP_DigestSignInit)* init, EVP_PKEY* key) const {
-    Owned<EVP_MD_CTX, EVP_MD_CTX_free> context(EVP_MD_CTX_new());
+  OpenSslPointer<EVP_MD_CTX, EVP_MD_CTX_free> begin(decltype(EVP_DigestSignInit)* init, EVP_PKEY* key) const {
+    OpenSslPointer<EVP_MD_CTX, EVP_MD_CTX_free> context(EVP_MD_CTX_new());
     EVP_PKEY_CTX* options = nullptr;
     if (init(context.get(), &options, hash_, nullptr, key) != 1) return nullptr;
     if (!is("PS")) return context;

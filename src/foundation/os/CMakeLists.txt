@@ -17,7 +17,7 @@ witan_module(
           launcher.h listener.h log.h loop.h loop_impl.h machine.h memory.h names.h network.h read_buffer_size.h
           line_file.h
           resolver.h resources.h signals.h stream.h supervisor.h tls_network.h tls_stream.h udp_socket.h worker.h
-          authority.h certificate_network.h openssl_pointer.h plain_port.h refusal_log.h revocations.h
+          authority.h certificate_network.h plain_port.h refusal_log.h revocations.h
           tls_connector.h tls_credentials.h tls_policy.h tls_rules.h cipher_suites.h unix_socket.h pooled_loop.h
           thread_pool.h
           tls_advice.h tls_client.h certified_hosts.h pause.h boot_time.h

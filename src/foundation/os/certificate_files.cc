@@ -12,8 +12,8 @@
 #include <openssl/pkcs12.h>
 #include <openssl/ssl.h>
 
+#include "foundation/base/openssl_pointer.h"
 #include "foundation/os/input_file.h"
-#include "foundation/os/openssl_pointer.h"
 
 namespace witan::os {
 namespace {

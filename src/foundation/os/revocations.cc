@@ -7,8 +7,8 @@
 #include <openssl/pem.h>
 #include <openssl/x509.h>
 
+#include "foundation/base/openssl_pointer.h"
 #include "foundation/os/input_file.h"
-#include "foundation/os/openssl_pointer.h"
 
 namespace witan::os {
 namespace {

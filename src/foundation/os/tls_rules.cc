@@ -12,7 +12,7 @@
 #include <openssl/x509v3.h>
 
 #include "foundation/base/check.h"
-#include "foundation/os/openssl_pointer.h"
+#include "foundation/base/openssl_pointer.h"
 #include "foundation/os/tls_stream.h"
 
 namespace witan::os {

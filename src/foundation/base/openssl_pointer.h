@@ -1,9 +1,9 @@
-// OpenSslPointer: owns an object of OpenSSL. Private to os.
+// OpenSslPointer: owns an object of OpenSSL.
 #pragma once
 
 #include <memory>
 
-namespace witan::os {
+namespace witan {
 
 template <auto kFree>
 struct OpenSslDeleter {
@@ -17,4 +17,4 @@ struct OpenSslDeleter {
 template <class T, auto kFree>
 using OpenSslPointer = std::unique_ptr<T, OpenSslDeleter<kFree>>;
 
-}  // namespace witan::os
+}  // namespace witan
