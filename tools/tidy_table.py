@@ -96,7 +96,9 @@ MODULES = {
     "program/migrate/zookeeper": Module(
         (BASE, ENV), headers("core/store", "acl", "builder", "path", "store"), ("zlib", "snappy")
     ),
-    "program/migrate/etcd": Module((BASE, ENV, AUTH), headers("core/store", "history_builder", "path", "store")),
+    "program/migrate/etcd": Module(
+        (BASE, ENV, AUTH, "foundation/proto"), headers("core/store", "history_builder", "path", "store"), ("protobuf",)
+    ),
     CLI: Module((ANYTHING,), libraries=("protobuf", "posix")),
     SETTINGS: Module((ANYTHING,), libraries=("toml++", "re2", "yaml")),
     SERVER: Module((ANYTHING,)),

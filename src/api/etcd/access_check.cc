@@ -11,8 +11,8 @@
 #include "api/etcd/handlers.h"
 #include "core/store/acl.h"
 #include "core/store/feature_level.h"
-#include "foundation/base/coding.h"
 #include "foundation/base/json.h"
+#include "foundation/proto/etcd/access.pb.h"
 
 namespace witan::api::etcd {
 namespace {
@@ -65,14 +65,13 @@ Verdict judge_rights(const auth::Judge& judge, std::string_view subject, const Q
 }
 
 void reply_verdict(Service& service, CallKey call, const Verdict& verdict) {
-  std::string response;
-  FieldWriter fields(response);
+  witanpb::CheckResponse response;
   const bool enabled = service.access().enabled();
-  fields.uint(1, verdict.allowed || !enabled ? 1 : 0);
-  fields.bytes(2, enabled ? verdict.explanation
-                          : fmt::format("access control is off; once it is on, the access is {}, because {}",
-                                        verdict.allowed ? "allowed" : "denied", verdict.explanation));
-  service.transport().reply(call, response);
+  response.set_allowed(verdict.allowed || !enabled);
+  response.set_explanation(enabled ? verdict.explanation
+                                   : fmt::format("access control is off; once it is on, the access is {}, because {}",
+                                                 verdict.allowed ? "allowed" : "denied", verdict.explanation));
+  service.transport().reply(call, response.SerializeAsString());
 }
 
 // The store judges an empty transaction that needs the right, so the answer is that for a real request.
@@ -94,14 +93,9 @@ void judge_acls(Service& service, CallKey call, const std::string& subject, cons
 }  // namespace
 
 void access_check(Service& service, CallKey call, std::string_view message) {
-  Question question;
-  FieldReader fields(message);
-  while (fields.next()) {
-    if (fields.field() == 1) question.user = fields.bytes();
-    if (fields.field() == 2) question.key = fields.bytes();
-    if (fields.field() == 3 && fields.uint() != 0) question.verb = auth::Verb::Write;
-  }
-  if (!fields.ok()) return service.fail(call, Error::Unmarshal);
+  witanpb::CheckRequest request;
+  if (!service.parse(call, message, request)) return;
+  const Question question{request.user(), request.key(), request.write() ? auth::Verb::Write : auth::Verb::Read};
   const auto is_own = [name = question.user](const auth::User& caller) { return caller.name == name; };
   read_tables(service, call, is_own, [&service, call, question](const auth::Tables& tables) {
     const bool exists = question.user != auth::kAnonymousRole && tables.user(question.user) != nullptr;

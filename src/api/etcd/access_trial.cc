@@ -4,7 +4,7 @@
 #include "api/etcd/auth_calls.h"
 #include "api/etcd/handlers.h"
 #include "core/auth/trial.h"
-#include "foundation/base/coding.h"
+#include "foundation/proto/etcd/access.pb.h"
 
 namespace witan::api::etcd {
 
@@ -22,13 +22,9 @@ void access_stop_trial(Service& service, CallKey call, std::string_view /*messag
 }
 
 void access_trial_report(Service& service, CallKey call, std::string_view message) {
-  bool clear = false;
-  FieldReader fields(message);
-  while (fields.next()) {
-    if (fields.field() == 1) clear = fields.boolean();
-  }
-  if (!fields.ok()) return service.fail(call, Error::Unmarshal);
-  read_tables(service, call, nullptr, [&service, call, clear](const auth::Tables& /*tables*/) {
+  witanpb::TrialReportRequest request;
+  if (!service.parse(call, message, request)) return;
+  read_tables(service, call, nullptr, [&service, call, clear = request.clear()](const auth::Tables& /*tables*/) {
     service.client().trial_report(clear, [&service, call](const auth::TrialReport& report) {
       const Blob response = auth::encode(report);
       if (service.reserve(call, response.size())) service.transport().reply(call, response.view());

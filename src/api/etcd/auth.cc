@@ -7,7 +7,7 @@
 
 #include "api/etcd/auth_calls.h"
 #include "api/etcd/handlers.h"
-#include "foundation/base/coding.h"
+#include "foundation/proto/etcd/access.pb.h"
 #include "foundation/proto/etcd/rpc.pb.h"
 
 namespace witan::api::etcd {
@@ -80,10 +80,9 @@ void auth_status(Service& service, CallKey call, std::string_view message) {
     fill(*response.mutable_header(), service.header());
     response.set_enabled(service.access().enabled());
     response.set_authrevision(service.access().judge().tables().revision);
-    std::string bytes = response.SerializeAsString();
-    constexpr uint32_t kTrialField = 1000;  // far above the numbers that etcd may add
-    if (service.access().on_trial()) FieldWriter(bytes).uint(kTrialField, 1);
-    service.transport().reply(call, bytes);
+    witanpb::AuthStatusAddition addition;
+    addition.set_trial(service.access().on_trial());
+    service.transport().reply(call, response.SerializeAsString() + addition.SerializeAsString());
   };
   service.client().view().leader == kNoMember ? answer() : service.client().sync(answer);
 }

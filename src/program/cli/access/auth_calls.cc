@@ -5,132 +5,163 @@
 #include "client/connection/api.h"
 #include "client/library/access.h"
 #include "client/library/engine.h"
-#include "foundation/base/message_codec.h"
+#include "foundation/proto/etcd/access.pb.h"
+#include "foundation/proto/etcd/rpc.pb.h"
 #include "program/cli/cluster/calls.h"
 
 namespace witan::cli {
 namespace {
 
-struct AuthTexts {
-  std::vector<std::string> texts;
-};
-struct NewUser {
-  struct Options {
-    bool no_password = false;
-  };
-  std::string name;
-  std::string password;
-  Options options;
-};
-struct NewGrant {
-  std::string role;
-  KeyGrant right;
-};
-struct RoleGrants {
-  std::vector<KeyGrant> rights;
-};
-struct AccessQuestion {
-  std::string user;
-  std::string key;
-  bool write = false;
-};
+namespace pb = etcdserverpb;
+using Message = google::protobuf::MessageLite;
 
-struct AuthFormat : MessageFormat {
-  static void fields(auto& v, Is<AuthFields> auto& m) {
-    v.field(1, m.first);
-    v.field(2, m.second);
-    v.field(3, m.third);
-  }
-  static void fields(auto& v, Is<AuthTexts> auto& m) { v.field(2, m.texts); }
-  static void fields(auto& v, Is<NewUser::Options> auto& m) { v.field(1, m.no_password); }
-  static void fields(auto& v, Is<NewUser> auto& m) {
-    v.field(1, m.name);
-    v.field(2, m.password);
-    v.field(3, m.options);
-  }
-  static void fields(auto& v, Is<KeyGrant> auto& m) {
-    v.field(1, m.kind, KeyGrant::Kind::ReadWrite);
-    v.field(2, m.key);
-    v.field(3, m.end);
-  }
-  static void fields(auto& v, Is<NewGrant> auto& m) {
-    v.field(1, m.role);
-    v.field(2, m.right);
-  }
-  static void fields(auto& v, Is<RoleGrants> auto& m) { v.field(2, m.rights); }
-  static void fields(auto& v, Is<AccessState> auto& m) {
-    v.field(2, m.enabled);
-    v.field(3, m.revision);
-    v.field(1000, m.trial);
-  }
-  static void fields(auto& v, Is<AccessQuestion> auto& m) {
-    v.field(1, m.user);
-    v.field(2, m.key);
-    v.field(3, m.write);
-  }
-  static void fields(auto& v, Is<AccessVerdict> auto& m) {
-    v.field(1, m.allowed);
-    v.field(2, m.explanation);
-  }
-};
-
-template <class Response, class Request>
-Result<Response> exchange_with(const Client& client, const std::string& path, const Request& request) {
-  const Blob bytes = MessageCodec<AuthFormat>::encode(request);
-  const std::string answer = TRY(call_member(client, path, bytes, client::Api::Effect::Changes));
-  Response response;
-  if (MessageCodec<AuthFormat>::decode(answer, response)) return response;
-  return fail(Code::Unknown, "the server sent an invalid response");
+// `method` belongs to etcd's service Auth, unless it is a whole path. Returns the bytes of the response.
+Result<std::string> call_auth(const Client& client, const std::string& method,
+                              const Message& request = pb::AuthStatusRequest()) {
+  const std::string path = method.starts_with('/') ? method : "/etcdserverpb.Auth/" + method;
+  return call_member(client, path, request.SerializeAsString(), client::Api::Effect::Changes);
 }
 
-std::string auth_path(std::string_view method) { return "/etcdserverpb.Auth/" + std::string(method); }
+// The same for a method whose response has only a header. The default request is empty.
+Result<> change_auth(const Client& client, const std::string& method,
+                     const Message& request = pb::AuthStatusRequest()) {
+  TRY(call_auth(client, method, request));
+  return {};
+}
+
+AuthCalls::Names names_of(const google::protobuf::RepeatedPtrField<std::string>& names) {
+  return {names.begin(), names.end()};
+}
 
 }  // namespace
 
-Result<std::vector<std::string>> AuthCalls::call(std::string_view method, const AuthFields& fields) const {
-  return TRY(exchange_with<AuthTexts>(client_, auth_path(method), fields)).texts;
+Result<AuthCalls::Names> AuthCalls::users() const {
+  const std::string bytes = TRY(call_auth(client_, "UserList"));
+  return names_of(TRY(parse_response<pb::AuthUserListResponse>(bytes)).users());
+}
+
+Result<AuthCalls::Names> AuthCalls::roles() const {
+  const std::string bytes = TRY(call_auth(client_, "RoleList"));
+  return names_of(TRY(parse_response<pb::AuthRoleListResponse>(bytes)).roles());
+}
+
+Result<AuthCalls::Names> AuthCalls::roles_of(const std::string& user) const {
+  pb::AuthUserGetRequest request;
+  request.set_name(user);
+  const std::string bytes = TRY(call_auth(client_, "UserGet", request));
+  return names_of(TRY(parse_response<pb::AuthUserGetResponse>(bytes)).roles());
+}
+
+Result<std::string> AuthCalls::log_in(const std::string& user, const std::string& password) const {
+  pb::AuthenticateRequest request;
+  request.set_name(user);
+  request.set_password(password);
+  const std::string bytes = TRY(call_auth(client_, "Authenticate", request));
+  return TRY(parse_response<pb::AuthenticateResponse>(bytes)).token();
 }
 
 Result<> AuthCalls::add_user(const std::string& name, const std::string& password) const {
-  const NewUser user{.name = name, .password = password, .options = {.no_password = password.empty()}};
-  TRY(exchange_with<AuthTexts>(client_, auth_path("UserAdd"), user));
-  return {};
+  pb::AuthUserAddRequest request;
+  request.set_name(name);
+  request.set_password(password);
+  request.mutable_options()->set_no_password(password.empty());
+  return change_auth(client_, "UserAdd", request);
+}
+
+Result<> AuthCalls::delete_user(const std::string& user) const {
+  pb::AuthUserDeleteRequest request;
+  request.set_name(user);
+  return change_auth(client_, "UserDelete", request);
+}
+
+Result<> AuthCalls::change_password(const std::string& user, const std::string& password) const {
+  pb::AuthUserChangePasswordRequest request;
+  request.set_name(user);
+  request.set_password(password);
+  return change_auth(client_, "UserChangePassword", request);
+}
+
+Result<> AuthCalls::grant_role(const std::string& user, const std::string& role) const {
+  pb::AuthUserGrantRoleRequest request;
+  request.set_user(user);
+  request.set_role(role);
+  return change_auth(client_, "UserGrantRole", request);
+}
+
+Result<> AuthCalls::revoke_role(const std::string& user, const std::string& role) const {
+  pb::AuthUserRevokeRoleRequest request;
+  request.set_name(user);
+  request.set_role(role);
+  return change_auth(client_, "UserRevokeRole", request);
+}
+
+Result<> AuthCalls::add_role(const std::string& role) const {
+  pb::AuthRoleAddRequest request;
+  request.set_name(role);
+  return change_auth(client_, "RoleAdd", request);
+}
+
+Result<> AuthCalls::delete_role(const std::string& role) const {
+  pb::AuthRoleDeleteRequest request;
+  request.set_role(role);
+  return change_auth(client_, "RoleDelete", request);
 }
 
 Result<> AuthCalls::grant(const std::string& role, const KeyGrant& right) const {
-  const NewGrant request{.role = role, .right = right};
-  TRY(exchange_with<AuthTexts>(client_, auth_path("RoleGrantPermission"), request));
-  return {};
+  pb::AuthRoleGrantPermissionRequest request;
+  request.set_name(role);
+  request.mutable_perm()->set_permtype(static_cast<authpb::Permission::Type>(right.kind));
+  request.mutable_perm()->set_key(right.key);
+  request.mutable_perm()->set_range_end(right.end);
+  return change_auth(client_, "RoleGrantPermission", request);
+}
+
+Result<> AuthCalls::revoke(const std::string& role, const KeyGrant& right) const {
+  pb::AuthRoleRevokePermissionRequest request;
+  request.set_role(role);
+  request.set_key(right.key);
+  request.set_range_end(right.end);
+  return change_auth(client_, "RoleRevokePermission", request);
 }
 
 Result<std::vector<KeyGrant>> AuthCalls::rights_of(const std::string& role) const {
-  return TRY(exchange_with<RoleGrants>(client_, auth_path("RoleGet"), AuthFields{.first = role})).rights;
+  pb::AuthRoleGetRequest request;
+  request.set_role(role);
+  const std::string bytes = TRY(call_auth(client_, "RoleGet", request));
+  const auto response = TRY(parse_response<pb::AuthRoleGetResponse>(bytes));
+  std::vector<KeyGrant> rights;
+  for (const authpb::Permission& right : response.perm()) {
+    if (!authpb::Permission::Type_IsValid(right.permtype())) return fail(Code::Unknown, "a right has an unknown kind");
+    rights.push_back({static_cast<KeyGrant::Kind>(right.permtype()), right.key(), right.range_end()});
+  }
+  return rights;
 }
 
 Result<AccessState> AuthCalls::state() const {
-  return exchange_with<AccessState>(client_, auth_path("AuthStatus"), AuthFields{});
+  const std::string bytes = TRY(call_auth(client_, "AuthStatus"));
+  const auto status = TRY(parse_response<pb::AuthStatusResponse>(bytes));
+  const auto addition = TRY(parse_response<witanpb::AuthStatusAddition>(bytes));
+  return AccessState{.enabled = status.enabled(), .revision = status.authrevision(), .trial = addition.trial()};
 }
 
 Result<AccessVerdict> AuthCalls::check(const std::string& user, const KeyGrant& right) const {
-  const AccessQuestion question{.user = user, .key = right.key, .write = right.kind != KeyGrant::Kind::Read};
-  return exchange_with<AccessVerdict>(client_, "/witan.Access/Check", question);
+  witanpb::CheckRequest request;
+  request.set_user(user);
+  request.set_key(right.key);
+  request.set_write(right.kind != KeyGrant::Kind::Read);
+  const std::string bytes = TRY(call_auth(client_, "/witan.Access/Check", request));
+  const auto response = TRY(parse_response<witanpb::CheckResponse>(bytes));
+  return AccessVerdict{.allowed = response.allowed(), .explanation = response.explanation()};
 }
 
-Result<> AuthCalls::start_trial() const {
-  TRY(exchange_with<AuthTexts>(client_, "/witan.Access/StartTrial", AuthFields{}));
-  return {};
-}
-
-Result<> AuthCalls::stop_trial() const {
-  TRY(exchange_with<AuthTexts>(client_, "/witan.Access/StopTrial", AuthFields{}));
-  return {};
-}
+Result<> AuthCalls::set_enabled(bool on) const { return change_auth(client_, on ? "AuthEnable" : "AuthDisable"); }
+Result<> AuthCalls::start_trial() const { return change_auth(client_, "/witan.Access/StartTrial"); }
+Result<> AuthCalls::stop_trial() const { return change_auth(client_, "/witan.Access/StopTrial"); }
 
 Result<auth::TrialReport> AuthCalls::trial_report(bool clear) const {
-  std::string request;
-  FieldWriter(request).uint(1, clear ? 1 : 0);
-  const std::string answer =
-      TRY(call_member(client_, "/witan.Access/TrialReport", request, client::Api::Effect::Changes));
+  witanpb::TrialReportRequest request;
+  request.set_clear(clear);
+  const std::string answer = TRY(call_auth(client_, "/witan.Access/TrialReport", request));
   std::optional<auth::TrialReport> report = auth::decode_trial_report(answer);
   if (!report) return fail(Code::Unknown, "the server sent an invalid response");
   return std::move(*report);

@@ -31,27 +31,32 @@ struct AccessVerdict {
   std::string explanation;
 };
 
-// The first three fields of a request.
-struct AuthFields {
-  std::string first;
-  std::string second;
-  std::string third;
-};
-
 // Errors are those of client::Api, with the text of the server. A call is repeated only if no member has executed it.
 class AuthCalls {
  public:
   // `client` must outlive this object.
   explicit AuthCalls(const Client& client) : client_(client) {}
 
-  // Calls a method such as "UserGet". Returns the users, the roles or the token of the response.
-  Result<std::vector<std::string>> call(std::string_view method, const AuthFields& fields = {}) const;
+  using Names = std::vector<std::string>;
+  Result<Names> users() const;
+  Result<Names> roles() const;
+  Result<Names> roles_of(const std::string& user) const;
+  // Returns a token.
+  Result<std::string> log_in(const std::string& user, const std::string& password) const;
   // An empty password makes a user who needs a certificate.
   Result<> add_user(const std::string& name, const std::string& password) const;
+  Result<> delete_user(const std::string& user) const;
+  Result<> change_password(const std::string& user, const std::string& password) const;
+  Result<> grant_role(const std::string& user, const std::string& role) const;
+  Result<> revoke_role(const std::string& user, const std::string& role) const;
+  Result<> add_role(const std::string& role) const;
+  Result<> delete_role(const std::string& role) const;
+  Result<> revoke(const std::string& role, const KeyGrant& right) const;
   Result<> grant(const std::string& role, const KeyGrant& right) const;
   Result<std::vector<KeyGrant>> rights_of(const std::string& role) const;
   Result<AccessState> state() const;
   Result<AccessVerdict> check(const std::string& user, const KeyGrant& right) const;
+  Result<> set_enabled(bool on) const;
   Result<> start_trial() const;
   Result<> stop_trial() const;
   // With `clear`, the members forget the findings that they return.

@@ -60,7 +60,7 @@ std::string access_line(bool enabled) { return enabled ? "access control is on\n
 
 template <bool kEnabled>
 Result<AuthReport> auth_switch(const AuthCalls& calls, const Arguments& /*arguments*/) {
-  TRY(calls.call(kEnabled ? "AuthEnable" : "AuthDisable"));
+  TRY(calls.set_enabled(kEnabled));
   return AuthReport{.text = access_line(kEnabled), .json = fmt::format("{{\"enabled\":{}}}\n", kEnabled)};
 }
 
@@ -83,17 +83,19 @@ Result<AuthReport> auth_check(const AuthCalls& calls, const Arguments& arguments
 }
 
 Result<AuthReport> auth_login(const AuthCalls& calls, const std::string& user, const Arguments& arguments) {
-  AuthFields fields{.first = arguments.text("NAME")};
-  if (!fields.first.empty()) {
-    fields.second = TRY(read_password(arguments.text("--password-file"), PasswordUse::Existing));
+  std::string name = arguments.text("NAME");
+  std::string password;
+  if (!name.empty()) {
+    password = TRY(read_password(arguments.text("--password-file"), PasswordUse::Existing));
   } else if (const size_t colon = user.find(':'); colon != std::string::npos) {
-    fields = {.first = user.substr(0, colon), .second = user.substr(colon + 1)};
+    name = user.substr(0, colon);
+    password = user.substr(colon + 1);
   } else {
     return fail(Code::Invalid, "the user is missing: witan auth login NAME");
   }
-  const std::vector<std::string> tokens = TRY(calls.call("Authenticate", fields));
-  if (tokens.empty()) return fail(Code::Invalid, "the server sent no token");
-  return AuthReport{.text = one_line_of(tokens[0]) + '\n', .json = '{' + json_field("token", tokens[0]) + "}\n"};
+  const std::string token = TRY(calls.log_in(name, password));
+  if (token.empty()) return fail(Code::Invalid, "the server sent no token");
+  return AuthReport{.text = one_line_of(token) + '\n', .json = '{' + json_field("token", token) + "}\n"};
 }
 
 int run_auth_login(const Client& client, const ClientCommand& command, const Arguments& arguments) {

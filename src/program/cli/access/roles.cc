@@ -1,6 +1,7 @@
 // `witan auth role`.
 #include <fmt/format.h>
 
+#include "client/connection/messages.h"
 #include "program/cli/access/auth_actions.h"
 #include "program/cli/key_text.h"
 
@@ -9,20 +10,13 @@ namespace {
 
 constexpr std::string_view kNoKeyEnd("\0", 1);
 
-std::string end_of_keys_with(std::string prefix) {
-  while (prefix.ends_with('\xff')) prefix.pop_back();
-  if (prefix.empty()) return std::string(kNoKeyEnd);
-  prefix.back() = static_cast<char>(static_cast<unsigned char>(prefix.back()) + 1);
-  return prefix;
-}
-
 Result<KeyGrant> read_key_grant(const Arguments& arguments) {
   KeyGrant right{.key = arguments.text("KEY"), .end = arguments.text("--end")};
   if (arguments.text("RIGHT") == "write") right.kind = KeyGrant::Kind::Write;
   if (arguments.text("RIGHT") == "readwrite") right.kind = KeyGrant::Kind::ReadWrite;
   if (arguments.has("--prefix")) {
     if (!right.end.empty()) return fail(Code::Invalid, "--prefix and --end exclude each other");
-    right.end = end_of_keys_with(right.key);
+    right.end = client::prefix_end(right.key);
   } else if (!right.end.empty() && right.end <= right.key) {
     return fail(Code::Invalid, "--end must sort after KEY");
   }
@@ -37,7 +31,7 @@ void add_key_grant(AuthReport& report, const std::string& role, const KeyGrant& 
   const std::string key = right.key == kNoKeyEnd && !right.end.empty() ? "" : right.key;
   std::string text = "key " + one_line_of(key);
   std::string json = json_field("key", key);
-  if (right.end == end_of_keys_with(key)) {
+  if (right.end == client::prefix_end(key)) {
     text = key.empty() ? "all keys" : "prefix " + one_line_of(key);
     json += R"(,"prefix":true)";
   } else if (!right.end.empty()) {
@@ -63,12 +57,12 @@ Result<AuthReport> auth_rights_report(const AuthCalls& calls, const std::string&
 }
 
 Result<AuthReport> auth_add_role(const AuthCalls& calls, const Arguments& arguments) {
-  TRY(calls.call("RoleAdd", {.first = arguments.text("ROLE")}));
+  TRY(calls.add_role(arguments.text("ROLE")));
   return auth_change_report("role", arguments.text("ROLE"), "added");
 }
 
 Result<AuthReport> auth_list_roles(const AuthCalls& calls, const Arguments& /*arguments*/) {
-  return auth_name_report("role", TRY(calls.call("RoleList")));
+  return auth_name_report("role", TRY(calls.roles()));
 }
 
 Result<AuthReport> auth_show_role(const AuthCalls& calls, const Arguments& arguments) {
@@ -76,7 +70,7 @@ Result<AuthReport> auth_show_role(const AuthCalls& calls, const Arguments& argum
 }
 
 Result<AuthReport> auth_delete_role(const AuthCalls& calls, const Arguments& arguments) {
-  TRY(calls.call("RoleDelete", {.first = arguments.text("ROLE")}));
+  TRY(calls.delete_role(arguments.text("ROLE")));
   return auth_change_report("role", arguments.text("ROLE"), "deleted");
 }
 
@@ -86,7 +80,7 @@ Result<AuthReport> auth_grant_right(const AuthCalls& calls, const Arguments& arg
   const Result<> granted = calls.grant(role, right);
   if (granted) return auth_change_report("role", role, "right granted");
   if (!granted.error().message.ends_with("role name not found")) return granted.error();
-  const auto added = calls.call("RoleAdd", {.first = role});
+  const auto added = calls.add_role(role);
   if (!added && !added.error().message.ends_with("role name already exists")) return added.error();
   TRY(calls.grant(role, right));
   return auth_change_report("role", role, "added, and right granted");
@@ -94,7 +88,7 @@ Result<AuthReport> auth_grant_right(const AuthCalls& calls, const Arguments& arg
 
 Result<AuthReport> auth_revoke_right(const AuthCalls& calls, const Arguments& arguments) {
   const KeyGrant right = TRY(read_key_grant(arguments));
-  TRY(calls.call("RoleRevokePermission", {.first = arguments.text("ROLE"), .second = right.key, .third = right.end}));
+  TRY(calls.revoke(arguments.text("ROLE"), right));
   return auth_change_report("role", arguments.text("ROLE"), "right revoked");
 }
 

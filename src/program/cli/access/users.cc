@@ -25,17 +25,17 @@ Result<AuthReport> auth_add_user(const AuthCalls& calls, const Arguments& argume
   std::string password;
   if (has_password) password = TRY(read_password(arguments.text("--password-file"), PasswordUse::New));
   TRY(calls.add_user(name, password));
-  for (const std::string& role : roles) TRY(calls.call("UserGrantRole", {.first = name, .second = role}));
+  for (const std::string& role : roles) TRY(calls.grant_role(name, role));
   return auth_change_report("user", name, "added");
 }
 
 Result<AuthReport> auth_list_users(const AuthCalls& calls, const Arguments& /*arguments*/) {
-  return auth_name_report("user", TRY(calls.call("UserList")));
+  return auth_name_report("user", TRY(calls.users()));
 }
 
 Result<AuthReport> auth_show_user(const AuthCalls& calls, const Arguments& arguments) {
   const std::string name = arguments.text("NAME");
-  const std::vector<std::string> roles = TRY(calls.call("UserGet", {.first = name}));
+  const std::vector<std::string> roles = TRY(calls.roles_of(name));
   AuthReport report{
       .json = fmt::format("{{{},\"roles\":{}}}\n", json_field("user", name), wire::JsonWriter().value(roles).take())};
   for (const std::string& role : roles) {
@@ -46,23 +46,23 @@ Result<AuthReport> auth_show_user(const AuthCalls& calls, const Arguments& argum
 }
 
 Result<AuthReport> auth_delete_user(const AuthCalls& calls, const Arguments& arguments) {
-  TRY(calls.call("UserDelete", {.first = arguments.text("NAME")}));
+  TRY(calls.delete_user(arguments.text("NAME")));
   return auth_change_report("user", arguments.text("NAME"), "deleted");
 }
 
 Result<AuthReport> auth_change_password(const AuthCalls& calls, const Arguments& arguments) {
   const std::string password = TRY(read_password(arguments.text("--password-file"), PasswordUse::New));
-  TRY(calls.call("UserChangePassword", {.first = arguments.text("NAME"), .second = password}));
+  TRY(calls.change_password(arguments.text("NAME"), password));
   return auth_change_report("user", arguments.text("NAME"), "password changed");
 }
 
 Result<AuthReport> auth_grant_role(const AuthCalls& calls, const Arguments& arguments) {
-  TRY(calls.call("UserGrantRole", {.first = arguments.text("NAME"), .second = arguments.text("ROLE")}));
+  TRY(calls.grant_role(arguments.text("NAME"), arguments.text("ROLE")));
   return auth_change_report("user", arguments.text("NAME"), "role granted");
 }
 
 Result<AuthReport> auth_revoke_role(const AuthCalls& calls, const Arguments& arguments) {
-  TRY(calls.call("UserRevokeRole", {.first = arguments.text("NAME"), .second = arguments.text("ROLE")}));
+  TRY(calls.revoke_role(arguments.text("NAME"), arguments.text("ROLE")));
   return auth_change_report("user", arguments.text("NAME"), "role revoked");
 }
 

@@ -5,25 +5,19 @@
 
 #include "client/library/access.h"
 #include "client/library/engine.h"
-#include "foundation/base/coding.h"
+#include "foundation/proto/etcd/rpc.pb.h"
 
 namespace witan::cli {
 namespace {
 
 // Runs on the client's loop, while the caller waits. A slow disk so slows the stream down.
 struct Receiver {
-  Result<> write(std::string_view response) {
-    uint64_t remaining = 0;
-    std::string_view blob;
-    FieldReader fields(response);
-    while (fields.next()) {
-      if (fields.field() == 2) remaining = fields.uint();
-      if (fields.field() == 3) blob = fields.bytes();
-    }
-    if (!fields.ok()) return fail(Code::Unknown, "the server sent an invalid response");
+  Result<> write(std::string_view bytes) {
+    const auto response = TRY(parse_response<etcdserverpb::SnapshotResponse>(bytes));
+    const std::string_view blob = response.blob();
     TRY(file.write_at(download.bytes, {&blob, 1}));
     download.bytes += blob.size();
-    progress.show("receiving the data", download.bytes, download.bytes + remaining);
+    progress.show("receiving the data", download.bytes, download.bytes + response.remaining_bytes());
     return {};
   }
 

@@ -17,6 +17,15 @@ namespace witan::cli {
 Result<std::string> call_member(const Client& client, std::string_view path, std::string_view request,
                                 client::Api::Effect effect);
 
+// Parses a message of protobuf. Error: Unknown.
+template <class Response>
+Result<Response> parse_response(std::string_view bytes) {
+  Response response;
+  const bool is_valid = response.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()));
+  if (!is_valid) return fail(Code::Unknown, "the server sent an invalid response");
+  return response;
+}
+
 struct Download {
   uint64_t bytes = 0;
   int64_t revision = 0;  // the file has at least this revision, and so all writes that ended before the call

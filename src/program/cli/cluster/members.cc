@@ -30,10 +30,7 @@ template <class Response>
 Result<Response> call_cluster(const Client& client, std::string_view method, const google::protobuf::Message& request) {
   const std::string path = fmt::format("/etcdserverpb.Cluster/Member{}", method);
   const CallEffect effect = method == "List" ? CallEffect::Reads : CallEffect::Changes;
-  const std::string bytes = TRY(call_member(client, path, request.SerializeAsString(), effect));
-  Response response;
-  if (!response.ParseFromString(bytes)) return fail(Code::Unknown, "the server sent an invalid response");
-  return response;
+  return parse_response<Response>(TRY(call_member(client, path, request.SerializeAsString(), effect)));
 }
 
 // The list of one member comes first, because it needs no quorum and its error tells more.

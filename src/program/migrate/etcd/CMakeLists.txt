@@ -4,5 +4,5 @@ witan_module(
   HEADERS access_records.h bolt_layout.h bolt_reader.h bolt_writer.h compare.h export.h import.h key_records.h
           snapshot_file.h testing/memory_file.h
   TESTS bolt_test.cc round_trip_test.cc
-  DEPS foundation/base foundation/env core/auth core/store
+  DEPS foundation/base foundation/env core/auth core/store foundation/proto
   LIBS absl::strings absl::flat_hash_set)

@@ -7,8 +7,8 @@
 
 #include <absl/strings/escaping.h>
 
-#include "foundation/base/coding.h"
 #include "foundation/base/digest.h"
+#include "foundation/proto/etcd/auth.pb.h"
 #include "program/migrate/etcd/key_records.h"
 
 namespace witan::migrate::etcd {
@@ -21,40 +21,14 @@ constexpr std::string_view kAuthEnabled = "authEnabled";
 constexpr std::string_view kAuthRevision = "authRevision";
 constexpr uint64_t kMaxAuthRevision = uint64_t{1} << 31;  // leaves room for changes in 32 bits
 
-bool is_true_first_field(std::string_view message) {
-  FieldReader fields(message);
-  return fields.next() && fields.field() == 1 && fields.boolean();
-}
-
 Result<auth::User> read_user(const BoltEntry& entry) {
-  auth::User user;
-  bool no_password = false;
-  FieldReader fields(entry.value);
-  while (fields.next()) {
-    switch (fields.field()) {
-      case 1: user.name = fields.bytes(); break;
-      case 2: user.password = fields.bytes(); break;
-      case 3: user.roles.emplace_back(fields.bytes()); break;
-      case 4: no_password = is_true_first_field(fields.bytes()); break;
-      default: break;
-    }
-  }
-  if (!fields.ok() || user.name != entry.key) return damaged_at(entry.offset, "the record of a user is invalid");
-  if (no_password) user.password.clear();
+  authpb::User record;
+  const bool parsed = record.ParseFromString(std::string(entry.value));
+  if (!parsed || record.name() != entry.key) return damaged_at(entry.offset, "the record of a user is invalid");
+  auth::User user{.name = record.name(), .roles = {record.roles().begin(), record.roles().end()}};
+  if (!record.options().no_password()) user.password = record.password();
   std::ranges::sort(user.roles);
   return user;
-}
-
-bool read_grant(std::string_view message, auth::Grant& grant) {
-  uint64_t type = 0;
-  FieldReader fields(message);
-  while (fields.next()) {
-    if (fields.field() == 1) type = fields.uint();
-    if (fields.field() == 2) grant.begin = fields.bytes();
-    if (fields.field() == 3) grant.end = fields.bytes();
-  }
-  grant.type = static_cast<auth::Grant::Type>(type);
-  return fields.ok() && type <= static_cast<uint64_t>(auth::Grant::Type::ReadWrite);
 }
 
 // The id for Consul's API follows from the name, so that all members compute the same id.
@@ -67,14 +41,17 @@ std::string id_of_role(std::string_view name) {
 
 Result<auth::Role> read_role(const BoltEntry& entry) {
   auth::Role role{.id = id_of_role(entry.key), .created = 1, .modified = 1};
-  bool is_valid = true;
-  FieldReader fields(entry.value);
-  while (fields.next()) {
-    if (fields.field() == 1) role.name = fields.bytes();
-    if (fields.field() == 2) is_valid = is_valid && read_grant(fields.bytes(), role.grants.emplace_back());
-  }
-  if (!fields.ok() || !is_valid || role.name != entry.key) {
+  authpb::Role record;
+  const bool parsed = record.ParseFromString(std::string(entry.value));
+  const bool has_known_types =
+      std::ranges::all_of(record.keypermission(), authpb::Permission::Type_IsValid, &authpb::Permission::permtype);
+  if (!parsed || !has_known_types || record.name() != entry.key) {
     return damaged_at(entry.offset, "the record of a role is invalid");
+  }
+  role.name = record.name();
+  for (const authpb::Permission& right : record.keypermission()) {
+    role.grants.push_back(
+        {.type = static_cast<auth::Grant::Type>(right.permtype()), .begin = right.key(), .end = right.range_end()});
   }
   if (!std::ranges::is_sorted(role.grants, {}, &auth::Grant::begin)) {
     std::ranges::sort(role.grants, {}, &auth::Grant::begin);
@@ -83,27 +60,24 @@ Result<auth::Role> read_role(const BoltEntry& entry) {
 }
 
 std::string record_of(const auth::User& user) {
-  std::string record;
-  FieldWriter fields(record);
-  fields.bytes(1, user.name);
-  fields.bytes(2, user.password);
-  for (const std::string& role : user.roles) fields.bytes_always(3, role);
-  fields.message(4, [&](FieldWriter& options) { options.uint(1, user.password.empty() ? 1 : 0); });
-  return record;
+  authpb::User record;
+  record.set_name(user.name);
+  record.set_password(user.password);
+  for (const std::string& role : user.roles) record.add_roles(role);
+  record.mutable_options()->set_no_password(user.password.empty());
+  return record.SerializeAsString();
 }
 
 std::string record_of(const auth::Role& role) {
-  std::string record;
-  FieldWriter fields(record);
-  fields.bytes(1, role.name);
+  authpb::Role record;
+  record.set_name(role.name);
   for (const auth::Grant& grant : role.grants) {
-    fields.message(2, [&](FieldWriter& permission) {
-      permission.uint(1, static_cast<uint64_t>(grant.type));
-      permission.bytes(2, grant.begin);
-      permission.bytes(3, grant.end);
-    });
+    authpb::Permission& right = *record.add_keypermission();
+    right.set_permtype(static_cast<authpb::Permission::Type>(grant.type));
+    right.set_key(grant.begin);
+    right.set_range_end(grant.end);
   }
-  return record;
+  return record.SerializeAsString();
 }
 
 }  // namespace

@@ -43,6 +43,7 @@ uint64_t number_of_big_endian(std::string_view bytes) {
   return number;
 }
 
+// The generated class would copy key and value, but the result points into the entry.
 Result<store::BuiltChange> read_change(const BoltEntry& entry) {
   const bool deletes = entry.key.size() == kRevisionBytes + 1 && entry.key.back() == kTombstoneMark;
   const Revision revision = TRY(read_revision(entry.key.substr(0, entry.key.size() - (deletes ? 1 : 0)), entry.offset));
