@@ -68,7 +68,7 @@ MODULES = {
     "core/peer": Module((BASE, ENV, WIRE), RAFT_TYPES, ("protobuf",)),
     "core/node": Module((BASE, ENV, AUTH, "core/raft", "core/store", "core/wal", "core/peer")),
     SERVING: Module(BELOW_API, API_SEES),
-    "services/status": Module((BASE,)),
+    "services/status": Module((BASE, WIRE)),
     REGISTRY: Module((BASE, ENV, WIRE)),
     MESH: Module((BASE, AUTH, WIRE), libraries=("openssl",)),
     "services/proxy": Module((BASE, ENV, WIRE, MESH), HTTP_ON_LOOP),

@@ -12,7 +12,7 @@ witan_module(
   HEADERS consul_refusal.h dns.h grpc.h grpc_client.h grpc_deframer.h grpc_request_head.h grpc_server.h
           grpc_server_session.h
           grpc_server_streams.h gzip.h hcl.h http1.h http1_client.h http1_server.h json.h jute.h keep_alive.h limits.h
-          nghttp2_text.h url.h zookeeper_frames.h testing/expand.h testing/grpc_peer.h
+          nghttp2_text.h url.h zookeeper_frames.h testing/expand.h testing/grpc_peer.h json_object.h
   TESTS grpc_limits_test.cc grpc_request_head_test.cc grpc_server_flow_test.cc grpc_server_streams_test.cc
         grpc_server_test.cc grpc_test.cc http1_client_test.cc http1_server_test.cc http1_test.cc json_test.cc
         jute_test.cc keep_alive_test.cc url_test.cc zookeeper_frames_test.cc

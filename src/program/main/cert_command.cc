@@ -5,15 +5,14 @@
 #include <string_view>
 #include <utility>
 
-#include <fmt/chrono.h>
 #include <fmt/format.h>
 
-#include "foundation/base/json.h"
 #include "foundation/os/authority.h"
 #include "foundation/os/files/new_file.h"
 #include "foundation/os/files/replace_file.h"
 #include "foundation/os/input_file.h"
 #include "foundation/os/machine.h"
+#include "foundation/wire/json_object.h"
 
 namespace witan::server {
 namespace {
@@ -94,12 +93,11 @@ Result<std::string> write_certified_key(const CertCommand& command, const std::s
   const std::string key = cert_path(command, stem + ".key");
   TRY(files.write(certificate, made.certificate, os::FileReaders::All));
   TRY(files.write(key, made.key, os::FileReaders::Owner));
-  const std::string end = fmt::format("{:%FT%TZ}", fmt::gmtime(request.end.ms / 1000));
+  const std::string end = wire::time_text(request.end);
   if (!command.json) return fmt::format("created {} and {}, valid until {}\n", certificate, key, end);
-  std::string hosts;
-  for (const std::string& host : request.hosts) hosts += (hosts.empty() ? "" : ",") + json_string(host);
-  return fmt::format(R"({{"name":{},"certificate":{},"key":{},"hosts":[{}],"expires":"{}"}}{})",
-                     json_string(request.name), json_string(certificate), json_string(key), hosts, end, '\n');
+  wire::JsonObject out;
+  out.field("name", request.name).field("certificate", certificate).field("key", key);
+  return out.field("hosts", request.hosts).field("expires", end).line();
 }
 
 // The name is random, so that a file can trust two authorities while one replaces the other.
@@ -143,7 +141,7 @@ Result<std::string> revoke_certificates(const CertCommand& command) {
     certificates.push_back(TRY(read_cert_file(is_path ? name : cert_path(command, name + ".pem"))));
     if (certificates.back() == authority.certificate) return fail(Code::Invalid, "the authority cannot revoke itself");
     report += command.json
-                  ? fmt::format("{{\"revoked\":{},\"list\":{}}}\n", json_string(name), json_string(path))
+                  ? wire::JsonObject().field("revoked", name).field("list", path).line()
                   : fmt::format("revoked {}: copy {} to the --client-crl-file and --peer-crl-file of all members\n",
                                 name, path);
   }

@@ -8,6 +8,7 @@
 
 #include "core/serving/access/token_uses.h"
 #include "foundation/os/input_file.h"
+#include "foundation/wire/json_object.h"
 
 namespace witan::server {
 namespace {
@@ -55,7 +56,7 @@ Result<> MemberAccess::open(const config::Config& config, const Logger& log) {
     options_.limits = std::make_shared<api::UserLimits>(access.limits);
   }
   if (!access.audit_file.empty()) {
-    const auto gap = [](uint64_t lost) { return fmt::format(R"({{"lost":{}}})", lost); };
+    const auto gap = [](uint64_t lost) { return wire::JsonObject().field("lost", lost).text(); };
     audit_ = TRY(of_flag("--audit-log", os::LineFile::open(access.audit_file, gap, log)));
     options_.audit = [file = audit_.get()](const std::string& line) { file->append(line); };
   }

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "core/store/feature_level.h"
+#include "foundation/wire/json_object.h"
 
 namespace witan::server {
 
@@ -11,9 +12,8 @@ std::string version_text() {
 }
 
 std::string version_json() {
-  return fmt::format(R"({{"version":"{}","commit":"{}","feature_level":{}}})", kVersion, kCommit,
-                     store::kFeatureLevel) +
-         '\n';
+  wire::JsonObject out;
+  return out.field("version", kVersion).field("commit", kCommit).field("feature_level", store::kFeatureLevel).line();
 }
 
 void measure_version(env::MetricPage& page) {

@@ -3,4 +3,4 @@ witan_module(
   SOURCES cluster_status.cc member_metrics.cc
   HEADERS cluster_status.h member_metrics.h
   TESTS cluster_status_test.cc
-  DEPS foundation/base)
+  DEPS foundation/base foundation/wire)

@@ -8,6 +8,7 @@
 #include <fmt/ranges.h>
 
 #include "foundation/base/json.h"
+#include "foundation/wire/json_object.h"
 
 namespace witan::health {
 namespace {
@@ -29,12 +30,6 @@ bool has_alarm(const ClusterStatus& cluster, std::string_view kind) {
   });
 }
 
-std::string json_list(const std::vector<std::string>& texts) {
-  std::string out = "[";
-  for (const std::string& text : texts) out += (out.size() > 1 ? "," : "") + json_string(text);
-  return out + ']';
-}
-
 // Converts "memberID:123 alarm:NOSPACE" to "alarm NOSPACE of n1"; other errors are unchanged.
 std::string error_text(const ClusterStatus& cluster, const std::string& error) {
   const size_t space = error.find(" alarm:");
@@ -47,25 +42,21 @@ std::string error_text(const ClusterStatus& cluster, const std::string& error) {
 }
 
 std::string member_json(const ClusterStatus& cluster, const MemberStatus& member) {
-  std::string out = fmt::format(R"({{"id":{},"name":{},"address":{},"reachable":{},"role":{})",
-                                json_string(hex(member.id.value)), json_string(member.name),
-                                json_string(member.address), member.answers(), json_string(role_of(member)));
-  if (!member.answers()) return out + fmt::format(R"(,"error":{}}})", json_string(member.error));
+  wire::JsonObject out;
+  out.field("id", hex(member.id.value)).field("name", member.name).field("address", member.address);
+  out.field("reachable", member.answers()).field("role", role_of(member));
+  if (!member.answers()) return out.field("error", member.error).text();
+  out.field("version", member.version).field("leader", hex(member.leader.value)).field("term", member.term);
+  out.field("committed_index", member.committed).field("applied_index", member.applied);
+  out.field("lag", cluster.lag(member)).field("revision", member.revision);
+  out.field("size_bytes", member.size).field("in_use_bytes", member.in_use).field("quota_bytes", member.quota);
   const std::optional<int64_t> clock = cluster.clock_ms(member);
-  out += fmt::format(
-      R"(,"version":{},"leader":{},"term":{},"committed_index":{},"applied_index":{},"lag":{},"revision":{},)"
-      R"("size_bytes":{},"in_use_bytes":{},"quota_bytes":{},"clock_difference_ms":{})",
-      json_string(member.version), json_string(hex(member.leader.value)), member.term, member.committed, member.applied,
-      cluster.lag(member), member.revision, member.size, member.in_use, member.quota,
-      clock ? fmt::format("{}", *clock) : "null");
-  if (member.certificate_left_s) out += fmt::format(R"(,"certificate_expires_in_s":{})", *member.certificate_left_s);
-  if (!member.unprotected_peer_port.empty()) {
-    out += R"(,"unprotected_peer_port":)" + json_string(member.unprotected_peer_port);
-  }
-  if (member.feature_level == 0) return out + '}';
-  return out + fmt::format(R"(,"witan_version":{},"commit":{},"feature_level":{},"max_feature_level":{}}})",
-                           json_string(member.witan_version), json_string(member.commit), member.feature_level,
-                           member.max_feature_level);
+  out.raw("clock_difference_ms", clock ? std::to_string(*clock) : "null");
+  if (member.certificate_left_s) out.field("certificate_expires_in_s", *member.certificate_left_s);
+  out.optional("unprotected_peer_port", member.unprotected_peer_port);
+  if (member.feature_level == 0) return out.text();
+  out.field("witan_version", member.witan_version).field("commit", member.commit);
+  return out.field("feature_level", member.feature_level).field("max_feature_level", member.max_feature_level).text();
 }
 
 void add_member_problems(const ClusterStatus& cluster, std::vector<std::string>& out) {
@@ -227,22 +218,15 @@ Condition condition_of(const ClusterStatus& cluster) {
 std::string json_of(const ClusterStatus& cluster) {
   const std::vector<std::string> problems = problems_of(cluster);
   const MemberStatus* const leader = cluster.leader();
-  std::string out =
-      fmt::format(R"({{"healthy":{},"serving":{},"cluster_id":{},"leader":{},"members":[)", problems.empty(),
-                  condition_of(cluster) != Condition::NotServing, json_string(hex(cluster.id)),
-                  leader == nullptr ? "null" : json_string(name_of(*leader)));
-  for (const MemberStatus& member : cluster.members) {
-    if (!out.ends_with('[')) out += ',';
-    out += member_json(cluster, member);
-  }
-  out += R"(],"complaints":)" + json_list(problems);
-  if (const auto warnings = warnings_of(cluster); !warnings.empty()) out += R"(,"warnings":)" + json_list(warnings);
-  if (const auto advice = advice_for(cluster); !advice.empty()) out += R"(,"advice":)" + json_list(advice);
-  if (is_on_trial(cluster)) out += R"(,"access_trial":true)";
-  if (cluster.voters() > 0) {
-    out += fmt::format(R"(,"voters":{},"failures_survived":{})", cluster.voters(), cluster.failures_survived());
-  }
-  return out + "}\n";
+  wire::JsonObject out;
+  out.field("healthy", problems.empty()).field("serving", condition_of(cluster) != Condition::NotServing);
+  out.field("cluster_id", hex(cluster.id)).raw("leader", leader == nullptr ? "null" : json_string(name_of(*leader)));
+  out.list("members", cluster.members, [&](const MemberStatus& member) { return member_json(cluster, member); });
+  out.field("complaints", problems).optional("warnings", warnings_of(cluster)).optional("advice", advice_for(cluster));
+  out.optional("access_trial", is_on_trial(cluster));
+  if (cluster.voters() > 0)
+    out.field("voters", cluster.voters()).field("failures_survived", cluster.failures_survived());
+  return out.line();
 }
 
 }  // namespace witan::health

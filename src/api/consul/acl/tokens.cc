@@ -165,7 +165,7 @@ Result<Reply> bootstrap_acls(const AclCall& call, auth::Change& change) {
   TRY(document.check());
   change.put.settings.bootstrapped_at = change.next_revision();
   std::string json = token_json(call.tables, token, true);
-  json.insert(1, fmt::format(R"("ID":{},)", json_string(token.secret)));  // for old clients
+  json.insert(1, wire::JsonWriter().field("ID", token.secret).take() + ',');  // for old clients
   change.put.tokens.push_back(std::move(token));
   return json_reply(std::move(json));
 }

@@ -8,6 +8,7 @@
 #include "api/consul/connect/guards.h"
 #include "api/consul/connect/stored_entries.h"
 #include "foundation/base/json.h"
+#include "foundation/wire/json_object.h"
 #include "services/mesh/identity.h"
 
 namespace witan::api::consul {
@@ -124,7 +125,8 @@ void check_intention(const Request& request, Context& context, Respond respond) 
   if (!pair) return respond(pair.error());
   auto answer = [&context, pair = *pair, respond = std::move(respond)](const Result<>& synced) mutable {
     const auto decision = synced ? decide(context, pair) : synced.error();
-    decision ? respond(json_reply(fmt::format(R"({{"Allowed":{}}})", decision->first))) : respond(decision.error());
+    decision ? respond(json_reply(wire::JsonObject().field("Allowed", decision->first).text()))
+             : respond(decision.error());
   };
   request.target.has("stale") ? answer({}) : context.live.sync(std::move(answer));
 }
@@ -183,7 +185,7 @@ Result<Reply> put_intention(const Request& request, Draft& draft) {
   if (is_exact) return flag_reply(true);
   const Intentions stored = TRY(entry_for(draft, intention.destination)).sources;
   return json_reply(
-      fmt::format(R"({{"ID":"{}"}})", std::ranges::find(stored, intention.source, &Intention::source)->id));
+      wire::JsonObject().field("ID", std::ranges::find(stored, intention.source, &Intention::source)->id).text());
 }
 
 Result<Reply> delete_intention(const Request& request, Draft& draft) {

@@ -18,7 +18,7 @@ namespace {
 
 template <class Record>
 std::string extract_row(const Record& record) {
-  return fmt::format("[{},{}]", json_string(key_of(record)), json_string(encode(record)));
+  return wire::JsonWriter().value(wire::Texts{key_of(record), encode(record)}).take();
 }
 
 // The id is a number, because an instance of another registry may have the same id as another instance. One check

@@ -9,6 +9,7 @@
 #include "api/consul/prepared/definition.h"
 #include "api/consul/prepared/execution.h"
 #include "foundation/base/json.h"
+#include "foundation/wire/json_object.h"
 
 namespace witan::api::consul {
 namespace {
@@ -51,8 +52,9 @@ Result<Reply> describe_query(const Request& request, const Context& context) {
   const PreparedQuery query = TRY(explains ? resolve_query(view, argument.substr(0, argument.size() - kExplain.size()))
                                            : query_with_id(view, argument));
   TRY(check_query_right(request, view, query, auth::Verb::Read));
-  return Reply{.headers = index_headers(context.live, query.source.modified),
-               .head = explains ? R"({"Query":)" + shown_query(query) + '}' : '[' + shown_query(query) + ']'};
+  return Reply{
+      .headers = index_headers(context.live, query.source.modified),
+      .head = explains ? wire::JsonObject().raw("Query", shown_query(query)).text() : '[' + shown_query(query) + ']'};
 }
 
 WaitPtr get_query(const Request& request, Context& context, Respond respond) {
@@ -155,7 +157,7 @@ Result<Reply> plan_query(const Request& request, Draft& draft, Gate& gate) {
   const std::string value = encode(query);
   if (value.size() > registry::kMaxValue) return fail(Code::OutOfRange, "the query is too large");
   draft.put(key_of(query), value);
-  return is_new ? json_reply(fmt::format(R"({{"ID":"{}"}})", query.id)) : empty_reply();
+  return is_new ? json_reply(wire::JsonObject().field("ID", query.id).text()) : empty_reply();
 }
 
 template <Result<Reply> (*kPlan)(const Request&, Draft&, Gate&)>

@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "foundation/base/json.h"
+#include "foundation/wire/json_object.h"
 
 namespace witan::api::etcd {
 namespace {
@@ -87,13 +87,18 @@ int http_status_of(wire::GrpcStatus status) {
 }
 
 std::string unary_error_json(const Status& status) {
-  return fmt::format(R"({{"error":{0},"code":{1},"message":{0}}})", json_string(status.text),
-                     static_cast<int>(status.code));
+  return wire::JsonObject()
+      .field("error", status.text)
+      .field("code", static_cast<int>(status.code))
+      .field("message", status.text)
+      .text();
 }
 
 std::string stream_error_json(const Status& status) {
-  return fmt::format("{{\"error\":{{\"grpc_code\":{0},\"http_code\":{1},\"code\":{0},\"message\":{2}}}}}\n",
-                     static_cast<int>(status.code), http_status_of(status.code), json_string(status.text));
+  const int code = static_cast<int>(status.code);
+  wire::JsonObject error;
+  error.field("grpc_code", code).field("http_code", http_status_of(status.code)).field("code", code);
+  return wire::JsonObject().raw("error", error.field("message", status.text).text()).line();
 }
 
 }  // namespace witan::api::etcd

@@ -6,7 +6,7 @@
 #include <absl/strings/str_split.h>
 #include <fmt/format.h>
 
-#include "foundation/wire/json.h"
+#include "foundation/wire/json_object.h"
 #include "program/cli/access/auth_actions.h"
 #include "program/cli/access/password_input.h"
 #include "program/cli/actions.h"
@@ -61,7 +61,7 @@ std::string access_line(bool enabled) { return enabled ? "access control is on\n
 template <bool kEnabled>
 Result<AuthReport> auth_switch(const AuthCalls& calls, const Arguments& /*arguments*/) {
   TRY(calls.set_enabled(kEnabled));
-  return AuthReport{.text = access_line(kEnabled), .json = fmt::format("{{\"enabled\":{}}}\n", kEnabled)};
+  return AuthReport{.text = access_line(kEnabled), .json = wire::JsonObject().field("enabled", kEnabled).line()};
 }
 
 // The server has escaped the keys, but not the names.
@@ -78,7 +78,7 @@ Result<AuthReport> auth_check(const AuthCalls& calls, const Arguments& arguments
   return AuthReport{
       .text =
           fmt::format("{}: {}\n", verdict.allowed ? "allowed" : "denied", printable_explanation(verdict.explanation)),
-      .json = fmt::format("{{\"allowed\":{},{}}}\n", verdict.allowed, json_field("explanation", verdict.explanation)),
+      .json = wire::JsonObject().field("allowed", verdict.allowed).bytes("explanation", verdict.explanation).line(),
       .exit_code = verdict.allowed ? kDone : kError};
 }
 
@@ -95,7 +95,7 @@ Result<AuthReport> auth_login(const AuthCalls& calls, const std::string& user, c
   }
   const std::string token = TRY(calls.log_in(name, password));
   if (token.empty()) return fail(Code::Invalid, "the server sent no token");
-  return AuthReport{.text = one_line_of(token) + '\n', .json = '{' + json_field("token", token) + "}\n"};
+  return AuthReport{.text = one_line_of(token) + '\n', .json = wire::JsonObject().bytes("token", token).line()};
 }
 
 int run_auth_login(const Client& client, const ClientCommand& command, const Arguments& arguments) {
@@ -199,14 +199,14 @@ Result<AuthReport> auth_status(const AuthCalls& calls, const Arguments& /*argume
 
 AuthReport auth_change_report(std::string_view kind, std::string_view name, std::string_view result) {
   return {.text = fmt::format("{} {}: {}\n", kind, one_line_of(name), result),
-          .json = fmt::format("{{{},{}}}\n", json_field(kind, name), json_field("result", result))};
+          .json = wire::JsonObject().bytes(kind, name).bytes("result", result).line()};
 }
 
 AuthReport auth_name_report(std::string_view kind, const std::vector<std::string>& names) {
   AuthReport report;
   for (const std::string& name : names) {
     report.text += one_line_of(name) + '\n';
-    report.json += '{' + json_field(kind, name) + "}\n";
+    report.json += wire::JsonObject().bytes(kind, name).line();
   }
   return report;
 }

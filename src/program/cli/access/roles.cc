@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include "client/connection/messages.h"
+#include "foundation/wire/json_object.h"
 #include "program/cli/access/auth_actions.h"
 #include "program/cli/key_text.h"
 
@@ -30,16 +31,17 @@ void add_key_grant(AuthReport& report, const std::string& role, const KeyGrant& 
   const std::string_view kind = kKinds[static_cast<size_t>(right.kind)];
   const std::string key = right.key == kNoKeyEnd && !right.end.empty() ? "" : right.key;
   std::string text = "key " + one_line_of(key);
-  std::string json = json_field("key", key);
+  wire::JsonObject json;
+  json.bytes("role", role).field("right", kind).bytes("key", key);
   if (right.end == client::prefix_end(key)) {
     text = key.empty() ? "all keys" : "prefix " + one_line_of(key);
-    json += R"(,"prefix":true)";
+    json.field("prefix", true);
   } else if (!right.end.empty()) {
     text = "from " + one_line_of(key) + (right.end == kNoKeyEnd ? "" : " before " + one_line_of(right.end));
-    json += ',' + json_field("end", right.end);
+    json.bytes("end", right.end);
   }
   report.text += fmt::format("{}\t{}\t{}\n", one_line_of(role), kind, text);
-  report.json += fmt::format("{{{},\"right\":\"{}\",{}}}\n", json_field("role", role), kind, json);
+  report.json += json.line();
 }
 
 }  // namespace

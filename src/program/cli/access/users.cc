@@ -3,7 +3,7 @@
 
 #include <fmt/format.h>
 
-#include "foundation/wire/json.h"
+#include "foundation/wire/json_object.h"
 #include "program/cli/access/auth_actions.h"
 #include "program/cli/access/password_input.h"
 #include "program/cli/key_text.h"
@@ -36,8 +36,7 @@ Result<AuthReport> auth_list_users(const AuthCalls& calls, const Arguments& /*ar
 Result<AuthReport> auth_show_user(const AuthCalls& calls, const Arguments& arguments) {
   const std::string name = arguments.text("NAME");
   const std::vector<std::string> roles = TRY(calls.roles_of(name));
-  AuthReport report{
-      .json = fmt::format("{{{},\"roles\":{}}}\n", json_field("user", name), wire::JsonWriter().value(roles).take())};
+  AuthReport report{.json = wire::JsonObject().bytes("user", name).field("roles", roles).line()};
   for (const std::string& role : roles) {
     const std::string rights = TRY(auth_rights_report(calls, role)).text;
     report.text += rights.empty() ? one_line_of(role) + "\tno rights on keys\n" : rights;

@@ -15,6 +15,7 @@
 
 #include "client/library/boot_clock.h"
 #include "foundation/os/files/replace_file.h"
+#include "foundation/wire/json_object.h"
 #include "program/cli/actions.h"
 #include "program/cli/key_text.h"
 #include "program/cli/signal_queue.h"
@@ -133,7 +134,7 @@ void FollowedFile::apply() {
     return;
   }
   if (!previous) config_->clear_failure();
-  print_now(json_ ? fmt::format("{{{},\"version\":{},\"changed\":{}}}\n", json_field("file", path_), version_, changes)
+  print_now(json_ ? wire::JsonObject().bytes("file", path_).field("version", version_).field("changed", changes).line()
                   : fmt::format("{} has version {}\n", one_line_of(path_), version_));
 }
 

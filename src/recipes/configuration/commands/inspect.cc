@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include "foundation/wire/json_object.h"
 #include "program/cli/actions.h"
 #include "program/cli/key_text.h"
 #include "program/cli/status.h"
@@ -72,7 +73,7 @@ std::string config_status_json(const ConfigStatus& status) {
   write_config_followers(out, status.followers);
   out.key("unreadable").open('[');
   for (const auto& [key, reason] : status.unreadable) {
-    out.raw(fmt::format("{{{},{}}}", json_field("key", key), json_field("problem", reason)));
+    out.raw(wire::JsonObject().bytes("key", key).bytes("problem", reason).text());
   }
   return out.close(']').close('}').take() + "\n";
 }
@@ -134,7 +135,7 @@ int config_history(const Client& client, const ClientCommand& command, const Arg
 int config_get(const Client& client, const ClientCommand& command, const Arguments& arguments) {
   const Result<std::string> bytes = ConfigAdmin(client, arguments.text("NAME")).read(arguments.number("VERSION", 0));
   if (!bytes) return fail_reading_config(command, "read the version", bytes.error());
-  return print_now(command.json ? fmt::format("{{{}}}\n", json_field("value", *bytes)) : *bytes);
+  return print_now(command.json ? wire::JsonObject().bytes("value", *bytes).line() : *bytes);
 }
 
 }  // namespace witan::cli

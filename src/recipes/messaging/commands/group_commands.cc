@@ -13,6 +13,7 @@
 #include <fmt/format.h>
 
 #include "foundation/os/programs/job.h"
+#include "foundation/wire/json_object.h"
 #include "program/cli/actions.h"
 #include "program/cli/client_command.h"
 #include "program/cli/key_text.h"
@@ -52,8 +53,12 @@ MessengerTls group_tls_of(const Arguments& arguments) {
 }
 
 std::string json_of_peer(const Peer& peer) {
-  return fmt::format(R"({{{},"incarnation":{},{},{}}})", json_field("id", peer.id), peer.incarnation,
-                     json_field("address", peer.address), json_field("data", peer.data));
+  return wire::JsonObject()
+      .bytes("id", peer.id)
+      .field("incarnation", peer.incarnation)
+      .bytes("address", peer.address)
+      .bytes("data", peer.data)
+      .text();
 }
 
 // ---- join ---------------------------------------------------------------------------------------
@@ -72,17 +77,16 @@ std::string_view name_of_event(GroupEvent::Kind kind) {
 std::string line_of_event(const GroupEvent& event, bool json) {
   const std::string_view kind = name_of_event(event.kind);
   const bool broadcast = event.kind == GroupEvent::Kind::Broadcast;
-  std::string rest;
-  if (!json) {
-    for (const Peer& peer : event.members) rest += " " + one_line_of(peer.id);
-    if (broadcast) rest = fmt::format(" {} {}", one_line_of(event.topic), one_line_of(event.body));
-    return fmt::format("{}{}\n", kind, rest);
+  if (json) {
+    wire::JsonObject out;
+    out.field("event", kind).field("revision", event.revision);
+    if (broadcast) return out.bytes("from", event.from).bytes("topic", event.topic).bytes("body", event.body).line();
+    return out.list("members", event.members, json_of_peer).line();
   }
-  for (const Peer& peer : event.members) rest += (rest.empty() ? "" : ",") + json_of_peer(peer);
-  rest = broadcast ? fmt::format("{},{},{}", json_field("from", event.from), json_field("topic", event.topic),
-                                 json_field("body", event.body))
-                   : fmt::format(R"("members":[{}])", rest);
-  return fmt::format("{{\"event\":\"{}\",\"revision\":{},{}}}\n", kind, event.revision, rest);
+  if (broadcast) return fmt::format("{} {} {}\n", kind, one_line_of(event.topic), one_line_of(event.body));
+  std::string line(kind);
+  for (const Peer& peer : event.members) line += " " + one_line_of(peer.id);
+  return line + "\n";
 }
 
 // The runs of COMMAND.
@@ -178,7 +182,7 @@ Messenger group_visitor(const Client& client, const Arguments& arguments) {
 }
 
 std::string json_of_reply(const Reply& reply) {
-  return fmt::format("{{{},{}}}\n", json_field("member", reply.member), json_field("body", reply.body));
+  return wire::JsonObject().bytes("member", reply.member).bytes("body", reply.body).line();
 }
 
 int print_gathered(Gathered gathered, bool json) {
@@ -189,7 +193,7 @@ int print_gathered(Gathered gathered, bool json) {
     text += json ? json_of_reply(reply) : fmt::format("{}: {}\n", one_line_of(reply.member), one_line_of(reply.body));
   }
   for (const auto& [id, error] : gathered.missing) {
-    if (json) text += fmt::format("{{{},{}}}\n", json_field("member", id), json_field("error", error.message));
+    if (json) text += wire::JsonObject().bytes("member", id).bytes("error", error.message).line();
     print_error("witan: " + error.message);
   }
   return print_now(text) == kDone && gathered.missing.empty() ? kDone : kError;
@@ -240,7 +244,7 @@ int broadcast_to_group(const Client& client, const ClientCommand& command, const
   const Result<Revision> sent = group_visitor(client, arguments).broadcast(arguments.text("TOPIC"), *std::move(body));
   if (!sent && sent.error().code == Code::Unknown) return fail_group_call("broadcast", sent.error());
   if (!sent) return fail_with(command, "broadcast", sent.error());
-  return command.json ? print_now(fmt::format("{{\"revision\":{}}}\n", *sent)) : kDone;
+  return command.json ? print_now(wire::JsonObject().field("revision", *sent).line()) : kDone;
 }
 
 using GroupKind = Parameter::Kind;

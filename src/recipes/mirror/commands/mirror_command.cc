@@ -14,6 +14,7 @@
 #include "foundation/os/network.h"
 #include "foundation/os/signals.h"
 #include "foundation/os/tls_client.h"
+#include "foundation/wire/json_object.h"
 #include "program/cli/actions.h"
 #include "program/cli/terminal.h"
 #include "recipes/mirror/commands/mirror_report.h"
@@ -189,7 +190,7 @@ int run_mirror(const Client& /*client*/, const ClientCommand& command, const Arg
     return print_now(fmt::format("wrote {} changes; the copy has revision {} of the source\n", progress->changes,
                                  progress->revision));
   }
-  return print_now(fmt::format("{{\"changes\":{},\"revision\":{}}}\n", progress->changes, progress->revision));
+  return print_now(wire::JsonObject().field("changes", progress->changes).field("revision", progress->revision).line());
 }
 
 }  // namespace

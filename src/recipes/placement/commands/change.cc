@@ -11,7 +11,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "foundation/wire/json.h"
+#include "foundation/wire/json_object.h"
 #include "program/cli/actions.h"
 #include "program/cli/key_text.h"
 #include "program/cli/terminal.h"
@@ -243,7 +243,7 @@ int delete_placement(const Client& client, const ClientCommand& command, const A
   const bool force = arguments.has("--force");
   const Result<> removed = with_force_advice(Placement(client, name).remove(force), force);
   if (!removed) return fail_with_placement(command, "delete " + one_line_of(name), removed.error());
-  return print_now(command.json ? fmt::format("{{{}}}\n", json_field("name", name))
+  return print_now(command.json ? wire::JsonObject().bytes("name", name).line()
                                 : fmt::format("Deleted {}.\n", one_line_of(name)));
 }
 
@@ -251,7 +251,7 @@ int enable_participant(const Client& client, const ClientCommand& command, const
   const std::string id = arguments.text("ID");
   const Result<> enabled = Placement(client, arguments.text("NAME")).enable(id);
   if (!enabled) return fail_with_placement(command, "enable " + one_line_of(id), enabled.error());
-  return print_now(command.json ? fmt::format("{{{}}}\n", json_field("id", id))
+  return print_now(command.json ? wire::JsonObject().bytes("id", id).line()
                                 : fmt::format("{} is enabled.\n", one_line_of(id)));
 }
 
@@ -260,7 +260,7 @@ int reset_replicas(const Client& client, const ClientCommand& command, const Arg
   if (arguments.has("--partition")) partition = static_cast<int>(arguments.number("--partition", 0));
   const Result<size_t> count = Placement(client, arguments.text("NAME")).reset(arguments.text("ID"), partition);
   if (!count) return fail_with_placement(command, "reset the replicas", count.error());
-  return print_now(command.json ? fmt::format("{{\"reset\":{}}}\n", *count)
+  return print_now(command.json ? wire::JsonObject().field("reset", *count).line()
                                 : fmt::format("Reset {} in the error state.\n", counted(*count, "replica")));
 }
 

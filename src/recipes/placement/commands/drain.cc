@@ -12,6 +12,7 @@
 #include <fmt/format.h>
 
 #include "client/library/boot_clock.h"
+#include "foundation/wire/json_object.h"
 #include "program/cli/actions.h"
 #include "program/cli/key_text.h"
 #include "program/cli/terminal.h"
@@ -185,7 +186,7 @@ int drain_participant(const Client& client, const ClientCommand& command, const 
     return kNotObtained;
   }
   if (!*outcome) return fail_with_placement(command, task, outcome->error());
-  return print_now(command.json ? fmt::format("{{{},\"drained\":true}}\n", json_field("id", id))
+  return print_now(command.json ? wire::JsonObject().bytes("id", id).field("drained", true).line()
                                 : fmt::format("{} can stop. It gets no replicas until {}.\n", one_line_of(id), enable));
 }
 

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "foundation/wire/json_object.h"
 #include "program/cli/actions.h"
 #include "program/cli/key_text.h"
 #include "program/cli/terminal.h"
@@ -51,7 +52,7 @@ int list_holders(const Client& client, const ClientCommand& command, const Argum
 int admit_holder(const Client& client, const ClientCommand& command, const Arguments& arguments) {
   const Result<> admitted = holder_set_of(client, arguments).admit(arguments.text("TICKET"));
   if (!admitted) return fail_as_primary(command, "admit the replica", admitted.error());
-  return print_now(command.json ? "{\"holder\":true}\n" : "The replica is a holder.\n");
+  return print_now(command.json ? wire::JsonObject().field("holder", true).line() : "The replica is a holder.\n");
 }
 
 int remove_holder(const Client& client, const ClientCommand& command, const Arguments& arguments) {
@@ -65,7 +66,7 @@ int remove_holder(const Client& client, const ClientCommand& command, const Argu
   if (!removed) return fail_as_primary(command, task, removed.error());
 
   const bool was_holder = std::ranges::count(before->holders, id, &Holder::id) > 0;
-  if (command.json) return print_now(fmt::format("{{\"holder\":false,\"removed\":{}}}\n", was_holder));
+  if (command.json) return print_now(wire::JsonObject().field("holder", false).field("removed", was_holder).line());
   if (was_holder) return print_now(fmt::format("Removed {} from the holders.\n", one_line_of(id)));
   return print_now(fmt::format("{} was not a holder, so the holders are unchanged.\n", one_line_of(id)));
 }

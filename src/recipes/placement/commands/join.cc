@@ -21,7 +21,7 @@
 #include "foundation/base/utf8.h"
 #include "foundation/os/descriptor.h"
 #include "foundation/os/programs/job.h"
-#include "foundation/wire/json.h"
+#include "foundation/wire/json_object.h"
 #include "program/cli/actions.h"
 #include "program/cli/key_text.h"
 #include "program/cli/signal_queue.h"
@@ -42,10 +42,10 @@ class PlacementLog {
   explicit PlacementLog(bool json) : json_(json) {}
 
   void notice(const std::string& text) {
-    print(json_ ? fmt::format("{{{}}}", json_field("notice", text)) : one_line_of(text));
+    print(json_ ? wire::JsonObject().bytes("notice", text).text() : one_line_of(text));
   }
   void leading(bool leads) {
-    if (json_) return print(fmt::format("{{\"controller\":{}}}", leads));
+    if (json_) return print(wire::JsonObject().field("controller", leads).text());
     print(leads ? "this process is the controller now" : "this process is no longer the controller");
   }
   void transition(const DataTransition& done, const std::string& error) {

@@ -10,6 +10,7 @@
 
 #include <fmt/format.h>
 
+#include "foundation/wire/json_object.h"
 #include "program/cli/actions.h"
 #include "program/cli/key_text.h"
 #include "program/cli/terminal.h"
@@ -77,7 +78,7 @@ int limit_tasks(const Client& client, const ClientCommand& command, const Argume
     if (!stored) return fail_reading(command, "read the limit", stored.error());
     limit = *stored;
   }
-  if (command.json) return print_now(fmt::format("{{\"limit\":{}}}\n", limit ? std::to_string(*limit) : "null"));
+  if (command.json) return print_now(wire::JsonObject().raw("limit", limit ? std::to_string(*limit) : "null").line());
   return print_now(limit ? fmt::format("{}\n", *limit) : "none\n");
 }
 
@@ -97,7 +98,7 @@ int purge_tasks(const Client& client, const ClientCommand& command, const Argume
     const Result<> exists = check_queue_exists(queue, queue.list());
     if (!exists) return fail_with_task(command, "purge the tasks", exists.error());
   }
-  return print_now(command.json ? fmt::format("{{\"deleted\":{}}}\n", *deleted)
+  return print_now(command.json ? wire::JsonObject().field("deleted", *deleted).line()
                                 : fmt::format("{} deleted\n", *deleted));
 }
 

@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "foundation/os/input_file.h"
+#include "foundation/wire/json_object.h"
 #include "program/cli/actions.h"
 #include "program/cli/key_text.h"
 #include "program/cli/terminal.h"
@@ -63,7 +64,7 @@ Result<TaskSpec> task_of(const Arguments& arguments) {
 }
 
 int print_task_change(const ClientCommand& command, std::string_view field, std::string_view name) {
-  return command.json ? print_now(fmt::format("{{{}}}\n", json_field(field, name))) : kDone;
+  return command.json ? print_now(wire::JsonObject().bytes(field, name).line()) : kDone;
 }
 
 int print_task_id(const ClientCommand& command, const std::string& id) {
@@ -72,7 +73,7 @@ int print_task_id(const ClientCommand& command, const std::string& id) {
 
 std::string submitted_line(const ClientCommand& command, const SubmittedTask& task) {
   if (!command.json) return task.id + "\n";
-  return fmt::format("{{{},\"existed\":{}}}\n", json_field("id", task.id), task.existed);
+  return wire::JsonObject().bytes("id", task.id).field("existed", task.existed).line();
 }
 
 int fail_with_task(const ClientCommand& command, std::string_view task, const Error& error) {

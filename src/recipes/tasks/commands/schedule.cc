@@ -5,7 +5,7 @@
 
 #include <fmt/format.h>
 
-#include "foundation/wire/json.h"
+#include "foundation/wire/json_object.h"
 #include "program/cli/actions.h"
 #include "program/cli/key_text.h"
 #include "program/cli/terminal.h"
@@ -19,12 +19,12 @@ std::string task_schedule_line(const ClientCommand& command, const TaskScheduleI
   const std::string kind = schedule.cron.empty() ? "every" : "cron";
   std::string when = schedule.cron.empty() ? wire::duration_text(schedule.every) : schedule.cron;
   if (command.json) {
-    std::string fields = fmt::format("{},{},{}", json_field("name", schedule.name), json_field(kind, when),
-                                     json_field("data", schedule.task.data));
-    if (!options.time_zone.empty()) fields += "," + json_field("time_zone", options.time_zone);
-    if (options.overlap == TaskOverlap::Skip) fields += "," + json_field("overlap", "skip");
-    if (!error.empty()) fields += "," + json_field("error", error);
-    return "{" + fields + "}\n";
+    wire::JsonObject out;
+    out.bytes("name", schedule.name).bytes(kind, when).bytes("data", schedule.task.data);
+    if (!options.time_zone.empty()) out.bytes("time_zone", options.time_zone);
+    if (options.overlap == TaskOverlap::Skip) out.bytes("overlap", "skip");
+    if (!error.empty()) out.bytes("error", error);
+    return out.line();
   }
   if (!options.time_zone.empty()) when += " in " + options.time_zone;
   if (options.overlap == TaskOverlap::Skip) when += ", overlap skip";

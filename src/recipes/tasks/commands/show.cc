@@ -14,7 +14,7 @@
 #include <fmt/format.h>
 
 #include "client/library/boot_clock.h"
-#include "foundation/wire/json.h"
+#include "foundation/wire/json_object.h"
 #include "program/cli/actions.h"
 #include "program/cli/key_text.h"
 #include "program/cli/terminal.h"
@@ -24,19 +24,18 @@
 namespace witan::cli {
 namespace {
 
-// An object without its closing brace.
-std::string open_json_of(const TaskInfo& task) {
+wire::JsonObject task_json(const TaskInfo& task) {
   const WallTime not_before{task.not_before.time_since_epoch() / milliseconds(1)};
-  wire::JsonWriter out;
-  out.open('{').field("id", task.id).field("state", task_state_name(task.state)).field("priority", task.priority);
+  wire::JsonObject out;
+  out.field("id", task.id).field("state", task_state_name(task.state)).field("priority", task.priority);
   out.optional("tags", task.tags).optional("after", task.after).field("generation", task.generation);
   out.field("attempts", task.attempts).field("max_attempts", task.max_attempts);
   if (task.state == TaskState::Waiting && not_before.ms != 0) out.field("not_before", tasks::utc_text(not_before));
-  return out.optional("worker", task.worker).optional("error", task.error).take();
+  return out.optional("worker", task.worker).optional("error", task.error);
 }
 
 std::string task_line(const TaskInfo& task, bool json) {
-  if (json) return open_json_of(task) + "}\n";
+  if (json) return task_json(task).line();
   return fmt::format("{}\t{}\t{}/{}\t{}\t{}\n", one_line_of(task.id), task_state_name(task.state), task.attempts,
                      task.max_attempts, one_line_of(task.worker), one_line_of(task.error));
 }
@@ -47,9 +46,9 @@ std::string task_worker_line(const WorkerInfo& worker, bool json) {
     for (const std::string& tag : worker.tags) line += "\t" + one_line_of(tag);
     return line + "\n";
   }
-  wire::JsonWriter out;
-  out.open('{').field("name", worker.name).field("running", worker.running).field("capacity", worker.capacity);
-  return out.optional("tags", worker.tags).close('}').take() + "\n";
+  wire::JsonObject out;
+  out.field("name", worker.name).field("running", worker.running).field("capacity", worker.capacity);
+  return out.optional("tags", worker.tags).line();
 }
 
 std::string task_progress(const TaskCounts& counts) {
@@ -73,9 +72,8 @@ int wait_for_one_task(const TaskQueue& queue, const ClientCommand& command, cons
   if (!task && task.error().code == Code::Timeout) return fail_task_wait();
   if (!task) return fail_with_task(command, "wait for " + one_line_of(id), task.error());
   const bool needs_newline = ::isatty(STDOUT_FILENO) == 1 && !task->result.empty() && !task->result.ends_with('\n');
-  const int printed =
-      print_now(command.json ? fmt::format("{},{}}}\n", open_json_of(*task), json_field("result", task->result))
-                             : task->result + (needs_newline ? "\n" : ""));
+  const int printed = print_now(command.json ? task_json(*task).bytes("result", task->result).line()
+                                             : task->result + (needs_newline ? "\n" : ""));
   if (task->state == TaskState::Done) return printed;
   print_error(task->state == TaskState::Failed ? fmt::format("witan: the task {} has failed: {}", id, task->error)
                                                : fmt::format("witan: the task {} was cancelled", id));
@@ -122,9 +120,9 @@ int wait_for_all_tasks(const TaskQueue& queue, const ClientCommand& command, Dur
     const Result<> exists = check_queue_exists(queue, queue.list());
     if (!exists) return fail_with_task(command, "wait for the tasks", exists.error());
   }
-  const int printed = print_now(command.json ? fmt::format("{{\"done\":{},\"failed\":{},\"cancelled\":{}}}\n",
-                                                           counts.done, counts.failed, counts.cancelled)
-                                             : task_progress(counts) + "\n");
+  wire::JsonObject json;
+  json.field("done", counts.done).field("failed", counts.failed).field("cancelled", counts.cancelled);
+  const int printed = print_now(command.json ? json.line() : task_progress(counts) + "\n");
   if (counts == TaskCounts{.workers = counts.workers}) print_error("witan: the queue has no tasks");
   if (counts.ignored > 0) {
     print_error(fmt::format("witan: {} keys of the queue are ignored; `witan task list` names them", counts.ignored));

@@ -18,6 +18,7 @@
 #include "foundation/os/descriptor.h"
 #include "foundation/os/pause.h"
 #include "foundation/os/programs/job.h"
+#include "foundation/wire/json_object.h"
 #include "program/cli/actions.h"
 #include "program/cli/key_text.h"
 #include "program/cli/signal_queue.h"
@@ -111,11 +112,12 @@ class TaskProgram {
 
   // Prints the line of an attempt. `error` is empty after a success.
   void report(const TaskAttempt& task, const std::string& error) {
-    const std::string line =
-        json_ ? fmt::format("{{{},\"attempt\":{},\"ok\":{}{}}}\n", json_field("id", task.id()), task.attempt(),
-                            error.empty(), error.empty() ? "" : "," + json_field("error", error))
-              : fmt::format("{}\t{}\t{}\n", one_line_of(task.id()), task.attempt(),
-                            error.empty() ? "ok" : one_line_of(error));
+    wire::JsonObject json;
+    json.bytes("id", task.id()).field("attempt", task.attempt()).field("ok", error.empty());
+    if (!error.empty()) json.bytes("error", error);
+    const std::string line = json_ ? json.line()
+                                   : fmt::format("{}\t{}\t{}\n", one_line_of(task.id()), task.attempt(),
+                                                 error.empty() ? "ok" : one_line_of(error));
     const std::lock_guard lock(output_);
     if (print_now(line) == kDone) return;
     exit_code = kError;
