@@ -4,7 +4,7 @@ witan_module(
           consul_lock.cc ending.cc hold.cc key_text.cc keys.cc program.cc query_cluster.cc send_requests.cc
           key_listener.cc services.cc signal_queue.cc status.cc subcommand.cc terminal.cc consul_flags.cc
   HEADERS actions.h client_command.h consul_actions.h consul_command.h consul_contender.h ending.h key_text.h program.h
-          send_requests.h signal_queue.h status.h terminal.h key_listener.h subcommand.h consul_flags.h
+          send_requests.h signal_queue.h status.h terminal.h key_listener.h subcommand.h consul_flags.h until_signal.h
   TESTS key_text_test.cc program_test.cc signal_queue_test.cc status_test.cc
   DEPS foundation/base foundation/env foundation/wire foundation/proto services/status services/registry foundation/os
        client/library foundation/http program/settings

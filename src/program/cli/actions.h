@@ -23,6 +23,12 @@ int fail_with(const ClientCommand& command, std::string_view task, const Error& 
 // The same for tasks that change nothing, so that their repetition does no harm.
 int fail_reading(const ClientCommand& command, std::string_view task, Error error);
 
+// The same without advice, for errors that the servers have not caused.
+int fail_without_advice(std::string_view task, const Error& error);
+
+// Prints "witan: <text>", and returns kUsage.
+int fail_usage(std::string_view text);
+
 // Prints an error of os::run_job(), and returns the exit code of a shell for that error.
 int fail_program(const Error& error);
 

@@ -82,6 +82,16 @@ Result<> find_server(const Client& client) {
   return {};
 }
 
+int fail_without_advice(std::string_view task, const Error& error) {
+  print_error(fmt::format("witan: cannot {}: {}", task, error.message));
+  return kError;
+}
+
+int fail_usage(std::string_view text) {
+  print_error(fmt::format("witan: {}", text));
+  return kUsage;
+}
+
 int fail_program(const Error& error) {
   print_error("witan: " + error.message);
   return error.code == Code::NotFound ? kUnknownProgram : kNotExecutable;

@@ -32,8 +32,8 @@ Result<std::string> read_snapshot(const GoFlags& flags) {
 }
 
 Result<> verify_archive(ArchiveReader& reader) {
-  while (!TRY(in_context("Error verifying snapshot", reader.step()))) {
-  }
+  bool is_complete = false;
+  while (!is_complete) is_complete = TRY(in_context("Error verifying snapshot", reader.step()));
   return {};
 }
 

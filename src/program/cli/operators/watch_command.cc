@@ -1,9 +1,7 @@
 // `consul watch`.
 #include <signal.h>
 
-#include <atomic>
 #include <cstdio>
-#include <thread>
 
 #include <absl/strings/numbers.h>
 #include <fmt/format.h>
@@ -11,8 +9,8 @@
 
 #include "foundation/wire/json.h"
 #include "program/cli/operators/actions.h"
-#include "program/cli/signal_queue.h"
 #include "program/cli/terminal.h"
+#include "program/cli/until_signal.h"
 #include "services/watches/watch_handler.h"
 
 namespace witan::cli {
@@ -69,20 +67,11 @@ Result<int> consul_watch(const ConsulClient& client, const GoFlags& flags) {
   }
   TRY(in_context("Error querying Consul agent", client.call("GET", ConsulUrl("agent/self"))));
   SignalQueue signals;  // before the thread, which inherits the signal mask
-  Result<> outcome;
-  std::atomic<bool> ended = false;
-  std::jthread thread([&](const std::stop_token& stop) {
-    ConsulClient stoppable = client;
-    stoppable.stop = stop;
-    outcome = run_watch_command(watch, stoppable);
-    ended = true;
-  });
-  while (!ended) {
-    const int signal = signals.wait(milliseconds(100));
-    if (signal == SIGTSTP) SignalQueue::stop_job();
-    if (asks_to_end(signal)) thread.request_stop();
-  }
-  TRY(outcome);
+  std::stop_source stop;
+  ConsulClient stoppable = client;
+  stoppable.stop = stop.get_token();
+  const auto work = [&] { return run_watch_command(watch, stoppable); };
+  TRY(run_with_signals(signals, work, [&](int /*signal*/) { stop.request_stop(); }));
   return 0;
 }
 

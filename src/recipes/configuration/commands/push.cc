@@ -19,9 +19,9 @@
 #include "foundation/os/input_file.h"
 #include "program/cli/actions.h"
 #include "program/cli/key_text.h"
-#include "program/cli/signal_queue.h"
 #include "program/cli/status.h"
 #include "program/cli/terminal.h"
+#include "program/cli/until_signal.h"
 #include "recipes/configuration/commands/commands.h"
 #include "recipes/configuration/format.h"
 
@@ -104,8 +104,7 @@ int print_push_result(const ClientCommand& command, std::string_view task, const
 int run_config_push(const Client& client, const ClientCommand& command, const Arguments& arguments,
                     std::optional<std::string> bytes) {
   if (arguments.has("--canary-time") && !arguments.has("--canary")) {
-    print_error("witan: --canary-time needs --canary PERCENT");
-    return kUsage;
+    return fail_usage("--canary-time needs --canary PERCENT");
   }
   SignalQueue signals;
   const std::stop_source stop;
@@ -132,9 +131,10 @@ int run_config_push(const Client& client, const ClientCommand& command, const Ar
   }
   int stopped_by = 0;
   while (future.wait_for(Duration::zero()) != std::future_status::ready) {
-    const int signal = signals.wait(seconds(1), ended->get());
-    if (signal == SIGTSTP) SignalQueue::stop_job();
-    if (asks_to_end(signal) && stop.request_stop()) stopped_by = signal;
+    const int signal = wait_for_end_signal(signals, seconds(1), ended->get());
+    if (signal == 0 || stop.stop_requested()) continue;
+    stop.request_stop();
+    stopped_by = signal;
   }
   const PushResult result = future.get();
   const int exit_code = print_push_result(command, task, result);

@@ -2,9 +2,7 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <array>
 #include <atomic>
-#include <cerrno>
 #include <memory>
 #include <string>
 #include <utility>
@@ -12,36 +10,26 @@
 
 #include <fmt/format.h>
 
+#include "foundation/os/input_file.h"
 #include "foundation/os/programs/job.h"
 #include "foundation/wire/json_object.h"
 #include "program/cli/actions.h"
 #include "program/cli/client_command.h"
 #include "program/cli/key_text.h"
-#include "program/cli/signal_queue.h"
 #include "program/cli/subcommand.h"
 #include "program/cli/terminal.h"
+#include "program/cli/until_signal.h"
 #include "witan/messenger.h"
 
 namespace witan::cli {
 namespace {
 
-// The same codes mean other things here than for fail_with(), whose advice is about the servers.
-int fail_group_call(std::string_view task, const Error& error) {
-  print_error(fmt::format("witan: cannot {}: {}", task, error.message));
-  return kError;
-}
-
 // The argument BODY; standard input for "-" or without one. Errors: Invalid above `most` bytes.
 Result<std::string> message_body(const Arguments& arguments, size_t most) {
   if (arguments.text("BODY", "-") != "-") return arguments.text("BODY");
-  std::string body;
-  std::array<char, 64 << 10> buffer{};
-  while (body.size() <= most) {
-    const ssize_t size = ::read(STDIN_FILENO, buffer.data(), buffer.size());
-    if (size == 0) return body;
-    if (size < 0 && errno != EINTR) return fail(Code::Io, "standard input cannot be read");
-    if (size > 0) body.append(buffer.data(), static_cast<size_t>(size));
-  }
+  Result<std::string> body = os::read_to_end(STDIN_FILENO, (most >> 20) + 1);
+  if (body && body->size() <= most) return body;
+  if (!body && body.error().code != Code::Exhausted) return fail(Code::Io, "standard input cannot be read");
   return fail(Code::Invalid, fmt::format("standard input has more than the limit of {} bytes", most));
 }
 
@@ -117,9 +105,8 @@ int wait_for_group(SignalQueue& signals, const std::atomic<bool>& finished, cons
   constexpr Duration kPoll = milliseconds(20);
   constexpr int kQuietPolls = 50;
   for (int polls = 1; !finished; ++polls) {
-    const int signal = signals.wait(kPoll);
-    if (signal == SIGTSTP) SignalQueue::stop_job();
-    if (asks_to_end(signal)) return signal;
+    const int signal = wait_for_end_signal(signals, kPoll);
+    if (signal != 0) return signal;
     if (polls == kQuietPolls) print_error(progress);
   }
   return 0;
@@ -158,19 +145,18 @@ int join_group(const Client& client, const ClientCommand& command, const Argumen
   node.start(arguments.duration("--wait", Wait::kForever), GroupStep<Peer>::callback(start));
   const std::string waiting =
       fmt::format("witan: waiting for a lease, and until the id {} is free in {}", options.id, name);
-  if (const int signal = wait_for_group(signals, start->finished, waiting)) return kSignal + signal;
+  int signal = wait_for_group(signals, start->finished, waiting);
+  if (signal != 0) return kSignal + signal;
   if (!start->result) {
-    fail_group_call("join " + name, start->result.error());
+    fail_without_advice("join " + name, start->result.error());
     return start->result.error().code == Code::Timeout ? kNotObtained : kError;
   }
   print_error(fmt::format("witan: {} is a member of {} at {}", options.id, name, start->result->address));
-  for (int signal = 0; !asks_to_end(signal); signal = signals.wait(seconds(60))) {
-    if (signal == SIGTSTP) SignalQueue::stop_job();
-  }
+  while (signal == 0) signal = wait_for_end_signal(signals, Duration::max());
 
   const auto leave = std::make_shared<GroupStep<void>>();
   node.leave(Wait::kForever, GroupStep<void>::callback(leave));
-  const int signal = wait_for_group(signals, leave->finished, "witan: finishing the calls; a second signal ends them");
+  signal = wait_for_group(signals, leave->finished, "witan: finishing the calls; a second signal ends them");
   return signal == 0 ? kDone : kSignal + signal;
 }
 
@@ -203,25 +189,24 @@ int call_group(const Client& client, const ClientCommand& command, const Argumen
   const std::string method = arguments.text("METHOD");
   const std::string task = "call " + one_line_of(method);
   const bool all = arguments.has("--all");
-  if (int{all} + int{arguments.has("--to")} + int{arguments.has("--by-key")} > 1 ||
-      (all && arguments.has("--idempotent"))) {
-    print_error("witan: use only one of --to, --by-key and --all; --idempotent has no effect with --all");
-    return kUsage;
+  const int targets = int{all} + int{arguments.has("--to")} + int{arguments.has("--by-key")};
+  if (targets > 1 || (all && arguments.has("--idempotent"))) {
+    return fail_usage("use only one of --to, --by-key and --all; --idempotent has no effect with --all");
   }
   Result<std::string> body = message_body(arguments, kMaxCallBody);
-  if (!body) return fail_group_call(task, body.error());
+  if (!body) return fail_without_advice(task, body.error());
   const Messenger node = group_visitor(client, arguments);
   const Duration timeout = command.connection.options.timeout;
   if (const auto view = node.members(timeout); !view) return fail_reading(command, task, view.error());
   if (all) {
     Result<Gathered> gathered = node.gather(method, *std::move(body), timeout);
-    return gathered ? print_gathered(*std::move(gathered), command.json) : fail_group_call(task, gathered.error());
+    return gathered ? print_gathered(*std::move(gathered), command.json) : fail_without_advice(task, gathered.error());
   }
   To to = arguments.has("--by-key") ? To::key(arguments.text("--by-key")) : To::any();
   if (arguments.has("--to")) to = arguments.text("--to");
   const Result<Reply> reply =
       node.call(arguments.has("--idempotent") ? to.idempotent() : to, method, *std::move(body), timeout);
-  if (!reply) return fail_group_call(task, reply.error());
+  if (!reply) return fail_without_advice(task, reply.error());
   return print_now(command.json ? json_of_reply(*reply) : reply->body);
 }
 
@@ -240,9 +225,9 @@ int list_group(const Client& client, const ClientCommand& command, const Argumen
 
 int broadcast_to_group(const Client& client, const ClientCommand& command, const Arguments& arguments) {
   Result<std::string> body = message_body(arguments, kMaxBroadcastBody);
-  if (!body) return fail_group_call("broadcast", body.error());
+  if (!body) return fail_without_advice("broadcast", body.error());
   const Result<Revision> sent = group_visitor(client, arguments).broadcast(arguments.text("TOPIC"), *std::move(body));
-  if (!sent && sent.error().code == Code::Unknown) return fail_group_call("broadcast", sent.error());
+  if (!sent && sent.error().code == Code::Unknown) return fail_without_advice("broadcast", sent.error());
   if (!sent) return fail_with(command, "broadcast", sent.error());
   return command.json ? print_now(wire::JsonObject().field("revision", *sent).line()) : kDone;
 }

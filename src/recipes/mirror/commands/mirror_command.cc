@@ -153,23 +153,17 @@ Result<mirror::Findings> verify_copy(const ClientCommand& command, const Argumen
   return result;
 }
 
-int fail_mirror(std::string_view task, const Error& error) {
-  print_error(fmt::format("witan: cannot {}: {}", task, error.message));
-  return kError;
-}
-
 int run_verification(const ClientCommand& command, const Arguments& arguments) {
   constexpr int kCopyDiffers = 3;  // as other commands that work and find a problem
   if (arguments.has("--overwrite")) {
-    print_error("witan: --verify does not go with --overwrite; use --verify --repair, or --overwrite --once");
-    return kUsage;
+    return fail_usage("--verify does not go with --overwrite; use --verify --repair, or --overwrite --once");
   }
   const Result<mirror::Findings> findings = verify_copy(command, arguments);
-  if (!findings) return fail_mirror("verify the copy", findings.error());
+  if (!findings) return fail_without_advice("verify the copy", findings.error());
   std::optional<mirror::Progress> repair;
   if (!findings->equal() && arguments.has("--repair")) {
     const Result<mirror::Progress> progress = mirror_until_end(command, arguments, mirror::Intent::Repair);
-    if (!progress) return fail_mirror("repair the copy", progress.error());
+    if (!progress) return fail_without_advice("repair the copy", progress.error());
     repair = *progress;
   }
   const int printed = print_now(command.json ? findings_json(*findings, repair) : findings_text(*findings, repair));
@@ -180,12 +174,11 @@ int run_verification(const ClientCommand& command, const Arguments& arguments) {
 int run_mirror(const Client& /*client*/, const ClientCommand& command, const Arguments& arguments) {
   if (arguments.has("--verify")) return run_verification(command, arguments);
   if (arguments.has("--repair")) {
-    print_error("witan: --repair needs --verify");
-    return kUsage;
+    return fail_usage("--repair needs --verify");
   }
   const mirror::Intent intent = arguments.has("--overwrite") ? mirror::Intent::Overwrite : mirror::Intent::Continue;
   const Result<mirror::Progress> progress = mirror_until_end(command, arguments, intent);
-  if (!progress) return fail_mirror("mirror", progress.error());
+  if (!progress) return fail_without_advice("mirror", progress.error());
   if (!command.json) {
     return print_now(fmt::format("wrote {} changes; the copy has revision {} of the source\n", progress->changes,
                                  progress->revision));

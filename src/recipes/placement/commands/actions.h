@@ -26,7 +26,5 @@ int remove_holder(const Client& client, const ClientCommand& command, const Argu
 // As fail_with() and fail_reading(), but return kMissing for a placement or participant that does not exist.
 int fail_with_placement(const ClientCommand& command, std::string_view task, const Error& error);
 int fail_reading_placement(const ClientCommand& command, std::string_view task, const Error& error);
-// Prints the text, and returns kUsage.
-int fail_placement_usage(std::string_view text);
 
 }  // namespace witan::cli

@@ -176,9 +176,9 @@ enum class OtherSettings : uint8_t { Refuse, Keep };
 int define_placement(const Client& client, const ClientCommand& command, const Arguments& arguments,
                      OtherSettings other_settings) {
   const Result<SpecFlags> flags = SpecFlags::read(arguments);
-  if (!flags) return fail_placement_usage(flags.error().message);
+  if (!flags) return fail_usage(flags.error().message);
   if (arguments.has("--min-holders") && !arguments.has("--strict")) {
-    return fail_placement_usage("--min-holders needs --strict");
+    return fail_usage("--min-holders needs --strict");
   }
   const std::string name = arguments.text("NAME");
   const PlacementSettings wanted = flags->applied_to({});
@@ -207,11 +207,6 @@ int fail_reading_placement(const ClientCommand& command, std::string_view task, 
   return error.code == Code::NotFound ? kMissing : kError;
 }
 
-int fail_placement_usage(std::string_view text) {
-  print_error(fmt::format("witan: {}", text));
-  return kUsage;
-}
-
 int create_placement(const Client& client, const ClientCommand& command, const Arguments& arguments) {
   return define_placement(client, command, arguments, OtherSettings::Refuse);
 }
@@ -222,13 +217,13 @@ int ensure_placement(const Client& client, const ClientCommand& command, const A
 
 int set_placement(const Client& client, const ClientCommand& command, const Arguments& arguments) {
   const Result<SpecFlags> flags = SpecFlags::read(arguments);
-  if (!flags) return fail_placement_usage(flags.error().message);
+  if (!flags) return fail_usage(flags.error().message);
   const Result<std::vector<PreferFlag>> preferences = read_prefer_flags(arguments);
-  if (!preferences) return fail_placement_usage(preferences.error().message);
+  if (!preferences) return fail_usage(preferences.error().message);
   const Result<LossFlags> losses = read_loss_flags(arguments);
-  if (!losses) return fail_placement_usage(losses.error().message);
+  if (!losses) return fail_usage(losses.error().message);
   if (flags->empty() && preferences->empty() && !losses->participants && !losses->data) {
-    return fail_placement_usage("set needs a flag, such as --replicas 3; see witan placement set --help");
+    return fail_usage("set needs a flag, such as --replicas 3; see witan placement set --help");
   }
   PlacementSetter setter(client, arguments);
   const Result<> changed = setter.run(*flags, *preferences, *losses);

@@ -148,17 +148,16 @@ std::optional<Result<>> follow_drain(const DrainFollower& drain, const std::stri
     const DrainFollower::Seen seen = drain.wait(pause);
     if (seen.outcome) return seen.outcome;
     const Instant now = library::boot_now();
-    const bool advanced = std::exchange(replicas, *seen.replicas) != *seen.replicas;
+    const bool advanced = replicas != *seen.replicas;
+    replicas = *seen.replicas;
+    // Only a drain that stands still needs a diagnosis. The last line always has one.
+    const bool diagnoses = now >= end || (!advanced && now >= next_diagnosis);
+    if (!advanced && !diagnoses) continue;
     std::string line = fmt::format("{} still has {}", id, counted(replicas, "replica"));
-    if (advanced && now < end) {
-      next_diagnosis = now;
-    } else if (now >= std::min(next_diagnosis, end)) {
-      line += "; " + diagnose();
-      next_diagnosis = library::boot_now() + kDrainDiagnosisInterval;
-    } else {
-      continue;
-    }
-    if (std::exchange(shown, line) != line) print_error(line);
+    if (diagnoses) line += "; " + diagnose();
+    next_diagnosis = diagnoses ? library::boot_now() + kDrainDiagnosisInterval : now;
+    if (line != shown) print_error(line);
+    shown = line;
     if (now >= end) return {};
   }
 }

@@ -1,14 +1,12 @@
 // `witan placement join` and `controller`.
 #include <pthread.h>
 #include <signal.h>
-#include <sys/eventfd.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <atomic>
 #include <cstdio>
 #include <functional>
-#include <future>
 #include <memory>
 #include <mutex>
 #include <stop_token>
@@ -19,13 +17,12 @@
 #include <fmt/format.h>
 
 #include "foundation/base/utf8.h"
-#include "foundation/os/descriptor.h"
 #include "foundation/os/programs/job.h"
 #include "foundation/wire/json_object.h"
 #include "program/cli/actions.h"
 #include "program/cli/key_text.h"
-#include "program/cli/signal_queue.h"
 #include "program/cli/terminal.h"
+#include "program/cli/until_signal.h"
 #include "recipes/placement/commands/actions.h"
 #include "recipes/placement/commands/data_text.h"
 #include "recipes/placement/records.h"
@@ -70,6 +67,7 @@ class PlacementLog {
   std::atomic<int> exit_code = kDone;
 
  private:
+  // Requests the stop if the line cannot be written.
   void print(const std::string& line) {
     const std::lock_guard lock(mutex_);
     if (exit_code != kDone) return;
@@ -125,25 +123,17 @@ std::string run_transition(os::Job job, const StateModel& model, DataTransition&
   return result->exit_code == 0 && !result->stopped ? "" : transition_failure(*std::move(result));
 }
 
-// Runs `work` on another thread, because this thread receives the signals. The first signal requests `stop` and prints
-// `stopping`, unless that is empty. The second signal ends the process, and the watchdogs then kill the commands.
+// The first signal requests `stop`, and prints `stopping` if that text is not empty. The second signal ends the
+// process, and the watchdogs then kill the commands.
 Result<> run_until_signal(SignalQueue& signals, std::stop_source& stop, std::string_view stopping,
                           const std::function<Result<>()>& work) {
-  const os::Descriptor ended(::eventfd(0, EFD_CLOEXEC));
-  std::future<Result<>> worked = std::async(std::launch::async, [&] {
-    Result<> result = work();
-    ::eventfd_write(ended.get(), 1);
-    return result;
-  });
-  for (bool signalled = false; worked.wait_for(seconds(0)) != std::future_status::ready;) {
-    const int signal = signals.wait(Duration::max(), ended.get());
-    if (signal == SIGTSTP) SignalQueue::stop_job();
-    if (!asks_to_end(signal)) continue;
-    if (std::exchange(signalled, true)) ::_exit(kSignal + signal);
+  bool was_signalled = false;
+  return run_with_signals(signals, work, [&](int signal) {
+    if (was_signalled) ::_exit(kSignal + signal);
+    was_signalled = true;
     stop.request_stop();
     if (!stopping.empty()) print_error(stopping);
-  }
-  return worked.get();
+  });
 }
 
 // A closed standard output then fails a write, so that the participant hands over. Commands start without the block.

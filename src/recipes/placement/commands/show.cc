@@ -87,11 +87,11 @@ std::string plan_json(const PlacementPlan& plan) {
 
 int show_placement(const Client& client, const ClientCommand& command, const Arguments& arguments) {
   if (arguments.has("--for-key") && arguments.has("--partition")) {
-    return fail_placement_usage("--for-key and --partition exclude each other: remove one of them");
+    return fail_usage("--for-key and --partition exclude each other: remove one of them");
   }
-  if (arguments.has("--ready") && !arguments.has("--wait")) return fail_placement_usage("--ready needs --wait");
+  if (arguments.has("--ready") && !arguments.has("--wait")) return fail_usage("--ready needs --wait");
   if (const ClientOptions& tls = command.connection.options; !tls.key.empty() && tls.cert.empty()) {
-    return fail_placement_usage("--key is the private key of --cert; --for-key KEY shows the partition of a key");
+    return fail_usage("--key is the private key of --cert; --for-key KEY shows the partition of a key");
   }
   const std::string name = arguments.text("NAME");
   const Placement placement(client, name);
@@ -108,8 +108,7 @@ int show_placement(const Client& client, const ClientCommand& command, const Arg
     const auto number =
         static_cast<size_t>(arguments.number("--partition", partition_of(arguments.text("--for-key"), count)));
     if (number >= status->partitions.size()) {
-      return fail_placement_usage(
-          fmt::format("--partition {}: {} has the partitions 0 to {}", number, name, count - 1));
+      return fail_usage(fmt::format("--partition {}: {} has the partitions 0 to {}", number, name, count - 1));
     }
     text = command.json ? partition_json(*status, number) : partition_text(*status, number);
   } else {
@@ -130,7 +129,7 @@ int show_placement(const Client& client, const ClientCommand& command, const Arg
 
 int show_placement_plan(const Client& client, const ClientCommand& command, const Arguments& arguments) {
   const Result<SpecFlags> flags = SpecFlags::read(arguments);
-  if (!flags) return fail_placement_usage(flags.error().message);
+  if (!flags) return fail_usage(flags.error().message);
   const std::string name = arguments.text("NAME");
   const std::string task = "plan " + one_line_of(name);
   const Placement placement(client, name);

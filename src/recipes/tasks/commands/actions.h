@@ -43,8 +43,6 @@ int print_task_id(const ClientCommand& command, const std::string& id);
 Result<> check_queue_exists(const TaskQueue& queue, const Result<TaskListing>& listing);
 // Prints that NotFound, for a command that succeeds all the same.
 void note_missing_queue(const TaskQueue& queue, const Result<TaskListing>& listing);
-// Prints the text, and returns kUsage.
-int fail_task_usage(std::string_view text);
 // As fail_with(), but returns kMissing for a task or schedule that does not exist.
 int fail_with_task(const ClientCommand& command, std::string_view task, const Error& error);
 

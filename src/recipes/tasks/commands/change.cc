@@ -39,11 +39,6 @@ int retry_failed_tasks(const TaskQueue& queue, const ClientCommand& command) {
 
 }  // namespace
 
-int fail_task_usage(std::string_view text) {
-  print_error(fmt::format("witan: {}", text));
-  return kUsage;
-}
-
 Result<TaskSpec> task_of(const Arguments& arguments) {
   TaskSpec task{.id = arguments.text("--id"), .data = arguments.text("DATA")};
   if (task.data == "-") {
@@ -85,7 +80,7 @@ int fail_with_task(const ClientCommand& command, std::string_view task, const Er
 
 int submit_task(const Client& client, const ClientCommand& command, const Arguments& arguments) {
   if (arguments.has("DATA") + arguments.has("--lines") + arguments.has("--from") != 1) {
-    return fail_task_usage("submit needs one of DATA, --lines and --from");
+    return fail_usage("submit needs one of DATA, --lines and --from");
   }
   Result<TaskSpec> task = task_of(arguments);
   if (!task) return fail_with(command, "read the data", task.error());
@@ -100,7 +95,7 @@ int submit_task(const Client& client, const ClientCommand& command, const Argume
 }
 
 int cancel_task(const Client& client, const ClientCommand& command, const Arguments& arguments) {
-  if (arguments.has("ID") == arguments.has("--all")) return fail_task_usage("cancel needs either an ID or --all");
+  if (arguments.has("ID") == arguments.has("--all")) return fail_usage("cancel needs either an ID or --all");
   const TaskQueue queue(client, arguments.text("QUEUE"));
   if (arguments.has("--all")) return cancel_all_tasks(queue, command);
   const std::string id = arguments.text("ID");
@@ -110,7 +105,7 @@ int cancel_task(const Client& client, const ClientCommand& command, const Argume
 }
 
 int retry_tasks(const Client& client, const ClientCommand& command, const Arguments& arguments) {
-  if (arguments.has("ID") == arguments.has("--failed")) return fail_task_usage("retry needs either an ID or --failed");
+  if (arguments.has("ID") == arguments.has("--failed")) return fail_usage("retry needs either an ID or --failed");
   const TaskQueue queue(client, arguments.text("QUEUE"));
   if (arguments.has("--failed")) return retry_failed_tasks(queue, command);
   const std::string id = arguments.text("ID");

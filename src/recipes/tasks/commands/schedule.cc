@@ -68,7 +68,7 @@ int schedule_tasks(const Client& client, const ClientCommand& command, const Arg
   const int actions = arguments.has("--every") + arguments.has("--cron") + arguments.has("--remove");
   if (!arguments.has("NAME") && actions == 0) return print_task_schedules(queue, command);
   if (!arguments.has("NAME") || actions != 1) {
-    return fail_task_usage("a schedule needs a NAME and one of --every, --cron and --remove");
+    return fail_usage("a schedule needs a NAME and one of --every, --cron and --remove");
   }
   const std::string name = arguments.text("NAME");
   Result<TaskSpec> task = task_of(arguments);

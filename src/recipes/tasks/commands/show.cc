@@ -99,12 +99,13 @@ std::optional<Result<TaskCounts>> follow_tasks(const TaskQueue& queue, Duration 
     if (progress->is_over()) progress->over.notify_one();
   });
   std::unique_lock lock(progress->mutex);
-  for (std::optional<Result<TaskCounts>> shown;;) {
+  std::optional<Result<TaskCounts>> shown;
+  while (true) {
     const Duration left = std::max<Duration>(end - library::boot_now(), milliseconds(10));
-    if (progress->over.wait_for(lock, std::min(left, kTaskProgressInterval), [&] { return progress->is_over(); })) {
-      return progress->counts;
-    }
-    if (std::exchange(shown, progress->counts) != shown) print_error(task_progress(**shown));
+    progress->over.wait_for(lock, std::min(left, kTaskProgressInterval), [&] { return progress->is_over(); });
+    if (progress->is_over()) return progress->counts;
+    if (progress->counts != shown) print_error(task_progress(**progress->counts));
+    shown = progress->counts;
     // Even the shortest limit waits for the first numbers.
     if (library::boot_now() >= (shown ? end : end + timeout)) return {};
   }
@@ -154,8 +155,7 @@ int list_tasks(const Client& client, const ClientCommand& command, const Argumen
   const std::string state = arguments.text("--state");
   if (!state.empty() &&
       std::ranges::count(std::array{Waiting, Running, Done, Failed, Cancelled}, state, task_state_name) == 0) {
-    print_error("witan: --state must be waiting, running, done, failed or cancelled");
-    return kUsage;
+    return fail_usage("--state must be waiting, running, done, failed or cancelled");
   }
   const TaskQueue queue(client, arguments.text("QUEUE"));
   const Result<TaskListing> listing = queue.list();

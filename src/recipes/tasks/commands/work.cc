@@ -1,9 +1,7 @@
 // `witan task work`.
-#include <sys/eventfd.h>
 #include <unistd.h>
 
 #include <atomic>
-#include <future>
 #include <mutex>
 #include <set>
 #include <stop_token>
@@ -15,14 +13,13 @@
 #include <absl/strings/str_split.h>
 #include <fmt/format.h>
 
-#include "foundation/os/descriptor.h"
 #include "foundation/os/pause.h"
 #include "foundation/os/programs/job.h"
 #include "foundation/wire/json_object.h"
 #include "program/cli/actions.h"
 #include "program/cli/key_text.h"
-#include "program/cli/signal_queue.h"
 #include "program/cli/terminal.h"
+#include "program/cli/until_signal.h"
 #include "recipes/tasks/commands/actions.h"
 #include "recipes/tasks/records.h"
 #include "witan/session.h"
@@ -139,8 +136,7 @@ int work_on_tasks(const Client& client, const ClientCommand& command, const Argu
   const std::string task = "work on " + one_line_of(name);
   const Result<std::set<int>> final_codes = final_exit_codes(arguments);
   if (!final_codes) {
-    print_error("witan: " + final_codes.error().message);
-    return kUsage;
+    return fail_usage(final_codes.error().message);
   }
   if (const Result<> found = os::find_program(arguments.program[0]); !found) return fail_program(found.error());
   if (const Result<> found = find_server(client); !found) return fail_reading(command, task, found.error());
@@ -152,25 +148,16 @@ int work_on_tasks(const Client& client, const ClientCommand& command, const Argu
   TaskProgram program(session, command, arguments, *final_codes);
   if (::isatty(STDERR_FILENO) == 1) print_error(fmt::format("Waiting for tasks of {}. Ctrl-C stops.", name));
 
-  // The worker runs on another thread, because this one receives the signals.
-  const os::Descriptor ended(::eventfd(0, EFD_CLOEXEC));
-  std::future<Result<>> worked = std::async(std::launch::async, [&] {
-    const auto handler = [&](TaskAttempt& attempt) { return program.run(attempt); };
-    Result<> result = TaskQueue(session, name).work(program.stop.get_token(), handler, options);
-    ::eventfd_write(ended.get(), 1);
-    return result;
-  });
-  while (worked.wait_for(seconds(0)) != std::future_status::ready) {
-    const int signal = signals.wait(Duration::max(), ended.get());
-    if (signal == SIGTSTP) SignalQueue::stop_job();
-    if (!asks_to_end(signal)) continue;
-    if (!program.stop.request_stop()) {
+  const auto handler = [&](TaskAttempt& attempt) { return program.run(attempt); };
+  const auto work = [&] { return TaskQueue(session, name).work(program.stop.get_token(), handler, options); };
+  const Result<> result = run_with_signals(signals, work, [&](int /*signal*/) {
+    const bool is_first_stop = program.stop.request_stop();
+    if (!is_first_stop) {
       program.hurry.request_stop();
     } else if (options.grace > Duration::zero()) {
       print_error("witan: finishing the running tasks; a second signal ends them");
     }
-  }
-  const Result<> result = worked.get();
+  });
   return result ? program.exit_code.load() : fail_with(command, task, result.error());
 }
 
