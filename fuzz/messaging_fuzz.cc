@@ -1,5 +1,5 @@
-// Sends hostile bytes to the port of a member and to a caller, and hostile keys to a roster. Checks that the member
-// still answers, that each call gets one outcome, and that the events of a roster agree with a listing of its keys.
+// Sends hostile bytes to the port of a member and to a caller, and hostile keys to a table. Checks that the member
+// still answers, that each call gets one outcome, and that the events of a table agree with a listing of its keys.
 #include <array>
 #include <cstddef>
 #include <cstdint>
@@ -19,7 +19,7 @@
 #include "foundation/wire/grpc_client.h"
 #include "recipes/messaging/caller.h"
 #include "recipes/messaging/directory.h"
-#include "recipes/messaging/roster.h"
+#include "recipes/messaging/member_table.h"
 #include "recipes/messaging/server.h"
 
 namespace witan::messaging {
@@ -106,7 +106,7 @@ void talk_to_caller(std::string_view bytes) {
 
 void change_keys(FuzzInput input) {
   constexpr std::array kFolders = {"g/", "g.~v1/id/", "g.~v1/from/", "g.~v1/"};
-  Roster roster{Keys("g")};
+  MemberTable table{Keys("g")};
   Directory directory{Rng(1)};
   std::map<std::string, client::KeyValue> keys;
   for (Revision revision = 2; !input.empty(); ++revision) {
@@ -119,12 +119,12 @@ void change_keys(FuzzInput input) {
       change.type = choice >= 192 ? client::EventType::Delete : client::EventType::Put;
       choice >= 192 ? void(keys.erase(key)) : void(keys[key] = change.kv);
     }
-    for (const Event& event : roster.apply(changes)) directory.apply(event);
+    for (const Event& event : table.apply(changes)) directory.apply(event);
   }
   std::vector<client::KeyValue> listing;
   listing.reserve(keys.size());
   for (const auto& [key, kv] : keys) listing.push_back(kv);
-  CHECK(roster.reset(listing) == directory.members());
+  CHECK(table.reset(listing) == directory.members());
 }
 
 void run(uint8_t choice, std::string_view input) {

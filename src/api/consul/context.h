@@ -17,7 +17,7 @@ class Federation;
 class Gate;
 class Leaves;
 class Replicator;
-class Roster;
+class MemberMonitor;
 
 // Actions of the whole process. All are called on the loop of the registry, and call `done` on that loop. A null
 // function means that the process lacks the action.
@@ -42,7 +42,7 @@ struct Context {
   Guard guard;
   Leaves* leaves = nullptr;
   // These are null in a client agent.
-  Roster* roster = nullptr;
+  MemberMonitor* monitor = nullptr;
   Federation* federation = nullptr;
   Authority* authority = nullptr;
   Replicator* replicator = nullptr;  // also null in the primary datacenter

@@ -17,7 +17,7 @@
 #include "api/consul/federation/replicator.h"
 #include "api/consul/link/member_answerer.h"
 #include "api/consul/member_client.h"
-#include "api/consul/members/roster.h"
+#include "api/consul/members/member_monitor.h"
 #include "api/consul/queries.h"
 #include "api/consul/router.h"
 #include "api/consul/upstream.h"
@@ -89,7 +89,7 @@ class Server::Impl final : public HttpHandler {
         settings_timer_(loop) {
     if (parts_.prober) runner_.emplace(loop, live_, committer_, *parts_.prober, rng_.fork("probes"));
     if (role.member != nullptr) {
-      context_.roster = &roster_.emplace(context_, std::move(parts_.seat));
+      context_.monitor = &monitor_.emplace(context_, std::move(parts_.setup));
       context_.federation = &federation_.emplace(context_, std::move(parts_.links));
       context_.authority = &authority_.emplace(context_);
       if (options_.is_secondary()) context_.replicator = &replicator_.emplace(context_);
@@ -324,7 +324,7 @@ class Server::Impl final : public HttpHandler {
   discovery::Reaper reaper_;
   Context context_;
   // These four are of a member, and the last of them only in a secondary datacenter.
-  std::optional<Roster> roster_;
+  std::optional<MemberMonitor> monitor_;
   std::optional<Federation> federation_;
   std::optional<Authority> authority_;
   std::optional<Replicator> replicator_;

@@ -9,7 +9,7 @@
 
 #include "api/consul/context.h"
 #include "api/consul/federation/links.h"
-#include "api/consul/members/seat.h"
+#include "api/consul/members/member_setup.h"
 #include "core/serving/access/options.h"
 #include "core/serving/front_end.h"
 #include "core/serving/pages.h"
@@ -31,7 +31,7 @@ class Server final : public FrontEnd {
     std::unique_ptr<checks::Prober> prober;  // null: the process runs no probes
     Logger log;
     Process process;
-    Seat seat;
+    MemberSetup setup;
     Links links;
     AccessOptions access;
     Pages* pages = nullptr;  // null: there is no console; must outlive the server

@@ -17,14 +17,14 @@ constexpr size_t kMostNews = 250'000;
 
 }  // namespace
 
-FollowedService::FollowedService(Api& api, std::string name, Function<void(const Result<Roster>&)> on_change)
+FollowedService::FollowedService(Api& api, std::string name, Function<void(const Result<InstanceSet>&)> on_change)
     : api_(api), name_(std::move(name)), on_change_(std::move(on_change)), pause_(api.loop()),
       next_slice_(api.loop(), [this] { proceed(); }) {}
 
 FollowedService::~FollowedService() {
   stop();
   if (published_) discard(api_.loop(), *std::move(published_));
-  discard(api_.loop(), std::move(roster_));
+  discard(api_.loop(), std::move(instances_));
 }
 
 void FollowedService::start(const registry::Settings& settings) {
@@ -67,7 +67,7 @@ void FollowedService::proceed() {
   if (index_ == nullptr || busy_) return;
   if (!apply_fetched() || !apply_news()) return next_slice_.schedule();
   if (read()) return;
-  if (!index_->update(roster_)) return next_slice_.schedule();
+  if (!index_->update(instances_)) return next_slice_.schedule();
   publish();
   round_ = news_.size();
   if (round_ != 0) next_slice_.schedule();
@@ -165,10 +165,10 @@ void FollowedService::publish() {
   backoff_.reset();
   published_confirmed_ = confirmed_;
   const bool recovered = std::exchange(refused_, false);
-  if (published_ && published_->version() == roster_.version() && !recovered) return;
-  std::optional<Roster> old = std::exchange(published_, roster_);
-  if (old && roster_.version() - old->version() > kSliceKeys) discard(api_.loop(), *std::move(old));
-  on_change_(roster_);
+  if (published_ && published_->version() == instances_.version() && !recovered) return;
+  std::optional<InstanceSet> old = std::exchange(published_, instances_);
+  if (old && instances_.version() - old->version() > kSliceKeys) discard(api_.loop(), *std::move(old));
+  on_change_(instances_);
 }
 
 }  // namespace witan::client

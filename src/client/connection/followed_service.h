@@ -1,4 +1,4 @@
-// FollowedService: keeps the Roster of one service up to date. Private to this module: see Registry.
+// FollowedService: keeps the InstanceSet of one service up to date. Private to this module: see Registry.
 #pragma once
 
 #include <cstddef>
@@ -11,9 +11,9 @@
 
 #include "client/connection/api.h"
 #include "client/connection/backoff.h"
+#include "client/connection/instance_set.h"
 #include "client/connection/messages.h"
 #include "client/connection/pager.h"
-#include "client/connection/roster.h"
 #include "client/connection/service_index.h"
 #include "client/connection/table.h"
 #include "foundation/base/function.h"
@@ -34,28 +34,28 @@ struct RegistryNews {
 };
 
 // Reads the keys of the service at one revision, and then applies the news in rounds. A round applies all news that
-// have arrived, reads the nodes that have become relevant at the revision of these news, and publishes the roster. All
-// work runs in slices. The service is read again if a needed revision was compacted, or if too many news wait.
+// have arrived, reads the nodes that have become relevant at the revision of these news, and publishes the instance
+// set. All work runs in slices. The service is read again if a needed revision was compacted, or if too many news wait.
 class FollowedService {
  public:
-  // Calls `on_change` with the first roster and with each changed roster, or with the refusal of a read, which is
-  // retried. `on_change` must not use this object.
-  FollowedService(Api& api, std::string name, Function<void(const Result<Roster>&)> on_change);
+  // Calls `on_change` with the first instance set and with each changed instance set, or with the refusal of a read,
+  // which is retried. `on_change` must not use this object.
+  FollowedService(Api& api, std::string name, Function<void(const Result<InstanceSet>&)> on_change);
   ~FollowedService();
   FollowedService(const FollowedService&) = delete;
   FollowedService& operator=(const FollowedService&) = delete;
 
   // Reads the service anew. Requires: add() receives all changes that are made from now on.
   void start(const registry::Settings& settings);
-  // Keeps the published roster, and ignores all news until the next start().
+  // Keeps the published instance set, and ignores all news until the next start().
   void stop();
   void add(std::shared_ptr<const RegistryNews> news);
-  // Passes `error` to `on_change`. The next complete round then publishes its roster, also without a change.
+  // Passes `error` to `on_change`. The next complete round then publishes its instance set, also without a change.
   void refuse(const Error& error);
 
-  // Null before the first roster is complete.
-  const std::optional<Roster>& roster() const { return published_; }
-  // The published roster has all changes that were acknowledged before this time.
+  // Null before the first instance set is complete.
+  const std::optional<InstanceSet>& instances() const { return published_; }
+  // The published instance set has all changes that were acknowledged before this time.
   Instant confirmed() const { return published_confirmed_; }
 
  private:
@@ -69,7 +69,7 @@ class FollowedService {
 
   Api& api_;
   const std::string name_;
-  Function<void(const Result<Roster>&)> on_change_;
+  Function<void(const Result<InstanceSet>&)> on_change_;
   registry::Settings settings_;
   std::unique_ptr<ServiceIndex> index_;  // null: stopped
   uint64_t starts_ = 0;                  // responses to the reads of earlier starts are ignored
@@ -88,8 +88,8 @@ class FollowedService {
   size_t applied_ = 0;  // changes of the first news
   size_t backlog_ = 0;  // the number of news and of their changes
 
-  Roster roster_;  // between two states during a round
-  std::optional<Roster> published_;
+  InstanceSet instances_;  // between two states during a round
+  std::optional<InstanceSet> published_;
   Instant published_confirmed_;
   Backoff backoff_;
   env::Timer pause_;

@@ -19,8 +19,8 @@ std::pair<size_t, size_t> positions_of(const Table& table, const std::string& pr
   return {table.count_below(prefix), table.count_below(prefix_end(prefix))};
 }
 
-bool is_usable(const Roster& roster, const std::string& path) {
-  const auto [first, end] = positions_of(roster.usable(), path);
+bool is_usable(const InstanceSet& instances, const std::string& path) {
+  const auto [first, end] = positions_of(instances.usable(), path);
   return first != end;
 }
 
@@ -30,39 +30,40 @@ std::string_view hashed_name(std::string_view path) { return path.substr(0, path
 }  // namespace
 
 Picker::Picker(Rng rng, std::string_view zone)
-    : rng_(rng), turn_(rng_.below(UINT32_MAX)), zone_prefix_(zone.empty() ? "" : Roster::prefix_of_zone(zone)) {}
+    : rng_(rng), turn_(rng_.below(UINT32_MAX)), zone_prefix_(zone.empty() ? "" : InstanceSet::prefix_of_zone(zone)) {}
 
-void Picker::quarantine(const Roster& roster, const std::string& path, Instant until) {
-  if (!is_usable(roster, path)) return;
+void Picker::quarantine(const InstanceSet& instances, const std::string& path, Instant until) {
+  if (!is_usable(instances, path)) return;
   quarantines_[path] = until;
   version_.reset();
 }
 
-void Picker::refresh(const Roster& roster, Instant now) {
-  CHECK(roster.usable().size() != 0);
-  if (version_ == roster.version() && now < best_until_) return;
-  version_ = roster.version();
+void Picker::refresh(const InstanceSet& instances, Instant now) {
+  CHECK(instances.usable().size() != 0);
+  if (version_ == instances.version() && now < best_until_) return;
+  version_ = instances.version();
   hashes_.clear();
-  std::erase_if(quarantines_, [&](const auto& each) { return each.second <= now || !is_usable(roster, each.first); });
+  std::erase_if(quarantines_,
+                [&](const auto& each) { return each.second <= now || !is_usable(instances, each.first); });
   best_until_ = Instant::never();
   for (const auto& [path, end] : quarantines_) best_until_ = std::min(best_until_, end);
 
-  Candidates near = zone_prefix_.empty() ? Candidates() : candidates(roster, true);
-  best_ = near.size() != 0 ? near : candidates(roster, false);
+  Candidates near = zone_prefix_.empty() ? Candidates() : candidates(instances, true);
+  best_ = near.size() != 0 ? near : candidates(instances, false);
   all_in_quarantine_ = best_.size() == 0;
   if (!all_in_quarantine_) return;
   if (near.first != near.end) best_ = std::move(near);
   best_.skipped.clear();
 }
 
-bool Picker::has_choice(const Roster& roster, Instant now) {
-  if (roster.usable().size() == 0) return false;
-  refresh(roster, now);
+bool Picker::has_choice(const InstanceSet& instances, Instant now) {
+  if (instances.usable().size() == 0) return false;
+  refresh(instances, now);
   return !all_in_quarantine_;
 }
 
-Picker::Candidates Picker::candidates(const Roster& roster, bool near) const {
-  const Table& table = near ? roster.zoned() : roster.usable();
+Picker::Candidates Picker::candidates(const InstanceSet& instances, bool near) const {
+  const Table& table = near ? instances.zoned() : instances.usable();
   const auto [first, end] = near ? positions_of(table, zone_prefix_) : std::pair<size_t, size_t>(0, table.size());
   Candidates found{.near = near, .first = first, .end = end};
   for (const auto& [path, until] : quarantines_) {
@@ -72,35 +73,35 @@ Picker::Candidates Picker::candidates(const Roster& roster, bool near) const {
   return found;
 }
 
-const Item& Picker::candidate(const Roster& roster, size_t index) const {
+const Item& Picker::candidate(const InstanceSet& instances, size_t index) const {
   // Finds the number of skipped positions before the candidate. skipped[i] - i - first candidates precede skipped[i].
   const auto precedes = [&](size_t i) { return best_.skipped[i] - i - best_.first <= index; };
   const std::ranges::iota_view all(size_t{0}, best_.skipped.size());
   const auto skips = static_cast<size_t>(std::ranges::partition_point(all, precedes) - all.begin());
   const size_t position = best_.first + index + skips;
-  if (!best_.near) return roster.usable().at(position);
-  return *roster.usable().find(roster.zoned().at(position).key().substr(zone_prefix_.size()));
+  if (!best_.near) return instances.usable().at(position);
+  return *instances.usable().find(instances.zoned().at(position).key().substr(zone_prefix_.size()));
 }
 
-const Item& Picker::round_robin(const Roster& roster, Instant now) {
-  refresh(roster, now);
-  return candidate(roster, turn_++ % best_.size());
+const Item& Picker::round_robin(const InstanceSet& instances, Instant now) {
+  refresh(instances, now);
+  return candidate(instances, turn_++ % best_.size());
 }
 
-const Item& Picker::random_of_two(const Roster& roster, Instant now) {
-  refresh(roster, now);
+const Item& Picker::random_of_two(const InstanceSet& instances, Instant now) {
+  refresh(instances, now);
   const size_t size = best_.size();
-  if (size == 1) return candidate(roster, 0);
+  if (size == 1) return candidate(instances, 0);
   const size_t index = rng_.below(size);
-  const Item& first = candidate(roster, index);
+  const Item& first = candidate(instances, index);
   if (load_of(first) == 0) return first;
-  const Item& second = candidate(roster, (index + 1 + rng_.below(size - 1)) % size);
+  const Item& second = candidate(instances, (index + 1 + rng_.below(size - 1)) % size);
   return load_of(first) <= load_of(second) ? first : second;
 }
 
-const Item& Picker::by_hash(const Roster& roster, Instant now, std::string_view key) {
-  refresh(roster, now);
-  if (hashes_.empty()) hash_candidates(roster);
+const Item& Picker::by_hash(const InstanceSet& instances, Instant now, std::string_view key) {
+  refresh(instances, now);
+  if (hashes_.empty()) hash_candidates(instances);
   const uint64_t key_hash = crc32c(key);
   size_t chosen = 0;
   uint64_t highest = 0;
@@ -111,14 +112,14 @@ const Item& Picker::by_hash(const Roster& roster, Instant now, std::string_view 
     highest = score;
     chosen = i;
   }
-  return candidate(roster, chosen);
+  return candidate(instances, chosen);
 }
 
-void Picker::hash_candidates(const Roster& roster) {
+void Picker::hash_candidates(const InstanceSet& instances) {
   const std::string_view prefix = best_.near ? zone_prefix_ : std::string_view();
   size_t position = best_.first;
   auto skipped = best_.skipped.begin();
-  (best_.near ? roster.zoned() : roster.usable()).for_each(prefix, [&](const Item& item) {
+  (best_.near ? instances.zoned() : instances.usable()).for_each(prefix, [&](const Item& item) {
     if (skipped != best_.skipped.end() && *skipped == position) {
       ++skipped;
     } else {

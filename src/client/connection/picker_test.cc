@@ -24,26 +24,26 @@ class PickerTest : public testing::Test {
   }
 
   void add(const std::string& id, const std::string& zone = {}) {
-    roster_.set(Roster::path_of("n", id), RosterEntry{.node = "n", .id = id, .zone = zone});
+    instances_.set(InstanceSet::path_of("n", id), InstanceEntry{.node = "n", .id = id, .zone = zone});
   }
   void quarantine(const std::string& id, Instant until) {
-    picker_.quarantine(roster_, Roster::path_of("n", id), until);
+    picker_.quarantine(instances_, InstanceSet::path_of("n", id), until);
   }
-  static std::string id_of(const Item& item) { return Roster::entry_of(item).id; }
+  static std::string id_of(const Item& item) { return InstanceSet::entry_of(item).id; }
   Counts six_turns() {
     Counts counts;
-    for (int i = 0; i < 6; ++i) ++counts[id_of(picker_.round_robin(roster_, now_))];
+    for (int i = 0; i < 6; ++i) ++counts[id_of(picker_.round_robin(instances_, now_))];
     return counts;
   }
 
   Instant now_ = Instant() + seconds(1);
-  Roster roster_;
+  InstanceSet instances_;
   Picker picker_{Rng(1), "east"};
 };
 
 TEST_F(PickerTest, QuarantineSurvivesNewTargetsAndExpires) {
   quarantine("a", now_ + seconds(1));
-  roster_.set("n/c/", std::nullopt);
+  instances_.set("n/c/", std::nullopt);
   add("d");
   EXPECT_EQ(six_turns(), (Counts{{"b", 3}, {"d", 3}}));
   now_ = now_ + seconds(1);
@@ -62,20 +62,20 @@ TEST_F(PickerTest, PrefersNearThenFarThenQuarantinedTargets) {
 }
 
 TEST_F(PickerTest, RandomOfTwoAvoidsTheBusiestTarget) {
-  const auto busy = picker_.add_load(*roster_.usable().find("n/b/"));
+  const auto busy = picker_.add_load(*instances_.usable().find("n/b/"));
   for (int i = 0; i < 1000; ++i) picker_.add_load(Item(KeyValue{.key = std::to_string(i)}));
   Counts counts;
-  for (int i = 0; i < 1000; ++i) ++counts[id_of(picker_.random_of_two(roster_, now_))];
+  for (int i = 0; i < 1000; ++i) ++counts[id_of(picker_.random_of_two(instances_, now_))];
   EXPECT_EQ(counts["b"], 0);
   EXPECT_NEAR(counts["a"], 500, 80);
 }
 
 TEST_F(PickerTest, HashMovesKeysOnlyToTheNewTarget) {
-  const Roster smaller = roster_;
+  const InstanceSet smaller = instances_;
   add("d");
   Counts counts;
   for (int key = 0; key < 4000; ++key) {
-    const std::string after = id_of(picker_.by_hash(roster_, now_, std::to_string(key)));
+    const std::string after = id_of(picker_.by_hash(instances_, now_, std::to_string(key)));
     ASSERT_TRUE(after == "d" || after == id_of(picker_.by_hash(smaller, now_, std::to_string(key))));
     ++counts[after];
   }
@@ -111,37 +111,37 @@ struct ReleasedPicker {
 
 TEST_F(PickerTest, SelectsAsTheReleasedAlgorithm) {
   Rng rng(1);
-  Roster roster;
+  InstanceSet instances;
   ReleasedPicker model;
   const auto name_of = [](const Item& item) { return std::string(item.key().substr(0, item.key().size() - 1)); };
   for (uint64_t step = 0; step < 3000; ++step) {
     // Few instances at first, so that all of them are in quarantine at times.
     const std::string node = "N " + std::to_string(rng.below(step < 1000 ? 2 : 30));
     const std::string id = std::to_string(rng.below(step < 1000 ? 2 : 12));
-    const std::string path = Roster::path_of(node, id);
-    const RosterEntry entry{.node = node, .id = id, .zone = rng.chance(1, 4) ? "east" : "west"};
+    const std::string path = InstanceSet::path_of(node, id);
+    const InstanceEntry entry{.node = node, .id = id, .zone = rng.chance(1, 4) ? "east" : "west"};
     if (rng.chance(1, 2)) {
       const Instant until = now_ + seconds(static_cast<int64_t>(rng.below(100)));
-      picker_.quarantine(roster, path, until);
+      picker_.quarantine(instances, path, until);
       if (model.targets.contains(path)) model.targets[path].quarantine_end = until;
     } else if (rng.chance(3, 4) || model.targets.size() < 2) {
-      roster.set(path, entry);
+      instances.set(path, entry);
       model.targets[path].name = registry::segment(node) + "/" + id;
       model.targets[path].near = entry.zone == "east";
     } else {
-      roster.set(path,
-                 rng.chance(1, 2) ? std::nullopt : std::optional(RosterEntry{.status = registry::Status::Critical}));
+      instances.set(
+          path, rng.chance(1, 2) ? std::nullopt : std::optional(InstanceEntry{.status = registry::Status::Critical}));
       model.targets.erase(path);
     }
     now_ = now_ + seconds(1);
     if (model.targets.empty()) continue;
     const std::string key = std::to_string(step);
-    ASSERT_EQ(name_of(picker_.by_hash(roster, now_, key)), model.by_hash(now_, key));
+    ASSERT_EQ(name_of(picker_.by_hash(instances, now_, key)), model.by_hash(now_, key));
     const std::vector<std::string> best = model.best(now_);
     std::set<std::string> round;
-    for (size_t i = 0; i < best.size(); ++i) round.insert(name_of(picker_.round_robin(roster, now_)));
+    for (size_t i = 0; i < best.size(); ++i) round.insert(name_of(picker_.round_robin(instances, now_)));
     ASSERT_EQ(round, std::set(best.begin(), best.end()));
-    ASSERT_TRUE(round.contains(name_of(picker_.random_of_two(roster, now_))));
+    ASSERT_TRUE(round.contains(name_of(picker_.random_of_two(instances, now_))));
   }
 }
 

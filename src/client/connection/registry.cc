@@ -48,12 +48,12 @@ struct Registry::Foreign {
 struct Registry::Followed {
   Followed(Api& api, std::string_view name)
       : service(api, std::string(name),
-                [this](const Result<Roster>& roster) {
-                  for (auto& [id, on_change] : followers) on_change(roster);
+                [this](const Result<InstanceSet>& instances) {
+                  for (auto& [id, on_change] : followers) on_change(instances);
                 }),
         prefix(registry::service_prefix(name)), next_test(api.loop()) {}
 
-  std::map<FollowerId, Function<void(const Result<Roster>&)>> followers;  // not empty
+  std::map<FollowerId, Function<void(const Result<InstanceSet>&)>> followers;  // not empty
   FollowedService service;
   const std::string prefix;
   std::optional<Error> denial;  // if set, the service is stopped, and the watch does not name the service
@@ -72,7 +72,7 @@ Registry::Registry(Api& api)
 
 Registry::~Registry() = default;
 
-Registry::FollowerId Registry::follow(std::string_view service, Function<void(const Result<Roster>&)> on_change) {
+Registry::FollowerId Registry::follow(std::string_view service, Function<void(const Result<InstanceSet>&)> on_change) {
   const std::string name = registry::segment(service);
   std::unique_ptr<Followed>& followed = services_[name];
   if (followed == nullptr) {
@@ -80,7 +80,7 @@ Registry::FollowerId Registry::follow(std::string_view service, Function<void(co
     set_prefixes();
     if (watching_) followed->service.start(settings_);
   }
-  if (const std::optional<Roster>& roster = followed->service.roster()) on_change(*roster);
+  if (const std::optional<InstanceSet>& instances = followed->service.instances()) on_change(*instances);
   if (const std::optional<Error>& error = followed->denial ? followed->denial : refusal_) on_change(*error);
   followed->followers.emplace(++last_follower_, std::move(on_change));
   followers_.emplace(last_follower_, name);
@@ -144,7 +144,7 @@ void Registry::merge(Foreign& foreign) {
   });
 }
 
-// Called when changes were skipped. The followers keep their last rosters until the services were read again.
+// Called when changes were skipped. The followers keep their last instance sets until the services were read again.
 void Registry::restart() {
   watching_ = std::ranges::all_of(foreign_, [](const auto& foreign) { return foreign->cache.revision() != 0; });
   if (watching_) refusal_.reset();

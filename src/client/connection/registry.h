@@ -11,7 +11,7 @@
 
 #include "client/connection/api.h"
 #include "client/connection/cache.h"
-#include "client/connection/roster.h"
+#include "client/connection/instance_set.h"
 #include "client/connection/table.h"
 #include "foundation/base/function.h"
 #include "foundation/base/result.h"
@@ -37,12 +37,12 @@ class Registry {
   Registry(const Registry&) = delete;
   Registry& operator=(const Registry&) = delete;
 
-  // Calls `on_change` as soon as the service was read, which may be inside this call, and after changes of its roster.
-  // An error means that the servers refuse the read; the registry keeps trying.
-  FollowerId follow(std::string_view service, Function<void(const Result<Roster>&)> on_change);
+  // Calls `on_change` as soon as the service was read, which may be inside this call, and after changes of its instance
+  // set. An error means that the servers refuse the read; the registry keeps trying.
+  FollowerId follow(std::string_view service, Function<void(const Result<InstanceSet>&)> on_change);
   // Both require a follower that exists.
   void unfollow(FollowerId id);
-  // The follower has all changes that were acknowledged before this time. Instant() before its first roster.
+  // The follower has all changes that were acknowledged before this time. Instant() before its first instance set.
   Instant confirmed(FollowerId id) const;
 
  private:

@@ -25,9 +25,10 @@ class RegistryTest : public testing::Test {
   static constexpr const char* kInstance = "/witan/services/web/n/i";
 
   RegistryTest() {
-    follower_ = registry_.follow("Web", [this](const Result<Roster>& roster) {
+    follower_ = registry_.follow("Web", [this](const Result<InstanceSet>& instances) {
       std::string& view = views_.emplace_back();
-      for (const RosterEntry& one : roster->entries()) view += fmt::format("{} {};", one.port, status_name(one.status));
+      for (const InstanceEntry& one : instances->entries())
+        view += fmt::format("{} {};", one.port, status_name(one.status));
     });
     EXPECT_EQ(views(), Views{""});
   }
@@ -194,8 +195,8 @@ TEST_F(RegistryTest, ReadsOnlyTheServiceAndItsNodes) {
   views();
   etcd_.reset_counts();
   Registry fresh(reader_.api);
-  Roster db;
-  fresh.follow("db", [&](const Result<Roster>& roster) { db = *roster; });
+  InstanceSet db;
+  fresh.follow("db", [&](const Result<InstanceSet>& instances) { db = *instances; });
   views();
   EXPECT_EQ(db.size(), 2u);
   EXPECT_EQ(db.usable().size(), 1u);
@@ -207,9 +208,9 @@ TEST_F(RegistryTest, LargeServiceIsUpdatedInSlicesAndShownAsAWhole) {
   for (size_t i = 0; i < kInstances; ++i) etcd_.put(fmt::format("/witan/services/db/n/{}", i), "{}");
   views();
   std::vector<size_t> usable;
-  const auto db =
-      registry_.follow("db", [&](const Result<Roster>& roster) { usable.push_back(roster->usable().size()); });
-  // Returns the number of tasks that ran in the same instant before the next roster.
+  const auto db = registry_.follow(
+      "db", [&](const Result<InstanceSet>& instances) { usable.push_back(instances->usable().size()); });
+  // Returns the number of tasks that ran in the same instant before the next instance set.
   const auto slices = [&] {
     size_t tasks = 0;
     Instant instant;
@@ -252,11 +253,11 @@ void change_at_random(Rng& rng, FakeEtcd& etcd, registry::Catalog& catalog) {
   catalog.put({key}, value);
 }
 
-TEST_F(RegistryTest, RosterEqualsTheCatalogOfTheServersDespiteFaults) {
+TEST_F(RegistryTest, InstanceSetEqualsTheCatalogOfTheServersDespiteFaults) {
   etcd_.put("/witan/settings", R"({"curator":["/d/"]})");
   registry::Catalog catalog({.curator = {"/d/"}});
-  Roster web;
-  registry_.follow("web", [&](const Result<Roster>& roster) { web = *roster; });
+  InstanceSet web;
+  registry_.follow("web", [&](const Result<InstanceSet>& instances) { web = *instances; });
   Rng rng(1);
   for (int round = 0; round < 150; ++round) {
     for (int i = 0; i < 8; ++i) {
@@ -272,7 +273,7 @@ TEST_F(RegistryTest, RosterEqualsTheCatalogOfTheServersDespiteFaults) {
       expected += fmt::format("{} {} {}:{} {};", one.service->node, one.service->id, one.address(), one.service->port,
                               status_name(one.status()));
     }
-    for (const RosterEntry& one : web.entries()) {
+    for (const InstanceEntry& one : web.entries()) {
       found += fmt::format("{} {} {}:{} {};", one.node, one.id, one.address, one.port, status_name(one.status));
     }
     ASSERT_EQ(found, expected) << round;

@@ -90,7 +90,7 @@ void ServiceIndex::apply_foreign(const TableChange& change) {
   const auto old = foreign_paths_.extract(key);
   std::string path;
   if (const auto service = change.deleted ? std::nullopt : decode_instance(change.item)) {
-    path = fmt::format("{}~{}", Roster::path_of(service->node, service->id), key);
+    path = fmt::format("{}~{}", InstanceSet::path_of(service->node, service->id), key);
     foreign_paths_.emplace(key, path);
     add_instance(path, change.item);
   }
@@ -162,7 +162,7 @@ void ServiceIndex::mark(std::string prefix) {
   if (!all_outdated) outdated_.insert(std::move(prefix));
 }
 
-// ---- The roster ---------------------------------------------------------------------------------
+// ---- The instance set ---------------------------------------------------------------------------------
 
 // Returns nothing for a key that is a problem or belongs to another service. The first prefix of the settings that fits
 // decides the format, as in registry::Catalog.
@@ -184,33 +184,33 @@ std::optional<registry::Service> ServiceIndex::decode_instance(const Item& item)
   return std::nullopt;
 }
 
-std::optional<RosterEntry> ServiceIndex::entry_at(const std::string& path) const {
+std::optional<InstanceEntry> ServiceIndex::entry_at(const std::string& path) const {
   const auto found = instances_.find(path);
   std::optional<registry::Service> service = found == instances_.end() ? std::nullopt : decode_instance(found->second);
   if (!service) return std::nullopt;
   const Node& node = nodes_.find(first_segment(path))->second;
   const registry::Status own = worst_status(node.failures, registry::segment(service->id) + '/');
-  RosterEntry entry{.node = std::move(service->node),
-                    .id = std::move(service->id),
-                    .address = std::move(service->address),
-                    .port = service->port,
-                    .zone = std::move(service->zone),
-                    .tags = std::move(service->tags),
-                    .status = std::max(own, worst_status(node.failures, "/"))};
+  InstanceEntry entry{.node = std::move(service->node),
+                      .id = std::move(service->id),
+                      .address = std::move(service->address),
+                      .port = service->port,
+                      .zone = std::move(service->zone),
+                      .tags = std::move(service->tags),
+                      .status = std::max(own, worst_status(node.failures, "/"))};
   if (entry.address.empty()) entry.address = node.address.value_or(service->node_address);
   for (const auto& [name, value] : service->meta) entry.meta.push_back({name, value});
   return entry;
 }
 
-bool ServiceIndex::update(Roster& roster) {
+bool ServiceIndex::update(InstanceSet& instances) {
   for (size_t i = 0; i < kSliceKeys && !outdated_.empty(); ++i) {
     const std::string& prefix = *outdated_.begin();
     const std::string& from = std::max(prefix, cursor_);
-    std::optional<std::string> path = roster.first_from(from);
+    std::optional<std::string> path = instances.first_from(from);
     const auto known = instances_.lower_bound(from);
     if (known != instances_.end() && (!path || known->first < *path)) path = known->first;
     if (path && path->starts_with(prefix)) {
-      roster.set(*path, entry_at(*path));
+      instances.set(*path, entry_at(*path));
       cursor_ = *path + '\0';
     } else {
       outdated_.erase(outdated_.begin());

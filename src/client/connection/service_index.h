@@ -1,4 +1,4 @@
-// ServiceIndex: the keys of the registry (docs/formats/registry.md) that decide the Roster of one service. No I/O.
+// ServiceIndex: the keys of the registry (docs/formats/registry.md) that decide the InstanceSet of one service. No I/O.
 #pragma once
 
 #include <functional>
@@ -9,8 +9,8 @@
 #include <string_view>
 #include <vector>
 
+#include "client/connection/instance_set.h"
 #include "client/connection/messages.h"
-#include "client/connection/roster.h"
 #include "client/connection/table.h"
 #include "foundation/env/loop.h"
 #include "services/registry/records.h"
@@ -39,9 +39,9 @@ class ServiceIndex {
   // Takes logarithmic time. Ignores the keys of other services and nodes without decoding their values.
   void apply(const TableChange& change);
 
-  // Brings one slice of the changed instances into `roster`, and returns true if none remain. The first updates also
+  // Brings one slice of the changed instances into `instances`, and returns true if none remain. The first updates also
   // remove the instances that the index does not have. Requires: apply() is not called between two slices.
-  bool update(Roster& roster);
+  bool update(InstanceSet& instances);
 
  private:
   template <class Value>
@@ -61,7 +61,7 @@ class ServiceIndex {
   void remove_instance(const std::string& path);
   void mark(std::string prefix);
   std::optional<registry::Service> decode_instance(const Item& item) const;
-  std::optional<RosterEntry> entry_at(const std::string& path) const;
+  std::optional<InstanceEntry> entry_at(const std::string& path) const;
 
   env::Loop& loop_;
   const std::string service_;  // in lower case
@@ -71,7 +71,7 @@ class ServiceIndex {
   Map<std::string> foreign_paths_;  // by the key of another registry
   Map<Node> nodes_;                 // by segment: the nodes of instances_
   std::set<std::string, std::less<>> unread_nodes_;
-  std::set<std::string> outdated_;  // prefixes of the paths whose entries in the roster may be outdated
+  std::set<std::string> outdated_;  // prefixes of the paths whose entries in the instance set may be outdated
   std::string cursor_;              // the outdated paths below this path are updated
 };
 

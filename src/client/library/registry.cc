@@ -6,11 +6,11 @@
 
 #include <fmt/format.h>
 
+#include "client/connection/instance_set.h"
 #include "client/connection/login.h"
 #include "client/connection/picker.h"
 #include "client/connection/registration.h"
 #include "client/connection/registry.h"
-#include "client/connection/roster.h"
 #include "client/library/boot_clock.h"
 #include "client/library/engine.h"
 #include "client/library/session_state.h"
@@ -51,7 +51,7 @@ registry::Service record_of(const std::string& service, const Instance& instance
           .meta = instance.meta};
 }
 
-Instance instance_of(client::RosterEntry entry) {
+Instance instance_of(client::InstanceEntry entry) {
   Instance instance{.address = std::move(entry.address),
                     .port = entry.port,
                     .zone = std::move(entry.zone),
@@ -63,16 +63,16 @@ Instance instance_of(client::RosterEntry entry) {
   return instance;
 }
 
-// A roster with the number of its view.
-struct NumberedRoster {
+// An instance set with the number of its view.
+struct NumberedInstanceSet {
   uint64_t number = 0;
-  client::Roster roster;
-  std::optional<Error> lost_access;  // if set, the roster is empty
+  client::InstanceSet instances;
+  std::optional<Error> lost_access;  // if set, the instance set is empty
 
   ServiceView view() const {
     ServiceView view{.number = number, .instances = {}};
-    view.instances.reserve(roster.size());
-    for (client::RosterEntry& entry : roster.entries()) view.instances.push_back(instance_of(std::move(entry)));
+    view.instances.reserve(instances.size());
+    for (client::InstanceEntry& entry : instances.entries()) view.instances.push_back(instance_of(std::move(entry)));
     return view;
   }
 };
@@ -93,11 +93,11 @@ struct RegistryState : OnLoop<client::Registry> {
   using OnLoop::OnLoop;
 };
 
-// The latest roster of a service, written by the loop and read by user threads. The mutex is held only for constant
-// time, because the loop waits for it.
+// The latest instance set of a service, written by the loop and read by user threads. The mutex is held only for
+// constant time, because the loop waits for it.
 struct LatestInstances {
-  void set(const Result<client::Roster>& found);
-  std::shared_ptr<const NumberedRoster> get() {
+  void set(const Result<client::InstanceSet>& found);
+  std::shared_ptr<const NumberedInstanceSet> get() {
     const std::lock_guard lock(mutex);
     return current;
   }
@@ -105,23 +105,23 @@ struct LatestInstances {
   client::Registry::FollowerId follower = 0;  // used on the loop only
   std::mutex mutex;                           // guards the fields below
   std::condition_variable_any changed;
-  std::shared_ptr<const NumberedRoster> current = std::make_shared<const NumberedRoster>();
+  std::shared_ptr<const NumberedInstanceSet> current = std::make_shared<const NumberedInstanceSet>();
   std::optional<Error> refusal;
 };
 
-void LatestInstances::set(const Result<client::Roster>& found) {
+void LatestInstances::set(const Result<client::InstanceSet>& found) {
   const std::lock_guard lock(mutex);
   changed.notify_all();
   // The first refusal may be that of a watch at a member that is behind.
   const bool is_final = !found && refusal && client::Login::is_loss_of_access(found.error());
   refusal = found ? std::nullopt : std::optional(found.error());
-  const bool has_roster = current->number != 0 && !current->lost_access;
-  if (is_final && has_roster) {
-    current =
-        std::make_shared<const NumberedRoster>(NumberedRoster{.number = current->number + 1, .lost_access = refusal});
+  const bool has_instances = current->number != 0 && !current->lost_access;
+  if (is_final && has_instances) {
+    current = std::make_shared<const NumberedInstanceSet>(
+        NumberedInstanceSet{.number = current->number + 1, .lost_access = refusal});
   }
-  if (!found || (has_roster && found->version() == current->roster.version())) return;
-  current = std::make_shared<const NumberedRoster>(NumberedRoster{current->number + 1, *found});
+  if (!found || (has_instances && found->version() == current->instances.version())) return;
+  current = std::make_shared<const NumberedInstanceSet>(NumberedInstanceSet{current->number + 1, *found});
 }
 
 // All functions may be called from any thread.
@@ -195,7 +195,7 @@ class ServiceState {
   bool has_own_choice() {
     const auto current = latest_->get();
     const std::lock_guard lock(picker_mutex_);
-    return picker_.has_choice(current->roster, boot_now());
+    return picker_.has_choice(current->instances, boot_now());
   }
   bool has_choice() {
     const auto has = [](const auto& one) { return one->has_choice(); };
@@ -217,31 +217,31 @@ class ServiceState {
     const auto current = latest_->get();
     if (current->lost_access) return *current->lost_access;
     if (current->number == 0) return Error{Code::Unavailable, "the registry is not read yet"};
-    if (current->roster.usable().size() == 0) {
-      return Error{Code::NotFound,
-                   fmt::format("the service {} has no healthy instance ({} critical)", name_, current->roster.size())};
+    if (current->instances.usable().size() == 0) {
+      return Error{Code::NotFound, fmt::format("the service {} has no healthy instance ({} critical)", name_,
+                                               current->instances.size())};
     }
     std::unique_lock lock(picker_mutex_);
-    const client::Item& chosen = choose(current->roster, key);
+    const client::Item& chosen = choose(current->instances, key);
     std::shared_ptr<const void> load = options_.balance == Balance::RandomOfTwo ? picker_.add_load(chosen) : nullptr;
     lock.unlock();
-    return Pick(instance_of(client::Roster::entry_of(chosen)), std::move(load));
+    return Pick(instance_of(client::InstanceSet::entry_of(chosen)), std::move(load));
   }
 
   void quarantine(const Instance& instance) {
     if (engine().forked()) return;
     const auto current = latest_->get();
     const std::lock_guard lock(picker_mutex_);
-    picker_.quarantine(current->roster, client::Roster::path_of(instance.node, instance.id),
+    picker_.quarantine(current->instances, client::InstanceSet::path_of(instance.node, instance.id),
                        boot_now() + Wait(options_.quarantine).limit());
   }
 
   Engine& engine() const { return source_->engine(); }
-  const client::Item& choose(const client::Roster& roster, std::optional<std::string_view> key) {
+  const client::Item& choose(const client::InstanceSet& instances, std::optional<std::string_view> key) {
     const Instant now = boot_now();
-    if (key) return picker_.by_hash(roster, now, *key);
-    return options_.balance == Balance::RoundRobin ? picker_.round_robin(roster, now)
-                                                   : picker_.random_of_two(roster, now);
+    if (key) return picker_.by_hash(instances, now, *key);
+    return options_.balance == Balance::RoundRobin ? picker_.round_robin(instances, now)
+                                                   : picker_.random_of_two(instances, now);
   }
 
   const std::shared_ptr<RegistryState> source_;

@@ -383,7 +383,7 @@ void MemberProcess::add_registry() {
   OpenLinks open = open_links(config_, networks_, internal_port_, api_loop.loop(), log_);
   if (open.wan_port) listeners_.push_back(std::move(open.wan_port));
   auto make = [this, options, links = open.links, log = log_.named("registry")](env::Loop& loop, node::Client& client) {
-    api::consul::Server::Parts parts{.prober = system_prober(loop, log), .log = log, .seat = entrance_.seat()};
+    api::consul::Server::Parts parts{.prober = system_prober(loop, log), .log = log, .setup = entrance_.setup()};
     parts.links = links;
     parts.access = access_.options();
     parts.pages = console_.pages();
@@ -519,7 +519,7 @@ void MemberProcess::on_signal(int number) {
 void MemberProcess::on_removed(const Error& error) {
   log_.warn("{}", entrance_.after_removal(error));
   // A server that was removed while it was down joins at its next start, so its supervisor should start it again.
-  if (entrance_.seat().address && !ready_) exit_code_ = 1;
+  if (entrance_.setup().address && !ready_) exit_code_ = 1;
   if (!stopping_) begin_to_stop();
 }
 

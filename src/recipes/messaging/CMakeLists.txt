@@ -1,8 +1,9 @@
 witan_module(
   NAME recipes/messaging
-  SOURCES broadcaster.cc caller.cc directory.cc follower.cc format.cc gather.cc link.cc membership.cc roster.cc
+  SOURCES broadcaster.cc caller.cc directory.cc follower.cc format.cc gather.cc link.cc membership.cc member_table.cc
           server.cc
-  HEADERS broadcaster.h caller.h directory.h event.h follower.h format.h gather.h link.h membership.h roster.h server.h
+  HEADERS broadcaster.h caller.h directory.h event.h follower.h format.h gather.h link.h membership.h member_table.h
+          server.h
   TESTS calls_test.cc group_test.cc ../../client/connection/testing/fake_etcd.cc
   DEPS foundation/base foundation/env foundation/wire client/connection
   TEST_DEPS foundation/env/testing)

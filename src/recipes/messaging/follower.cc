@@ -7,14 +7,14 @@
 namespace witan::messaging {
 
 Follower::Follower(client::Api& api, const std::string& group, Handlers handlers)
-    : api_(api), handlers_(std::move(handlers)), roster_(Keys(group)), timer_(api.loop()) {
+    : api_(api), handlers_(std::move(handlers)), table_(Keys(group)), timer_(api.loop()) {
   list();
 }
 
 void Follower::list() {
   listed_.clear();
   start_ = {};
-  unread_ = roster_.keys().prefixes();
+  unread_ = table_.keys().prefixes();
   read_prefix(0);
 }
 
@@ -38,11 +38,11 @@ void Follower::on_page(Result<client::RangeResponse> page) {
 void Follower::adopt_listing() {
   const bool first = revision_ == 0;
   revision_ = pager_->revision();
-  const client::ViewOptions options{.key = roster_.keys().begin(),
-                                    .range_end = roster_.keys().end(),
+  const client::ViewOptions options{.key = table_.keys().begin(),
+                                    .range_end = table_.keys().end(),
                                     .start = start_,
                                     .completeness = client::Completeness::Events,
-                                    .prefixes = roster_.keys().prefixes()};
+                                    .prefixes = table_.keys().prefixes()};
   watch_ = std::make_unique<client::ViewWatch>(
       api_, options,
       client::ViewWatch::Handlers{.on_batch = [this](const client::ViewBatch& batch) { on_batch(batch); },
@@ -50,7 +50,7 @@ void Follower::adopt_listing() {
   std::vector<Event> events(1);
   events[0] = {.kind = first || planted(Bug::BroadcastGapHidden) ? Event::Kind::View : Event::Kind::Gap,
                .revision = revision_,
-               .members = roster_.reset(std::exchange(listed_, {}))};
+               .members = table_.reset(std::exchange(listed_, {}))};
   handlers_.on_events(std::move(events));
 }
 
@@ -58,7 +58,7 @@ void Follower::on_batch(const client::ViewBatch& batch) {
   backoff_.reset();
   if (batch.revision == revision_) return;  // only the time has risen
   revision_ = batch.revision;
-  handlers_.on_events(roster_.apply(batch.events));
+  handlers_.on_events(table_.apply(batch.events));
 }
 
 void Follower::on_failure(const Error& error) {

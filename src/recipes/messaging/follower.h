@@ -14,7 +14,7 @@
 #include "foundation/base/result.h"
 #include "foundation/env/timer.h"
 #include "recipes/messaging/event.h"
-#include "recipes/messaging/roster.h"
+#include "recipes/messaging/member_table.h"
 
 namespace witan::messaging {
 
@@ -24,7 +24,7 @@ namespace witan::messaging {
 class Follower {
  public:
   struct Handlers {
-    // The roster has changed. The events are those of whole revisions, and may be none. The first event is the View.
+    // The table has changed. The events are those of whole revisions, and may be none. The first event is the View.
     Function<void(std::vector<Event>)> on_events;
     // The servers refuse to let this client read the keys. The follower keeps trying.
     Function<void(Error)> on_refused;
@@ -33,8 +33,8 @@ class Follower {
   // `api` must outlive the follower.
   Follower(client::Api& api, const std::string& group, Handlers handlers);
 
-  const Roster& roster() const { return roster_; }
-  // The revision of the roster; 0 before the first listing.
+  const MemberTable& table() const { return table_; }
+  // The revision of the table; 0 before the first listing.
   Revision revision() const { return revision_; }
 
  private:
@@ -44,16 +44,16 @@ class Follower {
   void read_prefix(Revision revision);
   // Collects the keys of a page.
   void on_page(Result<client::RangeResponse> page);
-  // Replaces the roster by listed_, delivers the View or a Gap, and starts the watch.
+  // Replaces the table by listed_, delivers the View or a Gap, and starts the watch.
   void adopt_listing();
-  // Applies changes to the roster, and delivers their events.
+  // Applies changes to the table, and delivers their events.
   void on_batch(const client::ViewBatch& batch);
   // Reports a refusal, and lists again after a pause.
   void on_failure(const Error& error);
 
   client::Api& api_;
   Handlers handlers_;
-  Roster roster_;
+  MemberTable table_;
   Revision revision_ = 0;
   std::optional<client::Pager> pager_;
   std::vector<std::string> unread_;           // the prefixes that follow the prefix of pager_

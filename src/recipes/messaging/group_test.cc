@@ -222,7 +222,7 @@ TEST_F(MessagingGroup, RestoreGivesAGapAndANewJoin) {
   loop.run_for(seconds(30));
   EXPECT_THAT(q.seen, HasSubstr("gap:"));
   EXPECT_EQ(p.joins, 2);
-  EXPECT_NE(q.follower.roster().member("a"), nullptr);
+  EXPECT_NE(q.follower.table().member("a"), nullptr);
 }
 
 TEST_F(MessagingGroup, EventsOfAnotherClusterFollowAGap) {

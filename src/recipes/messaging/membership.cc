@@ -65,7 +65,7 @@ void Membership::leave(Task done) {
 std::string Membership::obstacle() const {
   if (follower_.revision() == 0) return "no server has answered";
   if (session_.lease() == 0) return "the session gets no lease, because the servers are unreachable or full";
-  const client::KeyValue* key = follower_.roster().obstacle(self_.id, session_.lease());
+  const client::KeyValue* key = follower_.table().obstacle(self_.id, session_.lease());
   if (key == nullptr) return "the servers have not confirmed the join";
   if (key->lease == session_.lease()) return "the session is a member of the group already; use another session";
   return fmt::format(
@@ -88,7 +88,7 @@ void Membership::proceed() {
   if (!attempt_) attempt_ = Attempt{.lease = lease, .nonce = fmt::format("{:016x}", rng_.next())};
   if (attempt_->incarnation != 0) return verify();
   if (attempt_->in_doubt) return claim();
-  if (const client::KeyValue* key = follower_.roster().obstacle(self_.id, lease)) {
+  if (const client::KeyValue* key = follower_.table().obstacle(self_.id, lease)) {
     if (key->lease != 0) return;
     return handlers_.on_refused(
         {Code::Refused,
@@ -153,7 +153,7 @@ void Membership::verify() {
   if (follower_.revision() < attempt_->incarnation) return;
   Member expected = self_;
   expected.incarnation = attempt_->incarnation;
-  const Member* shown = follower_.roster().member(self_.id);
+  const Member* shown = follower_.table().member(self_.id);
   if (shown == nullptr || *shown != expected) {
     drop_attempt(nullptr);
     return pause();

@@ -24,7 +24,7 @@ class Membership {
  public:
   struct Handlers {
     Function<void()> on_claim;                // the id is free, and others may learn of this member from now on
-    Function<void(const Member&)> on_joined;  // the follower's roster shows a new incarnation
+    Function<void(const Member&)> on_joined;  // the follower's table shows a new incarnation
     Function<void(Error)> on_refused;         // the obstacle will not vanish by itself. The membership keeps trying
   };
 
@@ -35,7 +35,7 @@ class Membership {
   Membership(const Membership&) = delete;
   Membership& operator=(const Membership&) = delete;
 
-  // Must be called after each change of the follower's roster.
+  // Must be called after each change of the follower's table.
   void proceed();
   // Deletes the keys, with retries for as long as the Api lives, and then calls `done` if it is set. The membership may
   // be destroyed meanwhile. It does not join again.
@@ -54,7 +54,7 @@ class Membership {
     bool reported = false;     // by on_joined
   };
 
-  const Keys& keys() const { return follower_.roster().keys(); }
+  const Keys& keys() const { return follower_.table().keys(); }
   template <class Next>
   auto then(Next next);
   void put_ticket();

@@ -1,10 +1,12 @@
 witan_module(
   NAME recipes/placement
   SOURCES board.cc controller.cc decision.cc definition_watch.cc drain.cc holder_lookup.cc holder_reads.cc
-          holder_set.cc holders.cc keys.cc loss.cc model.cc participant.cc partition.cc records.cc reign.cc replicas.cc
-          roster.cc routed_call.cc routes.cc scene.cc tracking.cc
+          holder_set.cc holders.cc keys.cc loss.cc model.cc participant.cc partition.cc records.cc reconciler.cc
+          replicas.cc
+          participant_table.cc routed_call.cc routes.cc scene.cc tracking.cc
   HEADERS board.h controller.h decision.h definition_watch.h drain.h holder_lookup.h holder_reads.h holder_set.h
-          holders.h keys.h layout.h loss.h model.h participant.h partition.h records.h reign.h replicas.h roster.h
+          holders.h keys.h layout.h loss.h model.h participant.h partition.h records.h reconciler.h replicas.h
+          participant_table.h
           routed_call.h routes.h scene.h testing/programs.h tracking.h
   TESTS holders_test.cc participant_test.cc records_test.cc ../../client/connection/testing/fake_etcd.cc
   DEPS foundation/base foundation/env foundation/wire client/connection recipes/messaging

@@ -50,7 +50,7 @@ Order order_of(const Directive& directive, const Scene& scene, const ReplicaKeys
 }  // namespace
 
 Board::Board(Keys keys, Definition definition, Revision controller)
-    : keys_(std::move(keys)), controller_(controller), definition_(std::move(definition)), roster_(keys_),
+    : keys_(std::move(keys)), controller_(controller), definition_(std::move(definition)), participants_(keys_),
       entries_(static_cast<size_t>(definition_.partitions)) {}
 
 // ---- Changes ------------------------------------------------------------------------------------
@@ -64,7 +64,7 @@ Result<> Board::apply(const client::Event& change) {
     case Kind::Definition: return apply_definition(change);
     case Kind::Live:
     case Kind::Member:
-    case Kind::Drain: return roster_.apply(key, change);
+    case Kind::Drain: return participants_.apply(key, change);
     case Kind::Preference:
     case Kind::Owners:
     case Kind::Holders:
@@ -77,7 +77,7 @@ Result<> Board::apply(const client::Event& change) {
   if (key.kind == Kind::Owners) entry.step = 0;
   if (key.kind == Kind::Preference) plan_due_ = true;
   touch(key.partition);
-  return entry.apply(key, change, definition_.model, roster_);
+  return entry.apply(key, change, definition_.model, participants_);
 }
 
 Result<> Board::apply_definition(const client::Event& change) {
@@ -104,17 +104,17 @@ std::vector<client::Write> Board::review(Instant now) {
     pauses_.erase(pauses_.begin());
   }
   const bool redefined = std::exchange(definition_changed_, false);
-  if (!redefined && now < roster_.next_due()) return {};
-  Roster::Review review = roster_.review(definition_, now);
+  if (!redefined && now < participants_.next_due()) return {};
+  ParticipantTable::Review review = participants_.review(definition_, now);
   if (is_frozen()) planned_ = false;
   if (redefined || review.hosts_changed) plan_due_ = true;
   if (redefined || review.hosts_changed || review.fitness_changed) touch_all();
-  for (const auto& [id, member] : roster_.members()) relist(*member);
+  for (const auto& [id, member] : participants_.members()) relist(*member);
   return std::move(review.writes);
 }
 
 Instant Board::next_due() const {
-  return pauses_.empty() ? roster_.next_due() : std::min(roster_.next_due(), pauses_.begin()->first);
+  return pauses_.empty() ? participants_.next_due() : std::min(participants_.next_due(), pauses_.begin()->first);
 }
 
 bool Board::settle(size_t limit) {
@@ -143,7 +143,7 @@ bool Board::is_idle() const {
 Scene Board::scene_of(const Entry& entry) const {
   TargetState state = plan_due_ || planning_ ? TargetState::Planning : TargetState::Planned;
   if (is_frozen()) state = TargetState::Frozen;
-  return make_scene(entry, target_of(entry), state, roster_, definition_);
+  return make_scene(entry, target_of(entry), state, participants_, definition_);
 }
 
 std::vector<Directive> Board::due_orders(PartitionId partition, const Scene& scene) {
@@ -356,7 +356,7 @@ PlanJob Board::plan_job() {
                         .has_primary = definition_.model.has_primary(),
                         .bounds = definition_.model.bounds(),
                         .tags = definition_.tags}};
-  for (const auto& [id, member] : roster_.members()) {
+  for (const auto& [id, member] : participants_.members()) {
     if (member->profile() == nullptr) continue;
     member->index = static_cast<HostIndex>(job.hosts.size());
     job.hosts.push_back(member);

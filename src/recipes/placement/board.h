@@ -15,10 +15,10 @@
 #include "foundation/base/time.h"
 #include "recipes/placement/decision.h"
 #include "recipes/placement/keys.h"
+#include "recipes/placement/participant_table.h"
 #include "recipes/placement/partition.h"
 #include "recipes/placement/planner/planner.h"
 #include "recipes/placement/records.h"
-#include "recipes/placement/roster.h"
 #include "recipes/placement/scene.h"
 
 namespace witan::placement {
@@ -100,8 +100,8 @@ class Board {
 
   const Definition& definition() const { return definition_; }
   Revision definition_modified() const { return definition_modified_; }
-  Roster& roster() { return roster_; }
-  const Roster& roster() const { return roster_; }
+  ParticipantTable& participants() { return participants_; }
+  const ParticipantTable& participants() const { return participants_; }
   const std::vector<Entry>& partitions() const { return entries_; }
   // The participants of a preference that count, up to the number of replicas.
   Members preferred(const Partition& partition) const;
@@ -109,7 +109,7 @@ class Board {
   std::vector<Entry> dismantle() { return std::move(entries_); }
 
  private:
-  bool is_frozen() const { return !roster_.frozen().empty(); }
+  bool is_frozen() const { return !participants_.frozen().empty(); }
   const Members& target_of(const Entry& entry) const { return planned_ ? entry.target : entry.owners; }
   Result<> apply_definition(const client::Event& change);
   void touch(PartitionId partition);
@@ -133,7 +133,7 @@ class Board {
   Definition definition_;
   Revision definition_modified_ = 0;
   bool definition_changed_ = true;  // since the last review
-  Roster roster_;
+  ParticipantTable participants_;
   std::vector<Entry> entries_;
 
   std::deque<PartitionId> dirty_;                     // to be examined

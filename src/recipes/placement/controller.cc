@@ -2,7 +2,7 @@
 
 #include <utility>
 
-#include "recipes/placement/reign.h"
+#include "recipes/placement/reconciler.h"
 
 namespace witan::placement {
 
@@ -32,19 +32,19 @@ void Controller::enter() {
 void Controller::on_elected(const Result<client::Place>& place) {
   if (!place) return place.error().code == Code::Exhausted ? enter_later() : handlers_.on_error(place.error());
   backoff_.reset();
-  reign_ = std::make_unique<Reign>(session_.api(), Reign::Basis{keys_, *definition_, *place, options_}, handlers_,
-                                   [this](const Result<>& result) {
-                                     if (result) return enter_later();
-                                     resign();
-                                     handlers_.on_error(result.error());
-                                   });
+  reconciler_ = std::make_unique<Reconciler>(session_.api(), Reconciler::Basis{keys_, *definition_, *place, options_},
+                                             handlers_, [this](const Result<>& result) {
+                                               if (result) return enter_later();
+                                               resign();
+                                               handlers_.on_error(result.error());
+                                             });
   if (handlers_.on_leading) handlers_.on_leading(true);
 }
 
 void Controller::resign() {
   timer_.cancel();
   session_.queue().leave(std::exchange(ticket_, 0));
-  if (std::exchange(reign_, nullptr) != nullptr && handlers_.on_leading) handlers_.on_leading(false);
+  if (std::exchange(reconciler_, nullptr) != nullptr && handlers_.on_leading) handlers_.on_leading(false);
 }
 
 void Controller::enter_later() {

@@ -17,7 +17,7 @@
 
 namespace witan::placement {
 
-class Reign;
+class Reconciler;
 
 struct ControllerOptions {
   std::string name;
@@ -45,7 +45,7 @@ class Controller {
 
   // Stands for election as long as this controller can plan for the definition. Must be called with each definition.
   void set_definition(const Definition& definition);
-  bool leads() const { return reign_ != nullptr; }
+  bool leads() const { return reconciler_ != nullptr; }
 
  private:
   bool can_plan() const { return definition_ && (options_.has_planner || !definition_->own_planner); }
@@ -61,7 +61,7 @@ class Controller {
   client::Session::ListenerId listener_ = 0;
   std::optional<Definition> definition_;
   client::Ticket ticket_ = 0;
-  std::unique_ptr<Reign> reign_;
+  std::unique_ptr<Reconciler> reconciler_;
   client::Backoff backoff_;
   env::Timer timer_;
 };

@@ -12,7 +12,7 @@ std::optional<client::TxnRequest> loss_acceptance(const Board& board, const Keys
   using client::CompareResult;
   const Partition& entry = board.partitions()[partition];
   const std::optional<Holders> holders = track_holders(entry, board.definition());
-  if (supply_of(entry, holders, board.roster(), board.definition()) != Supply::Awaited) return {};
+  if (supply_of(entry, holders, board.participants(), board.definition()) != Supply::Awaited) return {};
   Holders next = holders.value_or(Holders{.epoch = 1});
   const std::string slot = keys.slot(partition, board.definition().model.name(0), 0);
   client::TxnRequest request{

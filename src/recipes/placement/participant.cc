@@ -10,7 +10,7 @@ namespace witan::placement {
 namespace {
 
 constexpr Duration kRegistrationTimeout = seconds(5);
-constexpr Duration kCheckForTwin = milliseconds(500);
+constexpr Duration kCheckForDuplicate = milliseconds(500);
 // After a loss, the participant joins again when its replicas are offline, but at the latest after this time.
 constexpr Duration kRejoinAfter = seconds(1);
 
@@ -119,10 +119,10 @@ void Participant::enter() {
   if (stopping_) return;
   phase_ = Phase::Entering;
   phase_guard_ = std::make_unique<Guard>();
-  twin_.reset();
+  duplicate_.reset();
   ticket_ = session_.queue().enter(keys_.live(options_.id), encode(options_.profile), Instant::never(),
                                    [this](const Result<client::Place>& place) { on_entered(place); });
-  timer_.start(kCheckForTwin, [this] { check_for_twin(); });
+  timer_.start(kCheckForDuplicate, [this] { check_for_duplicate(); });
 }
 
 void Participant::on_entered(const Result<client::Place>& place) {
@@ -147,27 +147,27 @@ void Participant::on_entered(const Result<client::Place>& place) {
   handlers_.on_notice(fmt::format("{} has joined {}", options_.id, keys_.name()));
 }
 
-// The registration of a program that has crashed ends with its lease. A registration that lasts belongs to a twin.
-void Participant::check_for_twin() {
+// The registration of a program that has crashed ends with its lease. A registration that lasts belongs to a duplicate.
+void Participant::check_for_duplicate() {
   const std::string prefix = keys_.live(options_.id) + "/";
   api_.range({.key = prefix, .range_end = client::prefix_end(prefix)}, kRegistrationTimeout,
              phase_guard_->wrap([this](const Result<client::RangeResponse>& registrations) {
-               timer_.start(kCheckForTwin, [this] { check_for_twin(); });
+               timer_.start(kCheckForDuplicate, [this] { check_for_duplicate(); });
                // A new leader of the cluster can extend leases.
-               registrations && !registrations->kvs.empty() ? on_twins(*registrations) : twin_.reset();
+               registrations && !registrations->kvs.empty() ? on_registrations(*registrations) : duplicate_.reset();
              }));
 }
 
-void Participant::on_twins(const client::RangeResponse& registrations) {
+void Participant::on_registrations(const client::RangeResponse& registrations) {
   const client::KeyValue& first = *std::ranges::min_element(registrations.kvs, {}, &client::KeyValue::create_revision);
   const Instant now = api_.loop().now();
-  if (!twin_ || twin_->first != first.create_revision) {
-    twin_ = {first.create_revision, now};
+  if (!duplicate_ || duplicate_->first != first.create_revision) {
+    duplicate_ = {first.create_revision, now};
     if (first.lease == session_.lease() || first.lease == place_.lease) return;
     return handlers_.on_notice(
         fmt::format("the id {} is in use; waiting for the end of that program's lease", options_.id));
   }
-  if (now - twin_->second < options_.patience) return;
+  if (now - duplicate_->second < options_.patience) return;
   const std::string address = decode<Profile>(first.value).value_or(Profile()).address;
   abort({Code::Exists, fmt::format("another program{} has the id {} in {}: stop that program, or choose another id",
                                    address.empty() ? "" : " at " + address, options_.id, keys_.name())});

@@ -74,8 +74,8 @@ class Participant {
 
   void enter();
   void on_entered(const Result<client::Place>& place);
-  void check_for_twin();
-  void on_twins(const client::RangeResponse& registrations);
+  void check_for_duplicate();
+  void on_registrations(const client::RangeResponse& registrations);
   void lose(const std::string& why);
   // Ends the lost registration without waiting for its handlers, so that the other partitions can return.
   void supersede();
@@ -102,8 +102,9 @@ class Participant {
     Ended,
   } phase_ = Phase::Out;
   client::Ticket ticket_ = 0;
-  client::Place place_;                               // of the last registration
-  std::optional<std::pair<Revision, Instant>> twin_;  // the registration that has the id, and since when it is known
+  client::Place place_;  // of the last registration
+  std::optional<std::pair<Revision, Instant>>
+      duplicate_;  // the registration that has the id, and since when it is known
   HandlerLedger ledger_;
   std::vector<std::unique_ptr<Replicas>> superseded_;  // of lost registrations, until they are offline
   std::unique_ptr<Replicas> replicas_;                 // in the phases In and Falling

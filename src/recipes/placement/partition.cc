@@ -40,25 +40,25 @@ Result<> apply_report(ReplicaKeys& replica, const client::Event& change, const M
   return {};
 }
 
-Members members_of(const IdList& list, Roster& roster) {
+Members members_of(const IdList& list, ParticipantTable& participants) {
   Members members;
-  for (const std::string& id : list.ids) members.push_back(roster.get(id));
+  for (const std::string& id : list.ids) members.push_back(participants.get(id));
   return members;
 }
 
 // In the next three functions, an unreadable value leaves the earlier value in force.
-Result<> apply_preference(Partition& partition, const client::Event& change, Roster& roster) {
+Result<> apply_preference(Partition& partition, const client::Event& change, ParticipantTable& participants) {
   const IdList list = is_deleted(change) ? IdList() : TRY(decode<IdList>(change.kv.value));
-  partition.preference = members_of(list, roster);
+  partition.preference = members_of(list, participants);
   return {};
 }
 
-Result<> apply_owners(Partition& partition, const client::Event& change, Roster& roster) {
+Result<> apply_owners(Partition& partition, const client::Event& change, ParticipantTable& participants) {
   partition.owners_modified = revision_of(change);
   partition.owners_damaged = true;
   if (is_deleted(change)) return {};
   const IdList list = TRY(decode<IdList>(change.kv.value));
-  partition.owners = members_of(list, roster);
+  partition.owners = members_of(list, participants);
   partition.tracks_holders = list.tracks_holders;
   partition.owners_damaged = false;
   return {};
@@ -75,10 +75,11 @@ Result<> apply_holders(Partition& partition, const client::Event& change) {
 
 }  // namespace
 
-Result<> Partition::apply(const ParsedKey& key, const client::Event& change, const Model& model, Roster& roster) {
+Result<> Partition::apply(const ParsedKey& key, const client::Event& change, const Model& model,
+                          ParticipantTable& participants) {
   using Kind = ParsedKey::Kind;
-  if (key.kind == Kind::Preference) return apply_preference(*this, change, roster);
-  if (key.kind == Kind::Owners) return apply_owners(*this, change, roster);
+  if (key.kind == Kind::Preference) return apply_preference(*this, change, participants);
+  if (key.kind == Kind::Owners) return apply_owners(*this, change, participants);
   if (key.kind == Kind::Holders) return apply_holders(*this, change);
   if (key.kind == Kind::Slot) {
     const std::optional<StateId> state = model.find(key.state, key.slot);
@@ -92,8 +93,8 @@ Result<> Partition::apply(const ParsedKey& key, const client::Event& change, con
     return each.incarnation == key.incarnation && each.member->id == key.id;
   });
   if (replica == replicas.end()) {
-    replica = replicas.insert(replica,
-                              {.member = roster.get(key.id), .incarnation = key.incarnation, .state = model.initial()});
+    replica = replicas.insert(
+        replica, {.member = participants.get(key.id), .incarnation = key.incarnation, .state = model.initial()});
   }
   Result<> read =
       key.kind == Kind::Order ? apply_order(*replica, change, model) : apply_report(*replica, change, model);

@@ -11,7 +11,7 @@
 #include "recipes/placement/decision.h"
 #include "recipes/placement/keys.h"
 #include "recipes/placement/model.h"
-#include "recipes/placement/roster.h"
+#include "recipes/placement/participant_table.h"
 
 namespace witan::placement {
 
@@ -50,7 +50,7 @@ struct Partition {
 
   // Takes a change of an order, a report, a slot, the owners, the holders or the preference.
   // Errors: the value is unreadable.
-  Result<> apply(const ParsedKey& key, const client::Event& change, const Model& model, Roster& roster);
+  Result<> apply(const ParsedKey& key, const client::Event& change, const Model& model, ParticipantTable& participants);
   // Null if the member's present registration has no order and no report.
   const ReplicaKeys* replica_of(const Member& member) const;
   Candidate candidate(const Member& member, const Model& model) const;

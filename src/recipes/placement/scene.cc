@@ -12,18 +12,19 @@ namespace {
 // One call of make_scene().
 class SceneBuilder {
  public:
-  SceneBuilder(const Partition& partition, const Members& target, TargetState state, const Roster& roster,
-               const Definition& definition)
-      : partition_(partition), target_(target), state_(state), roster_(roster), definition_(definition),
+  SceneBuilder(const Partition& partition, const Members& target, TargetState state,
+               const ParticipantTable& participants, const Definition& definition)
+      : partition_(partition), target_(target), state_(state), participants_(participants), definition_(definition),
         model_(definition.model),
         is_final_(state == TargetState::Planned && std::ranges::all_of(target, &Member::is_usable)) {}
 
   Scene run() && {
     scene_.holders = track_holders(partition_, definition_);
-    scene_.situation = {.taken = partition_.taken_slots(model_),
-                        .targets = target_.size(),
-                        .planning = state_ == TargetState::Planning,
-                        .may_begin_epoch = supply_of(partition_, scene_.holders, roster_, definition_) == Supply::None};
+    scene_.situation = {
+        .taken = partition_.taken_slots(model_),
+        .targets = target_.size(),
+        .planning = state_ == TargetState::Planning,
+        .may_begin_epoch = supply_of(partition_, scene_.holders, participants_, definition_) == Supply::None};
     for (const MemberRef& member : target_) {
       if (member->is_usable()) add(member);
     }
@@ -71,11 +72,11 @@ class SceneBuilder {
   // Adds the present holders, and the former holders if an epoch begins, also where the plan has no place for them.
   void add_participants_with_data() {
     for (const Holder& holder : scene_.holders->current) {
-      if (const MemberRef member = present_member(holder, roster_, definition_)) add(member);
+      if (const MemberRef member = present_member(holder, participants_, definition_)) add(member);
     }
     if (!scene_.situation.may_begin_epoch) return;
     for (const FormerHolder& former : scene_.holders->former) {
-      const MemberRef member = present_member(former.holder, roster_, definition_);
+      const MemberRef member = present_member(former.holder, participants_, definition_);
       if (member != nullptr && member->is_usable()) add(member);
     }
   }
@@ -83,7 +84,7 @@ class SceneBuilder {
   // Fills Situation::idle_holders. A drain waits for the retirement, and promises only the minimum of replicas.
   void list_idle_holders() {
     for (size_t i = 0; i < scene_.holders->current.size(); ++i) {
-      const MemberRef member = roster_.find(scene_.holders->current[i].id);
+      const MemberRef member = participants_.find(scene_.holders->current[i].id);
       if (member != nullptr && partition_.replica_of(*member) != nullptr) continue;
       if (member != nullptr && member->drain) {
         scene_.situation.idle_holders.push_back({i, definition_.least_replicas()});
@@ -115,7 +116,7 @@ class SceneBuilder {
     if (definition_.own_planner) return nullptr;
     MemberRef best;
     std::pair<bool, double> best_rank;
-    for (const auto& [id, member] : roster_.members()) {
+    for (const auto& [id, member] : participants_.members()) {
       if (!is_spare(member)) continue;
       const Profile& profile = *member->profile();
       const auto has_tag = [&](const std::string& tag) { return std::ranges::count(profile.tags, tag) > 0; };
@@ -134,7 +135,7 @@ class SceneBuilder {
   const Partition& partition_;
   const Members& target_;
   const TargetState state_;
-  const Roster& roster_;
+  const ParticipantTable& participants_;
   const Definition& definition_;
   const Model& model_;
   const bool is_final_;  // the target is planned, and all its participants are usable
@@ -143,9 +144,9 @@ class SceneBuilder {
 
 }  // namespace
 
-Scene make_scene(const Partition& partition, const Members& target, TargetState state, const Roster& roster,
-                 const Definition& definition) {
-  return SceneBuilder(partition, target, state, roster, definition).run();
+Scene make_scene(const Partition& partition, const Members& target, TargetState state,
+                 const ParticipantTable& participants, const Definition& definition) {
+  return SceneBuilder(partition, target, state, participants, definition).run();
 }
 
 }  // namespace witan::placement

@@ -7,9 +7,9 @@
 
 #include "recipes/placement/decision.h"
 #include "recipes/placement/holders.h"
+#include "recipes/placement/participant_table.h"
 #include "recipes/placement/partition.h"
 #include "recipes/placement/records.h"
-#include "recipes/placement/roster.h"
 
 namespace witan::placement {
 
@@ -25,7 +25,7 @@ enum class TargetState : uint8_t {
   Frozen,    // the target is the owners
 };
 
-Scene make_scene(const Partition& partition, const Members& target, TargetState state, const Roster& roster,
-                 const Definition& definition);
+Scene make_scene(const Partition& partition, const Members& target, TargetState state,
+                 const ParticipantTable& participants, const Definition& definition);
 
 }  // namespace witan::placement

@@ -168,23 +168,23 @@ std::optional<Holders> track_holders(const Partition& partition, const Definitio
   return Tracking(partition, definition).run();
 }
 
-MemberRef present_member(const Holder& entry, const Roster& roster, const Definition& definition) {
-  MemberRef member = roster.find(entry.id);
+MemberRef present_member(const Holder& entry, const ParticipantTable& participants, const Definition& definition) {
+  MemberRef member = participants.find(entry.id);
   if (member == nullptr || member->live() == nullptr) return nullptr;
   return matches(entry, member->as_holder(), definition.strictness) ? member : nullptr;
 }
 
-Supply supply_of(const Partition& partition, const std::optional<Holders>& holders, const Roster& roster,
-                 const Definition& definition) {
+Supply supply_of(const Partition& partition, const std::optional<Holders>& holders,
+                 const ParticipantTable& participants, const Definition& definition) {
   if (!holders) return Supply::Awaited;
   if (planted(Bug::HoldersIgnored)) return Supply::None;
   bool may_return = false;
   for (const Holder& holder : holders->current) {
-    const MemberRef present = present_member(holder, roster, definition);
+    const MemberRef present = present_member(holder, participants, definition);
     if (present != nullptr && can_serve(*present, partition.replica_of(*present), definition.model)) {
       return Supply::Present;
     }
-    const MemberRef known = roster.find(holder.id);
+    const MemberRef known = participants.find(holder.id);
     if (known != nullptr && known->awaited) may_return = true;
   }
   if (definition.is_strict()) return holders->current.empty() ? Supply::None : Supply::Awaited;

@@ -5,9 +5,9 @@
 #include <optional>
 
 #include "recipes/placement/holders.h"
+#include "recipes/placement/participant_table.h"
 #include "recipes/placement/partition.h"
 #include "recipes/placement/records.h"
-#include "recipes/placement/roster.h"
 
 namespace witan::placement {
 
@@ -15,7 +15,7 @@ namespace witan::placement {
 std::optional<Holders> track_holders(const Partition& partition, const Definition& definition);
 
 // The member of a holder or former holder; null unless the member is live with the entry's storage.
-MemberRef present_member(const Holder& entry, const Roster& roster, const Definition& definition);
+MemberRef present_member(const Holder& entry, const ParticipantTable& participants, const Definition& definition);
 
 // The best that the holders of a partition offer.
 enum class Supply : uint8_t {
@@ -23,7 +23,7 @@ enum class Supply : uint8_t {
   Awaited,  // the partition waits for a holder
   None,     // a replica may begin an epoch
 };
-Supply supply_of(const Partition& partition, const std::optional<Holders>& holders, const Roster& roster,
-                 const Definition& definition);
+Supply supply_of(const Partition& partition, const std::optional<Holders>& holders,
+                 const ParticipantTable& participants, const Definition& definition);
 
 }  // namespace witan::placement

@@ -207,7 +207,7 @@ void Member::install_consul(Process& process) {
       consul.datacenter = linked_->registry.datacenter;
       consul.primary_datacenter = linked_->registry.primary_datacenter;
       consul.acl = linked_->registry.acl;
-      parts.seat.peers = process.network.get();
+      parts.setup.peers = process.network.get();
       parts.links = {.seeds = linked_->seeds, .trusts_everybody = true};
       for (api::consul::Links::Seed& seed : parts.links.seeds) seed.network = process.network.get();
       parts.access.seed = Rng(consul.seed).fork("access").next();

@@ -9,7 +9,7 @@
 
 #include "api/consul/link/protocol.h"
 #include "api/consul/members/leader.h"
-#include "api/consul/members/roster.h"
+#include "api/consul/members/member_monitor.h"
 #include "foundation/base/printable.h"
 
 namespace witan::api::consul {
@@ -155,7 +155,7 @@ void Federation::learn(const Greeting& greeting) {
 
 // The members of this cluster are greeted at their peer ports, so that one server's seed is sufficient for all.
 void Federation::follow_siblings() {
-  env::Network* const peers = context_.roster->seat().peers;
+  env::Network* const peers = context_.monitor->setup().peers;
   if (!links_.wan_address || peers == nullptr) return;
   const std::vector<registry::Member>& members = context_.live.view().membership().members;
   servers_.remove_if([&](const Server& one) {

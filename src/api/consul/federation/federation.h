@@ -45,7 +45,7 @@ class Federation {
     Duration wait{};          // for which the server may rightly keep the request
   };
 
-  // `context` must have a roster, and must outlive this object.
+  // `context` must have a monitor, and must outlive this object.
   Federation(Context& context, Links links);
   ~Federation();
 

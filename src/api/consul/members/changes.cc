@@ -8,7 +8,7 @@
 #include <fmt/format.h>
 
 #include "api/consul/members/leader.h"
-#include "api/consul/members/roster.h"
+#include "api/consul/members/member_monitor.h"
 #include "foundation/base/json.h"
 
 namespace witan::api::consul {
@@ -41,8 +41,8 @@ Function<void(Result<>)> then_ask_again(std::string progress, Respond respond) {
 void admit(const Request& request, Context& context, const std::vector<Contact>& contacts, Respond respond) {
   const std::string name(request.target.get("name"));
   const std::string address = env::parse_address(request.target.get("address")).value().text();
-  Roster& roster = *context.roster;
-  const std::optional<env::Address>& own = roster.seat().address;
+  MemberMonitor& monitor = *context.monitor;
+  const std::optional<env::Address>& own = monitor.setup().address;
   for (const Contact& contact : contacts) {
     const node::MemberInfo& old = contact.member;
     const std::string listed = listed_address(old);
@@ -54,8 +54,8 @@ void admit(const Request& request, Context& context, const std::vector<Contact>&
                                           json_string(old.name), listed, wire::duration_text(kFailureSilence))));
     }
     context.log.warn("replacing the silent member {} at {} by the empty server at {}", old.name, listed, address);
-    return roster.change(node::RemoveMember{old.id}, then_ask_again("the old member is removed", std::move(respond)),
-                         request.author);
+    return monitor.change(node::RemoveMember{old.id}, then_ask_again("the old member is removed", std::move(respond)),
+                          request.author);
   }
   const registry::CheckPtr alive = context.live.view().catalog().check(name, registry::kMemberCheck);
   if (alive && alive->origin == registry::kOriginAgent && alive->status != registry::Status::Critical) {
@@ -70,14 +70,14 @@ void admit(const Request& request, Context& context, const std::vector<Contact>&
     }
     // A single server is listed at a port that is not its peer port.
     if (contacts.size() == 1 && own && listed != own->text()) {
-      return roster.change(node::UpdateMember{contact.member.id, {own->url()}},
-                           then_ask_again("the single server prepares for a second member", std::move(respond)),
-                           request.author);
+      return monitor.change(node::UpdateMember{contact.member.id, {own->url()}},
+                            then_ask_again("the single server prepares for a second member", std::move(respond)),
+                            request.author);
     }
   }
   context.log.info("adding the server {} at {} as a learner", name, address);
-  roster.change(node::AddMember{.peer_urls = {address}, .learner = true}, then_empty_reply(std::move(respond)),
-                request.author);
+  monitor.change(node::AddMember{.peer_urls = {address}, .learner = true}, then_empty_reply(std::move(respond)),
+                 request.author);
 }
 
 // ---- Removing
@@ -90,11 +90,12 @@ Author without_requester(Author author) {
 
 void delete_own_node_and_remove(Context& context, const Author& author, discovery::Plan deletion,
                                 Function<void(Result<>)> done) {
-  context.committer.run(std::move(deletion), [&context, author,
-                                              done = std::move(done)](const Result<>& deleted) mutable {
-    if (!deleted) return done(deleted);
-    context.roster->change(node::RemoveMember{context.member->member_id()}, std::move(done), without_requester(author));
-  });
+  context.committer.run(std::move(deletion),
+                        [&context, author, done = std::move(done)](const Result<>& deleted) mutable {
+                          if (!deleted) return done(deleted);
+                          context.monitor->change(node::RemoveMember{context.member->member_id()}, std::move(done),
+                                                  without_requester(author));
+                        });
 }
 
 // Runs on the leader, because a follower may learn of its own removal only from a refused connection, and then never
@@ -111,7 +112,7 @@ void remove_server(Context& context, const Author& author, const node::MemberInf
   auto done = then_empty_reply(std::move(respond));
   // A removed member cannot write.
   if (is_self) return delete_own_node_and_remove(context, author, deletion, std::move(done));
-  context.roster->change(
+  context.monitor->change(
       node::RemoveMember{member.id},
       [&context, deletion, done = std::move(done)](const Result<>& removed) mutable {
         removed ? context.committer.run(deletion, std::move(done)) : done(removed);
@@ -142,8 +143,8 @@ void remove_named_peer(const Request& request, Context& context, const std::vect
 
 // A server that has just died gets the time to become silent, because its operator does not wait.
 void remove_when_silent(Context& context, const Author& author, std::string name, Instant deadline, Respond respond) {
-  context.roster->observe([&context, author, name = std::move(name), deadline,
-                           respond = std::move(respond)](const std::vector<Contact>& contacts) mutable {
+  context.monitor->observe([&context, author, name = std::move(name), deadline,
+                            respond = std::move(respond)](const std::vector<Contact>& contacts) mutable {
     if (contacts.empty()) return respond(fail(Code::Unavailable, "No cluster leader"));
     for (const Contact& contact : contacts) {
       if (!absl::EqualsIgnoreCase(contact.member.name, name) || contact.silence < kContactLimit) continue;

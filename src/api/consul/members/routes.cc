@@ -7,7 +7,7 @@
 
 #include "api/consul/members/changes.h"
 #include "api/consul/members/leader.h"
-#include "api/consul/members/roster.h"
+#include "api/consul/members/member_monitor.h"
 #include "api/consul/members/server_report.h"
 #include "foundation/base/json.h"
 #include "foundation/wire/json.h"
@@ -98,16 +98,16 @@ void transfer_leader(const Request& request, Context& context, Respond respond) 
 void server_report(const Request&, Context& context, Respond respond) {
   const View& view = context.live.view();
   if (!view.options().own_node) return respond(members_are_fixed());
-  const Seat& seat = context.roster->seat();
+  const MemberSetup& setup = context.monitor->setup();
   ServerReport report{.self = {.name = view.options().name},
                       .datacenter = view.options().datacenter,
                       .cluster_id = context.member->cluster_id(),
-                      .founders = seat.founders};
-  if (seat.address) report.self.address = seat.address->text();
+                      .founders = setup.founders};
+  if (setup.address) report.self.address = setup.address->text();
   for (const registry::Member& member : view.membership().members) {
     if (member.id != server_id(context, context.member->member_id())) {
       report.servers.push_back(member.address.text());
-    } else if (!seat.address) {
+    } else if (!setup.address) {
       report.self.address = member.address.text();
     }
   }

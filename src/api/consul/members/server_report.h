@@ -7,7 +7,7 @@
 #include <string_view>
 #include <vector>
 
-#include "api/consul/members/seat.h"
+#include "api/consul/members/member_setup.h"
 #include "foundation/base/result.h"
 
 namespace witan::api::consul {

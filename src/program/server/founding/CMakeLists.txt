@@ -1,2 +1,2 @@
-witan_part(SOURCES candidacy.cc entrance.cc lobby.cc search.cc verdict.cc
-           HEADERS candidacy.h entrance.h lobby.h search.h verdict.h TESTS search_test.cc)
+witan_part(SOURCES candidacy.cc entrance.cc bootstrap_server.cc search.cc verdict.cc
+           HEADERS candidacy.h entrance.h bootstrap_server.h search.h verdict.h TESTS search_test.cc)

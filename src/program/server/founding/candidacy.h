@@ -5,7 +5,7 @@
 #include <string>
 #include <vector>
 
-#include "api/consul/members/seat.h"
+#include "api/consul/members/member_setup.h"
 #include "foundation/base/rng.h"
 #include "foundation/env/disk.h"
 

@@ -12,7 +12,7 @@
 #include "core/node/data_directory.h"
 #include "core/node/membership.h"
 #include "foundation/os/signals.h"
-#include "program/server/founding/lobby.h"
+#include "program/server/founding/bootstrap_server.h"
 
 namespace witan::server::founding {
 namespace {
@@ -68,10 +68,10 @@ std::vector<Founder> first_members_of(const node::Identity& identity) {
 
 Entrance::Entrance(const config::Config& config, Parts parts)
     : config_(config), parts_(parts), log_(parts.environment.log, "founding") {
-  seat_.peers = &parts_.environment.network;
+  setup_.peers = &parts_.environment.network;
   if (!config.founding || config.join_existing) return;
-  seat_.address = seat_.address_if_alone = *config.peer_advertise;
-  if (config.founding->expect == 1) seat_.address_if_alone.port = config.founding->server_port;
+  setup_.address = setup_.address_if_alone = *config.peer_advertise;
+  if (config.founding->expect == 1) setup_.address_if_alone.port = config.founding->server_port;
 }
 
 std::set<std::string> Entrance::seeds() const {
@@ -104,7 +104,7 @@ Result<std::optional<node::Options>> Entrance::enter(node::Options options) {
     options.initial_cluster = first_members(verdict->founders);
     if (verdict->founders.size() > 1) return std::optional(std::move(options));
   }
-  options.peer_url = seat_.address_if_alone.url();
+  options.peer_url = setup_.address_if_alone.url();
   options.initial_cluster = {{options.name, options.peer_url}};
   return std::optional(std::move(options));
 }
@@ -158,8 +158,9 @@ Result<std::optional<Verdict>> Entrance::search(Knowledge known) {
   discovery::Options options = config_.consul.options;
   options.name = config_.name;
   options.address = config_.peer_advertise->host;
-  Lobby lobby(loop, search, std::move(options), {.name = config_.name, .address = *config_.peer_advertise});
-  parts_.port.set_registry(lobby.http_target());
+  BootstrapServer bootstrap_server(loop, search, std::move(options),
+                                   {.name = config_.name, .address = *config_.peer_advertise});
+  parts_.port.set_registry(bootstrap_server.http_target());
   std::vector<std::unique_ptr<env::Listener>> listeners;
   const auto listen = [&](env::Network& network, const env::Address& address, env::AcceptTarget target) -> Result<> {
     std::vector<env::AcceptTarget> targets;
@@ -167,9 +168,10 @@ Result<std::optional<Verdict>> Entrance::search(Knowledge known) {
     listeners.push_back(TRY(network.listen(address, std::move(targets))));
     return {};
   };
-  TRY(listen(environment.network, *config_.peer_listen, lobby.peer_target()));
-  if (config_.consul.listen) TRY(listen(parts_.clients, *config_.consul.listen, lobby.http_target()));
-  for (const env::Address& more : config_.consul.more_listen) TRY(listen(parts_.clients, more, lobby.http_target()));
+  TRY(listen(environment.network, *config_.peer_listen, bootstrap_server.peer_target()));
+  if (config_.consul.listen) TRY(listen(parts_.clients, *config_.consul.listen, bootstrap_server.http_target()));
+  for (const env::Address& more : config_.consul.more_listen)
+    TRY(listen(parts_.clients, more, bootstrap_server.http_target()));
   env::Timer ready(loop);
   ready.start(kReadyWhileWaiting, [this] { parts_.supervisor.notify("READY=1\nSTATUS=waiting for other servers"); });
   loop.run();
@@ -181,7 +183,7 @@ Result<node::Options> Entrance::settle(node::Options options) {
   env::Disk& disk = parts_.environment.disk;
   TRY(erase_candidacy(disk, options.data_dir));
   const node::Identity identity = TRY(node::read_identity(disk, options.data_dir)).value_or(node::Identity());
-  if (!identity.initial_configuration.empty()) seat_.founders = first_members_of(identity);
+  if (!identity.initial_configuration.empty()) setup_.founders = first_members_of(identity);
   token_ = identity.token;
   // A cluster that has grown from a single server keeps the token of that server.
   if (token_ == kSingleToken || identity.initial_configuration.empty()) options.token.reset();
@@ -195,7 +197,7 @@ Result<> Entrance::check(const node::Node& node) const {
   if (expect == 1 && seeds().size() == 1 && !node.is_alone()) {
     log_.warn("this server founds a second cluster if it loses its disk: replace -bootstrap by -retry-join");
   }
-  const bool was_single = token_ == kSingleToken && seat_.founders.size() == 1 && node.is_alone();
+  const bool was_single = token_ == kSingleToken && setup_.founders.size() == 1 && node.is_alone();
   if (expect <= 1 || !was_single) return {};
   return fail(Code::Invalid,
               fmt::format("the data directory {} belongs to a single server (token '{}'), but {} servers are expected: "
@@ -204,7 +206,7 @@ Result<> Entrance::check(const node::Node& node) const {
 }
 
 std::string Entrance::after_removal(const Error& error) const {
-  if (!seat_.address) return error.message;
+  if (!setup_.address) return error.message;
   return "this server is no member of its cluster any more. Start it again to let it join as a new member";
 }
 

@@ -7,7 +7,7 @@
 #include <string>
 
 #include "api/consul/link/internal_port.h"
-#include "api/consul/members/seat.h"
+#include "api/consul/members/member_setup.h"
 #include "core/node/identity.h"
 #include "core/node/node.h"
 #include "foundation/os/loop.h"
@@ -39,7 +39,7 @@ class Entrance {
   Result<> check(const node::Node& node) const;
 
   // Valid after settle().
-  const api::consul::Seat& seat() const { return seat_; }
+  const api::consul::MemberSetup& setup() const { return setup_; }
   // Tells the operator of a removed member what to do next.
   std::string after_removal(const Error& error) const;
 
@@ -51,7 +51,7 @@ class Entrance {
   const config::Config& config_;
   const Parts parts_;
   const Logger log_;
-  api::consul::Seat seat_;
+  api::consul::MemberSetup setup_;
   std::string token_;  // of the identity
 };
 

@@ -201,7 +201,7 @@ class MessagingClient final : public Workload {
     verify::MessengerCall& record = recorded_.history.calls[spec.body];
     record = {.to = by_id ? spec.name : "",
               .idempotent = spec.idempotent,
-              .in_view = by_id ? follower_->roster().member(spec.name) != nullptr : caller_.directory().size() > 0,
+              .in_view = by_id ? follower_->table().member(spec.name) != nullptr : caller_.directory().size() > 0,
               .timeout = timeout};
     ++busy_;
     caller_.call(std::move(spec), [this, &record](const messaging::Answer& answer) {

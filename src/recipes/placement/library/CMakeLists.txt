@@ -1,7 +1,9 @@
 witan_part(
-  SOURCES admin.cc conversions.cc data_status.cc data_transition.cc desk.cc gate.cc holder_set.cc participant.cc
+  SOURCES admin.cc conversions.cc data_status.cc data_transition.cc caller_executor.cc gate.cc holder_set.cc
+          participant.cc
           requests.cc route_table.cc router.cc survey.cc transition_threads.cc waits.cc
-  HEADERS conversions.h data_status.h data_transition.h desk.h gate.h participant_state.h route_table.h survey.h
+  HEADERS conversions.h data_status.h data_transition.h caller_executor.h gate.h participant_state.h route_table.h
+          survey.h
           transition_threads.h
   TESTS placement_test.cc
   DEPS recipes/placement)

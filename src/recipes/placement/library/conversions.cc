@@ -7,7 +7,7 @@
 
 #include "client/connection/names.h"
 #include "client/library/user_code.h"
-#include "recipes/placement/roster.h"
+#include "recipes/placement/participant_table.h"
 #include "recipes/placement/routes.h"
 
 namespace witan {

@@ -13,12 +13,12 @@ namespace {
 
 bool waits_for_holder(const placement::Board& board, const placement::Partition& partition,
                       const std::optional<placement::Holders>& holders) {
-  return supply_of(partition, holders, board.roster(), board.definition()) == placement::Supply::Awaited;
+  return supply_of(partition, holders, board.participants(), board.definition()) == placement::Supply::Awaited;
 }
 
 placement::LocatedHolder locate_holder(const placement::Board& board, const placement::Partition& partition,
                                        const placement::Holder& holder) {
-  const placement::MemberRef member = present_member(holder, board.roster(), board.definition());
+  const placement::MemberRef member = present_member(holder, board.participants(), board.definition());
   if (member == nullptr) return {holder};
   placement::LocatedHolder located{holder, member->incarnation(), member->profile()->address};
   const placement::Model& model = board.definition().model;
@@ -31,7 +31,7 @@ placement::LocatedHolder locate_holder(const placement::Board& board, const plac
 
 // Requires a holder of a partition that waits.
 const char* hindrance_of(const placement::Board& board, const placement::Holder& holder) {
-  const placement::MemberRef member = board.roster().find(holder.id);
+  const placement::MemberRef member = board.participants().find(holder.id);
   if (member == nullptr || member->live() == nullptr) return "is absent";
   if (!matches(holder, member->as_holder(), board.definition().strictness)) return "runs with another storage";
   return member->standing() == placement::Standing::Leaving ? "is stopping" : "has failed and needs a reset";

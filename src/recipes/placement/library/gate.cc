@@ -16,48 +16,48 @@ void PartitionGate::set_model(const placement::Model& model) {
 
 void PartitionGate::open(int partition, placement::StateId state, std::shared_ptr<HoldingState> holding) {
   const std::lock_guard lock(mutex_);
-  Seat& seat = seats_[partition];
-  seat.holding = std::move(holding);
-  seat.state = state;
+  Entry& entry = entries_[partition];
+  entry.holding = std::move(holding);
+  entry.state = state;
   changed_.notify_all();
 }
 
 void PartitionGate::close(int partition) {
   const std::lock_guard lock(mutex_);
-  const auto seat = seats_.find(partition);
-  if (seat == seats_.end()) return;
-  seat->second.holding.reset();
-  if (seat->second.requests == 0) seats_.erase(seat);
+  const auto entry = entries_.find(partition);
+  if (entry == entries_.end()) return;
+  entry->second.holding.reset();
+  if (entry->second.requests == 0) entries_.erase(entry);
 }
 
 Result<PartitionGate::Admission> PartitionGate::admit(int partition, std::string_view worst, Duration patience) {
   std::unique_lock lock(mutex_);
   const placement::StateId state = model_ ? TRY(serving_state(*model_, worst)) : 0;
-  Seat* seat = nullptr;
+  Entry* entry = nullptr;
   const auto serves = [&] {
-    const auto found = seats_.find(partition);
-    seat = found == seats_.end() ? nullptr : &found->second;
-    return seat != nullptr && seat->holding != nullptr && seat->state <= state &&
-           seat->holding->remaining() > Duration::zero();
+    const auto found = entries_.find(partition);
+    entry = found == entries_.end() ? nullptr : &found->second;
+    return entry != nullptr && entry->holding != nullptr && entry->state <= state &&
+           entry->holding->remaining() > Duration::zero();
   };
   if (!serves() && (patience == Duration::zero() || !changed_.wait_for(lock, patience, serves))) {
     return fail(placement::kNotOwner, fmt::format("partition {} is not served here in the wanted state", partition));
   }
-  ++seat->requests;
-  return Admission{seat->holding, model_->name(seat->state)};
+  ++entry->requests;
+  return Admission{entry->holding, model_->name(entry->state)};
 }
 
 void PartitionGate::leave(int partition) {
   const std::lock_guard lock(mutex_);
-  const auto seat = seats_.find(partition);
-  if (--seat->second.requests > 0 || seat->second.holding != nullptr) return;
-  seats_.erase(seat);
+  const auto entry = entries_.find(partition);
+  if (--entry->second.requests > 0 || entry->second.holding != nullptr) return;
+  entries_.erase(entry);
   changed_.notify_all();
 }
 
 bool PartitionGate::wait_until_empty(int partition, const std::stop_token& stop) {
   std::unique_lock lock(mutex_);
-  return changed_.wait(lock, stop, [&] { return !seats_.contains(partition); });
+  return changed_.wait(lock, stop, [&] { return !entries_.contains(partition); });
 }
 
 }  // namespace witan::library

@@ -39,7 +39,7 @@ class PartitionGate {
 
  private:
   // Exists while it is open or has requests.
-  struct Seat {
+  struct Entry {
     std::shared_ptr<HoldingState> holding;  // null: closed
     placement::StateId state = 0;
     size_t requests = 0;
@@ -48,7 +48,7 @@ class PartitionGate {
   std::mutex mutex_;
   std::condition_variable_any changed_;
   std::optional<placement::Model> model_;
-  std::map<int, Seat> seats_;
+  std::map<int, Entry> entries_;
 };
 
 }  // namespace witan::library

@@ -6,8 +6,8 @@
 
 #include "client/library/access.h"
 #include "client/library/user_code.h"
+#include "recipes/placement/library/caller_executor.h"
 #include "recipes/placement/library/data_transition.h"
-#include "recipes/placement/library/desk.h"
 #include "recipes/placement/library/participant_state.h"
 #include "recipes/placement/library/transition_threads.h"
 #include "recipes/placement/participant.h"
@@ -34,8 +34,8 @@ class ParticipantRun {
       *participant_ = std::make_unique<placement::Participant>(held, *state_.keys, std::move(options), handlers());
     });
     const std::stop_callback stopped(stop, [this] { tell([](placement::Participant& each) { each.stop(); }); });
-    const Result<> result = desk_.serve().value_or(Result<>());
-    PlacementDesk ended;
+    const Result<> result = executor_.serve().value_or(Result<>());
+    CallerExecutor ended;
     session().run([&](client::Session&) {
       participant_->reset();
       ended.end({});
@@ -70,17 +70,17 @@ class ParticipantRun {
               gate.open(static_cast<int>(role.partition), state, holdings_.at(role.id));
             }};
     const auto on_notice = [this](std::string line) {
-      if (state_.options.on_notice) desk_.post([this, line = std::move(line)] { state_.options.on_notice(line); });
+      if (state_.options.on_notice) executor_.post([this, line = std::move(line)] { state_.options.on_notice(line); });
     };
     const auto on_model = [this, &gate](const placement::Model& model) {
       gate.set_model(model);
       resting_ = model.name(model.resting());
     };
     return {.replicas = std::move(replicas),
-            .controller = desk_.controller_handlers(session(), state_.options.control),
+            .controller = executor_.controller_handlers(session(), state_.options.control),
             .on_model = on_model,
             .on_notice = on_notice,
-            .on_end = [this](Result<> result) { desk_.end(std::move(result)); }};
+            .on_end = [this](Result<> result) { executor_.end(std::move(result)); }};
   }
 
   // The holding needs no audit of its key, because the participant has one.
@@ -122,7 +122,7 @@ class ParticipantRun {
 
   const ParticipantState& state_;
   const HopHandler& handler_;
-  PlacementDesk desk_;
+  CallerExecutor executor_;
 
   // Used on the loop only
   const Slot participant_ = std::make_shared<std::unique_ptr<placement::Participant>>();

@@ -125,8 +125,8 @@ void PlacementSurvey::note(const std::string& key, const std::string& problem) {
 }
 
 Result<const placement::Member*> PlacementSurvey::member(const std::string& id) const {
-  const auto found = board_.roster().members().find(id);
-  if (found != board_.roster().members().end() && (found->second->profile() != nullptr || found->second->drain)) {
+  const auto found = board_.participants().members().find(id);
+  if (found != board_.participants().members().end() && (found->second->profile() != nullptr || found->second->drain)) {
     return found->second.get();
   }
   TRY(placement::check_id(id));
@@ -158,7 +158,7 @@ void PlacementSurvey::add_preference_problem(std::vector<std::string>& problems)
 PlacementStatus PlacementSurvey::status() {
   const placement::Definition& definition = stored_.definition;
   PlacementStatus status{
-      .spec = placement_spec(definition), .revision = stored_.read_at, .frozen = board_.roster().frozen()};
+      .spec = placement_spec(definition), .revision = stored_.read_at, .frozen = board_.participants().frozen()};
   const placement::PlanJob job = board_.plan_job();
   board_.begin_plan();
   const placement::Plan plan =
@@ -178,7 +178,7 @@ PlacementStatus PlacementSurvey::status() {
   if (!plan.problem.empty()) status.problems.push_back(plan.problem);
   add_preference_problem(status.problems);
   status.problems.insert(status.problems.end(), problems_.begin(), problems_.end());
-  for (const auto& [id, member] : board_.roster().members()) {
+  for (const auto& [id, member] : board_.participants().members()) {
     if (member->profile() != nullptr || member->drain) status.participants.push_back(member_status(*member));
   }
   for (const placement::Partition& each : board_.partitions())
@@ -217,11 +217,11 @@ Result<PlacementPlan> PlacementSurvey::plan(const PlanQuery& query) {
   }
   for (const std::string& id : query.without) {
     TRY(member(id));
-    board_.roster().get(id)->counted = false;
+    board_.participants().get(id)->counted = false;
   }
   const placement::PlanJob job = job_for(definition);
   const placement::Plan next = placement::plan(job.input);
-  PlacementPlan made{.frozen = board_.roster().reason_to_freeze(definition)};
+  PlacementPlan made{.frozen = board_.participants().reason_to_freeze(definition)};
   const auto id_of = [&](std::optional<placement::HostIndex> host) { return host ? job.input.hosts[*host].id : ""; };
   for (placement::Move& move : placement::moves_to(job.input, next.layout)) {
     made.moves.push_back({static_cast<int>(job.rows[move.partition]), move.primary, id_of(move.from), id_of(move.to),

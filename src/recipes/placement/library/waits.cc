@@ -10,8 +10,8 @@
 #include "client/library/watch_state.h"
 #include "recipes/placement/definition_watch.h"
 #include "recipes/placement/drain.h"
+#include "recipes/placement/library/caller_executor.h"
 #include "recipes/placement/library/conversions.h"
-#include "recipes/placement/library/desk.h"
 #include "witan/placement.h"
 
 namespace witan {
@@ -41,27 +41,27 @@ Result<Watch> begin_drain(const std::shared_ptr<Engine>& engine, const std::stri
 class LoneController {
  public:
   LoneController(client::Session& session, const placement::Keys& keys, placement::ControllerOptions options,
-                 placement::ControllerHandlers handlers, PlacementDesk& desk)
-      : desk_(desk), has_planner_(options.has_planner),
+                 placement::ControllerHandlers handlers, CallerExecutor& executor)
+      : executor_(executor), has_planner_(options.has_planner),
         controller_(session, keys, std::move(options), with_errors(std::move(handlers))),
         watch_(session.api(), keys,
                [this](const Result<placement::Definition>& definition) { on_definition(definition); }) {}
 
  private:
   placement::ControllerHandlers with_errors(placement::ControllerHandlers handlers) {
-    handlers.on_error = [this](const Error& error) { desk_.end(error); };
+    handlers.on_error = [this](const Error& error) { executor_.end(error); };
     return handlers;
   }
   void on_definition(const Result<placement::Definition>& definition) {
-    if (!definition) return desk_.end(definition.error());
+    if (!definition) return executor_.end(definition.error());
     if (definition->own_planner && !has_planner_) {
-      desk_.end(fail(Code::Invalid,
-                     "the placement has a planner of its own, so only a program with that planner can control it"));
+      executor_.end(fail(Code::Invalid,
+                         "the placement has a planner of its own, so only a program with that planner can control it"));
     }
     controller_.set_definition(*definition);
   }
 
-  PlacementDesk& desk_;
+  CallerExecutor& executor_;
   const bool has_planner_;
   placement::Controller controller_;
   placement::DefinitionWatch watch_;
@@ -72,18 +72,18 @@ class LoneController {
 
 Result<> Placement::drain(const std::string& id, const Wait& wait, DrainOptions options) const {
   if (auto refused = engine_->refusal()) return *std::move(refused);
-  const auto desk = std::make_shared<library::PlacementDesk>();
+  const auto executor = std::make_shared<library::CallerExecutor>();
   std::optional<size_t> left;
-  auto on_progress = [desk, &options, &left](size_t replicas) {
-    desk->post([&options, &left, replicas] {
+  auto on_progress = [executor, &options, &left](size_t replicas) {
+    executor->post([&options, &left, replicas] {
       left = replicas;
       if (options.on_progress) options.on_progress({replicas});
     });
   };
   const Watch watch =
       TRY(library::begin_drain(engine_, name_, id, options.mode, std::make_shared<std::atomic<bool>>(false),
-                               {on_progress, [desk](Result<> result) { desk->end(std::move(result)); }}));
-  if (std::optional<Result<>> result = desk->serve(wait)) return *std::move(result);
+                               {on_progress, [executor](Result<> result) { executor->end(std::move(result)); }}));
+  if (std::optional<Result<>> result = executor->serve(wait)) return *std::move(result);
   if (!left) return fail(Code::Timeout, fmt::format("the wait ended before a server confirmed the drain of {}", id));
   return fail(Code::Timeout,
               fmt::format("the wait ended while {} still had {} replicas; the drain goes on", id, *left));
@@ -111,21 +111,21 @@ Result<> Placement::control(const Session& session, const std::stop_token& stop,
   if (auto refused = state.engine().refusal()) return *std::move(refused);
   const placement::Keys keys = TRY(library::placement_keys(name_));
   const placement::ControllerOptions checked = TRY(library::controller_options(options, library::process_name()));
-  library::PlacementDesk desk;
+  library::CallerExecutor executor;
   std::unique_ptr<library::LoneController> controller;  // used on the loop only
   state.run([&](client::Session& held) {
-    controller =
-        std::make_unique<library::LoneController>(held, keys, checked, desk.controller_handlers(state, options), desk);
+    controller = std::make_unique<library::LoneController>(held, keys, checked,
+                                                           executor.controller_handlers(state, options), executor);
   });
-  const Result<> result = desk.serve(stop).value_or(Result<>());
-  library::PlacementDesk ended;
+  const Result<> result = executor.serve(stop).value_or(Result<>());
+  library::CallerExecutor ended;
   state.run([&](client::Session&) {
     controller.reset();
-    desk.end({});
+    executor.end({});
     ended.end({});
   });
   ended.serve();
-  desk.serve();
+  executor.serve();
   return result;
 }
 

@@ -1,9 +1,9 @@
 // A minimum-cost flow by the primal-dual method, on a graph whose nodes are the hosts.
 //
 // Each host has a price, at first 0. The invariant is that no row can lower its sum of costs and prices. An exchange
-// that leaves this sum unchanged is an edge. Seats flow along the edges from hosts with too many seats to hosts with
+// that leaves this sum unchanged is an edge. Cells flow along the edges from hosts with too many cells to hosts with
 // too few, on shortest paths (Dinic's algorithm). If no path is left, the prices of all reachable hosts rise, which
-// adds edges. So when every host has its number of seats, no seating with these numbers is cheaper.
+// adds edges. So when every host has its number of cells, no assignment with these numbers is cheaper.
 //
 // The number of a host is a target within its quota. One more node, the pool, lets the flow choose the targets, too: an
 // edge to the pool raises a host's target, and an edge from the pool lowers it.
@@ -24,21 +24,21 @@ namespace {
 
 class Balancer {
  public:
-  Balancer(Seating& seating, Rng& rng)
-      : seating_(seating), rng_(rng), pool_(static_cast<Node>(seating.quotas.size())), excess_(pool_ + 1),
+  Balancer(Assignment& assignment, Rng& rng)
+      : assignment_(assignment), rng_(rng), pool_(static_cast<Node>(assignment.quotas.size())), excess_(pool_ + 1),
         prices_(pool_ + 1), targets_(pool_) {
-    for (const HostIndex host : seating.seats) ++excess_[host];
+    for (const HostIndex host : assignment.cells) ++excess_[host];
     for (HostIndex host = 0; host < pool_; ++host) {
-      targets_[host] = std::clamp<int64_t>(excess_[host], seating.quotas[host].low, seating.quotas[host].high);
+      targets_[host] = std::clamp<int64_t>(excess_[host], assignment.quotas[host].low, assignment.quotas[host].high);
       excess_[host] -= targets_[host];
       excess_[pool_] -= excess_[host];
     }
   }
 
   std::vector<bool> run() {
-    CHECK(seating_.outsiders || seating_.width == 1);
+    CHECK(assignment_.outsiders || assignment_.width == 1);
     if (balanced()) return {};
-    list_seats();
+    list_cells();
     find_spare_offers();
     while (!balanced()) {
       if (find_levels()) {
@@ -54,7 +54,7 @@ class Balancer {
 
  private:
   using Node = uint32_t;  // a host or the pool
-  static constexpr int64_t kSpareSeats =
+  static constexpr int64_t kSpareCells =
       8;  // in a host's list, so that a few paths through the host do not copy the list
   static constexpr int64_t kNoGap = std::numeric_limits<int64_t>::max();
 
@@ -70,36 +70,37 @@ class Balancer {
     return std::ranges::all_of(excess_, [](int64_t excess) { return excess == 0; });
   }
   bool reached(Node node) const { return levels_[node] <= pool_; }
-  bool can_raise_target(HostIndex host) const { return targets_[host] < seating_.quotas[host].high; }
-  bool can_lower_target(HostIndex host) const { return targets_[host] > seating_.quotas[host].low; }
+  bool can_raise_target(HostIndex host) const { return targets_[host] < assignment_.quotas[host].high; }
+  bool can_lower_target(HostIndex host) const { return targets_[host] > assignment_.quotas[host].low; }
 
   // The order is random, so that hosts that join one after the other do not get the same partitions.
-  void list_seats() {
+  void list_cells() {
     hosts_.resize(pool_);
     for (HostIndex host = 0; host < pool_; ++host)
-      hosts_[host].seats.reserve(targets_[host] + std::max<int64_t>(excess_[host], 0) + kSpareSeats);
-    const auto width = static_cast<uint32_t>(seating_.width);
-    for (uint32_t first = 0; first < seating_.seats.size(); first += width) {
-      for (uint32_t seat = first + 1; seat < first + width; ++seat) hosts_[seating_.seats[seat]].seats.push_back(seat);
+      hosts_[host].cells.reserve(targets_[host] + std::max<int64_t>(excess_[host], 0) + kSpareCells);
+    const auto width = static_cast<uint32_t>(assignment_.width);
+    for (uint32_t first = 0; first < assignment_.cells.size(); first += width) {
+      for (uint32_t cell = first + 1; cell < first + width; ++cell)
+        hosts_[assignment_.cells[cell]].cells.push_back(cell);
     }
-    for (HostSeats& host : hosts_) rng_.shuffle(std::span(host.seats));
-    for (uint32_t first = 0; first < seating_.seats.size(); first += width) {
-      hosts_[seating_.seats[first]].seats.push_back(first);
+    for (HostCells& host : hosts_) rng_.shuffle(std::span(host.cells));
+    for (uint32_t first = 0; first < assignment_.cells.size(); first += width) {
+      hosts_[assignment_.cells[first]].cells.push_back(first);
     }
   }
 
   void find_spare_offers() {
-    const size_t rows = seating_.rows();
+    const size_t rows = assignment_.rows();
     for (size_t row = 0; row < rows; ++row) {
-      for (const Offer& offer : seating_.offers_for(row)) {
+      for (const Offer& offer : assignment_.offers_for(row)) {
         if (offer.host() == kNoHost || hosts_[offer.host()].spare_offer) continue;
-        hosts_[offer.host()].spare_offer = std::ranges::count(seating_.row(row), offer.host()) == 0;
+        hosts_[offer.host()].spare_offer = std::ranges::count(assignment_.row(row), offer.host()) == 0;
       }
     }
   }
 
   Search start_search(std::span<const uint32_t> levels) {
-    return {.exchanges = Exchanges(seating_, hosts_, prices_, levels, rng_),
+    return {.exchanges = Exchanges(assignment_, hosts_, prices_, levels, rng_),
             .closed = std::vector<bool>(pool_ + 1),
             .by_level = !levels.empty()};
   }
@@ -109,7 +110,7 @@ class Balancer {
     if (node != pool_) search.exchanges.close(node);
   }
 
-  // Returns an edge to a node that is not closed. An edge from or to the pool has no seat.
+  // Returns an edge to a node that is not closed. An edge from or to the pool has no cell.
   std::optional<Exchange> next_edge(Search& search, Node from) const {
     const auto usable = [&](Node to) {
       return !search.closed[to] && prices_[to] == prices_[from] &&
@@ -180,15 +181,15 @@ class Balancer {
   // and the path has no shortcut.
   void apply_path(Node source) {
     Node from = source;
-    for (const auto [seat, to] : path_) {
+    for (const auto [cell, to] : path_) {
       if (to == pool_) {
         ++targets_[from];
       } else if (from == pool_) {
         --targets_[to];
       } else {
-        seating_.seats[seat] = to;
-        hosts_[to].seats.push_back(seat);
-        hosts_[from].spare_offer = seating_.offer_width > 0;
+        assignment_.cells[cell] = to;
+        hosts_[to].cells.push_back(cell);
+        hosts_[from].spare_offer = assignment_.offer_width > 0;
       }
       from = to;
     }
@@ -196,24 +197,24 @@ class Balancer {
     ++excess_[from];
   }
 
-  // Returns the least rise of the prices that adds an exchange of the seat with a host that was not reached.
+  // Returns the least rise of the prices that adds an exchange of the cell with a host that was not reached.
   int64_t gap_to_offers(size_t row, HostIndex holder) const {
     int64_t best = kNoGap;
     int64_t paid = 0;
-    for (const Offer& offer : seating_.offers_for(row)) {
+    for (const Offer& offer : assignment_.offers_for(row)) {
       if (offer.host() == kNoHost) break;
-      const int64_t sum = prices_[offer.host()] + seating_.cost_of(offer);
+      const int64_t sum = prices_[offer.host()] + assignment_.cost_of(offer);
       if (offer.host() == holder) paid = sum;
       if (!reached(offer.host())) best = std::min(best, sum);
     }
     return best == kNoGap ? kNoGap : best - paid;
   }
 
-  // Without outsiders, a row has one seat.
+  // Without outsiders, a row has one cell.
   int64_t gap_to_any_edge() const {
     int64_t gap = kNoGap;
-    for (size_t row = 0; row < seating_.seats.size(); ++row) {
-      if (reached(seating_.seats[row])) gap = std::min(gap, gap_to_offers(row, seating_.seats[row]));
+    for (size_t row = 0; row < assignment_.cells.size(); ++row) {
+      if (reached(assignment_.cells[row])) gap = std::min(gap, gap_to_offers(row, assignment_.cells[row]));
     }
     for (HostIndex host = 0; host < pool_; ++host) {
       if (reached(host) == reached(pool_)) continue;
@@ -225,24 +226,24 @@ class Balancer {
 
   // Returns false if no price adds an edge. With outsiders the least step suffices, because the costs are 0 and 1.
   bool raise_prices() {
-    const int64_t gap = seating_.outsiders ? 1 : gap_to_any_edge();
+    const int64_t gap = assignment_.outsiders ? 1 : gap_to_any_edge();
     if (gap == kNoGap) return false;
     CHECK(gap > 0, "a row is not the cheapest at the present prices");
     for (Node node = 0; node <= pool_; ++node) {
       if (reached(node)) prices_[node] += gap;
       // A price is at most the cost of a path, which has fewer edges than there are nodes.
-      CHECK(!seating_.outsiders || prices_[node] <= pool_, "no layout meets the quotas");
+      CHECK(!assignment_.outsiders || prices_[node] <= pool_, "no layout meets the quotas");
     }
     return true;
   }
 
-  Seating& seating_;
+  Assignment& assignment_;
   Rng& rng_;
   const Node pool_;               // also the number of hosts
-  std::vector<int64_t> excess_;   // by node; for a host: seats - target; the sum is 0
+  std::vector<int64_t> excess_;   // by node; for a host: cells - target; the sum is 0
   std::vector<int64_t> prices_;   // by node
   std::vector<int64_t> targets_;  // by host; `high` if the price is above that of the pool, `low` if it is below
-  std::vector<HostSeats> hosts_;
+  std::vector<HostCells> hosts_;
   std::vector<uint32_t> levels_;  // by node; pool_ + 1 if the node was not reached
   uint32_t last_level_ = 0;       // the highest level with a deficit
   std::vector<Exchange> path_;
@@ -250,6 +251,6 @@ class Balancer {
 
 }  // namespace
 
-std::vector<bool> balance(Seating& seating, Rng& rng) { return Balancer(seating, rng).run(); }
+std::vector<bool> balance(Assignment& assignment, Rng& rng) { return Balancer(assignment, rng).run(); }
 
 }  // namespace witan::placement::planner

@@ -4,16 +4,16 @@
 #include <vector>
 
 #include "foundation/base/rng.h"
-#include "recipes/placement/planner/seating.h"
+#include "recipes/placement/planner/assignment.h"
 
 namespace witan::placement::planner {
 
-// Changes seating.seats. Each row must be legal, and as cheap as the row can be without regard to the quotas. Among
-// seats of equal cost, a host gives the first seat of a row away last.
+// Changes assignment.cells. Each row must be legal, and as cheap as the row can be without regard to the quotas. Among
+// cells of equal cost, a host gives the first cell of a row away last.
 //
 // Returns an empty vector if the quotas are met. With outsiders, the quotas must be possible. Without outsiders, the
-// width must be 1, and the result for impossible quotas marks the crowded hosts: they have too many seats, and no other
-// host has an offer for any of these seats. The marks depend only on the quotas and on the hosts of the offers.
-std::vector<bool> balance(Seating& seating, Rng& rng);
+// width must be 1, and the result for impossible quotas marks the crowded hosts: they have too many cells, and no other
+// host has an offer for any of these cells. The marks depend only on the quotas and on the hosts of the offers.
+std::vector<bool> balance(Assignment& assignment, Rng& rng);
 
 }  // namespace witan::placement::planner

@@ -10,31 +10,31 @@
 
 #include "foundation/base/rng.h"
 #include "recipes/placement/layout.h"
-#include "recipes/placement/planner/seating.h"
+#include "recipes/placement/planner/assignment.h"
 
 namespace witan::placement::planner {
 
-// A host passes the seat to the host `to`.
+// A host passes the cell to the host `to`.
 struct Exchange {
-  uint32_t seat = 0;  // in Seating::seats
+  uint32_t cell = 0;  // in Assignment::cells
   HostIndex to = 0;
 };
 
-struct HostSeats {
-  std::vector<uint32_t> seats;  // that the host has or had, in the order in which the host gives them away
-  bool spare_offer = false;     // true if the host has an offer for a row in which it has no seat, and maybe otherwise
+struct HostCells {
+  std::vector<uint32_t> cells;  // that the host has or had, in the order in which the host gives them away
+  bool spare_offer = false;     // true if the host has an offer for a row in which it has no cell, and maybe otherwise
 };
 
-// Serves one search. The seats may change during the search; the prices and the levels must not.
+// Serves one search. The cells may change during the search; the prices and the levels must not.
 class Exchanges {
  public:
   // Without `levels`, an exchange can lead to any host. With `levels`, an exchange leads to the next higher level.
   // No level is above the number of hosts plus 1.
-  Exchanges(const Seating& seating, std::span<const HostSeats> hosts, std::span<const int64_t> prices,
+  Exchanges(const Assignment& assignment, std::span<const HostCells> hosts, std::span<const int64_t> prices,
             std::span<const uint32_t> levels, Rng& rng);
 
   // Returns an exchange to a host that is not closed. The exchange keeps the row legal, and does not change the row's
-  // sum of costs and prices. A seat for which there is no exchange is not examined again.
+  // sum of costs and prices. A cell for which there is no exchange is not examined again.
   std::optional<Exchange> next(HostIndex from);
   // The host must be open.
   void close(HostIndex host);
@@ -44,9 +44,9 @@ class Exchanges {
     uint32_t begin = 0;  // in order_
     uint32_t end = 0;
   };
-  // The hosts of the right level and price to take a seat as outsiders.
+  // The hosts of the right level and price to take a cell as outsiders.
   struct Takers {
-    Range all;  // equal to same_zone if no seat can leave the zone
+    Range all;  // equal to same_zone if no cell can leave the zone
     Range same_zone;
   };
 
@@ -61,19 +61,20 @@ class Exchanges {
   bool can_leave_zone(std::span<const HostIndex> row, HostIndex from) const;
   bool zone_accepts(std::span<const HostIndex> row, HostIndex from, HostIndex to) const;
 
-  const Seating& seating_;
-  std::span<const HostSeats> hosts_;
+  const Assignment& assignment_;
+  std::span<const HostCells> hosts_;
   std::span<const int64_t> prices_;
   std::span<const uint32_t> levels_;
   Rng& rng_;
-  std::vector<uint32_t> cursors_;        // by host, in HostSeats::seats
-  std::vector<bool> offering_;           // by host: HostSeats::spare_offer at the start
+  std::vector<uint32_t> cursors_;        // by host, in HostCells::cells
+  std::vector<bool> offering_;           // by host: HostCells::spare_offer at the start
   std::vector<uint32_t> open_offering_;  // by level: the open hosts of offering_
   std::vector<HostIndex> order_;         // with outsiders: sorted by level, price and zone
   std::vector<uint32_t> position_;       // by host, in order_
   std::vector<uint32_t> skip_;      // by position: the position itself if the host is open, or else a later position
   std::vector<uint32_t> zone_end_;  // by position: the end of the hosts with the same level, price and zone
-  std::vector<std::array<Takers, Seating::kOutsiderCost + 1>> takers_;  // by host, and by the cost of the host's seat
+  std::vector<std::array<Takers, Assignment::kOutsiderCost + 1>>
+      takers_;  // by host, and by the cost of the host's cell
 };
 
 }  // namespace witan::placement::planner

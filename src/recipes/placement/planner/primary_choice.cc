@@ -1,4 +1,4 @@
-// The primaries are divided by weight, and the balancer meets these quotas with one seat for each partition.
+// The primaries are divided by weight, and the balancer meets these quotas with one cell for each partition.
 // If the replicas do not allow that, the balancer names the crowded hosts. In the most even result, these hosts have
 // only the primaries that no other host can take. So the crowded hosts and the other hosts become two groups, each with
 // quotas of its own (the decomposition algorithm for convex costs on a polymatroid).
@@ -15,9 +15,9 @@
 #include <vector>
 
 #include "foundation/base/check.h"
+#include "recipes/placement/planner/assignment.h"
 #include "recipes/placement/planner/balancer.h"
 #include "recipes/placement/planner/quotas.h"
-#include "recipes/placement/planner/seating.h"
 
 namespace witan::placement::planner {
 namespace {
@@ -35,51 +35,51 @@ uint32_t primary_grade(std::span<const HostIndex> present, HostIndex host) {
   return found == present.begin() ? 0 : 1;
 }
 
-// Returns a seating without seats and costs, whose hosts and rows are numbered as in the group.
-Seating offers_of(const PlanInput& input, const Layout& layout, const PrimaryGroup& group) {
+// Returns an assignment without cells and costs, whose hosts and rows are numbered as in the group.
+Assignment offers_of(const PlanInput& input, const Layout& layout, const PrimaryGroup& group) {
   std::vector<HostIndex> numbers(input.hosts.size(), kNoHost);
   std::vector<Claim> claims;
   for (const HostIndex host : group.hosts) {
     numbers[host] = static_cast<HostIndex>(claims.size());
     claims.push_back({.weight = input.hosts[host].weight});
   }
-  Seating seating{.zone_of = std::vector<uint32_t>(claims.size()),  // one zone, so that zones restrict nothing
-                  .offer_width = layout.width(),
-                  .offers = std::vector<Offer>(group.partitions.size() * layout.width())};
+  Assignment assignment{.zone_of = std::vector<uint32_t>(claims.size()),  // one zone, so that zones restrict nothing
+                        .offer_width = layout.width(),
+                        .offers = std::vector<Offer>(group.partitions.size() * layout.width())};
   for (size_t row = 0; row < group.partitions.size(); ++row) {
-    size_t next = row * seating.offer_width;
+    size_t next = row * assignment.offer_width;
     for (const HostIndex host : layout.row(group.partitions[row])) {
       if (numbers[host] == kNoHost) continue;
-      seating.offers[next++] = Offer(numbers[host], primary_grade(input.present.row(group.partitions[row]), host));
+      assignment.offers[next++] = Offer(numbers[host], primary_grade(input.present.row(group.partitions[row]), host));
       ++claims[numbers[host]].limit;
     }
   }
-  seating.quotas = divide(claims, group.partitions.size());
-  return seating;
+  assignment.quotas = divide(claims, group.partitions.size());
+  return assignment;
 }
 
 // Among the offers of a row with the lowest grade, takes the host that is farthest below its share.
-void take_cheapest_offers(Seating& seating, size_t rows) {
-  std::vector<int64_t> loads(seating.quotas.size());
+void take_cheapest_offers(Assignment& assignment, size_t rows) {
+  std::vector<int64_t> loads(assignment.quotas.size());
   const auto rank = [&](const Offer& offer) {
-    const Quota& quota = seating.quotas[offer.host()];
+    const Quota& quota = assignment.quotas[offer.host()];
     return std::tuple(offer.grade(), loads[offer.host()] - quota.low, -int64_t{quota.fraction});
   };
-  seating.seats.reserve(rows);
+  assignment.cells.reserve(rows);
   for (size_t row = 0; row < rows; ++row) {
-    Offer best = seating.offers_for(row).front();
-    for (const Offer& offer : seating.offers_for(row).subspan(1)) {
+    Offer best = assignment.offers_for(row).front();
+    for (const Offer& offer : assignment.offers_for(row).subspan(1)) {
       if (offer.host() != kNoHost && rank(offer) < rank(best)) best = offer;
     }
-    seating.seats.push_back(best.host());
+    assignment.cells.push_back(best.host());
     ++loads[best.host()];
   }
 }
 
 // Adds the two parts of the group to `groups` if the quotas are impossible. The costs do not matter for that, and the
 // balancer is much quicker without costs.
-bool split_group(const PrimaryGroup& group, Seating& seating, std::vector<PrimaryGroup>& groups, Rng& rng) {
-  const std::vector<bool> crowded = balance(seating, rng);
+bool split_group(const PrimaryGroup& group, Assignment& assignment, std::vector<PrimaryGroup>& groups, Rng& rng) {
+  const std::vector<bool> crowded = balance(assignment, rng);
   if (crowded.empty()) return false;
   PrimaryGroup full;
   PrimaryGroup rest;
@@ -87,7 +87,7 @@ bool split_group(const PrimaryGroup& group, Seating& seating, std::vector<Primar
     (crowded[host] ? full : rest).hosts.push_back(group.hosts[host]);
   }
   for (size_t row = 0; row < group.partitions.size(); ++row) {
-    (crowded[seating.seats[row]] ? full : rest).partitions.push_back(group.partitions[row]);
+    (crowded[assignment.cells[row]] ? full : rest).partitions.push_back(group.partitions[row]);
   }
   CHECK(!full.hosts.empty() && !rest.hosts.empty(), "the quotas of the primaries do not add up");
   groups.push_back(std::move(full));
@@ -112,18 +112,18 @@ void choose_first_place(const PlanInput& input, Layout& layout, Rng& rng) {
   while (!groups.empty()) {
     const PrimaryGroup group = std::move(groups.back());
     groups.pop_back();
-    Seating seating = offers_of(input, layout, group);
-    take_cheapest_offers(seating, group.partitions.size());
-    std::vector<HostIndex> cheapest = seating.seats;
-    if (split_group(group, seating, groups, rng)) continue;
-    seating.seats = std::move(cheapest);
+    Assignment assignment = offers_of(input, layout, group);
+    take_cheapest_offers(assignment, group.partitions.size());
+    std::vector<HostIndex> cheapest = assignment.cells;
+    if (split_group(group, assignment, groups, rng)) continue;
+    assignment.cells = std::move(cheapest);
     // A new replica has no data yet, so it costs more than the longest chain of changes among existing replicas.
-    seating.costs = {0, 1, static_cast<uint32_t>(input.hosts.size() + 2)};
-    const std::vector<bool> crowded = balance(seating, rng);
+    assignment.costs = {0, 1, static_cast<uint32_t>(input.hosts.size() + 2)};
+    const std::vector<bool> crowded = balance(assignment, rng);
     CHECK(crowded.empty(), "the costs made possible quotas impossible");
     for (size_t row = 0; row < group.partitions.size(); ++row) {
       const std::span<HostIndex> hosts = layout.row(group.partitions[row]);
-      const auto primary = std::ranges::find(hosts, group.hosts[seating.seats[row]]);
+      const auto primary = std::ranges::find(hosts, group.hosts[assignment.cells[row]]);
       std::rotate(hosts.begin(), primary, primary + 1);
     }
   }

@@ -1,4 +1,4 @@
-#include "program/server/founding/lobby.h"
+#include "program/server/founding/bootstrap_server.h"
 
 #include <utility>
 
@@ -9,7 +9,7 @@
 
 namespace witan::server::founding {
 
-class Lobby::EarlyPeer final : private env::ConnectionHandler {
+class BootstrapServer::EarlyPeer final : private env::ConnectionHandler {
  public:
   static constexpr size_t kMost = 64;
 
@@ -29,32 +29,33 @@ class Lobby::EarlyPeer final : private env::ConnectionHandler {
   bool refused_ = false;
 };
 
-Lobby::Lobby(env::Loop& loop, Search& search, discovery::Options options, const registry::Member& self)
+BootstrapServer::BootstrapServer(env::Loop& loop, Search& search, discovery::Options options,
+                                 const registry::Member& self)
     : loop_(loop), search_(search), options_(std::move(options)), view_(options_, {}),
       http_(loop, *this, {.idle = seconds(120), .max_connections = 1024, .max_body = discovery::kMaxBody}),
       encoder_(loop, options_.answer_memory) {
   view_.set_membership({.members = {self}});
 }
 
-Lobby::~Lobby() { http_.close_all(); }
+BootstrapServer::~BootstrapServer() { http_.close_all(); }
 
-env::AcceptTarget Lobby::peer_target() {
+env::AcceptTarget BootstrapServer::peer_target() {
   return {&loop_, guard_.wrap([this](std::unique_ptr<env::Connection> connection) {
             if (early_peers_.size() == EarlyPeer::kMost) early_peers_.pop_front();
             early_peers_.push_back(std::make_unique<EarlyPeer>(std::move(connection)));
           })};
 }
 
-env::AcceptTarget Lobby::http_target() {
+env::AcceptTarget BootstrapServer::http_target() {
   return {&loop_, guard_.wrap([this](std::unique_ptr<env::Connection> one) { http_.accept(std::move(one)); })};
 }
 
-void Lobby::on_request(api::HttpKey key, const wire::Http1Request& http) {
+void BootstrapServer::on_request(api::HttpKey key, const wire::Http1Request& http) {
   encoder_.encode(reply_to(http, http_.peer(key)), {},
                   [this, key](const api::consul::EncodedPtr& encoded) { send(http_, key, encoded); });
 }
 
-Result<api::consul::Reply> Lobby::reply_to(const wire::Http1Request& http, const env::PeerInfo& peer) {
+Result<api::consul::Reply> BootstrapServer::reply_to(const wire::Http1Request& http, const env::PeerInfo& peer) {
   auto routed = api::consul::route(http, peer, options_);
   if (!routed) return std::move(routed.error());
   const api::consul::Route& route = *routed->route;

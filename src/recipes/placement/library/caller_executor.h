@@ -1,4 +1,4 @@
-// PlacementDesk: the work of a blocking call that must run on its own thread, such as plans and the user's callbacks.
+// CallerExecutor: the work of a blocking call that must run on its own thread, such as plans and the user's callbacks.
 #pragma once
 
 #include <condition_variable>
@@ -17,7 +17,7 @@ namespace witan::library {
 
 // Owns no object of the user: its tasks refer to the arguments of the call, and run only inside serve(). All functions
 // may be called from any thread.
-class PlacementDesk {
+class CallerExecutor {
  public:
   // Runs `task` inside serve(). If 100 tasks wait, the oldest one is dropped.
   void post(Task task);

@@ -1,5 +1,5 @@
-// Lobby: the HTTP server of a server that has no cluster yet. It answers the requests of other servers for its report,
-// and the endpoints that need no leader, such as /v1/status/leader. All other requests fail at once.
+// BootstrapServer: the HTTP server of a server that has no cluster yet. It answers the requests of other servers for
+// its report, and the endpoints that need no leader, such as /v1/status/leader. All other requests fail at once.
 #pragma once
 
 #include <deque>
@@ -11,13 +11,13 @@
 
 namespace witan::server::founding {
 
-class Lobby final : private api::HttpHandler {
+class BootstrapServer final : private api::HttpHandler {
  public:
-  // `loop` and `search` must outlive the lobby. `self` is the only member that the endpoints show.
-  Lobby(env::Loop& loop, Search& search, discovery::Options options, const registry::Member& self);
-  ~Lobby() override;
+  // `loop` and `search` must outlive the bootstrap server. `self` is the only member that the endpoints show.
+  BootstrapServer(env::Loop& loop, Search& search, discovery::Options options, const registry::Member& self);
+  ~BootstrapServer() override;
 
-  // Both targets close their connections after the end of the lobby.
+  // Both targets close their connections after the end of the bootstrap server.
   env::AcceptTarget http_target();
   // For the peer port: refuses the greeting of a member with the reason.
   env::AcceptTarget peer_target();

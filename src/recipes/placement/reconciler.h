@@ -1,4 +1,5 @@
-// Reign: the work of a controller while it leads. Follows all keys of the placement, and commits the board's steps.
+// Reconciler: the work of a controller while it leads. Follows all keys of the placement, and commits the board's
+// steps.
 #pragma once
 
 #include <cstddef>
@@ -26,7 +27,7 @@ namespace witan::placement {
 
 // Each write commits only while the controller's key exists and the definition is unchanged. All calls and callbacks
 // run on the loop of the Api.
-class Reign {
+class Reconciler {
  public:
   struct Basis {
     Keys keys;
@@ -34,12 +35,12 @@ class Reign {
     client::Place place;  // in the election
     ControllerOptions options;
   };
-  // `on_end` gets no error if a new reign can go on: the key is lost, or the history was compacted. It runs in a turn
-  // of its own, and must destroy the reign. `api` and `handlers` must outlive the reign.
-  Reign(client::Api& api, Basis basis, ControllerHandlers& handlers, Function<void(Result<>)> on_end);
-  ~Reign();
-  Reign(const Reign&) = delete;
-  Reign& operator=(const Reign&) = delete;
+  // `on_end` gets no error if a new reconciler can go on: the key is lost, or the history was compacted. It runs in a
+  // turn of its own, and must destroy the reconciler. `api` and `handlers` must outlive the reconciler.
+  Reconciler(client::Api& api, Basis basis, ControllerHandlers& handlers, Function<void(Result<>)> on_end);
+  ~Reconciler();
+  Reconciler(const Reconciler&) = delete;
+  Reconciler& operator=(const Reconciler&) = delete;
 
  private:
   void on_change(const client::Event& change);

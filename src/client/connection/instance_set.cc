@@ -1,4 +1,4 @@
-#include "client/connection/roster.h"
+#include "client/connection/instance_set.h"
 
 #include <algorithm>
 #include <iterator>
@@ -13,12 +13,12 @@ namespace witan::client {
 namespace {
 
 // Entries are encoded, so that each entry takes one allocation. The bytes never leave the process.
-struct RosterFormat : MessageFormat {
-  static void fields(auto& v, Is<RosterEntry::Meta> auto& m) {
+struct InstanceSetFormat : MessageFormat {
+  static void fields(auto& v, Is<InstanceEntry::Meta> auto& m) {
     v.field(1, m.name);
     v.field(2, m.value);
   }
-  static void fields(auto& v, Is<RosterEntry> auto& m) {
+  static void fields(auto& v, Is<InstanceEntry> auto& m) {
     v.field(1, m.node);
     v.field(2, m.id);
     v.field(3, m.address);
@@ -30,33 +30,33 @@ struct RosterFormat : MessageFormat {
   }
 };
 
-Item encoded_entry(const std::string& path, const RosterEntry& entry) {
-  return Item(KeyValue{.key = path, .value = std::string(MessageCodec<RosterFormat>::encode(entry).view())});
+Item encoded_entry(const std::string& path, const InstanceEntry& entry) {
+  return Item(KeyValue{.key = path, .value = std::string(MessageCodec<InstanceSetFormat>::encode(entry).view())});
 }
 
-// Returns the key of an instance in Roster::zoned(); empty if the instance is not in that table.
-std::string zoned_key(const std::string& path, const RosterEntry& entry) {
+// Returns the key of an instance in InstanceSet::zoned(); empty if the instance is not in that table.
+std::string zoned_key(const std::string& path, const InstanceEntry& entry) {
   if (entry.zone.empty() || entry.status == registry::Status::Critical) return {};
-  return Roster::prefix_of_zone(entry.zone) + path;
+  return InstanceSet::prefix_of_zone(entry.zone) + path;
 }
 
 }  // namespace
 
-std::string Roster::path_of(std::string_view node, std::string_view id) {
+std::string InstanceSet::path_of(std::string_view node, std::string_view id) {
   return fmt::format("{}/{}/", registry::segment(node), registry::segment(id));
 }
 
 // The length keeps the prefix of a zone from being the start of another prefix.
-std::string Roster::prefix_of_zone(std::string_view zone) { return fmt::format("{}:{}", zone.size(), zone); }
+std::string InstanceSet::prefix_of_zone(std::string_view zone) { return fmt::format("{}:{}", zone.size(), zone); }
 
-RosterEntry Roster::entry_of(const Item& item) {
-  RosterEntry entry;
-  const bool valid = MessageCodec<RosterFormat>::decode(item.value(), entry);
-  CHECK(valid, "an entry of a roster is damaged");
+InstanceEntry InstanceSet::entry_of(const Item& item) {
+  InstanceEntry entry;
+  const bool valid = MessageCodec<InstanceSetFormat>::decode(item.value(), entry);
+  CHECK(valid, "an entry of a instances is damaged");
   return entry;
 }
 
-void Roster::set(const std::string& path, const std::optional<RosterEntry>& entry) {
+void InstanceSet::set(const std::string& path, const std::optional<InstanceEntry>& entry) {
   const Item* old = usable_.find(path);
   if (old == nullptr) old = critical_.find(path);
   const std::optional<Item> item = entry ? std::optional(encoded_entry(path, *entry)) : std::nullopt;
@@ -74,7 +74,7 @@ void Roster::set(const std::string& path, const std::optional<RosterEntry>& entr
   item&& critical ? critical_.put(*item) : critical_.erase(path);
 }
 
-std::optional<std::string> Roster::first_from(std::string_view path) const {
+std::optional<std::string> InstanceSet::first_from(std::string_view path) const {
   std::optional<std::string> first;
   for (const Table* table : {&usable_, &critical_}) {
     table->for_each(path, [&first](const Item& item) {
@@ -85,19 +85,19 @@ std::optional<std::string> Roster::first_from(std::string_view path) const {
   return first;
 }
 
-std::vector<RosterEntry> Roster::entries() const {
+std::vector<InstanceEntry> InstanceSet::entries() const {
   const std::string_view no_end("\0", 1);
   std::vector<Item> items;
   std::ranges::merge(usable_.list({}, no_end), critical_.list({}, no_end), std::back_inserter(items), {}, &Item::key,
                      &Item::key);
-  std::vector<RosterEntry> all;
+  std::vector<InstanceEntry> all;
   all.reserve(items.size());
   for (const Item& item : items) all.push_back(entry_of(item));
   return all;
 }
 
-void discard(env::Loop& loop, Roster roster) {
-  for (Table* table : {&roster.usable_, &roster.critical_, &roster.zoned_}) discard(loop, std::move(*table));
+void discard(env::Loop& loop, InstanceSet instances) {
+  for (Table* table : {&instances.usable_, &instances.critical_, &instances.zoned_}) discard(loop, std::move(*table));
 }
 
 }  // namespace witan::client

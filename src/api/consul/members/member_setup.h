@@ -1,4 +1,4 @@
-// Seat: the facts about a member's place in its cluster that only the process knows.
+// MemberSetup: the facts about a member's place in its cluster that only the process knows.
 #pragma once
 
 #include <optional>
@@ -19,7 +19,7 @@ struct Founder {
   friend bool operator==(const Founder&, const Founder&) = default;
 };
 
-struct Seat {
+struct MemberSetup {
   env::Network* peers = nullptr;  // reaches the peer ports, and outlives the registry; null: no member can be called
   // The peer address of a server that maintains its own record: it announces a new address, and ends its time as a
   // learner. None: the operator does both.

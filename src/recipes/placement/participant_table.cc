@@ -1,4 +1,4 @@
-#include "recipes/placement/roster.h"
+#include "recipes/placement/participant_table.h"
 
 #include <algorithm>
 #include <charconv>
@@ -16,19 +16,19 @@ Profile lasting_part(Profile profile) {
 
 }  // namespace
 
-const MemberRef& Roster::get(std::string_view id) {
+const MemberRef& ParticipantTable::get(std::string_view id) {
   const auto found = members_.lower_bound(id);
   if (found != members_.end() && found->first == id) return found->second;
   return members_.emplace_hint(found, id, std::make_shared<Member>(Member{.id = std::string(id)}))->second;
 }
 
-MemberRef Roster::find(std::string_view id) const {
+MemberRef ParticipantTable::find(std::string_view id) const {
   const auto found = members_.find(id);
   return found == members_.end() ? nullptr : found->second;
 }
 
 // An unreadable value leaves the earlier one in force, so that the assignment stays.
-Result<> Roster::apply(const ParsedKey& key, const client::Event& change) {
+Result<> ParticipantTable::apply(const ParsedKey& key, const client::Event& change) {
   next_due_ = {};
   Member& member = *get(key.id);
   if (key.kind == ParsedKey::Kind::Live) return apply_registration(member, change);
@@ -46,7 +46,7 @@ Result<> Roster::apply(const ParsedKey& key, const client::Event& change) {
   return {};
 }
 
-Result<> Roster::apply_registration(Member& member, const client::Event& change) {
+Result<> ParticipantTable::apply_registration(Member& member, const client::Event& change) {
   const client::KeyValue& kv = change.kv;
   if (change.type == client::EventType::Delete) {
     std::erase_if(member.registrations, [&](const auto& each) { return each.second.key == kv.key; });
@@ -65,12 +65,12 @@ Result<> Roster::apply_registration(Member& member, const client::Event& change)
   return profile ? Result<>() : profile.error();
 }
 
-void Roster::retry() {
+void ParticipantTable::retry() {
   next_due_ = {};
   for (const auto& [id, member] : members_) member->writing = false;
 }
 
-std::string Roster::reason_to_freeze(const Definition& definition) const {
+std::string ParticipantTable::reason_to_freeze(const Definition& definition) const {
   if (definition.maintenance) return "maintenance is on";
   int64_t absent = 0;
   int64_t live = 0;
@@ -84,7 +84,7 @@ std::string Roster::reason_to_freeze(const Definition& definition) const {
 }
 
 // No delay runs while the placement is frozen, and each begins again afterwards.
-std::optional<Profile> Roster::wanted_record(Member& member, const Definition& definition, Instant now) {
+std::optional<Profile> ParticipantTable::wanted_record(Member& member, const Definition& definition, Instant now) {
   if (member.live() != nullptr) member.left_in_order = member.live()->profile.leaving;
   if (member.is_usable() || !frozen_.empty()) member.away_since.reset();
   if (member.profile() == nullptr) return {};
@@ -102,7 +102,7 @@ std::optional<Profile> Roster::wanted_record(Member& member, const Definition& d
   return member.live() == nullptr && now >= end && !member.awaited ? std::nullopt : std::optional(record);
 }
 
-bool Roster::review_absence(Member& member, const Definition& definition, Instant now) {
+bool ParticipantTable::review_absence(Member& member, const Definition& definition, Instant now) {
   if (member.live() != nullptr && member.standing() != Standing::Leaving) {
     member.absent_since.reset();
     return false;
@@ -116,7 +116,7 @@ bool Roster::review_absence(Member& member, const Definition& definition, Instan
   return true;
 }
 
-Roster::Review Roster::review(const Definition& definition, Instant now) {
+ParticipantTable::Review ParticipantTable::review(const Definition& definition, Instant now) {
   Review review;
   next_due_ = Instant::never();
   const bool was_frozen = !std::exchange(frozen_, reason_to_freeze(definition)).empty();

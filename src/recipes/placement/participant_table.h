@@ -1,5 +1,5 @@
-// Roster: the participants of a placement as its controller knows them: who lives, who is away and for how long, and
-// whether too many are absent (rule P4). No I/O and no clock.
+// ParticipantTable: the participants of a placement as its controller knows them: who lives, who is away and for how
+// long, and whether too many are absent (rule P4). No I/O and no clock.
 #pragma once
 
 #include <cstddef>
@@ -57,7 +57,7 @@ struct Member {
   std::optional<DrainRecord> drain{};
   Revision drain_modified = 0;
 
-  // ---- Set by Roster::review()
+  // ---- Set by ParticipantTable::review()
   bool counted = false;                   // the planner gives it replicas: it is usable, or away within the delay
   std::pair<Revision, Standing> seen{};   // the incarnation and its standing
   std::optional<Instant> away_since{};    // on this controller's clock
@@ -77,13 +77,13 @@ struct Member {
 using MemberRef = std::shared_ptr<Member>;
 
 // The time of an absence is not stored, so a new controller begins the delay again, and no clocks are compared.
-class Roster {
+class ParticipantTable {
  public:
   // An expired participant counts as absent for this time, so that the slow loss of a zone freezes a placement
   // without a delay, too.
   static constexpr Duration kRemembered = seconds(60);
 
-  explicit Roster(const Keys& keys) : keys_(keys) {}
+  explicit ParticipantTable(const Keys& keys) : keys_(keys) {}
 
   // A member is forgotten when no key and no MemberRef names it.
   const MemberRef& get(std::string_view id);

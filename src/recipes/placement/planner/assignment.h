@@ -1,5 +1,5 @@
-// Seating: the form in which both the replicas and the primaries are balanced. Each row is a partition. A seat of a row
-// is a replica, or the row's only seat is the primary.
+// Assignment: the form in which both the replicas and the primaries are balanced. Each row is a partition. A cell of a
+// row is a replica, or the row's only cell is the primary.
 #pragma once
 
 #include <array>
@@ -15,8 +15,8 @@ namespace witan::placement::planner {
 
 inline constexpr HostIndex kNoHost = (1U << 30) - 1;
 
-// A host that can take a seat of a row. The grade selects the cost if the host has the seat in the end. An offer has
-// only four bytes, because the time of a large plan depends on how much of the seating fits into the cache.
+// A host that can take a cell of a row. The grade selects the cost if the host has the cell in the end. An offer has
+// only four bytes, because the time of a large plan depends on how much of the assignment fits into the cache.
 class Offer {
  public:
   static constexpr uint32_t kGrades = 4;
@@ -29,11 +29,11 @@ class Offer {
   uint32_t bits_;
 };
 
-struct Seating {
+struct Assignment {
   static constexpr uint32_t kOutsiderCost = 1;
 
-  size_t rows() const { return seats.size() / width; }
-  std::span<const HostIndex> row(size_t index) const { return std::span(seats).subspan(index * width, width); }
+  size_t rows() const { return cells.size() / width; }
+  std::span<const HostIndex> row(size_t index) const { return std::span(cells).subspan(index * width, width); }
   std::span<const Offer> offers_for(size_t index) const {
     return std::span(offers).subspan(index * offer_width, offer_width);
   }
@@ -50,12 +50,12 @@ struct Seating {
   std::vector<Zone> zones{};
 
   size_t width = 1;
-  std::vector<HostIndex> seats{};  // row after row
+  std::vector<HostIndex> cells{};  // row after row
 
   size_t offer_width = 0;
   std::vector<Offer> offers{};  // row after row; unused entries are at the end of a row, and have kNoHost
   std::array<uint32_t, Offer::kGrades> costs{};  // by grade
-  // If true, a host without an offer can take a seat for kOutsiderCost, and all offers have the cost 0.
+  // If true, a host without an offer can take a cell for kOutsiderCost, and all offers have the cost 0.
   bool outsiders = false;
 };
 

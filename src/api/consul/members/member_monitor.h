@@ -1,5 +1,6 @@
-// Roster: the work of a member's registry on the membership. Once a second, the leader writes and deletes the checks of
-// failed members (failure.h), and a server with Seat::address maintains its own record. No member is removed here.
+// MemberMonitor: the work of a member's registry on the membership. Once a second, the leader writes and deletes the
+// checks of failed members (failure.h), and a server with MemberSetup::address maintains its own record. No member is
+// removed here.
 #pragma once
 
 #include <list>
@@ -11,7 +12,7 @@
 #include "api/consul/context.h"
 #include "api/consul/member_client.h"
 #include "api/consul/members/contacts.h"
-#include "api/consul/members/seat.h"
+#include "api/consul/members/member_setup.h"
 #include "foundation/env/timer.h"
 
 namespace witan::api::consul {
@@ -19,18 +20,18 @@ namespace witan::api::consul {
 // The listed peer address: "host:port".
 std::string listed_address(const node::MemberInfo& member);
 
-class Roster final : private ViewObserver {
+class MemberMonitor final : private ViewObserver {
  public:
-  // `context` must have a member, and must outlive the roster.
-  Roster(Context& context, Seat seat);
+  // `context` must have a member, and must outlive the monitor.
+  MemberMonitor(Context& context, MemberSetup setup);
 
-  const Seat& seat() const { return seat_; }
+  const MemberSetup& setup() const { return setup_; }
   // Returns the present contacts of the leader; an empty list on any other member.
   void observe(Function<void(const std::vector<Contact>&)> done);
   // Changes the members, and repeats the request for some seconds while another change or an election is in progress.
   // The error says what to do.
   void change(node::MemberChange change, Function<void(Result<>)> done, const Author& author = {});
-  // Sends a request to the registry of another member. Requires Seat::peers.
+  // Sends a request to the registry of another member. Requires MemberSetup::peers.
   void call(const env::Address& address, const Blob& request, Duration timeout, MemberClient::Done done);
 
  private:
@@ -57,7 +58,7 @@ class Roster final : private ViewObserver {
 
   Context& context_;
   node::Client& member_;
-  const Seat seat_;
+  const MemberSetup setup_;
   Contacts contacts_;
   std::vector<node::MemberInfo> members_;  // of the last observation
   std::set<std::string> failure_checks_;   // keys; may include deleted ones

@@ -1,4 +1,4 @@
-#include "api/consul/members/roster.h"
+#include "api/consul/members/member_monitor.h"
 
 #include <utility>
 
@@ -38,7 +38,7 @@ struct LeaderOfThree : testing::TestMember {
   }
 };
 
-TEST(Roster, SilentMemberLeavesTheServiceAndItsSessionsStay) {
+TEST(MemberMonitor, SilentMemberLeavesTheServiceAndItsSessionsStay) {
   LeaderOfThree leader;
   const std::string session = leader.session(R"({"Node":"n3"})");
   leader.hear_n3(false);
@@ -53,7 +53,7 @@ TEST(Roster, SilentMemberLeavesTheServiceAndItsSessionsStay) {
   EXPECT_TRUE(leader.call("GET health/service/consul?passing").body().contains("n3"));
 }
 
-TEST(Roster, NewLeaderCountsSilenceAgainAndKeepsAFailure) {
+TEST(MemberMonitor, NewLeaderCountsSilenceAgainAndKeepsAFailure) {
   LeaderOfThree leader;
   leader.loop.run_for(seconds(60));
   leader.begin_term();
@@ -70,7 +70,7 @@ TEST(Roster, NewLeaderCountsSilenceAgainAndKeepsAFailure) {
   EXPECT_FALSE(leader.server.live_view().view().catalog().node("n3"));
 }
 
-TEST(Roster, StalledLeaderCountsSilenceAgain) {
+TEST(MemberMonitor, StalledLeaderCountsSilenceAgain) {
   const std::vector<node::MemberInfo> members = {{.id = MemberId(1)}, {.id = MemberId(2)}};
   const node::View view{.term = 1, .is_leader = true};
   Contacts contacts(MemberId(1));
@@ -80,7 +80,7 @@ TEST(Roster, StalledLeaderCountsSilenceAgain) {
   EXPECT_EQ(contacts.list()[1].silence, seconds(0));
 }
 
-TEST(Roster, UnusedRegistryGetsNoKey) {
+TEST(MemberMonitor, UnusedRegistryGetsNoKey) {
   LeaderOfThree leader(/*own_node=*/false);
   leader.put("/other", "1");
   const store::Revision before = leader.client.store().revision();
@@ -92,7 +92,7 @@ TEST(Roster, UnusedRegistryGetsNoKey) {
   EXPECT_TRUE(leader.n3_has_failed());
 }
 
-TEST(Roster, HealthIs429WhileAMemberIsNotHeard) {
+TEST(MemberMonitor, HealthIs429WhileAMemberIsNotHeard) {
   LeaderOfThree leader;
   EXPECT_TRUE(
       leader.call("GET operator/autopilot/health").body().starts_with(R"({"Healthy":true,"FailureTolerance":1)"));

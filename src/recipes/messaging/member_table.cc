@@ -1,4 +1,4 @@
-#include "recipes/messaging/roster.h"
+#include "recipes/messaging/member_table.h"
 
 #include <algorithm>
 #include <iterator>
@@ -24,7 +24,7 @@ void append_broadcasts(const client::KeyValue& kv, std::vector<Event>& events) {
 
 }  // namespace
 
-std::vector<Member> Roster::reset(const std::vector<client::KeyValue>& listing) {
+std::vector<Member> MemberTable::reset(const std::vector<client::KeyValue>& listing) {
   id_keys_.clear();
   member_keys_.clear();
   id_leases_.clear();
@@ -38,7 +38,7 @@ std::vector<Member> Roster::reset(const std::vector<client::KeyValue>& listing) 
   return all;
 }
 
-std::vector<Event> Roster::apply(std::span<const client::Event> changes) {
+std::vector<Event> MemberTable::apply(std::span<const client::Event> changes) {
   std::vector<Event> events;
   while (!changes.empty()) {
     size_t count = 1;
@@ -49,7 +49,7 @@ std::vector<Event> Roster::apply(std::span<const client::Event> changes) {
   return events;
 }
 
-void Roster::apply_revision(std::span<const client::Event> changes, std::vector<Event>& events) {
+void MemberTable::apply_revision(std::span<const client::Event> changes, std::vector<Event>& events) {
   const Revision revision = changes[0].kv.mod_revision;
   Ids touched;
   std::map<std::string_view, const client::KeyValue*> broadcasts;  // by key
@@ -72,7 +72,7 @@ void Roster::apply_revision(std::span<const client::Event> changes, std::vector<
   for (const auto& [key, kv] : broadcasts) append_broadcasts(*kv, events);
 }
 
-void Roster::store(const client::KeyValue& kv, bool deleted, Ids& touched) {
+void MemberTable::store(const client::KeyValue& kv, bool deleted, Ids& touched) {
   if (const auto name = keys_.id_of(kv.key)) {
     const std::string& id = *touched.emplace(*name).first;
     if (const auto old = id_keys_.extract(id)) id_leases_.erase({old.mapped().lease, id});
@@ -88,7 +88,7 @@ void Roster::store(const client::KeyValue& kv, bool deleted, Ids& touched) {
   }
 }
 
-std::optional<Member> Roster::derive(const std::string& id) const {
+std::optional<Member> MemberTable::derive(const std::string& id) const {
   const auto id_key = id_keys_.find(id);
   if (id_key == id_keys_.end()) return std::nullopt;
   const auto found = member_keys_.find(id_key->second.lease);
@@ -103,12 +103,12 @@ std::optional<Member> Roster::derive(const std::string& id) const {
   return Member{id, kv.create_revision, std::move(address), kv.value.substr(line + 1)};
 }
 
-const Member* Roster::member(const std::string& id) const {
+const Member* MemberTable::member(const std::string& id) const {
   const auto found = members_.find(id);
   return found == members_.end() ? nullptr : &found->second;
 }
 
-const client::KeyValue* Roster::obstacle(const std::string& id, LeaseId lease) const {
+const client::KeyValue* MemberTable::obstacle(const std::string& id, LeaseId lease) const {
   if (const auto found = id_keys_.find(id); found != id_keys_.end()) return &found->second;
   const auto found = member_keys_.find(lease);
   return found == member_keys_.end() ? nullptr : &found->second;

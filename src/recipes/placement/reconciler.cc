@@ -1,4 +1,4 @@
-#include "recipes/placement/reign.h"
+#include "recipes/placement/reconciler.h"
 
 #include "client/connection/slices.h"
 #include "foundation/base/planted.h"
@@ -15,7 +15,7 @@ constexpr Duration kPlanAgainAfter = seconds(5);  // after a failure of the plan
 
 }  // namespace
 
-Reign::Reign(client::Api& api, Basis basis, ControllerHandlers& handlers, Function<void(Result<>)> on_end)
+Reconciler::Reconciler(client::Api& api, Basis basis, ControllerHandlers& handlers, Function<void(Result<>)> on_end)
     : api_(api), basis_(std::move(basis)), handlers_(handlers), on_end_(std::move(on_end)),
       board_(basis_.keys, basis_.definition, basis_.place.create_revision), record_{.name = basis_.options.name},
       batcher_(api), review_(api.loop()), retry_(api.loop()), replan_(api.loop()), patience_(api.loop()),
@@ -26,10 +26,10 @@ Reign::Reign(client::Api& api, Basis basis, ControllerHandlers& handlers, Functi
                  .on_stale = [this] { end({}); },
                  .on_error = [this](const Error& error) { end(error); }}) {}
 
-Reign::~Reign() { client::discard(api_.loop(), board_.dismantle()); }
+Reconciler::~Reconciler() { client::discard(api_.loop(), board_.dismantle()); }
 
 // The status of the placement reports unreadable keys, so the controller need not.
-void Reign::on_change(const client::Event& change) {
+void Reconciler::on_change(const client::Event& change) {
   [[maybe_unused]] const Result<> read = board_.apply(change);
   if (change.kv.key != basis_.place.key) return;
   const bool is_own =
@@ -39,12 +39,12 @@ void Reign::on_change(const client::Event& change) {
   published_ = stored ? std::optional(*stored) : std::nullopt;
 }
 
-void Reign::end(Result<> result) {
+void Reconciler::end(Result<> result) {
   if (std::exchange(ended_, true)) return;
   api_.loop().post(guard_.wrap([this, result = std::move(result)] { std::exchange(on_end_, nullptr)(result); }));
 }
 
-void Reign::work() {
+void Reconciler::work() {
   if (ended_ || !follower_.is_current()) return;
   if (record_modified_ == 0) return end({});
   if (board_.definition_modified() == 0) return;
@@ -62,7 +62,7 @@ void Reign::work() {
   if (const Instant due = board_.next_due(); due != Instant::never()) review_.start(due - now, [this] { work(); });
 }
 
-bool Reign::waits_for_plan() {
+bool Reconciler::waits_for_plan() {
   const Instant now = api_.loop().now();
   if (!board_.awaits_plan()) {
     awaits_since_.reset();
@@ -73,7 +73,7 @@ bool Reign::waits_for_plan() {
   return awaits_since_ && now < *awaits_since_ + kPatienceForPlan;
 }
 
-void Reign::commit(client::Write write, std::optional<std::pair<PartitionId, uint64_t>> step) {
+void Reconciler::commit(client::Write write, std::optional<std::pair<PartitionId, uint64_t>> step) {
   using enum client::Condition::Kind;
   write.require(basis_.keys.definition(), ModifiedAt, board_.definition_modified());
   if (!planted(Bug::ControllerNotFenced)) write.require(basis_.place.key, CreatedAt, basis_.place.create_revision);
@@ -90,23 +90,23 @@ void Reign::commit(client::Write write, std::optional<std::pair<PartitionId, uin
 }
 
 // The board would repeat a write at once if the change that refutes the write has not arrived.
-void Reign::on_failure(const Result<client::Written>& written) {
+void Reconciler::on_failure(const Result<client::Written>& written) {
   if (!written && is_lasting(written.error())) return end(written.error());
   // NotFound: the lease of a participant has ended, and its keys are about to vanish.
   refuted_ = written || written.error().code == Code::NotFound;
   if (!std::exchange(retrying_, true)) retry_.start(api_.pause(backoff_), [this] { retry(); });
 }
 
-void Reign::retry() {
+void Reconciler::retry() {
   retry_.cancel();
   retrying_ = refuted_ = false;
   for (const auto& [partition, step] : std::exchange(failed_, {})) board_.forget(partition, step);
-  board_.roster().retry();
+  board_.participants().retry();
   published_over_ = 0;
   work_.schedule();
 }
 
-void Reign::begin_plan() {
+void Reconciler::begin_plan() {
   PlanJob job = board_.plan_job();
   board_.begin_plan();
   replan_.cancel();
@@ -125,7 +125,7 @@ void Reign::begin_plan() {
 }
 
 // A reader can repeat the built-in planner, but only the controller knows the results of a program's planner.
-void Reign::publish() {
+void Reconciler::publish() {
   record_.idle = board_.definition().own_planner && board_.is_idle();
   if (published_ == record_ || std::exchange(published_over_, record_modified_) == record_modified_) return;
   client::Write write;

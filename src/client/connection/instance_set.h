@@ -1,4 +1,4 @@
-// Roster: the instances of one service with their health, at one revision.
+// InstanceSet: the instances of one service with their health, at one revision.
 #pragma once
 
 #include <cstddef>
@@ -14,7 +14,7 @@
 
 namespace witan::client {
 
-struct RosterEntry {
+struct InstanceEntry {
   struct Meta {
     std::string name;
     std::string value;
@@ -31,19 +31,19 @@ struct RosterEntry {
 };
 
 // The path of an instance is "<node>/<id>/", in the segments of docs/formats/registry.md. The path of an entry of
-// another registry continues with '~' and its key. Copies of a roster share their memory, and may be used on different
-// threads. Changes and lookups take logarithmic time.
-class Roster {
+// another registry continues with '~' and its key. Copies of an instance set share their memory, and may be used on
+// different threads. Changes and lookups take logarithmic time.
+class InstanceSet {
  public:
   // Returns the start of the paths of an instance.
   static std::string path_of(std::string_view node, std::string_view id);
   // Returns the start of the keys of a zone in zoned().
   static std::string prefix_of_zone(std::string_view zone);
   // Decodes an item of usable().
-  static RosterEntry entry_of(const Item& item);
+  static InstanceEntry entry_of(const Item& item);
 
-  // Adds, replaces or removes an instance. Has no effect if the roster already has this state of the instance.
-  void set(const std::string& path, const std::optional<RosterEntry>& entry);
+  // Adds, replaces or removes an instance. Has no effect if the instance set already has this state of the instance.
+  void set(const std::string& path, const std::optional<InstanceEntry>& entry);
   // Rises with each change.
   uint64_t version() const { return version_; }
 
@@ -51,7 +51,7 @@ class Roster {
   // Returns the lowest path that is not below `path`.
   std::optional<std::string> first_from(std::string_view path) const;
   // Returns all instances in the order of their paths.
-  std::vector<RosterEntry> entries() const;
+  std::vector<InstanceEntry> entries() const;
 
   // The instances that are not critical, by path.
   const Table& usable() const { return usable_; }
@@ -59,7 +59,7 @@ class Roster {
   const Table& zoned() const { return zoned_; }
 
   // As for a Table.
-  friend void discard(env::Loop& loop, Roster roster);
+  friend void discard(env::Loop& loop, InstanceSet instances);
 
  private:
   Table usable_;

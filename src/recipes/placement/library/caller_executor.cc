@@ -1,4 +1,4 @@
-#include "recipes/placement/library/desk.h"
+#include "recipes/placement/library/caller_executor.h"
 
 #include <utility>
 
@@ -9,26 +9,26 @@
 namespace witan::library {
 namespace {
 
-constexpr size_t kMostDeskTasks = 100;
+constexpr size_t kMostCallerTasks = 100;
 
 }  // namespace
 
-void PlacementDesk::post(Task task) {
+void CallerExecutor::post(Task task) {
   const std::lock_guard lock(mutex_);
   if (result_) return;
-  if (tasks_.size() == kMostDeskTasks) tasks_.pop_front();
+  if (tasks_.size() == kMostCallerTasks) tasks_.pop_front();
   tasks_.push_back(std::move(task));
   changed_.notify_one();
 }
 
-void PlacementDesk::end(Result<> result) {
+void CallerExecutor::end(Result<> result) {
   const std::lock_guard lock(mutex_);
   if (!result_) result_ = std::move(result);
   changed_.notify_one();
 }
 
 // An exception of a callback has no effect, because the operation has to end in order.
-std::optional<Result<>> PlacementDesk::serve(const Wait& wait) {
+std::optional<Result<>> CallerExecutor::serve(const Wait& wait) {
   const Instant deadline = boot_now() + wait.limit();
   std::unique_lock lock(mutex_);
   while (changed_.wait_for(lock, wait.stop(), deadline - boot_now(),
@@ -44,7 +44,8 @@ std::optional<Result<>> PlacementDesk::serve(const Wait& wait) {
   return {};
 }
 
-placement::ControllerHandlers PlacementDesk::controller_handlers(SessionState& session, const ControlOptions& options) {
+placement::ControllerHandlers CallerExecutor::controller_handlers(SessionState& session,
+                                                                  const ControlOptions& options) {
   placement::ControllerHandlers handlers;
   handlers.plan = [this, &session, &options](placement::Definition definition, placement::PlanInput input,
                                              Function<void(Result<placement::Plan>)> done) {

@@ -1,4 +1,4 @@
-#include "api/consul/members/roster.h"
+#include "api/consul/members/member_monitor.h"
 
 #include <algorithm>
 #include <functional>
@@ -12,7 +12,7 @@
 namespace witan::api::consul {
 namespace {
 
-constexpr Duration kRosterTick = seconds(1);
+constexpr Duration kMemberMonitorTick = seconds(1);
 constexpr Duration kChangePatience = seconds(3);
 constexpr Duration kChangeRetry = milliseconds(100);
 
@@ -63,15 +63,15 @@ std::string listed_address(const node::MemberInfo& member) {
   return address ? address->text() : "";
 }
 
-Roster::Roster(Context& context, Seat seat)
-    : context_(context), member_(*context.member), seat_(std::move(seat)), contacts_(member_.member_id()),
+MemberMonitor::MemberMonitor(Context& context, MemberSetup setup)
+    : context_(context), member_(*context.member), setup_(std::move(setup)), contacts_(member_.member_id()),
       timer_(context.loop) {
   context_.live.add(*this);
 }
 
 // ---- Services for the endpoints
 
-void Roster::observe(Function<void(const std::vector<Contact>&)> done) {
+void MemberMonitor::observe(Function<void(const std::vector<Contact>&)> done) {
   member_.settled_members(guard_.wrap([this, done = std::move(done)](auto members) mutable {
     if (members) members_ = std::move(*members);
     member_.clocks(guard_.wrap([this, done = std::move(done)](const node::ClockReport& clocks) mutable {
@@ -81,12 +81,12 @@ void Roster::observe(Function<void(const std::vector<Contact>&)> done) {
   }));
 }
 
-void Roster::change(node::MemberChange change, Function<void(Result<>)> done, const Author& author) {
+void MemberMonitor::change(node::MemberChange change, Function<void(Result<>)> done, const Author& author) {
   change_until(context_.loop.now() + kChangePatience, author, std::move(change), std::move(done));
 }
 
-void Roster::change_until(Instant deadline, const Author& author, node::MemberChange change,
-                          Function<void(Result<>)> done) {
+void MemberMonitor::change_until(Instant deadline, const Author& author, node::MemberChange change,
+                                 Function<void(Result<>)> done) {
   auto changed = [this, deadline, author, change, done = std::move(done)](const auto& result) mutable {
     if (result) return done(Result<>());
     const Instant now = context_.loop.now();
@@ -102,8 +102,8 @@ void Roster::change_until(Instant deadline, const Author& author, node::MemberCh
                          guard_.wrap(std::move(changed)));
 }
 
-void Roster::call(const env::Address& address, const Blob& request, Duration timeout, MemberClient::Done done) {
-  const auto call = calls_.emplace(calls_.end(), context_.loop, *seat_.peers, address);
+void MemberMonitor::call(const env::Address& address, const Blob& request, Duration timeout, MemberClient::Done done) {
+  const auto call = calls_.emplace(calls_.end(), context_.loop, *setup_.peers, address);
   call->operation = call->client.call(request, timeout,
                                       [this, call, done = std::move(done)](Result<wire::Http1Answer> answer) mutable {
                                         calls_.erase(call);
@@ -113,7 +113,7 @@ void Roster::call(const env::Address& address, const Blob& request, Duration tim
 
 // ---- The work of each second
 
-void Roster::on_key(std::string_view key) {
+void MemberMonitor::on_key(std::string_view key) {
   if (!key.ends_with(kFailureCheck)) return;
   const registry::CheckPtr check = context_.live.view().catalog().check_at(key);
   if (!check || check->id != kFailureCheck) return;
@@ -121,27 +121,27 @@ void Roster::on_key(std::string_view key) {
   wake();
 }
 
-void Roster::wake() {
+void MemberMonitor::wake() {
   if (!std::exchange(ticking_, true)) timer_.start(Duration::zero(), [this] { tick(); });
 }
 
-void Roster::tick() {
+void MemberMonitor::tick() {
   observe([this](const std::vector<Contact>&) {
     const View& view = context_.live.view();
     std::erase_if(failure_checks_, [&](const std::string& key) { return !view.catalog().check_at(key); });
     if (view.ready()) {
       correct_checks();
-      if (seat_.address) maintain_own_record();
-      if (seat_.address && seat_.peers != nullptr) invite_silent_members();
+      if (setup_.address) maintain_own_record();
+      if (setup_.address && setup_.peers != nullptr) invite_silent_members();
     }
-    ticking_ = members_.size() != 1 || !failure_checks_.empty() || (seat_.address && !address_is_listed_);
-    if (ticking_) timer_.start(kRosterTick, [this] { tick(); });
+    ticking_ = members_.size() != 1 || !failure_checks_.empty() || (setup_.address && !address_is_listed_);
+    if (ticking_) timer_.start(kMemberMonitorTick, [this] { tick(); });
   });
 }
 
 // Between kContactLimit and kFailureSilence a check stays as it is, so that a new leader does not revive a dead member.
 // Each member also deletes its own check, because the next leader may run without a registry.
-Roster::Corrections Roster::corrections(const View& view) const {
+MemberMonitor::Corrections MemberMonitor::corrections(const View& view) const {
   const std::vector<Contact> none;
   const std::vector<Contact>& contacts = context_.live.is_leader() ? contacts_.list() : none;
   // Members may have equal names.
@@ -164,7 +164,7 @@ Roster::Corrections Roster::corrections(const View& view) const {
   return out;
 }
 
-void Roster::correct_checks() {
+void MemberMonitor::correct_checks() {
   const Corrections needed = corrections(context_.live.view());
   if (correcting_ || (needed.failed.empty() && needed.ended.empty())) return;
   const auto planned = std::make_shared<Corrections>();
@@ -185,12 +185,12 @@ void Roster::correct_checks() {
 }
 
 // A learner promotes itself, so that a learner of the operator stays a learner.
-void Roster::maintain_own_record() {
+void MemberMonitor::maintain_own_record() {
   const auto self = std::ranges::find(members_, member_.member_id(), &node::MemberInfo::id);
   if (changing_own_record_ || self == members_.end() || self->name.empty()) return;
-  const env::Address& wanted = members_.size() == 1 ? seat_.address_if_alone : *seat_.address;
+  const env::Address& wanted = members_.size() == 1 ? setup_.address_if_alone : *setup_.address;
   const std::string listed = listed_address(*self);
-  address_is_listed_ = address_is_listed_ || listed == wanted.text() || listed == seat_.address->text();
+  address_is_listed_ = address_is_listed_ || listed == wanted.text() || listed == setup_.address->text();
   if (address_is_listed_ && !self->is_learner) return;
   const std::string goal = address_is_listed_ ? "a voter" : "listed at " + wanted.text();
   changing_own_record_ = true;
@@ -205,11 +205,12 @@ void Roster::maintain_own_record() {
 }
 
 // A server that has lost its disk learns of the cluster from this request, even if its only seed is its own address.
-void Roster::invite_silent_members() {
+void MemberMonitor::invite_silent_members() {
   for (const Contact& contact : contacts_.list()) {
     const Result<env::Address> address = env::parse_address(listed_address(contact.member));
     if (contact.silence < kContactLimit || !address) continue;
-    call(*address, Blob(report_request(seat_.address->text())), kRosterTick, [](const Result<wire::Http1Answer>&) {});
+    call(*address, Blob(report_request(setup_.address->text())), kMemberMonitorTick,
+         [](const Result<wire::Http1Answer>&) {});
   }
 }
 

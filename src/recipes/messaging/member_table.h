@@ -1,4 +1,5 @@
-// Roster: derives the members and events of a group from its keys. Equal changes give equal events in all programs.
+// MemberTable: derives the members and events of a group from its keys. Equal changes give equal events in all
+// programs.
 #pragma once
 
 #include <map>
@@ -17,9 +18,9 @@ namespace witan::messaging {
 
 // A member is an id key and a member key with the same lease and the same create revision. All other keys, and values
 // that cannot be parsed, give no event.
-class Roster {
+class MemberTable {
  public:
-  explicit Roster(Keys keys) : keys_(std::move(keys)) {}
+  explicit MemberTable(Keys keys) : keys_(std::move(keys)) {}
 
   // Replaces the state by a listing of all keys. Returns the members by id.
   std::vector<Member> reset(const std::vector<client::KeyValue>& listing);
