@@ -98,7 +98,8 @@ class PoolStrand final : public ThreadPool::Strand {
     {
       const std::lock_guard lock(mutex_);
       again_ = true;
-      if (running_ || std::exchange(rung_, true)) return;
+      if (running_ || rung_) return;
+      rung_ = true;
     }
     CHECK(::eventfd_write(bell_.get(), 1) == 0, "eventfd_write: {}", pool_error());
   }

@@ -121,7 +121,8 @@ class AgentProcess {
 
   // `done` runs while the HTTP server still answers.
   void begin_to_stop(bool leave, Function<void(Result<>)> done) {
-    if (std::exchange(stopping_, true)) return done(fail(Code::Refused, "the agent is stopping already"));
+    if (stopping_) return done(fail(Code::Refused, "the agent is stopping already"));
+    stopping_ = true;
     os::kill_process_after(kForceAgentAfterS);
     supervisor_.notify("STOPPING=1\nSTATUS=stopping");
     auto stop = [this, leave, done = std::move(done)](Result<> left) mutable {

@@ -301,7 +301,8 @@ void Push::send(const client::TxnRequest& request, Write write) {
 // ---- The end ------------------------------------------------------------------------------------
 
 void Push::end(Error error) {
-  if (std::exchange(ending_, true)) return;
+  if (ending_) return;
+  ending_ = true;
   phase_timer_.cancel();
   pause_.cancel();
   if (phase_ == Phase::Spreading) return finish({});

@@ -148,7 +148,8 @@ void Link::check() {
 }
 
 void Link::end(std::string_view reason) {
-  if (std::exchange(ended_, true)) return;
+  if (ended_) return;
+  ended_ = true;
   retired_ = true;
   const Error lost{Code::Unknown, fmt::format("may have run the call, but the connection broke: {}", reason)};
   const Error unsent{Code::Unavailable, fmt::format("cannot be reached at {}: {}", address_.text(), reason)};

@@ -158,7 +158,8 @@ void Membership::verify() {
     drop_attempt(nullptr);
     return pause();
   }
-  if (std::exchange(attempt_->reported, true)) return;
+  if (attempt_->reported) return;
+  attempt_->reported = true;
   backoff_.reset();
   handlers_.on_joined(expected);
 }

@@ -90,7 +90,8 @@ Result<> Board::apply_definition(const client::Event& change) {
 }
 
 void Board::touch(PartitionId partition) {
-  if (!std::exchange(entries_[partition].dirty, true)) dirty_.push_back(partition);
+  if (!entries_[partition].dirty) dirty_.push_back(partition);
+  entries_[partition].dirty = true;
 }
 
 void Board::touch_all() {
@@ -182,10 +183,10 @@ Members Board::owners_after(const Entry& entry, const Scene& scene) const {
   }
   std::ranges::for_each(entry.owners, add);
   std::ranges::for_each(occupied, add);
-  if (const auto found = std::ranges::find(owners, primary);
-      found != owners.end() && (target.empty() || !has(owners, target[0]))) {
-    std::rotate(owners.begin(), found, found + 1);
-  }
+  // The first owner is the primary of the next plan. The present primary stands in until the target's has the data.
+  const bool has_planned_primary = !target.empty() && has(owners, target[0]);
+  const auto present = std::ranges::find(owners, primary);
+  if (!has_planned_primary && present != owners.end()) std::rotate(owners.begin(), present, present + 1);
   return owners;
 }
 
@@ -197,27 +198,36 @@ void Board::examine(PartitionId partition) {
   if (has_chore(entry)) chores_.insert(partition);
 }
 
-// Replaces the partition's share in the counters and queues.
-void Board::account(PartitionId partition, const Scene& scene, const std::vector<Directive>& wanted) {
-  Entry& entry = entries_[partition];
-  urgent_.erase(partition);
-  chores_.erase(partition);
-  const auto weigh = [this](const Entry::Load& load, size_t one) {
-    load.member->replicas += one;
-    if (load.primary) load.member->primaries += one;
-    if (!load.pending) return;
-    load.member->pending += one;
-    pending_ += one;
-    relist(*load.member);
-  };
-  for (const Entry::Load& load : entry.loads) weigh(load, static_cast<size_t>(-1));
+void Board::count_loads(Entry& entry, const Scene& scene) {
+  for (const auto& [member, primary, pending] : entry.loads) {
+    CHECK(member->replicas > 0, "a replica was not counted");
+    --member->replicas;
+    if (primary) --member->primaries;
+    if (!pending) continue;
+    --member->pending;
+    --pending_;
+    relist(*member);
+  }
   entry.loads.clear();
   for (size_t i = 0; i < scene.members.size(); ++i) {
     const Candidate& each = scene.situation.candidates[i];
     if (!each.ordered && !each.pending) continue;
     const bool primary = each.heading() == 0 && definition_.model.has_primary();
-    weigh(entry.loads.emplace_back(scene.members[i], primary, each.pending), 1);
+    Member& member = *entry.loads.emplace_back(scene.members[i], primary, each.pending).member;
+    ++member.replicas;
+    if (primary) ++member.primaries;
+    if (!each.pending) continue;
+    ++member.pending;
+    ++pending_;
+    relist(member);
   }
+}
+
+void Board::account(PartitionId partition, const Scene& scene, const std::vector<Directive>& wanted) {
+  Entry& entry = entries_[partition];
+  urgent_.erase(partition);
+  chores_.erase(partition);
+  count_loads(entry, scene);
   for (const auto& [member, urgency] : std::exchange(entry.wants, {})) {
     waiting_ -= member->waiting.erase({urgency, partition});
     relist(*member);
@@ -250,15 +260,23 @@ void Board::relist(Member& member) {
 std::vector<Step> Board::next_steps(size_t limit) {
   std::vector<Step> steps;
   while (steps.size() < limit && definition_modified_ != 0) {
-    const bool has_head = !heads_.empty() && std::cmp_less(pending_, definition_.total_throttle);
-    if (urgent_.empty() && (!dirty_.empty() || (!has_head && chores_.empty()))) break;
-    const PartitionId next = !urgent_.empty() ? *urgent_.begin() : has_head ? heads_.begin()->second : *chores_.begin();
-    if (std::optional<Step> step = step_of(next)) steps.push_back(*std::move(step));
+    const std::optional<PartitionId> next = most_urgent();
+    if (!next) break;
+    std::optional<Step> step = step_of(*next);
+    if (step) steps.push_back(*std::move(step));
   }
   return steps;
 }
 
-// The counters are right only when all partitions are examined.
+std::optional<PartitionId> Board::most_urgent() const {
+  if (!urgent_.empty()) return *urgent_.begin();
+  // The counters of the throttles are right only when all partitions are examined.
+  if (!dirty_.empty()) return {};
+  if (!heads_.empty() && std::cmp_less(pending_, definition_.total_throttle)) return heads_.begin()->second;
+  if (!chores_.empty()) return *chores_.begin();
+  return {};
+}
+
 bool Board::has_room(const Member& member, Urgency urgency) const {
   const bool is_most_urgent = (heads_.empty() || urgency <= heads_.begin()->first) &&
                               (member.waiting.empty() || urgency <= member.waiting.begin()->first);
@@ -274,13 +292,30 @@ std::optional<Step> Board::step_of(PartitionId partition) {
   Step step{.partition = partition, .number = last_step_ + 1};
   step.write.require(keys_.owners(partition), client::Condition::Kind::ModifiedAt, entry.owners_modified);
   step.write.require(keys_.holders(partition), client::Condition::Kind::ModifiedAt, entry.holders_modified);
+  add_orders(step.write, partition, scene, wanted);
+  if (step.write.changes.empty()) {
+    account(partition, scene, wanted);
+    if (!has_chore(entry)) return {};
+  }
+  if (const ReplicaKeys* orphan = find_orphan(entry)) {
+    step.write.erase(keys_.order({orphan->member->id, orphan->incarnation}, partition));
+  }
+  // The orders count for the throttles from now on. The partition leaves the queues until the step is decided.
+  account(partition, scene, {});
+  add_records(step.write, partition, scene);
+  entry.step = ++last_step_;
+  return step;
+}
+
+void Board::add_orders(client::Write& write, PartitionId partition, Scene& scene,
+                       const std::vector<Directive>& wanted) const {
   size_t pending = pending_;
   bool takes_away = false;
   for (const Directive& order : wanted) {
     const Member& member = *scene.members[order.candidate];
     const bool fits = std::cmp_less(pending, definition_.total_throttle) && has_room(member, order.urgency);
-    if ((order.urgency != Urgency::Immediate && !fits) || step.write.changes.size() == kMaxReplicas) continue;
-    add_order(step.write, partition, scene, order);
+    if ((order.urgency != Urgency::Immediate && !fits) || write.changes.size() == kMaxReplicas) continue;
+    add_order(write, partition, scene, order);
     // The holder leaves the set together with the order to delete its data. A strict primary has retired the holder.
     if (order.reason == Reason::Dropped && scene.situation.candidates[order.candidate].holder) {
       CHECK(!definition_.is_strict(), "a holder of a strict placement is dropped");
@@ -292,25 +327,15 @@ std::optional<Step> Board::step_of(PartitionId partition) {
     candidate.pending = true;
     ++pending;
   }
+  if (!takes_away) return;
   // The replicas that make a replica dispensable must still be as this board knows them.
-  for (size_t i = 0; takes_away && i < std::min(scene.members.size(), 2 * kMaxReplicas); ++i) {
+  for (size_t i = 0; i < std::min(scene.members.size(), 2 * kMaxReplicas); ++i) {
     const Member& member = *scene.members[i];
-    if (const ReplicaKeys* replica = entry.replica_of(member)) {
-      step.write.require(keys_.report({member.id, member.incarnation()}, partition),
-                         client::Condition::Kind::ModifiedAt, replica->report_modified);
+    if (const ReplicaKeys* replica = entries_[partition].replica_of(member)) {
+      write.require(keys_.report({member.id, member.incarnation()}, partition), client::Condition::Kind::ModifiedAt,
+                    replica->report_modified);
     }
   }
-  if (step.write.changes.empty()) {
-    account(partition, scene, wanted);
-    if (!has_chore(entry)) return {};
-  }
-  if (const ReplicaKeys* orphan = find_orphan(entry)) {
-    step.write.erase(keys_.order({orphan->member->id, orphan->incarnation}, partition));
-  }
-  account(partition, scene, {});
-  add_records(step.write, partition, scene);
-  entry.step = ++last_step_;
-  return step;
 }
 
 void Board::add_records(client::Write& write, PartitionId partition, const Scene& scene) const {
@@ -368,6 +393,7 @@ PlanJob Board::plan_job() {
       job.rows.push_back(partition);
       continue;
     }
+    // The planner does not see a partition with a preference, whose replicas still take room.
     for (const MemberRef& member : preferred(entry)) {
       uint32_t& capacity = job.input.hosts[member->index].capacity;
       if (capacity != Host::kUnlimited && capacity > 0) --capacity;

@@ -112,18 +112,33 @@ class Board {
   bool is_frozen() const { return !participants_.frozen().empty(); }
   const Members& target_of(const Entry& entry) const { return planned_ ? entry.target : entry.owners; }
   Result<> apply_definition(const client::Event& change);
+  // Makes a partition, or all partitions, due for examine().
   void touch(PartitionId partition);
   void touch_all();
 
+  // Collects the input of decide().
   Scene scene_of(const Entry& entry) const;
   // Returns the orders of decide(), without the repetitions of copies whose pause has not ended.
   std::vector<Directive> due_orders(PartitionId partition, const Scene& scene);
+  // Returns the owners as they should be stored, given the orders in the scene.
   Members owners_after(const Entry& entry, const Scene& scene) const;
+  // Decides for the partition, and queues it if it needs a step. Skips a partition with an undecided step.
   void examine(PartitionId partition);
+  // Replaces the partition's share in the counters and queues. `wanted` are the orders that are still to be given.
   void account(PartitionId partition, const Scene& scene, const std::vector<Directive>& wanted);
+  // The part of account() for the counters of replicas, primaries and pending transitions.
+  void count_loads(Entry& entry, const Scene& scene);
+  // Updates the member's entry in heads_, after a change of its waiting or pending transitions.
   void relist(Member& member);
+  // Returns the partition that gets the next step: failovers, then throttled transitions, then chores.
+  std::optional<PartitionId> most_urgent() const;
+  // Whether the member's throttle admits a transition, and no more urgent transition waits.
   bool has_room(const Member& member, Urgency urgency) const;
+  // Returns the step of a queued partition; none if the partition no longer needs one.
   std::optional<Step> step_of(PartitionId partition);
+  // Adds the orders that the throttles admit, and enters them as pending in the scene.
+  void add_orders(client::Write& write, PartitionId partition, Scene& scene,
+                  const std::vector<Directive>& wanted) const;
   void add_order(client::Write& write, PartitionId partition, const Scene& scene, const Directive& order) const;
   // Adds the changes of the owners and the holders to a step.
   void add_records(client::Write& write, PartitionId partition, const Scene& scene) const;

@@ -10,7 +10,9 @@ Controller::Controller(client::Session& session, Keys keys, ControllerOptions op
     : session_(session), keys_(std::move(keys)), options_(std::move(options)), handlers_(std::move(handlers)),
       timer_(session.api().loop()) {
   // client::Queue enters again by itself as long as it has granted no place.
-  listener_ = session.listen({.on_lost = [this](LeaseId) { leads() ? enter_later() : void(); }});
+  listener_ = session.listen({.on_lost = [this](LeaseId) {
+    if (leads()) enter_later();
+  }});
 }
 
 Controller::~Controller() {
@@ -44,7 +46,9 @@ void Controller::on_elected(const Result<client::Place>& place) {
 void Controller::resign() {
   timer_.cancel();
   session_.queue().leave(std::exchange(ticket_, 0));
-  if (std::exchange(reconciler_, nullptr) != nullptr && handlers_.on_leading) handlers_.on_leading(false);
+  if (!leads()) return;
+  reconciler_.reset();
+  if (handlers_.on_leading) handlers_.on_leading(false);
 }
 
 void Controller::enter_later() {

@@ -49,9 +49,12 @@ class Controller {
 
  private:
   bool can_plan() const { return definition_ && (options_.has_planner || !definition_->own_planner); }
+  // Joins the election. on_elected() then starts the reconciler.
   void enter();
   void on_elected(const Result<client::Place>& place);
+  // Leaves the election, and ends the reconciler.
   void resign();
+  // Resigns, and joins again after a pause.
   void enter_later();
 
   client::Session& session_;

@@ -5,6 +5,7 @@
 #include <tuple>
 #include <utility>
 
+#include "foundation/base/check.h"
 #include "foundation/base/planted.h"
 
 namespace witan::placement {
@@ -28,6 +29,7 @@ class Decision {
       give(state, position, places);
       position += places;
     }
+    // A replica gets only one order, so the earlier rules win. The rules that add come before those that take away.
     repair();
     promote();
     start();
@@ -62,6 +64,7 @@ class Decision {
     return found;
   }
 
+  // In all functions, `i` is the index of a candidate. States are numbered from the best, so state 0 is the primary.
   StateId heading(size_t i) const { return intents_[i].told.value_or(all_[i].heading()); }
   bool is_busy(size_t i) const { return all_[i].pending || intents_[i].told; }
   bool is_free(size_t i) const { return !is_busy(i) && !all_[i].failed; }
@@ -130,6 +133,7 @@ class Decision {
   // ---- Orders
 
   void tell(size_t i, StateId state, Urgency urgency, Reason reason = Reason::Assigned, uint32_t slot = 0) {
+    CHECK(!intents_[i].told, "a replica gets two orders in one decision");
     intents_[i].told = state;
     orders_.push_back({i, state, slot, reason, is_usable(i) ? urgency : Urgency::Immediate});
   }
@@ -154,6 +158,7 @@ class Decision {
     }
   }
 
+  // Reserves the first free slot of a state with a bound. A replica without a slot waits for a demotion.
   std::optional<uint32_t> take_slot(StateId state) {
     for (uint32_t number = 0; number < model_.states()[state].bound; ++number) {
       if (std::ranges::count(taken_, Situation::Slot{state, number}) > 0) continue;
@@ -163,6 +168,7 @@ class Decision {
     return {};
   }
 
+  // Moves each replica that has a role one hop towards that role. demote() takes the hops out of bounded states.
   void promote() {
     for (size_t i = 0; i < all_.size(); ++i) {
       const StateId from = all_[i].state;
@@ -171,9 +177,10 @@ class Decision {
       const Urgency urgency = from == model_.initial() ? Urgency::Offline : Urgency::Immediate;
       if (!model_.is_bounded(hop)) {
         if (!model_.is_bounded(from)) tell(i, hop, urgency);
-      } else if (const std::optional<uint32_t> slot = take_slot(hop)) {
-        tell(i, hop, urgency, Reason::Assigned, *slot);
+        continue;
       }
+      const std::optional<uint32_t> slot = take_slot(hop);
+      if (slot) tell(i, hop, urgency, Reason::Assigned, *slot);
     }
   }
 
@@ -232,7 +239,8 @@ class Decision {
     const std::optional<size_t> first = situation_.may_begin_epoch ? founder() : first_holder();
     if (!first || !is_free(*first) || model_.is_bounded(all_[*first].state)) return;
     intents_[*first].wanted = true;
-    if (const std::optional<uint32_t> slot = take_slot(0)) {
+    const std::optional<uint32_t> slot = take_slot(0);
+    if (slot) {
       tell(*first, 0, serves(*first) ? Urgency::Immediate : Urgency::Offline, Reason::Assigned, *slot);
     } else if (all_[*first].holder) {
       tell(*first, model_.resting(), Urgency::Offline);
@@ -253,7 +261,8 @@ class Decision {
     if (!has_standby() || (model_.has_primary() && !has_source())) return;
     const size_t up = count_up();
     const size_t staying = count([&](size_t i) { return is_up(i) && is_usable(i); });
-    const Urgency urgency = up == 0 ? Urgency::Offline : staying < replicas_ ? Urgency::Short : Urgency::Balance;
+    Urgency urgency = staying < replicas_ ? Urgency::Short : Urgency::Balance;
+    if (up == 0) urgency = Urgency::Offline;
     const auto is_due = [&](size_t i) {
       // A drained holder would still be up without an outage, and the primary may need the holder for its minimum.
       const bool is_recalled = is_strict() && all_[i].holder && all_[i].standing == Standing::Drained && up < least_;
@@ -261,6 +270,7 @@ class Decision {
     };
     const auto rank = [&](size_t i) { return std::pair(!has_replica(i), all_[i].position.value_or(kMaxReplicas)); };
     while (const std::optional<size_t> next = best(is_due, rank)) {
+      // A move adds before it drops, so a partition may have one replica too many, but never two.
       if (!has_replica(*next) && count([&](size_t i) { return has_replica(i); }) > replicas_) return;
       tell(*next, model_.next(all_[*next].state, model_.resting()), urgency);
     }
@@ -273,21 +283,27 @@ class Decision {
     return all_[i].position ? least_ : std::max(least_, situation_.targets);
   }
 
+  // Whether enough other replicas serve, or waiting for them is useless.
+  bool may_stop_serving(size_t i) const {
+    // Two drained replicas may count each other, because the second one then has to wait.
+    const Standing worst = std::min(all_[i].standing, Standing::Drained);
+    const size_t staying = count([&](size_t j) { return j != i && is_up(j) && all_[j].standing <= worst; });
+    if (staying >= needed_without(i) || planted(Bug::DropBeforeAdd)) return true;
+    if (all_[i].standing != Standing::Leaving) return false;
+    return count([&](size_t j) { return j != i && is_up(j); }) >= replicas_ || !has_prospect();
+  }
+
+  // Takes the unwanted replicas one hop down. Their data is deleted only if the partition is complete without them.
   void drop() {
+    // While a promotion is open, any serving replica may still be needed in its place.
     const bool roles_filled =
         count([&](size_t i) { return intents_[i].role && (is_busy(i) || intents_[i].role != all_[i].state); }) == 0;
     for (size_t i = 0; i < all_.size(); ++i) {
       const Candidate& each = all_[i];
-      if (intents_[i].wanted || intents_[i].role || !is_free(i) || !has_replica(i) || model_.is_bounded(each.state))
-        continue;
-      const size_t others = count([&](size_t j) { return j != i && is_up(j); });
-      // Two drained replicas may count each other, because the second one then has to wait.
-      const Standing worst = std::min(each.standing, Standing::Drained);
-      const size_t staying = count([&](size_t j) { return j != i && is_up(j) && all_[j].standing <= worst; });
+      if (intents_[i].wanted || intents_[i].role) continue;
+      if (!is_free(i) || !has_replica(i) || model_.is_bounded(each.state)) continue;
+      if (model_.serves(each.state) && !(roles_filled && may_stop_serving(i))) continue;
       const size_t lasting = count([&](size_t j) { return j != i && is_up(j) && is_usable(j); });
-      const bool is_replaced = staying >= needed_without(i) || planted(Bug::DropBeforeAdd);
-      const bool cannot_wait = each.standing == Standing::Leaving && (others >= replicas_ || !has_prospect());
-      if (model_.serves(each.state) && !(roles_filled && (is_replaced || cannot_wait))) continue;
       // A former holder may have writes that the partition has lost.
       const bool for_good = !each.position && !each.former && (lasting >= replicas_ || planted(Bug::DropBeforeAdd));
       if (for_good && is_strict() && each.holder) {

@@ -28,7 +28,9 @@ void DefinitionWatch::on_update(const client::CacheUpdate& update) {
 }
 
 void DefinitionWatch::end(const Error& error) {
-  if (!std::exchange(ended_, true)) on_change_(error);
+  if (ended_) return;
+  ended_ = true;
+  on_change_(error);
 }
 
 }  // namespace witan::placement

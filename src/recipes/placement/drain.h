@@ -32,6 +32,7 @@ class Drainer {
   Drainer(client::Api& api, Keys keys, std::string id, DrainRecord drain, Handlers handlers);
 
  private:
+  // Reads the keys of the participant at one revision. on_read() stores the drain if it is missing.
   void read();
   void on_read(const Result<Ranges>& ranges);
   // Reports the progress of a drain that has begun, and ends the drain or reads again.
@@ -40,7 +41,9 @@ class Drainer {
   bool waits_for_holders(const client::RangeResponse& controllers) const;
   // Calls on_progress if the number has changed.
   void report(size_t replicas);
+  // Stores the drain, if the definition was created at `definition` and the drain was last modified at `over`.
   void write(Revision definition, Revision over);
+  // Reads again after an outage; ends after any other error.
   void on_error(const Error& error);
 
   client::Api& api_;

@@ -73,7 +73,8 @@ void Participant::on_definition(const Result<Definition>& definition) {
 }
 
 void Participant::stop() {
-  if (std::exchange(stopping_, true)) return;
+  if (stop_ != Stop::None) return;
+  stop_ = Stop::Requested;
   reconcile_.schedule();
   if (phase_ != Phase::In) return;
   announce_leaving();
@@ -100,11 +101,12 @@ void Participant::abort(const Error& error) {
 }
 
 void Participant::reconcile() {
+  CHECK((replicas_ != nullptr) == (phase_ == Phase::In || phase_ == Phase::Falling));
   if (!result_) controller_.reset();
   std::erase_if(superseded_, [](const auto& each) { return each->empty(); });
-  const bool has_left = phase_ == Phase::In && stopping_ && announced_;
+  const bool has_left = phase_ == Phase::In && stop_ == Stop::Announced;
   if ((has_left || phase_ == Phase::Falling) && replicas_->empty()) return deregister();
-  if (!stopping_) return;
+  if (stop_ == Stop::None) return;
   if (phase_ == Phase::Entering) return deregister();
   if (phase_ != Phase::Out || !superseded_.empty()) return;
   phase_ = Phase::Ended;
@@ -116,7 +118,7 @@ void Participant::reconcile() {
 // ---- The registration ---------------------------------------------------------------------------
 
 void Participant::enter() {
-  if (stopping_) return;
+  if (stop_ != Stop::None) return;
   phase_ = Phase::Entering;
   phase_guard_ = std::make_unique<Guard>();
   duplicate_.reset();
@@ -135,7 +137,7 @@ void Participant::on_entered(const Result<client::Place>& place) {
     if (place_.lease == 0 || place.error().code != Code::Exhausted) return abort(place.error());
     return timer_.start(api_.pause(backoff_), [this] { enter(); });
   }
-  if (stopping_) return;
+  if (stop_ != Stop::None) return;
   backoff_.reset();
   phase_ = Phase::In;
   place_ = *place;
@@ -147,7 +149,8 @@ void Participant::on_entered(const Result<client::Place>& place) {
   handlers_.on_notice(fmt::format("{} has joined {}", options_.id, keys_.name()));
 }
 
-// The registration of a program that has crashed ends with its lease. A registration that lasts belongs to a duplicate.
+// The registration of a program that has crashed ends with its lease. A registration that lasts belongs to a second
+// program.
 void Participant::check_for_duplicate() {
   const std::string prefix = keys_.live(options_.id) + "/";
   api_.range({.key = prefix, .range_end = client::prefix_end(prefix)}, kRegistrationTimeout,
@@ -161,13 +164,13 @@ void Participant::check_for_duplicate() {
 void Participant::on_registrations(const client::RangeResponse& registrations) {
   const client::KeyValue& first = *std::ranges::min_element(registrations.kvs, {}, &client::KeyValue::create_revision);
   const Instant now = api_.loop().now();
-  if (!duplicate_ || duplicate_->first != first.create_revision) {
+  if (!duplicate_ || duplicate_->created != first.create_revision) {
     duplicate_ = {first.create_revision, now};
     if (first.lease == session_.lease() || first.lease == place_.lease) return;
     return handlers_.on_notice(
         fmt::format("the id {} is in use; waiting for the end of that program's lease", options_.id));
   }
-  if (now - duplicate_->second < options_.patience) return;
+  if (now - duplicate_->seen_since < options_.patience) return;
   const std::string address = decode<Profile>(first.value).value_or(Profile()).address;
   abort({Code::Exists, fmt::format("another program{} has the id {} in {}: stop that program, or choose another id",
                                    address.empty() ? "" : " at " + address, options_.id, keys_.name())});
@@ -180,7 +183,9 @@ void Participant::lose(const std::string& why) {
   }
   if (phase_ == Phase::Deregistering) return on_deregistered();
   if (replicas_ == nullptr) return;
-  if (std::exchange(phase_, Phase::Falling) == Phase::In) {
+  const bool was_in = phase_ == Phase::In;
+  phase_ = Phase::Falling;
+  if (was_in) {
     handlers_.on_notice(fmt::format("{} has lost its replicas, because {}", options_.id, why));
   }
   replicas_->step_down(Reason::Lost);
@@ -203,7 +208,7 @@ void Participant::announce_leaving() {
       .put(place_.key, encode(profile), place_.lease);
   batcher_.add(std::move(write), Instant::never(), [this](const Result<client::Written>& written) {
     if (!written && is_lasting(written.error())) abort(written.error());
-    announced_ = true;
+    stop_ = Stop::Announced;
     reconcile_.schedule();
   });
 }

@@ -66,20 +66,28 @@ class Participant {
   void stop();
 
  private:
+  // The first definition starts the registration and the controller.
   void on_definition(const Result<Definition>& definition);
+  // Stops without a hand-over. The first error becomes the result.
   void abort(const Error& error);
+  // Enters the next phase when the replicas are gone, and finally calls on_end.
   void reconcile();
   // The replicas of the present registration, and those of superseded registrations.
   std::vector<Replicas*> all_replicas() const;
 
+  // Registers, which waits while another registration has the id.
   void enter();
   void on_entered(const Result<client::Place>& place);
+  // During that wait, reads the registrations of the id, and aborts if one outlasts the patience.
   void check_for_duplicate();
   void on_registrations(const client::RangeResponse& registrations);
+  // Ends all roles at once, after the loss of the lease or of the key.
   void lose(const std::string& why);
   // Ends the lost registration without waiting for its handlers, so that the other partitions can return.
   void supersede();
+  // Marks the registration, so that the controller hands the replicas over.
   void announce_leaving();
+  // These three steps delete the registration, delete its orders, and register again unless the participant stops.
   void deregister();
   void delete_orders();
   void on_deregistered();
@@ -103,13 +111,17 @@ class Participant {
   } phase_ = Phase::Out;
   client::Ticket ticket_ = 0;
   client::Place place_;  // of the last registration
-  std::optional<std::pair<Revision, Instant>>
-      duplicate_;  // the registration that has the id, and since when it is known
+  struct Duplicate {
+    Revision created = 0;
+    Instant seen_since;
+  };
+  std::optional<Duplicate> duplicate_;  // the other registration that has the id
+  duplicate_;                           // the registration that has the id, and since when it is known
   HandlerLedger ledger_;
   std::vector<std::unique_ptr<Replicas>> superseded_;  // of lost registrations, until they are offline
   std::unique_ptr<Replicas> replicas_;                 // in the phases In and Falling
-  bool stopping_ = false;
-  bool announced_ = false;  // the registration says that the participant leaves
+  // Announced: the registration says that the participant leaves.
+  enum class Stop : uint8_t { None, Requested, Announced } stop_ = Stop::None;
   Result<> result_;
 
   client::Backoff backoff_;

@@ -40,7 +40,7 @@ Result<> ParticipantTable::apply(const ParsedKey& key, const client::Event& chan
   }
   member.writing = false;
   member.record_modified = deleted ? 0 : change.kv.mod_revision;
-  member.record_damaged = true;
+  member.record_damaged = true;  // stays if the next line returns an error
   member.record = deleted ? std::nullopt : std::optional(TRY(decode<Profile>(change.kv.value)));
   member.record_damaged = false;
   return {};
@@ -119,8 +119,11 @@ bool ParticipantTable::review_absence(Member& member, const Definition& definiti
 ParticipantTable::Review ParticipantTable::review(const Definition& definition, Instant now) {
   Review review;
   next_due_ = Instant::never();
-  const bool was_frozen = !std::exchange(frozen_, reason_to_freeze(definition)).empty();
-  review.fitness_changed = review.hosts_changed = was_frozen == frozen_.empty();
+  const bool was_frozen = !frozen_.empty();
+  frozen_ = reason_to_freeze(definition);
+  const bool is_frozen = !frozen_.empty();
+  if (is_frozen != was_frozen) review = {.fitness_changed = true, .hosts_changed = true};
+  // A member that no key and no partition names is forgotten, so that changing ids take no memory.
   std::erase_if(members_, [](const auto& each) {
     const Member& member = *each.second;
     return each.second.use_count() == 1 && member.live() == nullptr && member.record_modified == 0 &&
@@ -134,11 +137,13 @@ ParticipantTable::Review ParticipantTable::review(const Definition& definition, 
     const std::optional<Profile> record = wanted_record(*member, definition, now);
     const bool counted = record && !record->expired && !(member->drain && member->drain->evacuate);
     const std::pair seen(member->incarnation(), member->live() != nullptr ? member->standing() : Standing::Usable);
-    if (std::exchange(member->counted, counted) != counted) review.fitness_changed = true;
-    if (std::exchange(member->seen, seen) != seen) review.fitness_changed = true;
+    if (member->counted != counted || member->seen != seen) review.fitness_changed = true;
+    member->counted = counted;
+    member->seen = seen;
     if (counted) hosts.emplace_back(id, *record);
     const bool is_stored = record ? record == member->record && !member->record_damaged : member->record_modified == 0;
-    if (is_stored || std::exchange(member->writing, true)) continue;
+    if (is_stored || member->writing) continue;
+    member->writing = true;
     client::Write& write = review.writes.emplace_back();
     write.require(keys_.member(id), client::Condition::Kind::ModifiedAt, member->record_modified);
     record ? write.put(keys_.member(id), encode(*record)) : write.erase(keys_.member(id));

@@ -113,6 +113,7 @@ class ParticipantTable {
 
  private:
   Result<> apply_registration(Member& member, const client::Event& change);
+  // Follows the time for which the member is unusable, and returns the due value of its key; none: no key.
   std::optional<Profile> wanted_record(Member& member, const Definition& definition, Instant now);
   // Follows the time of the member's absence, and returns the new Member::awaited.
   bool review_absence(Member& member, const Definition& definition, Instant now);

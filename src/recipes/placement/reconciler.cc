@@ -22,7 +22,7 @@ Reconciler::Reconciler(client::Api& api, Basis basis, ControllerHandlers& handle
       work_(api.loop(), [this] { work(); }),
       follower_(api, basis_.keys.all(), client::prefix_end(basis_.keys.all()),
                 {.on_change = [this](const client::Event& change) { on_change(change); },
-                 .on_current = [this] { refuted_ ? retry() : work_.schedule(); },
+                 .on_current = [this] { pause_ == Pause::UntilChange ? retry() : work_.schedule(); },
                  .on_stale = [this] { end({}); },
                  .on_error = [this](const Error& error) { end(error); }}) {}
 
@@ -40,19 +40,22 @@ void Reconciler::on_change(const client::Event& change) {
 }
 
 void Reconciler::end(Result<> result) {
-  if (std::exchange(ended_, true)) return;
+  if (ended_) return;
+  ended_ = true;
   api_.loop().post(guard_.wrap([this, result = std::move(result)] { std::exchange(on_end_, nullptr)(result); }));
 }
 
 void Reconciler::work() {
   if (ended_ || !follower_.is_current()) return;
-  if (record_modified_ == 0) return end({});
+  if (record_modified_ == 0) return end({});  // another controller may lead
   if (board_.definition_modified() == 0) return;
   const Instant now = api_.loop().now();
   for (client::Write& write : board_.review(now)) commit(std::move(write), {});
-  if (!board_.settle(kPartitionsOfSlice)) work_.schedule();
-  // After an error, such as a full quota, other steps would fail in the same way.
-  if (!waits_for_plan() && (!retrying_ || refuted_)) {
+  const bool is_settled = board_.settle(kPartitionsOfSlice);
+  if (!is_settled) work_.schedule();
+  time_plan();
+  const bool waits_for_plan = awaits_since_ && now < *awaits_since_ + kPatienceForPlan;
+  if (!waits_for_plan && pause_ != Pause::AllSteps) {
     for (Step& step : board_.next_steps(kMostUndecided - std::min(undecided_, kMostUndecided))) {
       commit(std::move(step.write), {{step.partition, step.number}});
     }
@@ -62,15 +65,13 @@ void Reconciler::work() {
   if (const Instant due = board_.next_due(); due != Instant::never()) review_.start(due - now, [this] { work(); });
 }
 
-bool Reconciler::waits_for_plan() {
-  const Instant now = api_.loop().now();
+void Reconciler::time_plan() {
   if (!board_.awaits_plan()) {
     awaits_since_.reset();
   } else if (!awaits_since_) {
-    awaits_since_ = now;
+    awaits_since_ = api_.loop().now();
     patience_.start(kPatienceForPlan, [this] { work(); });
   }
-  return awaits_since_ && now < *awaits_since_ + kPatienceForPlan;
 }
 
 void Reconciler::commit(client::Write write, std::optional<std::pair<PartitionId, uint64_t>> step) {
@@ -79,6 +80,7 @@ void Reconciler::commit(client::Write write, std::optional<std::pair<PartitionId
   if (!planted(Bug::ControllerNotFenced)) write.require(basis_.place.key, CreatedAt, basis_.place.create_revision);
   ++undecided_;
   batcher_.add(std::move(write), Instant::never(), [this, step](const Result<client::Written>& written) {
+    CHECK(undecided_ > 0);
     --undecided_;
     work_.schedule();
     if (written && !written->refused_by) return backoff_.reset();
@@ -93,13 +95,14 @@ void Reconciler::commit(client::Write write, std::optional<std::pair<PartitionId
 void Reconciler::on_failure(const Result<client::Written>& written) {
   if (!written && is_lasting(written.error())) return end(written.error());
   // NotFound: the lease of a participant has ended, and its keys are about to vanish.
-  refuted_ = written || written.error().code == Code::NotFound;
-  if (!std::exchange(retrying_, true)) retry_.start(api_.pause(backoff_), [this] { retry(); });
+  const bool is_refuted = written || written.error().code == Code::NotFound;
+  if (pause_ == Pause::None) retry_.start(api_.pause(backoff_), [this] { retry(); });
+  pause_ = is_refuted ? Pause::UntilChange : Pause::AllSteps;
 }
 
 void Reconciler::retry() {
   retry_.cancel();
-  retrying_ = refuted_ = false;
+  pause_ = Pause::None;
   for (const auto& [partition, step] : std::exchange(failed_, {})) board_.forget(partition, step);
   board_.participants().retry();
   published_over_ = 0;
@@ -127,7 +130,8 @@ void Reconciler::begin_plan() {
 // A reader can repeat the built-in planner, but only the controller knows the results of a program's planner.
 void Reconciler::publish() {
   record_.idle = board_.definition().own_planner && board_.is_idle();
-  if (published_ == record_ || std::exchange(published_over_, record_modified_) == record_modified_) return;
+  if (published_ == record_ || published_over_ == record_modified_) return;
+  published_over_ = record_modified_;
   client::Write write;
   write.require(basis_.place.key, client::Condition::Kind::ModifiedAt, record_modified_)
       .put(basis_.place.key, encode(record_), basis_.place.lease);

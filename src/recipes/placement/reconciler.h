@@ -44,13 +44,21 @@ class Reconciler {
 
  private:
   void on_change(const client::Event& change);
+  // Posts on_end_, once.
   void end(Result<> result);
+  // One round: reviews the participants, examines a slice of the partitions, commits steps, and starts a due plan.
   void work();
-  bool waits_for_plan();
+  // Maintains awaits_since_, and the timer that ends the wait for a quick plan.
+  void time_plan();
+  // Sends a fenced write. `step` has the partition and the number of a Step; none for other writes.
   void commit(client::Write write, std::optional<std::pair<PartitionId, uint64_t>> step);
+  // Begins a pause, or ends the work after a lasting error.
   void on_failure(const Result<client::Written>& written);
+  // Ends the pause: the board derives the failed writes again.
   void retry();
+  // Passes a job to the planner. After a failure, the present layout stays until the next attempt.
   void begin_plan();
+  // Writes record_ to the controller's key, if the key differs.
   void publish();
 
   client::Api& api_;
@@ -62,13 +70,16 @@ class Reconciler {
 
   size_t undecided_ = 0;                                  // writes without a result
   std::vector<std::pair<PartitionId, uint64_t>> failed_;  // steps that wait for retry()
-  bool retrying_ = false;                                 // retry_ runs
-  bool refuted_ = false;                 // the last failure was a refusal, so the next change is worth a retry
+  enum class Pause : uint8_t {
+    None,
+    UntilChange,           // the last failure was a refusal, so the next change is worth a retry, and other steps go on
+    AllSteps,              // after an error such as a full quota, which other steps would get, too
+  } pause_ = Pause::None;  // retry_ runs during a pause
   std::optional<Instant> awaits_since_;  // while Board::awaits_plan()
   ControllerRecord record_;
   std::optional<ControllerRecord> published_;  // the last write of the controller's key
-  Revision record_modified_ = 0;
-  Revision published_over_ = 0;
+  Revision record_modified_ = 0;               // of the controller's key; 0: the key is lost
+  Revision published_over_ = 0;  // record_modified_ at the last write, so that the write is not sent twice
 
   client::Backoff backoff_;
   client::Batcher batcher_;

@@ -108,7 +108,8 @@ void Replicas::on_report(PartitionId partition, const client::TableChange& chang
 }
 
 void Replicas::touch(PartitionId partition) {
-  if (!std::exchange(replicas_.at(partition).dirty, true)) dirty_.push_back(partition);
+  if (!replicas_.at(partition).dirty) dirty_.push_back(partition);
+  replicas_.at(partition).dirty = true;
   reconcile_.schedule();
 }
 
@@ -120,34 +121,33 @@ void Replicas::reconcile() {
     dirty_.pop_front();
     Replica& replica = found->second;
     replica.dirty = false;
-    examine(found->first, replica);
+    examine(replica);
     if (replica.is_leftover) publish_leftover(replica);
     const bool has_keys = replica.order_modified != 0 || replica.report_modified != 0 || replica.freeing > 0;
-    if (is_offline(replica) && replica.slots.empty() && !replica.dirty &&
-        !(can_write() && (has_keys || replica.writing))) {
-      replicas_.erase(found);
-    }
+    const bool must_write = can_write() && (has_keys || replica.writing);
+    if (is_offline(replica) && replica.slots.empty() && !replica.dirty && !must_write) replicas_.erase(found);
   }
   if (!dirty_.empty()) reconcile_.schedule();
   start_hops();
   if (empty()) on_progress_({});
 }
 
-// Derives the next actions of a replica from its present state.
-void Replicas::examine(PartitionId partition, Replica& replica) {
+void Replicas::examine(Replica& replica) {
+  // A failed replica that must go offline gets one attempt to leave the error state, so that a stop always ends.
   if (leaving_ && replica.error) replica.falls = true;
   const bool goes_down = stepping_down_ || replica.falls;
   if (replica.error && goes_down && replica.was_reset && !replica.running) replica.error.reset();
   if (is_offline(replica)) replica.falls = replica.was_reset = false;
   end_unneeded_slots(replica);
-  if (replica.running) interrupt(partition, replica);
+  if (replica.running) interrupt(replica);
   acknowledge(replica);
   if (const std::optional<Goal> hop = next_hop(replica); hop && !lacks_slot(replica, hop->state)) {
-    due_.emplace(!model_.is_bounded(replica.state) && !model_.is_bounded(hop->state), partition);
+    due_.emplace(!model_.is_bounded(replica.state) && !model_.is_bounded(hop->state), replica.partition);
   }
   if (!can_write() || replica.writing) return;
+  // A second write from the same revisions would fail, so the replica waits for a change or for retry_later().
   if (replica.written_over == std::pair(replica.order_modified, replica.report_modified)) return;
-  write_next(partition, replica);
+  write_next(replica);
 }
 
 // ---- Roles --------------------------------------------------------------------------------------
@@ -186,11 +186,14 @@ void Replicas::give_up_writes() {
 }
 
 void Replicas::end_role(Replica& replica) {
-  if (std::exchange(replica.has_role, false)) handlers_.on_role_ended(replica.role);
+  if (!replica.has_role) return;
+  replica.has_role = false;
+  handlers_.on_role_ended(replica.role);
 }
 
 void Replicas::end_slot(Replica& replica, Slot& slot) {
-  if (std::exchange(slot.ended, true)) return;
+  if (slot.ended) return;
+  slot.ended = true;
   session_.held_keys().remove(slot.role.place.key, slot.role.place.create_revision);
   handlers_.on_role_ended(slot.role);
   ++replica.freeing;
@@ -261,6 +264,7 @@ std::optional<Replicas::Goal> Replicas::next_hop(Replica& replica) const {
     if (model_.distance(replica.state, goal.state) == 0) return {};
     return Goal{model_.next(replica.state, goal.state), goal.reason};
   }
+  // The only hop out of the error state leads to the initial state. It needs a stop or a new order.
   if (stepping_down_ || replica.falls) return replica.was_reset ? std::nullopt : std::optional(goal);
   const bool is_new = replica.command && replica.order_modified > replica.acknowledged;
   return is_new && goal.state == model_.initial() ? std::optional(goal) : std::nullopt;
@@ -272,9 +276,8 @@ void Replicas::acknowledge(Replica& replica) const {
   if (!replica.command || must_retire(replica)) return;
   if (is_blocked(replica) && error_of(replica)) replica.acknowledged = replica.order_modified;
   const bool arrived = !replica.running && replica.state == replica.command->state;
-  if (replica.error ? !arrived && (!replica.running || replica.running->overdue) : arrived) {
-    replica.acknowledged = replica.order_modified;
-  }
+  const bool is_stuck = !arrived && (!replica.running || replica.running->overdue);
+  if (replica.error ? is_stuck : arrived) replica.acknowledged = replica.order_modified;
 }
 
 void Replicas::start_hops() {
@@ -282,11 +285,13 @@ void Replicas::start_hops() {
     const auto found = replicas_.find(due_.extract(due_.begin()).value().second);
     if (found == replicas_.end()) continue;
     const std::optional<Goal> hop = next_hop(found->second);
-    if (hop && !lacks_slot(found->second, hop->state)) start_hop(found->first, found->second, *hop);
+    if (hop && !lacks_slot(found->second, hop->state)) start_hop(found->second, *hop);
   }
 }
 
-void Replicas::start_hop(PartitionId partition, Replica& replica, Goal hop) {
+void Replicas::start_hop(Replica& replica, Goal hop) {
+  const PartitionId partition = replica.partition;
+  CHECK(!replica.running, "two handlers run for one replica");
   if (replica.error) replica.was_reset = stepping_down_ || replica.falls;
   if (ledger_.overdue >= kMostOverdue) {
     replica.acknowledged = replica.order_modified;
@@ -327,15 +332,16 @@ void Replicas::start_hop(PartitionId partition, Replica& replica, Goal hop) {
 }
 
 // A hop downwards is never pointless, because the replica has to take the hop anyway.
-void Replicas::interrupt(PartitionId partition, Replica& replica) {
+void Replicas::interrupt(Replica& replica) {
   Running& running = *replica.running;
   const StateId initial = model_.initial();
   const bool upwards = model_.is_bounded(running.to) || replica.state == initial ||
                        model_.distance(running.to, initial) > model_.distance(replica.state, initial);
-  const bool pointless = !replica.error && upwards &&
-                         (stepping_down_ || replica.falls || lacks_slot(replica, running.to) ||
-                          (leaving_ && !model_.serves(replica.state)));
-  if ((pointless || running.overdue) && !std::exchange(running.interrupted, true)) handlers_.on_interrupt(partition);
+  const bool is_unwanted = stepping_down_ || replica.falls || (leaving_ && !model_.serves(replica.state));
+  const bool pointless = !replica.error && upwards && (is_unwanted || lacks_slot(replica, running.to));
+  if (running.interrupted || (!pointless && !running.overdue)) return;
+  running.interrupted = true;
+  handlers_.on_interrupt(replica.partition);
 }
 
 void Replicas::time_out(PartitionId partition) {
@@ -363,8 +369,8 @@ void Replicas::finish(PartitionId partition, const Result<>& outcome) {
   const Running running = *std::exchange(replica.running, std::nullopt);
   touch(partition);
   ledger_.on_change(partition);
-  if (running.overdue) return void(--ledger_.overdue);
-  --ledger_.running;
+  --(running.overdue ? ledger_.overdue : ledger_.running);
+  if (running.overdue) return;  // time_out() has failed the replica
   session_.api().loop().cancel(running.timer);
   if (!outcome) {
     // The program has only obeyed if the role was lost meanwhile, so the replica starts again without an operator.
@@ -505,7 +511,7 @@ Report Replicas::report_of(Replica& replica) const {
 
 // Each write that creates the report also requires the order. A late copy of the write therefore fails after the
 // deletion of both keys.
-void Replicas::write_next(PartitionId partition, Replica& replica) {
+void Replicas::write_next(Replica& replica) {
   if (replica.order_modified == 0 && replica.report_modified == 0) return;
   const std::optional<Goal> hop = next_hop(replica);
   const bool is_wanted = !stepping_down_ && !leaving_ && replica.order_modified != 0 &&
@@ -521,11 +527,11 @@ void Replicas::write_next(PartitionId partition, Replica& replica) {
   if (!claims && !ends && is_reported) {
     if (!must_retire(replica)) return;
     if (!replica.holders) return read_holders(replica);
-    return send(partition, replica, retirement(replica));
+    return send(replica, retirement(replica));
   }
 
-  const std::string report_key = keys_.report(incarnation_, partition);
-  const std::string order_key = keys_.order(incarnation_, partition);
+  const std::string report_key = keys_.report(incarnation_, replica.partition);
+  const std::string order_key = keys_.order(incarnation_, replica.partition);
   client::Write write;
   write.require(report_key, ModifiedAt, replica.report_modified);
   if (claims || ends || replica.report_modified == 0) write.require(order_key, ModifiedAt, replica.order_modified);
@@ -537,7 +543,7 @@ void Replicas::write_next(PartitionId partition, Replica& replica) {
   } else {
     write.put(report_key, encode(report), registration_.lease);
   }
-  send(partition, replica, std::move(write));
+  send(replica, std::move(write));
 }
 
 void Replicas::claim(Replica& replica, client::Write write) {
@@ -553,10 +559,11 @@ void Replicas::claim(Replica& replica, client::Write write) {
   if (!planted(Bug::SlotNotCompared)) write.require(slot, CreatedAt, 0);
   write.put(slot, incarnation_.id, registration_.lease);
   write.put(keys_.report(incarnation_, replica.partition), encode(report), registration_.lease);
-  send(replica.partition, replica, std::move(write));
+  send(replica, std::move(write));
 }
 
-void Replicas::send(PartitionId partition, Replica& replica, client::Write write) {
+void Replicas::send(Replica& replica, client::Write write) {
+  const PartitionId partition = replica.partition;
   replica.writing = true;
   replica.written_over = {replica.order_modified, replica.report_modified};
   const auto sent = std::make_shared<const client::Write>(std::move(write));

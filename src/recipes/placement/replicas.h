@@ -162,31 +162,49 @@ class Replicas {
     Reason reason = Reason::Assigned;
   };
 
+  // Returns a cache that calls `on_change` and touch() for each key of a partition.
   client::Cache follow(const std::string& prefix, void (Replicas::*on_change)(PartitionId, const client::TableChange&));
+  // Adds an offline replica if there is none.
   Replica& replica_of(PartitionId partition);
   void on_order(PartitionId partition, const client::TableChange& change);
   void on_report(PartitionId partition, const client::TableChange& change);
+  // Makes the replica due for examine().
   void touch(PartitionId partition);
+  // Examines a slice of the due replicas, forgets the ended ones, and starts handlers.
   void reconcile();
-  void examine(PartitionId partition, Replica& replica);
+  // Derives the next actions of a replica from its present state.
+  void examine(Replica& replica);
 
   // ---- Roles
+  // Notifies the program that the replica itself has lost its role.
   void end_role(Replica& replica);
+  // Notifies the program first, and then deletes the slot, so that no successor overlaps with this role.
   void end_slot(Replica& replica, Slot& slot);
+  // Ends the slots of the states that the replica neither has nor aims at.
   void end_unneeded_slots(Replica& replica);
+  // Deletes the key of an ended slot, and retries after errors.
   void free_slot(const RoleGrant& role);
   void end_roles(Replica& replica);
+  // The newest slot of the state, which may have ended; null if there is none.
   static Slot* slot_of(Replica& replica, StateId state);
 
   // ---- Transitions
+  // The state to aim at. A loss or a stop overrides the order.
   Goal goal_of(Replica& replica) const;
+  // The transition that is due now. It may still need a slot.
   std::optional<Goal> next_hop(Replica& replica) const;
+  // Whether the state has a bound, and the replica has no valid slot of the state.
   bool lacks_slot(Replica& replica, StateId state) const;
+  // Marks the order as answered when the replica can do no more for the order.
   void acknowledge(Replica& replica) const;
+  // Starts the handlers of due_, as far as the throttle allows.
   void start_hops();
-  void start_hop(PartitionId partition, Replica& replica, Goal hop);
-  void interrupt(PartitionId partition, Replica& replica);
+  void start_hop(Replica& replica, Goal hop);
+  // Asks the running handler to return, if the handler is overdue or its result is no longer needed.
+  void interrupt(Replica& replica);
+  // Fails the replica. Its handler no longer counts for the throttle.
   void time_out(PartitionId partition);
+  // Enters the error state, which ends all roles.
   void fail_replica(Replica& replica, std::string_view error);
 
   // ---- Leftovers
@@ -214,14 +232,16 @@ class Replicas {
   bool can_write() const;
   bool is_offline(const Replica& replica) const;
   Report report_of(Replica& replica) const;
+  // Has the session check its lease, or reports a lasting error to the owner.
   void on_write_error(const Error& error);
   // Sends the next write of the replica, or the read that the write needs.
-  void write_next(PartitionId partition, Replica& replica);
+  void write_next(Replica& replica);
   // Completes `write` to the claim of the ordered slot, and sends the claim if the holders allow that.
   void claim(Replica& replica, client::Write write);
   // Examines the replica again after a pause, with a new read of the holders.
   void retry_later(PartitionId partition);
-  void send(PartitionId partition, Replica& replica, client::Write write);
+  // Sends the only write in progress of the replica.
+  void send(Replica& replica, client::Write write);
 
   client::Session& session_;
   const Keys& keys_;

@@ -71,6 +71,7 @@ class Scatter {
     });
   }
 
+  // One round after a pause: sends the parts that are due, and pauses again or finishes.
   void look(const Self& self) {
     if (!done_) return;
     if (caller_.loop().now() >= spec_.deadline) give_up();
@@ -78,6 +79,7 @@ class Scatter {
     open_ == 0 ? finish() : pause(self);
   }
 
+  // Makes a part for each partition of the keys.
   void split(uint32_t partitions) {
     std::map<PartitionId, std::vector<std::string>> keys;
     for (std::string& key : spec_.keys) keys[partition_of(key, partitions)].push_back(std::move(key));
@@ -93,7 +95,8 @@ class Scatter {
   void send_all(const Self& self) {
     if (!is_split_ && open_ > 0) {
       const Result<uint32_t> partitions = lookup_.partitions();
-      partitions ? split(*partitions) : void(failure_ = partitions.error());
+      if (partitions) split(*partitions);
+      if (!partitions) failure_ = partitions.error();
       if (failure_ && failure_->code != Code::Unavailable) open_ = 0;
     }
     for (size_t i = 0; i < parts_.size(); ++i) {
@@ -101,12 +104,15 @@ class Scatter {
     }
   }
 
+  // Sends a part to its next replica. If an attempt runs, only cancels the attempt when its member has lost the
+  // replica.
   void send(const Self& self, size_t index) {
     Part& part = parts_[index];
     const Result<std::vector<std::string>> ids = lookup_.ids(part.result.partition, spec_.state);
     if (part.call != 0) {
       part.abandoned = ids && std::ranges::count(*ids, part.result.member) == 0;
-      return part.abandoned ? caller_.cancel(part.call) : void();
+      if (part.abandoned) caller_.cancel(part.call);
+      return;
     }
     if (!ids) return end(part, ids.error());
     if (ids->empty()) return;
@@ -126,19 +132,25 @@ class Scatter {
         [self, index](messaging::Answer answer) { self->on_answer(self->parts_[index], std::move(answer)); });
   }
 
-  void on_answer(Part& part, messaging::Answer answer) {
-    using messaging::Fate;
-    part.call = 0;
-    auto& [fate, result] = answer.outcome;
-    const Code code = result ? Code::Invalid : result.error().code;
+  // Whether another attempt is safe and can succeed.
+  bool may_repeat(const Part& part, const messaging::Answer& answer) const {
+    const auto& [fate, result] = answer.outcome;
+    if (result) return false;
+    const Code code = result.error().code;
+    if (fate == messaging::Fate::Ran) return code == kNotOwner;
+    if (fate == messaging::Fate::Unknown) return spec_.idempotent && (code != Code::Timeout || part.abandoned);
     // A member that answers NotFound lacks the method. A member that the messenger does not know may still join.
     const bool lacks_method = code == Code::NotFound && !answer.member.empty();
-    const bool was_abandoned = std::exchange(part.abandoned, false);
-    const bool again = fate == Fate::Ran      ? code == kNotOwner
-                       : fate == Fate::NotRun ? !lacks_method && code != Code::Invalid
-                                              : spec_.idempotent && (code != Code::Timeout || was_abandoned);
+    return !lacks_method && code != Code::Invalid;
+  }
+
+  void on_answer(Part& part, messaging::Answer answer) {
+    const bool again = may_repeat(part, answer);
+    part.call = 0;
+    part.abandoned = false;
+    auto& [fate, result] = answer.outcome;
     if (again) {
-      part.in_doubt = part.in_doubt || fate == Fate::Unknown;
+      part.in_doubt = part.in_doubt || fate == messaging::Fate::Unknown;
       part.result.reply = std::move(result);
       return;
     }
@@ -147,11 +159,13 @@ class Scatter {
   }
 
   void end(Part& part, Result<std::string> result) {
+    CHECK(!part.ended && open_ > 0);
     part.result.reply = std::move(result);
     part.ended = true;
     --open_;
   }
 
+  // Ends the open parts at the deadline.
   void give_up() {
     if (!is_split_) open_ = 0;
     for (Part& part : parts_) {

@@ -54,13 +54,15 @@ void Routes::apply_report(const ParsedKey& key, const client::Event& change) {
   const std::optional<StateId> state = report && definition_ ? definition_->model.find(report->state) : std::nullopt;
   const std::pair name(key.partition, key.incarnation);
   if (!state || !definition_->model.serves(*state)) {
-    if (replicas_.erase(name) == 0) return;
+    const size_t erased = replicas_.erase(name);
+    if (erased == 0) return;
     hosts_.at(key.incarnation).partitions.erase(key.partition);
     forget_if_unused(key.incarnation);
   } else {
     const Replica replica{*state, report->token};
     const auto [found, added] = replicas_.try_emplace(name, replica);
-    if (!added && std::exchange(found->second, replica) == replica) return;
+    if (!added && found->second == replica) return;
+    found->second = replica;
     hosts_[key.incarnation].partitions.insert(key.partition);
   }
   changed_.insert(key.partition);

@@ -126,7 +126,8 @@ void Planner::end_step(Nodes::iterator task) {
 
 void Planner::touch(Nodes::iterator task) {
   unlist(task->second);
-  if (!std::exchange(task->second.dirty, true)) dirty_.push_back(task);
+  if (!task->second.dirty) dirty_.push_back(task);
+  task->second.dirty = true;
 }
 
 void Planner::unlist(Node& node) {

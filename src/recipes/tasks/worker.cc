@@ -212,7 +212,8 @@ void Worker::publish() {
 // ---- The end ------------------------------------------------------------------------------------
 
 void Worker::stop() {
-  if (std::exchange(stopping_, true)) return;
+  if (stopping_) return;
+  stopping_ = true;
   reconcile_.schedule();
   stop_timer_.start(result_ ? options_.grace : Duration::zero(), [this] {
     for (auto& [id, attempt] : attempts_) {

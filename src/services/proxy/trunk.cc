@@ -76,7 +76,8 @@ class Trunk::Stream final : public env::Connection {
   }
 
   bool take_end() {
-    if (handler_ == nullptr || std::exchange(input_ended_, true)) return false;
+    if (handler_ == nullptr || input_ended_) return false;
+    input_ended_ = true;
     const auto alive = guard_.watch();
     if (!closing_ && !handler_->on_input_ended() && !alive.expired()) close_after_flush();
     return true;
@@ -118,7 +119,8 @@ class Trunk::Stream final : public env::Connection {
   enum class Output : uint8_t { Open, Ending, Ended };
 
   void wake() {
-    if (trunk_ == nullptr || std::exchange(is_waiting_, true)) return;
+    if (trunk_ == nullptr || is_waiting_) return;
+    is_waiting_ = true;
     trunk_->waiting_.push_back(id_);
     trunk_->schedule_flush();
   }

@@ -125,7 +125,8 @@ void Gateway::read(StreamId stream) {
 
 void Gateway::read_later(StreamId stream) {
   Call* const call = open_call(stream);
-  if (call == nullptr || std::exchange(call->read_posted, true)) return;
+  if (call == nullptr || call->read_posted) return;
+  call->read_posted = true;
   parts_.loop.post(guard_.wrap([this, stream] {
     if (Call* const open = open_call(stream)) open->read_posted = false;
     read(stream);

@@ -19,7 +19,8 @@ class BootstrapServer::EarlyPeer final : private env::ConnectionHandler {
 
  private:
   void on_bytes(std::string_view) override {
-    if (std::exchange(refused_, true)) return;
+    if (refused_) return;
+    refused_ = true;
     connection_->write(peer::make_frame(peer::FrameType::Refuse, "this server is still founding or joining a cluster"));
     connection_->close_after_flush();
   }

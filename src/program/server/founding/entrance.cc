@@ -151,7 +151,8 @@ Result<std::optional<Verdict>> Entrance::search(Knowledge known) {
   });
   Search search({loop, environment.network, environment.disk, config_.data_dir, log_}, std::move(known),
                 [&](Result<Verdict> verdict) {
-                  if (std::exchange(ended, true)) return;
+                  if (ended) return;
+                  ended = true;
                   result = verdict ? Result<std::optional<Verdict>>(std::move(*verdict)) : verdict.error();
                   loop.stop();
                 });

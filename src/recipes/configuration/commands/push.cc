@@ -48,7 +48,10 @@ std::function<void(const PushProgress&)> push_progress_printer() {
   return
       [quiet_until = library::boot_now() + milliseconds(500), last = std::string()](const PushProgress& now) mutable {
         const std::string text = push_progress_text(now);
-        if (library::boot_now() >= quiet_until && std::exchange(last, text) != text) print_error("witan: " + text);
+        if (library::boot_now() >= quiet_until && text != last) {
+          last = text;
+          print_error("witan: " + text);
+        }
       };
 }
 

@@ -63,7 +63,8 @@ void SharedLoop::post(Task task) {
 
 // The tasks that were posted before this call run before the loop stops, and later ones set wanted_ again.
 void SharedLoop::request_stop() {
-  if (std::exchange(stopping_, true)) return;
+  if (stopping_) return;
+  stopping_ = true;
   wanted_ = false;
   loop_.stop();
 }

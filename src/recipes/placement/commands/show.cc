@@ -65,7 +65,8 @@ Result<DataStatus> wait_until_settled(const Placement& placement, std::string_vi
     if (!may_pass || (status && has_reached(*status, goal)) || now - start >= limit) return status;
     if (now >= next_progress) {
       const std::string progress = settle_progress(name, status);
-      if (std::exchange(shown, progress) != progress) print_error(progress);
+      if (progress != shown) print_error(progress);
+      shown = progress;
       next_progress = now + kSettleProgressInterval;
     }
     const Duration rest = status ? std::max(pause, (now - before) * kSettlePausePerRead) : pause;

@@ -34,8 +34,10 @@ std::optional<Result<>> CallerExecutor::serve(const Wait& wait) {
   while (changed_.wait_for(lock, wait.stop(), deadline - boot_now(),
                            [this] { return result_ || plan_ || !tasks_.empty(); })) {
     if (tasks_.empty() && result_) return result_;
-    Task task = tasks_.empty() ? std::exchange(plan_, nullptr) : std::move(tasks_.front());
-    if (!tasks_.empty()) tasks_.pop_front();
+    // The callbacks come first, because a plan can take long.
+    if (tasks_.empty()) tasks_.push_back(std::exchange(plan_, nullptr));
+    Task task = std::move(tasks_.front());
+    tasks_.pop_front();
     lock.unlock();
     exception_of([&task] { task(); });
     lock.lock();

@@ -1,4 +1,4 @@
-// CallerExecutor: the work of a blocking call that must run on its own thread, such as plans and the user's callbacks.
+// CallerExecutor: runs plans and the user's callbacks on the thread that has made a blocking call.
 #pragma once
 
 #include <condition_variable>

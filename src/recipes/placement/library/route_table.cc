@@ -35,7 +35,8 @@ class RouteFeed {
   // Queues the callback of a subscriber, unless it is queued. Requires the mutex of the table.
   static void notify(Engine& engine, const std::shared_ptr<RouteTable>& table,
                      std::shared_ptr<RouteTable::Subscriber> to) {
-    if (std::exchange(to->queued, true)) return;
+    if (to->queued) return;
+    to->queued = true;
     engine.call_back([table, to = std::move(to)] {
       std::unique_lock lock(table->mutex_);
       const Result<const placement::Definition*> definition = table->definition();
@@ -92,7 +93,10 @@ class RouteFeed {
   void on_error(const Error& error) {
     timer_.start(kFollowRoutesAgain, [this] { follow(); });
     const std::lock_guard lock(table_->mutex_);
-    if (table_->routes_ != nullptr || std::exchange(table_->refusal_, error)) return;
+    if (table_->routes_ != nullptr) return;
+    const bool was_refused = table_->refusal_.has_value();
+    table_->refusal_ = error;
+    if (was_refused) return;
     table_->changed_.notify_all();
     for (const auto& subscriber : table_->subscribers_) notify(engine_, table_, subscriber);
   }

@@ -41,13 +41,16 @@ class Balancer {
     list_cells();
     find_spare_offers();
     while (!balanced()) {
-      if (find_levels()) {
+      const bool has_path = find_levels();
+      if (has_path) {
         push_along_levels();
-      } else if (!raise_prices()) {
-        std::vector<bool> crowded(pool_);
-        for (HostIndex host = 0; host < pool_; ++host) crowded[host] = reached(host);
-        return crowded;
+        continue;
       }
+      const bool has_new_edge = raise_prices();
+      if (has_new_edge) continue;
+      std::vector<bool> crowded(pool_);
+      for (HostIndex host = 0; host < pool_; ++host) crowded[host] = reached(host);
+      return crowded;
     }
     return {};
   }
@@ -157,7 +160,11 @@ class Balancer {
   void push_along_levels() {
     Search search = start_search(levels_);
     for (Node source = 0; source <= pool_; ++source) {
-      while (excess_[source] > 0 && find_path(search, source)) apply_path(source);
+      while (excess_[source] > 0) {
+        const bool found = find_path(search, source);
+        if (!found) break;
+        apply_path(source);
+      }
     }
   }
 

@@ -81,7 +81,10 @@ std::optional<Exchange> Exchanges::next(HostIndex from) {
 }
 
 uint32_t Exchanges::first_open(uint32_t position) {
-  while (skip_[position] != position) position = skip_[position] = skip_[skip_[position]];
+  while (skip_[position] != position) {
+    skip_[position] = skip_[skip_[position]];
+    position = skip_[position];
+  }
   return position;
 }
 

@@ -52,12 +52,17 @@ class Exchanges {
 
   uint32_t level_of(HostIndex host) const { return levels_.empty() ? 0 : levels_[host]; }
   uint32_t level_after(HostIndex host) const { return levels_.empty() ? 0 : levels_[host] + 1; }
+  // Sorts the hosts, and fills takers_ and zone_end_.
   void index_takers();
+  // The first position from this one whose host is open. Shortens the paths in skip_.
   uint32_t first_open(uint32_t position);
   bool any_open(Range range) { return first_open(range.begin) < range.end; }
   bool may_have_taker(HostIndex from);
+  // A host that takes the cell of `from` in the row at equal cost: first one with an offer, then an outsider.
   HostIndex find_taker(size_t row, HostIndex from);
+  // An open host of the range that keeps the row legal. Both return kNoHost if there is none.
   HostIndex find_outsider(std::span<const HostIndex> row, HostIndex from, Range range);
+  // Whether the row keeps the minimum of the old zone, and the maximum of the new zone.
   bool can_leave_zone(std::span<const HostIndex> row, HostIndex from) const;
   bool zone_accepts(std::span<const HostIndex> row, HostIndex from, HostIndex to) const;
 
