@@ -99,7 +99,8 @@ void Access::on_reported(const wire::Http1Answer& answer) {
   on_trial_ = answer.status == 200 && wire::JsonDocument(answer.body).root()["trial"].flag();
   const AccessMode mode = answer.status == 403 ? mode_of(answer.header("x-consul-default-acl-policy"))
                                                : mode_of(wire::JsonDocument(answer.body).root()["access"].text());
-  if (std::exchange(mode_, mode) != mode) {
+  if (mode_ != mode) {
+    mode_ = mode;
     file_.changed();
     // The rights of a time without access control are those of root.
     for (auto& [token, known] : known_) {
@@ -142,9 +143,10 @@ wire::Texts Access::registrars() const {
 
 // ---- Rights
 
-// Returns null if all entries are being fetched. Tokens without rights are dropped first. The token of DNS stays,
-// because its entry also guards the parts that Lookups has parsed.
+// Tokens without rights are dropped first. The token of DNS stays, because its entry also guards the parts that Lookups
+// has parsed.
 Access::Known* Access::find_or_add(const std::string& token) {
+  if (token.size() > kMaxTokenBytes) return nullptr;
   if (!known_.contains(token) && known_.size() >= kMaxTokens) {
     const auto spare = std::ranges::min_element(known_, {}, [this](const auto& one) {
       return std::tuple(one.second.request != nullptr, one.first == dns_token(), one.second.rights.has_value(),
@@ -191,7 +193,7 @@ bool Access::is_fresh(const std::string& token) const {
 }
 
 void Access::refresh(const std::string& token, Task done) {
-  Known* const known = token.size() > kMaxTokenBytes || link_.is_down() ? nullptr : find_or_add(token);
+  Known* const known = link_.is_down() ? nullptr : find_or_add(token);
   if (known == nullptr) return done();
   known->waiting.push_back(std::move(done));
   fetch(token, *known);
@@ -236,7 +238,6 @@ void Access::on_fetched(const std::string& token, Known& known, Read read, const
   if (is_change) on_change_();
 }
 
-// Also delays the next fetch. The waiting tasks may drop `known`.
 void Access::end_fetch(Known& known) {
   known.request.reset();
   known.fresh_until = loop_.now() + kRightsLifetime;
@@ -244,7 +245,7 @@ void Access::end_fetch(Known& known) {
 }
 
 void Access::revoke(const std::string& token) {
-  Known* const known = token.size() > kMaxTokenBytes ? nullptr : find_or_add(token);
+  Known* const known = find_or_add(token);
   if (known == nullptr) return drop_outdated_answers(token);
   const bool had_rights = known->rights.has_value();
   const bool is_news = !known->is_revoked();
@@ -255,7 +256,7 @@ void Access::revoke(const std::string& token) {
 }
 
 void Access::recheck(const std::string& token) {
-  Known* const known = token.size() > kMaxTokenBytes ? nullptr : find_or_add(token);
+  Known* const known = find_or_add(token);
   if (known == nullptr) return;
   known->fresh_until = Instant();
   fetch(token, *known);

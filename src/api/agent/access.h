@@ -88,15 +88,20 @@ class Access final : public api::consul::RemoteAccess {
     std::vector<Task> waiting;                // for `request`
   };
 
+  // Marks the entry as used. Returns null for an overlong token, or if all entries are being fetched.
   Known* find_or_add(const std::string& token);
   // A consistent fetch gets its answer from a member that is up to date.
   enum class Read : uint8_t { Stale, Consistent };
   void fetch(const std::string& token, Known& known, Read read = Read::Stale);
   void on_fetched(const std::string& token, Known& known, Read read, const Result<wire::Http1Answer>& answer);
+  // Drops the last answers that the token has read with other rights than its present ones.
   void drop_outdated_answers(const std::string& token);
+  // Delays the next fetch, and runs the waiting tasks, which may drop `known`.
   void end_fetch(Known& known);
   bool has_expired(int64_t expires_at_ms) const;
+  // Whether the rights are too old to be used during an outage (acl.down_policy).
   bool is_denied_by_down_policy(const Known& known) const;
+  // The records of the file.
   Records contents() const;
 
   env::Loop& loop_;

@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "api/consul/queries.h"
+#include "foundation/base/check.h"
 #include "foundation/env/timer.h"
 #include "foundation/wire/consul_refusal.h"
 #include "foundation/wire/json.h"
@@ -126,6 +127,7 @@ void Forwarder::start(Exchange& exchange) {
 
 void Forwarder::send(Exchange& exchange) {
   const api::consul::Route& route = *exchange.route;
+  // The member answers these routes from its own view, so it needs no leader.
   const bool from_view =
       (route.read != nullptr && route.scope == nullptr) || route.show != nullptr || route.wait != nullptr;
   Link::Request request{.repeatable = exchange.reads || route.repeatable,
@@ -178,10 +180,8 @@ void Forwarder::on_answer(Exchange& exchange, Result<wire::Http1Answer> answer) 
   if (known != nullptr && known->index > exchange.options.index.value) return give_last_answer(exchange, *known);
   // A member that stops ends all waits.
   const int64_t index = index_of(*answer);
-  if (answer->header("connection") == "close" && index == exchange.options.index.value &&
-      exchange.wait_until > loop_.now()) {
-    return start(exchange);
-  }
+  const bool ends_early = index == exchange.options.index.value && exchange.wait_until > loop_.now();
+  if (ends_early && answer->header("connection") == "close") return start(exchange);
   const Blob body(std::exchange(answer->body, {}));
   if (wire::is_final_refusal(*answer)) on_refusal(exchange, body);
   if (answer->status == 200 || answer->status == 404) keep(exchange, *answer, body);
@@ -233,7 +233,9 @@ void Forwarder::finish(Exchange& exchange, unsigned status, std::string headers,
   encoded->status = status;
   encoded->memory.resize(body.size());
   encoded->pieces.push_back(std::move(body));
+  // The entry is removed first, because the sending can start the next request of the connection.
   const auto owned = exchanges_.extract(exchange.key.connection);
+  CHECK(!owned.empty(), "a request is answered twice");
   api::consul::send(exchange.server, exchange.key, encoded, std::move(headers));
 }
 

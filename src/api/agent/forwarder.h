@@ -33,15 +33,22 @@ class Forwarder {
  private:
   struct Exchange;
 
+  // Null if the request has ended. Each of the other functions may end and destroy its exchange.
   Exchange* find(api::HttpKey key);
+  // Sends the request, or sends it again with the rest of its wait.
   void start(Exchange& exchange);
   void send(Exchange& exchange);
+  // Gives a stale read its last answer: at once if the link is down, or else when the member is late.
   void await_last_answer(Exchange& exchange);
   void on_answer(Exchange& exchange, Result<wire::Http1Answer> answer);
+  // Drops the last answer after a final refusal, and has the rights of the token fetched again.
   void on_refusal(const Exchange& exchange, std::string_view reason);
+  // Stores the answer as the last one of its request.
   void keep(const Exchange& exchange, const wire::Http1Answer& answer, const Blob& body);
+  // The last answer, if the request is stale, the answer is young enough, and the token still has the rights.
   const LastAnswer* usable_answer(const Exchange& exchange);
   void give_last_answer(Exchange& exchange, const LastAnswer& answer);
+  // Answers the client, and destroys the exchange.
   void finish(Exchange& exchange, unsigned status, std::string headers, Blob body);
 
   env::Loop& loop_;

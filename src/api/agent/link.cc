@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "api/consul/link/protocol.h"
+#include "foundation/base/check.h"
 #include "foundation/env/timer.h"
 #include "foundation/wire/consul_refusal.h"
 
@@ -14,14 +15,13 @@ namespace {
 
 constexpr Duration kDownAfter = milliseconds(500);  // a refused connection leads to the next member much sooner
 constexpr Duration kSlowAnswer = seconds(1);        // makes the member doubtful
-constexpr Duration kAnswerTimeout = seconds(10);    // above the time for which a member waits for a leader
 constexpr Duration kResendPause = milliseconds(100);
 constexpr Duration kWarningInterval = seconds(30);
 // After a rolling restart, most agents use the member that was restarted first. So they move from time to time.
 constexpr int64_t kSpreadEveryS = 600;
 constexpr size_t kMaxAddresses = 256;
 
-bool was_not_applied(const wire::Http1Answer& answer) { return !answer.header(api::consul::kNotAppliedHeader).empty(); }
+using api::consul::Attempt, api::consul::judge_attempt;
 
 }  // namespace
 
@@ -32,7 +32,7 @@ class Link::Pending final : public env::Operation {
       : link_(link), id_(++link.last_pending_), request_(std::move(request)), done_(std::move(done)),
         created_(link.loop_.now()), timer_(link.loop_) {
     link_.pending_.emplace(id_, this);
-    if (!try_to_send()) resend_in(kResendPause);
+    send();
   }
   ~Pending() override { link_.pending_.erase(id_); }
   Pending(const Pending&) = delete;
@@ -40,7 +40,8 @@ class Link::Pending final : public env::Operation {
 
   // A write stays at its member, whose answer may still come.
   void on_link_changed() {
-    if (!done_ || (call_ && (client_ == link_.member_ || !request_.repeatable))) return;
+    const bool stays = call_ && (client_ == link_.member_ || !request_.repeatable);
+    if (!done_ || stays) return;
     call_.reset();
     resend_in(Duration::zero());
   }
@@ -48,28 +49,28 @@ class Link::Pending final : public env::Operation {
  private:
   bool can_send() const { return request_.needs_leader ? link_.has_leader_ : link_.member_ != nullptr; }
 
-  bool try_to_send() {
-    if (!can_send()) return false;
+  // Makes an attempt, or pauses while there is no suitable member.
+  void send() {
+    if (!can_send()) return resend_in(kResendPause);
     client_ = link_.member_;
-    // A member adds up to a sixteenth to the wait of a blocking query.
-    call_ = client_->call(request_.bytes(), request_.wait + request_.wait / 16 + kAnswerTimeout,
+    call_ = client_->call(request_.bytes(), api::consul::answer_timeout(request_.wait),
                           [this](Result<wire::Http1Answer> answer) { on_answer(std::move(answer)); });
     if (request_.wait == Duration::zero()) timer_.start(kSlowAnswer, [this] { link_.on_doubt_(); });
-    return true;
   }
 
   void on_answer(Result<wire::Http1Answer> answer) {
     call_.reset();
-    if (answer ? !was_not_applied(*answer) : answer.error().code == Code::Exhausted) return finish(std::move(answer));
-    if (!answer && answer.error().code == Code::Unavailable && client_ == link_.member_) {
-      link_.lose(answer.error().message);
-    }
+    const Attempt attempt = judge_attempt(answer);
+    if (attempt == Attempt::Final) return finish(std::move(answer));
+    const bool is_unreachable = !answer && attempt == Attempt::NotApplied;
+    if (is_unreachable && client_ == link_.member_) link_.lose(answer.error().message);
     link_.on_doubt_();
     problem_ = answer ? answer->body : answer.error().message;
-    if (answer || answer.error().code == Code::Unavailable || request_.repeatable) return resend_in(kResendPause);
+    if (attempt == Attempt::NotApplied || request_.repeatable) return resend_in(kResendPause);
     finish(fail(Code::Unknown, "rpc error making call: the request may have been applied; " + problem_));
   }
 
+  // After the pause, the request fails if it has found no member, or has got only failures, for its whole patience.
   void resend_in(Duration pause) {
     timer_.start(pause, [this] {
       if (request_.requester.may_have_left()) return finish(fail(Code::Unavailable, "No cluster leader"));
@@ -82,7 +83,7 @@ class Link::Pending final : public env::Operation {
       if (!problem_.empty() && now > created_ + request_.wait + request_.patience) {
         return finish(fail(Code::Unavailable, problem_));
       }
-      if (!try_to_send()) resend_in(kResendPause);
+      send();
     });
   }
 
@@ -162,12 +163,13 @@ void Link::judge(const Client& client, const Result<wire::Http1Answer>& answer) 
   // An agent without the right on its node still serves clients that have rights.
   const bool accepted =
       answer && (answer->status == 200 || answer->status == 403 || answer->status == 429 || answer->status == 500);
-  if (accepted && !was_not_applied(*answer) && !wire::is_unconfirmed_refusal(*answer)) {
+  if (accepted && judge_attempt(answer) == Attempt::Final && !wire::is_unconfirmed_refusal(*answer)) {
     failed_probes_ = refused_at_probe_ = 0;
     return use(client, true);
   }
   ++failed_probes_;
   if (accepted) {
+    // A member without a leader still answers stale reads, so it is better than no member.
     if (!member_ || client == member_) use(client, false);
     return;
   }
@@ -192,7 +194,6 @@ void Link::use(Client client, bool has_leader) {
   }
   member_ = std::move(client);
   set_leader(has_leader);
-  wake_pending();
 }
 
 void Link::lose(const std::string& reason) {
@@ -201,14 +202,12 @@ void Link::lose(const std::string& reason) {
   member_ = nullptr;
   lost_at_ = loop_.now();
   set_leader(false);
-  wake_pending();
 }
 
 void Link::set_leader(bool has_leader) {
-  if (std::exchange(has_leader_, has_leader) && !has_leader) leader_lost_at_ = loop_.now();
-}
-
-void Link::wake_pending() {
+  CHECK(member_ || !has_leader);
+  if (has_leader_ && !has_leader) leader_lost_at_ = loop_.now();
+  has_leader_ = has_leader;
   for (const auto& [id, pending] : pending_) pending->on_link_changed();
 }
 

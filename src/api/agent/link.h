@@ -72,12 +72,15 @@ class Link {
   class Pending;
   using Client = std::shared_ptr<api::consul::MemberClient>;
 
+  // The member for the next probe: the present one while it is good, and otherwise each address in turn.
   Client next_candidate();
+  // Uses or drops a member by its answer to a probe, and warns when all members fail.
   void judge(const Client& client, const Result<wire::Http1Answer>& answer);
+  // These two set and clear member_.
   void use(Client client, bool has_leader);
   void lose(const std::string& reason);
+  // Ends each change of the link: lets the waiting requests try again.
   void set_leader(bool has_leader);
-  void wake_pending();
 
   env::Loop& loop_;
   env::Network& network_;

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "api/consul/link/protocol.h"
+#include "foundation/base/check.h"
 #include "foundation/wire/consul_refusal.h"
 #include "foundation/wire/url.h"
 
@@ -112,6 +113,7 @@ void Lookups::keep(const std::string& name, const Part& part, const std::string&
 }
 
 void Lookups::resume(const std::string& name, std::vector<Query> queries) {
+  CHECK(waiting_ >= queries.size());
   waiting_ -= queries.size();
   for (Query& query : queries) {
     query.confirmed.insert(name);
@@ -133,7 +135,6 @@ const Lookups::Part* Lookups::find_part(const std::string& name) {
   return &parsed->second;
 }
 
-// Returns null, and changes nothing, if the text is unreadable.
 const Lookups::Part* Lookups::set_part(const std::string& name, std::string_view json,
                                        std::optional<ReadRights> rights) {
   std::optional<dns::Part> parsed = dns::Part::parse(json);

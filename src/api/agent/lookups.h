@@ -62,15 +62,22 @@ class Lookups final : public dns::Answerer {
 
   // Returns the response, or sets `missing` to the part for which the query must wait.
   std::string resolve(const Query& query, std::string& missing);
+  // False during an outage and at the limits, when the last known part must answer.
   bool may_wait_for(const std::string& name) const;
+  // Adds the query to the fetch of the part, and starts that fetch if there is none.
   void wait_for(const std::string& name, Query query);
   void send(const std::string& name, Fetch& fetch);
+  // Stores the text of the part among the last answers, which outlast a restart.
   void keep(const std::string& name, const Part& part, const std::string& json);
   void on_fetched(const std::string& name, const Result<wire::Http1Answer>& answer);
+  // Resolves the queries that have waited for the part. Each may then wait for a further part.
   void resume(const std::string& name, std::vector<Query> queries);
+  // The part, parsed from the last answers if necessary; null if it is unknown or the rights have changed.
   const Part* find_part(const std::string& name);
+  // Returns null, and changes nothing, if the text is unreadable.
   const Part* set_part(const std::string& name, std::string_view json, std::optional<ReadRights> rights);
   void drop_part(const std::string& name);
+  // Drops the least recently used parts above the limits.
   void drop_unused_parts();
 
   env::Loop& loop_;

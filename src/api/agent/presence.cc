@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "foundation/base/check.h"
 #include "foundation/wire/json.h"
 #include "foundation/wire/url.h"
 
@@ -31,10 +32,10 @@ void Presence::report_in(Duration delay) {
 }
 
 void Presence::report_soon() {
-  if (reporting_ || leaving_) return;
-  const Instant now = parts_.loop.now();
   // A search that is under way keeps its pauses.
-  if (!parts_.link.has_leader() && searching_) return;
+  const bool may_hurry = phase_ == Phase::Pausing || (phase_ == Phase::Searching && parts_.link.has_leader());
+  if (!may_hurry) return;
+  const Instant now = parts_.loop.now();
   const Instant when = parts_.link.has_leader() ? std::max(now, reported_at_ + kEarlyReportPause) : now;
   if (when < next_report_) report_in(when - now);
 }
@@ -51,21 +52,21 @@ void Presence::report() {
   out.field("published", published).field("routine", in_good_standing_ && published);
   if (parts_.access.on_trial()) out.field("tokens", parts_.access.registrars());
   in_good_standing_ = published;
-  reporting_ = true;
+  CHECK(phase_ == Phase::Pausing || phase_ == Phase::Searching);
+  phase_ = Phase::Reporting;
   parts_.link.probe(
       parts_.link.encode("PUT", api::consul::kReportPath, out.close('}').take(), parts_.access.agent_token()),
       [this, activity = parts_.publisher.activity()](const auto& answer) { on_reported(answer, activity); });
 }
 
 void Presence::on_reported(const Result<wire::Http1Answer>& answer, uint64_t activity) {
-  reporting_ = false;
   reported_at_ = parts_.loop.now();
-  if (leaving_) return send_leave();
+  if (phase_ == Phase::Leaving) return send_leave();
+  phase_ = parts_.link.has_leader() ? Phase::Pausing : Phase::Searching;
   if (answer) parts_.access.on_reported(*answer);
-  searching_ = !parts_.link.has_leader();
   if (!answer || answer->status != 200) {
     in_good_standing_ = false;
-    if (searching_) return report_in(parts_.link.search_pause());
+    if (phase_ == Phase::Searching) return report_in(parts_.link.search_pause());
     if (answer && answer->body != refusal_) {
       refusal_ = answer->body;
       log_.warn("a report has failed: {}{}", refusal_, answer->status == 403 ? kAgentTokenRemedy : "");
@@ -115,8 +116,9 @@ void Presence::ask_for_endpoints() {
 void Presence::leave(Function<void(Result<>)> done) {
   after_leave_.push_back(std::move(done));
   parts_.publisher.stop();
-  leaving_ = true;
-  if (reporting_) return;
+  const bool has_request = phase_ == Phase::Reporting || phase_ == Phase::Leaving;
+  phase_ = Phase::Leaving;
+  if (has_request) return;
   timer_.cancel();
   send_leave();
 }
@@ -125,23 +127,22 @@ void Presence::leave(Function<void(Result<>)> done) {
 void Presence::send_leave() {
   if (give_up_at_ == Instant::never()) give_up_at_ = parts_.loop.now() + kLeavePatience;
   const std::string id = wire::url_encode(parts_.live.view().options().definitions.node_id);
-  reporting_ = true;
-  parts_.link.probe(
-      parts_.link.encode("PUT", std::string(api::consul::kLeavePath) + "?id=" + id, {}, parts_.access.agent_token()),
-      [this](const auto& answer) {
-        const bool left = answer && answer->status == 200;
-        if (!left && parts_.loop.now() < give_up_at_) {
-          return timer_.start(std::max<Duration>(parts_.link.search_pause(), milliseconds(20)),
-                              [this] { send_leave(); });
-        }
-        reporting_ = false;
-        const Result<> result = left ? Result<>()
-                                     : fail(Code::Unavailable,
-                                            "no member has deleted the node of this agent, "
-                                            "which therefore shows as failed: " +
-                                                (answer ? answer->body : answer.error().message));
-        for (auto& done : std::exchange(after_leave_, {})) done(result);
-      });
+  const std::string target = std::string(api::consul::kLeavePath) + "?id=" + id;
+  parts_.link.probe(parts_.link.encode("PUT", target, {}, parts_.access.agent_token()),
+                    [this](const auto& answer) { on_left(answer); });
+}
+
+void Presence::on_left(const Result<wire::Http1Answer>& answer) {
+  Result<> result;
+  if (!answer || answer->status != 200) {
+    if (parts_.loop.now() < give_up_at_) {
+      return timer_.start(std::max<Duration>(parts_.link.search_pause(), milliseconds(20)), [this] { send_leave(); });
+    }
+    result = fail(Code::Unavailable, "no member has deleted the node of this agent, which therefore shows as failed: " +
+                                         (answer ? answer->body : answer.error().message));
+  }
+  phase_ = Phase::Left;
+  for (auto& done : std::exchange(after_leave_, {})) done(result);
 }
 
 }  // namespace witan::agent

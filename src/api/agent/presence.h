@@ -39,16 +39,26 @@ class Presence {
  private:
   void report_in(Duration delay);
   void report();
+  // Schedules the next report. `activity` is that of the Publisher when the report was sent.
   void on_reported(const Result<wire::Http1Answer>& answer, uint64_t activity);
+  // Passes the records that the cluster has to the Publisher.
   void take_digests(std::string_view body, uint64_t activity);
+  // Fetches the addresses of all members, for the link and for the next start.
   void ask_for_endpoints();
+  // Asks for the deletion of the node; on_left() repeats the request until give_up_at_.
   void send_leave();
+  void on_left(const Result<wire::Http1Answer>& answer);
 
   const Parts parts_;
   const bool peer_ports_;
   const Logger log_;
-  bool reporting_ = false;         // or sending the request to leave
-  bool searching_ = false;         // the last report found no leader
+  enum class Phase : uint8_t {
+    Pausing,    // until the next report
+    Searching,  // the same, after a report that found no leader
+    Reporting,
+    Leaving,  // waits for the end of a report, or asks for the deletion of the node
+    Left,
+  } phase_ = Phase::Pausing;
   Instant reported_at_;            // the end of the last report
   Instant next_report_;            // while no report is in progress
   bool in_good_standing_ = false;  // the last report succeeded, with all statuses published
@@ -56,7 +66,6 @@ class Presence {
   std::string refusal_;            // the last one that was logged
   uint64_t asked_generation_ = 0;  // of the link, when the endpoints were last requested
   Instant ask_at_;
-  bool leaving_ = false;
   Instant give_up_at_ = Instant::never();
   std::vector<Function<void(Result<>)>> after_leave_;
   std::unique_ptr<env::Operation> endpoints_request_;

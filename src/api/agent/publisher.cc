@@ -4,6 +4,7 @@
 #include <optional>
 #include <utility>
 
+#include "foundation/base/check.h"
 #include "foundation/wire/json.h"
 #include "foundation/wire/url.h"
 
@@ -81,9 +82,14 @@ void Publisher::on_key(std::string_view key) {
 void Publisher::examine(const std::string& key) {
   const std::optional<PublicRecord> record = public_record(live_.view(), key);
   const auto published = published_.find(key);
-  const bool retagged = record && tags_.try_emplace(key, record->tags).first->second != record->tags;
-  if (!record && published == published_.end()) tags_.erase(key);
-  if (published == published_.end() ? !record : record && record->digest == published->second && !retagged) {
+  const bool is_published = published != published_.end();
+  bool is_equal = !record && !is_published;
+  if (is_equal) tags_.erase(key);
+  if (record) {
+    tags_.try_emplace(key, record->tags);
+    is_equal = is_published && record->digest == published->second && tags_.at(key) == record->tags;
+  }
+  if (is_equal) {
     differing_.erase(key);
   } else {
     differing_.insert(key);
@@ -137,20 +143,24 @@ void Publisher::publish() {
       publish_timer_.start(additions_at_ - loop_.now(), [this] { publish(); });
       break;
     }
-    wire::JsonWriter out;
-    out.open('{').field("put", batch.puts).optional("retag", batch.retagged).field("drop", batch.drops);
-    if (group == Group::Additions) out.optional("tokens", access_.registrars());
-    const std::string body = out.close('}').take();
-    const std::string id = wire::url_encode(live_.view().options().definitions.node_id);
-    const Blob bytes =
-        link_.encode("PUT", std::string(api::consul::kPublishPath) + "?id=" + id, body, access_.agent_token());
-    ++activity_;
-    // The request does not wait for a member, because its statuses would become old.
-    request_ = link_.send({.bytes = [bytes] { return Blob(bytes); }, .repeatable = true, .patience = {}},
-                          [this, batch = std::move(batch)](const auto& answer) { on_published(batch, answer); });
-    return;
+    return send(std::move(batch));
   }
   release_flushes();
+}
+
+void Publisher::send(Batch batch) {
+  CHECK(activity_ % 2 == 0, "two publications are in progress");
+  wire::JsonWriter out;
+  out.open('{').field("put", batch.puts).optional("retag", batch.retagged).field("drop", batch.drops);
+  if (batch.group == Group::Additions) out.optional("tokens", access_.registrars());
+  const std::string body = out.close('}').take();
+  const std::string id = wire::url_encode(live_.view().options().definitions.node_id);
+  const Blob bytes =
+      link_.encode("PUT", std::string(api::consul::kPublishPath) + "?id=" + id, body, access_.agent_token());
+  ++activity_;
+  // The request does not wait for a member, because its statuses would become old.
+  request_ = link_.send({.bytes = [bytes] { return Blob(bytes); }, .repeatable = true, .patience = {}},
+                        [this, batch = std::move(batch)](const auto& answer) { on_published(batch, answer); });
 }
 
 void Publisher::on_published(const Batch& batch, const Result<wire::Http1Answer>& answer) {
@@ -178,9 +188,9 @@ void Publisher::on_published(const Batch& batch, const Result<wire::Http1Answer>
   release_flushes();
   if (!answer) return;
   if (batch.group == Group::Additions) additions_at_ = loop_.now() + kPauseAfterRefusal;
-  if (std::exchange(refusal_, answer->body) != answer->body) {
-    log_.warn("the cluster has not taken the services and checks of this node, which are offered again: {}", refusal_);
-  }
+  if (refusal_ == answer->body) return;
+  refusal_ = answer->body;
+  log_.warn("the cluster has not taken the services and checks of this node, which are offered again: {}", refusal_);
 }
 
 void Publisher::postpone(const wire::Texts& denied) {
@@ -191,7 +201,8 @@ void Publisher::postpone(const wire::Texts& denied) {
     });
   }
   denied_.insert(denied.begin(), denied.end());
-  if (std::exchange(refusal_, denied.front()) == denied.front()) return;
+  if (refusal_ == denied.front()) return;
+  refusal_ = denied.front();
   log_.warn(
       "the cluster has not taken {}: register it with a token that has service:write on its service, and on the "
       "service that has this id now",

@@ -50,12 +50,19 @@ class Publisher final : private discovery::ViewObserver {
 
   void on_key(std::string_view key) override;
   void on_replaced() override;
+  // Compares the local record with the published one, and updates differing_.
   void examine(const std::string& key);
+  // The place of a differing key in the order of the requests.
   Group group_of(const std::string& key) const;
+  // The first differing keys of the group that fit into one request.
   Batch batch_of(Group group) const;
+  // Sends a batch of the first group that has differences, unless a request is in progress.
   void publish();
+  void send(Batch batch);
   void on_published(const Batch& batch, const Result<wire::Http1Answer>& answer);
+  // Leaves the keys without a right out for a pause, so that the other additions go on.
   void postpone(const wire::Texts& denied);
+  // Runs the callbacks of flush().
   void release_flushes();
 
   env::Loop& loop_;

@@ -67,7 +67,9 @@ Result<Records> RecordFile::read() const {
 }
 
 void RecordFile::changed() {
-  if (std::exchange(changed_, true) || saving_) return;
+  const bool is_covered = changed_ || saving_;  // by the timer, or by on_saved()
+  changed_ = true;
+  if (is_covered) return;
   timer_.start(std::max(next_save_ - directory_.loop.now(), Duration::zero()), [this] { save(); });
 }
 
@@ -90,10 +92,13 @@ void RecordFile::save() {
 
 void RecordFile::on_saved(const Result<size_t>& bytes) {
   saving_ = false;
-  if (!std::exchange(failing_, !bytes) && failing_) log_.error("{} was not saved: {}", path_, bytes.error().message);
+  if (!bytes && !failing_) log_.error("{} was not saved: {}", path_, bytes.error().message);
+  failing_ = !bytes;
   next_save_ = directory_.loop.now() +
                std::max<Duration>(kShortestSavePause, milliseconds(bytes.value_or(0) / kSavedBytesPerMs));
-  if (std::exchange(changed_, false) || failing_) changed();
+  const bool is_outdated = changed_ || failing_;
+  changed_ = false;
+  if (is_outdated) changed();
   auto waiting = std::exchange(after_this_save_, {});
   if (!after_next_save_.empty()) save();
   for (auto& done : waiting) done(bytes ? Result<>() : Result<>(bytes.error()));

@@ -44,6 +44,12 @@ std::string passed_headers(const wire::Http1Answer& answer, std::initializer_lis
   return lines;
 }
 
+Attempt judge_attempt(const Result<wire::Http1Answer>& answer) {
+  if (answer) return answer->header(kNotAppliedHeader).empty() ? Attempt::Final : Attempt::NotApplied;
+  if (answer.error().code == Code::Exhausted) return Attempt::Final;
+  return answer.error().code == Code::Unavailable ? Attempt::NotApplied : Attempt::Unknown;
+}
+
 class MemberClient::Call final : public env::Operation {
  public:
   Call(MemberClient& client, Blob request, Duration timeout, Done done)

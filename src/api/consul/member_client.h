@@ -51,6 +51,18 @@ std::string node_headers(std::string_view node, std::string_view address);
 // Returns the headers of an answer that a server passes on to its client, as lines.
 std::string passed_headers(const wire::Http1Answer& answer, std::initializer_list<std::string_view> omitted = {});
 
+// The end of one attempt of a request, for callers that can try another member.
+enum class Attempt : uint8_t {
+  Final,       // another member would not do better
+  NotApplied,  // the request may be sent again
+  Unknown,     // only a repeatable request may be sent again
+};
+Attempt judge_attempt(const Result<wire::Http1Answer>& answer);
+
+// The timeout of a request that a member may rightly keep for `wait`. A member adds up to a sixteenth to the wait of a
+// blocking query, and waits less than ten seconds for a leader.
+inline Duration answer_timeout(Duration wait) { return wait + wait / 16 + seconds(10); }
+
 // A connection carries one request at a time, and is used again afterwards.
 class MemberClient {
  public:

@@ -1,6 +1,7 @@
 #include "recipes/placement/reconciler.h"
 
 #include "client/connection/slices.h"
+#include "foundation/base/check.h"
 #include "foundation/base/planted.h"
 
 namespace witan::placement {

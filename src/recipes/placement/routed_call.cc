@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include "foundation/base/check.h"
 #include "foundation/base/message_codec.h"
 #include "recipes/placement/routes.h"
 

@@ -17,7 +17,6 @@ namespace {
 
 constexpr Duration kGreetingInterval = seconds(1);
 constexpr Duration kGreetingTimeout = seconds(3);              // several round trips around the earth, for TCP and TLS
-constexpr Duration kRemoteAnswerTimeout = seconds(10);         // above the time for which a member waits for a leader
 constexpr Duration kLearnedLifetime = std::chrono::hours(72);  // of a silent server, as in Consul
 constexpr size_t kMaxPendingCalls = 10'000;                    // each has a connection of its own
 
@@ -51,19 +50,21 @@ class Federation::Pending final : public env::Operation {
       : owner_(owner), id_(++owner.last_pending_), call_(std::move(call)), done_(std::move(done)),
         timer_(owner.context_.loop) {
     owner_.pending_.emplace(id_, this);
-    if (!try_next()) timer_.start({}, [this] { give_up(); });
+    try_next();
   }
   ~Pending() override { owner_.pending_.erase(id_); }
   Pending(const Pending&) = delete;
   Pending& operator=(const Pending&) = delete;
 
+  // A server that misses a greeting may never answer, so the request does not wait for its own timeout.
   void on_lost(const Server& server) {
     if (!operation_ || client_ != server.client) return;
     timer_.start({}, [this, problem = server.contact.problem] { on_answer(fail(Code::Unknown, problem)); });
   }
 
  private:
-  bool try_next() {
+  // Sends the request to the best server that has not had it. Without such a server, gives up in the next turn.
+  void try_next() {
     const auto rank = [](const Server& one) {
       return std::tuple(!one.contact.problem.empty(), !one.contact.has_leader, one.contact.round_trip);
     };
@@ -73,22 +74,19 @@ class Federation::Pending final : public env::Operation {
       if (!server.is_usable() && problem_.empty()) problem_ = server.contact.problem;
       if (server.is_usable() && (best == nullptr || rank(server) < rank(*best))) best = &server;
     }
-    if (best == nullptr || owner_.pending_.size() > kMaxPendingCalls) return false;
+    if (best == nullptr || owner_.pending_.size() > kMaxPendingCalls) return timer_.start({}, [this] { give_up(); });
     tried_.insert(best->number);
     client_ = best->client;
-    // A member adds up to a sixteenth to the wait of a blocking query.
-    operation_ = client_->call(call_.bytes(), call_.wait + call_.wait / 16 + kRemoteAnswerTimeout,
+    operation_ = client_->call(call_.bytes(), answer_timeout(call_.wait),
                                [this](Result<wire::Http1Answer> answer) { on_answer(std::move(answer)); });
-    return true;
   }
 
   void on_answer(Result<wire::Http1Answer> answer) {
     operation_.reset();
     timer_.cancel();
-    if (answer ? answer->header(kNotAppliedHeader).empty() : answer.error().code == Code::Exhausted) {
-      return finish(std::move(answer));
-    }
-    if (!answer && answer.error().code == Code::Unknown && !call_.repeatable) {
+    const Attempt attempt = judge_attempt(answer);
+    if (attempt == Attempt::Final) return finish(std::move(answer));
+    if (attempt == Attempt::Unknown && !call_.repeatable) {
       return finish(fail(Code::Unknown, fmt::format("rpc error making call: the datacenter {} may have applied the "
                                                     "request; {}",
                                                     call_.datacenter, answer.error().message)));
@@ -96,7 +94,8 @@ class Federation::Pending final : public env::Operation {
     problem_ = answer ? answer->body : answer.error().message;
     // A member without a leader has waited for one, and the others of its cluster would wait again.
     const bool has_waited = answer && owner_.context_.loop.now() - begun_ > kGreetingTimeout;
-    if (has_waited || !try_next()) give_up();
+    if (has_waited) return give_up();
+    try_next();
   }
 
   void give_up() {
@@ -226,11 +225,13 @@ void Federation::on_greeted(Server& server, Instant sent, const Result<wire::Htt
   server.heard = context_.loop.now();
   server.datacenter = greeting->datacenter;
   Contact& contact = server.contact;
-  const bool is_back = !std::exchange(contact.problem, "").empty();
+  const bool is_back = !contact.problem.empty();
+  contact.problem.clear();
   if (is_back && server.datacenter != own_) {
     context_.log.info("the server {} of the datacenter {} answers", contact.address.text(), server.datacenter);
   }
-  // A shorter time counts at once, because the first one includes the handshakes.
+  // A shorter time counts at once, because the first one includes the handshakes. A longer time counts by an eighth, as
+  // in TCP, so that one delay does not change the nearest server.
   const Duration took = server.heard - sent;
   contact.round_trip = is_back ? took : std::min(took, (7 * contact.round_trip + took) / 8);
   contact.name = greeting->name;
@@ -241,7 +242,8 @@ void Federation::on_greeted(Server& server, Instant sent, const Result<wire::Htt
 
 // The idle connections are dropped with the client, because they may be broken without a sign.
 void Federation::lose(Server& server, const std::string& problem) {
-  const bool is_news = !std::exchange(server.greeted, true) || server.contact.problem.empty();
+  const bool is_news = server.is_usable();
+  server.greeted = true;
   server.contact.problem = problem;
   if (is_news && server.datacenter != own_) {
     context_.log.warn("no link to a server of {}: {}",

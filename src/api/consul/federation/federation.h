@@ -68,16 +68,28 @@ class Federation {
  private:
   struct Server;
   class Pending;
-  enum class Origin : uint8_t { Named, Seed, Learned, Sibling };
+  enum class Origin : uint8_t {
+    Named,    // by --federate, with its datacenter. All others are in the pool
+    Seed,     // by retry_join_wan
+    Learned,  // from a greeting
+    Sibling,  // a member of this cluster
+  };
 
+  // Ignores a known address, and servers above the limit. The first server starts the ticks.
   void add(Origin origin, const Links::Seed& seed);
+  // Adds the pool of another server, if this member has a WAN port.
   void learn(const Greeting& greeting);
+  // Makes the siblings equal to the other members of this cluster.
   void follow_siblings();
+  // Once a second: forgets learned servers that were silent for long, and greets all others.
   void tick();
+  // With `with_pool`, the greeting has the addresses of the servers that answer.
   Greeting own_greeting(bool with_pool) const;
   void greet(Server& server);
   void on_greeted(Server& server, Instant sent, const Result<wire::Http1Answer>& answer);
+  // The error tells an operator why the link does not work.
   Result<Greeting> read_answer(const Server& server, const Result<wire::Http1Answer>& answer) const;
+  // Marks the server as unusable until its next answer, and ends the requests at the server.
   void lose(Server& server, const std::string& problem);
 
   Context& context_;

@@ -241,12 +241,14 @@ bool plan_key_step(Draft& draft, const wire::TextMap& primary) {
     if (!is_shared_key(key) || (present && present->value.view() == value)) continue;
     draft.put(key, value);
     bytes += value.size();
-    if (++records == kRecordsInReplicaStep || bytes >= kBytesInReplicaStep) return true;
+    ++records;
+    if (records == kRecordsInReplicaStep || bytes >= kBytesInReplicaStep) return true;
   }
   for (const auto& [key, version] : view.keys_in(prefix_range(kMesh))) {
     if (!is_shared_key(key) || primary.contains(std::string(key.view()))) continue;
     draft.erase(key);
-    if (++records == kRecordsInReplicaStep) break;
+    ++records;
+    if (records == kRecordsInReplicaStep) break;
   }
   return records > 0;
 }

@@ -136,6 +136,7 @@ void Replicator::hash_secrets() {
 
 void Replicator::fetch() {
   if (!context_.live.is_leader() || !context_.live.view().ready()) {
+    // Another leader may change the copy, so this member begins its next leadership with a full fetch.
     current_at_ = context_.loop.now();
     tables_version_ = keys_version_ = "";
     return timer_.start(milliseconds(100), [this] { fetch(); });
@@ -227,7 +228,8 @@ void Replicator::apply_keys() {
 
 void Replicator::finish(const Result<>& round) {
   const std::string& primary = context_.live.view().options().primary();
-  const bool was_failing = std::exchange(status_.is_failing, !round);
+  const bool was_failing = status_.is_failing;
+  status_.is_failing = !round;
   if (round) {
     if (was_failing || status_.last_success == WallTime())
       context_.log.info("replicating from the datacenter {}", primary);
@@ -237,7 +239,8 @@ void Replicator::finish(const Result<>& round) {
   } else {
     status_.last_error = context_.loop.wall();
     const std::string error = printable(round.error().message.substr(0, 500));
-    if (std::exchange(status_.error, error) != error || !was_failing) {
+    if (status_.error != error || !was_failing) {
+      status_.error = error;
       context_.log.warn("tokens and intentions are not replicated from the datacenter {}: {}", primary, error);
     }
   }

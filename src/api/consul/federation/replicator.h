@@ -37,15 +37,21 @@ class Replicator final : private ViewObserver {
   using Done = Function<void(Result<>)>;
 
   void on_access() override { hash_secrets(); }
+  // Commits the steps of plan_hashing_step().
   void hash_secrets();
   // Commits steps until one returns false, or until this member no longer leads.
   void change_tables(Step step, Done done);
+  // Begins a round, which continues with take(), apply_tables(), apply_keys() and finish().
   void fetch();
   void on_fetched(const std::string& token, Result<Reply> reply);
+  // Ends the round after the primary datacenter has refused the replication token.
   void revoke_copy(const Error& refusal);
+  // Updates the last copy. The reply has only the parts whose versions have changed.
   Result<> take(Result<Reply> reply);
+  // Each commits bounded steps until the own data equals the copy.
   void apply_tables();
   void apply_keys();
+  // Records the result, and schedules the next round.
   void finish(const Result<>& round);
 
   Context& context_;
