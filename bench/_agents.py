@@ -11,10 +11,10 @@ import time
 from collections.abc import Callable, Iterator
 
 import _servers
-
 import consul_agents
 import consul_server
 import harness
+from waiting import eventually
 
 SERVICES = 50
 QUERIES = 20
@@ -79,7 +79,7 @@ def agent(program: pathlib.Path, directory: str, scale: float) -> dict[str, floa
         for number in range(SERVICES):
             check = {"HTTP": url, "Interval": "5s"}
             client.put("/v1/agent/service/register", {"Name": f"s{number}", "Port": 8080, "Check": check})
-        consul_server.eventually(lambda: client.get("/v1/health/state/critical").json == [], 60)
+        eventually(lambda: client.get("/v1/health/state/critical").json == [], 60)
         for number in range(QUERIES):
             path = f"/v1/health/service/s{number}"
             waiting = datacenter.enter_context(contextlib.closing(http.client.HTTPConnection(client.consul_listen)))
@@ -102,7 +102,7 @@ def agents_at(port: str, directory: str, count: int, seconds: float) -> list[flo
                 # Each agent has serfHealth and three services.
                 return len(members[0].get("/v1/health/state/passing?filter=Node+matches+node-").json) == 4 * count
 
-            consul_server.eventually(all_pass, 120)
+            eventually(all_pass, 120)
             index = members[0].get("/v1/health/state/critical").index
             started, before = time.monotonic(), [_servers.cpu_seconds(member.pid) for member in members]
             time.sleep(seconds)

@@ -19,11 +19,11 @@ import sys
 import tempfile
 
 import _servers
-
 import consul_server
 import harness
 import mesh
 import real_consul
+from waiting import eventually
 
 PAIRS = ("witan", "consul", "haproxy")
 BODY_BYTES = 256
@@ -83,7 +83,7 @@ class Pair:
                 scene.start(name, *command, "-sidecar-for", name),
                 scene.start(name, *command, "-service", "client", "-upstream", f"{name}:{self.port}"),
             ]
-        consul_server.eventually(self.answers)
+        eventually(self.answers)
 
     def answers(self) -> bool:
         try:

@@ -30,10 +30,10 @@ import urllib.request
 
 import _agents
 import _servers
-
 import consul_agents
 import consul_server
 import real_consul
+from waiting import eventually
 
 
 def request(method, path, body=""):
@@ -49,9 +49,9 @@ def wait_for_queries(server, count):
         return urllib.request.urlopen(f"http://{server.endpoint}/metrics").read().decode()
 
     if server.kind == "witan":
-        consul_server.eventually(lambda: f"\nwitan_consul_queries {count}\n" in page())
+        eventually(lambda: f"\nwitan_consul_queries {count}\n" in page())
     else:  # Consul updates its count every 10 s, so an idle process is the sign
-        consul_server.eventually(lambda: cpu_of(server, lambda: time.sleep(0.5)) < 0.03, 120)
+        eventually(lambda: cpu_of(server, lambda: time.sleep(0.5)) < 0.03, 120)
     time.sleep(0.2)
 
 

@@ -3,7 +3,7 @@
 import contextlib
 
 import consul_agents
-from consul_server import eventually
+from waiting import eventually
 
 
 def ask(agent, secret, method, path, body=None):

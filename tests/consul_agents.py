@@ -6,7 +6,8 @@ import pathlib
 import subprocess
 
 import harness
-from consul_server import call, eventually
+from consul_server import call
+from waiting import eventually
 
 
 def witan_as_consul():

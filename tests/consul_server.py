@@ -3,9 +3,9 @@
 import dataclasses
 import http.client
 import json
-import time
 
 import harness
+from waiting import eventually
 
 
 @dataclasses.dataclass
@@ -38,15 +38,6 @@ def call(address, method, path, body=None, headers=None, source="127.0.0.1"):
         return Response(response.status, response.headers, response.read())
     finally:
         connection.close()
-
-
-def eventually(condition, timeout_s=20):
-    """Returns the first true result of `condition`."""
-    deadline = time.monotonic() + timeout_s
-    while not (result := condition()):
-        assert time.monotonic() < deadline, f"the condition was false for {timeout_s} s"
-        time.sleep(0.05)
-    return result
 
 
 class ConsulServer(harness.WitanServer):
@@ -88,3 +79,9 @@ def leader_of(members):
 def blocked_queries(server):
     page = call(server.client_port.address, "GET", "/metrics").text
     return int(page.split("\nwitan_consul_queries ")[1].split()[0])
+
+
+def restart(server, *flags):
+    server.stop()
+    server.options.extra = flags
+    return server.start().wait_ready()

@@ -3,8 +3,8 @@
 import json
 import pathlib
 
-import access
 import harness
+from commands import witan
 
 
 def witan_as_etcd():
@@ -19,13 +19,6 @@ class WitanAsEtcd(harness.EtcdServer):
 
     def argv(self):
         return [witan_as_etcd(), *super().argv()[1:]]
-
-
-def witan(*words, code=0):
-    """Returns the standard output, or the standard error if the exit code is not 0."""
-    done = access.run(harness.require_witan(), *words)
-    assert done.returncode == code, done
-    return done.stderr if code else done.stdout
 
 
 def import_into(server, snapshot, *flags):

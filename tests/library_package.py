@@ -52,3 +52,19 @@ def build_go(name, directory):
     program = pathlib.Path(directory) / f"go-{name}"
     run("go", "build", "-o", program, f"./{name}", cwd=module)
     return program
+
+
+# A test that a user of the library could write.
+TEST_PROGRAM = """
+#include <witan/testing.h>
+#include <witan/witan.h>
+#include <iostream>
+
+int main() {
+  witan::testing::Server server;
+  const witan::Client client(server.endpoint());
+  if (!client.put("/schema", "42")) return 1;
+  server.restart();
+  std::cout << client.get("/schema")->value << '\\n';
+}
+"""

@@ -11,7 +11,7 @@ import time
 
 import access
 import harness
-from consul_server import eventually
+from waiting import eventually
 
 
 def run(*words, code=0, stdin=""):

@@ -11,7 +11,7 @@ import kazoo.exceptions
 
 import client
 import load
-from consul_server import eventually
+from waiting import eventually
 
 TTL_S = 10
 

@@ -10,7 +10,7 @@ import signal
 import tempfile
 
 import harness
-from consul_server import eventually
+from waiting import eventually
 
 RETRY_S = 10  # Patroni demotes its primary after this time without an answer
 USER = "nobody"  # if the tests run as root, because PostgreSQL refuses root

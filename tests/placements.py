@@ -5,7 +5,7 @@ import json
 import subprocess
 
 import harness
-from consul_server import eventually
+from waiting import eventually
 
 LIMIT_S = 60
 Step = collections.namedtuple("Step", "id partition source target reason token key")

@@ -5,7 +5,7 @@ import os
 import pathlib
 import signal
 
-from consul_server import eventually
+from waiting import eventually
 
 
 def runs(pid):

@@ -19,7 +19,7 @@ import released_state as state
 import releases
 import replay
 import zk_client as zk
-from consul_server import eventually
+from waiting import eventually
 
 
 def record_data(release, directory):

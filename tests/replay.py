@@ -6,7 +6,7 @@ import crc32c
 import zstandard
 
 import releases
-from consul_server import eventually
+from waiting import eventually
 
 
 def varint(number):

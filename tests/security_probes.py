@@ -18,7 +18,8 @@ import harness
 import zk_client as zk
 import zookeeper_server
 from certificates import Authority, openssl
-from consul_server import call, eventually
+from consul_server import call
+from waiting import eventually
 
 WAIT_S = 30
 # By the name of the file: the common name and the alternative names of a certificate for servers and clients.

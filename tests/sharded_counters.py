@@ -12,7 +12,7 @@ import certificates
 import harness
 import placements
 import secure_etcd
-from consul_server import eventually
+from waiting import eventually
 
 LIMIT_S = 120
 PLACEMENT = "/placement/counters"

@@ -4,7 +4,7 @@ import json
 import subprocess
 
 import harness
-from consul_server import eventually
+from waiting import eventually
 
 LIMIT_S = 60
 

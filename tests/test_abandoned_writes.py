@@ -11,7 +11,8 @@ import pytest
 import access
 import consul_agents
 import releases
-from consul_server import call, eventually
+from consul_server import call
+from waiting import eventually
 
 PATIENCE_S = 0.3  # above the time in which the end of the input counts as a half-close
 

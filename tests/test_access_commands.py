@@ -12,7 +12,8 @@ import access
 import access_consul
 import consul_agents
 import harness
-from consul_server import eventually
+from commands import witan
+from waiting import eventually
 
 ROOT = "--user=root:" + access.password_of("root")
 
@@ -23,12 +24,9 @@ def callers(tmp_path_factory):
         yield made
 
 
-def witan(server, *words, code=0, **named):
-    """Returns the standard output, or the standard error if the exit code is not 0."""
-    at = words.index("--") if "--" in words else len(words)
-    done = access.run(harness.require_witan(), *words[:at], "--endpoints", server.endpoint, *words[at:], **named)
-    assert done.returncode == code, (words, done.stdout, done.stderr)
-    return done.stdout if code == 0 else done.stderr + done.stdout
+def at(server, *words, code=0, stdin="", **variables):
+    """Runs a command of `witan` at the server."""
+    return witan(*words, code=code, endpoints=server.endpoint, stdin=stdin, env=access.clean_environment(**variables))
 
 
 def consul(server, token, *words, code=0, program=None, **named):
@@ -40,26 +38,26 @@ def consul(server, token, *words, code=0, program=None, **named):
 
 def test_first_steps_are_explained_by_the_errors(make_consul):
     server = make_consul(1, "--bcrypt-cost=4")[0]
-    assert witan(server, "auth", "status") == "access control is off\n"
-    assert "witan auth user add root" in witan(server, "auth", "enable", code=1)
-    assert "--password-file" in witan(server, "auth", "user", "add", "root", code=1)
-    assert witan(server, "auth", "user", "add", "root", stdin="r\n") == "user root: added\n"
-    assert "witan auth enable" in witan(server, "auth", "login", "root", stdin="r", code=1)
-    assert witan(server, "auth", "enable") == "access control is on\n"
-    assert json.loads(witan(server, "auth", "status", "--json"))["enabled"] is True
+    assert at(server, "auth", "status") == "access control is off\n"
+    assert "witan auth user add root" in at(server, "auth", "enable", code=1)
+    assert "--password-file" in at(server, "auth", "user", "add", "root", code=1)
+    assert at(server, "auth", "user", "add", "root", stdin="r\n") == "user root: added\n"
+    assert "witan auth enable" in at(server, "auth", "login", "root", stdin="r", code=1)
+    assert at(server, "auth", "enable") == "access control is on\n"
+    assert json.loads(at(server, "auth", "status", "--json"))["enabled"] is True
     for words in (["get", "/a"], ["auth", "user", "list"]):
-        assert "--user NAME:PASSWORD" in witan(server, *words, code=1)
-    assert "authentication failed" in witan(server, "auth", "disable", "--user=root:wrong", code=1)
-    assert "witan auth login" in witan(server, "get", "/a", WITAN_TOKEN="old", code=1)
-    token = witan(server, "auth", "login", "root", stdin="r").strip()
+        assert "--user NAME:PASSWORD" in at(server, *words, code=1)
+    assert "authentication failed" in at(server, "auth", "disable", "--user=root:wrong", code=1)
+    assert "witan auth login" in at(server, "get", "/a", WITAN_TOKEN="old", code=1)
+    token = at(server, "auth", "login", "root", stdin="r").strip()
     assert consul(server, token, "kv", "put", "a", "1") == "Success! Data written to: a\n"
-    assert witan(server, "auth", "disable", WITAN_TOKEN=token) == "access control is off\n"
-    assert witan(server, "get", "/consul/a") == "1"
+    assert at(server, "auth", "disable", WITAN_TOKEN=token) == "access control is off\n"
+    assert at(server, "get", "/consul/a") == "1"
 
 
 def test_users_and_roles_are_managed(callers, tmp_path):
     def auth(line, *more, **named):
-        return witan(callers.server, "auth", *line.split(), *more, ROOT, **named)
+        return at(callers.server, "auth", *line.split(), *more, ROOT, **named)
 
     (tmp_path / "password").write_text("first\n")
     assert "role list" in auth("user add web --role site", stdin="p", code=4)
@@ -71,9 +69,9 @@ def test_users_and_roles_are_managed(callers, tmp_path):
     auth("role grant all read --prefix", "")
     auth(f"user add web --role site --password-file {tmp_path}/password")
     auth("user add machine --no-password")
-    assert "no password user" in witan(callers.server, "get", "/site/x", "--user=machine:new", code=1)
+    assert "no password user" in at(callers.server, "get", "/site/x", "--user=machine:new", code=1)
     auth("user passwd machine", stdin="\ufeffnew\r\n")
-    assert "permission denied" in witan(callers.server, "get", "/site/x", "--user=machine:new", code=1)
+    assert "permission denied" in at(callers.server, "get", "/site/x", "--user=machine:new", code=1)
     auth("user add --no-password", "e\x1b[31m")
     assert "\x1b" not in auth("check", "e\x1b[31m", "read", "/x", code=1)
     auth("user delete", "e\x1b[31m")
@@ -88,13 +86,13 @@ def test_users_and_roles_are_managed(callers, tmp_path):
     assert auth("check web write /site/x") == 'allowed: the role site may write the prefix "/site/"\n'
     assert auth("check web write /b", code=1).startswith("denied: ")
     assert json.loads(auth("check anonymous read /b --json", code=1))["allowed"] is False
-    witan(callers.server, "put", "/site/x", "1", "--user=web:first")
+    at(callers.server, "put", "/site/x", "1", "--user=web:first")
     auth("user passwd web", stdin="second")
     auth("role revoke site /site/ --prefix")
-    assert "permission denied" in witan(callers.server, "get", "/site/x", "--user=web:second", code=1)
+    assert "permission denied" in at(callers.server, "get", "/site/x", "--user=web:second", code=1)
     auth("user grant web all")
-    assert witan(callers.server, "get", "/site/x", "--user=web:second") == "1"
-    assert "role root" in witan(callers.server, "auth", "user", "list", "--user=web:second", code=1)
+    assert at(callers.server, "get", "/site/x", "--user=web:second") == "1"
+    assert "role root" in at(callers.server, "auth", "user", "list", "--user=web:second", code=1)
     auth("user revoke web all")
     auth("role revoke all --prefix", "")
     auth("role delete site")
@@ -105,10 +103,10 @@ def test_users_and_roles_are_managed(callers, tmp_path):
 
 
 def test_usage_errors_name_the_whole_command(callers):
-    assert "witan auth user add --help" in witan(callers.server, "auth", "user", "add", "a", "b", code=2)
-    assert "read|write" in witan(callers.server, "auth", "check", "a", "list", "/k", code=2)
+    assert "witan auth user add --help" in at(callers.server, "auth", "user", "add", "a", "b", code=2)
+    assert "read|write" in at(callers.server, "auth", "check", "a", "list", "/k", code=2)
     assert "add, list" in access.run(harness.require_witan(), "auth", "role").stderr
-    assert "Usage: witan auth role grant" in witan(callers.server, "auth", "role", "grant", "--help")
+    assert "Usage: witan auth role grant" in at(callers.server, "auth", "role", "grant", "--help")
 
 
 @pytest.mark.parametrize("typed, code", [(b"hidden\nhidden\n", 0), (b"hidden\nother\n", 1), (b"hid\x03", -2)])
@@ -140,13 +138,13 @@ def test_commands_need_only_the_prefix_of_their_name(callers, by_token):
                  "elect @/leader -- true", "config push @/config -", "config get @/config", "task submit @/tasks x",
                  "task list @/tasks", "group members @/group"):
         before, _, program = line.replace("@", f"/{name}").partition(" -- ")
-        witan(callers.server, *before.split(), login, *(["--", program] if program else []), stdin="1")
+        at(callers.server, *before.split(), login, *(["--", program] if program else []), stdin="1")
     words = [harness.require_witan(), "watch", f"/{name}/a", "--from=1", login, "--endpoints", callers.server.endpoint]
     with harness.RunningProcess(words, env=access.clean_environment()) as watch:
         assert watch.line() == f"put\t/{name}/a\t1"
         callers.root.revoke(name)
         assert watch.wait() == 1
-    assert "permission denied" in witan(callers.server, "lock", f"/{name}/lock", login, "--", "true", code=1)
+    assert "permission denied" in at(callers.server, "lock", f"/{name}/lock", login, "--", "true", code=1)
 
 
 def test_consul_commands_send_the_token_of_each_source(callers, tmp_path):

@@ -15,10 +15,10 @@ import access
 import consul_agents
 import consul_server
 import harness
-import test_zookeeper_sasl
 import zk_client as zk
+import zookeeper_sasl
 from access import BAD_TOKEN, DENIED, NO_USER, WRONG_PASSWORD
-from consul_server import eventually
+from waiting import eventually
 
 
 @pytest.fixture
@@ -295,7 +295,7 @@ def test_sasl_user_has_the_rights_of_its_name(secured, tmp_path):
     with callers.nobody.zookeeper() as connection:
         nonce = connection.value(zk.sasl(b"")).split(b'nonce="')[1].split(b'"')[0]
         assert connection.error(zk.get_data("/app/a")) == zk.NO_AUTH
-        connection.value(zk.sasl(test_zookeeper_sasl.token("app", "by sasl", nonce)))
+        connection.value(zk.sasl(zookeeper_sasl.token("app", "by sasl", nonce)))
         assert connection.value(zk.get_data("/app/a"))[0] == b"1"
         assert connection.error(zk.create("/other")) == zk.NO_AUTH
 

@@ -9,6 +9,7 @@ import access
 import consul_server
 import zk_client as zk
 from access import DENIED
+from waiting import eventually
 
 SECRET = b"the-secret-value"
 _numbers = itertools.count()
@@ -171,9 +172,9 @@ def test_revoked_right_ends_watches_and_waits(callers):
     assert next(observed).kv.value == b"first"
     with concurrent.futures.ThreadPoolExecutor() as pool, user.watch() as watch, user.zookeeper() as connection:
         campaign = pool.submit(access.outcome, lambda: user.call("Campaign", name=key, lease=own_lease))
-        consul_server.eventually(lambda: callers.root.prefix(key + b"/").count == 2)
+        eventually(lambda: callers.root.prefix(key + b"/").count == 2)
         query = pool.submit(user.consul, "GET", f"kv/{entry}?index={index}&wait=25s")
-        consul_server.eventually(lambda: consul_server.blocked_queries(callers.server) == 1)
+        eventually(lambda: consul_server.blocked_queries(callers.server) == 1)
         watch.create(key)
         assert not watch.receive().canceled
         connection.value(zk.get_data(path, watch=True))
@@ -207,7 +208,7 @@ def test_credentials_and_values_are_in_no_key_and_no_log(callers):
     assert callers.server.get(f"/v1/kv/b?token={token.token}").status == 403
     assert callers.nobody.refusal("Authenticate", name="owner", password="misspelt-password") == access.WRONG_PASSWORD
     callers.root.put(b"/last-audited-key")
-    consul_server.eventually(lambda: b"/last-audited-key" in callers.audit.read_bytes())
+    eventually(lambda: b"/last-audited-key" in callers.audit.read_bytes())
     keys = callers.root.get(b"\0", range_end=b"\0").SerializeToString()
     metrics = consul_server.call(callers.server.endpoint, "GET", "/metrics").body
     logs = callers.audit.read_bytes() + callers.server.log_path.read_bytes() + metrics

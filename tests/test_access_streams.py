@@ -9,7 +9,7 @@ import client
 import consul_server
 import harness
 import releases
-from consul_server import eventually
+from waiting import eventually
 
 TOKEN_TTL_S = 2
 SHORT_TOKENS = ("--bcrypt-cost=4", f"--auth-token-ttl={TOKEN_TTL_S}")

@@ -10,7 +10,7 @@ import access
 import zk_client as zk
 from access_trial import SHORTEST_OBSERVATION_S, TOKEN, Site
 from consul_agents import dig
-from consul_server import eventually
+from waiting import eventually
 
 START = """
 witan auth user add root --password-file root.txt

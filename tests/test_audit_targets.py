@@ -6,7 +6,7 @@ import pytest
 
 import access
 import zk_client as zk
-from consul_server import eventually
+from waiting import eventually
 
 SECRET = "5ec2e700-0000-4000-8000-000000000000"
 

@@ -5,14 +5,13 @@ import json
 
 import pytest
 
-import access
 import client
 import consul_server
-import harness
-from consul_server import eventually
-from test_agent import Agent
-from test_consul_checks import OK, Handler, checks, register, result, web_server
-from test_mesh import restart
+from client_agents import Agent
+from commands import run_witan, witan
+from consul_server import restart
+from probed_servers import OK, Handler, checks, register, result, web_server
+from waiting import eventually
 
 BASIC = base64.b64encode(b"user:hidden-password").decode()
 WHOLE_REQUEST = f"/?hidden=query Basic {BASIC} hidden-header hidden-body"
@@ -122,16 +121,12 @@ def test_key_of_a_node_does_not_redirect_a_seal(make_consul, web):
 
 
 def test_copies_of_the_cluster_keep_the_secrets(make_consul, web, tmp_path):
-    def witan(*words):
-        done = access.run(harness.require_witan(), *words)
-        assert done.returncode == 0, done.stderr
-        return done.stdout + done.stderr
-
     server, other = make_consul()[0], make_consul()[0]
     register(server, "own", **web.definition)
     snapshot, backup = server.get("/v1/snapshot").body, tmp_path / "backup"
     witan("backup", backup, "--endpoints", server.endpoint)
-    assert "checks lose their secrets" in witan("export", "etcd", tmp_path / "export", "--endpoints", server.endpoint)
+    exported = run_witan("export", "etcd", tmp_path / "export", code=0, endpoints=server.endpoint)
+    assert "checks lose their secrets" in exported.stdout + exported.stderr
     server.stop()
 
     other.put("/v1/snapshot", snapshot)

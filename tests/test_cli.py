@@ -16,6 +16,7 @@ import pytest
 
 import harness
 import secure_etcd
+from commands import run_witan
 
 ALL_BYTES = bytes(range(256))
 MISSING, NOT_OBTAINED, LOST = 4, 124, 125
@@ -109,8 +110,7 @@ def test_errors_name_the_address_and_the_next_step():
 def test_certificates_and_passwords_are_those_of_etcdctl(tmp_path):
     with secure_etcd.running(tmp_path) as server:
         def witan(command, *args):
-            words = [harness.require_witan(), command, "--endpoints", server.address, *args]
-            return subprocess.run(words, capture_output=True, text=True, timeout=30)
+            return run_witan(command, *args, endpoints=server.address)
 
         secrets = [*server.flags, "--user", server.user]
         assert witan("put", "/a", "1", *secrets).returncode == 0

@@ -11,63 +11,12 @@ import pytest
 import client
 import harness
 import protos
+from cluster_clients import Members, retried
 
 rpc = protos.rpc
 
 
 pytestmark = pytest.mark.threads
-
-
-class Members:
-    """A cluster with one client for each member."""
-
-    def __init__(self, cluster):
-        self.cluster = cluster
-        self.clients = {}
-        for server in cluster.servers:
-            self.connect(server)
-
-    def connect(self, server):
-        self.clients[server] = client.Client(server.endpoint)
-
-    def close(self):
-        for c in self.clients.values():
-            c.close()
-
-    def status(self, server):
-        return self.clients[server].call("Status")
-
-    def leader(self, timeout_s=10, among=None):
-        """Returns the running server that a majority of the members names as leader."""
-        servers = [s for s in (among or self.cluster.servers) if s.running()]
-
-        def find():
-            statuses = {s: self.status(s) for s in servers}
-            named = [st.leader for st in statuses.values()]
-            for s, st in statuses.items():
-                if st.header.member_id == st.leader and named.count(st.leader) * 2 > len(named):
-                    return s
-            return None
-
-        return eventually(find, timeout_s, "the members name no leader")
-
-    def followers(self):
-        leader = self.leader()
-        return [s for s in self.cluster.servers if s is not leader]
-
-
-def eventually(attempt, timeout_s, complaint):
-    """Repeats `attempt` until its result is true, and returns the result. A cluster has no event to wait for."""
-    deadline = time.monotonic() + timeout_s
-    while True:
-        try:
-            found = attempt()
-            if found:
-                return found
-        except grpc.RpcError as error:
-            found = client.code_and_text(error)
-        assert time.monotonic() < deadline, f"{complaint} (after {timeout_s} s; last: {found})"
-        time.sleep(0.02)
 
 
 @pytest.fixture
@@ -144,12 +93,12 @@ def test_one_member_is_lost_and_returns(three):
         before = three.clients[three.cluster[0 if lost is not three.cluster[0] else 1]]
         lost.kill()
         key = lost.name.encode()
-        eventually(lambda: before.put(key, b"while it was away", timeout_s=2), 15, "no writes without one")
+        retried(lambda: before.put(key, b"while it was away", timeout_s=2), 15, "no writes without one")
         rest = [s for s in three.cluster.servers if s is not lost]
         for s in rest:
             assert three.clients[s].value(key) == b"while it was away"
         lost.start().wait_ready()
-        back = eventually(lambda: three.clients[lost].value(key), 15, "it did not come back")
+        back = retried(lambda: three.clients[lost].value(key), 15, "it did not come back")
         assert back == b"while it was away"
 
 
@@ -168,7 +117,7 @@ def test_restart_of_all_from_disk(three):
         s.start()
     for i, s in enumerate(three.cluster.servers):
         s.wait_ready()
-        after = eventually(lambda: three.clients[s].prefix(b"k", timeout_s=2), 15, "no reads after the restart")
+        after = retried(lambda: three.clients[s].prefix(b"k", timeout_s=2), 15, "no reads after the restart")
         assert after.kvs == before.kvs and after.header.revision == before.header.revision
         assert after.header.member_id == ids[i].member_id
         assert after.header.cluster_id == ids[i].cluster_id
@@ -197,10 +146,10 @@ def test_new_member_joins_as_learner_and_is_promoted(make_cluster):
     refused = (code, "etcdserver: rpc not supported for learner")
     assert new.refusal("Put", key=b"a") == refused
     assert new.refusal("Range", key=b"a") == refused
-    eventually(lambda: new.value(b"k299", serializable=True) == b"v299", 15, "the learner does not catch up")
-    eventually(lambda: c.call("MemberPromote", ID=added.member.ID), 15, "the learner is not promoted")
-    assert eventually(lambda: not new.call("Status").isLearner, 10, "it does not know of its promotion")
-    eventually(lambda: new.put(b"from", b"n2", timeout_s=2), 10, "the new member takes no writes")
+    retried(lambda: new.value(b"k299", serializable=True) == b"v299", 15, "the learner does not catch up")
+    retried(lambda: c.call("MemberPromote", ID=added.member.ID), 15, "the learner is not promoted")
+    assert retried(lambda: not new.call("Status").isLearner, 10, "it does not know of its promotion")
+    retried(lambda: new.put(b"from", b"n2", timeout_s=2), 10, "the new member takes no writes")
     assert c.value(b"from") == b"n2"
     assert new.prefix(b"k").kvs == c.prefix(b"k").kvs
     names = {m.name: m.isLearner for m in new.call("MemberList").members}
@@ -213,15 +162,15 @@ def test_member_is_added_updated_and_removed(three):
     joiner = three.cluster.new_member("n4")
     joiner.initial_cluster = ",".join(
         f"{s.name}={s.peer_scheme}{s.peer_port.address}" for s in three.cluster.servers)
-    added = eventually(
+    added = retried(
         lambda: c.call("MemberAdd", peerURLs=[f"http://{joiner.peer_port.address}"]), 15, "cannot be added")
     joiner.start().wait_ready()
     three.connect(joiner)
     new = three.clients[joiner]
-    eventually(lambda: new.put(b"a", b"1", timeout_s=2), 15, "the fourth member takes no writes")
+    retried(lambda: new.put(b"a", b"1", timeout_s=2), 15, "the fourth member takes no writes")
     assert len(new.call("MemberList").members) == 4
     # The cluster has four members and tolerates one loss. It continues only because one member was removed in time.
-    eventually(lambda: c.call("MemberRemove", ID=added.member.ID), 15, "cannot be removed")
+    retried(lambda: c.call("MemberRemove", ID=added.member.ID), 15, "cannot be removed")
     assert {m.name for m in c.call("MemberList").members} == {"n1", "n2", "n3"}
     assert c.refusal("MemberRemove", ID=added.member.ID) == ("NOT_FOUND", "etcdserver: member not found")
     assert joiner.wait_exit() == 0, "a removed member must end with status 0, so that no supervisor restarts it"
@@ -245,7 +194,7 @@ def test_member_far_behind_receives_a_snapshot(make_cluster):
     last = c.put(b"after", b"1").header.revision
     behind.start().wait_ready()
     back = members.clients[behind]
-    eventually(lambda: back.value(b"after", serializable=True), 20, "it does not catch up")
+    retried(lambda: back.value(b"after", serializable=True), 20, "it does not catch up")
     assert back.value(b"before") is None
     assert back.get(b"\0", range_end=b"\0", count_only=True).count == count // 6 * 6 + 1
     hashes = {x.call("HashKV", revision=last).hash for x in members.clients.values()}
@@ -271,29 +220,29 @@ def test_member_returns_after_all_others_were_replaced(make_cluster, entries_awa
         leader = members.clients[members.leader(among=old)]
         peer = f"http://{joiner.peer_port.address}"
         # With one of three members down, a fourth voter that has not started yet would cost the quorum.
-        added = eventually(lambda: leader.call("MemberAdd", peerURLs=[peer], isLearner=True), 20,
+        added = retried(lambda: leader.call("MemberAdd", peerURLs=[peer], isLearner=True), 20,
                            f"{name} cannot be added")
         joiner.initial_cluster = ",".join(
             f"{s.name}={s.peer_scheme}{s.peer_port.address}" for s in cluster.servers)
         joiner.start().wait_ready()
         members.connect(joiner)
-        eventually(lambda: leader.call("MemberPromote", ID=added.member.ID), 20, f"{name} cannot be promoted")
-        eventually(lambda: members.clients[joiner].put(name.encode(), b"1", timeout_s=2), 20, f"{name} takes no writes")
+        retried(lambda: leader.call("MemberPromote", ID=added.member.ID), 20, f"{name} cannot be promoted")
+        retried(lambda: members.clients[joiner].put(name.encode(), b"1", timeout_s=2), 20, f"{name} takes no writes")
     new = cluster.servers[-2:]
-    eventually(lambda: members.clients[members.leader(among=old + new)].call(
+    retried(lambda: members.clients[members.leader(among=old + new)].call(
         "MoveLeader", targetID=members.status(new[0]).header.member_id), 20, "the lead does not move")
     first = members.clients[new[0]]
     for server in old:
         number = members.status(server).header.member_id
-        eventually(lambda: first.call("MemberRemove", ID=number), 20, f"{server.name} cannot be removed")
+        retried(lambda: first.call("MemberRemove", ID=number), 20, f"{server.name} cannot be removed")
         server.kill()
     _put_many(first, b"away", entries_away)
     behind.start().wait_ready()
     back = members.clients[behind]
-    eventually(lambda: back.value(b"away%d" % (entries_away - 1), serializable=True), 30, "it does not catch up")
+    retried(lambda: back.value(b"away%d" % (entries_away - 1), serializable=True), 30, "it does not catch up")
     assert {m.name for m in back.call("MemberList").members} == {behind.name, "n4", "n5"}
     new[1].kill()  # now the returned member is needed for the quorum
-    eventually(lambda: back.put(b"after", b"1", timeout_s=2), 20, "no writes with two of three")
+    retried(lambda: back.put(b"after", b"1", timeout_s=2), 20, "no writes with two of three")
     members.close()
 
 
@@ -315,7 +264,7 @@ def test_watch_continues_after_the_loss_of_the_leader(three):
         leader.kill()
         for i in range(20, 40):
             # A write may be repeated only if it was never sent, so each attempt has a value of its own.
-            eventually(lambda: c.put(b"k", b"%d" % i, timeout_s=10), 20, "no writes without the old leader")
+            retried(lambda: c.put(b"k", b"%d" % i, timeout_s=10), 20, "no writes without the old leader")
         seen = watch.events(40)
         assert [e.kv.version for e in seen] == sorted({e.kv.version for e in seen})
         assert [e.kv.value for e in seen[:20]] == [b"%d" % i for i in range(20)]
@@ -331,8 +280,8 @@ def test_graceful_stop_transfers_leadership(three):
     began = time.monotonic()
     stopper.start()
     rest = [s for s in three.cluster.servers if s is not leader]
-    eventually(lambda: three.leader(2, among=rest), 5, "no new leader was elected")
-    eventually(lambda: c.put(b"k", b"after", timeout_s=1), 5, "no writes after the hand-over")
+    retried(lambda: three.leader(2, among=rest), 5, "no new leader was elected")
+    retried(lambda: c.put(b"k", b"after", timeout_s=1), 5, "no writes after the hand-over")
     took = time.monotonic() - began
     stopper.join()
     assert leader.process.returncode in (0, -15)
@@ -347,7 +296,7 @@ def test_move_leader(three):
     assert three.clients[leader].refusal("MoveLeader", targetID=12345) == (
         "FAILED_PRECONDITION", "etcdserver: bad leader transferee")
     three.clients[leader].call("MoveLeader", targetID=own)
-    eventually(lambda: three.leader() is target, 10, "the leadership did not move")
+    retried(lambda: three.leader() is target, 10, "the leadership did not move")
     three.clients[leader].put(b"k", b"v")
 
 
@@ -358,7 +307,7 @@ def test_minority_refuses_writes_and_linearizable_reads(three):
     c.put(b"k", b"v")
     for s in three.cluster.servers[1:]:
         s.kill()
-    eventually(lambda: three.status(survivor).leader == 0, 15, "the survivor still names a leader")
+    retried(lambda: three.status(survivor).leader == 0, 15, "the survivor still names a leader")
     assert list(three.status(survivor).errors) == ["etcdserver: no leader"]
     c.timeout_s = 20
     honest = [("UNAVAILABLE", "etcdserver: request timed out"),
@@ -374,7 +323,7 @@ def test_minority_refuses_writes_and_linearizable_reads(three):
         c.send("Range", request, metadata=(("hasleader", "true"),))
     assert client.code_and_text(caught.value) == ("UNAVAILABLE", "etcdserver: no leader")
     three.cluster[1].start()
-    eventually(lambda: c.put(b"k", b"x", timeout_s=2), 15, "two of three do not serve")
+    retried(lambda: c.put(b"k", b"x", timeout_s=2), 15, "two of three do not serve")
 
 
 def test_paused_leader_returns_no_stale_reads(three):
@@ -390,7 +339,7 @@ def test_paused_leader_returns_no_stale_reads(three):
         old.put(b"k", b"old %d" % turn)
         leader.pause()
         try:
-            eventually(lambda: new.put(b"k", b"new %d" % turn, timeout_s=2), 15, "no new leader")
+            retried(lambda: new.put(b"k", b"new %d" % turn, timeout_s=2), 15, "no new leader")
             waiting = [old.begin("Range", key=b"k") for _ in range(20)]
         finally:
             leader.resume()
@@ -402,7 +351,7 @@ def test_paused_leader_returns_no_stale_reads(three):
                 answered += 1
             except grpc.RpcError as error:
                 assert error.code() in (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.DEADLINE_EXCEEDED)
-        eventually(lambda: old.value(b"k", timeout_s=2) == b"new %d" % turn, 15, "the old leader is lost")
+        retried(lambda: old.value(b"k", timeout_s=2) == b"new %d" % turn, 15, "the old leader is lost")
         leader = three.leader()
         survivor = next(s for s in three.cluster.servers if s is not leader)
         old, new = three.clients[leader], three.clients[survivor]

@@ -8,24 +8,17 @@ import signal
 import stat
 import struct
 import subprocess
-import time
 
 import pytest
 
 import access
 import harness
 import library_package
+from waiting import eventually
 
 TIMEOUT_S = 60
 KINDS = ["witan", pytest.param("etcd", marks=pytest.mark.long)]
 REJECT_BAD = "if grep -q bad; then echo 'has a bad word' >&2; exit 1; fi"
-
-
-def wait_until(condition):
-    end = time.monotonic() + TIMEOUT_S
-    while not condition():
-        assert time.monotonic() < end
-        time.sleep(0.02)
 
 
 def content(path):
@@ -68,7 +61,7 @@ class Config:
     def follow(self, name, *words):
         """Starts a follower of the file `name`, and waits for its report."""
         process = self.start(self.argv("follow", self.directory / name, "--id", name, *words))
-        wait_until(lambda: name in self.followers())
+        eventually(lambda: name in self.followers(), TIMEOUT_S)
         return process
 
     def file(self, name):
@@ -76,7 +69,7 @@ class Config:
 
     def canary(self, names):
         """Waits until one of the files has the bytes `new`, and returns its name."""
-        wait_until(lambda: b"new" in map(self.file, names))
+        eventually(lambda: b"new" in map(self.file, names), TIMEOUT_S)
         (name,) = (name for name in names if self.file(name) == b"new")
         return name
 
@@ -145,7 +138,7 @@ def test_newcomer_uses_the_newest_version_that_it_accepts(config):
     for data in (b"good", b"bad"):
         assert config.push(data).returncode == 0
     config.follow("strict", "--check", REJECT_BAD)
-    wait_until(lambda: config.followers()["strict"]["version"] == 1 and config.file("strict") == b"good")
+    eventually(lambda: config.followers()["strict"]["version"] == 1 and config.file("strict") == b"good", TIMEOUT_S)
     assert config.followers()["strict"]["rejected"] == 2
     assert config.run("status").returncode == 3
 
@@ -173,7 +166,7 @@ def test_reload_runs_once_for_each_change_and_its_failure_is_shown(config):
     first = config.follow("file", *words)
     assert [config.push(data).returncode for data in (b"a", b"a", b"b")] == [0, 0, 0]
     assert first.interrupt() == 0
-    wait_until(lambda: not config.followers())
+    eventually(lambda: not config.followers(), TIMEOUT_S)
     config.follow("file", *words)
     done = config.push(b"bad")
     assert (done.returncode, b"failed: reload: exit code 1" in done.stdout) == (3, True)
@@ -189,7 +182,7 @@ def test_failed_reload_runs_again_after_a_restart_of_the_follower(config):
     assert first.interrupt() == 0
     fixed.touch()
     config.follow("file", *words)
-    wait_until(lambda: sorted(os.listdir(config.directory)) == ["file", "fixed", "log"])
+    eventually(lambda: sorted(os.listdir(config.directory)) == ["file", "fixed", "log"], TIMEOUT_S)
     assert content(log) == b"ran\n"
 
 
@@ -204,11 +197,11 @@ def test_file_is_replaced_atomically_keeps_its_mode_and_link_and_is_repaired(con
         assert reader.read() == b"before"
     assert (content(target), stat.S_IMODE(target.stat().st_mode)) == (b"after", 0o640)
     target.write_bytes(b"edited")
-    wait_until(lambda: content(target) == b"after")
+    eventually(lambda: content(target) == b"after", TIMEOUT_S)
     assert (config.directory / "link").is_symlink()
     (config.directory / "link").unlink()
-    wait_until(lambda: config.file("link") == b"after")
-    wait_until(lambda: sorted(os.listdir(config.directory)) == ["link", "target"])
+    eventually(lambda: config.file("link") == b"after", TIMEOUT_S)
+    eventually(lambda: sorted(os.listdir(config.directory)) == ["link", "target"], TIMEOUT_S)
     assert (config.directory / "link").is_symlink()
 
 
@@ -232,7 +225,7 @@ def test_deleted_file_returns_with_its_rights_behind_a_link_that_had_no_target(c
     before = rights(target)
     assert config.push(b"two").returncode == 0
     target.unlink()
-    wait_until(lambda: content(target) == b"two")
+    eventually(lambda: content(target) == b"two", TIMEOUT_S)
     assert (rights(target), link.is_symlink()) == (before, True)
 
 
@@ -242,7 +235,7 @@ def test_check_gets_the_candidate_in_a_file_beside_the_followed_one(config):
     check = 'cd /; c=$WITAN_CONFIG_CANDIDATE; stat -c "%a %n" "$c" >&2; cmp - "$c" && ! grep -q bad "$c"'
     follower = config.follow("web.json", "--check", check)
     assert [config.push(data).returncode for data in (b"\xef\xbb\xbfgood\r\n", b"bad")] == [0, 1]
-    wait_until(lambda: follower.line().startswith(f"600 {config.directory}/.witan-"))
+    eventually(lambda: follower.line().startswith(f"600 {config.directory}/.witan-"), TIMEOUT_S)
     assert follower.lines[-1].endswith(".web.json")
     assert os.listdir(config.directory) == ["web.json"]
 
@@ -261,7 +254,7 @@ def test_check_without_a_result_at_a_restart_causes_no_older_version(config):
             pass
         assert follower.lines[-1].endswith("has version 2")
         assert any("has no result" in line for line in follower.lines)
-    wait_until(lambda: config.run("status").returncode == 0)
+    eventually(lambda: config.run("status").returncode == 0, TIMEOUT_S)
 
 
 def test_follower_without_rights_says_so(make_config, tmp_path):
@@ -275,12 +268,12 @@ def test_follower_without_rights_says_so(make_config, tmp_path):
         login = ["--user", "bob:" + access.password_of("bob")]
         assert config.push(b"one", *login).returncode == 0
         follower = config.start(config.argv("follow", tmp_path / "file", *login))
-        wait_until(lambda: config.file("file") == b"one")
+        eventually(lambda: config.file("file") == b"one", TIMEOUT_S)
         callers.root.revoke("bob")
-        wait_until(lambda: "permission denied" in follower.line(TIMEOUT_S))
+        eventually(lambda: "permission denied" in follower.line(TIMEOUT_S), TIMEOUT_S)
         callers.root.call("UserGrantRole", user="bob", role="bob")
         assert config.push(b"two", *login).returncode == 0
-        wait_until(lambda: config.file("file") == b"two")
+        eventually(lambda: config.file("file") == b"two", TIMEOUT_S)
 
 
 def test_hanging_check_rejects_only_its_version(config):
@@ -296,7 +289,7 @@ def test_canary_goes_first_and_returns_if_its_reload_fails(config):
     assert config.push(b"old ").returncode == 0
     done = config.push(b"bad ", "--canary", 10)
     assert (done.returncode, b"has failed with version 2: reload" in done.stderr) == (1, True)
-    wait_until(lambda: log.read_text().split() == ["old"] * 3 + ["bad", "old"])
+    eventually(lambda: log.read_text().split() == ["old"] * 3 + ["bad", "old"], TIMEOUT_S)
     done = config.push(b"new", "--canary", 34, "--canary-time", "100ms")
     assert (done.returncode, done.stdout.count(b"accepted (canary)")) == (0, 2)
     assert [config.file(name) for name in "abc"] == [b"new"] * 3
@@ -313,7 +306,7 @@ def test_push_whose_process_ends_is_abandoned(config, ending):
     assert b"another push" in config.push(b"other", "--wait", "500ms").stderr
     push.process.send_signal(ending)
     assert push.wait() == (130 if ending == signal.SIGINT else -ending)
-    wait_until(lambda: config.file("file") == b"old")
+    eventually(lambda: config.file("file") == b"old", TIMEOUT_S)
     assert config.push(b"next").returncode == 0
 
 
@@ -334,7 +327,7 @@ def test_silent_follower_blocks_pushes_only_while_its_lease_lasts(config):
     done = config.push(b"two")
     assert (done.returncode, b"0 of 1 followers have accepted" in done.stderr) == (0, True)
     paused.process.send_signal(signal.SIGCONT)
-    wait_until(lambda: config.file("file") == b"two" and "file" in config.followers())
+    eventually(lambda: config.file("file") == b"two" and "file" in config.followers(), TIMEOUT_S)
 
 
 def test_pushes_at_once_all_succeed_in_turn(config):
@@ -356,7 +349,7 @@ def test_foreign_keys_are_shown_and_harm_nothing(config):
     assert config.file("file") == b"one"
     harness.etcdctl(config.endpoints, "del", "--prefix", f"{config.name}/")
     assert config.push(b"three").returncode == 0
-    wait_until(lambda: config.file("file") == b"three")
+    eventually(lambda: config.file("file") == b"three", TIMEOUT_S)
 
 
 @pytest.mark.long
@@ -371,7 +364,7 @@ def test_full_quota_fails_the_push_and_followers_still_start(make_cluster, make_
     config.start(config.argv("follow", config.directory / "file"))
     active = config.run("get").stdout
     assert len(active) == 2**20
-    wait_until(lambda: config.file("file") == active)
+    eventually(lambda: config.file("file") == active, TIMEOUT_S)
 
 
 @pytest.mark.long
@@ -388,7 +381,7 @@ def test_follower_returns_to_the_version_of_a_backup(make_cluster, make_config, 
                         "--name", server.name, "--initial-cluster", server.initial_cluster,
                         "--initial-cluster-token", server.options.token)
     cluster.start()
-    wait_until(lambda: config.file("file") == b"saved" and "file" in config.followers())
+    eventually(lambda: config.file("file") == b"saved" and "file" in config.followers(), TIMEOUT_S)
     assert config.push(b"another second version").returncode == 0
     assert config.file("file") == b"another second version"
 
@@ -410,7 +403,7 @@ def test_example_rejects_a_mistake_and_starts_without_servers(example, make_clus
     argv = [example, cluster.endpoints, tmp_path / "cache"]
     first = config.start(argv)
     assert first.line() == "version 0: 10 jobs per second"
-    wait_until(config.followers)
+    eventually(config.followers, TIMEOUT_S)
     assert b"expected jobs-per-second and a number" in config.push(b"jobs-per-second many").stderr
     assert config.push(b"jobs-per-second 20\n").returncode == 0
     assert first.line() == "version 2: 20 jobs per second"

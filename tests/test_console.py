@@ -21,7 +21,7 @@ import library_package
 import placements
 import task_queues
 import zk_client as zk
-from consul_server import eventually
+from waiting import eventually
 
 pytestmark = pytest.mark.long
 

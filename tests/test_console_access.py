@@ -9,8 +9,8 @@ import access
 import consul_agents
 import harness
 import zk_client as zk
-from consul_server import eventually
-from test_console_api import ask, b64, decoded, put
+from console_calls import ask, b64, decoded, put
+from waiting import eventually
 
 EPHEMERAL_SEQUENTIAL = 3
 LOCKER = 'key_prefix "locks/" { policy = "write" } session_prefix "" { policy = "write" }'

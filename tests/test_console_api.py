@@ -1,6 +1,5 @@
 """The calls below /ui/api/ on both ports: rights, limits, and foreign pages. test_console.py has the browser."""
 
-import base64
 import concurrent.futures
 import json
 import re
@@ -14,27 +13,10 @@ import client
 import consul_server
 import harness
 import zk_client as zk
+from console_calls import ask, b64, decoded, put
+from waiting import eventually
 
 SECRET = b"/secret/locks"
-
-
-def b64(data):
-    return base64.b64encode(data).decode()
-
-
-def ask(address, name, body=None, token=None, **headers):
-    headers |= {"Authorization": f"Bearer {token}"} if token else {}
-    return consul_server.call(address, "POST", f"/ui/api/{name}", body or {}, headers)
-
-
-def put(key, value=b""):
-    return {"changes": [{"key": b64(key), "value": b64(value)}]}
-
-
-def decoded(answer):
-    """The body, and the bytes of all texts in it that may be base64."""
-    texts = re.findall(r'"((?:[\w+/]{4})*[\w+/]{2}[\w+/=]{2})"', answer.text, re.ASCII)
-    return answer.body + b" ".join(base64.b64decode(text + "==") for text in texts if "_" not in text)
 
 
 CALLS = [
@@ -122,7 +104,7 @@ def test_no_call_shows_or_changes_a_key_without_the_right(tmp_path):
             records = map(json.loads, (tmp_path / "audit").read_text().splitlines())
             return [one["outcome"] for one in records if one["api"] == "console" and one.get("target") == "/consul/own"]
 
-        consul_server.eventually(lambda: outcomes()[-2:] == ["done", "denied"])
+        eventually(lambda: outcomes()[-2:] == ["done", "denied"])
         assert re.search(r'"operation":"history".*"target":"/secret/locks"', (tmp_path / "audit").read_text())
 
 
@@ -145,7 +127,7 @@ def test_acl_of_a_znode_hides_its_lock(tmp_path):
                 callers.root.call("Txn", success=[{"request_put": {"key": b"%d" % (start + n)}} for n in range(100)])
             owner.value(zk.create("/other"))
             owner.value(zk.create("/other/lock-0000000009", b"hidden", only_alice, flags=1))
-            consul_server.eventually(lambda: b"hidden" in locks_for(alice))
+            eventually(lambda: b"hidden" in locks_for(alice))
             owner.value(zk.delete("/other/lock-0000000009"))
             assert b"hidden" not in locks_for(bob)
 
@@ -225,7 +207,7 @@ def test_console_can_be_switched_off_and_its_member_still_reports(make_cluster):
     cluster.start()
     assert consul_server.call(cluster[1].endpoint, "GET", "/ui/").status == 404
     assert "the console is at" not in cluster[1].output.text()
-    status = consul_server.eventually(
+    status = eventually(
         lambda: (seen := ask(cluster[0].endpoint, "cluster").json["status"])["healthy"] and seen
     )
     assert all(member["witan_version"] for member in status["members"])
@@ -248,7 +230,7 @@ def test_members_stop_cleanly_while_pages_are_open(make_consul):
     with concurrent.futures.ThreadPoolExecutor(len(addresses)) as pool:
         askers = [pool.submit(keep_asking, address) for address in addresses]
         try:
-            consul_server.eventually(lambda: ask(addresses[0], "visitor").json["revision"] > 30, 60)
+            eventually(lambda: ask(addresses[0], "visitor").json["revision"] > 30, 60)
         finally:
             for server in cluster.servers:
                 server.stop()

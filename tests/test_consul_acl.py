@@ -6,9 +6,9 @@ import pytest
 
 import access
 import consul_server
-from consul_server import eventually
-from test_agent import Agent, ConsulAgent
-from test_consul_dns import dig
+from client_agents import Agent, ConsulAgent
+from dns_queries import dig
+from waiting import eventually
 
 MASTER = "11111111-1111-1111-1111-111111111111"
 

@@ -14,6 +14,7 @@ import pytest
 import consul_server
 from client import Client
 from consul_table import Has, Row, Save, matches, mismatches, starts
+from waiting import eventually
 
 INDEX = "X-Consul-Index"
 MODE = "X-Consul-Effective-Consistency"
@@ -663,7 +664,7 @@ def test_change_wakes_the_queries_that_read_it(server):
         for change, paths in WAKES:
             before = {path: server.get(f"/v1/{path}") for path in paths}
             waits = {path: pool.submit(server.get, f"/v1/{path}&wait=20s&index={before[path].index}") for path in paths}
-            consul_server.eventually(lambda: consul_server.blocked_queries(server) == len(paths))
+            eventually(lambda: consul_server.blocked_queries(server) == len(paths))
             run(server, [change])
             for path, wait in waits.items():
                 assert wait.result().index > before[path].index and wait.result().body != before[path].body, path

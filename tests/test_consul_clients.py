@@ -22,7 +22,8 @@ import requests
 
 import harness
 import library_package
-from consul_server import blocked_queries, call, eventually, leader_of
+from consul_server import blocked_queries, call, leader_of
+from waiting import eventually
 
 
 class Balancer(socketserver.ThreadingTCPServer):

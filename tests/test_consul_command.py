@@ -1,6 +1,5 @@
 """Runs the program under the name `consul`: the agent as test harnesses start it, and the client commands."""
 
-import contextlib
 import json
 import os
 import signal
@@ -9,52 +8,9 @@ import subprocess
 import pytest
 
 import harness
-from consul_server import call, eventually
-
-# Reports its start, and runs until it receives a line or SIGTERM.
-HOLDER = "trap 'echo stopped; exit' TERM; echo held $CONSUL_LOCK_HELD; read line"
-
-
-def binary():
-    return harness.witan_binary().with_name("consul")
-
-
-class Agent(contextlib.ExitStack):
-    """`consul agent`, and the commands that use the agent."""
-
-    def __init__(self, directory):
-        super().__init__()
-        self.http, self.serf = harness.Port(), harness.Port()
-        self.callback(self.http.release)
-        self.callback(self.serf.release)
-        self.env = {**os.environ, "TMPDIR": str(directory), "CONSUL_HTTP_ADDR": self.http.address, "SHELL": "/bin/sh"}
-
-    def spawn(self, *words):
-        return self.enter_context(harness.RunningProcess([binary(), *words], env=self.env))
-
-    def start(self, *flags):
-        self.server = self.spawn("agent", f"-http-port={self.http.number}", "-dns-port=-1", *flags)
-        return self
-
-    def wait(self):
-        while (line := self.server.line(30)) is not None:
-            if harness.WitanServer.ready_line in line:
-                return eventually(lambda: self.get("status/leader").json)
-        raise AssertionError(self.server.lines)
-
-    def get(self, path):
-        return call(self.http.address, "GET", f"/v1/{path}")
-
-    def run(self, *words, code=0, stdin=""):
-        """Returns standard output, or standard error if `code` is not 0."""
-        done = subprocess.run([binary(), *words], env=self.env, input=stdin, capture_output=True, text=True, timeout=60)
-        assert done.returncode == code, done
-        return done.stderr if code else done.stdout
-
-    def hold(self, *words):
-        holder = self.spawn("lock", "-pass-stdin", *words, HOLDER)
-        assert holder.line(30) == "held true"
-        return holder
+from consul_commands import Agent
+from consul_server import call
+from waiting import eventually
 
 
 @pytest.fixture(scope="module")
@@ -185,6 +141,15 @@ def test_lost_lock_stops_the_program(agent, limit):
     lines = (line for line in iter(holder.line, None) if not line.startswith("Error renewing the session: "))
     assert [next(lines), next(lines)] == ["Lock lost, killing child", "stopped"]
     assert holder.wait() == 0
+
+
+def test_commands_try_each_address_of_a_list(agent):
+    closed = harness.Port()
+    addresses = f"-http-addr={closed.address},{agent.http.address}"
+    agent.run("kv", "put", addresses, "listed", "1")
+    assert agent.run("kv", "get", addresses, "listed") == "1\n"
+    assert "is not used" in agent.run("kv", "get", addresses.replace(",", ",https://"), "listed", code=1)
+    closed.release()
 
 
 def test_program_and_its_children_die_with_the_command(agent):

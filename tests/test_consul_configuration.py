@@ -5,9 +5,11 @@ import re
 import signal
 import subprocess
 
-import harness
 import pytest
-from consul_server import call, eventually
+
+import harness
+from consul_server import call
+from waiting import eventually
 
 NODE_ID = "adf4238a-882b-9ddc-4a9d-5b6758e4159e"
 WEB = """

@@ -9,7 +9,7 @@ import consul_agents
 import harness
 import real_consul
 from consul_differential import NO_SESSION, Generator, Known, Request, compare, differences
-from consul_server import eventually
+from waiting import eventually
 
 NEWER = "Consul 1.21 answers as Witan does"
 NONE = '"<absent>"'

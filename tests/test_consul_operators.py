@@ -12,8 +12,9 @@ from hashlib import sha256
 
 import pytest
 
-from consul_server import call, eventually
-from test_consul_command import Agent
+from consul_commands import Agent
+from consul_server import call
+from waiting import eventually
 
 
 @pytest.fixture(scope="module")

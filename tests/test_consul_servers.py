@@ -10,7 +10,8 @@ import subprocess
 import pytest
 
 import harness
-from consul_server import call, eventually
+from consul_server import call
+from waiting import eventually
 
 
 class Server:

@@ -12,7 +12,7 @@ import pytest
 import certificates
 import harness
 import secure_etcd
-from consul_server import eventually
+from waiting import eventually
 
 ROOT = "--user=root:secret"
 APP = "--user=app:first"

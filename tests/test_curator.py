@@ -4,7 +4,6 @@ The Java program in tests/curator contains the checks; each line of its output i
 also runs against Debian's ZooKeeper, to verify the checks themselves.
 """
 
-import pathlib
 import re
 import subprocess
 import time
@@ -13,15 +12,12 @@ import pytest
 
 import harness
 import zookeeper_server
+from curator_programs import JARS, JAVAC, QUICK_START
 
 SOURCES = sorted((harness.REPOSITORY / "tests/curator").glob("*.java"))
-JARS = [pathlib.Path("/usr/share/java") / f"{name}.jar"
-        for name in ("curator-recipes", "curator-x-discovery", "slf4j-simple")]
-JAVAC = pathlib.Path("/usr/bin/javac")
 HOLD_S = 12
 # Maximum time until the server removes containers without children and unused TTL nodes.
 REAP_S = 15
-QUICK_START = ("-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1")
 
 
 @pytest.fixture(scope="module")

@@ -20,10 +20,10 @@ import mesh
 import sites
 from access_consul import ask
 from consul_agents import dig
-from consul_server import call, eventually
+from consul_server import call
 from mesh import answer_at, consul, run
-
-MANAGER = "11111111-2222-3333-4444-555555555555"
+from waiting import eventually
+from wan_servers import MANAGER, wan_server
 
 
 @pytest.fixture
@@ -217,18 +217,6 @@ def test_primary_that_has_lost_its_data_does_not_erase_the_copy(federate, tmp_pa
     consul(two, "intention check", "a", "b", code=1)
     run("del", "/witan/primary", "--endpoints", two.endpoint)
     eventually(lambda: not two.get("/v1/connect/intentions").json)
-
-
-def wan_server(scene, name, **settings):
-    """Starts a datacenter from Consul's settings. Returns its server, and the value of retry_join_wan for others."""
-    wan = scene.port()
-    common = {"server": True, "bootstrap_expect": 1, "primary_datacenter": "dc1"}
-    agent = consul_agents.Agent(consul_agents.witan_as_consul(), name, scene.directory, datacenter=name, **common)
-    ports = {"http": agent.consul_port.number, "dns": -1, "serf_lan": agent.peer_port.number, "serf_wan": wan}
-    agent.settings |= settings | {"ports": ports | {"server": agent.client_port.number}}
-    scene.callback(agent.dispose)
-    assert agent.start().output.wait_for(harness.WitanServer.ready_line, 30)
-    return agent, [f"127.0.0.1:{wan}"]
 
 
 def test_only_servers_with_a_trusted_certificate_join_by_the_wan_port(scene, tmp_path):

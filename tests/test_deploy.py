@@ -10,7 +10,7 @@ import yaml
 import harness
 import library_package
 import private_machine
-from consul_server import eventually
+from waiting import eventually
 
 pytestmark = pytest.mark.long
 

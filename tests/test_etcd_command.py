@@ -14,8 +14,9 @@ import client
 import consul_server
 import harness
 from certificates import Authority
-from consul_server import eventually
-from etcd_command import WitanAsEtcd, witan, witan_as_etcd
+from commands import witan
+from etcd_command import WitanAsEtcd, witan_as_etcd
+from waiting import eventually
 
 
 class Etcd(WitanAsEtcd):

@@ -15,8 +15,9 @@ import consul_server
 import differential
 import harness
 import zk_client as zk
-from consul_server import eventually
-from etcd_command import WitanAsEtcd, import_into, restore_into_etcd, witan
+from commands import witan
+from etcd_command import WitanAsEtcd, import_into, restore_into_etcd
+from waiting import eventually
 
 ROOT = "--user=root:" + access.password_of("root")
 ALL = {"key": b"\0", "range_end": b"\0"}

@@ -7,7 +7,7 @@ import time
 import pytest
 
 import harness
-from test_cluster import Members, eventually
+from cluster_clients import Members, retried
 
 # Long, so that a slow machine cannot hide that somebody waited for it.
 ELECTION_S = 4
@@ -102,7 +102,7 @@ def test_the_death_of_a_leader_is_noticed_before_the_election_timeout(make_clust
     time.sleep(2)  # connections that break at once are not made again at once
     leader.kill()
     died = time.monotonic()
-    eventually(lambda: members.clients[follower].put(b"k", b"after"), 30, "nobody leads")
+    retried(lambda: members.clients[follower].put(b"k", b"after"), 30, "nobody leads")
     waited = time.monotonic() - died
     members.close()
     assert waited < ELECTION_S - 0.5, f"a write took {waited:.2f} s"

@@ -17,7 +17,7 @@ import consul_server
 import gateway
 import h2raw
 from certificates import Authority
-from consul_server import eventually
+from waiting import eventually
 
 rpc = client.rpc
 

@@ -1,8 +1,6 @@
 """HTTP requests to the port for etcd clients: health probes, curl, and Debian's Prometheus with three members."""
 
-import http.client
 import json
-import re
 import socket
 import subprocess
 import time
@@ -13,6 +11,7 @@ import pytest
 
 import client
 import harness
+from metrics_page import ask, metrics
 
 KEY_METRICS = [  # used by etcd's public dashboards and alerts
     "etcd_server_has_leader", "etcd_server_leader_changes_seen_total", "etcd_server_proposals_committed_total",
@@ -24,37 +23,6 @@ KEY_METRICS = [  # used by etcd's public dashboards and alerts
     "process_resident_memory_bytes", "process_open_fds", "process_max_fds", "process_cpu_seconds_total",
     "process_start_time_seconds",
 ]
-
-
-def ask(endpoint, path, method="GET", body=None):
-    connection = http.client.HTTPConnection(endpoint, timeout=15)
-    try:
-        connection.request(method, path, body=body)
-        response = connection.getresponse()
-        return response.status, response.getheader("Content-Type"), response.read().decode()
-    finally:
-        connection.close()
-
-
-def metrics(endpoint):
-    """Returns all values of the page by name with labels. Checks that the page is well formed."""
-    status, content_type, page = ask(endpoint, "/metrics")
-    assert (status, content_type) == (200, "text/plain; version=0.0.4; charset=utf-8")
-    out, described = {}, {}
-    for line in page.splitlines():
-        if line.startswith("# "):
-            _, word, name, text = line.split(" ", 3)
-            described.setdefault(name, {})[word] = text
-            continue
-        name, value = re.fullmatch(r"([a-z_]+(?:\{.*\})?) (\S+)", line).groups()
-        assert name not in out, line
-        out[name] = float(value)
-    for name in out:
-        family = name.split("{")[0]
-        base = re.sub(r"_(bucket|sum|count)$", "", family)
-        about = described.get(family) or described[base]
-        assert set(about) == {"HELP", "TYPE"}, name
-    return out
 
 
 def test_probes_of_a_healthy_member(subject):

@@ -4,10 +4,12 @@ import json
 import pathlib
 import subprocess
 
-import consul_server
-import harness
 import pytest
+
+import harness
 import secure_etcd
+from commands import run_witan
+from waiting import eventually
 
 FORMS = {
     "windows": lambda text: "\ufeff" + text.replace("\n", "\r\n"),
@@ -35,16 +37,16 @@ def save(request):
     return lambda name, text: write(name, FORMS[request.param](text))
 
 
-def witan(*words):
+def isolated(*words):
     """A server that starts by mistake uses no default port."""
     env = {f"WITAN_{api}_LISTEN": "off" for api in ("ETCD", "ZOOKEEPER", "DNS")}
     port = harness.Port()
     env |= {"WITAN_CONSUL_LISTEN": "127.0.0.1:0", "WITAN_PEER_LISTEN": port.address, "CONSUL_HTTP_ADDR": port.address}
-    return subprocess.run([harness.require_witan(), *words], capture_output=True, text=True, timeout=30, env=env)
+    return run_witan(*words, env=env)
 
 
 def refusal(*words):
-    done = witan(*words)
+    done = isolated(*words)
     assert done.returncode in (1, 2), done
     return done.stderr
 
@@ -57,17 +59,17 @@ def test_settings_definitions_and_input_of_commands(save, make_consul):
     server = make_consul(1, "--config=w.toml")[0]
     address = f"-http-addr={server.consul_listen}"
     assert server.get("/v1/catalog/datacenters").json == ["east"]
-    assert witan("consul", "services", "register", address, service("db")).returncode == 0
-    consul_server.eventually(lambda: {"wéb", "db"} <= set(server.get("/v1/catalog/services").json))
+    assert isolated("consul", "services", "register", address, service("db")).returncode == 0
+    eventually(lambda: {"wéb", "db"} <= set(server.get("/v1/catalog/services").json))
     entries = save("kv.json", '[\n{"key": "a", "value": "eA=="}\n]\n')
-    assert witan("consul", "kv", "import", address, "@" + entries).stdout == "Imported: a\n"
-    witan("consul", "kv", "put", address, "raw", "@" + entries)
+    assert isolated("consul", "kv", "import", address, "@" + entries).stdout == "Imported: a\n"
+    isolated("consul", "kv", "put", address, "raw", "@" + entries)
     assert server.get("/v1/kv/raw?raw").body == pathlib.Path(entries).read_bytes()
 
 
 def test_hcl_with_comments_and_a_heredoc(save):
     text = '/* a\n*/ data_dir = "d" // b\nbind_addr = "127.0.0.1"\nui_dir = <<-END\n  a\n  END\nserver = true\n'
-    done = witan("consul", "validate", save("a.hcl", text))
+    done = isolated("consul", "validate", save("a.hcl", text))
     assert done.stdout == "Configuration is valid!\n", done
 
 
@@ -119,7 +121,7 @@ def test_certificates_and_private_keys(tmp_path):
         for name, form in FORMS.items():
             write(name, form(certificate.rstrip() + certificate + key))
             files = [f"--{flag}={name}" for flag in ("cacert", "cert", "key")]
-            done = witan("put", "a", "1", "--endpoints", server.address, "--user", server.user, *files)
+            done = isolated("put", "a", "1", "--endpoints", server.address, "--user", server.user, *files)
             assert done.returncode == 0, done
         write("wide", certificate.encode("utf-16"))
         assert "UTF-16" in refusal("get", "a", "--endpoints", server.address, "--cacert=wide")

@@ -14,6 +14,7 @@ import harness
 import zk_client as zk
 from client import Client
 from protos import rpc
+from waiting import eventually
 
 pytestmark = pytest.mark.skipif(harness.subject_kind() != "witan", reason="checks limits of witan")
 
@@ -167,12 +168,12 @@ def test_unread_answers_of_all_apis_share_the_limit(server, etcd):
                 pass
         assert (etcd_answers(), zookeeper_answers()) == (False, False)
         assert len(etcd.get(**MANY, limit=10).kvs) == 10
-    consul_server.eventually(etcd_answers)
+    eventually(etcd_answers)
     with contextlib.ExitStack() as stack:
         for _ in range(20):
             session = stack.enter_context(zk.connect(server.zookeeper_listen))
             session.send(zk.get_children("/many"))
             session.socket.recv(1)
         assert not zookeeper_answers()
-    consul_server.eventually(zookeeper_answers)
+    eventually(zookeeper_answers)
     assert_peak_below(server, LIMIT_MIB * 0.7)  # each thread reuses the memory that other threads have freed

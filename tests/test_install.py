@@ -6,7 +6,6 @@ import pytest
 
 import harness
 import library_package
-import test_library
 from library_package import run
 
 
@@ -46,7 +45,7 @@ def test_completions_are_installed(prefix, shell, path):
 
 
 def test_testing_server_finds_the_installed_program(prefix, tmp_path):
-    (tmp_path / "test.cc").write_text(test_library.TEST_PROGRAM)
+    (tmp_path / "test.cc").write_text(library_package.TEST_PROGRAM)
     library_package.compile_program(prefix, tmp_path / "test.cc", tmp_path / "test")
     assert run(tmp_path / "test", env={"PATH": tmp_path}) == "42\n"
     with pytest.raises(AssertionError, match="set WITAN_BIN to its path"):

@@ -7,7 +7,7 @@ import pytest
 
 import access
 import harness
-from consul_server import eventually
+from waiting import eventually
 
 pytestmark = [pytest.mark.accept, pytest.mark.etcd, pytest.mark.timeout(900)]
 

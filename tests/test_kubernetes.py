@@ -13,8 +13,9 @@ import yaml
 import conda_forge
 import harness
 from certificates import openssl
-from consul_server import eventually
-from etcd_command import import_into, restore_into_etcd, witan, witan_as_etcd
+from commands import witan
+from etcd_command import import_into, restore_into_etcd, witan_as_etcd
+from waiting import eventually
 
 pytestmark = [pytest.mark.accept, pytest.mark.etcd]
 

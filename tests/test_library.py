@@ -6,10 +6,11 @@ import subprocess
 
 import pytest
 
+import cluster_clients
 import harness
 import library_package
 import secure_etcd
-import test_cluster
+from library_package import TEST_PROGRAM
 
 PROGRAM = """
 #include <witan/witan.h>
@@ -38,21 +39,6 @@ int main(int, char** argv) {
   if (!put) return std::cerr << put.error().message << '\\n', 1;
   witan::Session session(client, 10s);
   if (!witan::Mutex(session, "/locks/migration").lock(5s)) return 2;
-  std::cout << client.get("/schema")->value << '\\n';
-}
-"""
-
-# A test that a user of the library could write.
-TEST_PROGRAM = """
-#include <witan/testing.h>
-#include <witan/witan.h>
-#include <iostream>
-
-int main() {
-  witan::testing::Server server;
-  const witan::Client client(server.endpoint());
-  if (!client.put("/schema", "42")) return 1;
-  server.restart();
   std::cout << client.get("/schema")->value << '\\n';
 }
 """
@@ -102,7 +88,7 @@ def test_all_parts_continue_after_the_death_of_the_leader(installed, make_cluste
     """tests/library/parts.cc checks what the parts promise, also at the moment of the death."""
     program = build(installed, "parts", source=library_package.TESTS / "library" / "parts.cc")
     cluster = make_cluster(size)
-    members = test_cluster.Members(cluster)
+    members = cluster_clients.Members(cluster)
     leader = members.leader()
     members.close()
     with harness.RunningProcess([program, cluster.endpoints]) as running:

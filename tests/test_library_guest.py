@@ -8,8 +8,8 @@ import harness
 import library_package
 import secure_etcd
 from certificates import Authority
-from consul_server import eventually
 from library_package import run
+from waiting import eventually
 
 SOURCE = library_package.TESTS / "library" / "guest.cc"
 CASES = re.findall(r'\{"(\w+)", \1\}', SOURCE.read_text())

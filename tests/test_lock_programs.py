@@ -10,8 +10,8 @@ import pytest
 
 import consul_server
 import harness
-from consul_server import eventually
 from processes import runs
+from waiting import eventually
 
 COMMANDS = ["lock", "elect", "consul"]
 # Prints the ids of two processes that ignore SIGTERM: one in the process group, and a daemon.

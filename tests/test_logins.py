@@ -11,8 +11,9 @@ import gateway
 import harness
 import releases
 import zk_client as zk
-from consul_server import eventually, leader_of
-from etcd_command import witan
+from commands import witan
+from consul_server import leader_of
+from waiting import eventually
 
 TTL_S = 4
 

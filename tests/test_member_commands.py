@@ -11,8 +11,8 @@ import pytest
 
 import access
 import harness
-from consul_server import eventually
-from etcd_command import witan
+from commands import witan
+from waiting import eventually
 
 
 def member(cluster, *words, code=0):

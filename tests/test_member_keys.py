@@ -4,8 +4,8 @@ import pytest
 
 import zk_client as zk
 from client import Client, prefix_end
-from consul_server import eventually
 from protos import rpc
+from waiting import eventually
 
 ATTRIBUTES = b"/witan/kv/consul/l"
 

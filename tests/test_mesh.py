@@ -11,8 +11,9 @@ import access_consul
 import consul_agents
 import harness
 import mesh
-from consul_server import call, eventually
+from consul_server import call, restart
 from mesh import answer_at, consul, run
+from waiting import eventually
 
 MANAGER = "11111111-2222-3333-4444-555555555555"
 LEAF = "/v1/agent/connect/ca/leaf/"
@@ -27,12 +28,6 @@ def scene(tmp_path):
 def verifies(own, roots):
     command = ["openssl", "verify", "-x509_strict", "-CAfile", roots, "-untrusted", own, own]
     return subprocess.run(command, capture_output=True, check=False).returncode == 0
-
-
-def restart(server, *flags):
-    server.stop()
-    server.options.extra = flags
-    return server.start().wait_ready()
 
 
 def test_intention_commands(make_consul):

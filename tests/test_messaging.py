@@ -8,7 +8,6 @@ import shutil
 import signal
 import socket
 import subprocess
-import time
 
 import grpc
 import pytest
@@ -16,6 +15,7 @@ import pytest
 import harness
 import library_package
 import protos
+from waiting import eventually, wait_for
 
 TIMEOUT_S = 30
 PATH = "/witan.messaging.v1.Messenger/Call"
@@ -76,20 +76,6 @@ def status_of(action):
     with pytest.raises(grpc.RpcError) as raised:
         action()
     return raised.value.code().name, raised.value.details()
-
-
-def wait_for(process, text, count=1):
-    """Returns the line of the output that is the `count`th one with this text."""
-    while len(found := [line for line in process.lines if text in line]) < count:
-        assert process.line(TIMEOUT_S) is not None, process.lines
-    return found[count - 1]
-
-
-def until(condition):
-    deadline = time.monotonic() + TIMEOUT_S
-    while not condition():
-        assert time.monotonic() < deadline
-        time.sleep(0.02)
 
 
 def has_ended(pid_file):
@@ -171,7 +157,7 @@ def test_command_that_fails_hangs_or_floods_fails_only_its_call(group, tmp_path)
     partial = group.run("call", "hang", "x", "--all", "--timeout", "1s")
     assert (partial.returncode, partial.stdout) == (1, b"b: b x\n")
     assert b"member a gave no reply in time" in partial.stderr
-    until(lambda: has_ended(tmp_path / "pid"))
+    eventually(lambda: has_ended(tmp_path / "pid"), TIMEOUT_S)
     assert group.ok("call", "other", "", "--to", "a") == ""
 
 
@@ -200,14 +186,14 @@ def test_second_member_with_an_id_waits_while_the_first_finishes_its_call(group,
     assert refused.returncode == 124 and b"another program has the id a" in refused.stderr
     second = group.join("a", wait=False)
     call = group.start(group.argv("call", "m", "", "--to", "a", "--timeout", "30s"))
-    until((tmp_path / "begun").exists)
+    eventually((tmp_path / "begun").exists, TIMEOUT_S)
     first.process.send_signal(signal.SIGTERM)
     wait_for(second, " is a member of ")
     assert group.ok("call", "m", "second", "--to", "a") == "a second"
     (tmp_path / "go").touch()
     assert (call.line(TIMEOUT_S), call.wait(), first.wait()) == ("first", 0, 0)
     assert second.interrupt() == 0
-    until(lambda: not harness.etcdctl(group.endpoints, "get", "--prefix", group.name).out)
+    eventually(lambda: not harness.etcdctl(group.endpoints, "get", "--prefix", group.name).out, TIMEOUT_S)
 
 
 def test_second_signal_ends_the_running_command(subject, make_group, tmp_path):
@@ -215,12 +201,12 @@ def test_second_signal_ends_the_running_command(subject, make_group, tmp_path):
     script = f"echo $$ >{tmp_path}/new; mv {tmp_path}/new {tmp_path}/pid; exec sleep 100"
     member = group.join("a", program=("sh", "-c", script))
     call = group.start(group.argv("call", "m", "", "--timeout", "60s"))
-    until((tmp_path / "pid").exists)
+    eventually((tmp_path / "pid").exists, TIMEOUT_S)
     member.process.send_signal(signal.SIGTERM)
     wait_for(member, "left a")
     assert member.interrupt() == 128 + signal.SIGINT
     wait_for(call, "may have run the call")
-    until(lambda: has_ended(tmp_path / "pid"))
+    eventually(lambda: has_ended(tmp_path / "pid"), TIMEOUT_S)
 
 
 def test_killed_member_is_passed_over_and_a_stranger_on_its_port_refuses(group):
@@ -349,15 +335,16 @@ def test_calls_go_on_while_all_servers_are_down(make_cluster, make_group, exampl
         assert gather() == "4 with a lease"
         for number in range(3):
             cluster[number].kill()
-        until(lambda: gather() != "4 with a lease")
+        eventually(lambda: gather() != "4 with a lease", TIMEOUT_S)
         assert [caller.lines[-1], gather()] == ["4 without a lease"] * 2
         assert "no server has answered" in group.error("members", "--timeout", "300ms")
         assert members.pop().interrupt() == 0
         cluster.start()
-        until(lambda: gather() == "3 with a lease" and "caller" in wait_for(members[0], "joined caller", 2))
+        eventually(lambda: gather() == "3 with a lease" and "caller" in wait_for(members[0], "joined caller", 2),
+                   TIMEOUT_S)
         caller.send("exit\n")
         assert caller.wait() == 0
-    until(lambda: [line.split()[0] for line in group.ok("members").splitlines()] == ["a", "b"])
+    eventually(lambda: [line.split()[0] for line in group.ok("members").splitlines()] == ["a", "b"], TIMEOUT_S)
 
 
 @pytest.mark.long
@@ -382,7 +369,8 @@ def test_member_that_missed_compacted_broadcasts_prints_a_gap(make_cluster, make
 def test_full_quota_stops_joins_and_broadcasts_but_no_calls(make_cluster, make_group):
     group = make_group(make_cluster(1, quota_bytes=16 << 20))
     group.join("a")
-    until(lambda: harness.etcdctl(group.endpoints, "put", f"/fill/{random.random()}", stdin="x" * 1_000_000).code)
+    eventually(lambda: harness.etcdctl(group.endpoints, "put", f"/fill/{random.random()}", stdin="x" * 1_000_000).code,
+               TIMEOUT_S)
     assert "unreachable or full" in group.error("broadcast", "topic", "x", "--timeout", "1s")
     assert b"unreachable or full" in group.run("join", "--id", "b", "--wait", "2s", "--", "cat").stderr
     assert group.ok("call", "m", "x") == "a x"
@@ -396,7 +384,7 @@ def test_member_joins_again_after_a_pause_and_after_a_restore(make_cluster, make
     group = make_group(cluster)
     member = group.join("a", "--ttl", "2s")
     harness.pause(member.process)
-    until(lambda: group.ok("members") == "")
+    eventually(lambda: group.ok("members") == "", TIMEOUT_S)
     member.process.send_signal(signal.SIGCONT)
     wait_for(member, "joined a", 2)
     server.kill()
@@ -405,7 +393,7 @@ def test_member_joins_again_after_a_pause_and_after_a_restore(make_cluster, make
                         server.name, "--initial-cluster", server.initial_cluster, "--initial-cluster-token", "t1")
     cluster.start()
     wait_for(member, "gap")
-    until(lambda: group.run("call", "m", "x").stdout == b"a x")
+    eventually(lambda: group.run("call", "m", "x").stdout == b"a x", TIMEOUT_S)
 
 
 def test_lack_of_descriptors_is_an_error(subject, make_group):

@@ -10,8 +10,9 @@ import client
 import harness
 import mesh
 import releases
-from consul_server import call, eventually
+from consul_server import call
 from mesh import run
+from waiting import eventually
 
 CHECKPOINT = b"/witan/mirrors/%2fa%2f*/checkpoint"
 

@@ -14,7 +14,7 @@ import consul_server
 import harness
 import library_package
 import zk_client as zk
-from consul_server import eventually
+from waiting import eventually
 
 FILES = harness.REPOSITORY / "deploy" / "monitoring"
 RULES = yaml.safe_load((FILES / "alerts.yml").read_text())["groups"][0]["rules"]

@@ -5,7 +5,7 @@ import contextlib
 import pytest
 
 import harness
-from test_cluster import Members, eventually
+from cluster_clients import Members, retried
 
 
 @pytest.fixture
@@ -23,7 +23,7 @@ def start_elsewhere(server):
 
 def assert_all_serve(members):
     for client in members.clients.values():
-        eventually(lambda c=client: c.put(b"k", b"v") or True, 30, "no write")
+        retried(lambda c=client: c.put(b"k", b"v") or True, 30, "no write")
 
 
 def test_members_that_move_one_after_the_other_find_each_other(members):

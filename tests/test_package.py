@@ -7,7 +7,6 @@ import pytest
 
 import library_package
 import private_machine
-import test_library
 from private_machine import UNIT
 
 pytestmark = pytest.mark.long
@@ -66,7 +65,7 @@ def test_unit_is_valid_and_hardened(shell):
 
 
 def test_program_builds_with_the_headers_and_runs_without_them(shell):
-    shell("dpkg -i /mnt/libwitan*_1_*.deb; cat > /tmp/test.cc", test_library.TEST_PROGRAM)
+    shell("dpkg -i /mnt/libwitan*_1_*.deb; cat > /tmp/test.cc", library_package.TEST_PROGRAM)
     shell("g++ -std=c++20 /tmp/test.cc -o /tmp/test $(pkg-config --cflags --libs witan)")
     shell("dpkg --remove libwitan-dev; dpkg -i /mnt/libwitan0*_2_*.deb")
     assert shell("/tmp/test") == "42"

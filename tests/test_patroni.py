@@ -7,8 +7,8 @@ import pytest
 
 import consul_agents
 import consul_server
-from consul_server import eventually
 from patroni_node import RETRY_S, Patroni, new_directory
+from waiting import eventually
 
 pytestmark = [pytest.mark.accept, pytest.mark.agent]
 

@@ -8,9 +8,9 @@ import pytest
 import access
 import consul_server
 import harness
-from consul_server import eventually
 from etcd_command import WitanAsEtcd
 from patroni_node import RETRY_S, Patroni, new_directory
+from waiting import eventually
 
 pytestmark = [pytest.mark.accept, pytest.mark.etcd]
 

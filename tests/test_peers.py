@@ -9,7 +9,7 @@ import time
 import pytest
 
 import harness
-from test_cluster import Members, eventually
+from cluster_clients import Members, retried
 
 
 @pytest.fixture
@@ -82,7 +82,7 @@ def test_member_without_the_right_key_is_refused(make_cluster, make_key, members
         assert follower.output.wait_for(complaint, 20)
         members.clients[witness].put(b"k", b"the two others serve")
         assert "ready to serve" not in follower.output.text().split(complaint)[0]
-    assert eventually(lambda: "refused a connection of 127.0.0.1 to the peer port" in log_of(witness), 15, "no word")
+    assert retried(lambda: "refused a connection of 127.0.0.1 to the peer port" in log_of(witness), 15, "no word")
 
     restart(follower, *with_key(key))
     follower.wait_ready()
@@ -100,7 +100,7 @@ def test_key_changes_without_downtime(make_cluster, make_key, members_of):
             restart(server, *with_key(path))
             server.wait_ready()
             for other in members.cluster.servers:
-                eventually(lambda c=members.clients[other]: c.put(b"k", b"%d" % i) or True, 10, "no write")
+                retried(lambda c=members.clients[other]: c.put(b"k", b"%d" % i) or True, 10, "no write")
 
 
 def test_connection_survives_a_change_of_the_recorded_address(make_cluster, members_of):
@@ -136,7 +136,7 @@ def test_moved_member_is_found_and_the_log_says_how_to_update_its_record(make_cl
     member_id = members.status(moving).header.member_id
     move(moving, harness.Port())
     members.clients[moving].put(b"k", b"here again")
-    told = eventually(
+    told = retried(
         lambda: re.search(rf"witan member update {member_id:x} --peer-urls=(\S+)", log_of(other)), 10, "no hint")
     assert told[1] == f"http://{moving.peer_port.address}"
     # The moved member may even become leader; then it must reach all others.

@@ -10,8 +10,8 @@ import subprocess
 import pytest
 
 import harness
+from cluster_clients import retried
 from placements import LIMIT_S, RECORD, Placement, check_hand_overs, line_with, member, primaries, replicas
-from test_cluster import eventually
 
 WRITER_MODEL = {
     "states": [{"name": "writer", "bound": 1}, {"name": "reader"}, {"name": "loading"}, {"name": "idle"}],
@@ -151,7 +151,7 @@ def test_delete_ends_the_participants_and_frees_the_name(db):
     assert [each.wait(LIMIT_S) for each in (*members.values(), controller)] == [4, 4, 4]
     assert {(step.id, step.partition): step.target for step in db.steps()} == {
         (name, number): "offline" for name in "ab" for number in (0, 1)}
-    eventually(lambda: db.entries() == {}, LIMIT_S, "keys remain")
+    retried(lambda: db.entries() == {}, LIMIT_S, "keys remain")
     db.form("--partitions 3 --replicas 2 --model online-offline", "ac")
     assert [each["id"] for each in db.json("show")["participants"]] == ["a", "c"]
 
@@ -281,7 +281,7 @@ def test_ctrl_c_spares_the_running_program_and_a_second_signal_kills_it(witan_db
     program = line_with(participant, "began").split()[1]
     participant.process.send_signal(signal.SIGTERM)
     assert participant.wait(LIMIT_S) == 128 + signal.SIGTERM
-    eventually(lambda: has_ended(program), LIMIT_S, "the program still runs")
+    retried(lambda: has_ended(program), LIMIT_S, "the program still runs")
 
 
 def test_participant_hands_over_when_its_output_is_closed(witan_db):
@@ -331,7 +331,7 @@ def test_timeout_ends_the_program_and_its_children(witan_db):
     participant = db.join("a", script='sleep 600 & echo "child $!"; wait')
     child = line_with(participant, "child").split()[1]
     assert line_with(participant, "offline -> replica").endswith("the command was stopped")
-    eventually(lambda: has_ended(child), LIMIT_S, "the child still runs")
+    retried(lambda: has_ended(child), LIMIT_S, "the child still runs")
     status = db.until(lambda status: replicas(status) == {("a", 0): "error"})
     assert "timed out" in status["partitions"][0]["replicas"][0]["error"]
 
@@ -496,7 +496,7 @@ def test_placement_recovers_from_a_deleted_key(db, prefix):
     db.form("--partitions 2 --replicas 2", "ab", "--ttl 3s")
     old = db.entries(prefix)
     db.witan("delete", next(iter(old)))
-    eventually(lambda: len(db.entries(prefix)) == len(old), LIMIT_S, "the key does not return")
+    retried(lambda: len(db.entries(prefix)) == len(old), LIMIT_S, "the key does not return")
 
     def agrees(status):
         last = {(step.id, step.partition): step.target for step in db.steps()}
@@ -586,7 +586,7 @@ def test_roles_outlast_a_full_quota(own_db):
     db.refuses("set", "--delay 1s", "--memory-quota")
     assert primaries(db.json("show")) == primaries(before)
     (db.directory / "hold").unlink()
-    eventually(lambda: len(db.steps()) > len(steps), LIMIT_S, "no transition ends")
+    retried(lambda: len(db.steps()) > len(steps), LIMIT_S, "no transition ends")
     db.witan("delete", "--prefix", "/fill/")
     revision = json.loads(harness.etcdctl(db.endpoints, "get", "x", "-w", "json").out)["header"]["revision"]
     harness.etcdctl(db.endpoints, "compact", str(revision), "--physical")

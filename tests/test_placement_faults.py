@@ -6,6 +6,7 @@ import pytest
 
 import harness
 import library_package
+from commands import witan
 
 LIMIT_S = 60
 
@@ -33,15 +34,11 @@ def start():
         process.close()
 
 
-def witan(cluster, *words):
-    return library_package.run(harness.require_witan(), *words, "--endpoints", cluster.endpoints)
-
-
 @pytest.mark.long
 @pytest.mark.parametrize("kind", ["witan", "etcd"])
 def test_primary_that_was_paused_past_its_ttl_commits_nothing(kind, programs, make_cluster, start):
     cluster = make_cluster(1, kind=kind)
-    witan(cluster, "placement", "create", "/p", "--partitions", "1", "--replicas", "2")
+    witan("placement", "create", "/p", "--partitions", "1", "--replicas", "2", endpoints=cluster.endpoints)
 
     def until(process, beginning):
         while not (line := process.line(LIMIT_S)).startswith(beginning):
@@ -65,4 +62,4 @@ def test_primary_that_was_paused_past_its_ttl_commits_nothing(kind, programs, ma
     assert "lost" in lines
     assert [line.rsplit(" ", 1)[0] for line in lines if line != "lost"] == [
         "replica lost", "offline lost", "replica assigned"]
-    assert witan(cluster, "get", "/p.data").strip() == "second"
+    assert witan("get", "/p.data", endpoints=cluster.endpoints).strip() == "second"

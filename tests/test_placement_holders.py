@@ -4,8 +4,8 @@ import shlex
 
 import pytest
 
-from consul_server import eventually
 from placements import LIMIT_S, Placement, epochs, holders, line_with, member, primaries, replicas
+from waiting import eventually
 
 # Saves the variables of the last transition to each state.
 SAVE = "env -0 > $WITAN_ID.next; mv $WITAN_ID.next $WITAN_ID.$WITAN_TO"

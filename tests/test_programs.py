@@ -10,8 +10,8 @@ import pytest
 import access
 import consul_server
 import harness
-from consul_server import eventually
 from processes import Family, runs
+from waiting import eventually
 
 TIMEOUT_S = 60
 

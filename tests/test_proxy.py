@@ -15,8 +15,9 @@ import pytest
 import conda_forge
 import consul_server
 import mesh
-from consul_server import call, eventually
+from consul_server import call
 from mesh import answer_at, consul, exchange
+from waiting import eventually
 
 TRAEFIK = "3.7.1"
 

@@ -7,8 +7,8 @@ import pytest
 import consul_server
 import mesh
 import sites
-from consul_server import eventually
 from mesh import answer_at, exchange
+from waiting import eventually
 
 
 def test_connections_outlast_new_timeouts_and_swapped_ports(tmp_path):

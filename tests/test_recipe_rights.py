@@ -12,9 +12,8 @@ import client
 import harness
 import library_package
 import protos
-from consul_server import eventually
-from test_consul_dns import dig
-from test_messaging import wait_for
+from dns_queries import dig
+from waiting import eventually, wait_for
 
 TABLE = (harness.REPOSITORY / "docs/security.md").read_text().split("### Recipes")[1].split("\n#")[0]
 NEIGHBOURS = ("other", ".other/key", "-2/key", ".~w/key", ".übung/key", "0")

@@ -9,13 +9,9 @@ import pytest
 import client
 import harness
 import zk_client as zk
+from commands import run_witan
 
 BUMP = 10**9
-
-
-def witan(*words, stdin=""):
-    return subprocess.run([harness.require_witan(), *map(str, words)], input=stdin, capture_output=True, text=True,
-                          timeout=60)
 
 
 def save(server, path):
@@ -25,7 +21,7 @@ def save(server, path):
 
 
 def restore(path, member, *more):
-    return witan("restore", path, "--data-dir", member.data_dir, "--name", member.name, "--initial-cluster",
+    return run_witan("restore", path, "--data-dir", member.data_dir, "--name", member.name, "--initial-cluster",
                  member.initial_cluster, "--initial-cluster-token", member.options.token, *more)
 
 
@@ -94,25 +90,25 @@ def test_damaged_backup_is_refused_and_nothing_is_written(backup, tmp_path):
 
     def refusal(contents):
         copy.write_bytes(contents)
-        done = witan("restore", copy, "--data-dir", target)
+        done = run_witan("restore", copy, "--data-dir", target)
         assert (done.returncode, done.stdout) == (1, ""), done
         assert str(copy) in done.stderr and not target.exists()
         return done.stderr
 
     for offset in (40, len(whole) // 2, len(whole) - 40, len(whole) - 1):
         assert "is damaged" in refusal(whole[:offset] + bytes([whole[offset] ^ 1]) + whole[offset + 1:]), offset
-    assert "is damaged" in witan("restore", copy, "--dry-run").stderr
+    assert "is damaged" in run_witan("restore", copy, "--dry-run").stderr
     for length in (100, 8192, len(whole) - 32, len(whole) - 1):
         assert "is damaged" in refusal(whole[:length]), length
     assert "is not a backup" in refusal(b"")
     assert "is not a backup" in refusal(b"something else" * 1000)
-    missing = witan("restore", tmp_path / "none", "--data-dir", target)
+    missing = run_witan("restore", tmp_path / "none", "--data-dir", target)
     assert missing.returncode == 1 and "none" in missing.stderr and not target.exists()
 
 
 def test_etcd_database_is_refused_as_backup(make_cluster, tmp_path):
     path = save(make_cluster(1, kind="etcd")[0], tmp_path / "etcd.db")
-    done = witan("restore", path, "--data-dir", tmp_path / "target")
+    done = run_witan("restore", path, "--data-dir", tmp_path / "target")
     assert done.returncode == 1 and "is a database of etcd" in done.stderr and "witan import etcd" in done.stderr
 
 
@@ -124,11 +120,11 @@ def test_restore_needs_an_empty_directory(backup, tmp_path):
         server.stop()
     fresh = tmp_path / "fresh"
     (fresh / "lost+found").mkdir(parents=True)
-    done = witan("restore", path, "--data-dir", fresh)
+    done = run_witan("restore", path, "--data-dir", fresh)
     assert done.returncode == 0, done.stderr
     (tmp_path / "full").mkdir()
     (tmp_path / "full" / "notes.txt").write_text("mine")
-    done = witan("restore", path, "--data-dir", tmp_path / "full")
+    done = run_witan("restore", path, "--data-dir", tmp_path / "full")
     assert done.returncode == 1 and "notes.txt" in done.stderr
     assert os.listdir(tmp_path / "full") == ["notes.txt"]
 
@@ -164,24 +160,24 @@ def test_survivor_of_three_becomes_a_cluster(make_cluster):
     with client.Client(first.endpoint) as etcd:
         before = etcd.put(b"a", b"1").header
         assert etcd.value(b"a") == b"1"  # so the write has reached this member
-    refused = witan("recover", "--data-dir", first.data_dir, "--yes")
+    refused = run_witan("recover", "--data-dir", first.data_dir, "--yes")
     assert refused.returncode == 1 and "in use by another" in refused.stderr
     for server in cluster.servers:
         server.kill()
 
-    facts = [json.loads(witan("recover", "--data-dir", s.data_dir, "--dry-run", "--json").stdout)
+    facts = [json.loads(run_witan("recover", "--data-dir", s.data_dir, "--dry-run", "--json").stdout)
              for s in cluster.servers]
     assert [f["name"] for f in facts] == ["n1", "n2", "n3"]
     assert facts[0]["revision"] == before.revision and facts[0]["keys"] == 1
     assert facts[0]["clusterId"] == f"{before.cluster_id:x}"
     assert [m["name"] for m in facts[0]["members"] if m["stays"]] == ["n1"]
     for answer in ("", "no\n"):
-        asked = witan("recover", "--data-dir", first.data_dir, stdin=answer)
+        asked = run_witan("recover", "--data-dir", first.data_dir, stdin=answer)
         assert asked.returncode == 1 and "nothing was changed" in asked.stderr
-    again = json.loads(witan("recover", "--data-dir", first.data_dir, "--dry-run", "--json").stdout)
+    again = json.loads(run_witan("recover", "--data-dir", first.data_dir, "--dry-run", "--json").stdout)
     assert again == facts[0]
 
-    done = witan("recover", "--data-dir", first.data_dir, stdin="yes\n")
+    done = run_witan("recover", "--data-dir", first.data_dir, stdin="yes\n")
     assert done.returncode == 0, done.stderr
     for line in (f"term {facts[0]['lastTerm']}, index {facts[0]['lastIndex']}", "stays         n1", "leaves        n3"):
         assert line in done.stdout, done.stdout
@@ -198,7 +194,7 @@ def test_survivor_of_three_becomes_a_cluster(make_cluster):
 
 
 def test_recover_reports_errors(tmp_path):
-    done = witan("recover", "--data-dir", tmp_path / "none", "--yes")
+    done = run_witan("recover", "--data-dir", tmp_path / "none", "--yes")
     assert done.returncode == 1 and "is not the data directory of a member" in done.stderr
     assert not (tmp_path / "none").exists()
-    assert "--json is for --dry-run" in witan("recover", "--json").stderr
+    assert "--json is for --dry-run" in run_witan("recover", "--json").stderr

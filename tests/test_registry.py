@@ -13,9 +13,9 @@ import consul_server
 import harness
 import library_package
 import zookeeper_server
-from consul_server import eventually
+from curator_programs import JARS, JAVAC, QUICK_START
 from library_package import TESTS, run
-from test_curator import JARS, JAVAC, QUICK_START
+from waiting import eventually
 
 
 @pytest.fixture(scope="module")

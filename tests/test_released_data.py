@@ -2,20 +2,19 @@
 
 import hashlib
 import json
-import subprocess
 
 import pytest
 
 import access
 import client
 import consul_server
-import harness
 import random_commands
 import released_state as state
 import releases
 import replay
 import zk_client as zk
-from consul_server import eventually
+from commands import run_witan
+from waiting import eventually
 
 each_release = pytest.mark.parametrize("release", releases.LEVELS)
 
@@ -24,10 +23,6 @@ each_release = pytest.mark.parametrize("release", releases.LEVELS)
 def member(tmp_path):
     with releases.members(1, tmp_path, *state.FLAGS) as cluster:
         yield cluster[0]
-
-
-def witan(*words):
-    return subprocess.run([harness.require_witan(), *words], capture_output=True, text=True, check=False)
 
 
 def check_znodes_behave(member, part, session, password):
@@ -57,7 +52,7 @@ def test_released_data_opens_whole(member, release, kind):
     recorded = releases.recorded(release)
     releases.unpack(f"{release}-{kind}", member.directory)
     if kind == "backup":
-        assert witan("restore", member.directory / "backup.db", "--data-dir", member.data_dir).returncode == 0
+        assert run_witan("restore", member.directory / "backup.db", "--data-dir", member.data_dir).returncode == 0
     for _ in range(2):  # the second start reads what this program has written
         member.kill()
         member.run(None, "--snapshot-entries=20").wait_ready()
@@ -130,8 +125,8 @@ def test_directory_without_evidence_is_unchanged_until_the_flag_decides(member, 
     assert member.run(None).wait_exit() == 1
     assert "--written-by" in member.output.text()
     recover = ("recover", "--dry-run", "--data-dir", member.data_dir)
-    assert "--written-by" in witan(*recover).stderr
-    assert witan(*recover, "--written-by", release).returncode == 0
+    assert "--written-by" in run_witan(*recover).stderr
+    assert run_witan(*recover, "--written-by", release).returncode == 0
     assert member.run(None, "--written-by", release, "--max-feature-level=3").wait_exit() == 2
     assert contents() == before
     for flags in (["--written-by", release], []):
@@ -142,8 +137,8 @@ def test_directory_without_evidence_is_unchanged_until_the_flag_decides(member, 
 def test_held_level_is_shown_and_refuses_newer_features(member):
     member.run(None, "--max-feature-level=2").wait_ready()
     assert "needs feature level 4" in member.call("PUT", "/v1/session/create", {"TTL": "30s"}).text
-    version = json.loads(witan("version", "--json").stdout)
-    (status,) = json.loads(witan("status", "--json", "--endpoints", member.endpoint).stdout)["members"]
+    version = json.loads(run_witan("version", "--json").stdout)
+    (status,) = json.loads(run_witan("status", "--json", "--endpoints", member.endpoint).stdout)["members"]
     assert (status["witan_version"], status["commit"]) == (version["version"], version["commit"])
     assert (status["feature_level"], status["max_feature_level"]) == (2, 2)
     member.run(None).wait_ready()

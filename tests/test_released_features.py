@@ -16,7 +16,7 @@ import harness
 import released_state as state
 import releases
 import zk_client as zk
-from consul_server import eventually
+from waiting import eventually
 
 RECORDED = json.loads((releases.FILES / "d5b3b0e-features.json").read_text())
 

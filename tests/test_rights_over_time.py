@@ -12,9 +12,9 @@ import harness
 import library_package
 import mesh
 from access_consul import ask
-from consul_server import eventually
 from mesh import answer_at, exchange, run
-from test_datacenters import MANAGER, wan_server
+from waiting import eventually
+from wan_servers import MANAGER, wan_server
 
 SECRET = "99999999-2222-3333-4444-555555555555"
 ALL_RIGHTS = [{"Name": "global-management"}]

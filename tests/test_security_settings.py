@@ -11,7 +11,7 @@ import harness
 import releases
 import security_probes
 import zk_client as zk
-from consul_server import eventually
+from waiting import eventually
 
 
 class Row(NamedTuple):

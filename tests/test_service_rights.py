@@ -3,8 +3,8 @@
 import pytest
 
 import access
-from consul_server import eventually
-from test_agent import Agent
+from client_agents import Agent
+from waiting import eventually
 
 
 @pytest.fixture(scope="module")

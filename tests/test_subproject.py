@@ -8,7 +8,7 @@ import shutil
 import pytest
 
 import harness
-import test_library
+import library_package
 from library_package import run
 
 # The parent has strict warnings, and targets, modules and headers with names that Witan's own build uses.
@@ -33,7 +33,7 @@ USER = "add_executable(user main.cc)\ntarget_link_libraries(user PRIVATE witan::
 def parent(tmp_path):
     """The folder of a configured project that does not use Witan yet."""
     (tmp_path / "CMakeLists.txt").write_text(PARENT)
-    (tmp_path / "main.cc").write_text(test_library.TEST_PROGRAM)
+    (tmp_path / "main.cc").write_text(library_package.TEST_PROGRAM)
     (tmp_path / "base").mkdir()
     for name in ("options.cmake", "language.cmake", "libraries.cmake", "witan.cmake", "foundation/base/check.h"):
         (tmp_path / name).write_text("Witan must not read this file of the parent\n")

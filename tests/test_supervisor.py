@@ -5,9 +5,10 @@ import signal
 import socket
 import uuid
 
-import consul_server
-import harness
 import pytest
+
+import harness
+from waiting import eventually
 
 
 def listen(address):
@@ -71,4 +72,4 @@ def test_unusable_socket_is_a_warning_and_scripts_do_not_inherit_it(address, mak
     monkeypatch.setenv("NOTIFY_SOCKET", address)
     server = make_consul(1, f"--consul-definitions={tmp_path}/check.json")[0]
     assert server.output.wait_for(f"NOTIFY_SOCKET={address}", harness.READY_TIMEOUT_S)
-    assert consul_server.eventually(lambda: server.get("/v1/agent/checks").json.get("env", {}).get("Output")) == "unset"
+    assert eventually(lambda: server.get("/v1/agent/checks").json.get("env", {}).get("Output")) == "unset"

@@ -7,7 +7,7 @@ import access
 import harness
 from access_trial import SHORTEST_OBSERVATION_S, TOKEN, Site
 from consul_agents import dig
-from consul_server import eventually
+from waiting import eventually
 
 PAGE = (harness.REPOSITORY / "docs/switching-on.md").read_text()
 PREPARE, REPORT, SWITCH = re.findall(r"```sh\n(.*?)```", PAGE, re.S)

@@ -9,8 +9,8 @@ import pytest
 
 import harness
 import library_package
-from consul_server import eventually
 from task_queues import LIMIT_S, Queue
+from waiting import eventually
 
 
 @pytest.fixture(params=["subject", "reference"])

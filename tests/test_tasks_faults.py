@@ -8,7 +8,7 @@ import pytest
 
 import harness
 import library_package
-from test_cluster import Members, eventually
+from cluster_clients import Members, retried
 
 TASKS = 10_000
 LIMIT_S = 120
@@ -54,11 +54,11 @@ class Crew:
             workers = self.workers()
             return len(workers) >= 2 and workers[index]["name"]
 
-        name = eventually(find, LIMIT_S, "the workers do not register")
+        name = retried(find, LIMIT_S, "the workers do not register")
         self.processes[name].send_signal(how)
         if how == signal.SIGKILL:
             self.add_worker()
-        eventually(lambda: (names := [w["name"] for w in self.workers()]) and name not in names, LIMIT_S,
+        retried(lambda: (names := [w["name"] for w in self.workers()]) and name not in names, LIMIT_S,
                    "the worker's lease does not end")
         self.processes[name].send_signal(signal.SIGCONT)
 
@@ -99,7 +99,7 @@ def test_ten_thousand_tasks_end_exactly_once_under_faults(runner, make_cluster, 
         for number, (how, index) in enumerate(faults):
             # Each fault meets a fresh share of the tasks, however fast the machine is.
             submitter = crew.start("submit", str(TASKS * number // 6), str(TASKS * (number + 1) // 6))
-            eventually(lambda s=submitter: s.poll() is not None or any(w["running"] for w in crew.workers()), LIMIT_S,
+            retried(lambda s=submitter: s.poll() is not None or any(w["running"] for w in crew.workers()), LIMIT_S,
                        "no task starts")
             crew.disturb_server(how) if index is None else crew.disturb_worker(index, how)
             assert submitter.wait(LIMIT_S) == 0

@@ -6,8 +6,8 @@ import json
 import pytest
 
 import releases
-from consul_server import eventually
 from task_queues import LIMIT_S, Queue
+from waiting import eventually
 
 pytestmark = [pytest.mark.accept, pytest.mark.released]
 

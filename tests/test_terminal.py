@@ -7,9 +7,11 @@ import re
 import subprocess
 import tty
 
+import pytest
+
 import consul_server
 import harness
-import pytest
+from waiting import eventually
 
 NAME = "grün\x1b[31m\x9b1m\x7f\r\t\nend"
 ESCAPED = r"grün\x1b[31m\xc2\x9b1m\x7f\x0d\x09\nend"
@@ -46,7 +48,7 @@ def member(tmp_path_factory):
     server.put("/v1/catalog/register", {"Node": NAME + "2", "Address": "127.0.0.2", "Service": service})
     server.put("/v1/kv/value", VALUE)
     assert harness.etcdctl(server.endpoint, "put", "/consul/" + NAME, "1").code == 0
-    consul_server.eventually(lambda: len(server.get("/v1/catalog/nodes").json) == 2)
+    eventually(lambda: len(server.get("/v1/catalog/nodes").json) == 2)
     yield server
     server.dispose()
 

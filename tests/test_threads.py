@@ -9,7 +9,7 @@ import pytest
 
 import client
 import zk_client as zk
-from test_http import metrics
+from metrics_page import metrics
 
 STARTS = 5
 

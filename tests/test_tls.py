@@ -20,7 +20,9 @@ import client
 import consul_agents
 import harness
 from certificates import Authority
-from consul_server import ConsulServer, eventually
+from commands import witan
+from consul_server import ConsulServer
+from waiting import eventually
 
 WAIT_S = 30
 
@@ -29,10 +31,6 @@ def run(*argv, code=0, env=None):
     done = subprocess.run([*map(str, argv)], capture_output=True, text=True, timeout=60, env=env)
     assert done.returncode == code, done
     return done.stdout + done.stderr
-
-
-def witan(*words, **named):
-    return run(harness.require_witan(), *words, **named)
 
 
 @contextlib.contextmanager

@@ -11,7 +11,9 @@ import pytest
 import consul_agents
 import harness
 from certificates import Authority
-from consul_server import ConsulServer, eventually
+from commands import run_witan
+from consul_server import ConsulServer
+from waiting import eventually
 
 WAIT_S = 30
 
@@ -19,10 +21,6 @@ WAIT_S = 30
 @pytest.fixture(scope="module")
 def authority(tmp_path_factory):
     return Authority(tmp_path_factory.mktemp("certs"), members=("n1", "n2", "n3", "server.dc1.consul", "client"))
-
-
-def witan(*words):
-    return subprocess.run([harness.require_witan(), *words], capture_output=True, text=True, timeout=60)
 
 
 def restart(server, *flags):
@@ -33,14 +31,14 @@ def restart(server, *flags):
 
 def writes(server, *flags):
     """Whether the member commits a write, which needs another member."""
-    return witan("put", "k", "v", "--endpoints", server.endpoint, *flags).returncode == 0
+    return run_witan("put", "k", "v", "--endpoints", server.endpoint, *flags).returncode == 0
 
 
 @pytest.mark.parametrize("old_way", ["plain", "key"])
 def test_running_cluster_moves_to_certificates(authority, tmp_path, old_way):
     old = ()
     if old_way == "key":
-        assert witan("key", tmp_path / "key").returncode == 0
+        assert run_witan("key", tmp_path / "key").returncode == 0
         old = ("--cluster-key-file", str(tmp_path / "key"))
     tls = authority.client_flags("root")
     with harness.Cluster("witan", 3, tmp_path, harness.Options(extra=old, heartbeat_ms=50, election_ms=500)) as cluster:
@@ -54,7 +52,8 @@ def test_running_cluster_moves_to_certificates(authority, tmp_path, old_way):
                     eventually(lambda member=member, mode=mode: writes(member, *(() if mode == "allow" else tls)))
         assert not any("without TLS" in server.log_path.read_text() for server in cluster.servers)
         status = ("status", "--json", "--endpoints", cluster[0].endpoint, *tls)
-        members = eventually(lambda: (done := witan(*status)).returncode == 0 and json.loads(done.stdout)["members"])
+        members = eventually(
+            lambda: (done := run_witan(*status)).returncode == 0 and json.loads(done.stdout)["members"])
         assert [member["name"] for member in members] == ["n1", "n2", "n3"]
 
 
@@ -118,10 +117,10 @@ def test_witan_agent_uses_tls_on_both_sides(authority, tmp_path):
         agent.flags = (*authority.client_flags("alice"), *authority.server_flags("n2"))
         agent.start()
         through_agent = (f"-http-addr=https://{agent.consul_listen}", *authority.consul_flags("root"))
-        eventually(lambda: witan("consul", "kv", "put", *through_agent, "k", "v").returncode == 0)
-        read = witan("get", "/consul/k", "--endpoints", cluster.endpoints, *authority.client_flags("root"))
+        eventually(lambda: run_witan("consul", "kv", "put", *through_agent, "k", "v").returncode == 0)
+        read = run_witan("get", "/consul/k", "--endpoints", cluster.endpoints, *authority.client_flags("root"))
         assert read.stdout == "v"
-        assert "needs TLS" in witan("consul", "members", f"-http-addr={agent.consul_listen}").stderr
+        assert "needs TLS" in run_witan("consul", "members", f"-http-addr={agent.consul_listen}").stderr
 
 
 def test_the_certificate_of_an_agent_gives_no_rights_of_a_member(authority, tmp_path):
@@ -160,7 +159,7 @@ def test_consul_files_secure_a_server_and_its_agent(authority, tmp_path):
         server.start().wait_ready()
         agent.start()
         through_agent = (f"-http-addr=https://{agent.consul_listen}", *authority.consul_flags("root"))
-        eventually(lambda: witan("consul", "kv", "put", *through_agent, "k", "v").returncode == 0)
+        eventually(lambda: run_witan("consul", "kv", "put", *through_agent, "k", "v").returncode == 0)
         assert server.get("/v1/kv/k").json[0]["Value"] == "dg=="
         assert agent.output.wait_for("HTTP is off", WAIT_S) and agent.output.wait_for("DNS is off", WAIT_S)
         eventually(lambda: seen.exists() and "dg==" in seen.read_text())

@@ -10,7 +10,7 @@ import mixed_load
 import protos
 import releases
 import zk_client as zk
-from consul_server import eventually
+from waiting import eventually
 
 pytestmark = [pytest.mark.accept, pytest.mark.released]
 each_release = pytest.mark.parametrize("release", releases.LEVELS)
@@ -141,10 +141,10 @@ def test_console_counts_released_members_as_reachable(tmp_path, release):
         def status():
             return consul_server.call(new.endpoint, "POST", "/ui/api/cluster").json["status"]
 
-        seen = consul_server.eventually(lambda: (now := status())["healthy"] and now)
+        seen = eventually(lambda: (now := status())["healthy"] and now)
         known = release not in WITHOUT_MARKS
         assert ["witan_version" in member for member in seen["members"]] == [True, known, known]
         assert seen["failures_survived"] == 1
         cluster[2].kill()
-        consul_server.eventually(lambda: status()["failures_survived"] == 0, 30)
+        eventually(lambda: status()["failures_survived"] == 0, 30)
         cluster[2].start().wait_ready()

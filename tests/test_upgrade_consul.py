@@ -9,7 +9,7 @@ import pytest
 import consul_agents
 import harness
 import releases
-from consul_server import eventually
+from waiting import eventually
 
 pytestmark = [pytest.mark.accept, pytest.mark.released, pytest.mark.timeout(600)]
 

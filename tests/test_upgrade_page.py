@@ -11,7 +11,7 @@ import library_package
 import mixed_load
 import private_machine
 import releases
-from consul_server import eventually
+from waiting import eventually
 
 pytestmark = [pytest.mark.accept, pytest.mark.released]
 

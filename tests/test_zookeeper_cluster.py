@@ -20,6 +20,8 @@ kazoo_client = pytest.importorskip("kazoo.client", reason="python3-kazoo is not 
 from kazoo.exceptions import KazooException  # noqa: E402 (imported only if kazoo is installed)
 from kazoo.protocol.states import KazooState  # noqa: E402
 
+from waiting import eventually
+
 ZKCLI = pathlib.Path("/usr/share/zookeeper/bin/zkCli.sh")
 C_CLIENT = pathlib.Path("/usr/lib/zookeeper/bin/cli_mt")
 FAILOVER_S = 15
@@ -101,18 +103,6 @@ class Members:
         self._clients = []
         assert not lost, f"sessions were lost: {lost}"
         assert not changed
-
-
-def eventually(attempt, timeout_s, complaint):
-    """Repeats `attempt` until its result is true, and returns the result. Other processes offer no event to wait
-    for."""
-    deadline = time.monotonic() + timeout_s
-    while True:
-        found = attempt()
-        if found:
-            return found
-        assert time.monotonic() < deadline, f"{complaint} (after {timeout_s} s)"
-        time.sleep(0.02)
 
 
 @pytest.fixture(scope="module")

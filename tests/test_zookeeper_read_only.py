@@ -1,6 +1,5 @@
 """A member without a leader serves read-only clients."""
 
-import time
 
 import pytest
 
@@ -11,6 +10,8 @@ kazoo_client = pytest.importorskip("kazoo.client", reason="python3-kazoo is not 
 from kazoo.exceptions import NotReadOnlyCallError  # noqa: E402 (imported only if kazoo is installed)
 from kazoo.protocol.states import KeeperState  # noqa: E402
 
+from waiting import eventually
+
 WAIT_S = 60
 NOT_READ_ONLY = -119
 
@@ -20,16 +21,6 @@ def three(make_zookeeper):
     if zookeeper_server.is_original():
         pytest.skip("Debian's ZooKeeper answers a new read-only session with -119, and kazoo never gets one from it")
     return make_zookeeper(3, extra=("--zookeeper-read-only", "true"))
-
-
-def eventually(attempt, complaint):
-    """Repeats `attempt` until its result is true, and returns the result. Other processes offer no event to wait
-    for."""
-    deadline = time.monotonic() + WAIT_S
-    while not (found := attempt()):
-        assert time.monotonic() < deadline, f"{complaint} (after {WAIT_S} s)"
-        time.sleep(0.05)
-    return found
 
 
 def connected_to_read(server):
@@ -65,7 +56,8 @@ def test_kazoo_reads_without_a_quorum_and_writes_after_its_return(three):
     try:
         client.create("/kept", b"x")
         stop_two(three)
-        eventually(lambda: client.client_state == KeeperState.CONNECTED_RO, "the client does not become read-only")
+        eventually(lambda: client.client_state == KeeperState.CONNECTED_RO, WAIT_S,
+                   "the client does not become read-only")
         assert client.get("/kept")[0] == b"x"
         assert set(client.get_children("/")) == {"kept", "zookeeper"}
         with pytest.raises(NotReadOnlyCallError):
@@ -73,8 +65,8 @@ def test_kazoo_reads_without_a_quorum_and_writes_after_its_return(three):
         with pytest.raises(NotReadOnlyCallError):
             client.create("/new")
         bring_back(three)
-        eventually(lambda: client.client_state == KeeperState.CONNECTED, "the client cannot write again")
-        eventually(lambda: _set(client), "nothing is written")
+        eventually(lambda: client.client_state == KeeperState.CONNECTED, WAIT_S, "the client cannot write again")
+        eventually(lambda: _set(client), WAIT_S, "nothing is written")
         assert client.get("/kept")[0] == b"z"
     finally:
         client.stop()
@@ -94,7 +86,7 @@ def test_member_without_a_leader_serves_only_read_only_clients(three):
         writer.value(zk.create("/kept", b"x"))
         session, password = writer.session, writer.password
         stop_two(three)
-        with eventually(lambda: connected_to_read(three[0]), "no read-only client is served") as reader:
+        with eventually(lambda: connected_to_read(three[0]), WAIT_S, "no read-only client is served") as reader:
             assert reader.value(zk.get_data("/kept", watch=True))[0] == b"x"
             assert reader.value(zk.exists("/kept")).data_length == 1
             assert reader.error(zk.ping()) == 0
@@ -106,7 +98,7 @@ def test_member_without_a_leader_serves_only_read_only_clients(three):
             bring_back(three)
             reader.wait_closed(WAIT_S)
     # A session from before continues, because only a leader can end it.
-    again = eventually(lambda: _connected(three[0], session, password), "the session is not taken up again")
+    again = eventually(lambda: _connected(three[0], session, password), WAIT_S, "the session is not taken up again")
     assert again.value(zk.set_data("/kept", b"y")).version == 1
     again.close()
 
@@ -128,5 +120,5 @@ def test_member_started_without_a_leader_serves_read_only_clients(three):
     for server in three.servers:
         server.stop()
     three[0].start()
-    with eventually(lambda: connected_to_read(three[0]), "no read-only client is served") as reader:
+    with eventually(lambda: connected_to_read(three[0]), WAIT_S, "no read-only client is served") as reader:
         assert reader.value(zk.get_data("/kept"))[0] == b"x"
