@@ -292,7 +292,7 @@ def names_of_tests(tree):
     for path, text in tree.files.items():
         if path.endswith(".cc"):
             names.update(f"{suite}.{name}" for suite, name in _TEST.findall(text))
-        elif re.fullmatch(r"(tests|tools)/test_\w+\.py", path):
+        elif re.fullmatch(r"(tests|tools)/(\w+/)?test_\w+\.py", path):
             file = PurePosixPath(path).name
             tests = _PYTHON_TEST.findall(text)
             names.update([file, *tests, *(f"{file}::{test}" for test in tests)])

@@ -1,4 +1,5 @@
-// Tests of limits, of the cache and of connections. tests/test_consul_dns.py checks the records with real clients.
+// Tests of limits, of the cache and of connections. tests/consul/test_consul_dns.py checks the records with real
+// clients.
 #include "services/dns/server.h"
 
 #include <gtest/gtest.h>

@@ -1,4 +1,4 @@
-// The parts of the federation without I/O. tests/test_datacenters.py has linked clusters.
+// The parts of the federation without I/O. tests/consul/test_datacenters.py has linked clusters.
 #include <gtest/gtest.h>
 
 #include "api/consul/federation/greeting.h"

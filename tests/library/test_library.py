@@ -85,8 +85,8 @@ def test_program_starts_a_server_for_its_tests(installed):
 
 @pytest.mark.parametrize("size", [1, 3])
 def test_all_parts_continue_after_the_death_of_the_leader(installed, make_cluster, size):
-    """tests/library/parts.cc checks what the parts promise, also at the moment of the death."""
-    program = build(installed, "parts", source=library_package.TESTS / "library" / "parts.cc")
+    """tests/library/programs/parts.cc checks what the parts promise, also at the moment of the death."""
+    program = build(installed, "parts", source=library_package.PROGRAMS / "parts.cc")
     cluster = make_cluster(size)
     members = cluster_clients.Members(cluster)
     leader = members.leader()

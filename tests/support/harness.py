@@ -17,7 +17,7 @@ import time
 
 import pytest
 
-REPOSITORY = pathlib.Path(__file__).resolve().parent.parent
+REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
 READY_TIMEOUT_S = 30
 STOP_TIMEOUT_S = 20
 

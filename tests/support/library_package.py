@@ -9,7 +9,8 @@ import pytest
 
 import harness
 
-TESTS = pathlib.Path(__file__).resolve().parent
+TESTS = harness.REPOSITORY / "tests"
+PROGRAMS = TESTS / "library" / "programs"
 
 
 def run(*argv, timeout=300, **options):
@@ -42,13 +43,13 @@ def build_project(prefix, source, build):
 
 
 def build_go(name, directory):
-    """Builds tests/go/NAME. Skips the test if there is no Go, or if its modules cannot be downloaded."""
+    """Builds tests/support/go/NAME. Skips the test if there is no Go, or if its modules cannot be downloaded."""
     if shutil.which("go") is None:
         pytest.skip("there is no Go compiler")
-    module = TESTS / "go"
+    module = TESTS / "support" / "go"
     fetched = subprocess.run(["go", "mod", "download"], cwd=module, capture_output=True, text=True)
     if fetched.returncode != 0:
-        pytest.skip(f"the modules of tests/go cannot be downloaded: {fetched.stderr[-300:]}")
+        pytest.skip(f"the modules of tests/support/go cannot be downloaded: {fetched.stderr[-300:]}")
     program = pathlib.Path(directory) / f"go-{name}"
     run("go", "build", "-o", program, f"./{name}", cwd=module)
     return program

@@ -30,7 +30,7 @@ def settings_page():
 
 
 def test_settings_page_is_current():
-    assert SETTINGS.read_text() == settings_page(), "outdated page: run /usr/bin/python3 tests/test_manual.py"
+    assert SETTINGS.read_text() == settings_page(), "outdated page: run /usr/bin/python3 tests/cluster/test_manual.py"
 
 
 def test_command_line_page_has_every_command():

@@ -6,14 +6,14 @@ import pytest
 
 import harness
 import library_package
-from library_package import TESTS, run
+from library_package import PROGRAMS, run
 
 
 @pytest.fixture(scope="module")
 def program(tmp_path_factory):
     directory = tmp_path_factory.mktemp("views")
     library_package.install(directory)
-    library_package.compile_program(directory, TESTS / "library" / "views.cc", directory / "views")
+    library_package.compile_program(directory, PROGRAMS / "views.cc", directory / "views")
     return str(directory / "views")
 
 

@@ -634,7 +634,7 @@ class Crowd:
     PROCESSES = 4
 
     def __init__(self, count, timeout_ms, endpoints):
-        script = pathlib.Path(__file__).with_name("zookeeper_sessions.py")
+        script = pathlib.Path(__file__).parents[1] / "support" / "zookeeper_sessions.py"
         share = str(count // self.PROCESSES)
         self._processes = [
             harness.RunningProcess([sys.executable, str(script), share, str(timeout_ms), *endpoints])

@@ -1,5 +1,5 @@
 // Locker takes one lock again and again, and records each turn in a file that all holders share. It does the same as
-// tests/library/locker.cc, with etcd's package concurrency.
+// tests/library/programs/locker.cc, with etcd's package concurrency.
 //
 //	locker ENDPOINTS NAME FILE SECONDS
 package main

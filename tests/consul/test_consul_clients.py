@@ -166,7 +166,7 @@ def npm_program(tmp_path):
     flags = ["--ignore-scripts", "--no-audit", "--prefer-offline", "--fetch-retries=0", "--fetch-timeout=60000"]
     fetched = subprocess.run(["npm", "install", *flags], cwd=package, capture_output=True, text=True)
     if fetched.returncode != 0:
-        pytest.skip(f"the packages of tests/npm cannot be downloaded: {fetched.stderr[-300:]}")
+        pytest.skip(f"the packages of tests/consul/npm cannot be downloaded: {fetched.stderr[-300:]}")
     return package / "everyday.js"
 
 

@@ -21,7 +21,7 @@ def program(tmp_path_factory):
     def build(name):
         if name not in built:
             built[name] = directory / name
-            source = library_package.TESTS / "library" / f"{name}.cc"
+            source = library_package.PROGRAMS / f"{name}.cc"
             library_package.compile_program(directory / "prefix", source, built[name])
         return built[name]
 

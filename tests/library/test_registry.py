@@ -14,7 +14,7 @@ import harness
 import library_package
 import zookeeper_server
 from curator_programs import JARS, JAVAC, QUICK_START
-from library_package import TESTS, run
+from library_package import PROGRAMS, TESTS, run
 from waiting import eventually
 
 
@@ -27,10 +27,10 @@ def server(tmp_path_factory):
 
 @pytest.fixture(scope="module")
 def program(server, tmp_path_factory):
-    """The command line of tests/library/services.cc, up to the name of the service."""
+    """The command line of tests/library/programs/services.cc, up to the name of the service."""
     directory = tmp_path_factory.mktemp("registry-library")
     library_package.install(directory)
-    library_package.compile_program(directory, TESTS / "library" / "services.cc", directory / "services")
+    library_package.compile_program(directory, PROGRAMS / "services.cc", directory / "services")
     return [str(directory / "services"), server.endpoint]
 
 
@@ -65,7 +65,7 @@ def leased(server, key, value):
 def by_curator(case):
     jars = ":".join(map(str, JARS))
     run(JAVAC, *(f"-J{flag}" for flag in QUICK_START), "-d", case.directory, "-cp", jars,
-        TESTS / "curator" / "Register.java")
+        TESTS / "zookeeper/curator/Register.java")
     return running(zookeeper_server.JAVA, *QUICK_START, "-cp", f"{case.directory}:{jars}", "Register",
                    case.server.zookeeper_listen, case.name, case.port)
 

@@ -16,7 +16,7 @@ sys.exit(ended[0])
 
 def test_servers_start_when_the_tests_do_not_run_in_the_main_thread():
     """pytest-xdist sometimes runs the tests in another thread."""
-    test = f"{os.path.dirname(__file__)}/test_http.py::test_probes_of_a_healthy_member"
+    test = f"{os.path.dirname(__file__)}/../etcd/test_http.py::test_probes_of_a_healthy_member"
     run = subprocess.run(
         [sys.executable, "-c", RUN_BESIDE_THE_MAIN_THREAD, "-p", "no:cacheprovider", "-q", test],
         capture_output=True, text=True, timeout=120,

@@ -29,7 +29,7 @@ def callers(tmp_path_factory):
 def program(tmp_path_factory):
     directory = tmp_path_factory.mktemp("recipe-library")
     library_package.install(directory)
-    library_package.compile_program(directory, library_package.TESTS / "library" / "rights.cc", directory / "rights")
+    library_package.compile_program(directory, library_package.PROGRAMS / "rights.cc", directory / "rights")
     return str(directory / "rights")
 
 

@@ -1,6 +1,6 @@
 """Runs Apache Curator's recipes against three members, also while the leader is killed.
 
-The Java program in tests/curator contains the checks; each line of its output is one check. In long runs the program
+The Java program in tests/zookeeper/curator contains the checks; each line of its output is one check. In long runs the program
 also runs against Debian's ZooKeeper, to verify the checks themselves.
 """
 
@@ -14,7 +14,7 @@ import harness
 import zookeeper_server
 from curator_programs import JARS, JAVAC, QUICK_START
 
-SOURCES = sorted((harness.REPOSITORY / "tests/curator").glob("*.java"))
+SOURCES = sorted((harness.REPOSITORY / "tests/zookeeper/curator").glob("*.java"))
 HOLD_S = 12
 # Maximum time until the server removes containers without children and unused TTL nodes.
 REAP_S = 15

@@ -19,7 +19,7 @@ def programs(tmp_path_factory):
     """The directory of the built programs."""
     directory = tmp_path_factory.mktemp("synchronization")
     library_package.install(directory / "prefix")
-    for source in (library_package.TESTS / "library/synchronizer.cc", harness.REPOSITORY / "examples/barrier.cc"):
+    for source in (library_package.PROGRAMS / "synchronizer.cc", harness.REPOSITORY / "examples/barrier.cc"):
         library_package.compile_program(directory / "prefix", source, directory / source.stem)
     return directory
 

@@ -1,4 +1,4 @@
-"""The library is a good guest in a process, and a holder learns of every loss. tests/library/guest.cc has the cases."""
+"""The library is a good guest in a process, and a holder learns of every loss. tests/library/programs/guest.cc has the cases."""
 
 import re
 
@@ -11,7 +11,7 @@ from certificates import Authority
 from library_package import run
 from waiting import eventually
 
-SOURCE = library_package.TESTS / "library" / "guest.cc"
+SOURCE = library_package.PROGRAMS / "guest.cc"
 CASES = re.findall(r'\{"(\w+)", \1\}', SOURCE.read_text())
 
 

@@ -13,7 +13,7 @@ import tempfile
 
 from grpc_tools import protoc
 
-REPOSITORY = pathlib.Path(__file__).resolve().parent.parent
+REPOSITORY = pathlib.Path(__file__).resolve().parents[2]
 FILES = ("kv", "rpc", "lock", "election", "health")
 
 

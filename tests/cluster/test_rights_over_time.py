@@ -223,7 +223,7 @@ def test_secondary_has_secrets_and_a_signer_only_under_access_control(scene):
 
 def test_library_gives_no_kept_values_while_its_rights_are_gone(scene, tmp_path):
     library_package.install(tmp_path)
-    library_package.compile_program(tmp_path, library_package.TESTS / "library" / "kept_values.cc", tmp_path / "kept")
+    library_package.compile_program(tmp_path, library_package.PROGRAMS / "kept_values.cc", tmp_path / "kept")
     callers = scene.enter_context(access.secured(tmp_path / "cluster"))
     root = callers.root
     root.add_user("app", b"/kept/", b"/witan/", kind=access.READ)

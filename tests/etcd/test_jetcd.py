@@ -11,7 +11,7 @@ from waiting import eventually
 
 pytestmark = [pytest.mark.accept, pytest.mark.etcd, pytest.mark.timeout(900)]
 
-SOURCES = harness.REPOSITORY / "tests/jetcd"
+SOURCES = harness.REPOSITORY / "tests/etcd/jetcd"
 DOWNLOADS = harness.REPOSITORY / "build" / "jetcd"
 COPY_JARS = "org.apache.maven.plugins:maven-dependency-plugin:3.6.1:copy-dependencies"
 TOKEN_TTL_S = 3

@@ -1,4 +1,4 @@
-// Uses one recipe as its input says, and prints each result as a line. For tests/test_synchronization.py.
+// Uses one recipe as its input says, and prints each result as a line. For tests/library/test_synchronization.py.
 //
 //   synchronizer ENDPOINTS NAME
 //

@@ -15,7 +15,7 @@ LIMIT_S = 60
 def programs(tmp_path_factory):
     directory = tmp_path_factory.mktemp("placement")
     library_package.install(directory / "prefix")
-    source = harness.REPOSITORY / "tests/library/paused_primary.cc"
+    source = harness.REPOSITORY / "tests/library/programs/paused_primary.cc"
     library_package.compile_program(directory / "prefix", source, directory / source.stem)
     return directory
 

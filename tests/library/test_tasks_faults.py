@@ -18,7 +18,7 @@ LIMIT_S = 120
 def runner(tmp_path_factory):
     directory = tmp_path_factory.mktemp("task-runner")
     library_package.install(directory / "prefix")
-    library_package.compile_program(directory / "prefix", library_package.TESTS / "library" / "task_runner.cc",
+    library_package.compile_program(directory / "prefix", library_package.PROGRAMS / "task_runner.cc",
                                     directory / "task_runner")
     return directory / "task_runner"
 
