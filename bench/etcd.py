@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""Compares Witan with the servers that it replaces, in turns, on this machine. docs/performance.md has the method.
+"""Compares Witan with the servers that it replaces, in turns, on this machine. performance.md has the method.
 
   requests   puts and ranges, alone and 100 at a time, beside Debian's etcd and the floor of the machine
   zookeeper  setData with a light client, beside Debian's ZooKeeper
@@ -52,7 +52,7 @@ def arguments() -> argparse.Namespace:
     if options.rounds < 1 or options.seconds <= 0:
         p.error("--rounds and --seconds must be above 0")
     if options.newest_etcd and not options.newest_etcd.is_file():
-        p.error(f"there is no program {options.newest_etcd}; docs/performance.md says how to get it")
+        p.error(f"there is no program {options.newest_etcd}; docs/reference/performance.md says how to get it")
     return options
 
 

@@ -36,7 +36,7 @@ def arguments():
 
 
 def key_of(number, size):
-    """All keys are in one directory. docs/decisions/0004-memory-of-a-key.md has the cost of further directories."""
+    """All keys are in one directory. decisions/0004-memory-of-a-key.md has the cost of further directories."""
     return (b"/registry/size/%012d-" % number).ljust(size, b"k")
 
 

@@ -13,7 +13,7 @@ function(witan_pkg_config NAME MODULE)
   add_library(witan::${NAME} ALIAS PkgConfig::witan_${NAME})
 endfunction()
 
-# The client library needs only these libraries. docs/install.md lists their packages.
+# The client library needs only these libraries. docs/operate/install.md lists their packages.
 find_package(Threads REQUIRED)
 find_package(fmt REQUIRED)
 find_package(absl REQUIRED)

@@ -1,4 +1,4 @@
-# An image in which `etcd` is Witan (docs/from-etcd.md). In the root of the checkout:
+# An image in which `etcd` is Witan (docs/move/from-etcd.md). In the root of the checkout:
 #   docker build -f deploy/Dockerfile -t witan .
 FROM debian:12 AS build
 WORKDIR /src

@@ -1,4 +1,4 @@
-# Three members with TLS for clients and peers (docs/from-etcd.md). For another namespace, replace `default` below.
+# Three members with TLS for clients and peers (docs/move/from-etcd.md). For another namespace, replace `default` below.
 #   witan cert authority
 #   witan cert member 'witan=*.witan.default.svc,witan-client.default.svc'
 #   witan cert client root

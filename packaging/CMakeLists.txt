@@ -1,4 +1,4 @@
-# The installed files (docs/install.md). `cmake --install` installs the components server and client. The components
+# The installed files (docs/operate/install.md). `cmake --install` installs the components server and client. The components
 # deb_* are the contents of the Debian packages.
 include(GNUInstallDirs)
 include(CMakePackageConfigHelpers)

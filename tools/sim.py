@@ -310,8 +310,8 @@ def bugs():
 
 
 def recorded(name):
-    """Returns the seed and the scenario that the tables of docs/guarantees give for the bug, or (None, None)."""
-    pages = "".join(page.read_text() for page in sorted((ROOT / "docs/guarantees").glob("*.md")))
+    """Returns the seed and the scenario that the tables of the guarantees give for the bug, or (None, None)."""
+    pages = "".join(page.read_text() for page in sorted((ROOT / "docs/reference/guarantees").glob("*.md")))
     row = re.search(rf"\| {name} \| (\d+) \|[^|]*\| `(\w+\.\w+)`", pages)
     return (int(row[1]), row[2]) if row else (None, None)
 

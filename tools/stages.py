@@ -94,7 +94,8 @@ def run_planted(name: str | None, tally: Tally) -> None:
 
 
 QUICK_LINT = Stage("lint without the analyser", partial(run_lint, lint.NO_ANALYSIS))
-# With the short tests, these stages must end within 70 minutes on two cores without any cache (docs/benchmarks.md).
+# With the short tests, these stages must end within 70 minutes on two cores without any cache
+# (docs/reference/benchmarks.md).
 IN_CI = (QUICK_LINT, Stage("long tests", run_long_tests), Stage("fuzzers", run_fuzzers))
 BEYOND_CI = (
     Stage("lint", partial(run_lint, lint.SHALLOW_ANALYSIS)),

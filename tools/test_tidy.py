@@ -333,7 +333,7 @@ PROMISES = {
     "Log.Truncates LogOnDisk.IsSynced Log.* Log* test_log.py test_log.py::test_cut test_cut test_c*".split(),
 )
 def test_docs_name_an_existing_test(name):
-    assert found(rules.check_promises, PROMISES | {"docs/guarantees/a.md": f"| durable | `{name}` |\n"}) == []
+    assert found(rules.check_promises, PROMISES | {"docs/reference/guarantees/a.md": f"| durable | `{name}` |\n"}) == []
 
 
 @pytest.mark.parametrize(
@@ -341,8 +341,8 @@ def test_docs_name_an_existing_test(name):
     "Log.Cuts LogOnDisk.Truncates Logs.* Lag* test_wal.py test_log.py::test_bit test_bit test_b*".split(),
 )
 def test_docs_name_a_missing_test(name):
-    problems = found(rules.check_promises, PROMISES | {"docs/guarantees/a.md": f"\n| durable | `{name}` |\n"})
-    assert problems == [f"docs/guarantees/a.md:2: there is no test {name} [promises]"]
+    problems = found(rules.check_promises, PROMISES | {"docs/reference/guarantees/a.md": f"\n| durable | `{name}` |\n"})
+    assert problems == [f"docs/reference/guarantees/a.md:2: there is no test {name} [promises]"]
     assert found(rules.check_promises, PROMISES | {"README.md": f"`{name}`\n"}) == []
 
 
@@ -390,8 +390,8 @@ def test_python_file_with_a_syntax_error():
 
 
 CITED = PROMISES | {
-    "docs/core.md": "* **F1.** One.\n* **L5a.** Two.\n",
-    "docs/formats/wal.md": "",
+    "docs/internals/core.md": "* **F1.** One.\n* **L5a.** Two.\n",
+    "docs/internals/formats/wal.md": "",
     "src/api/kv.proto": "service KV {\n  rpc Range(A) returns (B) {}\n}\n",
     "src/core/wal/log.h": "constexpr int kBlockSize = 1;\n",
 }
@@ -399,7 +399,7 @@ CITED = PROMISES | {
 
 @pytest.mark.parametrize(
     "citation",
-    "docs/formats/wal.md|wal.md|core F1|core F1, L5a|Log.Truncates|KV.Range|test_log.py::test_cut|kBlockSize|"
+    "docs/internals/formats/wal.md|wal.md|core F1|core F1, L5a|Log.Truncates|KV.Range|test_log.py::test_cut|kBlockSize|"
     "gRPC's PROTOCOL-HTTP2.md|a reference to the node|ZooKeeperServer.processSasl|by design".split("|"),
 )
 def test_citation_that_exists(citation):

@@ -113,7 +113,7 @@ _ELSEWHERE = re.compile(r"\b(?:reference|design) \d[\d.]*|\(reference\b[:,;]|\b(
 
 
 def check_citations(tree):
-    """Documents, rules of docs/core.md, tests and constants that a comment cites exist in the repository."""
+    """Documents, rules of docs/internals/core.md, tests and constants that a comment cites exist in the repository."""
     known = Citable(tree)
     for path, comment in checked_comments(tree):
         for match, text in known.missing(comment.text):
@@ -126,7 +126,8 @@ class Citable:
 
     def __init__(self, tree):
         self.documents = {path for path in tree.files if path.endswith(".md")} | set(table.FOREIGN_DOCUMENTS)
-        self.rules = set(re.findall(r"^\* \*\*([A-Z]\d+[a-z]?)\.", tree.files.get("docs/core.md", ""), re.MULTILINE))
+        self.rules = set(re.findall(r"^\* \*\*([A-Z]\d+[a-z]?)\.", tree.files.get("docs/internals/core.md", ""),
+                                    re.MULTILINE))
         self.tests = names_of_tests(tree)
         self.constants = {name for source in tree.cpp for name in re.findall(r"\bk[A-Z]\w*", source.code)}
         self.methods = set()  # of gRPC services, which look like tests: service.method
@@ -144,7 +145,7 @@ class Citable:
         for match in _RULE.finditer(text):
             for rule in re.findall(r"[A-Z]\d+[a-z]?", match[1]):
                 if rule not in self.rules:
-                    yield match, f"docs/core.md has no rule {rule}"
+                    yield match, f"docs/internals/core.md has no rule {rule}"
         for match in [*_TEST.finditer(text), *_PYTHON_TEST.finditer(text)]:
             if match.group() not in self.tests | self.methods:
                 yield match, f"there is no test {match.group()}"

@@ -1,4 +1,4 @@
-// The calls below /ui/api/ (docs/formats/console.md), and what all pages learn from their answers.
+// The calls below /ui/api/ (docs/internals/formats/console.md), and what all pages learn from their answers.
 import { useSyncExternalStore } from "react";
 import type { Bytes } from "./bytes";
 

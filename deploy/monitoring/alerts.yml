@@ -1,4 +1,4 @@
-# Alert rules for Prometheus; docs/monitoring.md explains each. A cluster is a job whose name begins with "witan".
+# Alert rules for Prometheus; docs/operate/monitoring.md explains each. A cluster is a job whose name begins with "witan".
 groups:
   - name: witan
     rules:

@@ -331,9 +331,9 @@ class WITAN_API Placement {
 //     after Dropped. It also rejects those for another Holder::storage, and a late copy that is older than its data;
 //   - a replica keeps its data until a copy is complete, or until a transition has the reason Dropped.
 //
-// A restore of the cluster brings back old holders ("After a restore" in docs/library/placement.md). A replica must
-// therefore fail a transition with the origin Own if its data is missing and cannot be copied, and must save its data
-// before a copy that lacks acknowledged writes replaces the data.
+// A restore of the cluster brings back old holders ("After a restore" in docs/learn/library/placement.md). A replica
+// must therefore fail a transition with the origin Own if its data is missing and cannot be copied, and must save its
+// data before a copy that lacks acknowledged writes replaces the data.
 //
 // Use one object for a fencing token, because replicate() remembers the holders. Copies share that memory. All
 // functions may be called from any thread, and run one at a time. Their errors: Refused with is_lost() if the token is

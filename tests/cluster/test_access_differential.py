@@ -21,8 +21,8 @@ import harness
 #   Two grants with the same key and different ends: 3.4 finds only the first of them again.
 # test_access_secrets.py and test_access_table.py check these requests.
 #
-# Witan's own difference (docs/security.md): the user who has granted a lease may put with it, whatever other keys the
-# lease has. So only root grants the leases that the puts use.
+# Witan's own difference (docs/operate/security.md): the user who has granted a lease may put with it, whatever other
+# keys the lease has. So only root grants the leases that the puts use.
 
 KEYS = [b"a", b"b", b"b1", b"c", b"d", b"e"]
 GRANTS = [(b"a", b""), (b"b", b"c"), (b"b1", b"d"), (b"c", b"e"), (b"d", b"f"), (b"e", b"")]

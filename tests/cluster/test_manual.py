@@ -1,11 +1,11 @@
-"""docs/settings.md and docs/command-line.md match the program. As a script, this file writes the table of settings."""
+"""settings.md and command-line.md match the program. As a script, this file writes the table of settings."""
 
 import re
 import subprocess
 
 import harness
 
-SETTINGS = harness.REPOSITORY / "docs/settings.md"
+SETTINGS = harness.REPOSITORY / "docs/reference/settings.md"
 TABLE_HEAD = "| flag | environment variable | TOML key | default | meaning |\n|---|---|---|---|---|\n"
 
 
@@ -34,7 +34,7 @@ def test_settings_page_is_current():
 
 
 def test_command_line_page_has_every_command():
-    page = (harness.REPOSITORY / "docs/command-line.md").read_text()
+    page = (harness.REPOSITORY / "docs/reference/command-line.md").read_text()
     own = re.findall(r"^  (\w+)", help_of().split("Subcommands:\n")[1].split("\n\n")[0], re.MULTILINE)
     consul = re.findall(r"^  (\w+(?: \w+)?)", help_of("consul"), re.MULTILINE)
     assert "serve" in own and "kv get" in consul

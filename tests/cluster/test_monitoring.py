@@ -130,7 +130,8 @@ def test_each_alert_passes_its_test_and_is_explained():
     library_package.run("promtool", "test", "rules", FILES / "alerts_test.yml")
     names = [rule["alert"] for rule in RULES]
     assert re.findall(r"alertname: (\w+)", (FILES / "alerts_test.yml").read_text()) == names
-    assert re.findall(r"^\| `(Witan\w+)`", (harness.REPOSITORY / "docs/monitoring.md").read_text(), re.M) == names
+    assert re.findall(r"^\| `(Witan\w+)`", (harness.REPOSITORY / "docs/operate/monitoring.md").read_text(),
+                      re.M) == names
 
 
 def test_dashboard_and_alerts_find_their_data_in_prometheus(make_consul, tmp_path):

@@ -1,4 +1,4 @@
-"""Runs every command of docs/operations.md, registry.md and agent.md, and compares the output with the page."""
+"""Runs every command of docs/operate/operations.md, registry.md and agent.md, and compares the output with the page."""
 
 
 import pytest
@@ -15,7 +15,8 @@ def terminal(tmp_path):
 
 
 @pytest.mark.parametrize(
-    ("page", "members", "commands"), [("operations.md", 3, 40), ("registry.md", 1, 10), ("agent.md", 2, 10)]
+    ("page", "members", "commands"),
+    [("operate/operations.md", 3, 40), ("learn/registry.md", 1, 10), ("operate/agent.md", 2, 10)],
 )
 def test_commands_of_the_page(terminal, page, members, commands):
     files, steps = read_page((harness.REPOSITORY / "docs" / page).read_text("utf-8"))

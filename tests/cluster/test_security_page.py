@@ -1,4 +1,4 @@
-"""The commands of docs/security.md give three secured members, and its table of recipes names sufficient rights."""
+"""The commands of security.md give three secured members, and its table of recipes names sufficient rights."""
 
 import os
 import re
@@ -8,7 +8,7 @@ import pytest
 
 import harness
 
-PAGE = (harness.REPOSITORY / "docs/security.md").read_text()
+PAGE = (harness.REPOSITORY / "docs/operate/security.md").read_text()
 # The page has fixed ports, so it runs in a network of its own. The members end with the script.
 UNSHARE = ["unshare", "--net", "--pid", "--fork", "--kill-child"]
 

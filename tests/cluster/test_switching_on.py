@@ -1,4 +1,4 @@
-"""The commands of docs/switching-on.md switch access control on, and no client with credentials loses its lock."""
+"""The commands of switching-on.md switch access control on, and no client with credentials loses its lock."""
 
 import re
 import time
@@ -9,7 +9,7 @@ from access_trial import SHORTEST_OBSERVATION_S, TOKEN, Site
 from consul_agents import dig
 from waiting import eventually
 
-PAGE = (harness.REPOSITORY / "docs/switching-on.md").read_text()
+PAGE = (harness.REPOSITORY / "docs/operate/switching-on.md").read_text()
 PREPARE, REPORT, SWITCH = re.findall(r"```sh\n(.*?)```", PAGE, re.S)
 APP = f"app:{access.password_of('app')}"
 TTL_S = 6

@@ -359,7 +359,7 @@ def test_commands_of_the_pages_work(tmp_path):
     """The pages have fixed ports, so they run in a network of their own. All processes end with the script."""
 
     def blocks(page):
-        return re.findall(r"```sh\n(.*?)```", (harness.REPOSITORY / "docs" / page).read_text(), re.S)
+        return re.findall(r"```sh\n(.*?)```", (harness.REPOSITORY / "docs/operate" / page).read_text(), re.S)
 
     unshare = ["unshare", "--net", "--pid", "--fork", "--kill-child"]
     if subprocess.run([*unshare, "true"], check=False).returncode != 0:

@@ -8,7 +8,7 @@ import pytest
 import harness
 import library_package
 
-PAGES = [harness.REPOSITORY / "README.md", *sorted((harness.REPOSITORY / "docs/library").glob("*.md"))]
+PAGES = [harness.REPOSITORY / "README.md", *sorted((harness.REPOSITORY / "docs/learn/library").glob("*.md"))]
 BLOCK = re.compile(r"^```(\w*)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 
 
@@ -38,7 +38,7 @@ def test_program_prints_what_the_page_says(prefix, subject, tmp_path, source, pr
 
 
 def test_commands_of_the_first_page_build_its_program(prefix, subject, tmp_path):
-    page = (harness.REPOSITORY / "docs/library/start.md").read_text()
+    page = (harness.REPOSITORY / "docs/learn/library/start.md").read_text()
     blocks = dict(reversed(BLOCK.findall(page)))  # the first one of each language
     (tmp_path / "program.cc").write_text(blocks["cpp"].replace("127.0.0.1:2379", subject.endpoints))
     (tmp_path / "CMakeLists.txt").write_text(blocks["cmake"])

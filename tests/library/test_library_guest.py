@@ -1,4 +1,4 @@
-"""The library is a good guest in a process, and a holder learns of every loss. tests/library/programs/guest.cc has the cases."""
+"""The library is a good guest in a process, and a holder learns of every loss. programs/guest.cc has the cases."""
 
 import re
 

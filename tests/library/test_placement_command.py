@@ -196,7 +196,7 @@ def test_participants_get_their_roles_and_show_prints_them(db):
 
 def test_fencing_key_and_token_protect_a_write(db):
     """Runs the transaction of the page of the commands."""
-    page = (harness.REPOSITORY / "docs/library/placement-commands.md").read_text()
+    page = (harness.REPOSITORY / "docs/learn/library/placement-commands.md").read_text()
     write = page[page.index("etcdctl txn <<END"):page.index("\nEND\n") + 5]
     (db.directory / "write").write_text(write.replace("etcdctl", f"ETCDCTL_API=3 etcdctl --endpoints={db.endpoints}"))
     db.form("--partitions 1 --replicas 2", "ab", script="test $WITAN_TO != primary || { export -p > env$WITAN_ID; }")

@@ -150,7 +150,7 @@ def restore_outdated_holders(service):
 
 
 def test_documented_steps_keep_all_counters_through_a_restore(program, tmp_path):
-    """The steps are those of "After a restore" in docs/library/placement.md."""
+    """The steps are those of "After a restore" in docs/learn/library/placement.md."""
     with sharded_counters.service(program, "witan", 1, tmp_path, TTL_S) as service:
         client = restore_outdated_holders(service)
         until_absent(service, "emptied", "stale", "current")

@@ -1,4 +1,4 @@
-"""Each recipe works with exactly the rights of its row in docs/security.md, and these rights reach no neighbour."""
+"""Each recipe works with exactly the rights of its row in security.md, and these rights reach no neighbour."""
 
 import contextlib
 import json
@@ -15,7 +15,7 @@ import protos
 from dns_queries import dig
 from waiting import eventually, wait_for
 
-TABLE = (harness.REPOSITORY / "docs/security.md").read_text().split("### Recipes")[1].split("\n#")[0]
+TABLE = (harness.REPOSITORY / "docs/operate/security.md").read_text().split("### Recipes")[1].split("\n#")[0]
 NEIGHBOURS = ("other", ".other/key", "-2/key", ".~w/key", ".übung/key", "0")
 
 

@@ -47,7 +47,7 @@ def add_subdirectory(parent):
 
 
 def fetch_content(parent):
-    """Follows docs/install.md, with a repository that also has the uncommitted changes."""
+    """Follows docs/operate/install.md, with a repository that also has the uncommitted changes."""
     origin = parent / "origin"
     for folder in ("cmake", "include", "src"):
         shutil.copytree(harness.REPOSITORY / folder, origin / folder)
@@ -55,7 +55,8 @@ def fetch_content(parent):
     git = ["git", "-c", "user.name=test", "-c", "user.email=test@localhost", "-c", "commit.gpgsign=false"]
     for command in ("init -b main", "add .", "commit -m sources"):
         run(*git, *command.split(), cwd=origin)
-    (block,) = re.findall(r"```cmake\n(.*?)```", (harness.REPOSITORY / "docs/install.md").read_text(), re.DOTALL)
+    (block,) = re.findall(r"```cmake\n(.*?)```", (harness.REPOSITORY / "docs/operate/install.md").read_text(),
+                          re.DOTALL)
     (parent / "use.cmake").write_text(block.replace("file:///path/to/witan", origin.as_uri()))
     run("cmake", parent / "build")
 

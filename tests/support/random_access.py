@@ -1,4 +1,4 @@
-"""Random changes of the tables of access control, and random callers, for log entries (docs/formats/access.md)."""
+"""Random changes of the tables of access control, and random callers, for log entries (formats/access.md)."""
 
 from replay import varint
 

@@ -14,7 +14,7 @@ def varint(number):
 
 
 def append_committed(segment, commands):
-    """Writes the second record of a new log, whose first record has the membership (docs/formats/wal.md)."""
+    """Writes the second record of a new log, whose first record has the membership (docs/internals/formats/wal.md)."""
     hard_state = b"\1" + varint(1) + varint(0) + varint(1 + len(commands))
     entries = b"".join(b"\1\0" + varint(len(command) + 1) + command for command in commands)
     payload = hard_state + varint(len(commands)) + varint(2) + entries
@@ -28,7 +28,7 @@ def append_committed(segment, commands):
 
 
 def state_in(snapshot):
-    """The uncompressed content of a snapshot file (docs/formats/snapshot-file.md)."""
+    """The uncompressed content of a snapshot file (docs/internals/formats/snapshot-file.md)."""
     data, state = snapshot.read_bytes(), b""
     at = 20 + struct.unpack_from("<I", data, 12)[0]
     while (lengths := struct.unpack_from("<II", data, at))[0]:

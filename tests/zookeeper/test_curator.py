@@ -1,6 +1,6 @@
 """Runs Apache Curator's recipes against three members, also while the leader is killed.
 
-The Java program in tests/zookeeper/curator contains the checks; each line of its output is one check. In long runs the program
+The Java program in curator contains the checks; each line of its output is one check. In long runs the program
 also runs against Debian's ZooKeeper, to verify the checks themselves.
 """
 

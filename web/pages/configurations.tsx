@@ -1,4 +1,4 @@
-// The page Configurations: the versions, a running push, and the followers. docs/formats/configuration.md has the keys.
+// The page Configurations: the versions, a running push, and the followers. docs/internals/formats/configuration.md has the keys.
 import { type Key, listKeys } from "../api";
 import { asFields, asList, asNumber, asText, type Bytes, type Fields, quoted, recordOf, visible } from "../bytes";
 import { counted, number, size, time } from "../format";

@@ -1,4 +1,4 @@
-// The pages Locks and Groups. docs/formats/synchronization.md and messages.md have their keys.
+// The pages Locks and Groups. docs/internals/formats/synchronization.md and messages.md have their keys.
 import { type Key, keyOf, type RawKey } from "../api";
 import { show, utf8, visible } from "../bytes";
 import { counted, number, time } from "../format";

@@ -1,4 +1,4 @@
-// Reads the keys of a placement (docs/formats/placement.md).
+// Reads the keys of a placement (docs/internals/formats/placement.md).
 import { type Key, listKeys } from "../api";
 import { asFields, asList, asNumber, asText, type Bytes, type Fields, recordOf, utf8 } from "../bytes";
 

@@ -1,4 +1,4 @@
-// The page Tasks: the tasks, workers and schedules of a queue. docs/formats/tasks.md has the keys and transactions.
+// The page Tasks: the tasks, workers and schedules of a queue. docs/internals/formats/tasks.md has the keys and transactions.
 import { useState } from "react";
 import { call, type Key, keyOf, listKeys, type RawKey, write } from "../api";
 import { asList, asNumber, asText, type Bytes, type Fields, quoted, recordOf, show, utf8, visible } from "../bytes";

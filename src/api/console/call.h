@@ -1,4 +1,5 @@
-// Call: one request of a page to /ui/api/, and the endpoints that answer it. docs/formats/console.md has the JSON.
+// Call: one request of a page to /ui/api/, and the endpoints that answer it. docs/internals/formats/console.md has the
+// JSON.
 #pragma once
 
 #include <cstddef>

@@ -1,4 +1,4 @@
-// The holders of leases and sessions in the answers of the console. docs/console.md says who sees a holder.
+// The holders of leases and sessions in the answers of the console. docs/operate/console.md says who sees a holder.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// Report: what a member tells the consoles about itself. docs/formats/console.md has the JSON.
+// Report: what a member tells the consoles about itself. docs/internals/formats/console.md has the JSON.
 #pragma once
 
 #include <optional>

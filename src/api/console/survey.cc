@@ -117,7 +117,7 @@ void Survey::add_leased(const store::KeyVersion& key) {
   if (is_of_kazoo) join(folder, Form::Party, key);
 }
 
-// docs/formats/synchronization.md
+// docs/internals/formats/synchronization.md
 bool Survey::add_to_family(std::string_view folder, const store::KeyVersion& key) {
   constexpr std::pair<std::string_view, Form> kFamilies[] = {{"/shared-mutex.v1/", Form::SharedLock},
                                                              {"/semaphore.v1.", Form::Semaphore},

@@ -1,5 +1,5 @@
 // Survey: the locks, groups, queues and large prefixes of the whole tree. The store has no index of them, so a survey
-// reads all keys, and recognizes a recipe by the form of its keys (docs/formats/).
+// reads all keys, and recognizes a recipe by the form of its keys (docs/internals/formats/).
 #pragma once
 
 #include <cstddef>

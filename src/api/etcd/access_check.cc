@@ -1,5 +1,5 @@
 // witan.Access/Check: explains whether a user may read or write a key, for `witan auth check`. Root may ask about
-// everybody, and a user about itself. docs/formats/access.md has the messages.
+// everybody, and a user about itself. docs/internals/formats/access.md has the messages.
 #include <string>
 #include <utility>
 #include <vector>

@@ -1,4 +1,5 @@
-// witan.Access/StartTrial, StopTrial and TrialReport, for `witan auth trial`. docs/formats/access.md has the messages.
+// witan.Access/StartTrial, StopTrial and TrialReport, for `witan auth trial`. docs/internals/formats/access.md has the
+// messages.
 #include <string_view>
 
 #include "api/etcd/auth_calls.h"

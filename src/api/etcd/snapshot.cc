@@ -1,7 +1,7 @@
-// Maintenance.Snapshot: streams the member's state in the format of docs/formats/snapshot.md, as `etcdctl snapshot
-// save` expects it: blobs of 32 KiB, then a blob of 32 bytes with the SHA-256 of all earlier ones. etcdctl expects the
-// digest after a multiple of 512 bytes, so the state is padded (snapshot_padding.h). As in etcd, remaining_bytes does
-// not count the digest.
+// Maintenance.Snapshot: streams the member's state in the format of docs/internals/formats/snapshot.md, as `etcdctl
+// snapshot save` expects it: blobs of 32 KiB, then a blob of 32 bytes with the SHA-256 of all earlier ones. etcdctl
+// expects the digest after a multiple of 512 bytes, so the state is padded (snapshot_padding.h). As in etcd,
+// remaining_bytes does not count the digest.
 #include <string>
 #include <utility>
 

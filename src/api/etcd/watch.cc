@@ -24,7 +24,7 @@ constexpr Duration kRetryAfter = milliseconds(100);
 constexpr size_t kCatchUpBytes = size_t{1} << 20;
 // Revisions per read of history, as many as in etcd (watchBatchMaxRevs), because clients hold a response in memory.
 constexpr size_t kCatchUpRevisions = 1000;
-// Witan's own field of WatchCreateRequest (docs/formats/access.md), and the most values of that field.
+// Witan's own field of WatchCreateRequest (docs/internals/formats/access.md), and the most values of that field.
 constexpr int kPrefixesField = 1000;
 constexpr size_t kMaxWatchPrefixes = 256;
 

@@ -30,9 +30,9 @@ struct InstanceEntry {
   registry::Status status = registry::Status::Passing;
 };
 
-// The path of an instance is "<node>/<id>/", in the segments of docs/formats/registry.md. The path of an entry of
-// another registry continues with '~' and its key. Copies of an instance set share their memory, and may be used on
-// different threads. Changes and lookups take logarithmic time.
+// The path of an instance is "<node>/<id>/", in the segments of docs/internals/formats/registry.md. The path of an
+// entry of another registry continues with '~' and its key. Copies of an instance set share their memory, and may be
+// used on different threads. Changes and lookups take logarithmic time.
 class InstanceSet {
  public:
   // Returns the start of the paths of an instance.

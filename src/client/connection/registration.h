@@ -22,7 +22,7 @@ struct RegistrationEntry {
 
 // Each transaction compares and changes a fence key, so that a late copy of a request has no effect.
 // A registration replaces an instance that was written before its own first write, and never a later instance.
-// docs/formats/registry.md lists the keys. All calls and callbacks run on the loop of the Api.
+// docs/internals/formats/registry.md lists the keys. All calls and callbacks run on the loop of the Api.
 class Registration {
  public:
   // `session` must outlive the registration.

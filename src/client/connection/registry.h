@@ -1,4 +1,4 @@
-// Registry: follows services of the service registry (docs/formats/registry.md).
+// Registry: follows services of the service registry (docs/internals/formats/registry.md).
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,5 @@
-// ServiceIndex: the keys of the registry (docs/formats/registry.md) that decide the InstanceSet of one service. No I/O.
+// ServiceIndex: the keys of the registry (docs/internals/formats/registry.md) that decide the InstanceSet of one
+// service. No I/O.
 #pragma once
 
 #include <functional>

@@ -1,5 +1,5 @@
 // Tables: the replicated users, roles, policies and tokens, and Change, the only way to alter them. The rules of etcd
-// and Consul for these records are in their APIs. docs/formats/access.md specifies the encoding.
+// and Consul for these records are in their APIs. docs/internals/formats/access.md specifies the encoding.
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,5 @@
 // The findings of a trial of access control: the rights that callers have used and do not have. A trial denies
-// nothing. docs/formats/access.md specifies the encoding of a report.
+// nothing. docs/internals/formats/access.md specifies the encoding of a report.
 #pragma once
 
 #include <cstddef>

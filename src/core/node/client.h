@@ -58,7 +58,7 @@ struct HeldLease {
   store::LeaseHolder holder;
 };
 
-// A consistent copy of the whole state in the format of docs/formats/snapshot.md, read in pieces.
+// A consistent copy of the whole state in the format of docs/internals/formats/snapshot.md, read in pieces.
 class SnapshotStream {
  public:
   virtual ~SnapshotStream() = default;  // ends the snapshot

@@ -1,6 +1,6 @@
 // The first level of a log: the feature level of the entries before its first mark (core C5b). The releases a93e439
 // (level 2) and 2e35ca0 (level 4) wrote no marks and apply some entries differently, so the level of their logs is
-// derived from the contents of the data directory. docs/formats/command.md lists the evidence.
+// derived from the contents of the data directory. docs/internals/formats/command.md lists the evidence.
 #pragma once
 
 #include <cstdint>

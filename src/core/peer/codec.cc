@@ -42,7 +42,7 @@ struct OfferFields {
   std::string terms;
 };
 
-// The fields of all payloads (docs/formats/peer.md).
+// The fields of all payloads (docs/internals/formats/peer.md).
 struct PeerFormat : MessageFormat {
   template <class M>
   static void fields(auto& v, const Clocked<M>& m) {

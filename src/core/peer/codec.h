@@ -1,5 +1,5 @@
 // Encodes and decodes the payloads of frames, in protobuf's wire format so that fields can be added
-// (docs/formats/peer.md). Decoders accept any bytes and allocate memory in proportion to them.
+// (docs/internals/formats/peer.md). Decoders accept any bytes and allocate memory in proportion to them.
 #pragma once
 
 #include <cstdint>

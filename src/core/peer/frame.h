@@ -1,4 +1,4 @@
-// Frame: the unit of the peer protocol: length, checksum, type and payload (docs/formats/peer.md).
+// Frame: the unit of the peer protocol: length, checksum, type and payload (docs/internals/formats/peer.md).
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,5 @@
-// The keys that only members write (docs/formats/registry.md). The APIs of etcd and ZooKeeper apply these rules before
-// they propose a command. Consul's KV API needs no rule, because its root cannot overlap "/witan/".
+// The keys that only members write (docs/internals/formats/registry.md). The APIs of etcd and ZooKeeper apply these
+// rules before they propose a command. Consul's KV API needs no rule, because its root cannot overlap "/witan/".
 #pragma once
 
 #include <string_view>

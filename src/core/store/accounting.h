@@ -1,6 +1,6 @@
 // Memory that keys, versions and changes count for in budgets: sizes on a 64-bit machine, malloc's header included. The
 // sizes are constants, so that every member and every build computes the same sums (core C3).
-// docs/decisions/0004-memory-of-a-key.md has the budget.
+// docs/internals/decisions/0004-memory-of-a-key.md has the budget.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
-// Offsets, tags and limits of an encoded command: docs/formats/command.md. Only for the encoder, the decoder and their
-// tests.
+// Offsets, tags and limits of an encoded command: docs/internals/formats/command.md. Only for the encoder, the decoder
+// and their tests.
 #pragma once
 
 #include <cstddef>

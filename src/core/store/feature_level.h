@@ -1,5 +1,5 @@
 // Feature levels (core C5). The level of a state decides which commands may be logged, and by which rules they are
-// applied. docs/formats/command.md lists the rules of each level.
+// applied. docs/internals/formats/command.md lists the rules of each level.
 //
 // The rules of a released level never change. New behaviour of apply, of the digest or of snapshots needs a new
 // constant here, and a condition on State::level() where the behaviour differs.

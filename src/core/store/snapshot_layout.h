@@ -1,4 +1,5 @@
-// Constants of the snapshot format: docs/formats/snapshot.md. Only for the encoder, the decoder and their tests.
+// Constants of the snapshot format: docs/internals/formats/snapshot.md. Only for the encoder, the decoder and their
+// tests.
 #pragma once
 
 #include <cstddef>

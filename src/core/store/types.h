@@ -55,7 +55,7 @@ struct Version {
   LeaseId lease;
   Blob value;  // null differs from empty (ZooKeeper)
 };
-static_assert(sizeof(Version) == Blob::kFrontBytes, "docs/decisions/0004-memory-of-a-key.md has the budget");
+static_assert(sizeof(Version) == Blob::kFrontBytes, "docs/internals/decisions/0004-memory-of-a-key.md has the budget");
 
 // Returns a version with `value` and one reference. A value that comes from Blob::with_front() and is not shared
 // contains the version, which saves an allocation.

@@ -1,5 +1,5 @@
 // Simulates a power failure at every operation of a small log, and opens every state that the failure may leave
-// (docs/formats/wal.md, crash table).
+// (docs/internals/formats/wal.md, crash table).
 #include <functional>
 #include <string>
 #include <vector>

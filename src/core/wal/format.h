@@ -1,4 +1,4 @@
-// Encoding of log segments: the segment header and the records (docs/formats/wal.md). Does no I/O.
+// Encoding of log segments: the segment header and the records (docs/internals/formats/wal.md). Does no I/O.
 #pragma once
 
 #include <cstddef>

@@ -1,4 +1,4 @@
-// The durable log: entries and hard state in preallocated segments (core D1 to D4, docs/formats/wal.md).
+// The durable log: entries and hard state in preallocated segments (core D1 to D4, docs/internals/formats/wal.md).
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// Encoding of snapshot files, on disk and between members (docs/formats/snapshot-file.md). Does no I/O.
+// Encoding of snapshot files, on disk and between members (docs/internals/formats/snapshot-file.md). Does no I/O.
 #pragma once
 
 #include <cstddef>

@@ -1,7 +1,7 @@
 // Function: a callable that can be moved but not copied, so that closures can own sockets, buffers and other closures.
 //
 // absl::AnyInvocable and std::move_only_function do the same. They instantiate many templates for each closure, which
-// makes the build much slower (docs/decisions/0007-build-time.md). This class instantiates three.
+// makes the build much slower (docs/internals/decisions/0007-build-time.md). This class instantiates three.
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,5 @@
 // ThreadPool: threads that run several loops and workers, so that one request can pass through all of them on one
-// thread, without a wake-up (docs/decisions/0009-loops-share-threads.md).
+// thread, without a wake-up (docs/internals/decisions/0009-loops-share-threads.md).
 #pragma once
 
 #include <memory>

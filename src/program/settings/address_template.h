@@ -12,8 +12,8 @@ namespace witan::config {
 
 using Interfaces = std::vector<os::InterfaceAddress>;
 
-// Replaces each `{{ source | step | ... }}` in `text` by its result; docs/settings.md lists the functions. A text with
-// a template has at most 4096 bytes. An error is a clause about the template.
+// Replaces each `{{ source | step | ... }}` in `text` by its result; docs/reference/settings.md lists the functions. A
+// text with a template has at most 4096 bytes. An error is a clause about the template.
 Parsed<std::string> expand_addresses(std::string_view text, const Interfaces& interfaces);
 
 // The IPv4 addresses in private networks, of the interfaces that are up. Omits loopback and link-local addresses.

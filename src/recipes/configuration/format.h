@@ -1,5 +1,5 @@
-// The keys and values of a configuration, and the cache file of a follower. docs/formats/configuration.md describes
-// them. Each decode function fails with Code::Corrupt.
+// The keys and values of a configuration, and the cache file of a follower. docs/internals/formats/configuration.md
+// describes them. Each decode function fails with Code::Corrupt.
 #pragma once
 
 #include <compare>

@@ -286,7 +286,7 @@ TEST_F(Calls, IdleConnectionIsClosed) {
 }
 
 TEST_F(Calls, KeyMovesOnlyToAMemberThatJoins) {
-  // The values of docs/formats/messages.md
+  // The values of docs/internals/formats/messages.md
   EXPECT_EQ(hash_of("a"), 0xaf63dc4c8601ec8cu);
   EXPECT_EQ(rank(hash_of("s1"), hash_of("cats")), 0x6b56cb2e0e74c9c2u);
   for (const char* id : {"a", "b", "c"}) add(id);

@@ -1,5 +1,5 @@
-// The keys, messages and statuses of a group of messengers (docs/formats/messages.md, messaging.proto). In this module,
-// a member is a program in the group, not a server of the cluster.
+// The keys, messages and statuses of a group of messengers (docs/internals/formats/messages.md, messaging.proto). In
+// this module, a member is a program in the group, not a server of the cluster.
 #pragma once
 
 #include <cstddef>

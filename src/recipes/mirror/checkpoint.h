@@ -1,4 +1,4 @@
-// Checkpoint: the key in the destination that tells how far the copy is (docs/formats/mirror.md).
+// Checkpoint: the key in the destination that tells how far the copy is (docs/internals/formats/mirror.md).
 #pragma once
 
 #include <algorithm>

@@ -1,4 +1,4 @@
-// Keys: the keys of one placement (docs/formats/placement.md).
+// Keys: the keys of one placement (docs/internals/formats/placement.md).
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// The values that a placement stores (docs/formats/placement.md), and their limits.
+// The values that a placement stores (docs/internals/formats/placement.md), and their limits.
 #pragma once
 
 #include <chrono>

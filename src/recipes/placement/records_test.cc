@@ -76,7 +76,7 @@ TEST(PlacementRecords, StoredValuesKeepTheirMeaning) {
   EXPECT_FALSE(decode<Profile>(R"({"format":1,"weight":0})"));
 }
 
-// The values were computed from the description in docs/formats/placement.md.
+// The values were computed from the description in docs/internals/formats/placement.md.
 TEST(PlacementRoutes, HashOfAKeyNeverChanges) {
   EXPECT_EQ(partition_of("", 100'000), 26203);
   EXPECT_EQ(partition_of("user-17", 1024), 103);

@@ -17,7 +17,7 @@
 
 namespace witan::placement {
 
-// Part of the format (docs/formats/placement.md). Requires: partitions > 0.
+// Part of the format (docs/internals/formats/placement.md). Requires: partitions > 0.
 PartitionId partition_of(std::string_view key, uint32_t partitions);
 
 struct Route {

@@ -21,7 +21,7 @@ class Cron {
   // Returns the first named minute from `minute` on. Minutes are counted from the start of 1970.
   int64_t first_from(int64_t minute) const { return search(minute).value(); }
   bool names_every_hour() const;
-  // An equivalent expression that every release reads (docs/formats/tasks.md); the parsed text if it is one.
+  // An equivalent expression that every release reads (docs/internals/formats/tasks.md); the parsed text if it is one.
   const std::string& portable_text() const { return portable_text_; }
 
  private:

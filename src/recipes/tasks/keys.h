@@ -1,4 +1,4 @@
-// Keys: the keys of one task queue (docs/formats/tasks.md).
+// Keys: the keys of one task queue (docs/internals/formats/tasks.md).
 #pragma once
 
 #include <cstdint>

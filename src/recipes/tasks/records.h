@@ -1,4 +1,5 @@
-// The values that a task queue stores (docs/formats/tasks.md), their limits, and the changes of a task's record.
+// The values that a task queue stores (docs/internals/formats/tasks.md), their limits, and the changes of a task's
+// record.
 #pragma once
 
 #include <chrono>

@@ -1,4 +1,4 @@
-// parse_task_line(): reads one line of the file of `witan task submit --from` (docs/library/tasks.md).
+// parse_task_line(): reads one line of the file of `witan task submit --from` (docs/learn/library/tasks.md).
 #pragma once
 
 #include <string_view>

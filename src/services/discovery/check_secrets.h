@@ -1,5 +1,5 @@
 // The secrets of a check are its headers, its body, and the credentials and the query of its URL. Members hold them in
-// plain text in memory, and store them sealed (docs/formats/registry.md).
+// plain text in memory, and store them sealed (docs/internals/formats/registry.md).
 #pragma once
 
 #include <optional>

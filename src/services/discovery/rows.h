@@ -1,4 +1,4 @@
-// Session and Attributes: the values of the keys that only members write (docs/formats/registry.md).
+// Session and Attributes: the values of the keys that only members write (docs/internals/formats/registry.md).
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// Part: the records for one step of a lookup, as a member sends them (docs/formats/agent.md).
+// Part: the records for one step of a lookup, as a member sends them (docs/internals/formats/agent.md).
 #pragma once
 
 #include <optional>

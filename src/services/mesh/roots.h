@@ -1,4 +1,5 @@
-// Roots: the public state of the mesh's certificate authority, which all datacenters share (docs/formats/mesh.md).
+// Roots: the public state of the mesh's certificate authority, which all datacenters share
+// (docs/internals/formats/mesh.md).
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,5 @@
-// Signer: the certificate and the encrypted key with which one datacenter signs (docs/formats/mesh.md). The primary
-// datacenter signs with the active root, and each other one with an intermediate certificate.
+// Signer: the certificate and the encrypted key with which one datacenter signs (docs/internals/formats/mesh.md). The
+// primary datacenter signs with the active root, and each other one with an intermediate certificate.
 #pragma once
 
 #include <span>

@@ -1,5 +1,5 @@
-// Trunk: carries many connections between two proxies in one TLS connection (docs/formats/trunk.md). A new connection
-// then needs no handshake, and the bytes of one turn of the loop share one record and one system call.
+// Trunk: carries many connections between two proxies in one TLS connection (docs/internals/formats/trunk.md). A new
+// connection then needs no handshake, and the bytes of one turn of the loop share one record and one system call.
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,5 @@
-// Catalog: nodes, instances and checks in memory, built from the keys of docs/formats/registry.md. Members and clients
-// use the same class, so that they agree on what the keys mean. No I/O.
+// Catalog: nodes, instances and checks in memory, built from the keys of docs/internals/formats/registry.md. Members
+// and clients use the same class, so that they agree on what the keys mean. No I/O.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,5 @@
-// Node, Service, Check and Settings: the values of the registry's keys. docs/formats/registry.md describes each field.
+// Node, Service, Check and Settings: the values of the registry's keys. docs/internals/formats/registry.md describes
+// each field.
 #pragma once
 
 #include <cstddef>

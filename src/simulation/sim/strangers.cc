@@ -124,7 +124,8 @@ Chain Strangers::random_bytes() {
 }
 
 // Returns the id of a removed member or an unknown id, or, if the members share a cluster key, also the id of a present
-// member. Without a key, members cannot distinguish such a stranger from the member (docs/guarantees/faults.md).
+// member. Without a key, members cannot distinguish such a stranger from the member
+// (docs/reference/guarantees/faults.md).
 MemberId Strangers::random_sender() {
   const std::vector<MemberId> removed = world_.observer().removed();
   if (!removed.empty() && rng_.chance(1, 2)) return removed[rng_.below(removed.size())];

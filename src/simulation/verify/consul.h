@@ -28,7 +28,7 @@
 
 namespace witan::verify {
 
-// An answered read. All keys in this file are keys of the tree (docs/formats/registry.md).
+// An answered read. All keys in this file are keys of the tree (docs/internals/formats/registry.md).
 struct ConsulQuery {
   std::string target;                                       // for reports
   std::vector<std::pair<std::string, std::string>> ranges;  // the keys that the query reads; see in_range()

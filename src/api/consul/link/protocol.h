@@ -1,4 +1,5 @@
-// The requests of a client agent to a member, besides those that it forwards. docs/formats/agent.md describes them.
+// The requests of a client agent to a member, besides those that it forwards. docs/internals/formats/agent.md describes
+// them.
 #pragma once
 
 #include <cstdint>
@@ -20,7 +21,7 @@ inline constexpr std::string_view kRightsPath = "/v1/internal/agent/rights";
 inline constexpr std::string_view kTrialPath = "/v1/internal/agent/trial";
 inline constexpr std::string_view kSignPath = "/v1/internal/agent/sign";
 
-// The requests of a server to another datacenter (docs/formats/federation.md).
+// The requests of a server to another datacenter (docs/internals/formats/federation.md).
 inline constexpr std::string_view kHelloPath = "/v1/internal/datacenter/hello";
 inline constexpr std::string_view kSelectPath = "/v1/internal/datacenter/select";
 inline constexpr std::string_view kReplicaPath = "/v1/internal/datacenter/replica";

@@ -1,4 +1,5 @@
-// The requests by which the servers of `consul agent` find each other, on the peer port (docs/formats/peer.md).
+// The requests by which the servers of `consul agent` find each other, on the peer port
+// (docs/internals/formats/peer.md).
 #pragma once
 
 #include <cstddef>

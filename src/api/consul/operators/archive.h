@@ -1,4 +1,4 @@
-// ArchiveWriter and ArchiveReader: the file of `consul snapshot` (docs/formats/consul-snapshot.md). No I/O.
+// ArchiveWriter and ArchiveReader: the file of `consul snapshot` (docs/internals/formats/consul-snapshot.md). No I/O.
 #pragma once
 
 #include <cstddef>

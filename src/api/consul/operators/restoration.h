@@ -1,5 +1,5 @@
 // Restoration: makes the data of Consul's API equal to the records of an archive, in transactions of bounded size.
-// docs/formats/consul-snapshot.md has the rules.
+// docs/internals/formats/consul-snapshot.md has the rules.
 #pragma once
 
 #include <cstddef>

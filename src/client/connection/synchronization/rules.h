@@ -1,5 +1,5 @@
 // The rules for Queue::enter() that make a shared mutex, a semaphore, a barrier and a double barrier.
-// docs/formats/synchronization.md describes the keys. Place::granted is the fencing token.
+// docs/internals/formats/synchronization.md describes the keys. Place::granted is the fencing token.
 #pragma once
 
 #include <cstddef>

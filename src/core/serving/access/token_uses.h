@@ -24,7 +24,7 @@ class TokenUses {
   // True if the last use is less than the TTL ago.
   bool is_in_use(uint64_t id, WallTime now) const;
 
-  // Returns the tokens in use, as in docs/formats/access.md; kNone if there are none.
+  // Returns the tokens in use, as in docs/internals/formats/access.md; kNone if there are none.
   std::string encode(WallTime now) const;
   static constexpr std::string_view kNone{"\0", 1};
   // Adds the uses of another member. Returns false, and adds nothing, if the bytes have another format.

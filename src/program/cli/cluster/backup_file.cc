@@ -18,7 +18,7 @@ namespace {
 
 constexpr size_t kDigestBytes = 32;
 constexpr size_t kPieceBytes = size_t{1} << 20;
-constexpr std::string_view kStateMagic = "WITANSTO";  // docs/formats/snapshot.md
+constexpr std::string_view kStateMagic = "WITANSTO";  // docs/internals/formats/snapshot.md
 
 Result<std::string> read_at(env::File& file, uint64_t offset, size_t size) {
   std::string bytes(size, '\0');

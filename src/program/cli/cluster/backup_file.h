@@ -1,4 +1,4 @@
-// Reads a backup: the stream of Maintenance.Snapshot in a file (docs/formats/snapshot.md).
+// Reads a backup: the stream of Maintenance.Snapshot in a file (docs/internals/formats/snapshot.md).
 #pragma once
 
 #include <memory>

@@ -1,4 +1,4 @@
-// The records of etcd for users and roles: docs/formats/etcd-snapshot.md.
+// The records of etcd for users and roles: docs/internals/formats/etcd-snapshot.md.
 #pragma once
 
 #include "core/auth/tables.h"

@@ -1,4 +1,4 @@
-// The layout of a bbolt database, in which etcd stores its data: docs/formats/etcd-snapshot.md.
+// The layout of a bbolt database, in which etcd stores its data: docs/internals/formats/etcd-snapshot.md.
 #pragma once
 
 #include <cstddef>

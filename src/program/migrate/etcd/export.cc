@@ -103,7 +103,7 @@ size_t count_quotas(const store::Store& store) {
   return static_cast<size_t>(read.items.at(0).stat.children);
 }
 
-// docs/formats/registry.md
+// docs/internals/formats/registry.md
 size_t count_sealed_checks(const store::Store& store) {
   const auto is_sealed = [](const store::KeyVersion& key) {
     return key.version->value.view().contains(R"("sealed":)");

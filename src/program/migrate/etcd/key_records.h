@@ -1,5 +1,5 @@
-// The records of etcd for keys, leases and the compacted revision: docs/formats/etcd-snapshot.md. The functions that
-// read fail with Corrupt and the offset, or with Io; those that write fail with Io.
+// The records of etcd for keys, leases and the compacted revision: docs/internals/formats/etcd-snapshot.md. The
+// functions that read fail with Corrupt and the offset, or with Io; those that write fail with Io.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,5 @@
-// Candidacy: the file of a server that waits for the founding of its cluster (docs/formats/peer.md). The file is
-// deleted before the member runs, so its UUID proves that the server has never voted under a founder's id.
+// Candidacy: the file of a server that waits for the founding of its cluster (docs/internals/formats/peer.md). The file
+// is deleted before the member runs, so its UUID proves that the server has never voted under a founder's id.
 #pragma once
 
 #include <string>

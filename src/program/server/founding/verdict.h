@@ -1,5 +1,5 @@
 // judge(): the next step of a server without data, from the reports of the other servers. No I/O.
-// docs/formats/peer.md states the rules, and why they allow only one cluster.
+// docs/internals/formats/peer.md states the rules, and why they allow only one cluster.
 #pragma once
 
 #include <cstdint>

@@ -1,4 +1,4 @@
-// read_etcd_config(): the settings of a member that starts with the flags of etcd (docs/from-etcd.md).
+// read_etcd_config(): the settings of a member that starts with the flags of etcd (docs/move/from-etcd.md).
 #pragma once
 
 #include "foundation/base/result.h"

@@ -13,7 +13,7 @@ namespace {
 
 using MessengerKind = MessengerEvent::Kind;
 
-// The value of a sender's key, as docs/formats/messages.md describes it.
+// The value of a sender's key, as docs/internals/formats/messages.md describes it.
 struct StoredMessage {
   std::string body;
 };

@@ -1,4 +1,4 @@
-// The status of a placement as JSON (docs/library/placement-commands.md). Each result is one line.
+// The status of a placement as JSON (docs/learn/library/placement-commands.md). Each result is one line.
 #pragma once
 
 #include <cstddef>
