@@ -61,7 +61,7 @@ Result<std::string> body_of(Result<Reply> reply) {
 
 Result<Reply> collection_reply(size_t count, std::string_view filter, Function<Result<std::string>(size_t)> json,
                                Function<std::string(size_t)> name) {
-  const Filter parsed = TRY(discovery::Filter::parse(filter));
+  const discovery::Filter parsed = TRY(discovery::Filter::parse(filter));
   Reply reply{.head = name ? "{" : "[", .rows = count, .slow_rows = !parsed.empty(), .tail = name ? "}" : "]"};
   reply.row = [parsed, json = std::move(json), name = std::move(name)](size_t i) mutable -> Result<std::string> {
     std::string value = TRY(json(i));

@@ -116,7 +116,6 @@ class Participant {
     Instant seen_since;
   };
   std::optional<Duplicate> duplicate_;  // the other registration that has the id
-  duplicate_;                           // the registration that has the id, and since when it is known
   HandlerLedger ledger_;
   std::vector<std::unique_ptr<Replicas>> superseded_;  // of lost registrations, until they are offline
   std::unique_ptr<Replicas> replicas_;                 // in the phases In and Falling

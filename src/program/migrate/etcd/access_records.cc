@@ -51,7 +51,7 @@ Result<auth::Role> read_role(const BoltEntry& entry) {
   role.name = record.name();
   for (const authpb::Permission& right : record.keypermission()) {
     role.grants.push_back(
-        {.type = static_cast<auth::Grant::Type>(right.permtype()), .begin = right.key(), .end = right.range_end()});
+        {.begin = right.key(), .end = right.range_end(), .type = static_cast<auth::Grant::Type>(right.permtype())});
   }
   if (!std::ranges::is_sorted(role.grants, {}, &auth::Grant::begin)) {
     std::ranges::sort(role.grants, {}, &auth::Grant::begin);
