@@ -4,6 +4,8 @@
 
 # Huge pages make the compiler faster, because its memory is large and scattered.
 export GLIBC_TUNABLES=glibc.malloc.hugetlb=1:glibc.malloc.top_pad=67108864
+# The flag is not part of the build's commands, so that `./dev test` reuses the objects of `./dev run`.
+[ -z "${WITAN_WERROR:-}" ] || set -- "$@" -Werror
 command -v ccache > /dev/null || exec "$@"
 
 # Clones in different folders share the cache.

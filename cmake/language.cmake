@@ -3,6 +3,7 @@
 set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
+set(CMAKE_CXX_SCAN_FOR_MODULES OFF)
 
 # The modules are also parts of the shared client library. It exports only what its public headers mark with WITAN_API.
 # With hidden symbols, -fPIC costs the programs nothing.

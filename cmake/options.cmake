@@ -18,7 +18,8 @@ option(WITAN_PLANTED_BUGS "Build with deliberate bugs that tests switch on (plan
 # A release has the names of its functions, but no line tables, which would take a fifth of the build time.
 set(CMAKE_CXX_FLAGS_RELEASE "-O2")
 set(CMAKE_CXX_FLAGS_DEBUG "-O0 -g")
-set(WITAN_TEST_FLAGS $<IF:$<CONFIG:Release>,-O1,-O0>) # for test code, which is compiled more often than it runs
+set(WITAN_TEST_FLAGS -O0) # the optimiser would take longer than the tests run
+set(WITAN_COLD_FLAGS $<IF:$<CONFIG:Release>,-O1,-O0>) # for WITAN_COLD_MODULES
 set(CMAKE_C_FLAGS_RELEASE "${CMAKE_CXX_FLAGS_RELEASE}")
 
 # Messages and debug information contain paths relative to the project's root. Clones in different folders therefore
@@ -31,8 +32,9 @@ endif()
 
 # The strictest set of warnings that both compilers pass. Warnings about changes of signedness are off: codecs mix sizes
 # and differences everywhere, and the casts that silence the warning hide more errors than it finds.
+# compile.sh turns warnings into errors for development.
 set(WITAN_WARNINGS
-    -Wall -Wextra -Wpedantic -Werror
+    -Wall -Wextra -Wpedantic
     -Wshadow -Wconversion -Wno-sign-conversion
     -Wcast-align -Wcast-qual -Wformat=2 -Wimplicit-fallthrough -Wnon-virtual-dtor -Woverloaded-virtual -Wextra-semi
     -Wno-missing-field-initializers) # designated initialisers name only the fields that differ from the defaults
@@ -47,13 +49,18 @@ if(CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
 else()
   # False positive in unity builds: clang reports a local variable that has the same name as one in another source.
   list(APPEND WITAN_WARNINGS -Wthread-safety -Wno-shadow)
+  include(CheckLinkerFlag)
+  check_linker_flag(CXX -fuse-ld=lld WITAN_HAS_LLD)
+  if(WITAN_HAS_LLD)
+    add_link_options(-fuse-ld=lld)
+  endif()
 endif()
 
 if(WITAN_SANITIZE)
   # Sanitizer reports need line tables only; full debug information would double the build time.
   add_compile_options(-fsanitize=${WITAN_SANITIZE} -fno-sanitize-recover=all -fno-omit-frame-pointer)
   add_compile_options(-O1 -gline-tables-only)
-  add_link_options(-fsanitize=${WITAN_SANITIZE} -fuse-ld=lld)
+  add_link_options(-fsanitize=${WITAN_SANITIZE})
 endif()
 if(WITAN_PLANTED_BUGS)
   add_compile_definitions(WITAN_PLANTED_BUGS)
@@ -66,7 +73,10 @@ if(WITAN_FUZZ)
   set(WITAN_COVERAGE_FLAGS -fsanitize-coverage=inline-8bit-counters,pc-table,indirect-calls,trace-cmp)
 endif()
 
-# The speed of these modules matters little, so they are compiled like tests.
+# No fuzzer runs these modules, and the counters of coverage would slow down their tests.
+set(WITAN_UNFUZZED_MODULES foundation/os core/node client/connection client/library simulation/verify simulation/sim
+    program/cli program/server program/main)
+# The speed of these modules matters little, so they are optimised less.
 set(WITAN_COLD_MODULES services/watches program/cli program/settings program/server program/main)
 if(WITAN_SANITIZE)
   list(APPEND WITAN_COLD_MODULES foundation/os client/library)
@@ -75,8 +85,6 @@ if(NOT WITAN_FUZZ)
   list(APPEND WITAN_COLD_MODULES program/migrate/zookeeper)
 endif()
 if(WITAN_SANITIZE AND NOT WITAN_FUZZ)
-  list(APPEND WITAN_COLD_MODULES client/connection)
+  list(APPEND WITAN_COLD_MODULES foundation/wire services/registry client/connection recipes/messaging recipes/tasks
+       recipes/configuration recipes/placement)
 endif()
-# No fuzzer runs these modules, and the counters of coverage would slow down their tests.
-set(WITAN_UNFUZZED_MODULES client/connection core/node foundation/os client/library simulation/verify
-    simulation/sim program/cli program/server program/main)

@@ -1,4 +1,4 @@
-# The functions that every CMakeLists.txt of the project uses. A module is a folder of src/. Its library is
+# The functions that every CMakeLists.txt of the project uses. A module is named by its path in src/. Its library is
 # witan_<module>, with slashes turned into underscores (api/etcd -> witan_api_etcd); its test binary is <module>_test.
 
 function(witan_target_name MODULE RESULT)
@@ -34,6 +34,10 @@ function(witan_precompile NAME)
 endfunction()
 
 witan_precompile(witan_precompiled)
+if(WITAN_SANITIZE) # code with -O0 cannot use optimised headers
+  witan_precompile(witan_precompiled_cold)
+  target_compile_options(witan_precompiled_cold PRIVATE ${WITAN_COLD_FLAGS})
+endif()
 if(WITAN_TESTS)
   witan_precompile(witan_precompiled_tests <gmock/gmock.h> <gtest/gtest.h>)
   target_link_libraries(witan_precompiled_tests PRIVATE GTest::gmock)
@@ -83,9 +87,11 @@ function(witan_module)
     witan_own_code(${target})
     witan_unity(${target})
     if(ARG_NAME IN_LIST WITAN_COLD_MODULES)
-      target_compile_options(${target} PRIVATE ${WITAN_TEST_FLAGS})
+      target_compile_options(${target} PRIVATE ${WITAN_COLD_FLAGS})
     endif()
-    if(NOT (WITAN_SANITIZE AND ARG_NAME IN_LIST WITAN_COLD_MODULES)) # -O0 cannot use optimised headers
+    if(WITAN_SANITIZE AND ARG_NAME IN_LIST WITAN_COLD_MODULES)
+      target_precompile_headers(${target} REUSE_FROM witan_precompiled_cold)
+    else()
       target_precompile_headers(${target} REUSE_FROM witan_precompiled)
     endif()
     if(NOT ARG_NAME IN_LIST WITAN_UNFUZZED_MODULES)
@@ -106,8 +112,7 @@ endfunction()
 
 # witan_part(SOURCES <a.cc>... HEADERS <a.h>... TESTS <a_test.cc>... DEPS <modules>... LIBS <targets>...)
 #
-# Adds the files of a folder to the module that names the folder in PARTS. The sources of a part are one unit of
-# their own, and so are its tests, so that a change of the part compiles little.
+# Adds the files of a folder to the module that names the folder in PARTS.
 macro(witan_part)
   cmake_parse_arguments(PART "" "" "SOURCES;HEADERS;TESTS;DEPS;LIBS" ${ARGN})
   witan_refuse_leftovers("witan_part(${ARG_NAME}/${part})" "${PART_UNPARSED_ARGUMENTS}")
@@ -115,17 +120,6 @@ macro(witan_part)
   list(APPEND ARG_LIBS ${PART_LIBS})
   foreach(kind SOURCES HEADERS TESTS)
     list(TRANSFORM PART_${kind} PREPEND "${part}/")
-    if(WITAN_UNITY AND PART_${kind} AND NOT kind STREQUAL "HEADERS")
-      string(REPLACE "../" "" unit "${CMAKE_CURRENT_BINARY_DIR}/${part}_${kind}.cc")
-      set(text "")
-      foreach(name IN LISTS PART_${kind})
-        cmake_path(SET name NORMALIZE "${ARG_NAME}/${name}")
-        string(APPEND text "#include \"${name}\"\n")
-      endforeach()
-      file(CONFIGURE OUTPUT "${unit}" CONTENT "${text}")
-      list(APPEND ARG_ALONE "${unit}")
-      set(PART_${kind} "${unit}")
-    endif()
     list(APPEND ARG_${kind} ${PART_${kind}})
   endforeach()
 endmacro()
@@ -183,6 +177,16 @@ function(witan_unit_tests MODULE TARGET SOURCES DEPS LIBS SHARDS)
   endforeach()
 endfunction()
 
+# A library that the tests of several modules share. Unlike the tests, it is optimised, because they spend time in it.
+function(witan_test_double TARGET SOURCE LIBRARY)
+  if(PROJECT_IS_TOP_LEVEL)
+    add_library(${TARGET} STATIC EXCLUDE_FROM_ALL ${SOURCE})
+    witan_own_code(${TARGET})
+    target_precompile_headers(${TARGET} REUSE_FROM witan_precompiled)
+    target_link_libraries(${TARGET} PUBLIC ${LIBRARY} witan_foundation_env_testing)
+  endif()
+endfunction()
+
 # witan_proto(MODULE <module> PROTOS <a.proto>... [ROOT <folder>] [TESTS_ONLY])
 #
 # Generates C++ from .proto files. Without ROOT, the files are in the module's folder and import each other by paths
@@ -232,7 +236,7 @@ function(witan_proto)
 
   witan_target_name(${ARG_MODULE} module)
   add_library(${module}_proto STATIC "${CMAKE_CURRENT_BINARY_DIR}/protos.cc" ${generated})
-  target_compile_options(${module}_proto PRIVATE -w -g0 ${WITAN_TEST_FLAGS} ${WITAN_COVERAGE_FLAGS})
+  target_compile_options(${module}_proto PRIVATE -w -g0 ${WITAN_COLD_FLAGS} ${WITAN_COVERAGE_FLAGS})
   target_include_directories(${module}_proto SYSTEM PUBLIC "${PROJECT_BINARY_DIR}/generated" "${to}")
   target_link_libraries(${module}_proto PUBLIC protobuf::libprotobuf)
   if(ARG_TESTS_ONLY)

@@ -4,6 +4,7 @@ import argparse
 import json
 import subprocess
 
+import debian13
 import project
 import stages
 import suites
@@ -19,7 +20,7 @@ MARKS = {
     "etcd": "accept and etcd",
     "soak": "soak",
 }
-PARTS = ("code", "access", *MARKS)
+PARTS = ("code", "access", *MARKS, "debian13")
 
 # The part `access` repeats the tests with these words in their names or in the names of their files.
 ACCESS_WORDS = ("access", "acl", "audit", "auth", "login", "rights", "security", "switching_on", "token")
@@ -57,6 +58,9 @@ def command(options: argparse.Namespace) -> None:
     for part in [options.part] if options.part else PARTS:
         if part == "code":
             stages.run(stages.BEYOND_CI, options.name, tally)
+            continue
+        if part == "debian13":
+            debian13.run(options.name, tally)
             continue
         project.build("release", "witan_installable")
         if part == "access":

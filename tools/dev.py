@@ -31,7 +31,7 @@ examples:
   ./dev test Lease                every test whose name contains "Lease"
   ./dev test --all                everything: lint, sanitizers, fuzzers, deliberate bugs, long tests
   ./dev test --ci                 the part of --all that CI runs
-  ./dev accept code               the rest of --all: the analyser, sanitizers, more worlds, deliberate bugs
+  ./dev accept code               the rest of --all: the analyser, g++, more worlds, deliberate bugs
   ./dev accept upgrade            build the releases, then upgrade and roll back their clusters under load
   ./dev accept agent              Patroni behind client agents while members are killed; more seeds against Consul
   ./dev sim                       random simulated worlds for one minute
@@ -40,6 +40,8 @@ examples:
   ./dev bench proxy               compare the proxy with that of Consul and with haproxy
   ./dev bench access              measure the cost of access control and of TLS
 """
+
+PRESETS = ("release", "gcc", "debug", "planted", "asan", "tsan")
 
 # The targets that a script of bench/ runs, besides the server.
 BENCH_PROGRAMS = {
@@ -119,7 +121,7 @@ def parser():
 
     command("run", run, "build release and run one server; other arguments are passed to `witan serve`", passes_on=True)
     made = command("build", build, "build a preset (default release), then run tidy")
-    made.add_argument("preset", nargs="?", default="release", choices=["release", "debug", "planted", "asan", "tsan"])
+    made.add_argument("preset", nargs="?", default="release", choices=PRESETS)
     made = command("demo", demo.command, "run an example application on three members, and kill the leaders")
     made.add_argument("--stay", action="store_true", help="kill nothing, and run until Ctrl-C, to show the console")
     made = command("install", install.install, "build release and install the program and the library in a directory")
@@ -130,6 +132,7 @@ def parser():
     made.add_argument("name", nargs="?", help="a module of src/, to run its unit tests; or a part of test names")
     made.add_argument("--all", action="store_true", help="also run sanitizers, fuzzers, deliberate bugs, long tests")
     made.add_argument("--ci", action="store_true", help="also run the part of --all that fits into the time of CI")
+    command("prepare", stages.prepare, "build the sanitized programs of `test --ci` ahead, in idle time only")
     accept.add_arguments(command("accept", accept.command, "run the long checks that CI leaves out"))
     made = command("fmt", fmt, "format every source file")
     made.add_argument("--check", action="store_true", help="change no file; fail if a file is not formatted")

@@ -13,10 +13,24 @@ saved=$policy.before-witan
 no_cluster=/etc/postgresql-common/createcluster.d/witan-packages.conf
 marker="# temporary, by witan's tools/packages.sh"
 
-# Prints the packages of the groups $@, one per line.
+# Prints the packages of the groups $@ under their names in this release, each on a line with its probe.
 listed() {
-  awk -v groups=" $* " '/^\[/ { group = substr($0, 2, length($0) - 2) }
-                        /^[a-z0-9]/ && index(groups, " " group " ")' cmake/packages.txt
+  local is_12=0
+  grep -qsE '^(12|bookworm)' /etc/debian_version && is_12=1
+  awk -v groups=" $* " -v is_12=$is_12 '
+    /^\[/ { group = substr($0, 2, length($0) - 2) }
+    /^[a-z0-9]/ && index(groups, " " group " ") { last = split($1, names, "|"); print names[is_12 ? 1 : last], $2 }
+  ' cmake/packages.txt
+}
+
+# Succeeds if the system has the program, header, Python module or path $1.
+is_present() {
+  case $1 in
+    '<'*) printf '#if !__has_include(%s)\n#error\n#endif\n' "$1" | "${CXX:-g++}" -E -x c++ - ;;
+    py:*) /usr/bin/python3 -c "import ${1#py:}" ;;
+    /*) test -e "$1" ;;
+    *) command -v "$1" ;;
+  esac > /dev/null 2>&1
 }
 
 # Prints the packages among $@ that are not installed.
@@ -67,11 +81,14 @@ show_progress() {
   if [ -t 1 ]; then printf '\r\033[K'; fi
 }
 
-if ! command -v dpkg-query > /dev/null; then
-  echo "dev: this system is not Debian; install the packages of cmake/packages.txt by hand" >&2
+# The command goes on, because another system may have a file in another place.
+if ! command -v dpkg-query > /dev/null || ! command -v apt-get > /dev/null; then
+  listed "$@" | while read -r package probe; do
+    is_present "$probe" || echo "dev: $probe is missing, and there is no apt; install the equivalent of $package" >&2
+  done
   exit 0
 fi
-mapfile -t packages < <(listed "$@")
+mapfile -t packages < <(listed "$@" | cut -d " " -f 1)
 mapfile -t wanted < <(missing "${packages[@]}")
 [ ${#wanted[@]} -eq 0 ] && exit 0
 

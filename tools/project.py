@@ -38,10 +38,13 @@ def configure(preset, tests=True):
         if not tests or "WITAN_TESTS:BOOL=ON" in cache.read_text():
             return
     say(f"configuring {preset}")
-    done = subprocess.run(
-        ["cmake", "--preset", preset, f"-DWITAN_TESTS={'ON' if tests else 'OFF'}"], cwd=ROOT,
-        stdin=subprocess.DEVNULL, capture_output=True, text=True,
-    )
+    # A folder keeps its compiler, because CMake would forget all other settings at a change.
+    is_new = not (build_dir(preset) / "build.ninja").exists() or not cache.exists()
+    command = ["cmake", "--fresh", "--preset", preset] if is_new else ["cmake", str(build_dir(preset))]
+    if is_new and preset == "release" and os.environ.get("CXX"):
+        command.append(f"-DCMAKE_CXX_COMPILER={os.environ['CXX']}")
+    command.append(f"-DWITAN_TESTS={'ON' if tests else 'OFF'}")
+    done = subprocess.run(command, cwd=ROOT, stdin=subprocess.DEVNULL, capture_output=True, text=True)
     if done.returncode != 0:
         raise Failed(f"cmake --preset {preset} failed:\n{done.stdout}{done.stderr}")
     for line in done.stderr.splitlines():
@@ -49,10 +52,11 @@ def configure(preset, tests=True):
 
 
 def build(preset, *targets, tests=True):
-    """Builds `targets` of `preset` (default: all targets) and shows the progress."""
+    """Builds `targets` of `preset` (default: all targets) and shows the progress. With `tests`, warnings fail."""
     configure(preset, tests)
     say(f"building {preset}" + (f": {' '.join(targets)}" if targets else ""))
-    command = ["ninja", "-C", str(build_dir(preset)), "-j", JOBS, *targets]
+    command = ["env", f"WITAN_WERROR={'1' if tests else ''}", "ninja", "-C", str(build_dir(preset)), "-j", JOBS,
+               *targets]
     run = progress.on_terminal if sys.stdout.isatty() else progress.in_log
     if run(command, ROOT) != 0:
         raise Failed(f"building {preset} failed")

@@ -12,7 +12,7 @@ class Allowance(NamedTuple):
 
 # The keys are names as in the summary of ./dev test.
 ALLOWED = {
-    "test_consul_clients.test_prometheus_discovers_a_service": Allowance(
+    "consul.test_consul_clients.test_prometheus_discovers_a_service": Allowance(
         message="built without Consul's discovery",
         reason="Debian 12 removes this feature from Prometheus, and CI takes Prometheus from Debian",
     ),

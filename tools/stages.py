@@ -4,6 +4,7 @@ Stages run one after the other, because black-box tests measure time and the mac
 """
 
 import argparse
+import fcntl
 import os
 import subprocess
 import sys
@@ -22,6 +23,9 @@ from project import ROOT, Failed, say
 from suites import Tally
 
 FUZZ_SECONDS = 10
+SIMULATOR = "simulation/sim"  # its scenarios take minutes under a sanitizer
+THREADED_MODULES = ("foundation/os", "client/library")
+PREPARATION_LOCK = ROOT / "build" / "prepare.lock"
 
 
 class Stage(NamedTuple):
@@ -63,17 +67,60 @@ def run_fuzzers(name: str | None, tally: Tally) -> None:
             tally.add(f"fuzz {fuzzer}: {fuzz.finding(done.stdout)}", passed)
 
 
-def run_asan(name: str | None, tally: Tally) -> None:
-    if name not in ("lint", "headers", "threads", "simulator", "planted"):  # the names of other stages
-        suites.run_preset("asan", None if name == "asan" else name, tally)
+def sanitized_tests(preset: str, name: str | None = None) -> suites.UnitTests | None:
+    """The unit tests that CI runs with the preset, as far as `name` selects them."""
+    project.build(preset, "build.ninja")  # updates the list of tests
+    modules = {test: suites.module_of(test) for test in suites.listed_unit_tests(preset)}
+    tests = [test for test, module in modules.items()
+             if (module in THREADED_MODULES if preset == "tsan" else module != SIMULATOR)]
+    chosen: suites.UnitTests = suites.unit_tests(tests, name or "*")
+    return None if suites.names_module(name) and chosen.gtest_filter else chosen
 
 
-def run_tsan(name: str | None, tally: Tally) -> None:
-    """Only os and library use threads. Races between other modules are found by running whole servers."""
-    if name in (None, "os", "threads") and suites.run_preset("tsan", "os", tally, "witan"):
+def run_sanitized(preset: str, name: str | None, tally: Tally) -> None:
+    """The names `asan` and `threads` select all tests of their presets."""
+    own = "threads" if preset == "tsan" else "asan"
+    if name != own and name in ("asan", "threads", "lint", "headers", "gcc", "simulator", "planted"):
+        return
+    if chosen := sanitized_tests(preset, None if name == own else name):
+        project.build("release", "witan")  # for the tests of the library
+        project.build(preset, *chosen.targets)
+        suites.run_unit_tests(preset, chosen, tally)
+
+
+def run_sanitized_scenarios(name: str | None, tally: Tally) -> None:
+    if name in (None, "asan", "sim", SIMULATOR):
+        suites.run_preset("asan", SIMULATOR, tally)
+
+
+def run_sanitized_servers(name: str | None, tally: Tally) -> None:
+    """Races between the loops of a member are found by running whole servers."""
+    if name in (None, "threads"):
+        project.build("tsan", "witan")
         suites.run_pytest("tests", tally, marked="threads and not long and not accept", preset="tsan")
-    if name in (None, "library", "threads"):
-        suites.run_preset("tsan", "library", tally)
+
+
+def run_gcc(name: str | None, tally: Tally) -> None:
+    if name in (None, "gcc"):
+        suites.run_preset("gcc", None, tally)
+
+
+def prepare(_: argparse.Namespace) -> None:
+    """May run beside the short and the long tests. It shares no build folder with them."""
+    os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
+    PREPARATION_LOCK.parent.mkdir(exist_ok=True)
+    with PREPARATION_LOCK.open("w") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        for preset in ("asan", "tsan"):
+            if chosen := sanitized_tests(preset):
+                project.build(preset, *chosen.targets)
+        project.build("asan", *(f"fuzz_{fuzzer}" for fuzzer in fuzz.names()))
+
+
+def await_preparation(_: str | None, __: Tally) -> None:
+    with PREPARATION_LOCK.open("w") as lock:
+        say("waiting for ./dev prepare, if it runs")
+        fcntl.flock(lock, fcntl.LOCK_EX)
 
 
 def build_extras(name: str | None, tally: Tally) -> None:
@@ -96,12 +143,20 @@ def run_planted(name: str | None, tally: Tally) -> None:
 QUICK_LINT = Stage("lint without the analyser", partial(run_lint, lint.NO_ANALYSIS))
 # With the short tests, these stages must end within 70 minutes on two cores without any cache
 # (docs/reference/benchmarks.md).
-IN_CI = (QUICK_LINT, Stage("long tests", run_long_tests), Stage("fuzzers", run_fuzzers))
+IN_CI = (
+    Stage("long tests", run_long_tests),
+    QUICK_LINT,
+    Stage("preparation", await_preparation),
+    Stage("AddressSanitizer", partial(run_sanitized, "asan")),
+    Stage("ThreadSanitizer", partial(run_sanitized, "tsan")),
+    Stage("fuzzers", run_fuzzers),
+)
 BEYOND_CI = (
     Stage("lint", partial(run_lint, lint.SHALLOW_ANALYSIS)),
     Stage("headers alone, and benchmarks", build_extras),
-    Stage("AddressSanitizer", run_asan),
-    Stage("ThreadSanitizer", run_tsan),
+    Stage("g++", run_gcc),
+    Stage("scenarios under AddressSanitizer", run_sanitized_scenarios),
+    Stage("servers under ThreadSanitizer", run_sanitized_servers),
     Stage("more simulated worlds", run_worlds),
     Stage("deliberate bugs", run_planted),
 )

@@ -13,7 +13,7 @@ import suites
 
 
 @pytest.fixture
-def work_of(monkeypatch):
+def work_of(monkeypatch, tmp_path):
     """work_of(WORDS) returns the checks that `./dev WORDS` starts after the short tests."""
     work = []
 
@@ -24,6 +24,9 @@ def work_of(monkeypatch):
     monkeypatch.setattr(suites, "run_short_once", lambda *_: suites.Tally(passed=1))
     monkeypatch.setattr(suites, "run_pytest", lambda folder, _, marked, **__: note(f"{folder}: {marked}"))
     monkeypatch.setattr(suites, "run_preset", lambda preset, name, *_: note(f"{preset} {name}"))
+    monkeypatch.setattr(suites, "listed_unit_tests", lambda _: ["core/raft", "client/library/0", "simulation/sim"])
+    monkeypatch.setattr(suites, "run_unit_tests", lambda preset, chosen, _: note(" ".join([preset, *chosen.tests])))
+    monkeypatch.setattr(stages, "PREPARATION_LOCK", tmp_path / "lock")
     monkeypatch.setattr(project, "build", lambda _, target, *__: target == "extras" and note(target))
     monkeypatch.setattr(lint, "run", lambda analysis: note(analysis[-1], {"format": True}))
     monkeypatch.setattr(sim, "test", lambda *_: note("worlds"))
@@ -45,7 +48,8 @@ def test_ci_and_accept_together_run_all_checks(work_of):
     assert in_ci | beyond == work_of("test", "--all") | set(lint.NO_ANALYSIS)
     assert (in_ci & beyond, work_of("test")) == (set(), set())
     assert {"trunk", "tests: long and not accept and not soak"} < in_ci
-    assert {"asan None", "tsan os", "tsan library", "worlds", "bugs", "extras", lint.SHALLOW_ANALYSIS[-1]} < beyond
+    assert {"asan core/raft client/library/0", "tsan client/library/0"} < in_ci
+    assert {"asan simulation/sim", "gcc None", "worlds", "bugs", "extras", lint.SHALLOW_ANALYSIS[-1]} < beyond
 
 
 def test_stage_that_fails_is_counted_and_later_stages_run():

@@ -10,10 +10,14 @@ witan_module(
           batcher.h names.h range_follower.h session.h slices.h table.h testing/fake_etcd.h watch.h watch_stream.h
           grpc_timeout.h pager.h rejections.h server_version.h state_proof.h troubles.h view_watch.h
   TESTS api_test.cc cache_test.cc channel_test.cc counter_test.cc election_test.cc group_test.cc listing_test.cc
-        login_test.cc messages_test.cc queue_test.cc session_test.cc table_test.cc testing/fake_etcd.cc
+        login_test.cc messages_test.cc queue_test.cc session_test.cc table_test.cc
         held_keys_test.cc picker_test.cc registry_test.cc watch_stream_test.cc watch_test.cc
         deadline_test.cc rejections_test.cc view_watch_test.cc
   DEPS foundation/base foundation/env foundation/wire services/registry
   LIBS absl::flat_hash_set absl::strings
+  TEST_LIBS witan_fake_etcd
   TEST_DEPS foundation/env/testing foundation/proto
   PARTS synchronization)
+
+# The tests of this module and of the recipes use this model in place of a server.
+witan_test_double(witan_fake_etcd testing/fake_etcd.cc witan_client_connection)

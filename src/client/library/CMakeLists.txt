@@ -13,7 +13,12 @@ witan_module(
   SHARDS 2)
 
 if(TARGET client_library_test)
-  target_compile_definitions(client_library_test PRIVATE WITAN_BUILT_BIN="${CMAKE_BINARY_DIR}/witan")
+  # A sanitized library is tested against the release's server, which is built anyway, and fast.
+  set(server "${CMAKE_BINARY_DIR}/witan")
+  if(WITAN_SANITIZE)
+    set(server "${PROJECT_SOURCE_DIR}/build/release/witan")
+  endif()
+  target_compile_definitions(client_library_test PRIVATE WITAN_BUILT_BIN="${server}")
   if(WITAN_SANITIZE STREQUAL "thread")
     target_compile_definitions(client_library_test PRIVATE WITAN_TSAN)
   endif()

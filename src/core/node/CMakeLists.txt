@@ -51,7 +51,4 @@ witan_module(
   TEST_LIBS witan_fake_client)
 
 # The tests and fuzzers of the APIs use this client in place of a node.
-add_library(witan_fake_client STATIC EXCLUDE_FROM_ALL testing/fake_client.cc)
-witan_own_code(witan_fake_client)
-target_precompile_headers(witan_fake_client REUSE_FROM witan_precompiled)
-target_link_libraries(witan_fake_client PUBLIC witan_core_store witan_foundation_env_testing)
+witan_test_double(witan_fake_client testing/fake_client.cc witan_core_store)

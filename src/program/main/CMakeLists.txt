@@ -23,7 +23,7 @@ endif()
 add_custom_command(TARGET witan POST_BUILD BYPRODUCTS "${CMAKE_BINARY_DIR}/consul" "${CMAKE_BINARY_DIR}/etcd"
                    COMMAND "${CMAKE_COMMAND}" -E create_symlink witan "${CMAKE_BINARY_DIR}/consul"
                    COMMAND "${CMAKE_COMMAND}" -E create_symlink witan "${CMAKE_BINARY_DIR}/etcd")
-if(TARGET client_library_test)
+if(TARGET client_library_test AND NOT WITAN_SANITIZE)
   add_dependencies(client_library_test witan) # which the test starts
 endif()
 configure_file(zkServer.sh "${CMAKE_BINARY_DIR}/zkServer.sh" COPYONLY)

@@ -4,8 +4,9 @@ witan_module(
           server.cc
   HEADERS broadcaster.h caller.h directory.h event.h follower.h format.h gather.h link.h membership.h member_table.h
           server.h
-  TESTS calls_test.cc group_test.cc ../../client/connection/testing/fake_etcd.cc
+  TESTS calls_test.cc group_test.cc
   DEPS foundation/base foundation/env foundation/wire client/connection
+  TEST_LIBS witan_fake_etcd
   TEST_DEPS foundation/env/testing)
 
 # For other languages; not compiled. The library links no protobuf: format.cc describes the same messages.

@@ -2,6 +2,7 @@ witan_module(
   NAME recipes/mirror
   SOURCES changes.cc checkpoint.cc clusters.cc comparison.cc copier.cc inspection.cc mirror.cc verification.cc
   HEADERS changes.h checkpoint.h clusters.h comparison.h copier.h inspection.h mirror.h verification.h
-  TESTS changes_test.cc mirror_test.cc ../../client/connection/testing/fake_etcd.cc
+  TESTS changes_test.cc mirror_test.cc
   DEPS foundation/base foundation/env foundation/wire client/connection
+  TEST_LIBS witan_fake_etcd
   TEST_DEPS foundation/env/testing)

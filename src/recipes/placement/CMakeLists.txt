@@ -8,7 +8,8 @@ witan_module(
           holders.h keys.h layout.h loss.h model.h participant.h partition.h records.h reconciler.h replicas.h
           participant_table.h
           routed_call.h routes.h scene.h testing/programs.h tracking.h
-  TESTS holders_test.cc participant_test.cc records_test.cc ../../client/connection/testing/fake_etcd.cc
+  TESTS holders_test.cc participant_test.cc records_test.cc
   DEPS foundation/base foundation/env foundation/wire client/connection recipes/messaging
+  TEST_LIBS witan_fake_etcd
   TEST_DEPS foundation/env/testing
   PARTS planner)
