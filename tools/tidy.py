@@ -10,6 +10,7 @@ from fnmatch import fnmatchcase
 
 import project
 import tidy_comments
+import tidy_pages
 import tidy_rules
 from project import ROOT, Failed
 from tidy_rules import Problem, Tree
@@ -49,7 +50,7 @@ def judge(tree, exceptions):
     """Problems of `tree` that are not exempt, and exemptions that match no problem."""
     exemptions, problems = read_exceptions(exceptions)
     used = set()
-    for rule in (*tidy_rules.RULES, *tidy_comments.RULES):
+    for rule in (*tidy_rules.RULES, *tidy_comments.RULES, *tidy_pages.RULES):
         for problem in rule(tree):
             covering = [exemption for exemption in exemptions if exemption.covers(problem)]
             used.update(covering)
@@ -63,7 +64,8 @@ def judge(tree, exceptions):
 
 def read_tree():
     names = project.sources(*TEXT)
-    return Tree({name: (ROOT / name).read_text(encoding="utf-8", errors="replace") for name in names})
+    texts = {name: (ROOT / name).read_text(encoding="utf-8", errors="replace") for name in names}
+    return Tree(texts, set(project.sources("")) - set(names))
 
 
 def problems():

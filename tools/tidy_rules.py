@@ -22,10 +22,11 @@ class Problem:
 
 
 class Tree:
-    """All text files of the project: {path relative to the root: text}."""
+    """All text files of the project: {path relative to the root: text}, and the paths of the other files."""
 
-    def __init__(self, files):
+    def __init__(self, files, other_files=()):
         self.files = files
+        self.other_files = other_files
 
     @cached_property
     def cpp(self):

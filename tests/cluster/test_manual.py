@@ -1,36 +1,30 @@
-"""settings.md and command-line.md match the program. As a script, this file writes the table of settings."""
+"""The pages of docs/reference/ match the program."""
 
 import re
-import subprocess
 
+import pytest
+
+import generated_pages
 import harness
-
-SETTINGS = harness.REPOSITORY / "docs/reference/settings.md"
-TABLE_HEAD = "| flag | environment variable | TOML key | default | meaning |\n|---|---|---|---|---|\n"
+from commands import witan
+from consul_server import call
 
 
 def help_of(*words):
-    return subprocess.check_output([harness.require_witan(), *words, "--help"], text=True, env={})
+    return witan(*words, "--help", env={})
 
 
-def row_of(option):
-    parts = re.fullmatch(r"([\w-]+)( \S+)?\s{2,}(.+) \(default:? (.+)\)", option)
-    assert parts, f"the help must end with (default ...): --{option}"
-    name, value, meaning, default = parts.groups("")
-    variable = "WITAN_" + name.upper().replace("-", "_")
-    cells = [f"`--{name}{value}`", f"`{variable}`", f"`{name}`", default, meaning.replace("*", r"\*")]
-    return "| " + " | ".join(cell.replace("|", r"\|") for cell in cells) + " |\n"
+@pytest.mark.parametrize("page", generated_pages.TABLES)
+def test_generated_page_is_current(page):
+    is_current = (generated_pages.REFERENCE / page).read_text() == generated_pages.current_text(page)
+    assert is_current, "outdated page: run /usr/bin/python3 tests/support/generated_pages.py"
 
 
-def settings_page():
-    """Returns the page with a new table at its end."""
-    options = help_of("serve").split("Options:\n")[1].split("\n\n")[0].split("\n  --")[1:]
-    rows = [row_of(option) for option in options if not option.startswith("config ")]
-    return SETTINGS.read_text().split(TABLE_HEAD)[0] + TABLE_HEAD + "".join(rows)
-
-
-def test_settings_page_is_current():
-    assert SETTINGS.read_text() == settings_page(), "outdated page: run /usr/bin/python3 tests/cluster/test_manual.py"
+def test_metrics_page_has_every_metric_of_a_running_member(make_consul):
+    served = re.findall(r"^# TYPE (\w+) (\w+)", call(make_consul(3).servers[0].endpoint, "GET", "/metrics").text, re.M)
+    page = (generated_pages.REFERENCE / "metrics.md").read_text()
+    assert len(served) > 50
+    assert [name for name, kind in served if f"| `{name}` | {kind} |" not in page] == []
 
 
 def test_command_line_page_has_every_command():
@@ -46,7 +40,3 @@ def test_command_line_page_has_every_command():
         return f"| `{command}" in page or re.search(rf"^\| `{family} [^|]*, `{last}\b", page, re.MULTILINE)
 
     assert [command for command in commands if not has_row(command)] == []
-
-
-if __name__ == "__main__":
-    SETTINGS.write_text(settings_page())

@@ -73,6 +73,7 @@ class Terminal:
 
     def start(self, command):
         """Starts a server in the background. `settle` waits until it is ready."""
+        command = command.partition(" 2>> ")[0]  # the reader of the output writes the log
         words = ["/usr/bin/setpriv", "--pdeathsig", "KILL", "bash", "-c", self.script("exec " + command)]
         process = subprocess.Popen(words, cwd=self.directory, env=self.environment, stdin=subprocess.DEVNULL,
                                    stdout=subprocess.PIPE, stderr=subprocess.STDOUT)

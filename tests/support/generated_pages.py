@@ -1,0 +1,78 @@
+"""Makes the tables at the ends of the pages of settings, metrics and Consul's routes. As a script, it writes them."""
+
+import re
+
+import harness
+from commands import witan
+
+REFERENCE = harness.REPOSITORY / "docs" / "reference"
+TEXT = r'(?P<help>(?:"(?:\\.|[^"\\])*"\s*)+)'
+# An env::Metric, and the short form of ZooKeeper's metrics.
+METRICS = (re.compile(r'\{\s*"(?P<name>\w+)",\s*[\w:]*(?P<kind>Counter|Gauge|Histogram),\s*' + TEXT),
+           re.compile(r'\b(?P<kind>counter|gauge)\("(?P<name>\w+)",[^"]+' + TEXT))
+# The rights of the guards whose names are not RESOURCE_VERB.
+RIGHTS = {
+    "none": "for_everybody",
+    "by item": "by_endpoint",
+    "key:write": "key_delete",
+    "session:write": "new_session_write",
+    "node:write": "own_node_write",
+    "node:write or service:write": "catalog_write catalog_delete new_check_write own_check_write",
+    "service:write": "new_service_write own_service_use<Verb::Write> authorization_use",
+    "service:read": "own_service_use<Verb::Read> decision_read",
+    "intentions:read": "match_read",
+    "intentions:write": "intention_write",
+    "by kind": "config_entry_read config_entry_write",
+}
+
+
+def settings():
+    yield "flag", "environment variable", "TOML key", "default", "meaning"
+    for option in witan("serve", "--help", env={}).split("Options:\n")[1].split("\n\n")[0].split("\n  --")[1:]:
+        if option.startswith("config "):
+            continue
+        parts = re.fullmatch(r"([\w-]+)( \S+)?\s{2,}(.+) \(default:? (.+)\)", option)
+        assert parts, f"the help must end with (default ...): --{option}"
+        name, value, meaning, default = parts.groups("")
+        variable = "WITAN_" + name.upper().replace("-", "_")
+        yield f"`--{name}{value}`", f"`{variable}`", f"`{name}`", default, meaning.replace("*", r"\*")
+
+
+def metrics():
+    """Reads the source, because many metrics appear only with their feature."""
+    yield "metric", "type", "meaning"
+    sources = [path for path in (harness.REPOSITORY / "src").rglob("*") if path.suffix in (".cc", ".h")]
+    code = "".join(path.read_text() for path in sources if not re.search("_test$|^fake_|^test_", path.stem))
+    yield from sorted({(f"`{found['name']}`", found["kind"].lower(), re.sub(r'^"|"\s*"|"\s*$', "", found["help"]))
+                       for pattern in METRICS for found in pattern.finditer(code)})
+
+
+def right_of(guard):
+    if re.fullmatch("(acl|agent|event|key|operator|service|session)_(read|write)", guard):
+        return guard.replace("_", ":")
+    rights = [right for right, guards in RIGHTS.items() if guard in guards.split()]
+    assert rights, f"add the guard {guard} to RIGHTS"
+    return rights[0]
+
+
+def routes():
+    """The table of guards has a row for each route."""
+    yield "path", "method", "right"
+    guards = (harness.REPOSITORY / "src/api/consul/acl/guards.cc").read_text()
+    rows = re.findall(r'\{"([A-Z]+)", "(/v1/(?!internal/).*)", (.*)\},', guards)
+    for method, path, guard in sorted(rows, key=lambda row: row[1]):
+        yield f"`{path}{'…' if path.endswith('/') else ''}`", method, right_of(guard)
+
+
+TABLES = {"settings.md": settings, "metrics.md": metrics, "consul-routes.md": routes}
+
+
+def current_text(page):
+    head, *rows = ["| " + " | ".join(cell.replace("|", r"\|") for cell in row) + " |\n" for row in TABLES[page]()]
+    head += "|---" * (head.count("|") - 1) + "|\n"
+    return (REFERENCE / page).read_text().split(head)[0] + head + "".join(rows)
+
+
+if __name__ == "__main__":
+    for name in TABLES:
+        (REFERENCE / name).write_text(current_text(name))
