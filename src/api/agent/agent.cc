@@ -4,8 +4,6 @@
 #include <optional>
 #include <utility>
 
-#include <fmt/format.h>
-
 #include "api/agent/access.h"
 #include "api/agent/forwarder.h"
 #include "api/agent/local_store.h"

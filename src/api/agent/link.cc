@@ -35,8 +35,6 @@ class Link::Pending final : public env::Operation {
     send();
   }
   ~Pending() override { link_.pending_.erase(id_); }
-  Pending(const Pending&) = delete;
-  Pending& operator=(const Pending&) = delete;
 
   // A write stays at its member, whose answer may still come.
   void on_link_changed() {

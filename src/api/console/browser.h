@@ -7,7 +7,6 @@
 #include <string_view>
 
 #include "core/serving/pages.h"
-#include "foundation/base/result.h"
 #include "foundation/wire/http1.h"
 
 namespace witan::console {

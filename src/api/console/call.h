@@ -13,7 +13,6 @@
 #include "core/node/client.h"
 #include "core/serving/access/access_control.h"
 #include "foundation/base/function.h"
-#include "foundation/base/result.h"
 #include "foundation/env/turns.h"
 #include "foundation/wire/json.h"
 

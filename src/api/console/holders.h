@@ -1,7 +1,6 @@
 // The holders of leases and sessions in the answers of the console. docs/operate/console.md says who sees a holder.
 #pragma once
 
-#include <cstdint>
 #include <string>
 #include <vector>
 

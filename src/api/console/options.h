@@ -11,7 +11,6 @@
 #include "foundation/base/blob.h"
 #include "foundation/base/function.h"
 #include "foundation/base/member_id.h"
-#include "foundation/base/result.h"
 #include "foundation/base/time.h"
 #include "foundation/env/metrics.h"
 #include "services/discovery/committer.h"

@@ -1,5 +1,4 @@
 // The endpoint that ends a lease of etcd, or a session of ZooKeeper or Consul.
-#include <charconv>
 #include <string>
 #include <utility>
 
@@ -7,6 +6,7 @@
 
 #include "api/console/call.h"
 #include "api/console/holders.h"
+#include "foundation/base/text.h"
 #include "services/discovery/entries.h"
 
 namespace witan::console {
@@ -14,13 +14,9 @@ namespace {
 
 // The inverse of lease_text().
 Result<store::LeaseId> parse_lease(std::string_view text) {
-  uint64_t number = 0;
-  const char* const end = text.data() + text.size();
-  const auto parsed = std::from_chars(text.data(), end, number, 16);
-  if (parsed.ec != std::errc() || parsed.ptr != end) {
-    return fail(Code::Invalid, "the id must have at most 16 hexadecimal digits");
-  }
-  return store::LeaseId(static_cast<int64_t>(number));
+  const std::optional<uint64_t> number = whole_text_as<uint64_t>(text, 16);
+  if (!number) return fail(Code::Invalid, "the id must have at most 16 hexadecimal digits");
+  return store::LeaseId(static_cast<int64_t>(*number));
 }
 
 Result<> revoke_lease(const CallPtr& call, store::LeaseKind kind, std::string_view id) {

@@ -7,7 +7,6 @@
 #include "api/console/call.h"
 #include "api/console/holders.h"
 #include "api/console/survey.h"
-#include "services/discovery/clearance.h"
 
 namespace witan::console {
 namespace {

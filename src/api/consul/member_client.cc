@@ -59,8 +59,6 @@ class MemberClient::Call final : public env::Operation {
             {.request = std::move(request), .timeout = timeout, .has_enough = std::bind_front(&Call::check, this)},
             std::bind_front(&Call::finish, this)) {}
   ~Call() override { client_.discard(exchange_.take_connection()); }
-  Call(const Call&) = delete;
-  Call& operator=(const Call&) = delete;
 
   http::Exchange& exchange() { return exchange_; }
 

@@ -4,7 +4,6 @@
 // The member hands the rest to its registry (internal_port.h), which then also serves the routes with Route::internal.
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
 #include <initializer_list>
 #include <map>
@@ -73,8 +72,6 @@ class MemberClient {
   // `loop` and `network` must outlive the client, and the client must outlive its operations.
   MemberClient(env::Loop& loop, env::Network& network, env::Address address, AnswerMemory memory = {});
   ~MemberClient();
-  MemberClient(const MemberClient&) = delete;
-  MemberClient& operator=(const MemberClient&) = delete;
 
   // `request` is from member_request(), with another method than HEAD. `done` runs after this call has returned.
   [[nodiscard]] std::unique_ptr<env::Operation> call(const Blob& request, Duration timeout, Done done);

@@ -2,9 +2,6 @@
 
 #include <utility>
 #include <variant>
-#include <vector>
-
-#include <fmt/format.h>
 
 #include "api/etcd/audit_target.h"
 #include "api/etcd/handlers.h"

@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "api/etcd/queue_call.h"
+#include "core/auth/rights.h"
 #include "core/serving/command_limits.h"
 #include "core/serving/member_keys.h"
 
@@ -53,7 +54,7 @@ class DeleteGuard {
     if (deleted.single || (open && deleted.begin <= std::string_view("\0", 1))) return;
     if (deleted.begin <= "/" && (open || deleted.end >= "0")) return add_whole_tree(deleted);
     for (const std::string_view prefix : {kAttributes, kLockDelays, kSessions}) {
-      const std::string end = prefix_end(prefix);
+      const std::string end = auth::end_of_prefix(prefix);
       protect(std::max(prefix, deleted.begin), open ? end : std::min<std::string_view>(end, deleted.end));
     }
   }
@@ -62,7 +63,7 @@ class DeleteGuard {
   void add_whole_tree(const store::KeyRangeView& deleted) {
     for (const std::string_view prefix : {kAttributes, kLockDelays}) {
       protect(std::string(prefix) + '\0', std::string(prefix).append(deleted.begin));
-      if (!deleted.end.empty()) protect(std::string(prefix).append(deleted.end), prefix_end(prefix));
+      if (!deleted.end.empty()) protect(std::string(prefix).append(deleted.end), auth::end_of_prefix(prefix));
     }
   }
 

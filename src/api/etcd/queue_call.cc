@@ -14,13 +14,6 @@ std::string queue_prefix(std::string_view name) { return std::string(name) + "/"
 
 std::string queue_key(std::string_view prefix, int64_t lease) { return fmt::format("{}{:x}", prefix, lease); }
 
-std::string prefix_end(std::string_view prefix) {
-  std::string end(prefix);
-  while (!end.empty() && end.back() == '\xff') end.pop_back();
-  if (!end.empty()) end.back() = static_cast<char>(end.back() + 1);
-  return end;
-}
-
 store::Range Prefix::first_created() const {
   return {.range = view(), .limit = 1, .order = store::SortOrder::Ascend, .target = store::SortTarget::CreateRevision};
 }

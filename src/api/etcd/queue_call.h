@@ -14,6 +14,7 @@
 #include "api/etcd/call.h"
 #include "api/etcd/service.h"
 #include "api/etcd/watch_hub.h"
+#include "core/auth/rights.h"
 #include "core/store/command.h"
 #include "foundation/base/function.h"
 
@@ -26,14 +27,12 @@ inline constexpr int64_t kSessionTtlMs = 60'000;
 std::string queue_prefix(std::string_view name);
 // Key of a lease in the queue: the prefix and the lease id in hexadecimal, with a minus sign if negative (Go's %x).
 std::string queue_key(std::string_view prefix, int64_t lease);
-// The smallest key that is greater than all keys with this prefix; empty if there is none.
-std::string prefix_end(std::string_view prefix);
 
 // A key prefix and reads of its range. The returned ranges point into the Prefix, which must outlive them.
 class Prefix {
  public:
   Prefix() = default;
-  explicit Prefix(std::string text) : text_(std::move(text)), end_(prefix_end(text_)) {}
+  explicit Prefix(std::string text) : text_(std::move(text)), end_(auth::end_of_prefix(text_)) {}
   const std::string& text() const { return text_; }
   store::KeyRange range() const { return {text_, end_}; }
   // Reads the key with the lowest create revision: the holder.

@@ -5,6 +5,7 @@
 
 #include "api/etcd/queue_call.h"
 #include "api/etcd/testing/test_api.h"
+#include "core/auth/rights.h"
 #include "foundation/proto/etcd/election.pb.h"
 #include "foundation/proto/etcd/lock.pb.h"
 
@@ -64,9 +65,9 @@ class Queue : public ::testing::Test {
 TEST(QueueKeys, EqualThoseOfEtcdsClientLibrary) {
   EXPECT_EQ(queue_key(queue_prefix("lock"), 0x7f00ab), "lock/7f00ab");
   EXPECT_EQ(queue_key("p/", -255), "p/-ff");
-  EXPECT_EQ(prefix_end("a/"), "a0");
-  EXPECT_EQ(prefix_end("a\xff\xff"), "b");
-  EXPECT_EQ(prefix_end("\xff"), "");
+  EXPECT_EQ(auth::end_of_prefix("a/"), "a0");
+  EXPECT_EQ(auth::end_of_prefix("a\xff\xff"), "b");
+  EXPECT_EQ(auth::end_of_prefix("\xff"), "");
 }
 
 TEST_F(Queue, AFreeLockIsGrantedAtOnce) {

@@ -1,25 +1,19 @@
 #include "api/zookeeper/ip_pattern.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cstdint>
 #include <optional>
 
+#include "foundation/base/text.h"
+
 namespace witan::api::zookeeper {
 namespace {
-
-std::optional<uint32_t> number(std::string_view text, int base) {
-  uint32_t value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value, base);
-  if (text.empty() || error != std::errc() || end != text.data() + text.size()) return std::nullopt;
-  return value;
-}
 
 bool is_ipv4(std::string_view text) {
   for (int part = 0; part < 4; ++part) {
     const size_t dot = part == 3 ? text.size() : text.find('.');
     if (dot == std::string_view::npos) return false;
-    const auto value = number(text.substr(0, dot), 10);
+    const auto value = whole_text_as<uint32_t>(text.substr(0, dot), 10);
     if (!value || *value > 255 || dot > 3) return false;
     text.remove_prefix(std::min(dot + 1, text.size()));
   }
@@ -36,7 +30,7 @@ bool read_groups(std::string_view text, int& groups) {
       groups += 2;
       return true;
     }
-    if (group.size() > 4 || !number(group, 16)) return false;
+    if (group.size() > 4 || !whole_text_as<uint32_t>(group, 16)) return false;
     ++groups;
     if (last) return true;
     text.remove_prefix(colon + 1);
@@ -66,7 +60,7 @@ bool is_ip_pattern(std::string_view text) {
   const bool v4 = is_ipv4(address);
   if (!v4 && !is_ipv6(address)) return false;
   if (slash == std::string_view::npos) return true;
-  const auto bits = number(text.substr(slash + 1), 10);
+  const auto bits = whole_text_as<uint32_t>(text.substr(slash + 1), 10);
   return bits && *bits <= (v4 ? 32u : 128u);
 }
 

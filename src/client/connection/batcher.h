@@ -14,7 +14,6 @@
 #include "client/connection/backoff.h"
 #include "client/connection/messages.h"
 #include "foundation/base/guard.h"
-#include "foundation/base/result.h"
 #include "foundation/base/time.h"
 #include "foundation/env/once_per_turn.h"
 #include "foundation/env/timer.h"

@@ -1,7 +1,6 @@
 #include "client/connection/counter.h"
 
 #include <algorithm>
-#include <charconv>
 #include <string_view>
 #include <system_error>
 #include <utility>
@@ -9,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "foundation/base/planted.h"
+#include "foundation/base/text.h"
 
 namespace witan::client {
 namespace {
@@ -19,18 +19,11 @@ constexpr Duration kCalm = seconds(4);  // the pauses are reset after this time 
 constexpr char kLeaseEnded[] = "the lease ended before the outcome of the increment was known";
 constexpr size_t kLongestQuotation = 100;  // bytes of a key's value in an error text
 
-std::optional<int64_t> parse_number(std::string_view text) {
-  int64_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
-  if (error != std::errc() || end != text.data() + text.size()) return std::nullopt;
-  return number;
-}
-
 // Returns the value of a counter from the response to a read of its key.
 Result<int64_t> read_counter(const std::string& key, const RangeResponse& response) {
   if (response.kvs.empty()) return 0;
   const std::string_view text = response.kvs.front().value;
-  if (const auto number = parse_number(text)) return *number;
+  if (const auto number = whole_text_as<int64_t>(text)) return *number;
   return fail(Code::Invalid,
               fmt::format("the key {} contains \"{}\", which is not a number", key, text.substr(0, kLongestQuotation)));
 }
@@ -206,7 +199,7 @@ void Counter::on_conflict(const TxnResponse& response) {
   marker_revision_ = revision_of(*marker);
   const std::string id = fmt::format("{} ", batch_id_);
   if (marker_revision_ != 0 && !planted(Bug::IncrementRepeated) && marker->kvs.front().value.starts_with(id)) {
-    const auto before = parse_number(std::string_view(marker->kvs.front().value).substr(id.size()));
+    const auto before = whole_text_as<int64_t>(std::string_view(marker->kvs.front().value).substr(id.size()));
     if (before) return finish(*before, {});
   }
   if (marker_lost_) return fail_all({Code::Unknown, kLeaseEnded});

@@ -18,7 +18,6 @@
 #include "client/connection/table.h"
 #include "foundation/base/function.h"
 #include "foundation/base/guard.h"
-#include "foundation/base/result.h"
 #include "foundation/base/time.h"
 #include "foundation/env/once_per_turn.h"
 #include "foundation/env/timer.h"
@@ -42,8 +41,6 @@ class FollowedService {
   // which is retried. `on_change` must not use this object.
   FollowedService(Api& api, std::string name, Function<void(const Result<InstanceSet>&)> on_change);
   ~FollowedService();
-  FollowedService(const FollowedService&) = delete;
-  FollowedService& operator=(const FollowedService&) = delete;
 
   // Reads the service anew. Requires: add() receives all changes that are made from now on.
   void start(const registry::Settings& settings);

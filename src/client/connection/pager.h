@@ -7,9 +7,7 @@
 #include "client/connection/api.h"
 #include "client/connection/backoff.h"
 #include "client/connection/messages.h"
-#include "foundation/base/function.h"
 #include "foundation/base/guard.h"
-#include "foundation/base/result.h"
 #include "foundation/base/time.h"
 #include "foundation/env/timer.h"
 

@@ -2,7 +2,6 @@
 // loop from renewing leases. Unlike Cache, the follower keeps no copy of the keys.
 #pragma once
 
-#include <cstdint>
 #include <deque>
 #include <memory>
 #include <optional>
@@ -14,7 +13,6 @@
 #include "client/connection/pager.h"
 #include "client/connection/view_watch.h"
 #include "foundation/base/function.h"
-#include "foundation/base/result.h"
 #include "foundation/env/once_per_turn.h"
 #include "foundation/env/timer.h"
 

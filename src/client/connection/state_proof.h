@@ -15,7 +15,6 @@
 #include "client/connection/messages.h"
 #include "client/connection/pager.h"
 #include "foundation/base/guard.h"
-#include "foundation/base/result.h"
 
 namespace witan::client {
 

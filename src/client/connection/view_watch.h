@@ -20,7 +20,6 @@
 #include "client/connection/watch.h"
 #include "foundation/base/function.h"
 #include "foundation/base/guard.h"
-#include "foundation/base/result.h"
 #include "foundation/base/time.h"
 #include "foundation/env/timer.h"
 

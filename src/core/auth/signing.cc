@@ -1,7 +1,5 @@
 #include "core/auth/signing.h"
 
-#include <array>
-#include <cstdint>
 #include <utility>
 
 #include <fmt/format.h>

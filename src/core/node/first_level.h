@@ -12,7 +12,6 @@
 #include "core/raft/types.h"
 #include "core/store/store.h"
 #include "core/wal/snapshot_files.h"
-#include "foundation/base/result.h"
 
 namespace witan::node {
 

@@ -1,6 +1,5 @@
 #include "core/store/access_table.h"
 
-#include <cstdint>
 #include <memory>
 #include <optional>
 #include <utility>

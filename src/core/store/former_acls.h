@@ -5,7 +5,6 @@
 #include <span>
 #include <string_view>
 
-#include "core/store/command.h"
 #include "core/store/digest.h"
 #include "core/store/directory.h"
 #include "core/store/table.h"

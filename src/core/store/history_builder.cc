@@ -7,7 +7,6 @@
 #include <fmt/format.h>
 
 #include "core/store/derived.h"
-#include "core/store/state.h"
 #include "foundation/base/printable.h"
 
 namespace witan::store {

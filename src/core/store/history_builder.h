@@ -8,7 +8,6 @@
 #include "core/auth/tables.h"
 #include "core/store/builder.h"
 #include "core/store/store.h"
-#include "foundation/base/result.h"
 
 namespace witan::store {
 

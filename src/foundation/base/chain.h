@@ -20,6 +20,8 @@ class Chain {
   static constexpr size_t kShareFrom = 512;
 
   Chain() = default;
+  explicit Chain(std::string_view bytes) { append(bytes); }
+  explicit Chain(const Blob& bytes) { append(bytes); }
   Chain(Chain&&) = default;
   Chain& operator=(Chain&&) = default;
 

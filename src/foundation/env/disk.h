@@ -32,6 +32,13 @@ class File {
   virtual Result<uint64_t> size() = 0;
 };
 
+// Returns fewer bytes at the end of the file.
+inline Result<std::string> read_up_to(File& file, uint64_t offset, size_t size) {
+  std::string bytes(size, '\0');
+  bytes.resize(TRY(file.read_at(offset, bytes)));
+  return bytes;
+}
+
 enum class OpenMode : uint8_t {
   Read,       // must exist
   ReadWrite,  // must exist

@@ -4,12 +4,6 @@
 
 namespace witan::http {
 
-void Connection::write(const Blob& bytes) {
-  Chain chain;
-  chain.append(bytes);
-  stream_->write(std::move(chain));
-}
-
 void Connection::on_bytes(std::string_view bytes) {
   if (reader_ != nullptr) return reader_->on_bytes(bytes);
   is_reusable_ = false;
@@ -37,7 +31,7 @@ void Exchange::send(std::unique_ptr<Connection> connection) {
   CHECK(done_ && !connection_);
   connection_ = std::move(connection);
   connection_->reader_ = this;
-  connection_->write(options_.request);
+  connection_->stream_->write(Chain(options_.request));
 }
 
 env::Dialer::Done Exchange::send_when_connected() {

@@ -17,7 +17,6 @@ class Connection final : private env::ConnectionHandler {
  public:
   explicit Connection(std::unique_ptr<env::Connection> stream) : stream_(std::move(stream)) { stream_->start(*this); }
 
-  void write(const Blob& bytes);
   // False after the server has closed the connection, or has sent bytes without a request.
   bool is_reusable() const { return is_reusable_; }
 

@@ -26,8 +26,6 @@ class LineFile {
   static Result<std::unique_ptr<LineFile>> open(std::string path, Gap gap, Logger log);
   // Writes all waiting lines.
   ~LineFile();
-  LineFile(const LineFile&) = delete;
-  LineFile& operator=(const LineFile&) = delete;
 
   // From any thread. `line` has no line feed.
   void append(const std::string& line);

@@ -29,9 +29,7 @@ class PlainConnection final : public env::Connection, private env::ConnectionHan
   void on_bytes(std::string_view bytes) override {
     if (std::exchange(has_received_, true) || !bytes.starts_with("\x16\x03")) return owner_->on_bytes(bytes);
     refusals_->add(loop_.now(), RefusalLog::host_of(peer().remote), "it speaks TLS, but this port has no certificate");
-    Chain answer;
-    answer.append("HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\nThis port has no TLS: use http://.\n");
-    below_->write(std::move(answer));
+    below_->write(Chain("HTTP/1.1 400 Bad Request\r\nConnection: close\r\n\r\nThis port has no TLS: use http://.\n"));
     below_->close_after_flush();
   }
   void on_drained() override { owner_->on_drained(); }

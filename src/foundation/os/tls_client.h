@@ -6,7 +6,6 @@
 #include <utility>
 #include <vector>
 
-#include "foundation/base/result.h"
 #include "foundation/env/network.h"
 #include "foundation/os/certificate_files.h"
 #include "foundation/os/tls_credentials.h"

@@ -9,7 +9,6 @@
 #include <string>
 #include <vector>
 
-#include "foundation/base/result.h"
 #include "foundation/base/time.h"
 #include "foundation/os/certificate_files.h"
 #include "foundation/os/cluster_key.h"

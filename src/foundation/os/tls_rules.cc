@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <array>
 #include <string>
-#include <vector>
 
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>

@@ -102,7 +102,6 @@ class GrpcClientConnection::Session {
   nghttp2_session* http2 = nullptr;
   absl::btree_map<int32_t, std::unique_ptr<ClientStream>> streams;
   std::vector<StreamId> changed;
-  size_t messages = 0;
   size_t pings = 0;
   int64_t goaway = -1;
   std::string goaway_text;
@@ -149,7 +148,6 @@ class GrpcClientConnection::Session {
     }
     self.note_change(id, *s);
     const auto verdict = s->input.feed(text_of(data, size), UINT32_MAX, [&](std::string_view message) {
-      ++self.messages;
       if (self.options_.keep_messages) s->answer.messages.emplace_back(message);
       return true;
     });
@@ -273,7 +271,6 @@ void GrpcClientConnection::abandon(StreamId stream) {
   session_->stream(stream).abandoned = true;
   reset(stream);
 }
-size_t GrpcClientConnection::messages_received() const { return session_->messages; }
 size_t GrpcClientConnection::pings_answered() const { return session_->pings; }
 int64_t GrpcClientConnection::goaway_code() const { return session_->goaway; }
 std::string_view GrpcClientConnection::goaway_text() const { return session_->goaway_text; }

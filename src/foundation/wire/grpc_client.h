@@ -74,7 +74,6 @@ class GrpcClientConnection {
   std::vector<std::string> take_messages(StreamId stream);
   // Resets an open call. Its answer must not be used any more.
   void abandon(StreamId stream);
-  size_t messages_received() const;
   size_t pings_answered() const;
   // Error code and debug text of the last GOAWAY; -1 if there was none.
   int64_t goaway_code() const;

@@ -1,12 +1,10 @@
 #include "foundation/wire/hcl.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <utility>
-#include <vector>
 
 #include <absl/strings/ascii.h>
 #include <absl/strings/escaping.h>
@@ -14,6 +12,7 @@
 
 #include "foundation/base/json.h"
 #include "foundation/base/result.h"
+#include "foundation/base/text.h"
 #include "foundation/wire/json.h"
 
 namespace witan::wire::hcl {
@@ -24,24 +23,9 @@ using Parsed = std::expected<T, std::string>;
 
 // ---- Tokens
 
-// Removes spaces and control characters at both ends.
-std::string_view trimmed(std::string_view text) {
-  const auto is_blank = [](char c) { return static_cast<unsigned char>(c) <= ' '; };
-  while (!text.empty() && is_blank(text.front())) text.remove_prefix(1);
-  while (!text.empty() && is_blank(text.back())) text.remove_suffix(1);
-  return text;
-}
-
 // Names and numbers consist of these characters.
 bool is_hcl_word_character(char c) {
   return absl::ascii_isalnum(c) || !absl::ascii_isascii(c) || std::string_view("_-+.").contains(c);
-}
-
-template <class T, class... Base>
-std::optional<T> whole_text_as(std::string_view text, Base... base) {
-  T number{};
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number, base...);
-  return error == std::errc() && end == text.data() + text.size() ? std::optional(number) : std::nullopt;
 }
 
 // Converts a decimal, octal, hexadecimal or floating-point number to JSON.

@@ -1,7 +1,6 @@
 #include "foundation/wire/http1_client.h"
 
 #include <algorithm>
-#include <charconv>
 #include <cstdint>
 #include <optional>
 
@@ -10,6 +9,7 @@
 #include <fmt/format.h>
 
 #include "foundation/base/json.h"
+#include "foundation/base/text.h"
 
 namespace witan::wire {
 namespace {
@@ -25,13 +25,6 @@ bool same_http_word(std::string_view a, std::string_view b) {
 std::string_view without_blanks(std::string_view text) {
   text.remove_prefix(std::min(text.find_first_not_of(" \t"), text.size()));
   return text.substr(0, text.find_last_not_of(" \t") + 1);
-}
-
-// Returns nullopt unless all of `text` is a number.
-std::optional<uint64_t> whole_number(std::string_view text, int base) {
-  uint64_t number = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number, base);
-  return error == std::errc() && end == text.data() + text.size() ? std::optional(number) : std::nullopt;
 }
 
 // The message quotes nothing of the response, because the message may be logged.
@@ -135,7 +128,7 @@ class Http1AnswerDecoder::Impl {
     if (part_ == Part::StatusLine) return on_status_line(line);
     if (part_ == Part::Fields) return on_field_line(line);
     if (part_ == Part::ChunkSize) {
-      const auto size = whole_number(without_blanks(line.substr(0, line.find(';'))), 16);
+      const auto size = whole_text_as<uint64_t>(without_blanks(line.substr(0, line.find(';'))), 16);
       if (!size) return malformed_response("bad chunk size");
       left_ = *size;
       part_ = left_ == 0 ? Part::Trailer : Part::Chunk;
@@ -154,7 +147,7 @@ class Http1AnswerDecoder::Impl {
     }
     const std::string_view rest = without_blanks(line.substr(version.size()));
     const std::string_view code = rest.substr(0, rest.find(' '));
-    const uint64_t status = code.size() == 3 ? whole_number(code, 10).value_or(0) : 0;
+    const uint64_t status = code.size() == 3 ? whole_text_as<uint64_t>(code, 10).value_or(0) : 0;
     if (status < 100) return malformed_response("bad status");
     head_ = {.has_encodings = version >= "HTTP/1.1"};
     head_.answer.status = static_cast<unsigned>(status);
@@ -185,7 +178,7 @@ class Http1AnswerDecoder::Impl {
     }
     if (has_control_character(value)) return malformed_response("bad field value");
     if (same_http_word(name, "content-length")) {
-      const std::optional<uint64_t> length = whole_number(value, 10);
+      const std::optional<uint64_t> length = whole_text_as<uint64_t>(value, 10);
       if (!length || head_.length.value_or(*length) != *length) return malformed_response("bad Content-Length");
       head_.length = length;
     } else if (same_http_word(name, "transfer-encoding") && head_.has_encodings && !same_http_word(value, "identity")) {

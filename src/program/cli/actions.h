@@ -23,7 +23,17 @@ int fail_with(const ClientCommand& command, std::string_view task, const Error& 
 // The same for tasks that change nothing, so that their repetition does no harm.
 int fail_reading(const ClientCommand& command, std::string_view task, Error error);
 
-// The same without advice, for errors that the servers have not caused.
+// Both again, for tasks on a thing that the user has named: they return kMissing if the thing does not exist.
+inline int fail_with_named(const ClientCommand& command, std::string_view task, const Error& error) {
+  const int exit_code = fail_with(command, task, error);
+  return error.code == Code::NotFound ? kMissing : exit_code;
+}
+inline int fail_reading_named(const ClientCommand& command, std::string_view task, const Error& error) {
+  const int exit_code = fail_reading(command, task, error);
+  return error.code == Code::NotFound ? kMissing : exit_code;
+}
+
+// As fail_with(), but without advice, for errors that the servers have not caused.
 int fail_without_advice(std::string_view task, const Error& error);
 
 // Prints "witan: <text>", and returns kUsage.

@@ -1,7 +1,6 @@
 #include "program/main/import_etcd.h"
 
 #include <utility>
-#include <vector>
 
 #include <fmt/format.h>
 

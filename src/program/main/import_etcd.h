@@ -4,7 +4,6 @@
 #include <string>
 
 #include "core/node/data_directory.h"
-#include "foundation/base/result.h"
 #include "program/main/command_line.h"
 
 namespace witan::server {

@@ -1,7 +1,6 @@
 // check_existing_data(): prevents an empty store in a place where the user expects data.
 #pragma once
 
-#include "foundation/base/result.h"
 #include "foundation/env/disk.h"
 #include "program/settings/config.h"
 

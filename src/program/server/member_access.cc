@@ -76,7 +76,7 @@ std::function<std::optional<uint64_t>()> bootstrap_reset_of(const config::Config
   return [path = directory + "/acl-bootstrap-reset"]() -> std::optional<uint64_t> {
     const Result<std::string> text = os::read_text_file(path);
     if (!text) return std::nullopt;
-    const auto number = config::parse_number(config::trimmed(text->substr(0, text->find('\n'))), 0, UINT32_MAX);
+    const auto number = config::parse_number(trimmed(text->substr(0, text->find('\n'))), 0, UINT32_MAX);
     return number ? std::optional(*number) : std::nullopt;
   };
 }

@@ -10,7 +10,6 @@
 #include "core/serving/access/options.h"
 #include "core/serving/access/setup.h"
 #include "foundation/base/log.h"
-#include "foundation/base/result.h"
 #include "foundation/os/line_file.h"
 #include "foundation/os/loop.h"
 #include "program/settings/config.h"

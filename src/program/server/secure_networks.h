@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "foundation/base/log.h"
-#include "foundation/base/result.h"
 #include "foundation/env/network.h"
 #include "program/server/certificate_watcher.h"
 #include "program/settings/config.h"

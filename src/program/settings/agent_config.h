@@ -3,7 +3,6 @@
 
 #include <span>
 
-#include "foundation/base/result.h"
 #include "program/settings/config.h"
 #include "program/settings/sources.h"
 

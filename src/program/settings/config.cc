@@ -218,12 +218,6 @@ Parsed<void> set_session(Duration& into, std::string_view text) {
   return {};
 }
 
-Parsed<void> set_bool(bool& into, std::string_view text) {
-  if (text != "true" && text != "false") return std::unexpected(std::string("expected true or false"));
-  into = text == "true";
-  return {};
-}
-
 Parsed<void> set_bytes(uint64_t& into, std::string_view text, uint64_t low) {
   Parsed<uint64_t> bytes = parse_bytes(text);
   if (bytes && *bytes < low) return std::unexpected(fmt::format("the minimum is {} bytes", low));

@@ -1,7 +1,6 @@
 // Reads the settings of access control in Consul's configuration files.
 #pragma once
 
-#include "foundation/base/result.h"
 #include "foundation/wire/json.h"
 #include "services/discovery/options.h"
 

@@ -7,7 +7,6 @@
 #include <string>
 #include <vector>
 
-#include "foundation/base/result.h"
 #include "foundation/wire/json.h"
 #include "program/settings/config.h"
 

@@ -5,7 +5,6 @@
 #include <map>
 #include <utility>
 
-#include <absl/strings/ascii.h>
 #include <fmt/format.h>
 
 #include "foundation/base/json.h"

@@ -1,10 +1,7 @@
 // Document: a configuration file of Consul, in HCL version 1 or JSON, with the line of each value.
 #pragma once
 
-#include <cstddef>
-#include <cstdint>
 #include <functional>
-#include <span>
 #include <string>
 #include <string_view>
 #include <vector>

@@ -6,7 +6,6 @@
 #include <string>
 #include <vector>
 
-#include "foundation/base/result.h"
 #include "foundation/env/address.h"
 
 namespace witan::config {

@@ -7,7 +7,6 @@
 #include <string>
 #include <vector>
 
-#include "foundation/base/result.h"
 #include "foundation/os/interfaces.h"
 #include "program/settings/config.h"
 

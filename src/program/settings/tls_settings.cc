@@ -35,12 +35,6 @@ Parsed<void> set_upstream_file(Config& config, std::string_view text) {
   return set_tls_path(*config.tls.upstream.*kFile, text);
 }
 
-Parsed<void> set_tls_switch(bool& into, std::string_view text) {
-  if (text != "true" && text != "false") return std::unexpected("expected true or false");
-  into = text == "true";
-  return {};
-}
-
 Parsed<void> set_plain_ports(Config& config, std::string_view text) {
   const std::map<std::string, ClientPort> ports = {{"etcd", ClientPort::Etcd},
                                                    {"zookeeper", ClientPort::ZooKeeper},
@@ -81,12 +75,12 @@ constexpr Setting kTlsSettings[] = {
     {"client-cert-auth", "",
      "the common name of a certificate is the user of its client; false: clients also need a login "
      "(default: true with --trusted-ca-file)",
-     [](Config& c, std::string_view t) { return set_tls_switch(c.tls.client_cert_auth.emplace(), t); }},
+     [](Config& c, std::string_view t) { return set_bool(c.tls.client_cert_auth.emplace(), t); }},
     {"client-crl-file", "FILE", "revocation lists for the certificates of clients (default: none)",
      set_server_file<&Files::revocations>},
     {"allow-plain-clients", "",
      "ports with --cert-file also serve plain text, while clients move to TLS (default false)",
-     [](Config& c, std::string_view t) { return set_tls_switch(c.tls.clients.accepts_plain, t); }},
+     [](Config& c, std::string_view t) { return set_bool(c.tls.clients.accepts_plain, t); }},
     {"plain-ports", "NAMES",
      "ports without TLS in spite of --cert-file: etcd, zookeeper, zookeeper-admin, consul (default: none)",
      set_plain_ports},

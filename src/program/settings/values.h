@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 
+#include "foundation/base/text.h"
 #include "foundation/base/time.h"
 
 namespace witan::config {
@@ -25,9 +26,6 @@ Parsed<Duration> parse_duration(std::string_view text);
 
 // A number of bytes such as "64MiB", "1.5 MiB", "10MB" or "4096"; at most 2^62.
 Parsed<uint64_t> parse_bytes(std::string_view text);
-
-// Removes spaces and control characters at both ends, like Java's String.trim().
-std::string_view trimmed(std::string_view text);
 
 // The name that `text` probably misspells: the one with the fewest edits; empty if none is similar.
 template <class Names>
@@ -48,6 +46,12 @@ std::string_view nearest_name(std::string_view text, const Names& names) {
     }
   }
   return best;
+}
+
+inline Parsed<void> set_bool(bool& into, std::string_view text) {
+  if (text != "true" && text != "false") return std::unexpected(std::string("expected true or false"));
+  into = text == "true";
+  return {};
 }
 
 }  // namespace witan::config

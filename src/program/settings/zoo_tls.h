@@ -8,7 +8,6 @@
 #include <string_view>
 
 #include "foundation/base/function.h"
-#include "foundation/base/result.h"
 #include "program/settings/config.h"
 
 namespace witan::config {

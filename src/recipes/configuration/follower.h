@@ -15,7 +15,6 @@
 #include "foundation/base/blob.h"
 #include "foundation/base/function.h"
 #include "foundation/base/guard.h"
-#include "foundation/base/result.h"
 #include "foundation/base/time.h"
 #include "foundation/env/timer.h"
 #include "recipes/configuration/format.h"
@@ -81,8 +80,6 @@ class Follower {
 
   // `session` must outlive the follower. Handlers may run inside the constructor.
   Follower(client::Session& session, Keys keys, FollowerOptions options, Handlers handlers);
-  Follower(const Follower&) = delete;
-  Follower& operator=(const Follower&) = delete;
 
   // Reports that the version in use does not work, and leaves the canary. Ignored unless `number` is in use.
   void report_failure(int64_t number, std::string reason);

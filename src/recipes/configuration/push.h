@@ -12,7 +12,6 @@
 #include "client/connection/session.h"
 #include "foundation/base/function.h"
 #include "foundation/base/guard.h"
-#include "foundation/base/result.h"
 #include "foundation/base/time.h"
 #include "foundation/env/timer.h"
 #include "recipes/configuration/format.h"
@@ -68,8 +67,6 @@ class Push {
   // The destructor abandons the push.
   Push(client::Api& api, Keys keys, PushRequest request, Function<void(const Progress&)> on_progress,
        Function<void(PushEnd)> done);
-  Push(const Push&) = delete;
-  Push& operator=(const Push&) = delete;
 
   // Ends the push soon. A version that is already activated stays active.
   void cancel();

@@ -2,7 +2,6 @@
 #pragma once
 
 #include <cstddef>
-#include <cstdint>
 #include <deque>
 #include <optional>
 #include <string>
@@ -11,7 +10,6 @@
 #include "client/connection/backoff.h"
 #include "client/connection/session.h"
 #include "foundation/base/guard.h"
-#include "foundation/base/result.h"
 #include "foundation/base/rng.h"
 #include "foundation/base/time.h"
 #include "foundation/env/timer.h"

@@ -11,7 +11,6 @@
 
 #include "foundation/base/function.h"
 #include "foundation/base/guard.h"
-#include "foundation/base/result.h"
 #include "foundation/base/rng.h"
 #include "foundation/base/time.h"
 #include "foundation/env/loop.h"
@@ -56,8 +55,6 @@ class Caller {
   // `loop` and `network` must outlive the caller. The destructor drops the callbacks.
   Caller(env::Loop& loop, env::Network& network, Identity identity, Rng rng);
   ~Caller();
-  Caller(const Caller&) = delete;
-  Caller& operator=(const Caller&) = delete;
 
   // Takes the events of a Follower.
   void apply(const std::vector<Event>& events);

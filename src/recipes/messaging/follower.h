@@ -11,7 +11,6 @@
 #include "client/connection/pager.h"
 #include "client/connection/view_watch.h"
 #include "foundation/base/function.h"
-#include "foundation/base/result.h"
 #include "foundation/env/timer.h"
 #include "recipes/messaging/event.h"
 #include "recipes/messaging/member_table.h"

@@ -1,6 +1,5 @@
 #include "recipes/messaging/link.h"
 
-#include <algorithm>
 #include <chrono>
 #include <utility>
 
@@ -123,9 +122,7 @@ void Link::deliver() {
 }
 
 void Link::write() {
-  Chain bytes;
-  bytes.append(grpc_.take_output());
-  if (!bytes.empty()) connection_->write(std::move(bytes));
+  if (!bytes.empty()) connection_->write(Chain(grpc_.take_output()));
 }
 
 void Link::flush() {

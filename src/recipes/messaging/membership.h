@@ -8,7 +8,6 @@
 #include "client/connection/session.h"
 #include "foundation/base/function.h"
 #include "foundation/base/guard.h"
-#include "foundation/base/result.h"
 #include "foundation/base/rng.h"
 #include "foundation/env/timer.h"
 #include "recipes/messaging/follower.h"
@@ -32,8 +31,6 @@ class Membership {
   Membership(client::Session& session, const Follower& follower, Member self, Rng rng, Handlers handlers);
   // Leaves in the background.
   ~Membership() { leave(nullptr); }
-  Membership(const Membership&) = delete;
-  Membership& operator=(const Membership&) = delete;
 
   // Must be called after each change of the follower's table.
   void proceed();

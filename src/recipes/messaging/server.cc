@@ -40,8 +40,6 @@ class Server::Connection final : private env::ConnectionHandler, private wire::G
     flush_.schedule();
   }
   ~Connection() override { server_.buffered_ -= buffered_; }
-  Connection(const Connection&) = delete;
-  Connection& operator=(const Connection&) = delete;
 
   // May destroy the connection.
   void answer(wire::StreamId stream, const Outcome& outcome) {
@@ -51,9 +49,7 @@ class Server::Connection final : private env::ConnectionHandler, private wire::G
     } else if (const Result<> fits = check_size("reply", outcome.result->size(), kMaxBody); !fits) {
       finish(stream, status_of(Fate::Ran, {Code::Unknown, fits.error().message}));
     } else {
-      Chain reply;
-      reply.append(encode(CallReply{*outcome.result}));
-      grpc_.reply(stream, std::move(reply));
+      grpc_.reply(stream, Chain(encode(CallReply{*outcome.result})));
     }
     // The last answer need not wait for others, which saves a turn of the loop.
     streams_.empty() ? flush() : flush_.schedule();

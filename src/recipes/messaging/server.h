@@ -12,7 +12,6 @@
 #include <absl/container/btree_map.h>
 
 #include "foundation/base/function.h"
-#include "foundation/base/result.h"
 #include "foundation/base/time.h"
 #include "foundation/env/loop.h"
 #include "foundation/env/network.h"
@@ -52,8 +51,6 @@ class Server {
   // `loop` must outlive the server. The destructor closes the connections.
   Server(env::Loop& loop, ServerOptions options, Handlers handlers);
   ~Server();
-  Server(const Server&) = delete;
-  Server& operator=(const Server&) = delete;
 
   void accept(std::unique_ptr<env::Connection> connection);
   // Accepts calls from now on. Earlier calls are refused, because another program may still have the id.

@@ -5,7 +5,6 @@
 #include <string_view>
 
 #include "client/connection/api.h"
-#include "foundation/base/result.h"
 #include "foundation/base/time.h"
 #include "recipes/mirror/changes.h"
 

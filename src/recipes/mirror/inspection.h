@@ -5,7 +5,6 @@
 #include <optional>
 #include <string>
 
-#include "foundation/base/result.h"
 #include "foundation/base/time.h"
 #include "recipes/mirror/checkpoint.h"
 #include "recipes/mirror/clusters.h"

@@ -38,8 +38,6 @@ class Mirror {
   Mirror(client::Api& source, client::Api& destination, Options options, Function<void(Result<>)> on_end, Logger log);
   // Leaves the election in the background, without a call of `on_end`.
   ~Mirror();
-  Mirror(const Mirror&) = delete;
-  Mirror& operator=(const Mirror&) = delete;
 
   // Calls `on_end` with `result`, unless the mirror has ended.
   void stop(Result<> result);

@@ -11,7 +11,6 @@
 
 #include "client/connection/batcher.h"
 #include "client/connection/messages.h"
-#include "foundation/base/result.h"
 #include "foundation/base/time.h"
 #include "recipes/placement/decision.h"
 #include "recipes/placement/keys.h"

@@ -9,7 +9,6 @@
 #include "client/connection/queue.h"
 #include "client/connection/session.h"
 #include "foundation/base/function.h"
-#include "foundation/base/result.h"
 #include "foundation/env/timer.h"
 #include "recipes/placement/keys.h"
 #include "recipes/placement/planner/planner.h"
@@ -40,8 +39,6 @@ class Controller {
   Controller(client::Session& session, Keys keys, ControllerOptions options, ControllerHandlers handlers);
   // Leaves the election in the background, and calls on_leading if the controller leads.
   ~Controller();
-  Controller(const Controller&) = delete;
-  Controller& operator=(const Controller&) = delete;
 
   // Stands for election as long as this controller can plan for the definition. Must be called with each definition.
   void set_definition(const Definition& definition);

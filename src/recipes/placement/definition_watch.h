@@ -6,7 +6,6 @@
 #include "client/connection/api.h"
 #include "client/connection/cache.h"
 #include "foundation/base/function.h"
-#include "foundation/base/result.h"
 #include "recipes/placement/keys.h"
 #include "recipes/placement/records.h"
 

@@ -9,7 +9,6 @@
 #include "client/connection/backoff.h"
 #include "foundation/base/function.h"
 #include "foundation/base/guard.h"
-#include "foundation/base/result.h"
 #include "foundation/env/timer.h"
 #include "recipes/placement/holder_reads.h"
 #include "recipes/placement/keys.h"

@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "client/connection/api.h"
-#include "foundation/base/result.h"
 #include "foundation/base/time.h"
 #include "recipes/placement/holder_reads.h"
 #include "recipes/placement/holders.h"

@@ -10,7 +10,6 @@
 #include "client/connection/api.h"
 #include "client/connection/messages.h"
 #include "foundation/base/guard.h"
-#include "foundation/base/result.h"
 #include "foundation/env/once_per_turn.h"
 #include "recipes/placement/holders.h"
 #include "recipes/placement/keys.h"

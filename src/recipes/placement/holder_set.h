@@ -6,9 +6,7 @@
 #include <vector>
 
 #include "client/connection/api.h"
-#include "foundation/base/function.h"
 #include "foundation/base/guard.h"
-#include "foundation/base/result.h"
 #include "recipes/placement/holder_lookup.h"
 #include "recipes/placement/holders.h"
 

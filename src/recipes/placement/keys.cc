@@ -1,6 +1,5 @@
 #include "recipes/placement/keys.h"
 
-#include <algorithm>
 #include <charconv>
 
 #include <fmt/format.h>

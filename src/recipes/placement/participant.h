@@ -6,17 +6,14 @@
 #include <memory>
 #include <optional>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include "client/connection/backoff.h"
 #include "client/connection/batcher.h"
-#include "client/connection/cache.h"
 #include "client/connection/queue.h"
 #include "client/connection/session.h"
 #include "foundation/base/function.h"
 #include "foundation/base/guard.h"
-#include "foundation/base/result.h"
 #include "foundation/base/time.h"
 #include "foundation/env/once_per_turn.h"
 #include "foundation/env/timer.h"
@@ -54,8 +51,6 @@ class Participant {
   Participant(client::Session& session, Keys keys, ParticipantOptions options, Handlers handlers);
   // Before on_end, the destruction is a crash: the slots stay until the lease ends.
   ~Participant();
-  Participant(const Participant&) = delete;
-  Participant& operator=(const Participant&) = delete;
 
   // As in Replicas. `incarnation` is the result of incarnation() when the role was granted.
   void finish(PartitionId partition, const Result<>& outcome);

@@ -3,7 +3,6 @@
 #pragma once
 
 #include <cstddef>
-#include <cstdint>
 #include <map>
 #include <memory>
 #include <optional>
@@ -15,7 +14,6 @@
 
 #include "client/connection/batcher.h"
 #include "client/connection/messages.h"
-#include "foundation/base/result.h"
 #include "foundation/base/time.h"
 #include "recipes/placement/decision.h"
 #include "recipes/placement/keys.h"

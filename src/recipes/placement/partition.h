@@ -7,7 +7,6 @@
 #include <vector>
 
 #include "client/connection/messages.h"
-#include "foundation/base/result.h"
 #include "recipes/placement/decision.h"
 #include "recipes/placement/keys.h"
 #include "recipes/placement/model.h"

@@ -4,9 +4,7 @@
 
 #include <cstddef>
 #include <cstdint>
-#include <memory>
 #include <optional>
-#include <string>
 #include <utility>
 #include <vector>
 
@@ -17,7 +15,6 @@
 #include "client/connection/range_follower.h"
 #include "foundation/base/function.h"
 #include "foundation/base/guard.h"
-#include "foundation/base/result.h"
 #include "foundation/env/once_per_turn.h"
 #include "foundation/env/timer.h"
 #include "recipes/placement/board.h"
@@ -39,8 +36,6 @@ class Reconciler {
   // turn of its own, and must destroy the reconciler. `api` and `handlers` must outlive the reconciler.
   Reconciler(client::Api& api, Basis basis, ControllerHandlers& handlers, Function<void(Result<>)> on_end);
   ~Reconciler();
-  Reconciler(const Reconciler&) = delete;
-  Reconciler& operator=(const Reconciler&) = delete;
 
  private:
   void on_change(const client::Event& change);

@@ -9,7 +9,6 @@
 #include <string_view>
 #include <vector>
 
-#include "foundation/base/result.h"
 #include "foundation/base/time.h"
 #include "recipes/placement/holders.h"
 #include "recipes/placement/keys.h"

@@ -19,7 +19,6 @@
 #include "client/connection/session.h"
 #include "foundation/base/function.h"
 #include "foundation/base/guard.h"
-#include "foundation/base/result.h"
 #include "foundation/env/once_per_turn.h"
 #include "foundation/env/timer.h"
 #include "recipes/placement/holder_reads.h"
@@ -91,8 +90,6 @@ class Replicas {
   Replicas(client::Session& session, const Keys& keys, Registration registration, const Definition& definition,
            ReplicaHandlers& handlers, Function<void(Result<>)> on_progress);
   ~Replicas();
-  Replicas(const Replicas&) = delete;
-  Replicas& operator=(const Replicas&) = delete;
 
   bool runs_handler(PartitionId partition) const;
   // The handler has returned. Requires runs_handler().

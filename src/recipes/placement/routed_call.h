@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "foundation/base/function.h"
-#include "foundation/base/result.h"
 #include "foundation/base/time.h"
 #include "recipes/messaging/caller.h"
 #include "recipes/placement/layout.h"

@@ -11,7 +11,6 @@
 #include <vector>
 
 #include "client/connection/messages.h"
-#include "foundation/base/result.h"
 #include "recipes/placement/keys.h"
 #include "recipes/placement/records.h"
 

@@ -9,7 +9,6 @@
 #include "client/connection/api.h"
 #include "client/connection/range_follower.h"
 #include "foundation/base/function.h"
-#include "foundation/base/result.h"
 #include "recipes/tasks/keys.h"
 
 namespace witan::tasks {

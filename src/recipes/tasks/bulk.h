@@ -4,7 +4,6 @@
 #include <vector>
 
 #include "foundation/base/function.h"
-#include "foundation/base/result.h"
 #include "foundation/env/loop.h"
 #include "recipes/tasks/producer.h"
 

@@ -12,7 +12,6 @@
 #include "client/connection/api.h"
 #include "client/connection/batcher.h"
 #include "foundation/base/guard.h"
-#include "foundation/base/result.h"
 #include "foundation/base/time.h"
 #include "foundation/env/once_per_turn.h"
 #include "foundation/env/timer.h"

@@ -1,6 +1,5 @@
 #include "recipes/tasks/leader.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "recipes/tasks/quota.h"

@@ -11,7 +11,6 @@
 #include "client/connection/range_follower.h"
 #include "foundation/base/function.h"
 #include "foundation/base/guard.h"
-#include "foundation/base/result.h"
 #include "foundation/env/once_per_turn.h"
 #include "foundation/env/timer.h"
 #include "recipes/tasks/keys.h"
@@ -38,8 +37,6 @@ class Leader {
   // `api` must outlive the leader.
   Leader(client::Api& api, const Keys& keys, LeaderOptions options);
   ~Leader();
-  Leader(const Leader&) = delete;
-  Leader& operator=(const Leader&) = delete;
 
  private:
   // Commits the steps that are due, and sets the timer for the next ones.

@@ -15,7 +15,6 @@
 #include "client/connection/watch.h"
 #include "foundation/base/function.h"
 #include "foundation/base/guard.h"
-#include "foundation/base/result.h"
 #include "foundation/env/timer.h"
 #include "recipes/tasks/keys.h"
 #include "recipes/tasks/producer.h"

@@ -12,7 +12,6 @@
 #include "client/connection/batcher.h"
 #include "foundation/base/function.h"
 #include "foundation/base/guard.h"
-#include "foundation/base/result.h"
 #include "foundation/base/time.h"
 #include "recipes/tasks/intake.h"
 #include "recipes/tasks/keys.h"

@@ -10,7 +10,6 @@
 #include "client/connection/api.h"
 #include "client/connection/batcher.h"
 #include "client/connection/range_follower.h"
-#include "foundation/base/result.h"
 #include "foundation/base/time.h"
 #include "foundation/env/timer.h"
 #include "recipes/tasks/keys.h"

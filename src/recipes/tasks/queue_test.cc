@@ -9,6 +9,7 @@
 
 #include <fmt/format.h>
 
+#include "foundation/wire/json.h"
 #include "recipes/tasks/observers.h"
 #include "recipes/tasks/testing/queue_fixture.h"
 
@@ -300,9 +301,9 @@ TEST_F(TaskQueueTest, ScheduleMakesOneTaskPerTickAndOneForMissedTicks) {
   TestWorker& worker = add_quick_worker();
   run();
   const Timetable timetable = Timetable::parse("@every 10s").value();
-  EXPECT_EQ(worker.started, Ids{"s@" + utc_text(timetable.latest(loop_.wall()))});
+  EXPECT_EQ(worker.started, Ids{"s@" + wire::time_text(timetable.latest(loop_.wall()))});
   EXPECT_EQ(worker.data, "d");
-  submit({"s@" + utc_text(timetable.next(loop_.wall())), "taken"});
+  submit({"s@" + wire::time_text(timetable.next(loop_.wall())), "taken"});
   run(seconds(50));
   EXPECT_EQ(worker.started.size(), 6U);
   ASSERT_TRUE(wait<void>([&](auto done) { producer_.unschedule("s", done); }));

@@ -125,7 +125,9 @@ uint32_t format_of(const ScheduleRecord& schedule) {
   return schedule.timetable.zone_name().empty() && schedule.overlap == Overlap::Allow ? kFormat : kFormatOfOptions;
 }
 
-std::string tick_id(std::string_view schedule, WallTime tick) { return fmt::format("{}@{}", schedule, utc_text(tick)); }
+std::string tick_id(std::string_view schedule, WallTime tick) {
+  return fmt::format("{}@{}", schedule, wire::time_text(tick));
+}
 
 // ---- Limits -------------------------------------------------------------------------------------
 

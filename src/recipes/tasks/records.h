@@ -10,7 +10,6 @@
 #include <string_view>
 #include <vector>
 
-#include "foundation/base/result.h"
 #include "foundation/base/time.h"
 #include "recipes/tasks/clock.h"
 #include "recipes/tasks/keys.h"

@@ -3,7 +3,6 @@
 
 #include <string_view>
 
-#include "foundation/base/result.h"
 #include "recipes/tasks/producer.h"
 
 namespace witan::tasks {

@@ -130,14 +130,4 @@ WallTime Timetable::latest(WallTime time, const Zone& zone) const {
   return has_no_later_tick(first) ? first : bisect_time(first, time, has_no_later_tick);
 }
 
-std::string utc_text(WallTime time) {
-  const std::chrono::sys_time<milliseconds> point{milliseconds(time.ms)};
-  const auto day = std::chrono::floor<std::chrono::days>(point);
-  const std::chrono::year_month_day date(day);
-  const int64_t second = (point - day) / seconds(1);
-  return fmt::format("{:04}-{:02}-{:02}T{:02}:{:02}:{:02}Z", static_cast<int>(date.year()),
-                     static_cast<unsigned>(date.month()), static_cast<unsigned>(date.day()), second / 3600,
-                     second / 60 % 60, second % 60);
-}
-
 }  // namespace witan::tasks

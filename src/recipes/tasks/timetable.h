@@ -6,7 +6,6 @@
 #include <string>
 #include <string_view>
 
-#include "foundation/base/result.h"
 #include "foundation/base/time.h"
 #include "recipes/tasks/cron.h"
 
@@ -57,8 +56,5 @@ class Timetable {
 
 // Errors: Invalid, also for names that mean different zones on different machines, such as paths.
 Result<> check_zone_name(std::string_view name);
-
-// "2030-01-31T12:00:00Z"
-std::string utc_text(WallTime time);
 
 }  // namespace witan::tasks

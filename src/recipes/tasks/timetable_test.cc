@@ -5,13 +5,14 @@
 #include <string>
 
 #include "foundation/base/rng.h"
+#include "foundation/wire/json.h"
 
 namespace witan::tasks::timetable_test {
 
 constexpr WallTime kThursday{1'896'091'230'000};  // 2030-01-31T12:00:30Z
 
-std::string next_tick(std::string_view text) { return utc_text(Timetable::parse(text)->next(kThursday)); }
-std::string latest_tick(std::string_view text) { return utc_text(Timetable::parse(text)->latest(kThursday)); }
+std::string next_tick(std::string_view text) { return wire::time_text(Timetable::parse(text)->next(kThursday)); }
+std::string latest_tick(std::string_view text) { return wire::time_text(Timetable::parse(text)->latest(kThursday)); }
 
 TEST(Timetable, IntervalsTickAtTheirMultiples) {
   EXPECT_EQ(next_tick("@every 7m30s"), "2030-01-31T12:07:30Z");

@@ -19,7 +19,6 @@
 #include "client/connection/session.h"
 #include "foundation/base/function.h"
 #include "foundation/base/guard.h"
-#include "foundation/base/result.h"
 #include "foundation/base/time.h"
 #include "foundation/env/once_per_turn.h"
 #include "foundation/env/timer.h"
@@ -75,8 +74,6 @@ class Worker {
   Worker(client::Session& session, Keys keys, WorkerOptions options, Handlers handlers);
   // Deletes the registration in the background. The leader then treats unfinished attempts as crashed.
   ~Worker();
-  Worker(const Worker&) = delete;
-  Worker& operator=(const Worker&) = delete;
 
   // The handler has returned. The outcome is dropped if the claim has ended.
   void finish(RunId id, Outcome outcome);

@@ -49,8 +49,6 @@ class ProbeQueue::Ticket {
  public:
   explicit Ticket(ProbeQueue& queue) : queue_(queue), timer_(queue.loop_) {}
   ~Ticket() { move_to(nullptr); }
-  Ticket(const Ticket&) = delete;
-  Ticket& operator=(const Ticket&) = delete;
 
   // Calls `request` at each start of the probe, and `done` once. Requires that the last probe has called its `done`.
   void submit(Function<ProbeRequest()> request, Function<void(ProbeResult)> done);

@@ -139,11 +139,7 @@ class NetworkProbe : public TimedProbe, protected env::ConnectionHandler {
     });
   }
 
-  void write(std::string_view bytes) {
-    Chain chain;
-    chain.append(bytes);
-    connection_->write(std::move(chain));
-  }
+  void write(std::string_view bytes) { connection_->write(Chain(bytes)); }
 };
 
 class TcpProbe final : public NetworkProbe {

@@ -9,7 +9,6 @@
 
 #include "core/auth/judge.h"
 #include "core/node/requester.h"
-#include "foundation/base/result.h"
 #include "services/discovery/view.h"
 
 namespace witan::discovery {

@@ -5,7 +5,6 @@
 #include <string_view>
 #include <vector>
 
-#include "foundation/base/result.h"
 #include "foundation/wire/json.h"
 #include "services/registry/records.h"
 

@@ -1,7 +1,6 @@
 #include "services/discovery/proxies.h"
 
 #include <set>
-#include <utility>
 
 #include <absl/strings/numbers.h>
 #include <fmt/format.h>

@@ -1,11 +1,9 @@
 // Reads and writes the field Proxy of a service in Consul's API.
 #pragma once
 
-#include <memory>
 #include <string>
 #include <string_view>
 
-#include "foundation/base/result.h"
 #include "foundation/wire/json.h"
 #include "services/registry/records.h"
 

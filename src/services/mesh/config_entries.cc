@@ -1,8 +1,6 @@
 #include "services/mesh/config_entries.h"
 
-#include <algorithm>
 #include <set>
-#include <utility>
 
 #include <fmt/format.h>
 

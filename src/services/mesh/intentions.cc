@@ -6,7 +6,6 @@
 
 #include <fmt/format.h>
 
-#include "foundation/base/json.h"
 #include "services/mesh/identity.h"
 
 namespace witan::mesh {

@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "core/auth/rights.h"
-#include "foundation/base/result.h"
 #include "foundation/base/time.h"
 #include "foundation/wire/json.h"
 

@@ -1,6 +1,5 @@
 #include "services/proxy/follower.h"
 
-#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>

@@ -8,7 +8,6 @@
 #include <string_view>
 #include <vector>
 
-#include "foundation/base/result.h"
 #include "foundation/base/time.h"
 #include "foundation/env/address.h"
 #include "foundation/wire/json.h"

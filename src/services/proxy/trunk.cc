@@ -28,8 +28,6 @@ class Trunk::Stream final : public env::Connection {
     if (trunk_ != nullptr) trunk_->send(Frame::Reset, id_);
     detach();
   }
-  Stream(const Stream&) = delete;
-  Stream& operator=(const Stream&) = delete;
 
   void start(env::ConnectionHandler& handler) override {
     handler_ = &handler;
@@ -280,9 +278,7 @@ void Trunk::flush() {
   }
   waiting_.erase(waiting_.begin(), waiting_.begin() + static_cast<ptrdiff_t>(served));
   flush_scheduled_ = false;
-  Chain frames;
-  frames.append(std::exchange(out_, {}));
-  if (!frames.empty()) connection_->write(std::move(frames));
+  if (!frames.empty()) connection_->write(Chain(std::exchange(out_, {})));
   if (retired_ && streams_.empty()) connection_->close_after_flush();
 }
 

@@ -42,8 +42,6 @@ class Trunk final : private env::ConnectionHandler {
 
   Trunk(env::Loop& loop, std::unique_ptr<env::Connection> connection, Handlers handlers);
   ~Trunk() override;
-  Trunk(const Trunk&) = delete;
-  Trunk& operator=(const Trunk&) = delete;
 
   bool has_room() const { return !retired_ && streams_.size() < kMaxStreams; }
   // Requires has_room(). `done` runs later, unless the trunk is destroyed before, and must start or destroy the stream.

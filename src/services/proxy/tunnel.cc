@@ -18,9 +18,7 @@ void Tunnel::start(std::unique_ptr<env::Connection> second) {
 
 void Tunnel::Side::on_bytes(std::string_view bytes) {
   if (other.closed) return;
-  Chain chain;
-  chain.append(bytes);
-  other.connection->write(std::move(chain));
+  other.connection->write(Chain(bytes));
   if (other.connection->unsent() > kHighWater) connection->pause_reading(true);
 }
 

@@ -259,11 +259,6 @@ Catalog::Index<CheckPtr>::Cursor Catalog::check_cursor_on(std::string_view node)
 NodePtr Catalog::node(std::string_view name) const { return first_below(nodes_, path_of({name})); }
 std::vector<NodePtr> Catalog::nodes() const { return all_below(nodes_, ""); }
 
-NodePtr Catalog::node_at(std::string_view address) const {
-  const auto it = node_addresses_.lower_bound({std::string(address), ""});
-  return it != node_addresses_.end() && it->first.first == address ? node(it->first.second) : nullptr;
-}
-
 std::vector<NodePtr> Catalog::nodes_at(std::string_view address) const {
   std::vector<NodePtr> found;
   auto it = node_addresses_.lower_bound({std::string(address), ""});

@@ -1,7 +1,6 @@
 // Gate: identifies the caller of a request, applies the guard of its route, and writes the audit log.
 #pragma once
 
-#include <memory>
 #include <string>
 #include <string_view>
 #include <vector>

@@ -1,6 +1,5 @@
 #include "api/consul/connect/authority.h"
 
-#include <algorithm>
 #include <memory>
 #include <utility>
 

@@ -5,7 +5,6 @@
 
 #include <fmt/format.h>
 
-#include "api/consul/acl/gate.h"
 #include "api/consul/queries.h"
 
 namespace witan::api::consul {
@@ -35,8 +34,6 @@ class Leaves::Waiter final : public Wait {
     timer_.start(is_blocked ? options.wait : patience, [this] { answer(); });
   }
   ~Waiter() override { entry_.waiters.erase(id_); }
-  Waiter(const Waiter&) = delete;
-  Waiter& operator=(const Waiter&) = delete;
 
   void end() override {
     if (owner_.is_valid(entry_)) timer_.start({}, [this] { answer(); });

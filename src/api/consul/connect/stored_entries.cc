@@ -1,7 +1,6 @@
 #include "api/consul/connect/stored_entries.h"
 
 #include <algorithm>
-#include <utility>
 
 #include <fmt/format.h>
 

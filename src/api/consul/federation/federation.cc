@@ -53,8 +53,6 @@ class Federation::Pending final : public env::Operation {
     try_next();
   }
   ~Pending() override { owner_.pending_.erase(id_); }
-  Pending(const Pending&) = delete;
-  Pending& operator=(const Pending&) = delete;
 
   // A server that misses a greeting may never answer, so the request does not wait for its own timeout.
   void on_lost(const Server& server) {

@@ -5,7 +5,6 @@
 #include <absl/strings/str_split.h>
 #include <fmt/format.h>
 
-#include "api/consul/acl/gate.h"
 #include "api/consul/queries.h"
 #include "foundation/base/printable.h"
 

@@ -6,7 +6,6 @@
 #include <string_view>
 #include <vector>
 
-#include "foundation/base/result.h"
 #include "foundation/env/address.h"
 
 namespace witan::api::consul {

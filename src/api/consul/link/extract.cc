@@ -9,7 +9,6 @@
 #include "api/consul/federation/forwarding.h"
 #include "api/consul/link/protocol.h"
 #include "api/consul/prepared/execution.h"
-#include "foundation/base/json.h"
 #include "foundation/wire/dns.h"
 #include "services/dns/part.h"
 

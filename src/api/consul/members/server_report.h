@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "api/consul/members/member_setup.h"
-#include "foundation/base/result.h"
 
 namespace witan::api::consul {
 

@@ -9,7 +9,6 @@
 #include <vector>
 
 #include "foundation/base/digest.h"
-#include "foundation/base/result.h"
 #include "foundation/base/time.h"
 #include "foundation/wire/gzip.h"
 

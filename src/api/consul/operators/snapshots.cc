@@ -4,7 +4,6 @@
 #include <optional>
 #include <utility>
 
-#include "api/consul/acl/gate.h"
 #include "api/consul/operators/endpoints.h"
 #include "api/consul/operators/restoration.h"
 #include "api/consul/queries.h"

@@ -8,7 +8,6 @@
 #include <map>
 #include <optional>
 #include <set>
-#include <string>
 #include <string_view>
 
 #include "api/etcd/errors.h"
@@ -38,8 +37,6 @@ class Gateway final : public wire::PlainCallHandler {
   // The references must outlive the gateway.
   explicit Gateway(Parts parts) : parts_(std::move(parts)) {}
   ~Gateway() override;
-  Gateway(const Gateway&) = delete;
-  Gateway& operator=(const Gateway&) = delete;
 
   bool has(wire::StreamId stream) const { return calls_.contains(stream); }
   // These functions replace those of the session with the same names. They require has(stream).

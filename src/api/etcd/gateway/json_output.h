@@ -9,7 +9,6 @@
 
 #include "api/etcd/gateway/json_mapping.h"
 #include "foundation/base/chain.h"
-#include "foundation/base/result.h"
 
 namespace witan::api::etcd {
 

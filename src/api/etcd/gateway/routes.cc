@@ -3,8 +3,6 @@
 #include <algorithm>
 #include <array>
 
-#include <fmt/format.h>
-
 #include "foundation/wire/json_object.h"
 
 namespace witan::api::etcd {

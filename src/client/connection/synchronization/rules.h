@@ -6,7 +6,6 @@
 #include <string>
 
 #include "client/connection/synchronization/queue_rule.h"
-#include "foundation/base/result.h"
 
 namespace witan::client {
 

@@ -18,7 +18,6 @@
 #include "client/library/holding_state.h"
 #include "client/library/session_state.h"
 #include "foundation/base/function.h"
-#include "foundation/base/result.h"
 #include "foundation/base/time.h"
 #include "witan/client.h"
 #include "witan/wait.h"

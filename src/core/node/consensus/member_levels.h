@@ -6,7 +6,6 @@
 
 #include "core/node/ports/consensus_port.h"
 #include "core/raft/message.h"
-#include "foundation/base/result.h"
 #include "foundation/base/time.h"
 
 namespace witan::node {

@@ -8,14 +8,12 @@
 
 #include "core/node/calls.h"
 #include "core/node/member_status.h"
-#include "core/node/membership.h"
 #include "core/node/ports/member_calls.h"
 #include "core/node/ports/proposal.h"
 #include "core/raft/raft.h"
 #include "core/store/command.h"
 #include "foundation/base/blob.h"
 #include "foundation/base/function.h"
-#include "foundation/base/result.h"
 #include "foundation/base/time.h"
 
 namespace witan::node {

@@ -9,7 +9,6 @@
 #include "core/peer/peer.h"
 #include "core/raft/raft.h"
 #include "foundation/base/member_id.h"
-#include "foundation/base/result.h"
 
 namespace witan::node {
 

@@ -12,7 +12,6 @@
 #include "core/serving/access/options.h"
 #include "foundation/base/function.h"
 #include "foundation/base/guard.h"
-#include "foundation/base/result.h"
 #include "foundation/env/loop.h"
 
 namespace witan::api {

@@ -10,7 +10,6 @@
 #include "core/node/state_client.h"
 #include "foundation/base/function.h"
 #include "foundation/base/guard.h"
-#include "foundation/base/result.h"
 #include "foundation/env/loop.h"
 
 namespace witan::api {

@@ -8,7 +8,6 @@
 #include <cerrno>
 #include <string_view>
 #include <system_error>
-#include <utility>
 
 namespace witan::os {
 namespace {

@@ -5,7 +5,6 @@
 #include <memory>
 #include <string>
 
-#include "foundation/base/result.h"
 #include "foundation/env/disk.h"
 #include "foundation/os/disk.h"
 

@@ -11,7 +11,6 @@
 #include <utility>
 #include <vector>
 
-#include "foundation/base/result.h"
 #include "foundation/os/descriptor.h"
 #include "foundation/os/files/file_rights.h"
 

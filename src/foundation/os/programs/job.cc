@@ -11,7 +11,6 @@
 #include <cerrno>
 #include <cstdio>
 #include <memory>
-#include <vector>
 
 #include <absl/strings/ascii.h>
 #include <fmt/format.h>

@@ -5,7 +5,6 @@
 #include <string_view>
 #include <vector>
 
-#include "foundation/base/result.h"
 #include "program/cli/access/auth_calls.h"
 #include "program/cli/subcommand.h"
 

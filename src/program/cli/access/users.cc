@@ -1,8 +1,6 @@
 // `witan auth user`.
 #include <algorithm>
 
-#include <fmt/format.h>
-
 #include "foundation/wire/json_object.h"
 #include "program/cli/access/auth_actions.h"
 #include "program/cli/access/password_input.h"

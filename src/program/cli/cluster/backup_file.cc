@@ -20,13 +20,6 @@ constexpr size_t kDigestBytes = 32;
 constexpr size_t kPieceBytes = size_t{1} << 20;
 constexpr std::string_view kStateMagic = "WITANSTO";  // docs/internals/formats/snapshot.md
 
-Result<std::string> read_at(env::File& file, uint64_t offset, size_t size) {
-  std::string bytes(size, '\0');
-  const auto read = TRY(file.read_at(offset, bytes));
-  bytes.resize(read);
-  return bytes;
-}
-
 std::unexpected<Error> damaged(const std::string& name, std::string_view what) {
   return fail(Code::Corrupt,
               fmt::format("{} is damaged: {}; copy it again from its origin, or use an older backup", name, what));
@@ -38,12 +31,13 @@ Result<uint64_t> state_bytes(const std::string& name, env::File& file) {
   if (TRY(is_snapshot_of_etcd(file))) {
     return fail(Code::Refused, fmt::format("{} is a database of etcd, which `witan import etcd` reads", name));
   }
-  if (!TRY(read_at(file, 0, kStateMagic.size())).starts_with(kStateMagic)) {
+  if (!TRY(env::read_up_to(file, 0, kStateMagic.size())).starts_with(kStateMagic)) {
     return fail(Code::Invalid, fmt::format("{} is not a backup: name a file that `witan backup` wrote", name));
   }
   if (size < api::etcd::kSnapshotAlignment + kDigestBytes) return damaged(name, "its end is missing");
   const uint64_t padded = size - kDigestBytes;
-  const auto trailer = TRY(read_at(file, padded - api::etcd::kSnapshotTrailerBytes, api::etcd::kSnapshotTrailerBytes));
+  const auto trailer =
+      TRY(env::read_up_to(file, padded - api::etcd::kSnapshotTrailerBytes, api::etcd::kSnapshotTrailerBytes));
   const std::optional<uint64_t> length = api::etcd::snapshot_length(trailer, padded);
   if (!length) return damaged(name, "its end is missing");
   return *length;
@@ -57,7 +51,7 @@ Result<std::string> scan_backup(const std::string& name, env::File& file, Progre
   Sha256 sha;
   for (uint64_t offset = 0; offset < padded;) {
     if (progress != nullptr) progress->show("reading the backup", offset, padded);
-    const auto piece = TRY(read_at(file, offset, std::min<uint64_t>(kPieceBytes, padded - offset)));
+    const auto piece = TRY(env::read_up_to(file, offset, std::min<uint64_t>(kPieceBytes, padded - offset)));
     if (piece.empty()) return damaged(name, "it became shorter while it was read");
     sha.update(piece);
     if (offset < length) take(std::string_view(piece).substr(0, length - offset));
@@ -65,14 +59,14 @@ Result<std::string> scan_backup(const std::string& name, env::File& file, Progre
   }
   const auto digest = sha.finish();
   std::string checksum(digest.begin(), digest.end());
-  if (TRY(read_at(file, padded, kDigestBytes)) != checksum) return damaged(name, "its checksum does not match");
+  if (TRY(env::read_up_to(file, padded, kDigestBytes)) != checksum) return damaged(name, "its checksum does not match");
   return checksum;
 }
 
 }  // namespace
 
 Result<bool> is_snapshot_of_etcd(env::File& file) {
-  const std::string head = TRY(read_at(file, 0, 32));
+  const std::string head = TRY(env::read_up_to(file, 0, 32));
   return migrate::etcd::is_bolt_database(head);
 }
 

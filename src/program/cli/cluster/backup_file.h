@@ -5,7 +5,6 @@
 #include <string>
 
 #include "core/store/store.h"
-#include "foundation/base/result.h"
 #include "foundation/env/disk.h"
 #include "program/cli/cluster/progress.h"
 

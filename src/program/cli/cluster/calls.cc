@@ -1,6 +1,5 @@
 #include "program/cli/cluster/calls.h"
 
-#include <memory>
 #include <utility>
 
 #include "client/library/access.h"

@@ -1,7 +1,6 @@
 #include "program/migrate/etcd/bolt_reader.h"
 
 #include <bit>
-#include <optional>
 #include <utility>
 #include <vector>
 

@@ -1,14 +1,12 @@
 // BoltReader: reads the buckets of a bbolt database in key order, with one page of each level in memory.
 #pragma once
 
-#include <cstddef>
 #include <cstdint>
 #include <functional>
 #include <map>
 #include <string>
 #include <string_view>
 
-#include "foundation/base/result.h"
 #include "foundation/env/disk.h"
 
 namespace witan::migrate::etcd {

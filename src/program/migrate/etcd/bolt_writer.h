@@ -9,7 +9,6 @@
 #include <string_view>
 #include <vector>
 
-#include "foundation/base/result.h"
 #include "foundation/env/disk.h"
 #include "program/migrate/etcd/bolt_layout.h"
 

@@ -2,7 +2,6 @@
 #pragma once
 
 #include "core/store/store.h"
-#include "foundation/base/result.h"
 #include "program/migrate/etcd/bolt_reader.h"
 #include "program/migrate/etcd/snapshot_file.h"
 

@@ -5,7 +5,6 @@
 #include <vector>
 
 #include "core/store/store.h"
-#include "foundation/base/result.h"
 #include "foundation/env/disk.h"
 #include "program/migrate/etcd/snapshot_file.h"
 

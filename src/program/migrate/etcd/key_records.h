@@ -3,12 +3,10 @@
 #pragma once
 
 #include <cstdint>
-#include <functional>
 #include <string>
 #include <string_view>
 
 #include "core/store/history_builder.h"
-#include "foundation/base/result.h"
 #include "program/migrate/etcd/bolt_reader.h"
 #include "program/migrate/etcd/bolt_writer.h"
 

@@ -15,12 +15,6 @@ constexpr size_t kChecksumBytes = 32;
 constexpr size_t kSector = 512;  // etcd recognizes the checksum by the remainder of the size
 constexpr size_t kHashAtOnce = size_t{1} << 20;
 
-Result<std::string> read_up_to(env::File& file, uint64_t offset, size_t size) {
-  std::string bytes(size, '\0');
-  bytes.resize(TRY(file.read_at(offset, bytes)));
-  return bytes;
-}
-
 std::string bytes_of(Sha256& hash) {
   const auto digest = hash.finish();
   return {digest.begin(), digest.end()};
@@ -33,7 +27,7 @@ Result<std::pair<std::string, std::string>> hash_database(env::File& file, uint6
   secret.update("the secret of an imported cluster");
   for (uint64_t offset = 0; offset < size;) {
     progress("computing the checksum", offset, size);
-    const std::string piece = TRY(read_up_to(file, offset, std::min<uint64_t>(kHashAtOnce, size - offset)));
+    const std::string piece = TRY(env::read_up_to(file, offset, std::min<uint64_t>(kHashAtOnce, size - offset)));
     if (piece.empty()) return damaged_at(offset, "the file became shorter while it was read");
     checksum.update(piece);
     secret.update(piece);
@@ -46,7 +40,7 @@ Result<std::pair<std::string, std::string>> hash_database(env::File& file, uint6
 
 Result<SnapshotFile> open_snapshot(env::File& file, Checksum checksum, const OnProgress& progress) {
   const uint64_t size = TRY(file.size());
-  const std::string head = TRY(read_up_to(file, 0, 20));
+  const std::string head = TRY(env::read_up_to(file, 0, 20));
   if (head.starts_with("WITANSTO")) return fail(Code::Invalid, "it is a backup of Witan, which `witan restore` reads");
   if (head.size() < 20) return damaged_at(size, "the file ends too early");
   if (!is_bolt_database(head)) {
@@ -63,7 +57,7 @@ Result<SnapshotFile> open_snapshot(env::File& file, Checksum checksum, const OnP
   }
   const uint64_t end = size - (has_checksum ? kChecksumBytes : 0);
   auto [sum, secret] = TRY(hash_database(file, end, progress));
-  if (has_checksum && TRY(read_up_to(file, end, kChecksumBytes)) != sum) {
+  if (has_checksum && TRY(env::read_up_to(file, end, kChecksumBytes)) != sum) {
     return damaged_at(end, "the checksum does not match the bytes before it");
   }
   if (!database.has_bucket(kKeyBucket) || !database.has_bucket(kMetaBucket)) {

@@ -6,7 +6,6 @@
 #include <string>
 #include <string_view>
 
-#include "foundation/base/result.h"
 #include "foundation/env/disk.h"
 #include "program/migrate/etcd/bolt_reader.h"
 

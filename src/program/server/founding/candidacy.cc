@@ -1,6 +1,5 @@
 #include "program/server/founding/candidacy.h"
 
-#include <string_view>
 #include <utility>
 
 #include <fmt/format.h>

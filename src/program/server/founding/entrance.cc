@@ -1,6 +1,5 @@
 #include "program/server/founding/entrance.h"
 
-#include <algorithm>
 #include <memory>
 #include <utility>
 #include <vector>

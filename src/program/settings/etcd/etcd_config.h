@@ -1,7 +1,6 @@
 // read_etcd_config(): the settings of a member that starts with the flags of etcd (docs/move/from-etcd.md).
 #pragma once
 
-#include "foundation/base/result.h"
 #include "program/settings/config.h"
 #include "program/settings/go_flags.h"
 #include "program/settings/sources.h"

@@ -26,7 +26,7 @@ constexpr std::string_view kWithEffect =
     "auth-token-ttl=SECONDS bcrypt-cost=COST log-level=LEVEL log-format=json|console version";
 
 // Flags that tune parts which Witan does not have, or that only loosen a check.
-constexpr std::string_view kWithoutEffect =
+constexpr std::string_view kFlagsWithoutEffect =
     "backend-batch-interval= backend-batch-limit= backend-bbolt-freelist-type= bootstrap-defrag-threshold-megabytes= "
     "client-cert-file= client-key-file= compact-hash-check-enabled compact-hash-check-time= compaction-batch-limit= "
     "compaction-sleep-interval= corrupt-check-time= cors= debug discovery-cacert= discovery-cert= "
@@ -84,9 +84,9 @@ std::optional<std::string_view> declared_in(std::string_view list, std::string_v
 std::string all_etcd_flags() {
   std::string all =
       fmt::format("{0}watch-progress-notify-interval= {0}peer-skip-client-san-verification", kExperimental);
-  for (const std::string_view word : words_in(kWithoutEffect)) all += fmt::format(" {}{}", kExperimental, word);
+  for (const std::string_view word : words_in(kFlagsWithoutEffect)) all += fmt::format(" {}{}", kExperimental, word);
   for (const UnsupportedFlag& flag : kUnsupportedFlags) all += fmt::format(" {}", flag.declared);
-  return fmt::format("{} {} {}", all, kWithoutEffect, kWithEffect);
+  return fmt::format("{} {} {}", all, kFlagsWithoutEffect, kWithEffect);
 }
 
 Result<std::string> switch_text(const EtcdValue& value) {
@@ -134,7 +134,7 @@ Result<> sort_flag(const std::string& name, EtcdValue value, EtcdFlags& out) {
   const bool is_unsupported = unsupported != std::end(kUnsupportedFlags);
   const auto declared = is_unsupported ? std::optional(unsupported->declared) : declared_in(kWithEffect, name);
   if (!declared) {
-    (declared_in(kWithoutEffect, name) ? out.ignored : out.unknown).push_back(name);
+    (declared_in(kFlagsWithoutEffect, name) ? out.ignored : out.unknown).push_back(name);
     return {};
   }
   if (!declared->contains('=')) value.text = TRY(switch_text(value));

@@ -1,14 +1,12 @@
 // The flags of etcd 3.4 to 3.7, and their three sources: the command line, ETCD_ variables and a YAML file.
 #pragma once
 
-#include <cstdint>
 #include <map>
 #include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
-#include "foundation/base/result.h"
 #include "program/settings/go_flags.h"
 #include "program/settings/sources.h"
 

@@ -1,7 +1,6 @@
 // The table of `witan config`.
 #include "recipes/configuration/commands/commands.h"
 
-#include <utility>
 #include <vector>
 
 #include "recipes/configuration/format.h"

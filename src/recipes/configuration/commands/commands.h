@@ -1,7 +1,6 @@
 // The subcommands of `witan config`. Each function is a Subcommand::Run.
 #pragma once
 
-#include <string>
 #include <string_view>
 #include <vector>
 
@@ -24,6 +23,6 @@ void write_config_followers(wire::JsonWriter& out, const std::vector<ConfigFollo
 // Returns the followers in the order of their programs' names.
 std::vector<ConfigFollower> config_followers_by_name(std::vector<ConfigFollower> followers);
 // Prints the error of a read, and returns the exit code.
-int fail_reading_config(const ClientCommand& command, std::string_view task, const Error& error);
+int fail_reading_named(const ClientCommand& command, std::string_view task, const Error& error);
 
 }  // namespace witan::cli

@@ -1,7 +1,5 @@
 #include "recipes/configuration/commands/hooks.h"
 
-#include <utility>
-
 #include <fmt/format.h>
 
 #include "client/library/boot_clock.h"

@@ -8,7 +8,6 @@
 #include <string>
 #include <string_view>
 
-#include "foundation/base/result.h"
 #include "foundation/base/time.h"
 #include "foundation/os/files/replace_file.h"
 #include "foundation/os/programs/job.h"

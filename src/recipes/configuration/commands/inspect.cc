@@ -1,6 +1,5 @@
 // `witan config status`, `history` and `get`.
 #include <algorithm>
-#include <ctime>
 #include <string>
 #include <vector>
 
@@ -17,11 +16,7 @@ namespace witan::cli {
 namespace {
 
 std::string config_time_text(const ConfigVersion& version) {
-  const std::time_t since_epoch = version.time.time_since_epoch().count() / 1000;
-  std::tm utc{};
-  ::gmtime_r(&since_epoch, &utc);
-  return fmt::format("{:04}-{:02}-{:02}T{:02}:{:02}:{:02}Z", utc.tm_year + 1900, utc.tm_mon + 1, utc.tm_mday,
-                     utc.tm_hour, utc.tm_min, utc.tm_sec);
+  return wire::time_text({version.time.time_since_epoch().count()});
 }
 
 void write_config_version(wire::JsonWriter& out, const ConfigVersion& version) {
@@ -96,14 +91,9 @@ void write_config_followers(wire::JsonWriter& out, const std::vector<ConfigFollo
   out.close(']');
 }
 
-int fail_reading_config(const ClientCommand& command, std::string_view task, const Error& error) {
-  const int exit_code = fail_reading(command, task, error);
-  return error.code == Code::NotFound ? kMissing : exit_code;
-}
-
 int config_status(const Client& client, const ClientCommand& command, const Arguments& arguments) {
   const Result<ConfigStatus> status = ConfigAdmin(client, arguments.text("NAME")).status();
-  if (!status) return fail_reading_config(command, "read the status", status.error());
+  if (!status) return fail_reading_named(command, "read the status", status.error());
   if (print_now(command.json ? config_status_json(*status) : config_status_text(*status)) != kDone) return kError;
   const bool rejected =
       status->active && std::ranges::count(status->followers, status->active->number, &ConfigFollower::rejected) > 0;
@@ -113,7 +103,7 @@ int config_status(const Client& client, const ClientCommand& command, const Argu
 
 int config_history(const Client& client, const ClientCommand& command, const Arguments& arguments) {
   const Result<std::vector<ConfigVersion>> versions = ConfigAdmin(client, arguments.text("NAME")).history();
-  if (!versions) return fail_reading_config(command, "read the history", versions.error());
+  if (!versions) return fail_reading_named(command, "read the history", versions.error());
   if (versions->empty()) {
     print_error(fmt::format("witan: no version of {} was activated yet", arguments.text("NAME")));
     return kMissing;
@@ -134,7 +124,7 @@ int config_history(const Client& client, const ClientCommand& command, const Arg
 
 int config_get(const Client& client, const ClientCommand& command, const Arguments& arguments) {
   const Result<std::string> bytes = ConfigAdmin(client, arguments.text("NAME")).read(arguments.number("VERSION", 0));
-  if (!bytes) return fail_reading_config(command, "read the version", bytes.error());
+  if (!bytes) return fail_reading_named(command, "read the version", bytes.error());
   return print_now(command.json ? wire::JsonObject().bytes("value", *bytes).line() : *bytes);
 }
 

@@ -32,7 +32,7 @@ void check_config_uses(const ConfigHistory& history, const std::string& name, co
                        Findings& findings) {
   int64_t newest = 0;
   for (const ConfigUse& use : program.uses) {
-    const std::string what = fmt::format("{} used version {} at {}", name, use.version, describe(use.when));
+    const std::string what = fmt::format("{} used version {} at {}", name, use.version, verify::describe(use.when));
     const auto found = history.versions.find(use.version);
     if (found == history.versions.end() || found->second.bytes != use.bytes) {
       findings.add("whole", fmt::format("{} with the bytes {}, which were not offered", what, printable(use.bytes)));
@@ -77,7 +77,7 @@ void check_config_answers(const ConfigHistory& history, int64_t number, const Of
   for (const auto& [name, accepts] : version.answers) {
     if (accepts && config_accepted_by(history.programs.at(name), version.bytes, version.activated)) continue;
     findings.add("unanimous", fmt::format("version {} was activated at {}, but {} had not accepted it", number,
-                                          describe(version.activated), name));
+                                          verify::describe(version.activated), name));
   }
 }
 

@@ -13,7 +13,6 @@
 
 #include "client/library/engine.h"
 #include "foundation/base/function.h"
-#include "foundation/base/result.h"
 #include "recipes/messaging/caller.h"
 #include "recipes/messaging/library/group_network.h"
 #include "recipes/messaging/library/shared_loop.h"

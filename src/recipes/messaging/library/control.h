@@ -36,8 +36,6 @@ class MessengerControl {
   MessengerControl(client::Session& session, const std::string& group, const MessengerOptions& options,
                    std::shared_ptr<MessengerCalls> calls, Started started);
   ~MessengerControl() { stop_service(Order::ViewFirst); }
-  MessengerControl(const MessengerControl&) = delete;
-  MessengerControl& operator=(const MessengerControl&) = delete;
 
   // See Messenger. start() requires that the program is no member.
   void start(std::shared_ptr<MessengerService> service, const Wait& wait, Done<Peer> done);

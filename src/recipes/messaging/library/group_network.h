@@ -3,7 +3,6 @@
 
 #include <memory>
 
-#include "foundation/base/result.h"
 #include "foundation/env/network.h"
 #include "foundation/os/tls_credentials.h"
 #include "witan/messenger.h"

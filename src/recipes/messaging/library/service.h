@@ -15,7 +15,6 @@
 
 #include "client/library/engine.h"
 #include "foundation/base/function.h"
-#include "foundation/base/result.h"
 #include "foundation/env/network.h"
 #include "recipes/messaging/library/group_network.h"
 #include "recipes/messaging/library/shared_loop.h"

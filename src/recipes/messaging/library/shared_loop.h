@@ -12,7 +12,6 @@
 #include <vector>
 
 #include "foundation/base/function.h"
-#include "foundation/base/result.h"
 #include "foundation/base/time.h"
 #include "foundation/env/network.h"
 #include "foundation/os/loop.h"

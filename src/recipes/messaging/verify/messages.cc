@@ -98,7 +98,7 @@ class MessagesChecker {
       for (const MessengerTenure& b : history_.tenures) {
         if (&a == &b || a.peer.id != b.peer.id || b.from < a.from || b.from >= a.until) continue;
         findings_.add("G1 exclusive", fmt::format("the incarnations {} and {} of {} are both members at {}", revision,
-                                                  b.peer.incarnation, a.peer.id, describe(b.from)));
+                                                  b.peer.incarnation, a.peer.id, verify::describe(b.from)));
       }
     }
   }

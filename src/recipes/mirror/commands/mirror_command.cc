@@ -16,7 +16,6 @@
 #include "foundation/os/tls_client.h"
 #include "foundation/wire/json_object.h"
 #include "program/cli/actions.h"
-#include "program/cli/terminal.h"
 #include "recipes/mirror/commands/mirror_report.h"
 #include "recipes/mirror/mirror.h"
 

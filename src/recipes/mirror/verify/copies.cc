@@ -59,7 +59,7 @@ void check_successes(const Truth& truth, const MirrorHistory& history, Findings&
     }
     if (reached >= success.acknowledged) continue;
     findings.add("once", fmt::format("a mirror has ended without revision {}", success.acknowledged),
-                 {fmt::format("at {}, the highest checkpoint is {}", describe(success.ended), reached)});
+                 {fmt::format("at {}, the highest checkpoint is {}", verify::describe(success.ended), reached)});
   }
 }
 

@@ -1,8 +1,6 @@
 // The subcommands of `witan placement`. Each function returns the exit code.
 #pragma once
 
-#include <string_view>
-
 #include "program/cli/client_command.h"
 #include "program/cli/subcommand.h"
 
@@ -22,9 +20,5 @@ int control_placement(const Client& client, const ClientCommand& command, const 
 int list_holders(const Client& client, const ClientCommand& command, const Arguments& arguments);
 int admit_holder(const Client& client, const ClientCommand& command, const Arguments& arguments);
 int remove_holder(const Client& client, const ClientCommand& command, const Arguments& arguments);
-
-// As fail_with() and fail_reading(), but return kMissing for a placement or participant that does not exist.
-int fail_with_placement(const ClientCommand& command, std::string_view task, const Error& error);
-int fail_reading_placement(const ClientCommand& command, std::string_view task, const Error& error);
 
 }  // namespace witan::cli

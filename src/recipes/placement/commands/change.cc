@@ -3,7 +3,6 @@
 #include <cstdio>
 #include <optional>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include <absl/strings/numbers.h>
@@ -14,7 +13,6 @@
 #include "foundation/wire/json_object.h"
 #include "program/cli/actions.h"
 #include "program/cli/key_text.h"
-#include "program/cli/terminal.h"
 #include "recipes/placement/commands/actions.h"
 #include "recipes/placement/commands/data_text.h"
 #include "recipes/placement/commands/spec.h"
@@ -190,22 +188,12 @@ int define_placement(const Client& client, const ClientCommand& command, const A
     stored.error().message += "; `witan placement show` prints the settings";
     if (other_settings == OtherSettings::Refuse) stored.error().message += ", and `set` changes them";
   }
-  if (!stored) return fail_with_placement(command, "create " + one_line_of(name), stored.error());
+  if (!stored) return fail_with_named(command, "create " + one_line_of(name), stored.error());
   return print_now(command.json ? open_placement_json(name, *stored).close('}').take() + "\n"
                                 : spec_text(name, *stored));
 }
 
 }  // namespace
-
-int fail_with_placement(const ClientCommand& command, std::string_view task, const Error& error) {
-  fail_with(command, task, error);
-  return error.code == Code::NotFound ? kMissing : kError;
-}
-
-int fail_reading_placement(const ClientCommand& command, std::string_view task, const Error& error) {
-  fail_reading(command, task, error);
-  return error.code == Code::NotFound ? kMissing : kError;
-}
 
 int create_placement(const Client& client, const ClientCommand& command, const Arguments& arguments) {
   return define_placement(client, command, arguments, OtherSettings::Refuse);
@@ -230,14 +218,14 @@ int set_placement(const Client& client, const ClientCommand& command, const Argu
   if (changed) return print_now(command.json ? setter.json() : setter.done());
   if (!setter.done().empty())
     std::fprintf(stderr, "These earlier changes of the command are stored:\n%s", setter.done().c_str());
-  return fail_with_placement(command, "change " + one_line_of(arguments.text("NAME")), changed.error());
+  return fail_with_named(command, "change " + one_line_of(arguments.text("NAME")), changed.error());
 }
 
 int delete_placement(const Client& client, const ClientCommand& command, const Arguments& arguments) {
   const std::string name = arguments.text("NAME");
   const bool force = arguments.has("--force");
   const Result<> removed = with_force_advice(Placement(client, name).remove(force), force);
-  if (!removed) return fail_with_placement(command, "delete " + one_line_of(name), removed.error());
+  if (!removed) return fail_with_named(command, "delete " + one_line_of(name), removed.error());
   return print_now(command.json ? wire::JsonObject().bytes("name", name).line()
                                 : fmt::format("Deleted {}.\n", one_line_of(name)));
 }
@@ -245,7 +233,7 @@ int delete_placement(const Client& client, const ClientCommand& command, const A
 int enable_participant(const Client& client, const ClientCommand& command, const Arguments& arguments) {
   const std::string id = arguments.text("ID");
   const Result<> enabled = Placement(client, arguments.text("NAME")).enable(id);
-  if (!enabled) return fail_with_placement(command, "enable " + one_line_of(id), enabled.error());
+  if (!enabled) return fail_with_named(command, "enable " + one_line_of(id), enabled.error());
   return print_now(command.json ? wire::JsonObject().bytes("id", id).line()
                                 : fmt::format("{} is enabled.\n", one_line_of(id)));
 }
@@ -254,7 +242,7 @@ int reset_replicas(const Client& client, const ClientCommand& command, const Arg
   std::optional<int> partition;
   if (arguments.has("--partition")) partition = static_cast<int>(arguments.number("--partition", 0));
   const Result<size_t> count = Placement(client, arguments.text("NAME")).reset(arguments.text("ID"), partition);
-  if (!count) return fail_with_placement(command, "reset the replicas", count.error());
+  if (!count) return fail_with_named(command, "reset the replicas", count.error());
   return print_now(command.json ? wire::JsonObject().field("reset", *count).line()
                                 : fmt::format("Reset {} in the error state.\n", counted(*count, "replica")));
 }

@@ -6,7 +6,6 @@
 #include <mutex>
 #include <optional>
 #include <string>
-#include <utility>
 #include <vector>
 
 #include <fmt/format.h>
@@ -184,7 +183,7 @@ int drain_participant(const Client& client, const ClientCommand& command, const 
     print_error("witan: the time of --wait has passed; the drain continues until " + enable);
     return kNotObtained;
   }
-  if (!*outcome) return fail_with_placement(command, task, outcome->error());
+  if (!*outcome) return fail_with_named(command, task, outcome->error());
   return print_now(command.json ? wire::JsonObject().bytes("id", id).field("drained", true).line()
                                 : fmt::format("{} can stop. It gets no replicas until {}.\n", one_line_of(id), enable));
 }

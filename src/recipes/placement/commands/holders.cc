@@ -28,7 +28,7 @@ HolderSet holder_set_of(const Client& client, const Arguments& arguments) {
 
 // A lost role has an exit code of its own, because the primary must then stop instead of retrying.
 int fail_as_primary(const ClientCommand& command, std::string_view task, const Error& error) {
-  const int code = fail_with_placement(command, task, error);
+  const int code = fail_with_named(command, task, error);
   return is_lost(error) ? int{kLost} : code;
 }
 
@@ -37,7 +37,7 @@ int fail_as_primary(const ClientCommand& command, std::string_view task, const E
 int list_holders(const Client& client, const ClientCommand& command, const Arguments& arguments) {
   constexpr std::string_view kTask = "read the holders";
   const Result<PlacementSettings> settings = Placement(client, arguments.text("NAME")).settings();
-  if (!settings) return fail_reading_placement(command, kTask, settings.error());
+  if (!settings) return fail_reading_named(command, kTask, settings.error());
   const Result<PartitionData> data = holder_set_of(client, arguments).read();
   if (!data) return fail_as_primary(command, kTask, data.error());
 

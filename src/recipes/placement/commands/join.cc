@@ -167,7 +167,7 @@ int join_placement(const Client& client, const ClientCommand& command, const Arg
   const std::string task = "take part in " + one_line_of(name);
   if (const Result<> found = os::find_program(arguments.program[0]); !found) return fail_program(found.error());
   const Result<PlacementSettings> settings = Placement(client, name).settings();
-  if (!settings) return fail_reading_placement(command, task, settings.error());
+  if (!settings) return fail_reading_named(command, task, settings.error());
   const DataOptions data{.storage = arguments.text("--storage")};
   if (settings->durability.strict && data.storage.empty()) {
     print_error("witan: warning: without --storage, this participant stays a holder even if its data is deleted");
@@ -188,7 +188,7 @@ int join_placement(const Client& client, const ClientCommand& command, const Arg
   const Result<> result =
       run_until_signal(signals, log->stop, "witan: handing over; a second signal ends at once",
                        [&] { return participant.run_with_data(log->stop.get_token(), handler, data); });
-  return result ? log->exit_code.load() : fail_with_placement(command, task, result.error());
+  return result ? log->exit_code.load() : fail_with_named(command, task, result.error());
 }
 
 int control_placement(const Client& client, const ClientCommand& command, const Arguments& arguments) {
@@ -198,7 +198,7 @@ int control_placement(const Client& client, const ClientCommand& command, const 
   const std::string task = "control " + one_line_of(name);
   const Placement placement(client, name);
   if (const Result<PlacementSpec> spec = placement.spec(); !spec) {
-    return fail_reading_placement(command, task, spec.error());
+    return fail_reading_named(command, task, spec.error());
   }
   const auto log = std::make_shared<PlacementLog>(command.json);
   const Session session(client, arguments.duration("--ttl", seconds(10)));
@@ -208,7 +208,7 @@ int control_placement(const Client& client, const ClientCommand& command, const 
     print_error(fmt::format("Waiting to become the controller of {}. Ctrl-C stops.", name));
   const Result<> result = run_until_signal(signals, log->stop, {},
                                            [&] { return placement.control(session, log->stop.get_token(), options); });
-  return result ? log->exit_code.load() : fail_with_placement(command, task, result.error());
+  return result ? log->exit_code.load() : fail_with_named(command, task, result.error());
 }
 
 }  // namespace witan::cli

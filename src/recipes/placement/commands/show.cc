@@ -7,7 +7,6 @@
 #include <ranges>
 #include <string>
 #include <thread>
-#include <utility>
 
 #include <fmt/format.h>
 
@@ -101,7 +100,7 @@ int show_placement(const Client& client, const ClientCommand& command, const Arg
   if (status && !has_reached(*status, goal) && arguments.has("--wait")) {
     status = wait_until_settled(placement, name, goal, arguments.duration("--wait", Wait::kForever));
   }
-  if (!status) return fail_reading_placement(command, "show " + one_line_of(name), status.error());
+  if (!status) return fail_reading_named(command, "show " + one_line_of(name), status.error());
 
   std::string text;
   if (arguments.has("--for-key") || arguments.has("--partition")) {
@@ -135,7 +134,7 @@ int show_placement_plan(const Client& client, const ClientCommand& command, cons
   const std::string task = "plan " + one_line_of(name);
   const Placement placement(client, name);
   const Result<PlacementSettings> stored = placement.settings();
-  if (!stored) return fail_reading_placement(command, task, stored.error());
+  if (!stored) return fail_reading_named(command, task, stored.error());
   if (const Result<> valid = flags->check_change(*stored); !valid) return fail_with(command, task, valid.error());
   PlanQuery query;
   for (const std::string& ids : arguments.all("--without")) {
@@ -143,7 +142,7 @@ int show_placement_plan(const Client& client, const ClientCommand& command, cons
   }
   if (!flags->empty()) query.spec = flags->applied_to(*stored).spec;
   const Result<PlacementPlan> plan = placement.plan(query);
-  if (!plan) return fail_reading_placement(command, task, plan.error());
+  if (!plan) return fail_reading_named(command, task, plan.error());
   return print_now(command.json ? plan_json(*plan) : plan_text(placement_view(name, arguments), *plan));
 }
 

@@ -5,7 +5,6 @@
 #include <string>
 #include <vector>
 
-#include "foundation/base/result.h"
 #include "foundation/wire/json.h"
 #include "program/cli/subcommand.h"
 #include "witan/placement.h"

@@ -3,13 +3,11 @@
 
 #include <condition_variable>
 #include <deque>
-#include <memory>
 #include <mutex>
 #include <optional>
 
 #include "client/library/session_state.h"
 #include "foundation/base/function.h"
-#include "foundation/base/result.h"
 #include "recipes/placement/controller.h"
 #include "witan/placement.h"
 

@@ -5,7 +5,6 @@
 #include <string_view>
 #include <vector>
 
-#include "foundation/base/result.h"
 #include "recipes/placement/holder_lookup.h"
 #include "recipes/placement/keys.h"
 #include "recipes/placement/planner/planner.h"

@@ -1,13 +1,11 @@
 // TransitionData: the facts of a DataTransition, which are read on the thread of the transition.
 #pragma once
 
-#include <memory>
 #include <stop_token>
 #include <string>
 #include <vector>
 
 #include "client/library/engine.h"
-#include "foundation/base/result.h"
 #include "recipes/placement/holder_lookup.h"
 #include "witan/participant.h"
 

@@ -12,7 +12,6 @@
 #include <string_view>
 
 #include "client/library/holding_state.h"
-#include "foundation/base/result.h"
 #include "foundation/base/time.h"
 #include "recipes/placement/model.h"
 

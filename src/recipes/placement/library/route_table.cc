@@ -3,8 +3,6 @@
 #include <numeric>
 #include <utility>
 
-#include <fmt/format.h>
-
 #include "client/connection/range_follower.h"
 #include "client/library/access.h"
 #include "foundation/env/timer.h"

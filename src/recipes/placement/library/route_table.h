@@ -2,7 +2,6 @@
 #pragma once
 
 #include <condition_variable>
-#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
@@ -13,7 +12,6 @@
 
 #include "client/library/engine.h"
 #include "client/library/watch_state.h"
-#include "foundation/base/result.h"
 #include "recipes/placement/routes.h"
 #include "witan/router.h"
 #include "witan/wait.h"

@@ -1,6 +1,5 @@
 #include "witan/router.h"
 
-#include <algorithm>
 #include <utility>
 
 #include <fmt/format.h>

@@ -9,7 +9,6 @@
 
 #include "client/connection/messages.h"
 #include "client/library/engine.h"
-#include "foundation/base/result.h"
 #include "recipes/placement/board.h"
 #include "recipes/placement/keys.h"
 #include "recipes/placement/records.h"

@@ -20,8 +20,6 @@ class TransitionThreads {
   TransitionThreads() = default;
   // Waits for the tasks.
   ~TransitionThreads();
-  TransitionThreads(const TransitionThreads&) = delete;
-  TransitionThreads& operator=(const TransitionThreads&) = delete;
 
   // Starts the first thread. Errors: Exhausted.
   Result<> start();

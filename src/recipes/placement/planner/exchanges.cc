@@ -6,7 +6,6 @@
 #include <algorithm>
 #include <numeric>
 #include <tuple>
-#include <utility>
 
 namespace witan::placement::planner {
 namespace {

@@ -17,7 +17,7 @@ void check_copy(size_t partition, const PartitionWrites& history, const Partitio
     findings.add("durable",
                  fmt::format("{} lacks the write {} of partition {} in revision {}", copy.participant, each.write,
                              partition, copy.revision),
-                 {fmt::format("{}: acknowledged with the token {}", describe(each.when), each.token)});
+                 {fmt::format("{}: acknowledged with the token {}", verify::describe(each.when), each.token)});
     return;
   }
 }
@@ -31,8 +31,9 @@ std::vector<Violation> check_placement_data(const std::vector<PartitionWrites>& 
     for (const PartitionWrites::Copy& copy : history.copies) check_copy(partition, history, copy, findings);
     for (const Instant told : history.told_new) {
       if (history.acknowledged.empty() || told <= history.acknowledged.front().when) continue;
-      findings.add("new", fmt::format("partition {} is called new at {}", partition, describe(told)),
-                   {fmt::format("{}: the first acknowledged write", describe(history.acknowledged.front().when))});
+      findings.add(
+          "new", fmt::format("partition {} is called new at {}", partition, verify::describe(told)),
+          {fmt::format("{}: the first acknowledged write", verify::describe(history.acknowledged.front().when))});
     }
   }
   return findings.take();

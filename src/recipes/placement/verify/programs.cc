@@ -8,8 +8,8 @@ namespace {
 constexpr const char* kPlacementError = "error";
 
 std::string describe_role(const PlacementRole& role) {
-  return fmt::format("{} to {}: {} holds {} with the token {}", describe(role.from), describe(role.until), role.program,
-                     role.slot, role.token);
+  return fmt::format("{} to {}: {} holds {} with the token {}", verify::describe(role.from),
+                     verify::describe(role.until), role.program, role.slot, role.token);
 }
 
 std::string describe_hop(const PlacementHop& hop) {
@@ -17,8 +17,8 @@ std::string describe_hop(const PlacementHop& hop) {
   const std::string end =
       hop.ended == Instant::never()
           ? "runs"
-          : fmt::format("{} at {}", kOutcomes[static_cast<size_t>(hop.outcome)], describe(hop.ended));
-  return fmt::format("{}: {} -> {}, {}", describe(hop.began), hop.from, hop.to, end);
+          : fmt::format("{} at {}", kOutcomes[static_cast<size_t>(hop.outcome)], verify::describe(hop.ended));
+  return fmt::format("{}: {} -> {}, {}", verify::describe(hop.began), hop.from, hop.to, end);
 }
 
 void check_roles(const PlacementPrograms& programs, Findings& findings) {
@@ -34,7 +34,7 @@ void check_roles(const PlacementPrograms& programs, Findings& findings) {
       for (const PlacementRole* holder : holders) window.push_back(describe_role(*holder));
       findings.add("bound",
                    fmt::format("partition {} has {} valid roles of the state {} at {}", role.partition, holders.size(),
-                               role.state, describe(role.from)),
+                               role.state, verify::describe(role.from)),
                    std::move(window));
     }
     const PlacementRole* last = std::exchange(last_of_slot[role.slot], &role);

@@ -74,8 +74,7 @@ std::string submitted_line(const ClientCommand& command, const SubmittedTask& ta
 int fail_with_task(const ClientCommand& command, std::string_view task, const Error& error) {
   // The advice for Exhausted is about the limits of the servers.
   if (error.message.starts_with(tasks::kQueueIsFull)) return fail_with(command, task, {Code::Refused, error.message});
-  fail_with(command, task, error);
-  return error.code == Code::NotFound ? kMissing : kError;
+  return fail_with_named(command, task, error);
 }
 
 int submit_task(const Client& client, const ClientCommand& command, const Arguments& arguments) {

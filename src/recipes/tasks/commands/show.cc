@@ -14,6 +14,7 @@
 #include <fmt/format.h>
 
 #include "client/library/boot_clock.h"
+#include "foundation/wire/json.h"
 #include "foundation/wire/json_object.h"
 #include "program/cli/actions.h"
 #include "program/cli/key_text.h"
@@ -30,7 +31,7 @@ wire::JsonObject task_json(const TaskInfo& task) {
   out.field("id", task.id).field("state", task_state_name(task.state)).field("priority", task.priority);
   out.optional("tags", task.tags).optional("after", task.after).field("generation", task.generation);
   out.field("attempts", task.attempts).field("max_attempts", task.max_attempts);
-  if (task.state == TaskState::Waiting && not_before.ms != 0) out.field("not_before", tasks::utc_text(not_before));
+  if (task.state == TaskState::Waiting && not_before.ms != 0) out.field("not_before", wire::time_text(not_before));
   return out.optional("worker", task.worker).optional("error", task.error);
 }
 

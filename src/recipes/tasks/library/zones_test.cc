@@ -1,5 +1,6 @@
 // Timetables in the zones of this machine, at past changes of their clocks.
 #include "recipes/tasks/library/zones.h"
+#include "foundation/wire/json.h"
 
 #include <gtest/gtest.h>
 
@@ -20,7 +21,7 @@ std::string ticks(const std::string& text, std::chrono::sys_days day) {
     const WallTime next = timetable.next(time, zone);
     EXPECT_EQ(timetable.latest({next.ms - 1}, zone), time) << text;
     EXPECT_EQ(timetable.latest(next, zone), next) << text;
-    found += (i == 0 ? "" : " ") + tasks::utc_text(next).substr(8, 8);
+    found += (i == 0 ? "" : " ") + wire::time_text(next).substr(8, 8);
     time = next;
   }
   return found;

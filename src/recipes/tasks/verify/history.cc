@@ -57,7 +57,7 @@ class TaskChecker {
     std::vector<std::string> window;
     window.reserve(life.versions.size());
     for (const TaskVersion& each : life.versions) {
-      window.push_back(fmt::format("{} revision {}: {}, generation {}, attempt {} {}", describe(each.when),
+      window.push_back(fmt::format("{} revision {}: {}, generation {}, attempt {} {}", verify::describe(each.when),
                                    each.revision, kNames[static_cast<size_t>(each.state)], each.generation,
                                    each.attempts, each.worker));
     }
