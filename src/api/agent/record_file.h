@@ -1,5 +1,4 @@
-// RecordFile: a list of keys and values in one file, which each save replaces as a whole
-// (docs/internals/formats/agent.md).
+// RecordFile: a list of keys and values in one file, which each save replaces as a whole (formats/agent.md).
 #pragma once
 
 #include <string>

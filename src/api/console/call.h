@@ -1,5 +1,4 @@
-// Call: one request of a page to /ui/api/, and the endpoints that answer it. docs/internals/formats/console.md has the
-// JSON.
+// Call: one request of a page to /ui/api/, and the endpoints that answer it. formats/console.md has the JSON.
 #pragma once
 
 #include <cstddef>

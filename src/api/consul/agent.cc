@@ -1,5 +1,4 @@
-// The endpoints of /v1/agent for services and checks. They act on the node of the caller
-// (services/discovery/identity.h).
+// The endpoints of /v1/agent for services and checks. They act on the node of the caller (discovery/identity.h).
 #include <algorithm>
 #include <utility>
 

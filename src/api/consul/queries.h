@@ -3,8 +3,7 @@
 // costs nothing.
 //
 // The index of an answer is the revision through which the answer is complete. `index=N` waits for a change after N. A
-// timeout answers N again, because clients take any other index for a change. docs/reference/guarantees/consul.md has
-// the rules.
+// timeout answers N again, because clients take any other index for a change. guarantees/consul.md has the rules.
 #pragma once
 
 #include <cstdint>

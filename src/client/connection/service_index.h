@@ -1,5 +1,4 @@
-// ServiceIndex: the keys of the registry (docs/internals/formats/registry.md) that decide the InstanceSet of one
-// service. No I/O.
+// ServiceIndex: the keys of the registry (formats/registry.md) that decide the InstanceSet of one service. No I/O.
 #pragma once
 
 #include <functional>

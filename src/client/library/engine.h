@@ -1,5 +1,4 @@
-// Engine: owns the threads of one client, and posts calls from any thread to the protocol objects of
-// src/client/connection.
+// Engine: owns the threads of one client, and posts calls from any thread to the protocol objects of client/connection.
 //
 // There are three threads. The loop runs the protocol and no user code, so that user code cannot delay lease renewals.
 // The callback thread runs the user's callbacks. The thread of LeaseStops triggers stop tokens when a lease is lost.

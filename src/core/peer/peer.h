@@ -1,5 +1,4 @@
-// Peers: messages, calls and snapshots between the members of a cluster. docs/internals/formats/peer.md specifies the
-// protocol.
+// Peers: messages, calls and snapshots between the members of a cluster. formats/peer.md specifies the protocol.
 //
 // Each member has two lasting connections to every other member, so that a heartbeat never waits behind a megabyte of
 // entries (core M3, L7). `Control` carries heartbeats, votes, read confirmations and lease renewals; `Bulk` carries

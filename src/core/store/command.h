@@ -246,8 +246,7 @@ struct Header {
   Origin origin;
   LeaseId session;  // ZooKeeper: the session and the generation of its attach; 0 otherwise
   uint64_t attach_generation = 0;
-  // The identities of the client, "scheme:id": its subject (core/auth/judge.h) and those of ZooKeeper
-  // (core/store/acl.h).
+  // The identities of the client, "scheme:id": its subject (auth/judge.h) and those of ZooKeeper (store/acl.h).
   std::vector<std::string_view> principals;
   uint64_t auth_revision = 0;  // unused
   // Set by the registry for a Txn or LeaseGrant. These rights are checked in place of those on the keys of the command.

@@ -1,5 +1,4 @@
-// Snapshots: the state at an applied index as a stream of bytes (core S4). docs/internals/formats/snapshot.md specifies
-// the format.
+// Snapshots: the state at an applied index as a stream of bytes (core S4). formats/snapshot.md specifies the format.
 #pragma once
 
 #include <cstdint>

@@ -1,5 +1,4 @@
-// The values that a task queue stores (docs/internals/formats/tasks.md), their limits, and the changes of a task's
-// record.
+// The values that a task queue stores (formats/tasks.md), their limits, and the changes of a task's record.
 #pragma once
 
 #include <chrono>

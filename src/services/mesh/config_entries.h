@@ -1,5 +1,4 @@
-// ConfigEntry: one of Consul's config entries of the three kinds that a mesh for TCP needs
-// (docs/internals/formats/mesh.md).
+// ConfigEntry: one of Consul's config entries of the three kinds that a mesh for TCP needs (formats/mesh.md).
 #pragma once
 
 #include <cstddef>

@@ -1,5 +1,4 @@
-// Roots: the public state of the mesh's certificate authority, which all datacenters share
-// (docs/internals/formats/mesh.md).
+// Roots: the public state of the mesh's certificate authority, which all datacenters share (formats/mesh.md).
 #pragma once
 
 #include <cstddef>

@@ -79,7 +79,7 @@ class Catalog {
 
   NodePtr node(std::string_view name) const;
   std::vector<NodePtr> nodes() const;
-  std::vector<NodePtr> nodes_at(std::string_view address) const;  // whose entries have this `node_address`
+  std::vector<NodePtr> nodes_at(std::string_view address) const;  // the nodes whose entries have this `node_address`
 
   ServicePtr service(std::string_view node, std::string_view id) const;
   std::vector<ServicePtr> services() const;  // instances of one service are adjacent

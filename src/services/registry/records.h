@@ -1,5 +1,4 @@
-// Node, Service, Check and Settings: the values of the registry's keys. docs/internals/formats/registry.md describes
-// each field.
+// Node, Service, Check and Settings: the values of the registry's keys. formats/registry.md describes each field.
 #pragma once
 
 #include <cstddef>

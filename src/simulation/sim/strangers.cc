@@ -124,8 +124,7 @@ Chain Strangers::random_bytes() {
 }
 
 // Returns the id of a removed member or an unknown id, or, if the members share a cluster key, also the id of a present
-// member. Without a key, members cannot distinguish such a stranger from the member
-// (docs/reference/guarantees/faults.md).
+// member. Without a key, members cannot distinguish such a stranger from the member (guarantees/faults.md).
 MemberId Strangers::random_sender() {
   const std::vector<MemberId> removed = world_.observer().removed();
   if (!removed.empty() && rng_.chance(1, 2)) return removed[rng_.below(removed.size())];

@@ -1,5 +1,4 @@
-// The requests by which the servers of `consul agent` find each other, on the peer port
-// (docs/internals/formats/peer.md).
+// The requests by which the servers of `consul agent` find each other, on the peer port (formats/peer.md).
 #pragma once
 
 #include <cstddef>

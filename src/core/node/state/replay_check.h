@@ -1,6 +1,5 @@
 // ReplayCheck: notices a replay of the log that does not give the state which this member had before its restart (core
-// C5c). The file `applied` in the data directory holds the digest after a recent entry
-// (docs/internals/formats/applied.md).
+// C5c). The file `applied` in the data directory holds the digest after a recent entry (formats/applied.md).
 #pragma once
 
 #include <cstdint>

@@ -1,6 +1,5 @@
 // ProcessTree: a program and all processes that descend from it. Commands and servers start and end their users'
-// programs only through this class. docs/reference/command-line.md has the rules for users, and watchdog.h the
-// mechanism.
+// programs only through this class. command-line.md has the rules for users, and watchdog.h the mechanism.
 #pragma once
 
 #include <sys/types.h>
