@@ -143,8 +143,7 @@ wire::Texts Access::registrars() const {
 
 // ---- Rights
 
-// Tokens without rights are dropped first. The token of DNS stays, because its entry also guards the parts that Lookups
-// has parsed.
+// Tokens without rights are dropped first. The token of DNS stays, because its entry also guards the parts of Lookups.
 Access::Known* Access::find_or_add(const std::string& token) {
   if (token.size() > kMaxTokenBytes) return nullptr;
   if (!known_.contains(token) && known_.size() >= kMaxTokens) {

@@ -1,19 +1,17 @@
 #include "api/consul/reply.h"
 
-#include <charconv>
 #include <optional>
 
 #include "api/consul/member_client.h"
+#include "foundation/base/text.h"
 #include "foundation/wire/consul_refusal.h"
 #include "foundation/wire/gzip.h"
 
 namespace witan::api::consul {
 
 Result<uint64_t> parse_number(std::string_view text, std::string_view message) {
-  uint64_t number = 0;
-  const auto [end, error] = std::from_chars(text.begin(), text.end(), number);
-  if (error != std::errc() || end != text.end()) return fail(Code::Invalid, std::string(message));
-  return number;
+  if (const auto number = whole_text_as<uint64_t>(text)) return *number;
+  return fail(Code::Invalid, std::string(message));
 }
 
 Result<bool> parse_flag(std::string_view text, std::string_view message) {

@@ -1,6 +1,5 @@
 // The messages of etcd's v3 API that a client of the key-value, lease and watch services needs, as plain structs. The
-// fields have the names and meanings of src/foundation/proto/etcd, which also explains them. This module does not use
-// protobuf.
+// fields have the names and meanings of proto/etcd, which also explains them. This module does not use protobuf.
 //
 //   const std::string bytes = encode(PutRequest{.key = "/a", .value = "1"});
 //   PutResponse response;

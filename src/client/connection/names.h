@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <string_view>
+#include <vector>
 
 #include <fmt/format.h>
 
@@ -23,6 +24,12 @@ inline Result<> check_name(std::string_view what, std::string_view text, size_t 
   if (is_name(text, longest)) return {};
   return fail(Code::Invalid,
               fmt::format("{} must have 1 to {} bytes of UTF-8 without control characters", what, longest));
+}
+
+inline Result<> check_tags(const std::vector<std::string>& tags, size_t most, size_t longest) {
+  if (tags.size() > most) return fail(Code::Invalid, fmt::format("there are more than {} tags", most));
+  for (const std::string& tag : tags) TRY(check_name("a tag", tag, longest));
+  return {};
 }
 
 }  // namespace witan::client

@@ -1,7 +1,6 @@
 #include "core/wal/snapshot_files.h"
 
 #include <algorithm>
-#include <charconv>
 #include <tuple>
 #include <utility>
 
@@ -9,6 +8,7 @@
 
 #include "core/wal/errors.h"
 #include "core/wal/snapshot_format.h"
+#include "foundation/base/text.h"
 
 namespace witan::wal {
 namespace {
@@ -16,12 +16,7 @@ namespace {
 constexpr std::string_view kTemporarySuffix = ".tmp";
 constexpr size_t kDigits = 16;
 
-std::optional<uint64_t> parse_hex(std::string_view digits) {
-  uint64_t value = 0;
-  const auto [end, error] = std::from_chars(digits.data(), digits.data() + digits.size(), value, 16);
-  if (error != std::errc() || end != digits.data() + digits.size()) return std::nullopt;
-  return value;
-}
+std::optional<uint64_t> parse_hex(std::string_view digits) { return whole_text_as<uint64_t>(digits, 16); }
 
 }  // namespace
 

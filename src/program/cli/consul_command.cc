@@ -14,6 +14,7 @@
 #include "program/cli/consul_flags.h"
 #include "program/cli/mesh/actions.h"
 #include "program/cli/operators/actions.h"
+#include "program/cli/status.h"
 #include "program/cli/terminal.h"
 #include "services/discovery/options.h"
 
@@ -215,17 +216,9 @@ int print_text(std::string_view text) {
 }
 
 int print_columns(std::vector<std::vector<std::string>> rows, size_t gap) {
-  std::vector<size_t> widths;
-  for (auto& row : rows) {
-    for (std::string& cell : row) cell = shown(cell);
-    widths.resize(std::max(widths.size(), row.size()));
-    for (size_t i = 0; i < row.size(); ++i) widths[i] = std::max(widths[i], row[i].size());
-  }
-  for (const auto& row : rows) {
-    std::string line;
-    for (size_t i = 0; i + 1 < row.size(); ++i) line.append(row[i]).append(widths[i] + gap - row[i].size(), ' ');
-    print_line(line + row.back());
-  }
+  for (auto& row : rows) std::ranges::transform(row, row.begin(), shown);
+  print_output(table(rows, gap));
+  std::fflush(stdout);
   return 0;
 }
 

@@ -1,9 +1,7 @@
 // `witan lock` and `witan elect`.
-#include <sys/eventfd.h>
 #include <unistd.h>
 
 #include <cstdio>
-#include <future>
 #include <memory>
 #include <optional>
 #include <stop_token>
@@ -15,12 +13,11 @@
 
 #include "client/library/engines.h"
 #include "foundation/base/printable.h"
-#include "foundation/os/descriptor.h"
 #include "program/cli/actions.h"
 #include "program/cli/ending.h"
 #include "program/cli/key_text.h"
 #include "program/cli/program.h"
-#include "program/cli/signal_queue.h"
+#include "program/cli/until_signal.h"
 #include "witan/election.h"
 #include "witan/holding.h"
 #include "witan/mutex.h"
@@ -49,22 +46,12 @@ Result<Holding> obtain(const Client& client, const Hold& options, const Wait& wa
 // Waits for the lock on another thread, because this one receives the signals. A signal ends the wait and becomes the
 // value of `ended_by`.
 Result<Holding> obtain_or_stop(const Client& client, const Hold& options, SignalQueue& signals, int& ended_by) {
-  const os::Descriptor obtained(::eventfd(0, EFD_CLOEXEC));
   std::stop_source stop;
-  std::future<Result<Holding>> holding = std::async(std::launch::async, [&] {
-    Result<Holding> result = obtain(client, options, Wait(options.wait, stop.get_token()));
-    ::eventfd_write(obtained.get(), 1);
-    return result;
+  const auto work = [&] { return obtain(client, options, Wait(options.wait, stop.get_token())); };
+  return run_with_signals(signals, work, [&](int signal) {
+    ended_by = signal;
+    stop.request_stop();
   });
-  while (holding.wait_for(seconds(0)) != std::future_status::ready) {
-    const int signal = signals.wait(Duration::max(), obtained.get());
-    if (signal == SIGTSTP) SignalQueue::stop_job();
-    if (asks_to_end(signal)) {
-      ended_by = signal;
-      stop.request_stop();
-    }
-  }
-  return holding.get();
 }
 
 int fail_lost(const Hold& options) {

@@ -31,6 +31,6 @@ Result<std::string> token_for_status(const std::vector<env::Address>& endpoints,
 Result<env::Address> parse_client_url(std::string_view url);
 
 // Returns one line for each row, with aligned columns. No row may be empty.
-std::string table(const std::vector<std::vector<std::string>>& rows);
+std::string table(const std::vector<std::vector<std::string>>& rows, size_t gap = 2);
 
 }  // namespace witan::cli

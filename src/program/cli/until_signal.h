@@ -6,7 +6,6 @@
 #include <future>
 
 #include "foundation/base/function.h"
-#include "foundation/base/result.h"
 #include "program/cli/signal_queue.h"
 
 namespace witan::cli {
@@ -19,10 +18,10 @@ inline int wait_for_end_signal(SignalQueue& signals, Duration limit, int other =
 }
 
 // Runs `work` on another thread, because this thread receives the signals. `on_signal` should make the work end.
-inline Result<> run_with_signals(SignalQueue& signals, Function<Result<>()> work, Function<void(int)> on_signal) {
+auto run_with_signals(SignalQueue& signals, auto work, Function<void(int)> on_signal) {
   const os::Descriptor ended(::eventfd(0, EFD_CLOEXEC));
-  std::future<Result<>> worked = std::async(std::launch::async, [&] {
-    Result<> result = work();
+  auto worked = std::async(std::launch::async, [&] {
+    auto result = work();
     ::eventfd_write(ended.get(), 1);
     return result;
   });

@@ -74,12 +74,9 @@ constexpr Unit kSizes[] = {{"B", 1},
 }  // namespace
 
 Parsed<uint64_t> parse_number(std::string_view text, uint64_t low, uint64_t high) {
-  uint64_t value = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc() || end != text.data() + text.size() || value < low || value > high) {
-    return std::unexpected(fmt::format("expected a whole number from {} to {}", low, high));
-  }
-  return value;
+  const std::optional<uint64_t> value = whole_text_as<uint64_t>(text);
+  if (value && *value >= low && *value <= high) return *value;
+  return std::unexpected(fmt::format("expected a whole number from {} to {}", low, high));
 }
 
 Parsed<uint16_t> parse_port(std::string_view text) { return static_cast<uint16_t>(TRY(parse_number(text, 1, 65535))); }

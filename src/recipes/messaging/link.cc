@@ -122,7 +122,8 @@ void Link::deliver() {
 }
 
 void Link::write() {
-  if (!bytes.empty()) connection_->write(Chain(grpc_.take_output()));
+  Chain bytes(grpc_.take_output());
+  if (!bytes.empty()) connection_->write(std::move(bytes));
 }
 
 void Link::flush() {

@@ -1,5 +1,4 @@
-// MemberTable: derives the members and events of a group from its keys. Equal changes give equal events in all
-// programs.
+// MemberTable: derives the members and events of a group from its keys. Equal changes give equal events everywhere.
 #pragma once
 
 #include <map>

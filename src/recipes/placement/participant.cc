@@ -149,8 +149,7 @@ void Participant::on_entered(const Result<client::Place>& place) {
   handlers_.on_notice(fmt::format("{} has joined {}", options_.id, keys_.name()));
 }
 
-// The registration of a program that has crashed ends with its lease. A registration that lasts belongs to a second
-// program.
+// The registration of a crashed program ends with its lease. A registration that lasts belongs to a second program.
 void Participant::check_for_duplicate() {
   const std::string prefix = keys_.live(options_.id) + "/";
   api_.range({.key = prefix, .range_end = client::prefix_end(prefix)}, kRegistrationTimeout,

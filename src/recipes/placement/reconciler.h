@@ -1,5 +1,4 @@
-// Reconciler: the work of a controller while it leads. Follows all keys of the placement, and commits the board's
-// steps.
+// Reconciler: the work of a leading controller. Follows all keys of the placement, and commits the board's steps.
 #pragma once
 
 #include <cstddef>

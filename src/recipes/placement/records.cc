@@ -28,12 +28,6 @@ Result<> check_range(std::string_view what, int64_t value, int64_t least, int64_
   return fail(Code::Invalid, fmt::format("{} must be between {} and {}", what, least, most));
 }
 
-Result<> check_tags(const std::vector<std::string>& tags) {
-  if (tags.size() > kMaxTags) return fail(Code::Invalid, fmt::format("there are more than {} tags", kMaxTags));
-  for (const std::string& tag : tags) TRY(client::check_name("a tag", tag, kMaxName));
-  return {};
-}
-
 Result<> check_storage(std::string_view storage) {
   if (storage.empty()) return {};
   return client::check_name("the identity of the storage", storage, kMaxName);
@@ -218,7 +212,7 @@ Result<> check(const Definition& definition) {
   TRY(check_range("the transition timeout in milliseconds", definition.transition_timeout.count(), 1, kLongestMs));
   TRY(check_range("the percentage of absent participants", definition.max_absent_percent, 0, 100));
   TRY(check_durability(definition));
-  return check_tags(definition.tags);
+  return client::check_tags(definition.tags, kMaxTags, kMaxName);
 }
 
 Result<> check(const Profile& profile) {
@@ -227,7 +221,7 @@ Result<> check(const Profile& profile) {
   TRY(check_range("the weight", profile.weight, 1, kMaxWeight));
   TRY(check_range("the capacity", profile.capacity, 0, INT32_MAX));
   TRY(check_storage(profile.storage));
-  return check_tags(profile.tags);
+  return client::check_tags(profile.tags, kMaxTags, kMaxName);
 }
 
 Result<> check(const IdList& list) {

@@ -105,8 +105,7 @@ class Scatter {
     }
   }
 
-  // Sends a part to its next replica. If an attempt runs, only cancels the attempt when its member has lost the
-  // replica.
+  // Sends a part to its next replica. A running attempt is only cancelled, if its member has lost the replica.
   void send(const Self& self, size_t index) {
     Part& part = parts_[index];
     const Result<std::vector<std::string>> ids = lookup_.ids(part.result.partition, spec_.state);

@@ -18,12 +18,6 @@ constexpr milliseconds kLongestSpan = std::chrono::years(100);
 constexpr uint64_t kLatestTime = 253'402'300'799'999;  // the end of the year 9999, so that no sum overflows
 constexpr milliseconds kLongestBackoff = std::chrono::hours(1);
 
-Result<> check_tags(const std::vector<std::string>& tags) {
-  if (tags.size() > kMaxTags) return fail(Code::Invalid, fmt::format("there are more than {} tags", kMaxTags));
-  for (const std::string& tag : tags) TRY(check_name("a tag", tag, kMaxName));
-  return {};
-}
-
 Result<> check_span(std::string_view what, milliseconds span, milliseconds least) {
   if (span >= least && span <= kLongestSpan) return {};
   return fail(Code::Invalid, fmt::format("the {} must be between {} and 100 years", what, wire::duration_text(least)));
@@ -43,7 +37,7 @@ Result<> check_policy(const Policy& policy) {
   TRY(check_span("timeout", policy.timeout, milliseconds(1)));
   TRY(check_span("backoff", policy.backoff, milliseconds(0)));
   TRY(check_span("retention", policy.retention, seconds(1)));
-  return check_tags(policy.tags);
+  return client::check_tags(policy.tags, kMaxTags, kMaxName);
 }
 
 // Omits the defaults, because the leader holds every record.
@@ -153,7 +147,7 @@ Result<> check(const WorkerRecord& worker) {
     return fail(Code::Invalid, fmt::format("the capacity of a worker must be between 1 and {}", kMaxCapacity));
   }
   TRY(check_name("the name of a worker", worker.name, kMaxName));
-  return check_tags(worker.tags);
+  return client::check_tags(worker.tags, kMaxTags, kMaxName);
 }
 
 Result<> check(const ScheduleRecord& schedule) {

@@ -7,6 +7,7 @@
 #include <absl/strings/escaping.h>
 #include <fmt/format.h>
 
+#include "foundation/base/text.h"
 #include "foundation/wire/url.h"
 #include "services/discovery/view.h"
 
@@ -47,7 +48,10 @@ std::string join_labels(DnsLabels labels) {
 
 std::string ip_from_hex(const std::string& hex) {
   const bool valid = (hex.size() == 8 || hex.size() == 32) && hex.find_first_not_of("0123456789abcdef") == hex.npos;
-  return valid ? absl::HexStringToBytes(hex) : "";
+  std::string ip;
+  for (size_t i = 0; valid && i < hex.size(); i += 2)
+    ip += static_cast<char>(*whole_text_as<int>(hex.substr(i, 2), 16));
+  return ip;
 }
 
 // Reads the labels between the kind and the domain: a datacenter, or pairs such as "default.ns" and "dc1.dc". The

@@ -278,7 +278,7 @@ void Trunk::flush() {
   }
   waiting_.erase(waiting_.begin(), waiting_.begin() + static_cast<ptrdiff_t>(served));
   flush_scheduled_ = false;
-  if (!frames.empty()) connection_->write(Chain(std::exchange(out_, {})));
+  if (!out_.empty()) connection_->write(Chain(std::exchange(out_, {})));
   if (retired_ && streams_.empty()) connection_->close_after_flush();
 }
 

@@ -14,19 +14,23 @@ namespace {
 
 namespace pb = etcdserverpb;
 using Message = google::protobuf::MessageLite;
+using NoFields = pb::AuthStatusRequest;
 
 // `method` belongs to etcd's service Auth, unless it is a whole path. Returns the bytes of the response.
-Result<std::string> call_auth(const Client& client, const std::string& method,
-                              const Message& request = pb::AuthStatusRequest()) {
+Result<std::string> call_auth(const Client& client, const std::string& method, const Message& request = NoFields()) {
   const std::string path = method.starts_with('/') ? method : "/etcdserverpb.Auth/" + method;
   return call_member(client, path, request.SerializeAsString(), client::Api::Effect::Changes);
 }
 
-// The same for a method whose response has only a header. The default request is empty.
-Result<> change_auth(const Client& client, const std::string& method,
-                     const Message& request = pb::AuthStatusRequest()) {
+// The same for a method whose response has only a header.
+Result<> change_auth(const Client& client, const std::string& method, const Message& request = NoFields()) {
   TRY(call_auth(client, method, request));
   return {};
+}
+
+template <class Response>
+Result<Response> ask_auth(const Client& client, const std::string& method, const Message& request = NoFields()) {
+  return parse_response<Response>(TRY(call_auth(client, method, request)));
 }
 
 AuthCalls::Names names_of(const google::protobuf::RepeatedPtrField<std::string>& names) {
@@ -36,28 +40,24 @@ AuthCalls::Names names_of(const google::protobuf::RepeatedPtrField<std::string>&
 }  // namespace
 
 Result<AuthCalls::Names> AuthCalls::users() const {
-  const std::string bytes = TRY(call_auth(client_, "UserList"));
-  return names_of(TRY(parse_response<pb::AuthUserListResponse>(bytes)).users());
+  return names_of(TRY(ask_auth<pb::AuthUserListResponse>(client_, "UserList")).users());
 }
 
 Result<AuthCalls::Names> AuthCalls::roles() const {
-  const std::string bytes = TRY(call_auth(client_, "RoleList"));
-  return names_of(TRY(parse_response<pb::AuthRoleListResponse>(bytes)).roles());
+  return names_of(TRY(ask_auth<pb::AuthRoleListResponse>(client_, "RoleList")).roles());
 }
 
 Result<AuthCalls::Names> AuthCalls::roles_of(const std::string& user) const {
   pb::AuthUserGetRequest request;
   request.set_name(user);
-  const std::string bytes = TRY(call_auth(client_, "UserGet", request));
-  return names_of(TRY(parse_response<pb::AuthUserGetResponse>(bytes)).roles());
+  return names_of(TRY(ask_auth<pb::AuthUserGetResponse>(client_, "UserGet", request)).roles());
 }
 
 Result<std::string> AuthCalls::log_in(const std::string& user, const std::string& password) const {
   pb::AuthenticateRequest request;
   request.set_name(user);
   request.set_password(password);
-  const std::string bytes = TRY(call_auth(client_, "Authenticate", request));
-  return TRY(parse_response<pb::AuthenticateResponse>(bytes)).token();
+  return TRY(ask_auth<pb::AuthenticateResponse>(client_, "Authenticate", request)).token();
 }
 
 Result<> AuthCalls::add_user(const std::string& name, const std::string& password) const {
@@ -127,8 +127,7 @@ Result<> AuthCalls::revoke(const std::string& role, const KeyGrant& right) const
 Result<std::vector<KeyGrant>> AuthCalls::rights_of(const std::string& role) const {
   pb::AuthRoleGetRequest request;
   request.set_role(role);
-  const std::string bytes = TRY(call_auth(client_, "RoleGet", request));
-  const auto response = TRY(parse_response<pb::AuthRoleGetResponse>(bytes));
+  const auto response = TRY(ask_auth<pb::AuthRoleGetResponse>(client_, "RoleGet", request));
   std::vector<KeyGrant> rights;
   for (const authpb::Permission& right : response.perm()) {
     if (!authpb::Permission::Type_IsValid(right.permtype())) return fail(Code::Unknown, "a right has an unknown kind");
@@ -149,8 +148,7 @@ Result<AccessVerdict> AuthCalls::check(const std::string& user, const KeyGrant& 
   request.set_user(user);
   request.set_key(right.key);
   request.set_write(right.kind != KeyGrant::Kind::Read);
-  const std::string bytes = TRY(call_auth(client_, "/witan.Access/Check", request));
-  const auto response = TRY(parse_response<witanpb::CheckResponse>(bytes));
+  const auto response = TRY(ask_auth<witanpb::CheckResponse>(client_, "/witan.Access/Check", request));
   return AccessVerdict{.allowed = response.allowed(), .explanation = response.explanation()};
 }
 

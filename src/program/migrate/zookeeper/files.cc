@@ -1,12 +1,13 @@
 #include "program/migrate/zookeeper/files.h"
 
 #include <algorithm>
-#include <charconv>
 #include <optional>
 #include <string_view>
 #include <utility>
 
 #include <fmt/format.h>
+
+#include "foundation/base/text.h"
 
 namespace witan::migrate::zookeeper {
 namespace {
@@ -14,11 +15,8 @@ namespace {
 constexpr std::string_view kVersionFolder = "version-2";
 
 std::optional<int64_t> parse_zxid(std::string_view text) {
-  int64_t zxid = 0;
-  const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), zxid, 16);
-  const bool whole = error == std::errc() && end == text.data() + text.size();
-  if (!whole || zxid < 0) return {};
-  return zxid;
+  const std::optional<int64_t> zxid = whole_text_as<int64_t>(text, 16);
+  return zxid >= 0 ? zxid : std::nullopt;
 }
 
 std::optional<DataFile> parse_snapshot(std::string_view rest) {

@@ -1,11 +1,8 @@
 // `witan config push` and `rollback`.
-#include <sys/eventfd.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <functional>
-#include <future>
-#include <memory>
 #include <optional>
 #include <stop_token>
 #include <string>
@@ -15,7 +12,6 @@
 #include <fmt/format.h>
 
 #include "client/library/boot_clock.h"
-#include "foundation/os/descriptor.h"
 #include "foundation/os/input_file.h"
 #include "program/cli/actions.h"
 #include "program/cli/key_text.h"
@@ -118,28 +114,16 @@ int run_config_push(const Client& client, const ClientCommand& command, const Ar
   options.timeout = arguments.duration("--wait", options.timeout);
   options.ttl = arguments.duration("--ttl", options.ttl);
 
-  const auto ended = std::make_shared<os::Descriptor>(::eventfd(0, EFD_CLOEXEC));
-  const auto promise = std::make_shared<std::promise<PushResult>>();
-  std::future<PushResult> future = promise->get_future();
-  const auto done = [ended, promise](PushResult result) {
-    promise->set_value(std::move(result));
-    ::eventfd_write(ended->get(), 1);
-  };
   const ConfigAdmin admin(client, arguments.text("NAME"));
   const std::string_view task = bytes ? "push" : "roll back";
-  if (bytes) {
-    admin.push(*std::move(bytes), std::move(options), done);
-  } else {
-    admin.rollback(arguments.number("VERSION", 0), std::move(options), done);
-  }
+  const auto work = [&] {
+    return bytes ? admin.push(*std::move(bytes), options) : admin.rollback(arguments.number("VERSION", 0), options);
+  };
   int stopped_by = 0;
-  while (future.wait_for(Duration::zero()) != std::future_status::ready) {
-    const int signal = wait_for_end_signal(signals, seconds(1), ended->get());
-    if (signal == 0 || stop.stop_requested()) continue;
+  const PushResult result = run_with_signals(signals, work, [&](int signal) {
+    if (stopped_by == 0) stopped_by = signal;
     stop.request_stop();
-    stopped_by = signal;
-  }
-  const PushResult result = future.get();
+  });
   const int exit_code = print_push_result(command, task, result);
   return stopped_by != 0 && !result ? kSignal + stopped_by : exit_code;
 }

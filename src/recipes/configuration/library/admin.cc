@@ -1,5 +1,4 @@
-// ConfigAdmin: runs the pushes and reads of src/recipes/configuration on the loop, and converts their results on other
-// threads.
+// ConfigAdmin: runs the pushes and reads of the recipe on the loop, and converts their results on other threads.
 #include <functional>
 #include <future>
 #include <memory>

@@ -120,7 +120,10 @@ void PlacementSurvey::add(client::KeyValue kv) {
 }
 
 void PlacementSurvey::note(const std::string& key, const std::string& problem) {
-  if (problems_.size() == kMostSurveyProblems) return void(++more_problems_);
+  if (problems_.size() == kMostSurveyProblems) {
+    ++more_problems_;
+    return;
+  }
   problems_.push_back(fmt::format("the key {} {}", placement::shortened(key), problem));
 }
 
