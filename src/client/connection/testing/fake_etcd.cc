@@ -485,9 +485,9 @@ RangeResponse FakeEtcd::sorted_range(const RangeRequest& request) const {
   const Revision last = request.max_create_revision != 0 ? request.max_create_revision : revision_ + 1;
   const auto end = creations_.lower_bound({last + 1, {}});
   if (request.sort_order == SortOrder::Ascend) {
-    std::find_if(creations_.begin(), end, visit);
+    (void)std::find_if(creations_.begin(), end, visit);
   } else {
-    std::find_if(std::make_reverse_iterator(end), creations_.rend(), visit);
+    (void)std::find_if(std::make_reverse_iterator(end), creations_.rend(), visit);
   }
   return response;
 }
