@@ -275,7 +275,10 @@ TEST_F(LibraryPlacementTest, RouterKeepsItsTableWhileNoServerAnswers) {
     changes.push_back(std::move(partitions));
   });
   const auto has_changes = [&](size_t count) {
-    status_when([&](const auto&) { return std::lock_guard(mutex), changes.size() >= count; });
+    status_when([&](const auto&) {
+      const std::lock_guard lock(mutex);
+      return changes.size() >= count;
+    });
   };
   EXPECT_EQ(router.partitions().error().code, Code::NotFound);
   ASSERT_TRUE(placement.create({.partitions = 2}));
