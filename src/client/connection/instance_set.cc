@@ -52,7 +52,7 @@ std::string InstanceSet::prefix_of_zone(std::string_view zone) { return fmt::for
 InstanceEntry InstanceSet::entry_of(const Item& item) {
   InstanceEntry entry;
   const bool valid = MessageCodec<InstanceSetFormat>::decode(item.value(), entry);
-  CHECK(valid, "an entry of a instances is damaged");
+  CHECK(valid, "an entry of an instance set is damaged");
   return entry;
 }
 

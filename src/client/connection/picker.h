@@ -38,7 +38,7 @@ class Picker {
   // Each function requires a usable instance, and returns an item of InstanceSet::usable().
   const Item& round_robin(const InstanceSet& instances, Instant now);  // takes logarithmic time
   const Item& random_of_two(const InstanceSet& instances,
-                            Instant now);  // the same; prefers the instance with less load
+                            Instant now);  // the same; prefers less load
   // Rendezvous hashing: a key moves only from an instance that leaves, or to an instance that joins. Takes linear time.
   // The mapping is released, because programs of different releases must select the same instance.
   const Item& by_hash(const InstanceSet& instances, Instant now, std::string_view key);

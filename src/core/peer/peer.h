@@ -120,7 +120,6 @@ class Peers {
 
   // Errors: Io (the port is in use, ...).
   Result<> listen(const env::Address& address);
-  env::Address local() const;  // requires listen(); has the real port if port 0 was requested
 
   // Sets the members to connect to, and closes connections to members that are not in the list any more. An existing
   // connection stays until it breaks, even if the member's address changes. A member is also tried at the address in

@@ -228,11 +228,6 @@ Result<> Peers::listen(const env::Address& address) {
   return {};
 }
 
-env::Address Peers::local() const {
-  CHECK(core_->listener != nullptr, "local() before listen()");
-  return core_->listener->local();
-}
-
 void Peers::set_members(std::vector<PeerRecord> members, const std::vector<MemberId>& removed) {
   Core& core = *core_;
   core.context.removed = {removed.begin(), removed.end()};

@@ -38,11 +38,6 @@ const Version* HiddenTable::latest(std::string_view path) const {
   return row == nullptr ? nullptr : row->version.get();
 }
 
-Directory HiddenTable::directory(std::string_view path) const {
-  const HiddenRow* const row = rows_.find(path);
-  return row == nullptr ? Directory{} : row->children;
-}
-
 int64_t HiddenTable::znodes() const {
   auto count = static_cast<int64_t>(rows_.size());
   for (const std::string_view base : {kHiddenRoot, kQuotaZnode, kConfigZnode})

@@ -31,7 +31,6 @@ class HiddenTable {
 
   bool exists(std::string_view path) const { return is_base(path) || rows_.find(path) != nullptr; }
   const Version* latest(std::string_view path) const;
-  Directory directory(std::string_view path) const;
   // Includes the base znodes.
   int64_t znodes() const;
 

@@ -36,7 +36,6 @@ class RangeReader {
   std::vector<KeyVersion> take_items();
   // The whole result, except items already taken. Requires done().
   RangeResult finish();
-  Revision read_at() const;
 
  private:
   friend class Store;

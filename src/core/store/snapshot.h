@@ -23,7 +23,6 @@ class SnapshotEncoder {
   SnapshotEncoder& operator=(const SnapshotEncoder&) = delete;
 
   uint64_t applied_index() const;
-  Revision revision() const;
   // Computes the length of the stream without copying values, about `budget` other bytes per call. Returns true once
   // size() is known. The first call must precede next() and the next command that the store applies.
   bool measure(size_t budget);

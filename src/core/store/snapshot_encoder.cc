@@ -284,7 +284,6 @@ SnapshotEncoder::SnapshotEncoder(Store& store)
     : progress_(std::make_unique<Progress>(*store.state_, store.digest(), false)) {}
 SnapshotEncoder::~SnapshotEncoder() = default;
 uint64_t SnapshotEncoder::applied_index() const { return progress_->applied_index; }
-Revision SnapshotEncoder::revision() const { return progress_->revision; }
 
 bool SnapshotEncoder::measure(size_t budget) {
   if (size_) return true;

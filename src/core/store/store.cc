@@ -95,7 +95,6 @@ bool RangeReader::done() const { return scan_->done(); }
 bool RangeReader::streams() const { return scan_->streams(); }
 std::vector<KeyVersion> RangeReader::take_items() { return scan_->take_items(); }
 RangeResult RangeReader::finish() { return scan_->finish(); }
-Revision RangeReader::read_at() const { return scan_->at(); }
 
 // ---- History ------------------------------------------------------------------------------------
 

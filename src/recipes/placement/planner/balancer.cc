@@ -56,9 +56,8 @@ class Balancer {
   }
 
  private:
-  using Node = uint32_t;  // a host or the pool
-  static constexpr int64_t kSpareCells =
-      8;  // in a host's list, so that a few paths through the host do not copy the list
+  using Node = uint32_t;                     // a host or the pool
+  static constexpr int64_t kSpareCells = 8;  // so that a few paths through a host do not copy its list
   static constexpr int64_t kNoGap = std::numeric_limits<int64_t>::max();
 
   // The state of one search.

@@ -78,8 +78,7 @@ class Exchanges {
   std::vector<uint32_t> position_;       // by host, in order_
   std::vector<uint32_t> skip_;      // by position: the position itself if the host is open, or else a later position
   std::vector<uint32_t> zone_end_;  // by position: the end of the hosts with the same level, price and zone
-  std::vector<std::array<Takers, Assignment::kOutsiderCost + 1>>
-      takers_;  // by host, and by the cost of the host's cell
+  std::vector<std::array<Takers, Assignment::kOutsiderCost + 1>> takers_;  // by host and cost of its cell
 };
 
 }  // namespace witan::placement::planner
