@@ -34,7 +34,7 @@ def parent(tmp_path):
     """The folder of a configured project that does not use Witan yet."""
     (tmp_path / "CMakeLists.txt").write_text(PARENT)
     (tmp_path / "main.cc").write_text(library_package.TEST_PROGRAM)
-    (tmp_path / "base").mkdir()
+    (tmp_path / "foundation/base").mkdir(parents=True)
     for name in ("options.cmake", "language.cmake", "libraries.cmake", "witan.cmake", "foundation/base/check.h"):
         (tmp_path / name).write_text("Witan must not read this file of the parent\n")
     run("cmake", "-B", "build", "-G", "Ninja", cwd=tmp_path)

@@ -52,7 +52,7 @@ class Terminal:
 
     def __init__(self, directory):
         self.directory = directory
-        self.network = "127.{}.{}.".format(random.randrange(1, 255), random.randrange(1, 255))
+        self.network = f"127.{random.randrange(1, 255)}.{random.randrange(1, 255)}."
         self.exports = []
         self.ids = {}  # id on the page -> real id
         self.servers = []  # (data directory, process, output)
@@ -125,7 +125,7 @@ class Terminal:
         for line in lines:
             found = re.fullmatch(pattern, squeezed(line))
             if found:
-                self.ids.update(zip(unknown, found.groups()))
+                self.ids.update(zip(unknown, found.groups(), strict=True))
                 return True
         return False
 

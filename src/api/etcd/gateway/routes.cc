@@ -85,11 +85,8 @@ int http_status_of(wire::GrpcStatus status) {
 }
 
 std::string unary_error_json(const Status& status) {
-  return wire::JsonObject()
-      .field("error", status.text)
-      .field("code", static_cast<int>(status.code))
-      .field("message", status.text)
-      .text();
+  const int code = static_cast<int>(status.code);
+  return wire::JsonObject().field("error", status.text).field("code", code).field("message", status.text).text();
 }
 
 std::string stream_error_json(const Status& status) {

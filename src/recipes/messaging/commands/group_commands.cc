@@ -41,12 +41,9 @@ MessengerTls group_tls_of(const Arguments& arguments) {
 }
 
 std::string json_of_peer(const Peer& peer) {
-  return wire::JsonObject()
-      .bytes("id", peer.id)
-      .field("incarnation", peer.incarnation)
-      .bytes("address", peer.address)
-      .bytes("data", peer.data)
-      .text();
+  wire::JsonObject out;
+  out.bytes("id", peer.id).field("incarnation", peer.incarnation);
+  return out.bytes("address", peer.address).bytes("data", peer.data).text();
 }
 
 // ---- join ---------------------------------------------------------------------------------------
