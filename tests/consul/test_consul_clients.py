@@ -17,11 +17,10 @@ import subprocess
 import threading
 
 import consul
-import pytest
-import requests
-
 import harness
 import library_package
+import pytest
+import requests
 from consul_server import blocked_queries, call, leader_of
 from waiting import eventually
 
@@ -135,7 +134,7 @@ def test_python_client_survives_the_death_of_its_leader(balancer):
     assert not take_slot(client, third)
     assert client.session.destroy(first) and take_slot(client, third)
     transact(client, index, b"after")
-    with pytest.raises(consul.base.ClientError, match="409.*index is stale"):
+    with pytest.raises(consul.ConsulException, match="409.*index is stale"):
         transact(client, index, b"stale")
     balancer.check_final_state()
 

@@ -9,14 +9,15 @@ import hashlib
 import os
 import queue
 
+import differential
+import gateway
 import grpc
+import harness
+import originals
+import protos
 import pytest
 
 import client
-import differential
-import gateway
-import harness
-import protos
 
 rpc = protos.rpc
 
@@ -48,6 +49,7 @@ LONG_SEEDS = list(range(100, 160))
 
 
 def _run_seed(seed, steps, make_cluster, subject_client=client.Client):
+    originals.require_etcd_34()
     reference, subject = make_cluster(1, "etcd"), make_cluster(1)
     run = differential.Run(reference[0].endpoint, subject[0].endpoint, seed, subject_client)
     try:
@@ -413,6 +415,10 @@ def test_maintenance_and_cluster_errors(pair):
 # ---------------------------------------------------------------- single cases: known differences
 
 
+def _is_34(side):
+    return (side == 0 or _is_etcd()) and originals.has_etcd_34()
+
+
 def test_difference_invalid_sort(pair):
     if _is_etcd():
         return  # because the request would crash a 3.4 server
@@ -431,8 +437,7 @@ def test_difference_tombstone_at_the_compaction(pair):
             watch.create(b"\0", range_end=b"\0", start_revision=revision)
             assert watch.receive().created
             keys = [e.kv.key for e in watch.receive().events]
-        is_etcd = side == 0 or _is_etcd()
-        assert keys == ([b"stays"] if is_etcd else [b"gone", b"stays"])
+        assert keys == ([b"stays"] if _is_34(side) else [b"gone", b"stays"])
 
 
 def test_difference_key_changed_twice(pair):
@@ -466,8 +471,9 @@ def test_difference_key_changed_twice(pair):
 
 
 def test_difference_progress(pair):
+    originals.require_etcd_34()
     for side, c in enumerate(pair.clients):
-        answers_always = side == 0 or _is_etcd()
+        answers_always = _is_34(side)
         revision = c.put(b"a", b"1").header.revision
         with c.watch() as watch:
             watch.progress()
@@ -503,7 +509,7 @@ def test_difference_lock_after_its_lease(pair):
             pass
         c.call("LeaseRevoke", ID=24)
         c.call("Unlock", key=holder.key)
-        if side == 0 or _is_etcd():
+        if _is_34(side):
             assert waiting.result().key == b"jepsen/18"
         else:
             with pytest.raises(grpc.RpcError) as caught:
@@ -514,11 +520,12 @@ def test_difference_lock_after_its_lease(pair):
 
 
 def test_difference_hash_at_the_compaction(pair):
+    originals.require_etcd_34()
     for side, c in enumerate(pair.clients):
         revision = c.put(b"a", b"1").header.revision
         c.put(b"a", b"2")
         c.call("Compact", revision=revision)
-        if side == 0 or _is_etcd():
+        if _is_34(side):
             assert c.refusal("HashKV", revision=revision) == (
                 "OUT_OF_RANGE", "etcdserver: mvcc: required revision has been compacted")
         else:

@@ -14,10 +14,10 @@ import re
 import time
 import types
 
+import harness
 import pytest
 
 import client
-import harness
 
 # name -> (exit status, output and error text of the server under test; reason). The entries are ignored if etcd is the
 # server under test. Two differences are not listed here. The "version" of endpoint status (3.7.1 and 3.4.23) is
@@ -35,7 +35,8 @@ class Normaliser:
     # The order matters: addresses come first, so that no other pattern matches their port.
     MASKS = [
         (re.compile(r'"ts":"[^"]*"'), '"ts":"-"'),
-        (re.compile(r'endpoint://client-[0-9a-f-]+/'), "endpoint://client/"),
+        (re.compile(r'(endpoint://client-|etcd-endpoints://0x)[0-9a-f-]+/'), "endpoint://client/"),
+        (re.compile(r'Deprecated: Use `etcdutl.*\n\n'), ""),
         (re.compile(r'\b(Member|cluster) +(?=[0-9a-f]{13,16}\b)'), r"\1 "),  # the id has a column of sixteen characters
         (re.compile(r'"(raft_term|raftTerm|raftIndex|raftAppliedIndex)":\d+'), r'"\1":0'),
         (re.compile(r'"(RaftTerm|RaftIndex|RaftAppliedIndex)" : \d+'), r'"\1" : 0'),

@@ -9,15 +9,16 @@ import re
 import socket
 import subprocess
 
-import pytest
-
 import access
-import client
 import consul_server
 import gateway
 import h2raw
+import originals
+import pytest
 from certificates import Authority
 from waiting import eventually
+
+import client
 
 rpc = client.rpc
 
@@ -77,6 +78,8 @@ SCRIPT = [
 
 
 def test_answers_equal_those_of_etcds_gateway(make_cluster):
+    originals.require_etcd_34()
+
     def without_ids(fields):
         return {name: value for name, value in fields.items() if name not in ("cluster_id", "member_id", "raft_term")}
 

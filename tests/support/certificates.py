@@ -6,7 +6,6 @@ import ssl
 import subprocess
 
 import grpc
-
 import harness
 
 
@@ -38,12 +37,18 @@ class Authority:
         return str(self.directory / f"{name}.key")
 
     def expired(self, name):
-        """Makes a certificate for 127.0.0.1 that expired yesterday."""
+        """Makes a certificate for 127.0.0.1 that has expired."""
         request = self.directory / f"{name}.csr"
         openssl("req", "-new", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", f"/CN={name}",
                 "-addext", "subjectAltName=IP:127.0.0.1", "-keyout", self.key(name), "-out", request)
-        openssl("x509", "-req", "-in", request, "-CA", self.ca, "-CAkey", self.key("ca"), "-days", "-1",
-                "-copy_extensions", "copy", "-out", self.cert(name))
+        # Only `openssl ca` accepts dates of the past in both OpenSSL 3.0 and 3.5.
+        index, settings = self.directory / f"{name}.index", self.directory / f"{name}.cnf"
+        index.write_text("")
+        settings.write_text(f"[own]\ndatabase = {index}\nrand_serial = yes\ncopy_extensions = copy\n"
+                            "[names]\ncommonName = supplied\n")
+        openssl("ca", "-batch", "-notext", "-config", settings, "-name", "own", "-policy", "names", "-md", "sha256",
+                "-cert", self.ca, "-keyfile", self.key("ca"), "-in", request, "-outdir", self.directory,
+                "-startdate", "20200101000000Z", "-enddate", "20200102000000Z", "-out", self.cert(name))
 
     def pkcs12(self, name, password):
         """Returns the path of a key store with the certificate and the key."""

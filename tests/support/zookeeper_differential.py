@@ -15,6 +15,7 @@ import bisect
 import time
 from typing import NamedTuple
 
+import originals
 import zk_client as zk
 import zookeeper_server
 from zookeeper_script import Call, Point, Step
@@ -430,7 +431,7 @@ class Run:
     def compare_events(self, a, b):
         if a[:3] != b[:3]:
             raise Difference(f"the events are {a} and {b}")
-        if a.zxid != -1 or (not self.excuse and b.zxid != -1):
+        if originals.has_zookeeper_38() and (a.zxid != -1 or (not self.excuse and b.zxid != -1)):
             raise Difference(f"an event of 3.8 has no zxid: {a}, {b}")
         if b.zxid != -1 and b.zxid <= self.points[-1][1]:
             raise Difference(f"the zxid of an event is lower than an earlier one: {b}, earlier {self.points[-1][1]}")

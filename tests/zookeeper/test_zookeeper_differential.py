@@ -12,9 +12,9 @@ import re
 import struct
 import time
 
-import pytest
-
 import harness
+import originals
+import pytest
 import zk_client as zk
 import zookeeper_differential as differential
 import zookeeper_proxy
@@ -469,7 +469,7 @@ def test_disallowed_four_letter_word(make_zookeeper):
 
 
 def _is_38(name):
-    return name == "zookeeper"
+    return name == "zookeeper" and originals.has_zookeeper_38()
 
 
 def test_difference_zxid_of_an_event(both):
@@ -492,7 +492,7 @@ def test_difference_missed_events(both):
         with _another(c) as watcher:
             assert watcher.error(zk.set_watches2(seen, (), (), (), (), (c.home,))) == zk.OK
             told = [(event.type, event.path.removeprefix(c.home)) for event in watcher.events]
-            assert told == ([] if _is_38(name) else [(1, "/a"), (1, "/b"), (3, "/a"), (2, "/b")])
+            assert told == ([] if name == "zookeeper" else [(1, "/a"), (1, "/b"), (3, "/a"), (2, "/b")])
 
 
 def test_difference_exists_without_read(both):
@@ -509,7 +509,7 @@ def test_difference_events_without_read(both):
         path = c.home + "/closed"
         c.value(zk.create(path, b"", (zk.Acl(zk.ADMIN, "world", "anyone"),)))
         assert c.error(zk.set_watches(0, (), (path,), ())) == zk.OK
-        assert [event.type for event in c.events] == ([zk.NODE_CREATED] if _is_38(name) else [])
+        assert [event.type for event in c.events] == ([zk.NODE_CREATED] if name == "zookeeper" else [])
         c.events.clear()
 
 
@@ -545,7 +545,7 @@ def test_difference_wrong_password(both):
         with zk.Connection(_endpoint(c)) as thief:
             assert thief.connect(session=holder.session, password=b"x" * 16).session == 0
             thief.wait_closed()
-        if _is_38(name):
+        if name == "zookeeper":
             holder.wait_closed()
         else:
             assert holder.call(zk.ping()).err == 0

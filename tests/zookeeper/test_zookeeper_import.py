@@ -12,12 +12,13 @@ import shutil
 import subprocess
 import time
 
-import pytest
-
-import client
 import harness
+import originals
+import pytest
 import zk_client as zk
 import zookeeper_server
+
+import client
 
 if absent := zookeeper_server.missing():
     pytest.skip(f"Debian's ZooKeeper is not installed: {absent} is missing", allow_module_level=True)
@@ -307,6 +308,7 @@ def test_close_session_without_its_paths(start):
 
 def test_log_that_zookeeper_itself_cannot_read(start):
     """ZooKeeper 3.8.0 logs a check outside a multi, and can never start with that log again (ZOOKEEPER-2623)."""
+    originals.require_zookeeper_38()
     server = start()
     connection = connect(server)
     connection.value(zk.create("/a", b"a"))
