@@ -116,6 +116,7 @@ def _shrunk(make_pair, steps, budget_s):
 
 def _check(make_pair, seed, count):
     """Runs a seed. Fails with the difference and the command that repeats it."""
+    originals.require_zookeeper_38()
     script = list(enumerate(zookeeper_script.Script(seed).steps(count)))
     if "WITAN_KEEP" in os.environ:
         script = [script[int(i)] for i in os.environ["WITAN_KEEP"].split(",")]
