@@ -190,26 +190,39 @@ TEST_F(LibraryTest, LockHasOneHolderAndRisingTokens) {
   EXPECT_EQ(code_of(lock->transaction().put("/locked", "2").commit()), Code::Refused);
 }
 
-// Returns the state of each thread of each child process, as one letter. T is the state of a stopped thread.
-std::string states_of_children() {
+// Returns the fields of a process or thread after its name: the state, the parent, and so on.
+std::string status_fields(const std::filesystem::path& task) {
+  std::string line;
+  return std::getline(std::ifstream(task / "stat"), line) ? line.substr(line.rfind(')') + 2) : "";
+}
+
+// The lists in /proc/self/task can miss a child while threads of earlier tests exit, so all processes are read.
+std::vector<std::filesystem::path> child_processes() {
+  const std::string parent = " " + std::to_string(::getpid()) + " ";
+  std::vector<std::filesystem::path> children;
+  for (const auto& process : std::filesystem::directory_iterator("/proc")) {
+    if (status_fields(process).find(parent) == 1) children.push_back(process);
+  }
+  return children;
+}
+
+// Returns the state of each thread of the processes, as one letter. T is the state of a stopped thread.
+std::string states_of(const std::vector<std::filesystem::path>& processes) {
   std::string states;
-  for (const auto& own : std::filesystem::directory_iterator("/proc/self/task")) {
-    std::ifstream children(own.path() / "children");
-    for (std::string child; children >> child;) {
-      for (const auto& thread : std::filesystem::directory_iterator("/proc/" + child + "/task")) {
-        std::string line;
-        if (std::getline(std::ifstream(thread.path() / "stat"), line)) states += line.at(line.rfind(')') + 2);
-      }
+  for (const auto& process : processes) {
+    for (const auto& thread : std::filesystem::directory_iterator(process / "task")) {
+      states += status_fields(thread).substr(0, 1);
     }
   }
   return states;
 }
 
 TEST_F(LibraryTest, PauseReturnsAfterAllThreadsHaveStopped) {
+  const std::vector<std::filesystem::path> children = child_processes();
   for (int round = 0; round < 200; ++round) {
     server->pause();
     server->pause();
-    const std::string states = states_of_children();
+    const std::string states = states_of(children);
     server->resume();
     ASSERT_FALSE(states.empty());
     ASSERT_EQ(states, std::string(states.size(), 'T'));
