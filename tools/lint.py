@@ -109,14 +109,22 @@ def included_by(files: list[str]) -> set[str]:
     return found
 
 
-def units_of(files: list[str]) -> list[list[str]]:
+def targets_of_sources(built: Path) -> dict[str, str]:
+    """Maps the absolute path of each compiled source to its target of CMake."""
+    entries = json.loads((built / "compile_commands.json").read_text())
+    found = {entry["file"]: re.search(r"CMakeFiles/([\w-]+)\.dir/", entry["command"]) for entry in entries}
+    return {path: match[1] for path, match in found.items() if match}
+
+
+def units_of(files: list[str], targets: dict[str, str]) -> list[list[str]]:
     """Divides `files` into the units that clang-tidy parses. The standard headers cost more than most sources, so the
-    sources of a folder of src/ are one unit, and its tests are another. A header is a unit if no source includes it."""
+    sources of a module are one unit, and its tests are another. A header is a unit if no source includes it."""
     included = included_by([name for name in files if name.endswith(".cc")])
     units: dict[tuple[str, bool], list[str]] = {}
     for name in files:
         if name.startswith("src/") and name.endswith(".cc"):
-            units.setdefault((os.path.dirname(name), name.endswith("_test.cc")), []).append(name)
+            target = targets.get(str(ROOT / name), os.path.dirname(name))
+            units.setdefault((target, name.endswith("_test.cc")), []).append(name)
         elif name not in included:
             units[name, False] = [name]
     return sorted(units.values(), key=len, reverse=True)
@@ -141,8 +149,9 @@ def write_units(units: list[list[str]], built: Path, folder: Path) -> list[Path]
 
 def clang_tidy(files: list[str], analysis: Sequence[str]) -> bool:
     """Reports findings in `files` only."""
-    units = units_of(files)
-    paths = write_units(units, compile_commands(), ROOT / UNITS)
+    built = compile_commands()
+    units = units_of(files, targets_of_sources(built))
+    paths = write_units(units, built, ROOT / UNITS)
     command = ["env", "GLIBC_TUNABLES=glibc.malloc.hugetlb=1", CLANG_TIDY, f"-p={ROOT / UNITS}", "--quiet"]
     command += ["--header-filter=.*"]
     # clang-tidy guesses the flags of a file that the build does not compile. The builds check the warnings.
@@ -172,7 +181,8 @@ def clang_tidy(files: list[str], analysis: Sequence[str]) -> bool:
     failed = 0
     with ThreadPoolExecutor(int(project.JOBS)) as pool:
         for unit, passed in zip(units, pool.map(check, units, paths), strict=True):
-            say(f"clang-tidy {' '.join(unit)}: {'passed' if passed else 'FAILED'}")
+            others = f" and {len(unit) - 1} more" if len(unit) > 1 else ""
+            say(f"clang-tidy {unit[0]}{others}: {'passed' if passed else 'FAILED'}")
             failed += not passed
     return not failed
 

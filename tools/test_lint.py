@@ -56,7 +56,7 @@ def test_included_header_is_checked_unless_it_is_exempt(failed_checks):
 def test_header_behind_an_exempt_header_is_checked_without_a_unit_of_its_own(failed_checks):
     files = {"src/a.cc": '#include "a.h"\n', "src/a.h": '#include "b.h"\n', "src/b.h": ZERO_POINTER}
     assert failed_checks(files, exempt=["src/a.h"]) == ["clang-tidy"]
-    assert lint.units_of(["src/a.cc", "src/b.h"]) == [["src/a.cc"]]
+    assert lint.units_of(["src/a.cc", "src/b.h"], {}) == [["src/a.cc"]]
 
 
 def test_unit_that_passed_is_checked_again_only_after_a_change(failed_checks, monkeypatch, tmp_path):
@@ -97,3 +97,13 @@ def test_paths_select_files_and_must_exist(failed_checks):
     assert failed_checks(files, paths=["./tests"]) == ["ruff"]
     with pytest.raises(project.Failed, match="is no file or folder"):
         failed_checks(files, paths=["test"])
+
+
+def test_parts_of_a_module_are_one_unit(tmp_path, monkeypatch):
+    monkeypatch.setattr(lint, "included_by", lambda files: set())
+    targets = {"src/a/x.cc": "witan_a", "src/a/part/y.cc": "witan_a", "src/b/z.cc": "witan_b"}
+    commands = [{"file": str(lint.ROOT / name), "command": f"c++ -o src/CMakeFiles/{target}.dir/file.o"}
+                for name, target in targets.items()]
+    (tmp_path / "compile_commands.json").write_text(json.dumps(commands))
+    units = lint.units_of(list(targets), lint.targets_of_sources(tmp_path))
+    assert units == [["src/a/x.cc", "src/a/part/y.cc"], ["src/b/z.cc"]]
