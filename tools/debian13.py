@@ -18,14 +18,16 @@ cd "$1"
 pivot_root . mnt
 exec /usr/bin/env -i -C /witan PATH=/usr/sbin:/usr/bin HOME=/root LANG=C.UTF-8 bash -ec "umount -l /mnt; $2"
 """
-# The server has a network of its own, because it takes the default ports.
+# The server has a network of its own, because it takes the default ports. `--help` only installs the packages of
+# `./dev run`, which needs the machine's network.
 SERVE = """
 ./dev run --help > /dev/null
-tools/packages.sh test
+apt-get install -qq --no-install-recommends curl etcd-client iproute2
 unshare --net bash -ec '
   ip link set lo up
   ./dev run &
-  build/release/witan put /greeting hello --timeout 60s
+  until curl -sf 127.0.0.1:2379/health; do kill -0 $!; sleep 1; done
+  build/release/witan put /greeting hello
   test "$(etcdctl get /greeting --print-value-only)" = hello
   curl -sf 127.0.0.1:2379/ui/main.js > /dev/null
   kill $! && wait $!'
