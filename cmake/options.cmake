@@ -8,6 +8,7 @@ if(NOT CMAKE_BUILD_TYPE)
 endif()
 
 set(WITAN_SANITIZE "" CACHE STRING "Sanitizers to build with, as for -fsanitize= (address,undefined or thread)")
+option(WITAN_QUICK_SANITIZERS "Build with sanitizers in less time, for CI (clang only)" OFF)
 option(WITAN_FUZZ "Build the libFuzzer targets (clang only)" OFF)
 option(WITAN_TESTS "Also build unit tests and benchmarks" ON)
 option(WITAN_UNITY "Compile several sources of a module as one" ON)
@@ -62,6 +63,13 @@ if(WITAN_SANITIZE)
   add_compile_options(-O1 -gline-tables-only)
   add_link_options(-fsanitize=${WITAN_SANITIZE})
 endif()
+if(WITAN_QUICK_SANITIZERS)
+  add_compile_options("-fsanitize-ignorelist=${CMAKE_SOURCE_DIR}/cmake/quick_sanitizers.txt")
+  # Inlines only functions that are no larger than their call, and uses the code generator of -O0.
+  foreach(setting inline-threshold=0 inlinehint-threshold=0 fast-isel optimize-regalloc=false)
+    add_compile_options(-mllvm=-${setting})
+  endforeach()
+endif()
 if(WITAN_PLANTED_BUGS)
   add_compile_definitions(WITAN_PLANTED_BUGS)
 endif()
@@ -70,7 +78,10 @@ if(WITAN_FUZZ)
     message(FATAL_ERROR "WITAN_FUZZ needs clang: libFuzzer is part of it")
   endif()
   # The counters of -fsanitize=fuzzer-no-link. That flag itself would have to be the same for the precompiled headers.
-  set(WITAN_COVERAGE_FLAGS -fsanitize-coverage=inline-8bit-counters,pc-table,indirect-calls,trace-cmp)
+  set(WITAN_COVERAGE_FLAGS -fsanitize-coverage=inline-8bit-counters,pc-table,indirect-calls)
+  if(NOT WITAN_QUICK_SANITIZERS) # runs with a fixed seed ignore the comparisons
+    string(APPEND WITAN_COVERAGE_FLAGS ,trace-cmp)
+  endif()
 endif()
 
 # No fuzzer runs these modules, and the counters of coverage would slow down their tests.

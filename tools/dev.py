@@ -41,7 +41,7 @@ examples:
   ./dev bench access              measure the cost of access control and of TLS
 """
 
-PRESETS = ("release", "gcc", "debug", "planted", "asan", "tsan")
+PRESETS = ("release", "gcc", "debug", "planted", "asan", "asan-quick", "tsan")
 
 # The targets that a script of bench/ runs, besides the server.
 BENCH_PROGRAMS = {

@@ -15,18 +15,18 @@ def names():
     return sorted(path.stem.removesuffix("_fuzz") for path in (ROOT / "fuzz").glob("*_fuzz.cc"))
 
 
-def arguments(name, seconds, seeded=False):
+def arguments(name, seconds, seeded=False, preset="asan"):
     """Command line that runs fuzzer `name`. New inputs and crashes go to build/; fuzz/corpus/ is only read.
 
     A seeded run tries the same inputs each time, in the same order. Other runs go on from the inputs of earlier ones.
     """
-    found = project.build_dir("asan") / "fuzz-found" / name
-    crashes = project.build_dir("asan") / "fuzz-crashes" / name
+    found = project.build_dir(preset) / "fuzz-found" / name
+    crashes = project.build_dir(preset) / "fuzz-crashes" / name
     corpus = ROOT / "fuzz" / "corpus" / name
     for folder in (found, crashes, corpus):
         folder.mkdir(parents=True, exist_ok=True)
     command = [
-        str(project.build_dir("asan") / "fuzz" / name), f"-max_total_time={seconds}", f"-rss_limit_mb={MEMORY_MB}",
+        str(project.build_dir(preset) / "fuzz" / name), f"-max_total_time={seconds}", f"-rss_limit_mb={MEMORY_MB}",
         "-timeout=20", f"-artifact_prefix={crashes}/",
     ]
     if not seeded:

@@ -46,21 +46,21 @@ def run_long_tests(name: str | None, tally: Tally) -> None:
         suites.run_pytest("tests", tally, name=name, marked=marked, at_once=1 if name else 3)
 
 
-def run_fuzzer(name: str) -> subprocess.CompletedProcess[str]:
+def run_fuzzer(preset: str, name: str) -> subprocess.CompletedProcess[str]:
     return subprocess.run(
-        fuzz.arguments(name, FUZZ_SECONDS, seeded=True), cwd=ROOT, env=os.environ | suites.SANITIZER_ENVIRONMENT,
-        stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, errors="replace",
-        check=False,
+        fuzz.arguments(name, FUZZ_SECONDS, seeded=True, preset=preset), cwd=ROOT,
+        env=os.environ | suites.SANITIZER_ENVIRONMENT, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT, text=True, errors="replace", check=False,
     )
 
 
-def run_fuzzers(name: str | None, tally: Tally) -> None:
+def run_fuzzers(preset: str, name: str | None, tally: Tally) -> None:
     fuzzers = [fuzzer for fuzzer in fuzz.names() if not name or name in fuzzer]
     if not fuzzers:
         return
-    project.build("asan", *(f"fuzz_{fuzzer}" for fuzzer in fuzzers))
+    project.build(preset, *(f"fuzz_{fuzzer}" for fuzzer in fuzzers))
     with ThreadPoolExecutor(int(project.JOBS)) as pool:
-        for fuzzer, done in zip(fuzzers, pool.map(run_fuzzer, fuzzers), strict=True):
+        for fuzzer, done in zip(fuzzers, pool.map(partial(run_fuzzer, preset), fuzzers), strict=True):
             passed = done.returncode == 0
             shown = done.stdout.strip().rpartition("\n")[2] if passed else "FAILED\n" + done.stdout[-20000:]
             say(f"fuzz {fuzzer}: {shown}")
@@ -111,10 +111,10 @@ def prepare(_: argparse.Namespace) -> None:
     PREPARATION_LOCK.parent.mkdir(exist_ok=True)
     with PREPARATION_LOCK.open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)
-        for preset in ("asan", "tsan"):
+        for preset in ("asan-quick", "tsan"):
             if chosen := sanitized_tests(preset):
                 project.build(preset, *chosen.targets)
-        project.build("asan", *(f"fuzz_{fuzzer}" for fuzzer in fuzz.names()))
+        project.build("asan-quick", *(f"fuzz_{fuzzer}" for fuzzer in fuzz.names()))
 
 
 def await_preparation(_: str | None, __: Tally) -> None:
@@ -141,26 +141,30 @@ def run_planted(name: str | None, tally: Tally) -> None:
 
 
 QUICK_LINT = Stage("lint without the analyser", partial(run_lint, lint.NO_ANALYSIS))
+QUICK_ASAN = Stage("AddressSanitizer, quick build", partial(run_sanitized, "asan-quick"))
+QUICK_FUZZERS = Stage("fuzzers, quick build", partial(run_fuzzers, "asan-quick"))
 # With the short tests, these stages must end within 70 minutes on two cores without any cache
 # (docs/reference/benchmarks.md).
 IN_CI = (
     Stage("long tests", run_long_tests),
     QUICK_LINT,
     Stage("preparation", await_preparation),
-    Stage("AddressSanitizer", partial(run_sanitized, "asan")),
+    QUICK_ASAN,
     Stage("ThreadSanitizer", partial(run_sanitized, "tsan")),
-    Stage("fuzzers", run_fuzzers),
+    QUICK_FUZZERS,
 )
 BEYOND_CI = (
     Stage("lint", partial(run_lint, lint.SHALLOW_ANALYSIS)),
     Stage("headers alone, and benchmarks", build_extras),
     Stage("g++", run_gcc),
+    Stage("AddressSanitizer", partial(run_sanitized, "asan")),
+    Stage("fuzzers", partial(run_fuzzers, "asan")),
     Stage("scenarios under AddressSanitizer", run_sanitized_scenarios),
     Stage("servers under ThreadSanitizer", run_sanitized_servers),
     Stage("more simulated worlds", run_worlds),
     Stage("deliberate bugs", run_planted),
 )
-ALL = tuple(stage for stage in IN_CI + BEYOND_CI if stage is not QUICK_LINT)
+ALL = tuple(stage for stage in IN_CI + BEYOND_CI if stage not in (QUICK_LINT, QUICK_ASAN, QUICK_FUZZERS))
 
 
 def time_since(started: float) -> str:
