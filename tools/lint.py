@@ -116,6 +116,11 @@ def targets_of_sources(built: Path) -> dict[str, str]:
     return {path: match[1] for path, match in found.items() if match}
 
 
+def group_of(target: str) -> str:
+    """`core` for witan_core_raft and for core_raft_test."""
+    return target.removeprefix("witan_").partition("_")[0]
+
+
 def units_of(files: list[str], targets: dict[str, str]) -> list[list[str]]:
     """Divides `files` into the units that clang-tidy parses. The standard headers cost more than most sources, so the
     sources of a module are one unit, and its tests are another. A header is a unit if no source includes it."""
@@ -142,6 +147,8 @@ def write_units(units: list[list[str]], built: Path, folder: Path) -> list[Path]
         first, path = str(paths[index]), folder / f"UnifiedSource{index}.cc"
         path.write_text("".join(f'#include "{ROOT / name}"\n' for name in unit))
         commands[str(path)] = {key: value.replace(first, str(path)) for key, value in commands[first].items()}
+        own_commands = " ".join(commands.get(str(ROOT / name), commands[first])["command"] for name in unit)
+        commands[str(path)]["command"] += "".join(sorted(set(re.findall(r" -D\S+", own_commands))))
         paths[index] = path
     (folder / "compile_commands.json").write_text(json.dumps(list(commands.values())))
     return paths
@@ -150,7 +157,10 @@ def write_units(units: list[list[str]], built: Path, folder: Path) -> list[Path]
 def clang_tidy(files: list[str], analysis: Sequence[str]) -> bool:
     """Reports findings in `files` only."""
     built = compile_commands()
-    units = units_of(files, targets_of_sources(built))
+    targets = targets_of_sources(built)
+    if analysis == NO_ANALYSIS:  # parsing then takes most of the time, so the modules of a group share it
+        targets = {path: group_of(target) for path, target in targets.items()}
+    units = units_of(files, targets)
     paths = write_units(units, built, ROOT / UNITS)
     command = ["env", "GLIBC_TUNABLES=glibc.malloc.hugetlb=1", CLANG_TIDY, f"-p={ROOT / UNITS}", "--quiet"]
     command += ["--header-filter=.*"]
@@ -168,7 +178,7 @@ def clang_tidy(files: list[str], analysis: Sequence[str]) -> bool:
 
     def check(unit: list[str], path: Path) -> bool:
         # A file that the build does not compile gets the flags of another, so the first command stands for them.
-        key = json.dumps([settings, unit, flags.get(str(ROOT / unit[0]), entries[0]["command"])])
+        key = json.dumps([settings, unit, [flags.get(str(ROOT / name), entries[0]["command"]) for name in unit]])
         if cache.has_passed(key):
             return True
         with tempfile.TemporaryDirectory() as scratch:

@@ -107,3 +107,11 @@ def test_parts_of_a_module_are_one_unit(tmp_path, monkeypatch):
     (tmp_path / "compile_commands.json").write_text(json.dumps(commands))
     units = lint.units_of(list(targets), lint.targets_of_sources(tmp_path))
     assert units == [["src/a/x.cc", "src/a/part/y.cc"], ["src/b/z.cc"]]
+
+
+def test_unit_of_a_group_has_the_macros_of_all_its_modules(tmp_path):
+    assert lint.group_of("witan_core_raft") == lint.group_of("core_wal_test") == "core"
+    commands = [{"file": str(lint.ROOT / name), "command": f"c++ -D{name}"} for name in "AB"]
+    (tmp_path / "compile_commands.json").write_text(json.dumps(commands))
+    lint.write_units([["A", "B"]], tmp_path, tmp_path)
+    assert {"-DA", "-DB"} < set(json.loads((tmp_path / "compile_commands.json").read_text())[-1]["command"].split())

@@ -31,7 +31,8 @@ def work_of(monkeypatch, tmp_path):
     monkeypatch.setattr(lint, "run", lambda analysis: note(analysis[-1], {"format": True}))
     monkeypatch.setattr(sim, "test", lambda *_: note("worlds"))
     monkeypatch.setattr(sim, "test_bugs", lambda _: note("bugs"))
-    monkeypatch.setattr(stages, "run_fuzzer", lambda name: note(name, subprocess.CompletedProcess([], 0, "")))
+    passed = subprocess.CompletedProcess([], 0, "")
+    monkeypatch.setattr(stages, "run_fuzzer", lambda preset, name: note(f"{preset} {name}", passed))
 
     def run(*words):
         work.clear()
@@ -45,10 +46,12 @@ def work_of(monkeypatch, tmp_path):
 
 def test_ci_and_accept_together_run_all_checks(work_of):
     in_ci, beyond = work_of("test", "--ci"), work_of("accept", "code")
-    assert in_ci | beyond == work_of("test", "--all") | set(lint.NO_ANALYSIS)
+    quick = {work for work in in_ci if work.startswith("asan-quick ")}
+    assert in_ci | beyond == work_of("test", "--all") | set(lint.NO_ANALYSIS) | quick
+    assert {work.replace("-quick", "") for work in quick} < beyond
     assert (in_ci & beyond, work_of("test")) == (set(), set())
-    assert {"trunk", "tests: long and not accept and not soak"} < in_ci
-    assert {"asan core/raft client/library/0", "tsan client/library/0"} < in_ci
+    assert {"asan-quick trunk", "tests: long and not accept and not soak"} < in_ci
+    assert {"asan-quick core/raft client/library/0", "tsan client/library/0"} < in_ci
     assert {"asan simulation/sim", "gcc None", "worlds", "bugs", "extras", lint.SHALLOW_ANALYSIS[-1]} < beyond
 
 

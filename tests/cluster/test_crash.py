@@ -81,6 +81,7 @@ def test_single_server_keeps_acknowledged_writes(make_cluster, capsys):
 
 
 @pytest.mark.long
+@pytest.mark.soak
 def test_single_server_keeps_acknowledged_writes_long(make_cluster, capsys):
     _kill_one_server(make_cluster(1), 50, capsys)
 
@@ -148,6 +149,7 @@ def test_killed_leader_loses_no_acknowledged_write(make_cluster, capsys):
 
 
 @pytest.mark.long
+@pytest.mark.soak
 def test_killed_leader_loses_no_acknowledged_write_long(make_cluster, capsys):
     _kill_leaders(make_cluster(3), 50, capsys)
 

@@ -842,6 +842,7 @@ def test_move_leader(both_of_three):
 
 
 @pytest.mark.long
+@pytest.mark.soak
 def test_check_perf(both):
     """Runs etcdctl's own load for sixty seconds. etcdctl checks throughput and latency itself."""
     for cluster in both.clusters:

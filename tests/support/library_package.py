@@ -51,7 +51,7 @@ def build_go(name, directory):
     if fetched.returncode != 0:
         pytest.skip(f"the modules of tests/support/go cannot be downloaded: {fetched.stderr[-300:]}")
     program = pathlib.Path(directory) / f"go-{name}"
-    run("go", "build", "-o", program, f"./{name}", cwd=module)
+    run("go", "build", "-gcflags=all=-N -l", "-o", program, f"./{name}", cwd=module)  # without the slow optimiser
     return program
 
 

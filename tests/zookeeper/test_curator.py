@@ -97,7 +97,7 @@ def kinds():
     """Kinds of servers to test: the server under test, and in long runs also ZooKeeper itself."""
     if harness.subject_kind() != "witan":
         return ["zookeeper"]
-    return ["witan", pytest.param("zookeeper", marks=pytest.mark.long)]
+    return ["witan", pytest.param("zookeeper", marks=[pytest.mark.long, pytest.mark.soak])]
 
 
 @pytest.mark.parametrize("kind", kinds())
