@@ -34,7 +34,8 @@ function(witan_precompile NAME)
 endfunction()
 
 witan_precompile(witan_precompiled)
-if(WITAN_SANITIZE) # code with -O0 cannot use optimised headers
+# Code with -O0 cannot use optimised headers, and g++ 14 also rejects headers of -O2 at -O1.
+if(WITAN_SANITIZE OR CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
   witan_precompile(witan_precompiled_cold)
   target_compile_options(witan_precompiled_cold PRIVATE ${WITAN_COLD_FLAGS})
 endif()
@@ -89,7 +90,7 @@ function(witan_module)
     if(ARG_NAME IN_LIST WITAN_COLD_MODULES)
       target_compile_options(${target} PRIVATE ${WITAN_COLD_FLAGS})
     endif()
-    if(WITAN_SANITIZE AND ARG_NAME IN_LIST WITAN_COLD_MODULES)
+    if(TARGET witan_precompiled_cold AND ARG_NAME IN_LIST WITAN_COLD_MODULES)
       target_precompile_headers(${target} REUSE_FROM witan_precompiled_cold)
     else()
       target_precompile_headers(${target} REUSE_FROM witan_precompiled)
