@@ -28,7 +28,7 @@ TEST(PlacementWorlds, ARogueControllerMakesNoSecondPrimary) {
 }
 
 TEST(PlacementWorlds, ADeposedControllerWritesNothing) {
-  run_worlds({3, 13, 45}, "fault: placement controller deposed");
+  run_worlds({3, 11, 13}, "fault: placement controller deposed");
 }
 
 TEST(PlacementWorlds, AMoveAddsAReplicaBeforeItDropsOne) { run_worlds({3, 12}, "placement: transitions, dropped"); }
