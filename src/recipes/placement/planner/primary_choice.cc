@@ -8,7 +8,6 @@
 #include <cstddef>
 #include <cstdint>
 #include <numeric>
-#include <ranges>
 #include <span>
 #include <tuple>
 #include <utility>
@@ -133,7 +132,8 @@ void choose_first_place(const PlanInput& input, Layout& layout, Rng& rng) {
 Layout places_from(const Layout& layout, size_t place) {
   Layout rest(layout.partitions(), layout.width());
   for (size_t row = 0; row < layout.partitions(); ++row) {
-    for (const HostIndex host : layout.row(row) | std::views::drop(place)) rest.add(row, host);
+    const auto hosts = layout.row(row);
+    for (size_t i = place; i < hosts.size(); ++i) rest.add(row, hosts[i]);
   }
   return rest;
 }
