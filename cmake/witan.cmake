@@ -35,7 +35,7 @@ endfunction()
 
 witan_precompile(witan_precompiled)
 # Code with -O0 cannot use optimised headers, and g++ 14 also rejects headers of -O2 at -O1.
-if(WITAN_SANITIZE OR CMAKE_CXX_COMPILER_ID STREQUAL "GNU")
+if(DEFINED WITAN_COLD_FLAGS AND (WITAN_SANITIZE OR CMAKE_CXX_COMPILER_ID STREQUAL "GNU"))
   witan_precompile(witan_precompiled_cold)
   target_compile_options(witan_precompiled_cold PRIVATE ${WITAN_COLD_FLAGS})
 endif()
