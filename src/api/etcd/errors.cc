@@ -99,6 +99,9 @@ constexpr ErrorRow kTable[] = {
      "witan: this user has too many watchers (--user-watchers); cancel some first"},
     {Error::AccessEnabled, Unavailable,
      "witan: access control was switched on; open the stream again with credentials"},
+    // The task queues of released libraries recognize a full quota by the first three words.
+    {Error::PrefixIsFull, ResourceExhausted,
+     "witan: database space exceeded for a prefix with a quota; delete keys, or see `witan quota list`"},
 };
 
 const ErrorRow& row_of(Error error) {
@@ -129,6 +132,7 @@ Status status_of(const store::Failure& failure) {
     case RevisionCompacted: return status_of(Error::Compacted);
     case RevisionInFuture: return status_of(Error::FutureRevision);
     case NoSpace: return status_of(Error::NoSpace);
+    case PrefixIsFull: return status_of(Error::PrefixIsFull);
     case CorruptCluster: return status_of(Error::Corrupt);
     case PermissionDenied: return status_of(Error::PermissionDenied);
     case QuotaExceeded: return status_of(Error::UserLeases);

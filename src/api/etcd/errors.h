@@ -98,6 +98,7 @@ enum class Error : uint8_t {
   UserLeases,
   UserWatchers,
   AccessEnabled,
+  PrefixIsFull,
 };
 
 struct ErrorRow {

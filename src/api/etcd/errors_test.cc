@@ -94,6 +94,8 @@ constexpr Expected kExpected[] = {
     {Error::UserLeases, 8, "witan: this user has too many leases (--user-leases); revoke some first"},
     {Error::UserWatchers, 8, "witan: this user has too many watchers (--user-watchers); cancel some first"},
     {Error::AccessEnabled, 14, "witan: access control was switched on; open the stream again with credentials"},
+    {Error::PrefixIsFull, 8,
+     "witan: database space exceeded for a prefix with a quota; delete keys, or see `witan quota list`"},
 };
 
 TEST(Errors, EveryRowHasEtcdsCodeAndText) {

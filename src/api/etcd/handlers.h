@@ -69,6 +69,10 @@ void access_start_trial(Service& service, CallKey call, std::string_view message
 void access_stop_trial(Service& service, CallKey call, std::string_view message);
 void access_trial_report(Service& service, CallKey call, std::string_view message);
 
+// quotas.cc
+void quotas_set(Service& service, CallKey call, std::string_view message);
+void quotas_list(Service& service, CallKey call, std::string_view message);
+
 // v3lockpb.Lock
 std::unique_ptr<StreamHandler> lock_lock(Service& service, CallKey call);
 void lock_unlock(Service& service, CallKey call, std::string_view message);

@@ -70,6 +70,8 @@ constexpr auto kMethods = [] {
       audited(unary("/witan.Access/StartTrial", Gate::Root, access_start_trial)),
       audited(unary("/witan.Access/StopTrial", Gate::Root, access_stop_trial)),
       unary("/witan.Access/TrialReport", Gate::Root, access_trial_report),
+      audited(unary("/witan.Quotas/Set", Gate::Root, quotas_set)),
+      unary("/witan.Quotas/List", Gate::User, quotas_list),
       audited(waiting("/v3lockpb.Lock/Lock", Gate::Judged, lock_lock)),
       audited(unary("/v3lockpb.Lock/Unlock", Gate::Judged, lock_unlock)),
       audited(waiting("/v3electionpb.Election/Campaign", Gate::Judged, election_campaign)),

@@ -47,6 +47,7 @@ ErrorCode error_of(store::Reason reason) {
     case Reason::PermissionDenied: return ErrorCode::NoAuth;
     // ZooKeeper has no code for a cluster out of memory. QUOTAEXCEEDED is the closest: the client must store less.
     case Reason::NoSpace:
+    case Reason::PrefixIsFull:
     case Reason::QuotaExceeded: return ErrorCode::QuotaExceeded;
     case Reason::LeaseNotFound:
     case Reason::SessionExpired: return ErrorCode::SessionExpired;

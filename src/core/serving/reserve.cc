@@ -11,7 +11,9 @@ namespace {
 
 bool lacks_space(const node::Outcome& outcome) {
   const auto* const done = std::get_if<node::Done>(&outcome);
-  return done != nullptr && done->reply.failure.reason == store::Reason::NoSpace;
+  if (done == nullptr) return false;
+  const store::Reason reason = done->reply.failure.reason;
+  return reason == store::Reason::NoSpace || reason == store::Reason::PrefixIsFull;
 }
 
 node::Outcome no_space() { return node::Done{.reply = {.failure = {.reason = store::Reason::NoSpace}}}; }

@@ -94,6 +94,7 @@ class Applier {
     if (!failure) failure = check_lease(state_, put);
     if (!failure) failure = check_put(state_, put);
     if (failure) return failure;
+    if (!state_.prefix_quotas.admits(put)) return {.reason = Reason::PrefixIsFull};
     VersionRef previous = writer_.put(put);
     if (want_reply_) reply.result = PutResult{put.want_previous ? std::move(previous) : VersionRef()};
     return {};
@@ -124,6 +125,7 @@ class Applier {
     const TxnRun run(state_, txn);
     failure = run.check();
     if (failure) return failure;
+    if (!run.fits_quotas()) return {.reason = Reason::PrefixIsFull};
     TxnResult result = run.run(writer_, want_reply_);
     if (want_reply_) reply.result = std::move(result);
     return {};
@@ -271,6 +273,10 @@ class Applier {
   // Runs under all alarms, so that an operator can always take a right away.
   Failure run(const AccessChange& change, Reply&) {
     return {.reason = state_.level() >= kFeatureOfAccess ? state_.access.apply(change.change) : Reason::BadArguments};
+  }
+
+  Failure run(const QuotaChange& change, Reply&) {
+    return {.reason = state_.level() >= kFeatureOfQuotas ? state_.prefix_quotas.apply(change) : Reason::BadArguments};
   }
 
   State& state_;

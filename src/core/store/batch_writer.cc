@@ -167,6 +167,7 @@ void BatchWriter::change(Index::Place& place, VersionRef after) {
   chain.push(at_, after);
   move_lease(key, before.get(), after.get());
   state_.quotas.changed(key, before.get(), after.get());
+  state_.prefix_quotas.changed(key, before.get(), after.get());
   if (static_cast<bool>(before) != static_cast<bool>(after)) {
     state_.index.add_live(place, after ? 1 : -1);
     update_directories(key, static_cast<bool>(after), again);

@@ -42,6 +42,11 @@ struct CommandFormat : MessageFormat {
   }
   static void fields(auto& v, Is<AccessChange> auto& m) { v.field(1, m.change); }
 
+  static void fields(auto& v, Is<QuotaChange> auto& m) {
+    v.field(1, m.prefix);
+    v.field(2, m.max_bytes);
+    v.field(3, m.max_keys);
+  }
   static void fields(auto&, Is<Nothing> auto&) {}
   static void fields(auto& v, Is<KeyRangeView> auto& m) {
     v.field(1, m.begin);
@@ -215,6 +220,7 @@ bool names_quota(const Variant& what) {
 
 // The feature level that a member needs to apply the command (core C5).
 uint32_t feature_level_of(const Command& command) {
+  if (std::holds_alternative<QuotaChange>(command.body)) return kFeatureOfQuotas;
   if (!command.header.remote.empty()) return kFeatureOfHolders;
   const Body& body = command.body;
   const auto* const grant = std::get_if<LeaseGrant>(&body);

@@ -223,12 +223,19 @@ struct AccessChange {
   std::string_view change;  // an encoded auth::Change
 };
 
+// Replaces the limits of a prefix (core S8). Failures: BadArguments, QuotaExceeded (too many prefixes), KeyNotFound.
+struct QuotaChange {
+  std::string_view prefix;
+  int64_t max_bytes = -1;  // -1: no limit. Without any limit, the quota is removed.
+  int64_t max_keys = -1;
+};
+
 // Does nothing but append an entry to the log (for barriers and tests).
 struct Nothing {};
 
-using Body =
-    std::variant<Nothing, Put, DeleteRange, Range, Txn, Compact, LeaseGrant, LeaseRevoke, LeaseCheckpoint, AlarmChange,
-                 SettingsChange, ZnodeTxn, ZnodeReads, SessionOpen, SessionAttach, LeaseCleanup, AccessChange>;
+using Body = std::variant<Nothing, Put, DeleteRange, Range, Txn, Compact, LeaseGrant, LeaseRevoke, LeaseCheckpoint,
+                          AlarmChange, SettingsChange, ZnodeTxn, ZnodeReads, SessionOpen, SessionAttach, LeaseCleanup,
+                          AccessChange, QuotaChange>;
 
 // ---- The header (core C1) -----------------------------------------------------------------------
 
@@ -296,6 +303,7 @@ enum class Reason : uint8_t {
   SessionExpired,
   SessionMoved,  // the session was attached to another connection
   QuotaExceeded,
+  PrefixIsFull,  // core S8
 };
 
 // The reason why a command failed. Converts to false if it did not fail, like std::error_code.

@@ -38,6 +38,7 @@ std::optional<std::string_view> derive(State& state, ReadRows rows) {
     }
     state.digest.add(digest_of(cursor.key(), *version));
     state.data_bytes += bytes_of_row(cursor.key(), *version);
+    state.prefix_quotas.changed(cursor.key(), nullptr, version);
     state.directories.key_created(cursor.key(), Revision(0));
   }
   for (const auto& [path, row] : state.hidden.rows()) {

@@ -25,7 +25,8 @@ class RowHash {
     Znode = 7,
     Hidden = 8,
     Access = 9,
-    FormerAcl = 10
+    FormerAcl = 10,
+    PrefixQuota = 11
   };
 
   explicit RowHash(Kind kind) : a_(kA ^ static_cast<uint64_t>(kind)), b_(kB + static_cast<uint64_t>(kind)) {}

@@ -28,7 +28,8 @@ inline constexpr uint32_t kFeatureOfTrial = 7;
 inline constexpr uint32_t kFeatureOfSealedChecks = 7;
 inline constexpr uint32_t kFeatureOfHolders = 7;
 inline constexpr uint32_t kFeatureOfNarrowRights = 7;
-inline constexpr uint32_t kFeatureLevel = 7;  // the highest level that this program supports
+inline constexpr uint32_t kFeatureOfQuotas = 8;  // quotas of prefixes
+inline constexpr uint32_t kFeatureLevel = 8;     // the highest level that this program supports
 
 // A mark is the entry that states a level: the command Nothing with that level in its header. So a program without
 // marks accepts the mark of a level that it supports, and stops at a higher one. The first mark of a log states the

@@ -67,6 +67,7 @@ struct SnapshotDecoder::Progress {
   bool set_levels(uint64_t first, uint64_t marked);
   bool read_alarm(std::string_view body);
   bool read_access(std::string_view body);
+  bool read_quota(std::string_view body);
   bool read_former_acl(std::string_view body);
   bool read_lease(std::string_view body);
   bool read_directory(std::string_view body);
@@ -184,6 +185,7 @@ bool SnapshotDecoder::Progress::read(RecordType type, std::string_view body) {
     case RecordType::Position: return read_position(body);
     case RecordType::Alarm: return read_alarm(body);
     case RecordType::Access: return read_access(body);
+    case RecordType::Quota: return read_quota(body);
     case RecordType::FormerAcl: return read_former_acl(body);
     case RecordType::Lease: return read_lease(body);
     case RecordType::Directory: return read_directory(body);
@@ -268,6 +270,21 @@ bool SnapshotDecoder::Progress::read_access(std::string_view body) {
     return false;
   const std::string_view tables = r.bytes();
   return r.ok() && state->access.restore(tables);
+}
+
+// The keys follow later, and derive() counts them.
+bool SnapshotDecoder::Progress::read_quota(std::string_view body) {
+  FieldReader r(body);
+  QuotaChange quota{.max_bytes = 0, .max_keys = 0};
+  while (r.next()) {
+    if (r.field() == 1) quota.prefix = r.bytes();
+    if (r.field() == 2) quota.max_bytes = r.sint();
+    if (r.field() == 3) quota.max_keys = r.sint();
+  }
+  PrefixQuotas& quotas = state->prefix_quotas;
+  const bool is_in_order = quotas.empty() || quotas.rows().back().prefix < quota.prefix;
+  if (!r.ok() || !is_in_order || state->level() < kFeatureOfQuotas) return false;
+  return quotas.apply(quota) == Reason::None;
 }
 
 bool SnapshotDecoder::Progress::read_former_acl(std::string_view body) {

@@ -51,6 +51,13 @@ struct SnapshotEncoder::Progress {
     if (const Blob& tables = s.access.encoded(); !tables.is_null()) {
       record(head, RecordType::Access, [&](FieldWriter& w) { w.bytes(1, tables); });
     }
+    for (const PrefixQuota& quota : s.prefix_quotas.rows()) {
+      record(head, RecordType::Quota, [&](FieldWriter& w) {
+        w.bytes(1, quota.prefix);
+        w.sint(2, quota.max_bytes);
+        w.sint(3, quota.max_keys);
+      });
+    }
   }
 
   void write_position() {

@@ -13,10 +13,11 @@ namespace witan::store {
 
 inline constexpr std::string_view kSnapshotMagic = "WITANSTO";
 // Format 1 has no Znode and Hidden records, format 2 no ending leases, format 3 no level in its digest, format 4 no
-// Access and FormerAcl records and no owners of leases. The decoder reads all of them.
-inline constexpr uint32_t kSnapshotFormat = 5;
+// Access and FormerAcl records and no owners of leases, format 5 no Quota records. The decoder reads all of them.
+inline constexpr uint32_t kSnapshotFormat = 6;
 // A state is written in the format that the oldest program of its feature level reads.
 constexpr uint32_t snapshot_format_at(uint32_t level) {
+  if (level >= kFeatureOfQuotas) return 6;
   if (level >= kFeatureOfAccess) return 5;
   return level >= kFeatureOfLevels ? 4 : level >= kFeatureOfEnding ? 3 : 2;
 }
@@ -37,9 +38,10 @@ enum class RecordType : uint8_t {
   Hidden = 10,     // by path; a znode below /zookeeper
   Access = 11,     // at most one; the encoded auth::Tables
   FormerAcl = 12,  // by path; the access list of a deleted znode
+  Quota = 13,      // by prefix; the limits
 };
 constexpr int place_of(RecordType type) {
-  constexpr int kPlaces[] = {0, 1, 2, 4, 5, 9, 10, 11, 12, 6, 7, 3, 8};
+  constexpr int kPlaces[] = {0, 1, 2, 5, 6, 10, 11, 12, 13, 7, 8, 3, 9, 4};
   const auto index = static_cast<size_t>(type);
   return index < std::size(kPlaces) ? kPlaces[index] : 0;
 }

@@ -15,6 +15,7 @@
 #include "core/store/index.h"
 #include "core/store/lease_table.h"
 #include "core/store/pins.h"
+#include "core/store/prefix_quotas.h"
 #include "core/store/quota.h"
 #include "core/store/store.h"
 #include "core/store/znode_table.h"
@@ -42,6 +43,7 @@ struct State {
   HiddenTable hidden{digest};
   ZnodeTable znode_rows{digest};
   Quotas quotas;  // derived from the tables
+  PrefixQuotas prefix_quotas{index, digest};
   LeaseTable leases{digest};
   AlarmTable alarms{digest};
   AccessTable access{digest};

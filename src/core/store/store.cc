@@ -17,6 +17,8 @@ WallTime Store::largest_stamp() const { return state_->largest_stamp; }
 const Settings& Store::settings() const { return state_->settings; }
 std::vector<AlarmChange> Store::alarms() const { return state_->alarms.rows(); }
 
+const std::vector<PrefixQuota>& Store::quotas() const { return state_->prefix_quotas.rows(); }
+
 const auth::TablesPtr& Store::access() const { return state_->access.judge().shared_tables(); }
 
 uint32_t Store::level() const { return state_->level(); }

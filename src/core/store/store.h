@@ -118,7 +118,8 @@ class Store {
   Revision compacted() const;
   WallTime largest_stamp() const;  // used to compare times (core C4)
   const Settings& settings() const;
-  std::vector<AlarmChange> alarms() const;  // active alarms, sorted by member and kind
+  std::vector<AlarmChange> alarms() const;         // active alarms, sorted by member and kind
+  const std::vector<PrefixQuota>& quotas() const;  // sorted by prefix
   Usage usage() const;
   Digest digest() const;
 

@@ -127,6 +127,17 @@ Failure TxnRun::check() const {
   });
 }
 
+bool TxnRun::fits_quotas() const {
+  if (state_.prefix_quotas.empty()) return true;
+  std::vector<const Operation*> selected;
+  At at;
+  check_each(txn_, at, [&](const Operation& operation) {
+    selected.push_back(&operation);
+    return Failure{};
+  });
+  return state_.prefix_quotas.admits(selected, txn_.despite_quota);
+}
+
 TxnResult TxnRun::run(BatchWriter& writer, bool want_reply) const {
   At at;
   return run_branch(txn_, at, writer, want_reply);

@@ -40,6 +40,8 @@ class TxnRun {
 
   // Reason None if the selected branches can run.
   Failure check() const;
+  // False if the selected branches would exceed the quota of a prefix.
+  bool fits_quotas() const;
   // Applies the transaction. Omits reads if `want_reply` is false.
   TxnResult run(BatchWriter& writer, bool want_reply) const;
 

@@ -147,4 +147,16 @@ struct ChangeBatch {
 };
 using ChangeBatchPtr = std::shared_ptr<const ChangeBatch>;
 
+// The limits of the keys with a prefix, and their usage (core S8). Bytes are those of the keys and their values.
+struct PrefixQuota {
+  static constexpr size_t kMaxPrefixBytes = 1024;
+  static constexpr size_t kMaxQuotas = 1024;  // each has its own metrics
+
+  std::string prefix;
+  int64_t max_bytes = -1;  // -1: no limit
+  int64_t max_keys = -1;
+  int64_t bytes = 0;
+  int64_t keys = 0;
+};
+
 }  // namespace witan::store

@@ -47,6 +47,7 @@ ZnodeTxnRun::PlannedZnode ZnodeTxnRun::load(std::string_view path) const {
   return {.exists = true,
           .implied = znode.version == nullptr && !is_hidden(path) && path != "/",
           .ephemeral = znode.owner() != LeaseId(0),
+          .has_key = znode.version != nullptr,
           .version = znode.data_version(),
           .bytes = znode.version == nullptr ? 0 : static_cast<int64_t>(znode.version->value.size()),
           .acl_version = znode.row.acl_version,
@@ -102,14 +103,21 @@ bool ZnodeTxnRun::fits(std::string_view path, int64_t znodes, int64_t bytes) {
          !(bytes != 0 && over(quota->limits.hard_bytes, quota->bytes + more_bytes));
 }
 
+void ZnodeTxnRun::count_change(std::string_view path, const PlannedZnode& before, std::optional<size_t> after) {
+  if (state_.prefix_quotas.empty() || is_hidden(path)) return;
+  prefixes_.change(path, before.has_key ? std::optional<size_t>(before.bytes) : std::nullopt, after);
+}
+
 Failure ZnodeTxnRun::plan() {
   paths_.resize(txn_.operations.size());
+  Failure full;  // a later operation may free enough
   for (size_t i = 0; i < txn_.operations.size(); ++i) {
     const Reason reason =
         std::visit([&](const auto& operation) { return plan_one(operation, paths_[i]); }, txn_.operations[i].what);
     if (reason != Reason::None) return {.reason = reason, .operation = static_cast<uint32_t>(i)};
+    if (!full && !prefixes_.fits(false)) full = {.reason = Reason::PrefixIsFull, .operation = static_cast<uint32_t>(i)};
   }
-  return {};
+  return prefixes_.fits(false) ? Failure{} : full;
 }
 
 Reason ZnodeTxnRun::plan_one(const CreateZnode& create, std::string& path) {
@@ -128,11 +136,13 @@ Reason ZnodeTxnRun::plan_one(const CreateZnode& create, std::string& path) {
   if (parent.ephemeral) return Reason::ZnodeIsEphemeral;
   if (create.ephemeral && header_.session == LeaseId(0)) return Reason::BadArguments;
   if (!fits(path, 1, static_cast<int64_t>(create.value.size()))) return Reason::QuotaExceeded;
+  count_change(path, {}, create.value.size());
   ++parent.children;
   ++parent.children_ever;
   save(parent_path, std::move(parent));
   save(path, {.exists = true,
               .ephemeral = create.ephemeral,
+              .has_key = true,
               .bytes = static_cast<int64_t>(create.value.size()),
               .kind = create.kind,
               .ttl_ms = create.ttl_ms,
@@ -162,6 +172,7 @@ Reason ZnodeTxnRun::plan_one(const DeleteZnode& del, std::string& /*path*/) {
     if (!is_idle) return Reason::VersionMismatch;
   }
   fits(del.path, -1, -znode.bytes);  // later operations can use the freed quota
+  count_change(del.path, znode, std::nullopt);
   remove_child(parent_path, std::move(parent));
   save(del.path, {});
   return Reason::None;
@@ -177,8 +188,10 @@ Reason ZnodeTxnRun::plan_one(const SetZnode& set, std::string& /*path*/) {
   const auto bytes = static_cast<int64_t>(set.value.size());
   if (!fits(set.path, znode.implied ? 1 : 0, bytes - znode.bytes)) return Reason::QuotaExceeded;
   if (!matches(set.expected, znode.version)) return Reason::VersionMismatch;
+  count_change(set.path, znode, set.value.size());
   ++znode.version;
   znode.implied = false;
+  znode.has_key = true;
   znode.bytes = bytes;
   znode.modified = Stamp(header_.stamp).time();
   save(set.path, std::move(znode));

@@ -5,12 +5,14 @@
 #include <cstdint>
 #include <functional>
 #include <map>
+#include <optional>
 #include <span>
 #include <string>
 #include <string_view>
 #include <vector>
 
 #include "core/store/batch_writer.h"
+#include "core/store/prefix_quotas.h"
 #include "core/store/state.h"
 
 namespace witan::store {
@@ -32,6 +34,7 @@ class ZnodeTxnRun {
     bool exists = false;
     bool implied = false;  // deleted with its last child (core T2)
     bool ephemeral = false;
+    bool has_key = false;  // the root exists without a key, and is not implied
     int64_t version = 0;
     int64_t bytes = 0;
     int64_t acl_version = 0;
@@ -61,6 +64,8 @@ class ZnodeTxnRun {
   // Whether `znodes` and `bytes` more fit under the hard quota that covers `path`. Counts them for the later
   // operations.
   bool fits(std::string_view path, int64_t znodes, int64_t bytes);
+  // Counts the change of a znode for the quotas of prefixes. `after` is the size of its data; nullopt: it is deleted.
+  void count_change(std::string_view path, const PlannedZnode& before, std::optional<size_t> after);
 
   // `path`: the path that plan_one() computed for a created znode.
   void run_one(const CreateZnode& create, std::string_view path, BatchWriter& writer);
@@ -79,6 +84,7 @@ class ZnodeTxnRun {
   std::map<std::string, PlannedZnode, std::less<>> planned_;
   // Added znodes and bytes, by the quota's path.
   std::map<std::string, std::pair<int64_t, int64_t>, std::less<>> quota_changes_;
+  PrefixQuotas::Plan prefixes_{state_.prefix_quotas};
   std::vector<std::string> paths_;  // of created znodes, one for each operation
 };
 

@@ -25,7 +25,7 @@ Duration Arguments::duration(std::string_view name, Duration fallback) const {
 
 std::vector<CommandFamily> command_families() {
   return {group_commands(),  task_commands(),  config_commands(), placement_commands(), auth_commands(),
-          member_commands(), backup_command(), export_commands(), mirror_command()};
+          member_commands(), quota_commands(), backup_command(),  export_commands(),    mirror_command()};
 }
 
 int act(const Client& client, const ClientCommand& command, const RunSubcommand& subcommand) {

@@ -25,6 +25,7 @@ struct Parameter {
     Texts,     // a flag that may be repeated
     Switch,    // a flag without a value
     Number,    // a whole number from `least` to `most`
+    Bytes,     // a number with an optional unit: "64MiB"
     Duration,  // of at least `least` milliseconds
     Limit,     // a Duration that may be left out after its flag; Arguments::duration() then returns the fallback
     Choice,    // one of the words of `value`: "on|off"
@@ -74,6 +75,7 @@ CommandFamily auth_commands();
 CommandFamily backup_command();
 CommandFamily export_commands();
 CommandFamily member_commands();
+CommandFamily quota_commands();
 CommandFamily mirror_command();
 CommandFamily group_commands();
 CommandFamily task_commands();

@@ -15,6 +15,11 @@ namespace {
 using ParameterKind = cli::Parameter::Kind;
 
 config::Parsed<int64_t> number_of(const cli::Parameter& parameter, const std::string& text) {
+  if (parameter.kind == ParameterKind::Bytes) {
+    const config::Parsed<uint64_t> bytes = config::parse_bytes(text);
+    if (!bytes) return std::unexpected(bytes.error());
+    return static_cast<int64_t>(std::min<uint64_t>(*bytes, INT64_MAX));
+  }
   if (parameter.kind != ParameterKind::Number) {
     const config::Parsed<Duration> duration = config::parse_duration(text);
     if (!duration) return std::unexpected(duration.error());
@@ -62,7 +67,8 @@ Result<cli::Arguments> read_arguments(const CLI::App& command, const cli::Subcom
       return fail(Code::Invalid, fmt::format("{} {}: expected {}", name, texts.back(), parameter.value));
     }
     const bool has_limit = parameter.kind == ParameterKind::Limit && !texts.back().empty();
-    if (parameter.kind != ParameterKind::Number && parameter.kind != ParameterKind::Duration && !has_limit) continue;
+    const bool is_number = parameter.kind == ParameterKind::Number || parameter.kind == ParameterKind::Bytes;
+    if (!is_number && parameter.kind != ParameterKind::Duration && !has_limit) continue;
     const config::Parsed<int64_t> number = number_of(parameter, texts.back());
     if (!number) return fail(Code::Invalid, fmt::format("{} {}: {}", name, texts.back(), number.error()));
     arguments.numbers[name] = *number;

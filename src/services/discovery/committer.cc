@@ -31,6 +31,10 @@ Result<bool> was_applied(const node::Outcome& outcome, bool despite_quota) {
   if (done == nullptr) return fail(Code::Unknown, "raft apply failed: leadership lost while committing log");
   const store::Reason reason = done->reply.failure.reason;
   if (reason == store::Reason::NoSpace) return fail(Code::Refused, std::string(kQuotaExceeded));
+  if (reason == store::Reason::PrefixIsFull) {
+    return fail(Code::Refused,
+                "raft apply failed: the quota of a prefix is exceeded; delete keys, or see `witan quota list`");
+  }
   if (reason == store::Reason::PermissionDenied) return fail(Code::Refused, std::string(kDenied));
   if (reason == store::Reason::QuotaExceeded) {
     return fail(Code::Exhausted, "this token has too many sessions and leases; destroy some first");
@@ -139,8 +143,10 @@ void Committer::propose(WorkPtr work, const store::Body& body, Function<void(Wor
   node::Caller caller = node::Caller::of(author.subject, author.requester);
   if (client_.judge().enabled()) caller.needs = author.needs;
   auto on_outcome = [this, work = std::move(work), applied = std::move(applied)](const node::Outcome& outcome) mutable {
-    if (failed_with(outcome, store::Reason::NoSpace) && work->draft->keeps_health() &&
-        !std::exchange(work->at_quota, true)) {
+    const bool is_full =
+        failed_with(outcome, store::Reason::NoSpace) || failed_with(outcome, store::Reason::PrefixIsFull);
+    if (is_full && work->draft->keeps_health() && !work->at_quota) {
+      work->at_quota = true;
       return sync(std::move(work));
     }
     // The next plan sees the new rights, and names the right that is missing.

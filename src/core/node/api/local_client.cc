@@ -228,6 +228,10 @@ void LocalClient::move_leader(const Caller& caller, MemberId to, Function<void(R
 
 void LocalClient::status(Function<void(Status)> done) { ask(&QueryPort::status, std::move(done)); }
 
+void LocalClient::quotas(Function<void(Answer<std::vector<store::PrefixQuota>>)> done) {
+  ask(&QueryPort::quotas, std::move(done));
+}
+
 void LocalClient::state_stats(bool with_sessions, Function<void(StateStats)> done) {
   using Sessions = std::vector<StateStats::Session>;
   if (!with_sessions) return count_state({}, std::move(done));

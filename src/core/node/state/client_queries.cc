@@ -248,6 +248,11 @@ void ClientQueries::move_leader(ClientId client, MemberId to, Reply<Result<>> do
 
 void ClientQueries::status(ClientId client, Reply<Status> done) { answer(client, std::move(done), state_.status()); }
 
+void ClientQueries::quotas(ClientId client, Reply<Answer<std::vector<store::PrefixQuota>>> done) {
+  when_current(client, std::move(done),
+               [this, client](auto reply) { answer(client, std::move(reply), state_.store().quotas()); });
+}
+
 void ClientQueries::list_sessions(ClientId client, Reply<Answer<std::vector<StateStats::Session>>> done) {
   using Sessions = std::vector<StateStats::Session>;
   state_.long_work().answer<Sessions>(

@@ -39,6 +39,7 @@ class ClientQueries final : public QueryPort {
   void move_leader(ClientId client, MemberId to, Reply<Result<>> done) override;
 
   void status(ClientId client, Reply<Status> done) override;
+  void quotas(ClientId client, Reply<Answer<std::vector<store::PrefixQuota>>> done) override;
   void list_sessions(ClientId client, Reply<Answer<std::vector<StateStats::Session>>> done) override;
   void state_stats(ClientId client, Reply<StateStats> done) override;
   void clocks(ClientId client, Reply<ClockReport> done) override;

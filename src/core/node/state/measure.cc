@@ -2,7 +2,10 @@
 // alerts work; the names of the others begin with witan_.
 #include <variant>
 
+#include <fmt/format.h>
+
 #include "core/node/state/state_machine.h"
+#include "foundation/base/printable.h"
 #include "foundation/env/metrics.h"
 
 namespace witan::node {
@@ -62,6 +65,19 @@ constexpr Metric kClock{"witan_clock_seconds", Gauge,
 
 constexpr Duration kSlow = milliseconds(100);
 
+void measure_quota(env::MetricPage& page, const store::PrefixQuota& quota) {
+  constexpr Metric kUsed{"witan_prefix_quota_used", Gauge, "Bytes or keys of a prefix that has a quota."};
+  constexpr Metric kLimit{"witan_prefix_quota_limit", Gauge, "Bytes or keys that the quota of a prefix allows."};
+  const auto add = [&](std::string_view resource, int64_t used, int64_t limit) {
+    const std::string labels =
+        fmt::format(R"(prefix="{}",resource="{}")", env::label_value(printable(quota.prefix)), resource);
+    page.add(kUsed, static_cast<double>(used), labels);
+    if (limit >= 0) page.add(kLimit, static_cast<double>(limit), labels);
+  };
+  add("bytes", quota.bytes, quota.max_bytes);
+  add("keys", quota.keys, quota.max_keys);
+}
+
 }  // namespace
 
 void StateCounters::add_apply(Duration took) {
@@ -113,6 +129,7 @@ void StateMachine::measure(env::MetricPage& page) const {
   add(kAlarms, status.alarms.size());
   add(kAccessEnabled, store_->access()->settings.enabled ? 1 : 0);
   page.add(kClock, static_cast<double>(loop_.wall().ms) / 1000);
+  for (const store::PrefixQuota& quota : store_->quotas()) measure_quota(page, quota);
   times_.measure(page);
   read_executor_.prefixes().report(loop_.now(), "", page.activity.reads);
   counters_.written.report(loop_.now(), "", page.activity.writes);

@@ -425,6 +425,10 @@ void FakeClient::clocks(Function<void(ClockReport)> done) {
   loop_.post([done = std::move(done), out = clocks_now]() mutable { done(std::move(out)); });
 }
 
+void FakeClient::quotas(Function<void(Answer<std::vector<store::PrefixQuota>>)> done) {
+  loop_.post([quotas = store_.quotas(), done = std::move(done)]() mutable { done(std::move(quotas)); });
+}
+
 void FakeClient::status(Function<void(Status)> done) {
   Status status{.cluster_id = cluster_id(),
                 .member_id = member_id(),

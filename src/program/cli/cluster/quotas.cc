@@ -1,0 +1,110 @@
+// `witan quota`.
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include <fmt/format.h>
+
+#include "foundation/base/printable.h"
+#include "foundation/proto/etcd/quota.pb.h"
+#include "foundation/wire/json.h"
+#include "program/cli/actions.h"
+#include "program/cli/cluster/calls.h"
+#include "program/cli/key_text.h"
+#include "program/cli/terminal.h"
+
+namespace witan::cli {
+
+namespace {
+
+constexpr int64_t kUnlimited = -1;
+
+std::string quota_json(const witanpb::Quota& quota) {
+  wire::JsonWriter out;
+  out.open('{').field("prefix", quota.prefix()).field("bytes", quota.bytes()).field("keys", quota.keys());
+  if (quota.max_bytes() != kUnlimited) out.field("max_bytes", quota.max_bytes());
+  if (quota.max_keys() != kUnlimited) out.field("max_keys", quota.max_keys());
+  return out.close('}').take() + '\n';
+}
+
+std::vector<std::string> quota_cells(const witanpb::Quota& quota) {
+  const auto limit = [](int64_t number) { return number == kUnlimited ? "-" : std::to_string(number); };
+  return {one_line_of(quota.prefix()), std::to_string(quota.bytes()), limit(quota.max_bytes()),
+          std::to_string(quota.keys()), limit(quota.max_keys())};
+}
+
+// Prints all quotas, or only the quota of the argument PREFIX.
+int list_quotas(const Client& client, const ClientCommand& command, const Arguments& arguments) {
+  const Result<std::string> answer = call_member(client, "/witan.Quotas/List", "", client::Api::Effect::Reads);
+  if (!answer) return fail_reading(command, "list the quotas", answer.error());
+  const auto list = parse_response<witanpb::QuotaList>(*answer);
+  if (!list) return fail_without_advice("list the quotas", list.error());
+  std::string json;
+  std::vector<std::vector<std::string>> lines = {{"PREFIX", "BYTES", "MAX BYTES", "KEYS", "MAX KEYS"}};
+  for (const witanpb::Quota& quota : list->quotas()) {
+    if (arguments.has("PREFIX") && arguments.text("PREFIX") != quota.prefix()) continue;
+    json += quota_json(quota);
+    lines.push_back(quota_cells(quota));
+  }
+  return print_now(command.json ? json : table(lines));
+}
+
+// Without --bytes and --keys, removes the quota.
+int change_quota(const Client& client, const ClientCommand& command, const Arguments& arguments) {
+  witanpb::Quota quota;
+  quota.set_prefix(arguments.text("PREFIX"));
+  quota.set_max_bytes(arguments.number("--bytes", kUnlimited));
+  quota.set_max_keys(arguments.number("--keys", kUnlimited));
+  const auto changed =
+      call_member(client, "/witan.Quotas/Set", quota.SerializeAsString(), client::Api::Effect::Changes);
+  if (changed) return kDone;
+  const Error& error = changed.error();
+  if (error.code == Code::Unknown || error.code == Code::Timeout) {
+    print_error(fmt::format("witan: {}; `witan quota list` shows whether the change was made", error.message));
+  } else {
+    fail_with(command, "change the quota", error);
+  }
+  return error.code == Code::NotFound ? kMissing : kError;
+}
+
+int set_quota(const Client& client, const ClientCommand& command, const Arguments& arguments) {
+  if (!arguments.has("--bytes") && !arguments.has("--keys")) return fail_usage("a quota needs --bytes, --keys or both");
+  const int code = change_quota(client, command, arguments);
+  return code == kDone ? list_quotas(client, command, arguments) : code;
+}
+
+int remove_quota(const Client& client, const ClientCommand& command, const Arguments& arguments) {
+  const int code = change_quota(client, command, arguments);
+  if (code != kDone) return code;
+  const std::string prefix = arguments.text("PREFIX");
+  if (!command.json) return print_now(fmt::format("removed the quota of {}\n", one_line_of(prefix)));
+  return print_now(wire::JsonWriter().open('{').field("removed", prefix).close('}').take() + '\n');
+}
+
+constexpr std::string_view kQuotaHelp = R"(Examples:
+  witan quota set /shop/ --bytes 64MiB --keys 100000
+      refuses the writes of all APIs that would take the keys below /shop/ above a limit
+  witan quota set /shop/ --keys 200000
+      replaces that quota, so the bytes have no limit any more
+  witan quota list
+      prints the usage and the limits of each prefix
+  witan quota remove /shop/
+)";
+
+}  // namespace
+
+CommandFamily quota_commands() {
+  using Kind = Parameter::Kind;
+  const Parameter prefix{.name = "PREFIX", .kind = Kind::Name, .help = "the beginning of the keys", .required = true};
+  const Parameter bytes{"--bytes", Kind::Bytes, "the limit for the keys and their values, without history", "SIZE"};
+  const Parameter keys{"--keys", Kind::Number, "the limit for the number of keys", "N"};
+  constexpr auto kNone = Subcommand::Program::None;
+  return {"quota",
+          "Limit the bytes and the keys of a prefix.",
+          {{"set", "Set or replace the quota of a prefix.", kQuotaHelp, {prefix, bytes, keys}, kNone, set_quota},
+           {"list", "Print the quotas with their usage.", kQuotaHelp, {}, kNone, list_quotas},
+           {"remove", "Remove the quota of a prefix.", kQuotaHelp, {prefix}, kNone, remove_quota}}};
+}
+
+}  // namespace witan::cli
