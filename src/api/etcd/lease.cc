@@ -1,6 +1,5 @@
 // Lease: grants, revokes, renews and lists leases.
 #include <algorithm>
-#include <deque>
 #include <optional>
 
 #include "api/etcd/handlers.h"
@@ -17,70 +16,6 @@ constexpr int64_t kLargestTtl =
     9'000'000'000;
 
 int64_t ttl_ms(int64_t seconds) { return std::clamp<int64_t>(seconds, 0, kLargestTtl + 1) * kMillis; }
-
-// Forwards renewals at once and answers them in the order of the requests. The header of an answer is made before its
-// renewal, so that the answer's revision is never above the renewal's (etcd, server/etcdserver/api/v3rpc/lease.go).
-class KeepAlive final : public StreamHandler {
- public:
-  KeepAlive(Service& service, CallKey call) : service_(service), call_(call) {}
-
-  void on_message(std::string_view message) override {
-    etcdserverpb::LeaseKeepAliveRequest request;
-    if (!service_.parse_stream(call_, message, request)) return;
-    Renewal& renewal = waiting_.emplace_back();
-    fill(*renewal.response.mutable_header(), service_.header());
-    renewal.response.set_id(request.id());
-    if (waiting_.size() == kMaxWaiting) service_.transport().pause_reading(call_, true);
-    const uint64_t number = first_ + waiting_.size() - 1;
-    service_.client().renew_lease(service_.caller(call_), store::LeaseId(request.id()), store::LeaseKind::Etcd,
-                                  [&service = service_, call = call_, number](const auto& answer) {
-                                    auto* self = static_cast<KeepAlive*>(service.transport().handler(call));
-                                    if (self != nullptr) self->on_renewed(number, answer);
-                                  });
-  }
-
-  void on_half_close() override {
-    half_closed_ = true;
-    finish_when_done();
-  }
-
- private:
-  static constexpr size_t kMaxWaiting = 256;
-  struct Renewal {
-    etcdserverpb::LeaseKeepAliveResponse response;
-    bool done = false;
-    std::optional<Status> error;
-  };
-
-  void on_renewed(uint64_t number, const node::Answer<node::LeaseRenewal>& answer) {
-    Renewal& renewal = waiting_[number - first_];
-    renewal.done = true;
-    if (answer) {
-      renewal.response.set_ttl(answer->ttl_ms / kMillis);  // 0: lease not found
-    } else {
-      renewal.error = status_of(answer.error());
-    }
-    const bool was_full = waiting_.size() >= kMaxWaiting;
-    while (!waiting_.empty() && waiting_.front().done) {
-      if (waiting_.front().error) return service_.fail(call_, *waiting_.front().error);
-      service_.send(call_, waiting_.front().response);
-      waiting_.pop_front();
-      ++first_;
-    }
-    if (was_full && waiting_.size() < kMaxWaiting) service_.transport().pause_reading(call_, false);
-    finish_when_done();
-  }
-
-  void finish_when_done() {
-    if (half_closed_ && waiting_.empty()) service_.transport().finish(call_, {});
-  }
-
-  Service& service_;
-  const CallKey call_;
-  std::deque<Renewal> waiting_;
-  uint64_t first_ = 0;  // number of waiting_.front()
-  bool half_closed_ = false;
-};
 
 }  // namespace
 
@@ -148,10 +83,6 @@ void lease_leases(Service& service, CallKey call, std::string_view message) {
                             for (const store::LeaseId id : *answer) response.add_leases()->set_id(id.value);
                             service.reply(call, response);
                           });
-}
-
-std::unique_ptr<StreamHandler> lease_keep_alive(Service& service, CallKey call) {
-  return std::make_unique<KeepAlive>(service, call);
 }
 
 }  // namespace witan::api::etcd

@@ -98,6 +98,11 @@ class Client : public StateClient {
                               Function<void(Answer<std::vector<store::LeaseId>>)> done) = 0;
 
   // ---- Leases
+
+  // Renews leases of the kind Etcd, and returns their TTLs in ms; 0: the lease does not exist. The answer ends before
+  // the first lease that the caller may not renew.
+  virtual void renew_leases(const Caller& caller, std::vector<store::LeaseId> ids,
+                            Function<void(Answer<std::vector<int64_t>>)> done) = 0;
   // Finds at most a few thousand leases in this member's state, and omits ended leases. The API must judge who may see
   // a holder.
   virtual void lease_holders(std::vector<store::LeaseId> ids, Function<void(std::vector<HeldLease>)> done) = 0;

@@ -191,6 +191,11 @@ void LocalClient::renew_lease(const Caller& caller, store::LeaseId lease, store:
   ask(&QueryPort::renew_lease, Asker(caller, loop_.wall()), lease, kind, std::move(done));
 }
 
+void LocalClient::renew_leases(const Caller& caller, std::vector<store::LeaseId> ids,
+                               Function<void(Answer<std::vector<int64_t>>)> done) {
+  ask(&QueryPort::renew_leases, Asker(caller, loop_.wall()), std::move(ids), std::move(done));
+}
+
 void LocalClient::lease_holders(std::vector<store::LeaseId> ids, Function<void(std::vector<HeldLease>)> done) {
   ask(&QueryPort::lease_holders, std::move(ids), std::move(done));
 }

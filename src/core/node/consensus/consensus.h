@@ -86,6 +86,9 @@ class Consensus final : public peer::Handler, public ConsensusPort, private Raft
 
   // ConsensusPort
   void propose(std::vector<Proposal> proposals) override { proposals_.propose(std::move(proposals)); }
+  void propose_all_in(raft::Term term, std::vector<Blob> commands, Function<void(raft::ProposeResult)> done) override {
+    appender_.append_in(term, std::move(commands), std::move(done));
+  }
   void propose_in(raft::Term term, Blob command, Function<void(raft::ProposeResult)> done) override {
     appender_.append_in(term, std::move(command), std::move(done));
   }

@@ -33,11 +33,15 @@ void ProposalAppender::append(std::vector<Proposal> batch,
 }
 
 void ProposalAppender::append_in(raft::Term term, Blob command, RaftDriver::Proposed done) {
-  store::set_stamp(command, clock_.stamp(driver_.loop().now(), driver_.loop().wall()));
-  raft::Propose propose;
-  propose.commands.push_back(std::move(command));
-  propose.only_in = term;
-  driver_.feed(std::move(propose), std::move(done));
+  std::vector<Blob> commands;
+  commands.push_back(std::move(command));
+  append_in(term, std::move(commands), std::move(done));
+}
+
+void ProposalAppender::append_in(raft::Term term, std::vector<Blob> commands, RaftDriver::Proposed done) {
+  const WallTime stamp = clock_.stamp(driver_.loop().now(), driver_.loop().wall());
+  for (Blob& command : commands) store::set_stamp(command, stamp);
+  driver_.feed(raft::Propose{.commands = std::move(commands), .only_in = term}, std::move(done));
 }
 
 // The race (test CheckpointOmitsLeasesThatAnUnappliedEntryRestarts):

@@ -25,6 +25,7 @@ class ProposalAppender {
   void append(std::vector<Proposal> batch, Function<void(std::vector<Proposal>, raft::ProposeResult)> done);
   // Appends a command if this member is the leader of `term` (core P3).
   void append_in(raft::Term term, Blob command, RaftDriver::Proposed done);
+  void append_in(raft::Term term, std::vector<Blob> commands, RaftDriver::Proposed done);
   // The same for remaining times that the state machine has computed from the applied entries. Leaves out the leases
   // that an entry after these may restart (core L3a). A refusal is ignored, because the next checkpoint follows.
   void append_checkpoint(raft::Term term, store::LeaseCheckpoint checkpoint);

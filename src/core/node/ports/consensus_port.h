@@ -32,6 +32,9 @@ class ConsensusPort : public MemberCalls {
   virtual void propose(std::vector<Proposal> proposals) = 0;
   // Proposes a command that only the leader of `term` may propose (core P3). Never forwarded; `done` gets the error.
   virtual void propose_in(raft::Term term, Blob command, Function<void(raft::ProposeResult)> done) = 0;
+  // The same for several commands, of which all or none are appended.
+  virtual void propose_all_in(raft::Term term, std::vector<Blob> commands,
+                              Function<void(raft::ProposeResult)> done) = 0;
   virtual void propose_checkpoint(raft::Term term, store::LeaseCheckpoint checkpoint) = 0;
   // Returns the index that a linearizable read must wait for if it arrived before this call. On an error, call it
   // again.

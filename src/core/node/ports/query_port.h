@@ -35,6 +35,8 @@ class QueryPort {
                               Reply<Answer<std::vector<store::LeaseId>>> done) = 0;
   virtual void renew_lease(ClientId client, const Asker& asker, store::LeaseId lease, store::LeaseKind kind,
                            Reply<Answer<LeaseRenewal>> done) = 0;
+  virtual void renew_leases(ClientId client, const Asker& asker, const std::vector<store::LeaseId>& ids,
+                            Reply<Answer<std::vector<int64_t>>> done) = 0;
   virtual void lease_holders(ClientId client, const std::vector<store::LeaseId>& ids,
                              Reply<std::vector<HeldLease>> done) = 0;
   virtual void lease_time(ClientId client, const Asker& asker, store::LeaseId lease, bool with_keys,

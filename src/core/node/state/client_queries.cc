@@ -152,6 +152,18 @@ void ClientQueries::renew_lease(ClientId client, const Asker& asker, store::Leas
   state_.leases().renew(LeaseName{lease, kind}, answering(client, std::move(done)));
 }
 
+void ClientQueries::renew_leases(ClientId client, const Asker& asker, const std::vector<store::LeaseId>& ids,
+                                 Reply<Answer<std::vector<int64_t>>> done) {
+  std::vector<LeaseName> names;
+  names.reserve(ids.size());
+  for (const store::LeaseId lease : ids) {
+    if (asker.tried() != nullptr) state_.trial().try_lease(*asker.tried(), auth::Verb::Write, lease);
+    if (!asker.may_renew(state_.store(), lease)) break;
+    names.push_back({lease, store::LeaseKind::Etcd});
+  }
+  state_.leases().renew(std::move(names), answering(client, std::move(done)));
+}
+
 void ClientQueries::lease_holders(ClientId client, const std::vector<store::LeaseId>& ids,
                                   Reply<std::vector<HeldLease>> done) {
   std::vector<HeldLease> found;

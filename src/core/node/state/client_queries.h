@@ -25,6 +25,8 @@ class ClientQueries final : public QueryPort {
                       Reply<Answer<std::vector<store::LeaseId>>> done) override;
   void renew_lease(ClientId client, const Asker& asker, store::LeaseId lease, store::LeaseKind kind,
                    Reply<Answer<LeaseRenewal>> done) override;
+  void renew_leases(ClientId client, const Asker& asker, const std::vector<store::LeaseId>& ids,
+                    Reply<Answer<std::vector<int64_t>>> done) override;
   void lease_holders(ClientId client, const std::vector<store::LeaseId>& ids,
                      Reply<std::vector<HeldLease>> done) override;
   void lease_time(ClientId client, const Asker& asker, store::LeaseId lease, bool with_keys,

@@ -9,6 +9,8 @@ namespace {
 constexpr int64_t kShortestCheckpointMs = 5'000;
 // The checkpoint of a lease without remaining time, because 0 means the full TTL.
 constexpr int64_t kUsedUpMs = 1;
+// Entries of renewed leases that one call moves, in about a millisecond.
+constexpr size_t kMovesAtOnce = 4096;
 
 int64_t to_ms(Duration d) { return std::chrono::duration_cast<std::chrono::milliseconds>(d).count(); }
 
@@ -37,16 +39,24 @@ Instant LeaseDeadlines::expiry(Instant now, const Lease& lease, int64_t ms) cons
   return lease.kind == store::LeaseKind::ZooKeeper && at != Instant::never() ? at + allowance_ : at;
 }
 
+void LeaseDeadlines::move_entry(Deadlines& deadlines, store::LeaseId id, Instant& entry, Instant to) {
+  if (entry != Instant::never()) deadlines.erase({entry, id});
+  entry = to;
+  if (entry != Instant::never()) deadlines.emplace(entry, id);
+}
+
 void LeaseDeadlines::schedule(store::LeaseId id, Lease& lease, Instant expires) {
   lease.expires = expires;
   lease.checkpoint_at = checkpoint_time(lease);
-  expiries_.emplace(lease.expires, id);
-  checkpoints_.emplace(lease.checkpoint_at, id);
+  if (lease.expires < lease.expiry_entry) move_entry(expiries_, id, lease.expiry_entry, lease.expires);
+  if (lease.checkpoint_at < lease.checkpoint_entry) {
+    move_entry(checkpoints_, id, lease.checkpoint_entry, lease.checkpoint_at);
+  }
 }
 
-void LeaseDeadlines::unschedule(store::LeaseId id, const Lease& lease) {
-  expiries_.erase({lease.expires, id});
-  checkpoints_.erase({lease.checkpoint_at, id});
+void LeaseDeadlines::unschedule(store::LeaseId id, Lease& lease) {
+  move_entry(expiries_, id, lease.expiry_entry, Instant::never());
+  move_entry(checkpoints_, id, lease.checkpoint_entry, Instant::never());
 }
 
 void LeaseDeadlines::lead(Instant now, Duration grace, const std::vector<GrantedLease>& leases) {
@@ -54,6 +64,7 @@ void LeaseDeadlines::lead(Instant now, Duration grace, const std::vector<Granted
   leading_ = true;
   leading_since_ = now;
   grace_ = grace;
+  leases_.reserve(leases.size());
   for (const GrantedLease& known : leases) {
     const int64_t remaining = known.checkpoint_ms > 0 ? known.checkpoint_ms : known.ttl_ms;
     Lease& lease = leases_[known.id];
@@ -73,6 +84,7 @@ void LeaseDeadlines::lead(Instant now, Duration grace, const std::vector<Granted
 void LeaseDeadlines::stop_leading() {
   leading_ = false;
   leases_.clear();
+  closing_ = 0;
   expiries_.clear();
   checkpoints_.clear();
 }
@@ -81,6 +93,7 @@ void LeaseDeadlines::granted(Instant now, const GrantedLease& known) {
   if (!leading_) return;
   Lease& lease = leases_[known.id];
   unschedule(known.id, lease);
+  if (lease.closing) --closing_;
   lease = Lease{.kind = known.kind,
                 .ttl_ms = known.ttl_ms,
                 .checkpoint_ms = 0,
@@ -96,6 +109,7 @@ void LeaseDeadlines::ended(store::LeaseId id) {
   const auto it = leases_.find(id);
   if (it == leases_.end()) return;
   unschedule(id, it->second);
+  if (it->second.closing) --closing_;
   leases_.erase(it);
 }
 
@@ -106,7 +120,6 @@ void LeaseDeadlines::checkpointed(store::LeaseId id, int64_t remaining_ms) {
   lease.checkpoint_ms = remaining_ms;
   if (remaining_ms == 0) lease.resetting = false;
   if (lease.closing) return;
-  unschedule(id, lease);
   schedule(id, lease, lease.expires);
 }
 
@@ -120,7 +133,6 @@ LeaseDeadlines::Renewal LeaseDeadlines::renew(Instant now, store::LeaseId id, st
     lease.inherited = false;
     lease.counted_from = now;
   }
-  unschedule(id, lease);
   schedule(id, lease, lease.resetting ? lease.expires : expiry(now, lease, lease.ttl_ms));
   return lease.resetting ? Renewal::NeedsReset : Renewal::Renewed;
 }
@@ -136,10 +148,17 @@ std::optional<LeaseDeadlines::Time> LeaseDeadlines::time_of(Instant now, store::
 
 std::vector<store::LeaseRevoke> LeaseDeadlines::take_expired(Instant now, size_t limit) {
   std::vector<store::LeaseRevoke> out;
-  while (out.size() < limit && !expiries_.empty() && expiries_.begin()->first <= now) {
+  size_t moves = 0;
+  while (out.size() < limit && moves < kMovesAtOnce && !expiries_.empty() && expiries_.begin()->first <= now) {
     const store::LeaseId id = expiries_.begin()->second;
     Lease& lease = leases_.at(id);
+    if (lease.expires > lease.expiry_entry) {
+      move_entry(expiries_, id, lease.expiry_entry, lease.expires);
+      ++moves;
+      continue;
+    }
     lease.closing = true;
+    ++closing_;
     unschedule(id, lease);
     out.push_back({.id = id, .kind = lease.kind, .generation = lease.generation});
   }
@@ -150,23 +169,29 @@ void LeaseDeadlines::not_ended(const store::LeaseRevoke& end, Instant retry) {
   const auto it = leases_.find(end.id);
   if (it == leases_.end() || !it->second.closing || it->second.generation != end.generation) return;
   it->second.closing = false;
+  --closing_;
   schedule(end.id, it->second, std::max(it->second.expires, retry));
 }
 
 std::vector<store::LeaseCheckpoint::Item> LeaseDeadlines::take_checkpoints(Instant now, size_t limit) {
   std::vector<store::LeaseCheckpoint::Item> out;
-  while (out.size() < limit && !checkpoints_.empty() && checkpoints_.begin()->first <= now) {
+  size_t moves = 0;
+  while (out.size() < limit && moves < kMovesAtOnce && !checkpoints_.empty() && checkpoints_.begin()->first <= now) {
     const store::LeaseId id = checkpoints_.begin()->second;
     Lease& lease = leases_.at(id);
+    if (lease.checkpoint_at > lease.checkpoint_entry) {
+      move_entry(checkpoints_, id, lease.checkpoint_entry, lease.checkpoint_at);
+      ++moves;
+      continue;
+    }
     // The grace and the allowance are left out, because the next leader adds them again.
     const Duration left = lease.expires - expiry(lease.inherited ? now + grace_ : now, lease, 0);
     const int64_t remaining = std::max<int64_t>(std::chrono::ceil<milliseconds>(left).count(), kUsedUpMs);
     out.push_back({id, remaining});
     lease.checkpoint_ms = remaining;  // core L3a
     lease.counted_from = now;
-    checkpoints_.erase(checkpoints_.begin());
     lease.checkpoint_at = checkpoint_time(lease);
-    checkpoints_.emplace(lease.checkpoint_at, id);
+    move_entry(checkpoints_, id, lease.checkpoint_entry, lease.checkpoint_at);
   }
   return out;
 }

@@ -3,11 +3,12 @@
 #pragma once
 
 #include <cstdint>
-#include <map>
 #include <optional>
-#include <set>
 #include <utility>
 #include <vector>
+
+#include <absl/container/btree_set.h>
+#include <absl/container/flat_hash_map.h>
 
 #include "core/store/command.h"
 #include "core/store/types.h"
@@ -69,7 +70,11 @@ class LeaseDeadlines {
   // not renewed under this leader also gets one 1, 2, 4, ... seconds after lead() (core L3c).
   std::vector<store::LeaseCheckpoint::Item> take_checkpoints(Instant now, size_t limit);
 
+  // No lease expires or needs a checkpoint before this time. One call of take_expired() or take_checkpoints() examines
+  // a limited number of leases, so the time may have passed although these return nothing.
   Instant next_deadline() const;
+  // The number of leases whose end is proposed and not applied yet.
+  size_t closing() const { return closing_; }
 
  private:
   struct Lease {
@@ -80,22 +85,29 @@ class LeaseDeadlines {
     Instant expires;
     Instant counted_from;  // when checkpoint_ms, or without a checkpoint ttl_ms, was the remaining time
     Instant checkpoint_at;
+    Instant expiry_entry = Instant::never();      // its time in expiries_; never(): it has no entry
+    Instant checkpoint_entry = Instant::never();  // the same for checkpoints_
     bool inherited = false;  // neither granted nor renewed under this leader, so `expires` includes grace_
     bool closing = false;
     bool resetting = false;  // a reset is on its way into the log, and no checkpoint may follow it
   };
-  using Deadlines = std::set<std::pair<Instant, store::LeaseId>>;
+  // An entry is not later than its deadline. A renewal leaves the entry where it is, because most leases are renewed
+  // several times before their entries are due.
+  using Deadlines = absl::btree_set<std::pair<Instant, store::LeaseId>>;
 
   Instant expiry(Instant now, const Lease& lease, int64_t ms) const;
   void schedule(store::LeaseId id, Lease& lease, Instant expires);
-  void unschedule(store::LeaseId id, const Lease& lease);
+  void unschedule(store::LeaseId id, Lease& lease);
+  // Moves the entry of a lease from the time `entry` to the time `to`, and updates `entry`.
+  static void move_entry(Deadlines& deadlines, store::LeaseId id, Instant& entry, Instant to);
   Instant checkpoint_time(const Lease& lease) const;
 
   const Duration allowance_;
   bool leading_ = false;
   Instant leading_since_;
   Duration grace_{0};
-  std::map<store::LeaseId, Lease> leases_;
+  absl::flat_hash_map<store::LeaseId, Lease> leases_;  // never iterated
+  size_t closing_ = 0;
   Deadlines expiries_;     // of all leases that are not closing
   Deadlines checkpoints_;  // of the same leases
 };

@@ -12,9 +12,10 @@ namespace witan::node {
 namespace {
 
 // Limits of one batch of expiries, so that a burst does not delay healthy clients (core L7).
-constexpr size_t kExpiriesAtOnce = 200;
+constexpr size_t kExpiriesAtOnce = 1000;
 constexpr size_t kExpiredKeysAtOnce = 5000;  // approximate; they take 10 ms
 constexpr Duration kBatchInterval = milliseconds(50);
+constexpr Duration kBusyInterval = milliseconds(10);  // while leases are overdue
 constexpr size_t kCheckpointsAtOnce = 1000;
 // An expiry that failed when it was applied would fail again while the alarm is active.
 constexpr Duration kRetryInterval = seconds(10);
@@ -32,45 +33,33 @@ Lessor::~Lessor() { loop_.cancel(timer_); }
 
 // ---- Renewals -----------------------------------------------------------------------------------
 
+void Lessor::Report::settle(size_t position, int64_t ttl_ms) {
+  ttls[position] = ttl_ms;
+  --missing;
+  if (missing == 0 && done) std::exchange(done, nullptr)(std::move(ttls));
+}
+
+void Lessor::Report::fail(const NotApplied& why) {
+  if (done) std::exchange(done, nullptr)(std::unexpected(why));
+}
+
 void Lessor::renew(LeaseName lease, Function<void(Answer<LeaseRenewal>)> done) {
-  queue(Renewal{lease, [done = std::move(done)](Answer<int64_t> ttl_ms) mutable {
-                  if (!ttl_ms) return done(std::unexpected(std::move(ttl_ms.error())));
-                  done(LeaseRenewal{*ttl_ms});
-                }});
+  renew(std::vector{lease}, [done = std::move(done)](Answer<std::vector<int64_t>> ttls) mutable {
+    if (!ttls) return done(std::unexpected(std::move(ttls.error())));
+    done(LeaseRenewal{ttls->front()});
+  });
 }
 
 void Lessor::renew(std::vector<LeaseName> leases, Function<void(Answer<std::vector<int64_t>>)> done) {
   if (leases.empty()) return done(std::vector<int64_t>());
-  struct Report {
-    std::vector<int64_t> ttls;
-    size_t missing;
-    std::optional<NotApplied> failed;
-    Function<void(Answer<std::vector<int64_t>>)> done;
-  };
-  auto report = std::make_shared<Report>(
-      Report{std::vector<int64_t>(leases.size()), leases.size(), std::nullopt, std::move(done)});
-  for (size_t i = 0; i < leases.size(); ++i) {
-    queue(Renewal{leases[i], [report, i](Answer<int64_t> ttl_ms) {
-                    if (ttl_ms) {
-                      report->ttls[i] = *ttl_ms;
-                    } else {
-                      report->failed = std::move(ttl_ms.error());
-                    }
-                    if (--report->missing > 0) return;
-                    if (report->failed) return report->done(std::unexpected(std::move(*report->failed)));
-                    report->done(std::move(report->ttls));
-                  }});
-  }
-}
-
-void Lessor::queue(Renewal renewal) {
-  if (stopped_) return renewal.done(std::unexpected(NotApplied{Refusal::Stopping, "the member is stopping"}));
-  waiting_.push_back(std::move(renewal));
+  if (stopped_) return done(std::unexpected(NotApplied{Refusal::Stopping, "the member is stopping"}));
+  const size_t count = leases.size();
+  waiting_.push_back(std::make_shared<Report>(std::move(leases), std::vector<int64_t>(count), count, std::move(done)));
   flush_later_.schedule();
 }
 
 void Lessor::flush() {
-  std::vector<Renewal> batch = std::exchange(waiting_, {});
+  std::vector<ReportPtr> batch = std::exchange(waiting_, {});
   if (batch.empty()) return;
   if (deadlines_.leading()) {
     renew_as_leader(std::move(batch));
@@ -81,15 +70,18 @@ void Lessor::flush() {
 
 // Core L2: the confirmation begins after the renewals arrived, and the reply waits until the state has reached the
 // confirmed index.
-void Lessor::renew_as_leader(std::vector<Renewal> batch) {
-  reads_.confirm([this, batch = std::move(batch)](Answer<raft::Index> confirmed) mutable {
-    for (Renewal& renewal : batch) {
+void Lessor::renew_as_leader(std::vector<ReportPtr> batch) {
+  const auto arrival = unconfirmed_.insert(loop_.now());
+  reads_.confirm([this, arrival, batch = std::move(batch)](Answer<raft::Index> confirmed) {
+    unconfirmed_.erase(arrival);
+    const Instant now = loop_.now();
+    for (const ReportPtr& report : batch) {
       if (!confirmed) {
-        renewal.done(std::unexpected(confirmed.error()));
+        report->fail(confirmed.error());
       } else if (!deadlines_.leading()) {
-        renewal.done(std::unexpected(NotApplied{Refusal::NoLeader, "the leader changed"}));
+        report->fail({Refusal::NoLeader, "the leader changed"});
       } else {
-        renew_or_hold(std::move(renewal));
+        for (size_t i = 0; i < report->leases.size(); ++i) renew_or_hold(now, report, i);
       }
     }
     reset_checkpoints();
@@ -97,19 +89,19 @@ void Lessor::renew_as_leader(std::vector<Renewal> batch) {
   });
 }
 
-void Lessor::renew_or_hold(Renewal renewal) {
-  const store::LeaseId id = renewal.lease.id;
-  switch (deadlines_.renew(loop_.now(), id, renewal.lease.kind)) {
+void Lessor::renew_or_hold(Instant now, const ReportPtr& report, size_t position) {
+  const auto [id, kind] = report->leases[position];
+  switch (deadlines_.renew(now, id, kind)) {
     case LeaseDeadlines::Renewal::Renewed: {
-      const auto time = deadlines_.time_of(loop_.now(), id, renewal.lease.kind);
-      return renewal.done(time ? time->ttl_ms : 0);
+      const auto time = deadlines_.time_of(now, id, kind);
+      return report->settle(position, time ? time->ttl_ms : 0);
     }
-    case LeaseDeadlines::Renewal::NotFound: return renewal.done(0);
+    case LeaseDeadlines::Renewal::NotFound: return report->settle(position, 0);
     case LeaseDeadlines::Renewal::NeedsReset:
       if (!undecided_.contains(id)) resets_.push_back(id);
       if (resets_.size() == kCheckpointsAtOnce) reset_checkpoints();  // a command has a limited number of items
       [[fallthrough]];
-    case LeaseDeadlines::Renewal::Closing: undecided_.emplace(id, std::move(renewal));
+    case LeaseDeadlines::Renewal::Closing: undecided_.emplace(id, Renewal{report, position});
   }
 }
 
@@ -134,28 +126,27 @@ void Lessor::fail_undecided(store::LeaseId id) {
   for (auto it = begin; it != end; ++it) waited.push_back(std::move(it->second));
   undecided_.erase(begin, end);
   for (Renewal& renewal : waited) {
-    renewal.done(std::unexpected(NotApplied{Refusal::NoLeader, "the leader could not log the renewal"}));
+    renewal.report->fail({Refusal::NoLeader, "the leader could not log the renewal"});
   }
 }
 
-void Lessor::renew_at_leader(std::vector<Renewal> batch) {
+void Lessor::renew_at_leader(std::vector<ReportPtr> batch) {
   std::vector<LeaseName> names;
-  names.reserve(batch.size());
-  for (const Renewal& renewal : batch) names.push_back(renewal.lease);
+  for (const ReportPtr& report : batch) names.insert(names.end(), report->leases.begin(), report->leases.end());
+  auto on_reply = [batch = std::move(batch), count = names.size()](Result<Blob> reply) {
+    Result<std::vector<int64_t>> ttls = reply ? decode_ttls(reply->view()) : std::unexpected(std::move(reply.error()));
+    if (ttls && ttls->size() != count) ttls = fail(Code::Corrupt, "the leader's reply does not match the renewals");
+    size_t next = 0;
+    for (const ReportPtr& report : batch) {
+      if (!ttls) {
+        report->fail(no_leader(ttls.error()));
+        continue;
+      }
+      for (size_t i = 0; i < report->leases.size(); ++i) report->settle(i, (*ttls)[next++]);
+    }
+  };
   consensus_->post(&ConsensusPort::call_leader, CallKind::RenewLeases, peer::Priority::Control, encode_renewals(names),
-                   election_ * 2, [batch = std::move(batch)](Result<Blob> reply) mutable {
-                     Result<std::vector<int64_t>> ttls =
-                         reply ? decode_ttls(reply->view()) : std::unexpected(std::move(reply.error()));
-                     if (ttls && ttls->size() != batch.size())
-                       ttls = fail(Code::Corrupt, "the leader's reply does not match the renewals");
-                     for (size_t i = 0; i < batch.size(); ++i) {
-                       if (ttls) {
-                         batch[i].done((*ttls)[i]);
-                       } else {
-                         batch[i].done(std::unexpected(no_leader(ttls.error())));
-                       }
-                     }
-                   });
+                   election_ * 2, std::move(on_reply));
 }
 
 void Lessor::answer_renewals(peer::Call call, peer::Responder respond) {
@@ -226,7 +217,7 @@ void Lessor::stop_leading() {
   if (!planted(Bug::LeaseRevokedByDeposedLeader)) deadlines_.stop_leading();
   resets_.clear();
   for (auto& [id, renewal] : std::exchange(undecided_, {})) {
-    renewal.done(std::unexpected(NotApplied{Refusal::NoLeader, "the leader changed"}));
+    renewal.report->fail({Refusal::NoLeader, "the leader changed"});
   }
 }
 
@@ -239,7 +230,7 @@ void Lessor::granted(const store::LeaseInfo& lease) {
 void Lessor::ended(store::LeaseId id) {
   deadlines_.ended(id);
   const auto [begin, end] = undecided_.equal_range(id);
-  for (auto it = begin; it != end; ++it) it->second.done(0);
+  for (auto it = begin; it != end; ++it) it->second.report->settle(it->second.position, 0);
   undecided_.erase(begin, end);
 }
 
@@ -261,7 +252,7 @@ void Lessor::retry_undecided(store::LeaseId id) {
   const auto [begin, end] = undecided_.equal_range(id);
   for (auto it = begin; it != end; ++it) again.push_back(std::move(it->second));
   undecided_.erase(begin, end);
-  for (Renewal& renewal : again) renew_or_hold(std::move(renewal));
+  for (Renewal& renewal : again) renew_or_hold(loop_.now(), renewal.report, renewal.position);
   reset_checkpoints();
 }
 
@@ -270,46 +261,65 @@ void Lessor::rearm() {
   const Instant next = deadlines_.next_deadline();
   if (next == Instant::never()) return;
   // A fixed interval costs less than a new timer for every renewal.
-  timer_ = loop_.call_at(std::max(loop_.now() + kBatchInterval, std::min(next, loop_.now() + seconds(1))), [this] {
+  const Instant now = loop_.now();
+  const Instant due = next <= now ? now + kBusyInterval : std::clamp(next, now + kBatchInterval, now + seconds(1));
+  timer_ = loop_.call_at(due, [this, due] {
     timer_ = 0;
-    on_timer();
+    on_timer(due);
   });
 }
 
-void Lessor::on_timer() {
+// A renewal counts from its arrival (core L7). If the timer is late, the loop was busy, and renewals may wait for the
+// loop.
+void Lessor::on_timer(Instant due) {
   if (!deadlines_.leading()) return;
+  flush();
+  if (deadlines_.closing() == 0) propose_ends(unconfirmed_.empty() ? due : std::min(due, *unconfirmed_.begin()));
   const Instant now = loop_.now();
-  size_t keys = 0;
-  for (size_t n = 0; n < kExpiriesAtOnce && keys < kExpiredKeysAtOnce; ++n) {
-    const std::vector<store::LeaseRevoke> end = deadlines_.take_expired(now, 1);
-    if (end.empty()) break;
-    keys += keys_of_(end.front().id);
-    propose_end(end.front());
-  }
-  auto items = deadlines_.take_checkpoints(now, kCheckpointsAtOnce);
-  if (!items.empty()) {
-    consensus_->post(&ConsensusPort::propose_checkpoint, term_, store::LeaseCheckpoint{std::move(items)});
+  if (now >= next_checkpoints_) {
+    auto items = deadlines_.take_checkpoints(now, kCheckpointsAtOnce);
+    if (!items.empty()) {
+      next_checkpoints_ = now + kBatchInterval * std::ssize(items) / int64_t{kCheckpointsAtOnce};
+      consensus_->post(&ConsensusPort::propose_checkpoint, term_, store::LeaseCheckpoint{std::move(items)});
+    }
   }
   rearm();
 }
 
-void Lessor::propose_end(const store::LeaseRevoke& end) {
-  Blob command = store::encode(store::Command{.header = {}, .body = end});
-  if (planted(Bug::LeaseRevokedByDeposedLeader)) {
-    return consensus_->post(&ConsensusPort::propose, std::vector{Proposal{0, std::move(command)}});
+void Lessor::propose_ends(Instant time) {
+  std::vector<store::LeaseRevoke> ends;
+  std::vector<Blob> commands;
+  size_t keys = 0;
+  for (const store::LeaseRevoke& end : deadlines_.take_expired(time, kExpiriesAtOnce)) {
+    if (keys >= kExpiredKeysAtOnce) {
+      deadlines_.not_ended(end, Instant());
+      continue;
+    }
+    keys += keys_of_(end.id);
+    ends.push_back(end);
+    commands.push_back(store::encode(store::Command{.header = {}, .body = end}));
   }
-  consensus_->post(&ConsensusPort::propose_in, term_, std::move(command), [this, end](raft::ProposeResult result) {
+  if (ends.empty()) return;
+  if (planted(Bug::LeaseRevokedByDeposedLeader)) {
+    for (Blob& command : commands)
+      consensus_->post(&ConsensusPort::propose, std::vector{Proposal{0, std::move(command)}});
+    return;
+  }
+  auto on_result = [this, ends = std::move(ends)](raft::ProposeResult result) {
     if (result) return;
-    deadlines_.not_ended(end, loop_.now());
-    retry_undecided(end.id);
-    rearm();  // the lease's deadline has passed, and may be the only one
-  });
+    for (const store::LeaseRevoke& end : ends) {
+      deadlines_.not_ended(end, loop_.now());
+      retry_undecided(end.id);
+    }
+    rearm();  // these deadlines have passed, and may be the only ones
+  };
+  consensus_->post(&ConsensusPort::propose_all_in, term_, std::move(commands), std::move(on_result));
 }
 
 void Lessor::stop() {
   stopped_ = true;
-  for (Renewal& renewal : std::exchange(waiting_, {})) {
-    renewal.done(std::unexpected(NotApplied{Refusal::Stopping, "the member is stopping"}));
+  for (const ReportPtr& report : std::exchange(waiting_, {})) {
+    report->fail({Refusal::Stopping, "the member is stopping"});
   }
   stop_leading();
   loop_.cancel(std::exchange(timer_, 0));

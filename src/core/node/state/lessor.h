@@ -4,6 +4,8 @@
 
 #include <cstdint>
 #include <map>
+#include <memory>
+#include <set>
 #include <utility>
 #include <vector>
 
@@ -61,25 +63,36 @@ class Lessor {
   size_t pending() const { return waiting_.size() + undecided_.size(); }
 
  private:
-  using Renewed = Function<void(Answer<int64_t>)>;  // the TTL in ms; 0: the lease does not exist
+  // The leases of one call of renew().
+  struct Report {
+    void settle(size_t position, int64_t ttl_ms);
+    void fail(const NotApplied& why);
+
+    std::vector<LeaseName> leases;
+    std::vector<int64_t> ttls;                          // in ms; 0: the lease does not exist
+    size_t missing = 0;                                 // leases without a TTL yet
+    Function<void(Answer<std::vector<int64_t>>)> done;  // null after the answer
+  };
+  using ReportPtr = std::shared_ptr<Report>;
   struct Renewal {
-    LeaseName lease;
-    Renewed done;
+    ReportPtr report;
+    size_t position = 0;
   };
 
-  void queue(Renewal renewal);
   void flush();
-  void renew_as_leader(std::vector<Renewal> batch);
-  void renew_at_leader(std::vector<Renewal> batch);
+  void renew_as_leader(std::vector<ReportPtr> batch);
+  void renew_at_leader(std::vector<ReportPtr> batch);
   // Answers the renewal, or holds it in undecided_ until the outcome of a proposal is known.
-  void renew_or_hold(Renewal renewal);
+  void renew_or_hold(Instant now, const ReportPtr& report, size_t position);
   void retry_undecided(store::LeaseId id);
   void reset_checkpoints();
   void fail_undecided(store::LeaseId id);
   void time_as_leader(LeaseName lease, Function<void(Answer<LeaseTime>)> done);
-  void on_timer();
+  // `due` is the time for which the timer was set.
+  void on_timer(Instant due);
   void rearm();
-  void propose_end(const store::LeaseRevoke& end);
+  // Proposes the ends of some leases that had expired at `time`.
+  void propose_ends(Instant time);
 
   env::Loop& loop_;
   const Duration election_;
@@ -91,7 +104,9 @@ class Lessor {
   raft::Term term_;
   bool stopped_ = false;
 
-  std::vector<Renewal> waiting_;  // renewals of this turn
+  std::multiset<Instant> unconfirmed_;  // the arrivals of the renewals that wait for a quorum
+  Instant next_checkpoints_;
+  std::vector<ReportPtr> waiting_;  // renewals of this turn
   env::OncePerTurn flush_later_{loop_, [this] { flush(); }};
   std::multimap<store::LeaseId, Renewal> undecided_;  // until the revocation or the checkpoint reset is applied
   std::vector<store::LeaseId> resets_;                // leases whose checkpoints are reset in one command

@@ -289,6 +289,18 @@ void FakeClient::renew_lease(const Caller& caller, store::LeaseId id, store::Lea
   loop_.post([ttl, done = std::move(done)]() mutable { done(LeaseRenewal{.ttl_ms = ttl}); });
 }
 
+void FakeClient::renew_leases(const Caller& caller, std::vector<store::LeaseId> ids,
+                              Function<void(Answer<std::vector<int64_t>>)> done) {
+  Answer<std::vector<int64_t>> ttls;
+  for (const store::LeaseId id : ids) {
+    if (!Asker(caller, loop_.wall()).may_renew(store_, id)) break;
+    const auto lease = store_.lease(id);
+    ttls->push_back(lease && lease->kind == store::LeaseKind::Etcd ? lease->ttl_ms : 0);
+  }
+  if (auto refused = refusal()) ttls = std::unexpected(std::move(*refused));
+  loop_.post([ttls = std::move(ttls), done = std::move(done)]() mutable { done(std::move(ttls)); });
+}
+
 void FakeClient::lease_holders(std::vector<store::LeaseId> ids, Function<void(std::vector<HeldLease>)> done) {
   std::vector<HeldLease> found;
   for (const store::LeaseId id : ids) {

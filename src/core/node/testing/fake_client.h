@@ -98,6 +98,8 @@ class FakeClient final : public Client {
   void history(const Caller& caller, HistoryRequest request, Function<void(Answer<History>)> done) override;
   void renew_lease(const Caller& caller, store::LeaseId id, store::LeaseKind kind,
                    Function<void(Answer<LeaseRenewal>)> done) override;
+  void renew_leases(const Caller& caller, std::vector<store::LeaseId> ids,
+                    Function<void(Answer<std::vector<int64_t>>)> done) override;
   void lease_holders(std::vector<store::LeaseId> ids, Function<void(std::vector<HeldLease>)> done) override;
   void lease_time(const Caller& caller, store::LeaseId id, bool with_keys,
                   Function<void(Answer<LeaseTime>)> done) override;
