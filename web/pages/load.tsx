@@ -1,4 +1,4 @@
-// The page Load: slow requests, and the clients and prefixes with the most requests and data.
+// The page Load: slow requests, slowed clients, quotas, and the clients and prefixes with the most requests and data.
 import type { ReactNode } from "react";
 import { call } from "../api";
 import { type Bytes, show, visible } from "../bytes";
@@ -19,8 +19,18 @@ interface Slow {
   phase: string;
   phase_ms: number;
 }
+interface Quota {
+  name: string;
+  bytes: number;
+  keys: number;
+  max_bytes: number;
+  max_keys: number;
+}
+type List = "clients" | "reads" | "writes" | "users" | "slowed";
 interface Loads {
-  members: Record<string, { clients: Load[]; reads: Load[]; writes: Load[]; slow: Slow[] } | null>;
+  // A member of an earlier release reports fewer lists.
+  members: Record<string, (Partial<Record<List, Load[]>> & { slow: Slow[] }) | null>;
+  quotas: Quota[];
   data: { name: string; keys: number; bytes: number }[];
 }
 
@@ -99,10 +109,51 @@ function SlowRequests({ members }: Loads): JSX.Element {
   );
 }
 
+const listOf = ({ members }: Loads, list: List): Load[] => Object.values(members).flatMap((own) => own?.[list] ?? []);
+const sum = (a: number, b: number): number => a + b;
+
+/** In this list, the bytes of a Load are milliseconds of waiting. */
+function Slowed(loads: Loads): JSX.Element {
+  const slowed = heaviest(listOf(loads, "slowed"), sum);
+  if (slowed.length === 0) return <p className="dim">No client has had to wait for its turn or for memory.</p>;
+  return (
+    <Table className="short" columns={["User or connection", "#Slowed requests/s", "#Average wait"]}>
+      {slowed.map((load) => (
+        <tr key={load.name}>
+          <td>{show(atob(load.name))}</td>
+          <td className="n">{number(load.requests)}</td>
+          <td className="n">{duration(Math.round(load.bytes / load.requests))}</td>
+        </tr>
+      ))}
+    </Table>
+  );
+}
+
+function Usage(props: { used: number; limit: number; format: (amount: number) => string }): JSX.Element {
+  const { used, limit, format } = props;
+  if (limit < 0) return <td className="n">{format(used)}</td>;
+  const text = `${format(used)} of ${format(limit)}`;
+  return <td className="n">{used >= 0.9 * limit ? <Badge tone="warn">{text}</Badge> : text}</td>;
+}
+
+function Quotas({ quotas }: Loads): JSX.Element {
+  if (quotas.length === 0) return <p className="dim">No prefix has a quota. The command witan quota sets one.</p>;
+  return (
+    <Table className="short" columns={["Prefix", "#Keys", "#Size"]}>
+      {quotas.map((quota) => (
+        <tr key={quota.name}>
+          <td className="code">{show(atob(quota.name))}</td>
+          <Usage used={quota.keys} limit={quota.max_keys} format={number} />
+          <Usage used={quota.bytes} limit={quota.max_bytes} format={size} />
+        </tr>
+      ))}
+    </Table>
+  );
+}
+
 function LoadTables(loads: Loads): JSX.Element {
-  const all = (list: "clients" | "reads" | "writes"): Load[] =>
-    Object.values(loads.members).flatMap((own) => own?.[list] ?? []);
-  const sum = (a: number, b: number): number => a + b;
+  const all = (list: List): Load[] => listOf(loads, list);
+  const users = heaviest(all("users"), sum);
   const prefix = (name: Bytes): ReactNode => <Prefix name={name} />;
   if (loads.data.length + all("clients").length === 0) {
     return <Empty command="witan put /app/greeting hello">The cluster has no keys and no clients.</Empty>;
@@ -116,6 +167,7 @@ function LoadTables(loads: Loads): JSX.Element {
         loads={heaviest(all("clients"), sum)}
         name={show}
       />
+      {users.length > 0 && <Rates title="Users" columns={["User", "#Requests/s"]} loads={users} name={show} />}
       <Rates
         title="Writes"
         columns={["Prefix", "#Keys/s", "#Written/s"]}
@@ -156,6 +208,10 @@ export function LoadPage(): JSX.Element {
               ))}
             <h2>Slow requests</h2>
             <SlowRequests {...loads} />
+            <h2>Slowed clients</h2>
+            <Slowed {...loads} />
+            <h2>Quotas</h2>
+            <Quotas {...loads} />
             <LoadTables {...loads} />
             <p className="dim">The rates are those of the last minute, over all members.</p>
           </>

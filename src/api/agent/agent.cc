@@ -35,12 +35,12 @@ class ClientAgent final : public Agent, private api::consul::Upstream {
                                                                   {.seeds = options_.endpoints,
                                                                    .node = options_.registry.name,
                                                                    .address = options_.registry.address,
-                                                                   .memory = options_.registry.answer_memory,
+                                                                   .memory = options_.registry.memory,
                                                                    .seed = rng_.fork("link").next()},
                                                                   [this] { presence_->report_soon(); }, log_),
         access_(
             directory_, {link_, answers_}, options_.registry, [this] { server_->review_access(); }, log_),
-        forwarder_(loop_, link_, answers_, access_, options_.registry.answer_memory),
+        forwarder_(loop_, link_, answers_, access_, options_.registry.memory),
         lookups_(loop_, {link_, answers_, access_}, options_.registry, rng_.fork("dns")), dns_(loop_, lookups_) {}
 
   Result<> start(api::consul::Server::Parts parts) {

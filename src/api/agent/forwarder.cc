@@ -79,7 +79,7 @@ struct Forwarder::Exchange {
   env::Timer timer;  // gives the last known answer, or withdraws a write
 };
 
-Forwarder::Forwarder(env::Loop& loop, Link& link, LastAnswers& answers, Access& access, api::AnswerMemory memory)
+Forwarder::Forwarder(env::Loop& loop, Link& link, LastAnswers& answers, Access& access, env::MemoryBudget memory)
     : loop_(loop), link_(link), answers_(answers), access_(access), memory_(std::move(memory)) {}
 
 Forwarder::~Forwarder() = default;

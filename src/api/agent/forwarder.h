@@ -18,7 +18,7 @@ namespace witan::agent {
 class Forwarder {
  public:
   // All references must outlive the forwarder.
-  Forwarder(env::Loop& loop, Link& link, LastAnswers& answers, Access& access, api::AnswerMemory memory);
+  Forwarder(env::Loop& loop, Link& link, LastAnswers& answers, Access& access, env::MemoryBudget memory);
   ~Forwarder();
 
   // See api::consul::Upstream.
@@ -55,7 +55,7 @@ class Forwarder {
   Link& link_;
   LastAnswers& answers_;
   Access& access_;
-  const api::AnswerMemory memory_;
+  const env::MemoryBudget memory_;
   std::map<uint32_t, std::unique_ptr<Exchange>> exchanges_;  // by connection
   uint64_t last_answers_given_ = 0;
 };

@@ -23,7 +23,7 @@ class Link {
     std::vector<env::Address> seeds;  // not empty
     std::string node;                 // the name and the address of the agent
     std::string address;
-    api::AnswerMemory memory;
+    env::MemoryBudget memory;
     uint64_t seed = 0;
   };
 

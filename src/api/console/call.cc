@@ -35,6 +35,7 @@ Error error_of(const node::NotApplied& refusal) {
   switch (refusal.refusal) {
     case node::Refusal::Denied: return denied("do this");
     case node::Refusal::TooLarge: return {Code::Invalid, refusal.message};
+    case node::Refusal::NoMemory:
     case node::Refusal::TooManyRequests: return {Code::Exhausted, refusal.message};
     default: return {Code::Unavailable, refusal.message + "; the page Cluster shows the members"};
   }

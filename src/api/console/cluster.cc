@@ -7,6 +7,7 @@
 #include <fmt/format.h>
 
 #include "api/console/survey.h"
+#include "foundation/base/digest.h"
 
 namespace witan::console {
 namespace {
@@ -38,6 +39,19 @@ void write_largest(Call& call, const Survey& survey) {
     call.out.open('{').field("name", base64_of(name)).field("keys", size.keys).field("bytes", size.bytes).close('}');
   }
   call.out.close(']');
+}
+
+// The page also serves a cluster without a leader, so the quotas are those of this member's state.
+void finish_with_quotas(const CallPtr& call) {
+  call->context.client.quotas([call](const std::vector<store::PrefixQuota>& quotas) {
+    call->out.key("quotas").open('[');
+    for (const store::PrefixQuota& quota : quotas) {
+      call->out.open('{').field("name", base64_of(quota.prefix)).field("bytes", quota.bytes).field("keys", quota.keys);
+      call->out.field("max_bytes", quota.max_bytes).field("max_keys", quota.max_keys).close('}');
+    }
+    call->out.close(']');
+    call->finish({});
+  });
 }
 
 }  // namespace
@@ -115,7 +129,7 @@ Result<> show_load(const CallPtr& call) {
     call->context.surveyor.get(call->context, [call](const Result<SurveyPtr>& survey) {
       if (!survey) return call->finish(std::unexpected(survey.error()));
       write_largest(*call, **survey);
-      call->finish({});
+      finish_with_quotas(call);
     });
   });
   return {};

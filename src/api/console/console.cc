@@ -243,11 +243,11 @@ class Console::Impl final : private node::ChangeListener {
 
   api::PageResponse response(unsigned status, std::string_view content_type, std::string_view bytes) const {
     struct Body {
-      explicit Body(const api::AnswerMemory& memory) : share(memory) {}
-      api::AnswerShare share;
+      explicit Body(const env::MemoryBudget& memory) : share(memory) {}
+      env::MemoryShare share;
       std::vector<Blob> pieces;
     };
-    const auto body = std::make_shared<Body>(options_.answer_memory);
+    const auto body = std::make_shared<Body>(options_.memory);
     if (!body->share.resize(bytes.size())) {
       status = 503;
       content_type = kTextType;

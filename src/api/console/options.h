@@ -7,11 +7,11 @@
 #include <vector>
 
 #include "core/serving/access/options.h"
-#include "core/serving/answer_memory.h"
 #include "foundation/base/blob.h"
 #include "foundation/base/function.h"
 #include "foundation/base/member_id.h"
 #include "foundation/base/time.h"
+#include "foundation/env/memory_budget.h"
 #include "foundation/env/metrics.h"
 #include "services/discovery/committer.h"
 #include "services/discovery/live_view.h"
@@ -23,7 +23,7 @@ struct Options {
   std::vector<std::string> hosts;         // names under which a browser may open the console without TLS
   const env::Metrics* metrics = nullptr;  // of the whole process; must outlive the console
   api::AccessOptions access;
-  api::AnswerMemory answer_memory;
+  env::MemoryBudget memory;
   size_t max_write_bytes = size_t{3} << 19;  // of the keys and values of one write
 };
 

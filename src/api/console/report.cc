@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "core/auth/judge.h"
 #include "services/status/member_metrics.h"
 
 namespace witan::console {
@@ -26,6 +27,15 @@ void write_charts(wire::JsonWriter& out, const env::MetricPage& page) {
   out.close('}');
 }
 
+// Replaces subjects by "user alice" or "token ...", and keeps addresses.
+std::vector<env::Load> with_described_subjects(std::vector<env::Load> loads) {
+  for (env::Load& load : loads) {
+    const bool is_subject = !auth::user_of(load.name).empty() || !auth::accessor_of(load.name).empty();
+    if (is_subject) load.name = auth::describe_subject(load.name);
+  }
+  return loads;
+}
+
 void write_activity(wire::JsonWriter& out, const env::Activity& activity) {
   const auto write_loads = [&](std::string_view field, const std::vector<env::Load>& loads) {
     out.key(field).open('[');
@@ -39,6 +49,8 @@ void write_activity(wire::JsonWriter& out, const env::Activity& activity) {
   write_loads("clients", activity.clients);
   write_loads("reads", activity.reads);
   write_loads("writes", activity.writes);
+  write_loads("users", with_described_subjects(activity.users));
+  write_loads("slowed", with_described_subjects(activity.slowed));
   out.key("slow").open('[');
   for (const env::SlowRequest& slow : activity.slow) {
     out.open('{').field("ended_ms", slow.ended.ms).field("what", slow.what).field("ms", slow.took / milliseconds(1));

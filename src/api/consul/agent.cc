@@ -225,8 +225,9 @@ Result<Reply> local_health(const Request& request, Draft& draft) {
   const std::string missing = by_id ? fmt::format("ServiceId {} not found", request.argument)
                                     : fmt::format("ServiceName {} Not Found", request.argument);
   const auto [state, status] = found.empty() ? LocalState(missing, 404) : kLocalStates[worst];
-  const auto json = [dc = view.options().datacenter, most = view.options().answer_memory.step_limit()](
-                        const auto& one) { return local_health_json(one, dc, most); };
+  const auto json = [dc = view.options().datacenter, most = view.options().memory.step_limit()](const auto& one) {
+    return local_health_json(one, dc, most);
+  };
   Reply reply = *list_reply(std::move(found), "", json);
   if (by_id) reply.head = reply.tail = "";  // one instance, without a list around it
   if (by_id && status == 404) reply = json_reply(R"({"AggregatedStatus":"critical","Service":null,"Checks":null})");

@@ -229,7 +229,7 @@ Result<Reply> health_service(const Request& request, const View& view) {
   const bool passing = flag.empty() ? target.has("passing") : TRY(parse_flag(flag, "Invalid value for ?passing"));
   auto json = [reader = InstanceReader(view, asks_for_mesh(request)), selection = Selection(request), passing,
                dc = view.options().datacenter,
-               most = view.options().answer_memory.step_limit()](const auto& service) mutable -> Result<std::string> {
+               most = view.options().memory.step_limit()](const auto& service) mutable -> Result<std::string> {
     const registry::Instance& instance = reader.read(service);
     if (passing && instance.status() != registry::Status::Passing) return "";
     return selection.matches(*instance.node, *service) ? instance_json(instance, dc, most) : "";

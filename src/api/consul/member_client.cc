@@ -97,11 +97,11 @@ class MemberClient::Call final : public env::Operation {
 
   MemberClient& client_;
   Done done_;
-  AnswerShare memory_;
+  env::MemoryShare memory_;
   http::Exchange exchange_;
 };
 
-MemberClient::MemberClient(env::Loop& loop, env::Network& network, env::Address address, AnswerMemory memory)
+MemberClient::MemberClient(env::Loop& loop, env::Network& network, env::Address address, env::MemoryBudget memory)
     : loop_(loop), network_(network), address_(std::move(address)), memory_(std::move(memory)) {}
 
 // The destructor may run within a callback of one of the connections.

@@ -12,8 +12,8 @@
 #include <string_view>
 #include <vector>
 
-#include "core/serving/answer_memory.h"
 #include "foundation/base/guard.h"
+#include "foundation/env/memory_budget.h"
 #include "foundation/env/network.h"
 #include "foundation/env/operation.h"
 #include "foundation/http/exchange.h"
@@ -70,7 +70,7 @@ class MemberClient {
   using Done = Function<void(Result<wire::Http1Answer>)>;
 
   // `loop` and `network` must outlive the client, and the client must outlive its operations.
-  MemberClient(env::Loop& loop, env::Network& network, env::Address address, AnswerMemory memory = {});
+  MemberClient(env::Loop& loop, env::Network& network, env::Address address, env::MemoryBudget memory = {});
   ~MemberClient();
 
   // `request` is from member_request(), with another method than HEAD. `done` runs after this call has returned.
@@ -94,7 +94,7 @@ class MemberClient {
   env::Loop& loop_;
   env::Network& network_;
   const env::Address address_;
-  const AnswerMemory memory_;
+  const env::MemoryBudget memory_;
   std::vector<Idle> idle_;                                    // the last one was used last
   std::vector<std::unique_ptr<http::Connection>> discarded_;  // destroyed in the next turn, outside of their callbacks
   Guard guard_;

@@ -338,7 +338,10 @@ void Queries::encode(const std::shared_ptr<Query>& query) {
   Result<Reply> reply = query->route.read(query->request, live_.view());
   rows_of_turn_ += 64 + (reply ? reply->rows : 0);
   next_turn_.schedule();
-  encoder_.encode(std::move(reply), query->request.format, done, wanted);
+  const Clearance& clearance = query->request.clearance;
+  const bool has_user = clearance.enforced() && !clearance.subject.empty();
+  encoder_.encode(std::move(reply), query->request.format, done, wanted,
+                  has_user ? clearance.subject : http_.remote(query->encoding->front()));
 }
 
 void Queries::answer_postponed() {
@@ -349,7 +352,7 @@ void Queries::answer_postponed() {
 }
 
 void Queries::cache(const std::shared_ptr<Query>& query, EncodedPtr encoded) {
-  const size_t max_bytes = std::min(live_.view().options().answer_memory.limit() / 4, kMaxCachedBytes);
+  const size_t max_bytes = std::min(live_.view().options().memory.limit() / 8, kMaxCachedBytes);
   cached_bytes_ += encoded->memory.size();
   query->answer = std::move(encoded);
   if (!std::exchange(query->in_cache, true)) cache_.push_back(query);

@@ -86,7 +86,7 @@ TEST(BlockingQuery, EndOfInputAndStopEndTheWait) {
 }
 
 TEST(BlockingQuery, UnreadAnswersAreSharedAndBounded) {
-  TestMember member({.answer_memory = AnswerMemory(4 << 20)});
+  TestMember member({.memory = env::MemoryBudget(4 << 20)});
   member.put("/consul/big", std::string(500'000, 'x'));
   for (int i = 0; i < 20; ++i) EXPECT_EQ(member.call("GET kv/big?raw").status(), 200u);
   std::vector<Exchange> distinct;

@@ -1,5 +1,6 @@
 #include "api/consul/reply.h"
 
+#include <algorithm>
 #include <optional>
 
 #include "api/consul/member_client.h"
@@ -87,15 +88,13 @@ class Encoder::Job {
     const Result<bool> last = add_rows();
     if (!last) return replace_by(last.error());
     if (*last || text_.size() >= kPieceBytes) add_piece(*last);
-    // The data behind the rows, a filter and zlib take memory until the end.
-    const size_t work = reply_.rows * 128 + kPieceBytes + (reply_.slow_rows ? 1 << 20 : 0) + wire::Gzip::kMemory;
-    if (!out_->memory.resize(bytes_ + (*last ? 0 : work))) {
-      if (reply_.after_write) {
-        return replace_by({Code::Unknown, "the transaction was applied, but its answer needs too much memory"});
-      }
-      return replace_by({Code::Exhausted, "rate limit exceeded: large answers use too much memory; ask for less"});
-    }
+    // The first slice of a long reply shows how much memory to wait for.
+    const bool fits = reserved_ != nullptr ? reserved_->grow_to(bytes_ + work_bytes())
+                                           : out_->memory.resize(bytes_ + text_.size()) || !*last;
+    if (!fits) return refuse();
     if (!*last) return nullptr;
+    reserved_ = nullptr;
+    out_->memory.resize(bytes_);
     out_->status = reply_.status;
     out_->content_type = reply_.content_type;
     out_->headers = reply_.headers + "Vary: Accept-Encoding\r\nX-Consul-Default-Acl-Policy: ";
@@ -104,7 +103,28 @@ class Encoder::Job {
     return out_;
   }
 
+  // Requires a step() that has returned null.
+  size_t expected_bytes() const {
+    return (bytes_ + text_.size()) / std::max<size_t>(next_, 1) * reply_.rows + work_bytes();
+  }
+  void set_reservation(env::Reservation reserved) { reserved_ = std::move(reserved); }
+
+  EncodedPtr refuse() {
+    if (reply_.after_write) {
+      return replace_by({Code::Unknown, "the transaction was applied, but its answer needs too much memory"});
+    }
+    return replace_by({Code::Exhausted, "rate limit exceeded: large answers use too much memory; ask for less"});
+  }
+
+  Function<void(EncodedPtr)> done;
+  Function<bool()> wanted;
+
  private:
+  // The data behind the rows, a filter and zlib take memory until the end.
+  size_t work_bytes() const {
+    return reply_.rows * 128 + kPieceBytes + (reply_.slow_rows ? 1 << 20 : 0) + wire::Gzip::kMemory;
+  }
+
   static constexpr size_t kPieceBytes = 64 << 10;
   static constexpr size_t kCompressFrom = 1400;  // as in Consul
 
@@ -144,18 +164,33 @@ class Encoder::Job {
   size_t depth_ = 0;
   size_t bytes_ = 0;
   std::optional<wire::Gzip> gzip_;
+  env::Reservation reserved_;
   const std::shared_ptr<Encoded> out_ = std::make_shared<Encoded>(encoder_.memory_);
 };
 
-void Encoder::encode(Result<Reply> reply, Format format, Function<void(EncodedPtr)> done, Function<bool()> wanted) {
-  auto job = std::make_unique<Job>(*this, reply ? std::move(*reply) : error_reply(reply.error()), format);
+void Encoder::encode(Result<Reply> reply, Format format, Function<void(EncodedPtr)> done, Function<bool()> wanted,
+                     std::string_view sender) {
+  const auto job = std::make_shared<Job>(*this, reply ? std::move(*reply) : error_reply(reply.error()), format);
   if (EncodedPtr encoded = job->step()) return done(std::move(encoded));
-  turns_.add([job = std::move(job), done = std::move(done), wanted = std::move(wanted)]() mutable {
-    if (wanted && !wanted()) return true;
+  if (memory_.overflows()) return done(job->refuse());  // each waiting job keeps its first slice
+  job->done = std::move(done);
+  job->wanted = std::move(wanted);
+  const auto is_wanted = [job] { return !job->wanted || job->wanted(); };
+  const auto slice = [job, is_wanted] {
+    if (!is_wanted()) return true;
     const EncodedPtr encoded = job->step();
-    if (encoded) done(encoded);
+    if (encoded) job->done(encoded);
     return encoded != nullptr;
-  });
+  };
+  auto start = [this, job, slice, name = std::string(sender)](Result<env::Reservation> memory) {
+    if (memory) {
+      job->set_reservation(std::move(*memory));
+      turns_.add(slice, {}, name);
+    } else if (memory.error().code == Code::Exhausted) {
+      job->done(job->refuse());
+    }
+  };
+  reservations_.add(sender, {job->expected_bytes(), is_wanted, std::move(start)});
 }
 
 }  // namespace witan::api::consul

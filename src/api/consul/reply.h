@@ -11,8 +11,9 @@
 #include <vector>
 
 #include "api/consul/names.h"
-#include "core/serving/answer_memory.h"
 #include "core/serving/http_server.h"
+#include "foundation/env/memory_budget.h"
+#include "foundation/env/memory_queue.h"
 #include "foundation/env/turns.h"
 #include "foundation/wire/json.h"
 #include "foundation/wire/url.h"
@@ -110,13 +111,13 @@ Result<Reply> cursor_reply(Cursor cursor, std::string_view filter, ToJson json) 
 
 // A finished reply, which any number of connections share.
 struct Encoded {
-  explicit Encoded(const AnswerMemory& all) : memory(all) {}
+  explicit Encoded(const env::MemoryBudget& all) : memory(all) {}
 
   unsigned status = 200;
   std::string_view content_type;
   std::string headers;
   std::vector<Blob> pieces;
-  AnswerShare memory;
+  env::MemoryShare memory;
 };
 using EncodedPtr = std::shared_ptr<const Encoded>;
 
@@ -127,18 +128,23 @@ void send(HttpServer& http, HttpKey key, const EncodedPtr& reply, std::string he
 class Encoder {
  public:
   // `denies` returns true while the default policy of access control is deny; null: never.
-  Encoder(env::Loop& loop, AnswerMemory memory, Function<bool()> denies = nullptr)
-      : turns_(loop), memory_(std::move(memory)), denies_(std::move(denies)) {}
+  Encoder(env::Loop& loop, env::MemoryBudget memory, Function<bool()> denies = nullptr)
+      : turns_(loop), memory_(std::move(memory)), reservations_(loop, memory_, env::MemoryUse::Answers),
+        denies_(std::move(denies)) {}
 
-  // `done` runs within this call if the reply is short. A long reply becomes status 429 if the replies in memory exceed
-  // the limit. If `wanted` returns false between two slices, the work is dropped and `done` does not run.
-  void encode(Result<Reply> reply, Format format, Function<void(EncodedPtr)> done, Function<bool()> wanted = nullptr);
+  // `done` runs within this call if the reply is short. A long reply waits for its memory in the turn of `sender`, and
+  // becomes status 429 without the memory. If `wanted` returns false between two slices, the work is dropped and `done`
+  // does not run.
+  void encode(Result<Reply> reply, Format format, Function<void(EncodedPtr)> done, Function<bool()> wanted = nullptr,
+              std::string_view sender = {});
+  void measure(env::MetricPage& page) const { reservations_.measure(page); }
 
  private:
   class Job;
 
   env::Turns turns_;
-  const AnswerMemory memory_;
+  const env::MemoryBudget memory_;
+  env::MemoryQueue reservations_;
   Function<bool()> denies_;
 };
 

@@ -70,11 +70,13 @@ class Server::Impl final : public HttpHandler {
               {.idle = seconds(120),
                .max_connections = options_.max_connections,
                .max_body = 4 * kMaxBody,
-               .max_input = std::min(HttpOptions().max_input, options_.answer_memory.limit() / 4),
-               .larger_body = max_body_of}),
+               .max_input = std::min(HttpOptions().max_input, options_.memory.limit() / 2),
+               .larger_body = max_body_of,
+               .memory = options_.memory,
+               .log = parts_.log}),
         live_(loop, client, options_),
         gate_(loop, client, live_, parts_.access, upstream_ == nullptr ? nullptr : &upstream_->access()),
-        encoder_(loop, options_.answer_memory, [this] { return gate_.mode() == AccessMode::Deny; }),
+        encoder_(loop, options_.memory, [this] { return gate_.mode() == AccessMode::Deny; }),
         committer_(loop, client, live_, rng_.fork("ids"), parts_.log),
         queries_(loop, {live_, gate_, encoder_, http_}, rng_.fork("jitter")),
         reaper_(loop, live_, committer_, parts_.log),
@@ -379,6 +381,8 @@ void Server::measure(env::MetricPage& page) {
   add_request_times(page, "consul", "write", impl_->write_times_);
   impl_->clients_.report(impl_->context_.loop.now(), "consul ", page.activity.clients);
   if (impl_->upstream_ != nullptr) return;
+  impl_->http_.measure(page);
+  impl_->encoder_.measure(page);
   impl_->dns_.measure(page);
   impl_->federation_->measure(page);
   impl_->authority_->measure(page);

@@ -159,7 +159,7 @@ class TxnPlan {
     }
     for (const auto& [key, version] : keys) listed_bytes_ += key.size();
     for (const std::string& key : draft_.written(prefix)) listed_bytes_ += key.size();
-    if (const size_t most = draft_.view().options().answer_memory.step_limit(); listed_bytes_ > most) {
+    if (const size_t most = draft_.view().options().memory.step_limit(); listed_bytes_ > most) {
       return refuse("the names of the keys that the transaction reads exceed {} bytes; use ?recurse", most);
     }
     for (const std::string& key : draft_.list(prefix)) {

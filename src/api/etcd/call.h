@@ -12,8 +12,9 @@
 #include "api/etcd/errors.h"
 #include "core/node/requester.h"
 #include "core/serving/access/access_control.h"
-#include "core/serving/answer_memory.h"
+#include "core/serving/memory_account.h"
 #include "foundation/base/chain.h"
+#include "foundation/env/memory_budget.h"
 #include "foundation/wire/grpc.h"
 
 namespace witan::wire {
@@ -55,7 +56,9 @@ class Transport {
   // For a unary call whose answer may be large: expires when nobody waits for the answer. nullopt for other calls.
   virtual std::optional<std::weak_ptr<const void>> wanted(CallKey /*call*/) const { return std::nullopt; }
   // Takes the bytes of `share` until the connection has sent its output. The answer must follow in the same turn.
-  virtual void hold(CallKey /*call*/, AnswerShare& /*share*/) {}
+  virtual void hold(CallKey /*call*/, env::MemoryShare& /*share*/) {}
+  // The account of the call's connection; null if the connection has ended.
+  virtual MemoryAccount* account(CallKey /*call*/) { return nullptr; }
   // Pauses or resumes on_message() of this call.
   virtual void pause_reading(CallKey call, bool paused) = 0;
   // The caller (core/auth/judge.h) and its address. Valid until the next call of a function that is not const.

@@ -7,6 +7,7 @@
 
 #include "api/etcd/gateway/gateway.h"
 #include "api/etcd/gateway/routes.h"
+#include "api/etcd/handlers.h"
 #include "api/etcd/http.h"
 #include "api/etcd/page_calls.h"
 #include "api/etcd/reads_many.h"
@@ -24,6 +25,10 @@ constexpr size_t kMaxAnswer = INT32_MAX;
 constexpr Duration kCloseWithin = seconds(10);
 // Time for a new client to complete the HTTP/2 handshake.
 constexpr Duration kSpeakWithin = seconds(10);
+// Bytes of requests without an answer above which a connection stops reading.
+constexpr size_t kMaxUnansweredBytes = size_t{16} << 20;
+// The memory of an open call in the connection, in nghttp2 and in its handler, about.
+constexpr size_t kBytesOfCall = 1024;
 
 wire::GrpcServerOptions session_options(const Options& options) {
   // The low-water mark is below the watch buffer, so that a watch that stopped at a full buffer is resumed.
@@ -32,6 +37,7 @@ wire::GrpcServerOptions session_options(const Options& options) {
   return {.max_message = max_message,
           .max_http1_body = max_json_request(max_message),
           .max_streams = options.max_streams,
+          .large_message = env::MemoryBudget::kSmall,
           .low_water = low_water,
           .handshake_timeout = kSpeakWithin};
 }
@@ -64,6 +70,7 @@ void Connection::start() {
 void Connection::on_bytes(std::string_view bytes) {
   in_turn_ = true;
   received_ = service_.loop().now();
+  account_.on_received(bytes.size());
   session_.on_bytes(received_, bytes);
   in_turn_ = false;
   flush();
@@ -97,15 +104,19 @@ void Connection::flush() {
   begin_waiting();
   while (socket_->unsent() < kSocketHigh) {
     if (gateway_ != nullptr) gateway_->resume();
+    large_requests_.admit(unanswered_);
     if (!session_.wants_write()) break;
-    socket_->write(session_.take_output());
+    Chain output = session_.take_output();
+    account_.on_written(output.size());
+    socket_->write(std::move(output));
   }
   in_turn_ = false;
   ended_.clear();
-  answers_.keep_unsent(backlog());
+  uncounted_output_ = 0;
+  account_.update();
   const bool over = session_.wants_close() || (input_ended_ && session_.open_streams() == 0);
   if (over && !session_.wants_write()) begin_close();
-  const bool pause = !session_.wants_read();
+  const bool pause = !session_.wants_read() || has_enough_requests();
   if (pause != paused_) {
     paused_ = pause;
     socket_->pause_reading(pause);
@@ -116,6 +127,33 @@ void Connection::flush() {
 size_t Connection::backlog() const {
   const size_t json = gateway_ != nullptr ? gateway_->memory() : 0;
   return socket_->unsent() + session_.memory() + large_reads_.waiting_bytes() + json;
+}
+
+MemoryHolder::Buffers Connection::buffers() const {
+  const size_t json = gateway_ != nullptr ? gateway_->memory() - gateway_->waiting_answers() : 0;
+  const size_t incomplete = session_.input_memory() + json + (pages_ != nullptr ? pages_->memory() : 0);
+  const size_t reserved = large_requests_.reserved();
+  // A paused stream waits for the member, and has at most its first window.
+  const size_t of_paused = std::min(incomplete, large_requests_.paused() * env::MemoryBudget::kSmall);
+  const size_t receiving = std::max(incomplete - of_paused, reserved);
+  return {
+      .input = of_paused + receiving - reserved + large_reads_.waiting_bytes() + session_.open_streams() * kBytesOfCall,
+      .output = unsent() + session_.memory() - session_.input_memory(),
+      .awaited = has_enough_requests() ? 0 : receiving};
+}
+
+// Renewals must not wait behind writes. So their connection continues, and the member refuses writes at its own limit.
+bool Connection::has_enough_requests() const {
+  if (unanswered_ <= env::MemoryBudget::kSmall || renewal_streams_ > 0) return false;
+  return unanswered_ > kMaxUnansweredBytes || !service_.options().memory.has_room(env::MemoryUse::Requests);
+}
+
+void Connection::count_output(size_t bytes, size_t shared) {
+  account_.on_shared_output(shared);
+  uncounted_output_ += bytes;
+  if (uncounted_output_ <= env::MemoryBudget::kSmall) return;
+  uncounted_output_ = 0;
+  account_.update();
 }
 
 // Bytes of answers that are no longer, or not yet, in the session.
@@ -161,6 +199,7 @@ std::optional<Status> Connection::refusal(const wire::GrpcCall& call, const Meth
     return Status{wire::GrpcStatus::Unimplemented, "witan: this port serves only health checks and metrics"};
   }
   if (method == nullptr) return unknown_method(call.path);
+  if (account_.is_overdrawn() && method->open != lease_keep_alive) return status_of(Error::TooManyRequests);
   const node::View view = service_.client().view();
   if (view.is_learner && !method->for_learners) return status_of(Error::NotSupportedForLearner);
   const auto version = wire::find_metadata(call.metadata, "client-api-version");
@@ -176,6 +215,7 @@ void Connection::on_call(const wire::GrpcCall& call) {
   if (const auto status = refusal(call, method, require_leader)) return send_status(call.stream, *status);
   Call& entry = calls_[call.stream.value];
   entry.method = method;
+  if (method->open == lease_keep_alive) ++renewal_streams_;
   entry.require_leader = require_leader;
   entry.received = received_;
   if (input_ended_) entry.source.half_close(*input_ended_);
@@ -229,6 +269,7 @@ std::optional<wire::PlainAnswer> Connection::on_plain_request(const wire::PlainR
 std::string Connection::date() const { return wire::http_date(service_.loop().wall()); }
 
 void Connection::on_message(wire::StreamId stream, std::string_view message) {
+  large_requests_.remove(stream);
   service_.counts().bytes_received += message.size();
   service_.counts().clients.add(received_, client_, message.size());
   const auto it = calls_.find(stream.value);
@@ -241,7 +282,25 @@ void Connection::on_message(wire::StreamId stream, std::string_view message) {
   call.has_request = true;
   const Method* method = call.method;
   if (reads_many(*method, message)) return begin_or_wait(stream, message);
+  call.request_bytes = message.size();
+  unanswered_ += message.size();
   method->unary(service_, CallKey{id_, stream}, message);
+}
+
+// Each paused stream keeps its first window. These windows must not take the memory that their messages wait for.
+void Connection::on_large_message(wire::StreamId stream, size_t bytes) {
+  const env::MemoryBudget& memory = service_.options().memory;
+  if (large_requests_.paused() > 0 && memory.used(env::MemoryUse::Buffers) > memory.limit() / 2) {
+    return resume_large_message(stream, false);
+  }
+  session_.pause_reading(stream, true);
+  large_requests_.add(stream, bytes);
+}
+
+void Connection::resume_large_message(wire::StreamId stream, bool has_memory) {
+  if (has_memory) return pause_reading(stream, false);
+  if (StreamHandler* open = handler(stream)) open->on_cancel();
+  finish(stream, status_of(Error::TooManyRequests));
 }
 
 void Connection::begin_or_wait(wire::StreamId stream, std::string_view message) {
@@ -252,6 +311,8 @@ void Connection::begin_or_wait(wire::StreamId stream, std::string_view message) 
 void Connection::begin_read(wire::StreamId stream, std::string_view message) {
   const Method* method = calls_.at(stream.value).method;
   large_reads_.begin(stream);
+  calls_.at(stream.value).request_bytes = message.size();
+  unanswered_ += message.size();
   method->unary(service_, CallKey{id_, stream}, message);
 }
 
@@ -300,6 +361,9 @@ void Connection::end(wire::StreamId stream) {
     ended_.push_back(std::move(it->second.handler));
     touched();
   }
+  large_requests_.remove(stream);
+  unanswered_ -= it->second.request_bytes;
+  if (it->second.method->open == lease_keep_alive) --renewal_streams_;
   calls_.erase(it);
 }
 
@@ -355,8 +419,11 @@ void Connection::answer(wire::StreamId stream, const wire::PlainAnswer& answer) 
 void Connection::send(wire::StreamId stream, Chain&& message) {
   if (message.size() > kMaxAnswer) return finish(stream, above_max_answer(message));
   service_.counts().bytes_sent += message.size();
+  const size_t bytes = message.size();
+  const size_t shared = message.shared_size();
   is_json(stream) ? gateway_->send_message(stream, std::move(message))
                   : session_.send_message(stream, std::move(message));
+  count_output(bytes, shared);
   touched();
 }
 
@@ -386,6 +453,7 @@ void Connection::reply(wire::StreamId stream, Chain&& message) {
   large_reads_.on_answer(stream, message.size());
   service_.counts().bytes_sent += message.size();
   callers_.end(stream);
+  account_.on_shared_output(message.shared_size());
   if (is_json(stream)) {
     gateway_->send_message(stream, std::move(message));
     gateway_->finish(stream, {});

@@ -14,6 +14,7 @@
 #include "api/etcd/call.h"
 #include "api/etcd/callers.h"
 #include "api/etcd/large_reads.h"
+#include "api/etcd/large_requests.h"
 #include "api/etcd/service.h"
 #include "foundation/base/guard.h"
 #include "foundation/env/network.h"
@@ -39,7 +40,7 @@ class ConnectionOwner {
   virtual void closed(uint32_t connection) = 0;
 };
 
-class Connection final : private env::ConnectionHandler, private wire::GrpcHandler {
+class Connection final : private env::ConnectionHandler, private wire::GrpcHandler, private MemoryHolder {
  public:
   Connection(Service& service, ConnectionOwner& owner, uint32_t id, std::unique_ptr<env::Connection> socket,
              PortKind port);
@@ -55,7 +56,8 @@ class Connection final : private env::ConnectionHandler, private wire::GrpcHandl
   void answer(wire::StreamId stream, const wire::PlainAnswer& answer);
   size_t pending(wire::StreamId stream) const;
   std::optional<std::weak_ptr<const void>> wanted(wire::StreamId stream) const { return large_reads_.wanted(stream); }
-  void hold(AnswerShare& share) { answers_.take(share); }
+  void hold(env::MemoryShare& share) { account_.hold(share); }
+  MemoryAccount& account() { return account_; }
   void pause_reading(wire::StreamId stream, bool paused);
   StreamHandler* handler(wire::StreamId stream);
   std::string_view subject(wire::StreamId stream) const { return callers_.subject(stream); }
@@ -84,6 +86,7 @@ class Connection final : private env::ConnectionHandler, private wire::GrpcHandl
     bool has_request = false;                // of a unary call; a second message is ignored
     std::unique_ptr<StreamHandler> handler;  // null for unary calls, and before admit()
     Instant received;                        // the arrival of the last message
+    size_t request_bytes = 0;                // counted in unanswered_
     node::RequesterSource source;
   };
 
@@ -96,6 +99,7 @@ class Connection final : private env::ConnectionHandler, private wire::GrpcHandl
   // wire::GrpcHandler
   void on_call(const wire::GrpcCall& call) override;
   void on_message(wire::StreamId stream, std::string_view message) override;
+  void on_large_message(wire::StreamId stream, size_t bytes) override;
   void on_half_close(wire::StreamId stream) override;
   void on_cancel(wire::StreamId stream) override;
   void on_writable(wire::StreamId stream) override;
@@ -105,6 +109,15 @@ class Connection final : private env::ConnectionHandler, private wire::GrpcHandl
   wire::PlainCallHandler* plain_call_handler(const wire::PlainRequest& request) override;
   std::optional<wire::PlainAnswer> on_plain_request(const wire::PlainRequest& request) override;
   std::string date() const override;
+  // MemoryHolder
+  Buffers buffers() const override;
+  void evict(std::string_view reason) override { on_closed(reason); }
+
+  // True if the client must wait for answers before the connection reads further requests.
+  bool has_enough_requests() const;
+  void resume_large_message(wire::StreamId stream, bool has_memory);
+  // Counts new output, and updates the account at once after much output in one turn.
+  void count_output(size_t bytes, size_t shared);
 
   std::optional<Status> refusal(const wire::GrpcCall& call, const Method* method, bool require_leader) const;
   // Identifies the caller of an entry of calls_, and opens the handler or ends the call.
@@ -137,7 +150,12 @@ class Connection final : private env::ConnectionHandler, private wire::GrpcHandl
   std::unique_ptr<PageCalls> pages_;  // null until the first request for the console
   absl::flat_hash_map<int32_t, Call> calls_;
   LargeReads large_reads_;
-  AnswerShare answers_{service_.options().answer_memory};
+  LargeRequests large_requests_{service_.accounts().requests(), remote(),
+                                [this](wire::StreamId stream, bool granted) { resume_large_message(stream, granted); }};
+  MemoryAccount account_{service_.accounts(), *this, *socket_};
+  size_t unanswered_ = 0;        // bytes of the unary calls that wait only for the member
+  size_t uncounted_output_ = 0;  // since the last update of account_
+  size_t renewal_streams_ = 0;
   // Handlers of ended calls. They are destroyed at the end of the turn, because one of their methods may still be
   // running.
   std::vector<std::unique_ptr<StreamHandler>> ended_;

@@ -155,6 +155,7 @@ Status status_of(const node::NotApplied& refused) {
   switch (refused.refusal) {
     case NoLeader: return status_of(Error::NoLeader);
     case TooManyRequests: return status_of(Error::TooManyRequests);
+    case NoMemory: return status_of(Error::NoAnswerMemory);
     case TooLarge: return status_of(Error::RequestTooLarge);
     case Stopping: return status_of(Error::Stopped);
     case LeaderChanged: return status_of(Error::LeaderChanged);

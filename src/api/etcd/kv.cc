@@ -57,7 +57,7 @@ void kv_range(Service& service, CallKey call, std::string_view message) {
                           if (service.settle(call, answer) == nullptr) return;
                           auto& result = std::get<store::RangeResult>(answer->reply.result);
                           const Header header = service.header(result.revision, answer->term);
-                          reply_range(service, call, header, std::move(result), keys_only);
+                          reply_range(service, call, header, std::move(result), keys_only, answer->memory);
                         });
 }
 
@@ -90,7 +90,7 @@ void kv_delete_range(Service& service, CallKey call, std::string_view message) {
   if (!accept(service, call, message, request) || too_large(service, call, message)) return;
   propose_guarded(service, call, {lower(request)}, Space::Quota, [&service, call](node::Done& done) {
     reply_delete(service, call, service.header(done.reply.revision, done.term),
-                 std::move(std::get<store::DeleteResult>(done.reply.result)));
+                 std::move(std::get<store::DeleteResult>(done.reply.result)), done.memory);
   });
 }
 
@@ -104,11 +104,11 @@ void kv_txn(Service& service, CallKey call, std::string_view message) {
   }
   if (const auto error = check(request, service.options().max_txn_operations)) return service.fail(call, *error);
   store::Txn txn = lower(request);
-  const TxnLimits limits{.range_keys = limit_ranges(txn, service.options().answer_memory),
+  const TxnLimits limits{.range_keys = limit_ranges(txn, service.options().memory),
                          .refusal = is_read_only(request) ? Error::NoAnswerMemory : Error::AppliedWithoutAnswer};
   const auto reply = [&service, call, limits](node::Done& done, TxnShape&& shape) {
     reply_txn(service, call, service.header(done.reply.revision, done.term),
-              std::move(std::get<store::TxnResult>(done.reply.result)), std::move(shape), limits);
+              std::move(std::get<store::TxnResult>(done.reply.result)), std::move(shape), limits, done.memory);
   };
   if (is_read_only(request)) {
     service.client().read(service.caller(call), std::move(txn), consistency_of(is_serializable(request)),

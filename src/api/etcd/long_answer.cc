@@ -25,7 +25,7 @@ bool is_short(std::span<const KeyList> lists) {
   size_t bytes = 0;
   return std::ranges::all_of(lists, [&](const KeyList& list) {
     return list.items->size() <= kKeysAtOnce &&
-           (bytes += memory_of_keys(*list.items, list.with_values)) <= AnswerMemory::kSmall;
+           (bytes += memory_of_keys(*list.items, list.with_values)) <= env::MemoryBudget::kSmall;
   });
 }
 
@@ -64,7 +64,9 @@ class LongAnswer {
   // Without `refusal`, the reply may exceed the memory for answers.
   LongAnswer(Service& service, CallKey call, std::vector<KeyList> lists, Respond respond, std::optional<Error> refusal)
       : service_(service), call_(call), wanted_(service.transport().wanted(call)), lists_(std::move(lists)),
-        respond_(std::move(respond)), refusal_(refusal), share_(service.options().answer_memory) {}
+        respond_(std::move(respond)), refusal_(refusal), share_(service.options().memory, env::MemoryUse::Answers) {}
+
+  void take(env::MemoryShare& reserved) { share_.take(reserved); }
 
   // Encodes one piece. Returns true when the call is answered.
   bool encode_next() {
@@ -73,7 +75,7 @@ class LongAnswer {
       return true;
     }
     const bool complete = encode_piece();
-    if (!share_.resize(memory_) && refusal_) {
+    if (!share_.grow_to(memory_) && refusal_) {
       service_.fail(call_, *refusal_);
       return true;
     }
@@ -111,7 +113,7 @@ class LongAnswer {
   const std::vector<KeyList> lists_;
   Respond respond_;
   const std::optional<Error> refusal_;
-  AnswerShare share_;
+  env::MemoryShare share_;
   EncodedKeys encoded_;
   size_t memory_ = 0;  // of encoded_
   size_t list_ = 0;    // index of the list that is being encoded
@@ -121,7 +123,7 @@ class LongAnswer {
 // `list(result, lists)` lists the keys of the result. `respond(result, encoded)` encodes the reply.
 template <class Result, class List, class Respond>
 void answer_in_turns(Service& service, CallKey call, Result result, List list, Respond respond,
-                     std::optional<Error> refusal) {
+                     std::optional<Error> refusal, const env::Reservation& reserved) {
   auto kept = std::make_unique<Result>(std::move(result));
   std::vector<KeyList> lists;
   list(*kept, lists);
@@ -129,12 +131,15 @@ void answer_in_turns(Service& service, CallKey call, Result result, List list, R
       service, call, std::move(lists),
       [kept = std::move(kept), respond = std::move(respond)](EncodedKeys& encoded) { return respond(*kept, &encoded); },
       refusal);
-  service.turns().add([answer = std::move(answer)] { return answer->encode_next(); });
+  if (reserved != nullptr) answer->take(*reserved);
+  const std::string_view user = service.transport().subject(call);
+  service.turns().add([answer = std::move(answer)] { return answer->encode_next(); }, {},
+                      user.empty() ? service.transport().remote(call) : user);
 }
 
 }  // namespace
 
-size_t limit_ranges(store::Txn& txn, const AnswerMemory& memory) {
+size_t limit_ranges(store::Txn& txn, const env::MemoryBudget& memory) {
   std::vector<store::Range*> ranges;
   list_ranges(txn, ranges);
   if (ranges.size() < 2) return SIZE_MAX;
@@ -146,7 +151,8 @@ size_t limit_ranges(store::Txn& txn, const AnswerMemory& memory) {
   return most;
 }
 
-void reply_range(Service& service, CallKey call, const Header& header, store::RangeResult result, bool keys_only) {
+void reply_range(Service& service, CallKey call, const Header& header, store::RangeResult result, bool keys_only,
+                 const env::Reservation& reserved) {
   const auto respond = [header, keys_only](const store::RangeResult& range, EncodedKeys* encoded) {
     return range_response(header, range, keys_only, encoded);
   };
@@ -155,10 +161,11 @@ void reply_range(Service& service, CallKey call, const Header& header, store::Ra
   const auto list = [keys_only](store::RangeResult& range, std::vector<KeyList>& lists) {
     lists.push_back({&range.items, kRangeKeys, !keys_only});
   };
-  answer_in_turns(service, call, std::move(result), list, respond, Error::NoAnswerMemory);
+  answer_in_turns(service, call, std::move(result), list, respond, Error::NoAnswerMemory, reserved);
 }
 
-void reply_delete(Service& service, CallKey call, const Header& header, store::DeleteResult result) {
+void reply_delete(Service& service, CallKey call, const Header& header, store::DeleteResult result,
+                  const env::Reservation& reserved) {
   const auto respond = [header](const store::DeleteResult& deleted, EncodedKeys* encoded) {
     return delete_response(header, deleted, encoded);
   };
@@ -167,11 +174,11 @@ void reply_delete(Service& service, CallKey call, const Header& header, store::D
   const auto list = [](store::DeleteResult& deleted, std::vector<KeyList>& lists) {
     lists.push_back({&deleted.previous, kDeletedKeys, true});
   };
-  answer_in_turns(service, call, std::move(result), list, respond, std::nullopt);
+  answer_in_turns(service, call, std::move(result), list, respond, std::nullopt, reserved);
 }
 
 void reply_txn(Service& service, CallKey call, const Header& header, store::TxnResult result, TxnShape shape,
-               TxnLimits limits) {
+               TxnLimits limits, const env::Reservation& reserved) {
   std::vector<KeyList> lists;
   list_keys(result, shape, lists);
   const auto is_cut = [&](const KeyList& list) {
@@ -186,7 +193,7 @@ void reply_txn(Service& service, CallKey call, const Header& header, store::TxnR
       [header, kept](const store::TxnResult& txn, EncodedKeys* encoded) {
         return txn_response(header, txn, *kept, encoded);
       },
-      limits.refusal);
+      limits.refusal, reserved);
 }
 
 }  // namespace witan::api::etcd

@@ -6,9 +6,9 @@
 #include <string>
 
 #include "core/serving/access/options.h"
-#include "core/serving/answer_memory.h"
 #include "core/serving/pages.h"
 #include "foundation/base/time.h"
+#include "foundation/env/memory_budget.h"
 
 namespace witan::env {
 class Metrics;
@@ -36,7 +36,7 @@ struct Options {
   // Unsent bytes of one watch stream above which its watchers stop receiving live events and read history later.
   size_t watch_buffer_bytes = size_t{2} << 20;
   size_t max_watches_per_stream = 1'000'000;
-  AnswerMemory answer_memory;  // above its limit, large answers are refused
+  env::MemoryBudget memory;  // above its limit, large answers are refused
   // Time for unary calls to finish when the server stops.
   Duration stop_grace = seconds(2);
   uint64_t seed = 1;  // for the random part of progress_interval

@@ -57,6 +57,12 @@ void PageCalls::on_cancel(wire::StreamId stream) {
   awaited_.erase(stream);
 }
 
+size_t PageCalls::memory() const {
+  size_t bytes = 0;
+  for (const auto& [stream, request] : incomplete_) bytes += request.body.size();
+  return bytes;
+}
+
 void PageCalls::on_input_ended() {
   const Instant now = service_.loop().now();
   for (auto& [stream, awaited] : awaited_) awaited.source.end_input(now, now - awaited.since);
@@ -72,7 +78,7 @@ void PageCalls::respond(wire::StreamId stream, const PageResponse& page) {
                            .headers = page.headers};
   for (const Blob& piece : *page.body) answer.body.append(piece.view());
   // The session keeps a copy until the client has read it.
-  AnswerShare share(service_.options().answer_memory);
+  env::MemoryShare share(service_.options().memory);
   if (!share.resize(answer.body.size())) return refuse(stream, 503, "too many large answers wait for their clients\n");
   service_.transport().hold({connection_, stream}, share);
   service_.transport().answer({connection_, stream}, answer);

@@ -21,6 +21,8 @@ class PageCalls final : public wire::PlainCallHandler {
 
   // The client has closed its socket or its sending side.
   void on_input_ended();
+  // The bytes of incomplete requests.
+  size_t memory() const;
 
  private:
   struct Awaited {

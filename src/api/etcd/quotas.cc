@@ -36,6 +36,23 @@ std::optional<Status> error_of_quota_change(const node::Outcome& outcome) {
   }
 }
 
+// The usage tells about all keys of a prefix, so the caller must have the right to read them all.
+void reply_with_quotas(Service& service, CallKey call, const std::vector<store::PrefixQuota>& quotas) {
+  const auth::RightsPtr rights = service.access().standing(service.transport().subject(call)).rights;
+  witanpb::QuotaList response;
+  for (const store::PrefixQuota& quota : quotas) {
+    const std::string end = auth::end_of_prefix(quota.prefix);
+    if (!rights->allows(auth::Resource::Key, auth::Verb::Read, auth::Names{quota.prefix, end})) continue;
+    witanpb::Quota& shown = *response.add_quotas();
+    shown.set_prefix(quota.prefix);
+    shown.set_max_bytes(quota.max_bytes);
+    shown.set_max_keys(quota.max_keys);
+    shown.set_bytes(quota.bytes);
+    shown.set_keys(quota.keys);
+  }
+  service.reply(call, response);
+}
+
 }  // namespace
 
 void quotas_set(Service& service, CallKey call, std::string_view message) {
@@ -49,23 +66,10 @@ void quotas_set(Service& service, CallKey call, std::string_view message) {
   });
 }
 
-// The usage tells about all keys of a prefix, so the caller must have the right to read them all.
 void quotas_list(Service& service, CallKey call, std::string_view /*message*/) {
-  service.client().quotas([&service, call](const node::Answer<std::vector<store::PrefixQuota>>& quotas) {
-    if (!quotas) return service.fail(call, status_of(quotas.error()));
-    const auth::RightsPtr rights = service.access().standing(service.transport().subject(call)).rights;
-    witanpb::QuotaList response;
-    for (const store::PrefixQuota& quota : *quotas) {
-      const std::string end = auth::end_of_prefix(quota.prefix);
-      if (!rights->allows(auth::Resource::Key, auth::Verb::Read, auth::Names{quota.prefix, end})) continue;
-      witanpb::Quota& shown = *response.add_quotas();
-      shown.set_prefix(quota.prefix);
-      shown.set_max_bytes(quota.max_bytes);
-      shown.set_max_keys(quota.max_keys);
-      shown.set_bytes(quota.bytes);
-      shown.set_keys(quota.keys);
-    }
-    service.reply(call, response);
+  service.client().sync([&service, call](const node::Answer<store::Revision>& current) {
+    if (!current) return service.fail(call, status_of(current.error()));
+    service.client().quotas([&service, call](const auto& quotas) { reply_with_quotas(service, call, quotas); });
   });
 }
 

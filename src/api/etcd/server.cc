@@ -61,7 +61,11 @@ std::optional<std::weak_ptr<const void>> Server::wanted(CallKey call) const {
   const Connection* c = find(call);
   return c == nullptr ? std::nullopt : c->wanted(call.stream);
 }
-void Server::hold(CallKey call, AnswerShare& share) {
+MemoryAccount* Server::account(CallKey call) {
+  Connection* c = find(call);
+  return c == nullptr ? nullptr : &c->account();
+}
+void Server::hold(CallKey call, env::MemoryShare& share) {
   if (Connection* c = find(call)) c->hold(share);
 }
 void Server::pause_reading(CallKey call, bool paused) {
@@ -106,6 +110,7 @@ void Server::measure(env::MetricPage& page) {
                                   "Open watches of clients of the etcd API."};
   page.add(kOpen, static_cast<double>(connections_.size()));
   page.add(kWatchers, static_cast<double>(service_.watches().size()));
+  service_.accounts().measure(page);
   service_.counts().measure(page, loop_.now());
 }
 

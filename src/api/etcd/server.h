@@ -52,7 +52,8 @@ class Server final : public FrontEnd, public Transport, public node::ChangeListe
   void answer(CallKey call, const wire::PlainAnswer& answer) override;
   size_t pending(CallKey call) const override;
   std::optional<std::weak_ptr<const void>> wanted(CallKey call) const override;
-  void hold(CallKey call, AnswerShare& share) override;
+  MemoryAccount* account(CallKey call) override;
+  void hold(CallKey call, env::MemoryShare& share) override;
   void pause_reading(CallKey call, bool paused) override;
   std::string_view subject(CallKey call) const override;
   std::string_view remote(CallKey call) const override;

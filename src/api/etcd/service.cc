@@ -19,6 +19,7 @@ Service::~Service() = default;
 
 node::Caller Service::caller(CallKey call) const {
   node::Caller out = node::Caller::of(transport_.subject(call));
+  out.remote = transport_.remote(call);
   if (access_.on_trial()) out.tried = std::make_shared<const auth::TriedCaller>(transport_.tried_caller(call));
   return out;
 }
@@ -26,7 +27,6 @@ node::Caller Service::caller(CallKey call) const {
 node::Caller Service::writer(CallKey call) {
   node::Caller out = caller(call);
   out.requester = transport_.requester(call);
-  out.remote = transport_.remote(call);
   return out;
 }
 
@@ -45,8 +45,8 @@ void Service::send(CallKey call, const google::protobuf::MessageLite& message) {
 }
 
 bool Service::reserve(CallKey call, size_t bytes) {
-  if (bytes <= AnswerMemory::kSmall) return true;
-  AnswerShare share(options_.answer_memory);
+  if (bytes <= env::MemoryBudget::kSmall) return true;
+  env::MemoryShare share(options_.memory);
   const bool fits = share.resize(bytes);
   fits ? transport_.hold(call, share) : fail(call, Error::NoAnswerMemory);
   return fits;

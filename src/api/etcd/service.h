@@ -13,6 +13,7 @@
 #include "api/etcd/watch_hub.h"
 #include "core/node/client.h"
 #include "core/serving/access/access_control.h"
+#include "core/serving/memory_account.h"
 #include "foundation/base/guard.h"
 #include "foundation/base/log.h"
 #include "foundation/base/rng.h"
@@ -48,6 +49,7 @@ class Service {
   Rng& rng() { return rng_; }
   Counts& counts() { return counts_; }
   env::Turns& turns() { return turns_; }
+  MemoryAccounts& accounts() { return accounts_; }
   // Guards callbacks that can run after the Service is destroyed. Callbacks of the client need no guard.
   const Guard& guard() const { return guard_; }
 
@@ -85,6 +87,7 @@ class Service {
   WatchHub watches_;
   Counts counts_;
   env::Turns turns_;
+  MemoryAccounts accounts_{loop_, options_.memory, log_};
   Guard guard_;
 };
 

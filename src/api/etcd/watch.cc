@@ -51,6 +51,14 @@ bool may_read_all(const auth::Standing& caller, const store::KeyRange& range) {
   return caller.rights->allows(auth::Resource::Key, auth::Verb::Read, auth::Names{range.begin, range.end});
 }
 
+// The hub has a copy of the range.
+size_t memory_of_watcher(const store::KeyRange& range, std::span<const store::KeyRange> parts) {
+  constexpr size_t kNodes = 512;  // in the maps of the stream and of the hub
+  size_t bytes = kNodes + 2 * (range.begin.size() + range.end.size());
+  for (const store::KeyRange& part : parts) bytes += sizeof(part) + part.begin.size() + part.end.size();
+  return bytes;
+}
+
 size_t response_size(std::span<const EventRef> events, bool with_previous) {
   size_t size = 64;  // header and other fields
   for (const EventRef& ref : events) size += ref.events->event(ref.change, with_previous).size();
@@ -77,6 +85,7 @@ WatchStream::WatchStream(Service& service, CallKey call)
 
 WatchStream::~WatchStream() {
   for (auto& [id, watcher] : watchers_) service_.watches().detach(std::exchange(watcher.attachment, 0));
+  for (const auto& [id, watcher] : watchers_) release_memory(memory_of_watcher(watcher.range, watcher.parts));
   service_.loop().cancel(retry_);
   service_.loop().cancel(progress_timer_);
 }
@@ -112,6 +121,11 @@ void WatchStream::create(const etcdserverpb::WatchCreateRequest& request) {
   if (watchers_.contains(id)) return refuse("mvcc: duplicate watch ID provided on the WatchStream");
   if (watchers_.size() >= service_.options().max_watches_per_stream) return refuse("etcdserver: too many watches");
   if (!share_.resize(caller, watchers_.size() + 1)) return refuse(text_of(Error::UserWatchers));
+  const bool has_memory = reserve_memory(memory_of_watcher(range, parts));
+  if (!has_memory) {
+    share_.resize(caller, watchers_.size());
+    return refuse("witan: the watches of this member use too much memory; cancel some first");
+  }
 
   Watcher& watcher = watchers_[id];
   watcher.id = id;
@@ -224,6 +238,7 @@ void WatchStream::cancel(int64_t id, std::string_view reason) {
   const auto it = watchers_.find(id);
   if (it == watchers_.end()) return;
   service_.watches().detach(std::exchange(it->second.attachment, 0));
+  release_memory(memory_of_watcher(it->second.range, it->second.parts));
   serials_.erase(it->second.serial);
   watchers_.erase(it);
   if (share_.counts()) share_.resize(standing(), watchers_.size());
@@ -257,6 +272,25 @@ bool WatchStream::congested() const {
   return service_.transport().pending(call_) > service_.options().watch_buffer_bytes;
 }
 
+// A client that has read all its events always gets a few more.
+bool WatchStream::lacks_memory(size_t events) const {
+  constexpr size_t kBytesOfEvent = 512;  // larger values are shared with the store
+  const env::MemoryBudget& memory = service_.options().memory;
+  const size_t bytes = std::min(events * kBytesOfEvent, memory.largest_reservation());
+  if (memory.has_room(env::MemoryUse::Buffers, bytes)) return false;
+  return bytes + service_.transport().pending(call_) > env::MemoryBudget::kSmall;
+}
+
+bool WatchStream::reserve_memory(size_t bytes) {
+  MemoryAccount* const account = service_.transport().account(call_);
+  return account == nullptr || account->resize_watches(account->watch_bytes() + bytes);
+}
+
+void WatchStream::release_memory(size_t bytes) {
+  if (MemoryAccount* const account = service_.transport().account(call_))
+    account->resize_watches(account->watch_bytes() - bytes);
+}
+
 void WatchStream::go_live(Watcher& watcher, store::Revision first) {
   watcher.state = State::Live;
   watcher.next = first;
@@ -274,6 +308,10 @@ void WatchStream::on_events(uint64_t serial, std::span<const EventRef> events) {
   Watcher* watcher = find(serial);
   if (watcher == nullptr) return;
   if (congested()) return fall_behind(*watcher, events.front().revision());
+  if (lacks_memory(events.size())) {
+    fall_behind(*watcher, events.front().revision());
+    return retry_later();
+  }
   wanted_.clear();
   for (const EventRef& ref : events) {
     if (wants(*watcher, ref)) wanted_.push_back(ref);
@@ -293,6 +331,7 @@ void WatchStream::on_detached(uint64_t serial, store::Revision from) {
 // Reads the next slice of history for the first watcher in behind_, unless the client has enough unread data.
 void WatchStream::catch_up() {
   while (!reading_ && retry_ == 0 && !behind_.empty() && !congested()) {
+    if (lacks_memory(1)) return retry_later();
     Watcher* watcher = find(behind_.front());
     behind_.pop_front();
     if (watcher == nullptr || watcher->state != State::Behind) continue;
@@ -324,6 +363,12 @@ void WatchStream::on_history(uint64_t serial, const node::Answer<node::History>&
   if (answer->was_compacted) {
     send_compacted(*watcher, *answer);
     return catch_up();
+  }
+  size_t events = 0;
+  for (const store::ChangeBatchPtr& batch : answer->batches) events += batch->changes.size();
+  if (lacks_memory(events)) {
+    fall_behind(*watcher, watcher->next);
+    return retry_later();
   }
   send_history(*watcher, *answer);
   watcher->next = std::max(watcher->next, answer->through + 1);

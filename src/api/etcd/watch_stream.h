@@ -92,6 +92,11 @@ class WatchStream final : public StreamHandler, private ChangeSink {
   void send_control(const etcdserverpb::WatchResponse& response);
   etcdserverpb::WatchResponse control(int64_t id) const;
   bool congested() const;
+  // True if the member has no memory for so many further events of this stream.
+  bool lacks_memory(size_t events) const;
+  // Counts the memory of a new watcher in the account of the connection, or returns false.
+  bool reserve_memory(size_t bytes);
+  void release_memory(size_t bytes);
 
   Watcher* find(uint64_t serial);
   // Whether the watcher has been sent all its events up to `present`.

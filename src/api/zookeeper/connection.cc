@@ -29,7 +29,7 @@ HandshakeState handshake_state(const ServerContext& context) {
 Connection::Connection(ServerContext& context, uint32_t id, std::unique_ptr<env::Connection> socket)
     : context_(context), id_(id), socket_(std::move(socket)), framer_(context.options.max_packet),
       authentication_(socket_->peer().remote, context.options, context.nonces),
-      replies_(context, id, *socket_, statistics_) {
+      replies_(context, id, *socket_, statistics_, account_) {
   statistics_.established = context_.loop.wall();
   authentication_.identities().use_access(context.access, socket_->peer());
 }
@@ -49,6 +49,7 @@ void Connection::start() {
 void Connection::on_bytes(std::string_view bytes) {
   if (gone_ || stage_ == Stage::Closing || stage_ == Stage::Word) return;
   context_.counters.bytes_received += bytes.size();
+  account_.on_received(bytes.size());
   framer_.feed(bytes);
   while (stage_ != Stage::Word && !replies_.closed()) {
     std::string_view packet;
@@ -91,18 +92,49 @@ void Connection::flush() {
   announce_login();
   if (input_ended_ && is_idle()) close("the client has closed its side");
   if (replies_.closed()) close(replies_.close_reason());
-  if (Chain out = replies_.take_output(); !out.empty()) socket_->write(std::move(out));
-  replies_.release_sent();
+  Chain out = replies_.take_output();
+  account_.on_written(out.size());
+  if (!out.empty()) socket_->write(std::move(out));
+  reserve_packet();
+  account_.update();
   if (stage_ != Stage::Closing) return update_reading();
   if (!std::exchange(flushed_, true)) socket_->close_after_flush();
 }
 
 void Connection::update_reading() {
   const bool is_full = stage_ == Stage::Open && !replies_.ended() && !may_begin();
-  const bool pause = stage_ == Stage::Opening || !waiting_.empty() || is_full;
+  const bool pause = stage_ == Stage::Opening || !waiting_.empty() || is_full || packet_memory_.is_waiting();
+  if (pause && stage_ == Stage::Open && !is_renewal_due_) renew_while_paused();
   if (pause == paused_) return;
   paused_ = pause;
   socket_->pause_reading(pause);
+}
+
+void Connection::renew_while_paused() {
+  is_renewal_due_ = true;
+  renewal_.start(ping_patience(session_), [this] {
+    is_renewal_due_ = false;
+    const bool waits_for_member = !replies_.all_answered() || packet_memory_.is_waiting();
+    if (!paused_ || requests_ == nullptr || !waits_for_member) return;
+    requests_->report_alive();
+    renew_while_paused();
+  });
+}
+
+void Connection::reserve_packet() {
+  if (stage_ == Stage::Closing) return packet_memory_.release();
+  if (framer_.expected() <= env::MemoryBudget::kSmall || !packet_memory_.is_idle()) return;
+  packet_memory_.request(
+      context_.accounts.requests(), socket_->peer().remote, framer_.expected(), [this](bool granted) {
+        granted ? context_.owner.flush_later(id_) : close("no memory for a large request became free in time");
+      });
+}
+
+MemoryHolder::Buffers Connection::buffers() const {
+  const size_t reserved = packet_memory_.size();
+  return {.input = waiting_bytes_ + (reserved > 0 ? 0 : framer_.memory()),
+          .output = replies_.unsent() + replies_.held_events(),
+          .awaited = paused_ && !replies_.all_answered() ? 0 : reserved};
 }
 
 void Connection::close(std::string_view reason) {
@@ -110,6 +142,7 @@ void Connection::close(std::string_view reason) {
   context_.log.debug("closing the connection of {}: {}", socket_->peer().remote, reason);
   stage_ = Stage::Closing;
   waiting_.clear();
+  waiting_bytes_ = 0;
   requests_.reset();
   context_.watches.remove_all(id_);
   arm_timer(context_.loop.now() + kCloseWithin);
@@ -221,19 +254,24 @@ void Connection::announce_login() {
 // ---- requests in order --------------------------------------------------------------------------
 
 void Connection::on_packet(std::string_view packet) {
+  packet_memory_.release();
   ++statistics_.received;
   ++context_.counters.received;
   context_.clients.add(context_.loop.now(), env::client_of(socket_->peer().remote), packet.size());
   if (stage_ == Stage::Fresh) return on_connect(packet);
   if (replies_.ended()) return;
   // Requests that were received together with a request that must wait are kept. Then reading is paused.
-  if (!waiting_.empty() || !may_begin() || !requests_->begin(packet)) waiting_.emplace_back(packet);
+  const bool has_begun = waiting_.empty() && may_begin() && requests_->begin(packet);
+  if (has_begun) return;
+  waiting_.emplace_back(packet);
+  waiting_bytes_ += sizeof(std::string) + packet.size();
 }
 
 void Connection::begin_waiting() {
   size_t begun = 0;
   while (begun < waiting_.size() && may_begin() && requests_->begin(waiting_[begun])) ++begun;
   if (replies_.ended()) begun = waiting_.size();
+  for (size_t i = 0; i < begun; ++i) waiting_bytes_ -= sizeof(std::string) + waiting_[i].size();
   waiting_.erase(waiting_.begin(), waiting_.begin() + static_cast<std::ptrdiff_t>(begun));
   if (waiting_.empty()) waiting_.shrink_to_fit();
 }

@@ -15,13 +15,15 @@
 #include "api/zookeeper/server_context.h"
 #include "api/zookeeper/statistics.h"
 #include "api/zookeeper/watches.h"
+#include "core/serving/input_reservation.h"
 #include "foundation/base/guard.h"
 #include "foundation/env/network.h"
+#include "foundation/env/timer.h"
 #include "foundation/wire/zookeeper_frames.h"
 
 namespace witan::api::zookeeper {
 
-class Connection final : private env::ConnectionHandler {
+class Connection final : private env::ConnectionHandler, private MemoryHolder {
  public:
   Connection(ServerContext& context, uint32_t id, std::unique_ptr<env::Connection> socket);
   // Removes the connection's watches. The session continues.
@@ -36,7 +38,7 @@ class Connection final : private env::ConnectionHandler {
   // ---- notifications
   // `packet` is an encoded notification.
   void on_event(const WatchEvent& event, std::string_view packet);
-  void on_ping_confirmed(uint64_t request) { replies_.reply_stateless(request, {}); }
+  void on_ping_confirmed(uint64_t request) { replies_.reply_to_ping(request, ping_patience(session_)); }
   // The session has ended, or was attached to another connection.
   void on_session(uint64_t generation);
   void on_gap();
@@ -69,6 +71,9 @@ class Connection final : private env::ConnectionHandler {
   void on_drained() override { flush(); }
   bool on_input_ended() override;
   void on_closed(std::string_view reason) override;
+  // MemoryHolder
+  Buffers buffers() const override;
+  void evict(std::string_view reason) override { on_closed(reason); }
 
   // ---- the handshake
   void on_word(std::string_view word);
@@ -84,6 +89,10 @@ class Connection final : private env::ConnectionHandler {
   void begin_waiting();
   bool is_idle() const;
   void update_reading();
+  // Asks for the memory of an incomplete large packet.
+  void reserve_packet();
+  // Renews the session as long as the member keeps the connection from reading the pings of the client.
+  void renew_while_paused();
 
   void arm_timer(Instant when);
   void on_timer();
@@ -94,11 +103,16 @@ class Connection final : private env::ConnectionHandler {
   wire::ZookeeperFramer framer_;
   ConnectionStatistics statistics_;
   Authentication authentication_;
+  MemoryAccount account_{context_.accounts, *this, *socket_};
+  InputReservation packet_memory_;
   ReplyStream replies_;
   Session session_;
   std::unique_ptr<Requests> requests_;  // set while stage_ is Open
   std::vector<std::string> waiting_;    // requests that cannot start yet, oldest first
 
+  size_t waiting_bytes_ = 0;
+  env::Timer renewal_{context_.loop};
+  bool is_renewal_due_ = false;  // renewal_ runs
   Stage stage_ = Stage::Fresh;
   bool gone_ = false;            // the socket is closed
   bool flushed_ = false;         // close_after_flush() was called on the socket

@@ -9,8 +9,8 @@
 
 #include "api/zookeeper/digest_md5.h"
 #include "core/serving/access/options.h"
-#include "core/serving/answer_memory.h"
 #include "foundation/base/time.h"
+#include "foundation/env/memory_budget.h"
 #include "foundation/wire/zookeeper_frames.h"
 
 namespace witan::api::zookeeper {
@@ -58,7 +58,7 @@ struct Options {
   size_t max_watched_paths = 1'000'000;  // of one connection; a further one closes the connection
   size_t max_identities = 64;            // of one connection; further authentications fail
   Duration stop_grace = seconds(2);      // time to send the remaining replies when the server stops
-  AnswerMemory answer_memory;            // above its limit, a large reply closes its connection
+  env::MemoryBudget memory;              // above its limit, a large reply closes its connection
 
   AccessOptions access;
 

@@ -4,6 +4,8 @@ namespace witan::api::zookeeper {
 
 bool ReplyStream::has_room() const {
   const Options& options = context_.options;
+  if (queue_.bytes() > env::MemoryBudget::kSmall && !options.memory.has_room(env::MemoryUse::Requests)) return false;
+  if (unsent() > env::MemoryBudget::kSmall && account_.is_overdrawn()) return false;
   return !ended_ && !closed_ && !queue_.blocked() && queue_.size() < options.max_outstanding &&
          queue_.bytes() < options.max_outstanding_bytes && unsent() < options.socket_high;
 }
@@ -16,6 +18,7 @@ ReplyHeader ReplyStream::header_of(const Slot& slot) const {
 
 void ReplyStream::reply(uint64_t number, EncodedReply encoded) {
   if (encoded.packet.empty()) return fail(number, encoded.error);
+  account_.on_shared_output(encoded.packet.shared_size());
   queue_.answer(number, std::move(encoded.packet), encoded.zxid);
   send_ready();
 }
@@ -23,6 +26,15 @@ void ReplyStream::reply(uint64_t number, EncodedReply encoded) {
 void ReplyStream::reply_stateless(uint64_t number, Chain body, ErrorCode error) {
   queue_.answer_stateless(number, error, std::move(body));
   send_ready();
+}
+
+// The zxid of the last reply is repeated, because later replies may show an older state than the present one (core F5).
+void ReplyStream::reply_to_ping(uint64_t number, Duration patience) {
+  if (closed_ || !queue_.is_behind_request_since(number, context_.loop.now() - patience))
+    return reply_stateless(number, {});
+  queue_.skip(number);
+  encode_reply(out_, {.xid = kPingXid, .zxid = statistics_.last_zxid}, Chain());
+  count_sent(1);
 }
 
 void ReplyStream::fail(uint64_t number, ErrorCode error) {

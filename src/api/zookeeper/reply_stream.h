@@ -23,8 +23,8 @@ class ReplyStream {
  public:
   // `connection` is the id of the connection. The other arguments outlive this object.
   ReplyStream(ServerContext& context, uint32_t connection, const env::Connection& socket,
-              ConnectionStatistics& statistics)
-      : context_(context), connection_(connection), socket_(socket), statistics_(statistics) {}
+              ConnectionStatistics& statistics, MemoryAccount& account)
+      : context_(context), connection_(connection), socket_(socket), statistics_(statistics), account_(account) {}
 
   // ---- requests, by number
   // Whether the limits of Options allow another request. False also until a barrier is answered, and after end().
@@ -41,6 +41,8 @@ class ReplyStream {
   void reply(uint64_t number, EncodedReply encoded);
   // For replies that do not depend on the state: the header gets its zxid when the reply is sent.
   void reply_stateless(uint64_t number, Chain body, ErrorCode error = ErrorCode::Ok);
+  // Answers a ping. The reply overtakes a request that has waited for `patience`, so that the client stays connected.
+  void reply_to_ping(uint64_t number, Duration patience);
   // Replies with a header only: for errors, and for successes without a body.
   void fail(uint64_t number, ErrorCode error);
   // Replies like fail(), and closes the connection after this reply.
@@ -63,9 +65,8 @@ class ReplyStream {
   // Bytes of replies and events that the client has not received yet.
   size_t unsent() const { return socket_.unsent() + out_.size() + queue_.held(); }
 
-  // Takes the bytes of `share` until the output is sent. The reply must follow in the same turn.
-  void hold(AnswerShare& share) { answers_.take(share); }
-  void release_sent() { answers_.keep_unsent(unsent()); }
+  size_t held_events() const { return queue_.held_events(); }
+  MemoryAccount& account() { return account_; }
 
   // ---- the end
   // No request begins any more. Earlier requests are still answered.
@@ -85,9 +86,9 @@ class ReplyStream {
   const uint32_t connection_;
   const env::Connection& socket_;
   ConnectionStatistics& statistics_;
+  MemoryAccount& account_;
   AnswerQueue queue_;
   Chain out_;
-  AnswerShare answers_{context_.options.answer_memory};
   bool ended_ = false;
   bool closed_ = false;
   std::string_view close_reason_;

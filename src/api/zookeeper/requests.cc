@@ -89,7 +89,8 @@ bool Requests::begin(std::string_view packet) {
     replies_.close("a packet without a header");
     return true;
   }
-  const RequestRules rules = rules_of(request.body);
+  RequestRules rules = rules_of(request.body);
+  if (expects_denial(request.body)) rules.needs_quiet = rules.is_barrier = true;  // core C7
   if (rules.needs_quiet && !replies_.all_answered()) return false;
   if (rules.reads_many && !budget_.allows(replies_.unsent())) return false;
   report_alive();
@@ -115,6 +116,25 @@ bool Requests::begin(std::string_view packet) {
   return true;
 }
 
+bool Requests::expects_denial(const RequestBody& body) const {
+  if (!context_.access.enabled()) return false;
+  const auto lacks_right = [this]<class T>(const T& request) {
+    if constexpr (is_write<T> || std::is_same_v<T, CheckRequest>) {
+      std::string scratch;
+      const auth::RightsPtr rights = context_.access.standing(authentication_.identities().subject()).rights;
+      const auth::Verb verb = is_write<T> ? auth::Verb::Write : auth::Verb::Read;
+      return !rights->allows(auth::Resource::Key, verb, context_.root.to_store(request.path, scratch));
+    }
+    return false;
+  };
+  const auto* const multi = std::get_if<MultiRequest>(&body);
+  if (multi == nullptr) return std::visit(lacks_right, body);
+  for (const WriteOp& op : multi->ops) {
+    if (std::visit(lacks_right, op)) return true;
+  }
+  return false;
+}
+
 void Requests::report_alive() {
   if (session_.read_only || last_round_ == context_.liveness.round()) return;
   previous_round_ = std::exchange(last_round_, context_.liveness.round());
@@ -130,6 +150,7 @@ void Requests::run(Number number, const RequestBody& body) {
           read(number, request);
         } else if constexpr (is_one_of<T, CheckWatchesRequest, RemoveWatchesRequest>) {
           replies_.fail(number, find_watches(request, connection_, context_.root, context_.watches));
+          count_watches();
         } else if constexpr (std::is_same_v<T, DeleteContainerRequest>) {
           replies_.fail(number, ErrorCode::BadArguments);
         } else if constexpr (!std::is_same_v<T, std::monostate>) {
@@ -209,6 +230,7 @@ void Requests::propose(Number number, const store::ZnodeTxn& txn) {
   if (context_.access.audits()) replies_.waiting(number)->path = paths_of(txn);
   node::Caller writer = caller();
   writer.requester = source_.requester();
+  writer.expects_denial = replies_.waiting(number)->barrier;
   last_write_ = context_.client.propose_as(
       writer, txn, callback([this, number](const node::Outcome& outcome) { on_written(number, outcome); }));
 }
@@ -299,10 +321,11 @@ void Requests::on_read(Number number, node::Answer<node::Done> answer) {
   }
   const auto is_denied = [](const auto& item) { return item.reason == store::Reason::PermissionDenied; };
   if (context_.access.audits() && std::ranges::any_of(result->items, is_denied)) audit(*slot, ErrorCode::NoAuth);
-  std::unique_ptr<AnswerShare> share;
-  if (const size_t memory = memory_of_reply(*result); is_long || memory > AnswerMemory::kSmall) {
-    share = std::make_unique<AnswerShare>(context_.options.answer_memory);
-    if (!share->resize(memory)) {
+  std::unique_ptr<env::MemoryShare> share;
+  if (const size_t memory = memory_of_reply(*result); is_long || memory > env::MemoryBudget::kSmall) {
+    share = std::make_unique<env::MemoryShare>(context_.options.memory, env::MemoryUse::Answers);
+    if (answer->memory != nullptr) share->take(*answer->memory);
+    if (!share->grow_to(memory)) {
       context_.log.warn("closing the connection of {}: a reply of {} bytes does not fit into the memory for answers",
                         replies_.remote(), memory);
       return replies_.cut(number);
@@ -310,13 +333,14 @@ void Requests::on_read(Number number, node::Answer<node::Done> answer) {
   }
   for (const size_t config : slot->configs) context_.config.znode().show(result->items.at(config));
   if (is_long) return answer_in_slices(number, std::move(*result), std::move(share));
-  if (share) replies_.hold(*share);
+  if (share) replies_.account().hold(*share);
   const OpCode op = slot->form.op;
   if (slot->watch && sets_watch(op, result->items.at(0).reason) && !watch(slot->path, kind_of_read(op))) return;
   replies_.reply(number, encode_read_result(replies_.header_of(*slot), slot->form, *result, context_.root));
 }
 
-void Requests::answer_in_slices(Number number, store::ZnodeReadsResult result, std::unique_ptr<AnswerShare> share) {
+void Requests::answer_in_slices(Number number, store::ZnodeReadsResult result,
+                                std::unique_ptr<env::MemoryShare> share) {
   if (!replies_.waiting(number)->placed) on_placed(number);
   auto answer = std::make_unique<LongResult>(replies_.waiting(number)->form, std::move(result), context_.root);
   context_.turns.add([this, alive = guard_.watch(), number, answer = std::move(answer), share = std::move(share)] {
@@ -325,12 +349,12 @@ void Requests::answer_in_slices(Number number, store::ZnodeReadsResult result, s
 }
 
 // Returns true when the request is answered.
-bool Requests::answer_slice(Number number, LongResult& result, AnswerShare& share) {
+bool Requests::answer_slice(Number number, LongResult& result, env::MemoryShare& share) {
   const Slot* slot = replies_.waiting(number);
   if (slot == nullptr) return true;
   if (!result.encode_slice()) return false;
   budget_.answered(result.result_bytes());
-  replies_.hold(share);
+  replies_.account().hold(share);
   const ReplyHeader header = replies_.header_of(*slot);
   EncodedReply encoded{.zxid = header.zxid};
   encode_reply(encoded.packet, header, result.take_body());
@@ -351,7 +375,9 @@ void Requests::handle(Number number, const SyncRequest& request) {
 
 void Requests::handle(Number number, const PingRequest& /*request*/) {
   const RequestKey ping{.connection = connection_, .request = number};
-  if (session_.read_only || context_.liveness.ping(ping, previous_round_)) replies_.reply_stateless(number, {});
+  if (session_.read_only || context_.liveness.ping(ping, previous_round_)) {
+    replies_.reply_to_ping(number, ping_patience(session_));
+  }
 }
 
 // The reply to an auth packet has the zxid 0. The requests behind the packet already use the new identity.
@@ -490,6 +516,14 @@ bool Requests::watch(std::string_view path, WatchKinds kinds) {
 }
 
 bool Requests::count_watches() {
+  const size_t memory = context_.watches.memory_of(connection_);
+  if (memory > env::MemoryBudget::kSmall && memory > replies_.account().watch_bytes() && context_.access.enabled()) {
+    // A client may set a few watches before its login (core C7).
+    const auth::RightsPtr rights = context_.access.standing(authentication_.identities().subject()).rights;
+    if (!rights->allows_some(auth::Resource::Key, auth::Verb::Read, {})) return false;
+  }
+  const bool fits = replies_.account().resize_watches(memory);
+  if (!fits) return false;
   return !watchers_.counts() || watchers_.resize(context_.access.standing(authentication_.identities().subject()),
                                                  context_.watches.paths_of(connection_));
 }

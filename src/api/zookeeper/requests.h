@@ -20,6 +20,9 @@
 
 namespace witan::api::zookeeper {
 
+// A client pings after a third of its timeout, and leaves after two thirds without a reply.
+inline Duration ping_patience(const Session& session) { return milliseconds(session.timeout_ms) / 4; }
+
 // The destructor drops all requests in progress. Never close the connection or destroy this object within a call to it;
 // ReplyStream::close() takes effect later in the same turn.
 class Requests {
@@ -35,7 +38,9 @@ class Requests {
   bool begin(std::string_view packet);
   // Continues a setWatches request that waits until the client has read the events sent so far.
   void resume();
-  // Updates the number of watches that counts against the limit of the user. Returns false above that limit.
+  // Renews the session.
+  void report_alive();
+  // Updates the number of watches for the limit of the user, and their memory. Returns false above a limit.
   bool count_watches();
   // The client has closed its socket or its sending side.
   void on_input_ended() { source_.half_close(context_.loop.now()); }
@@ -46,7 +51,8 @@ class Requests {
  private:
   using Number = uint64_t;  // of a request, in the reply stream
 
-  void report_alive();
+  // True for a write with a path on which the client has no right, by the tables of this loop.
+  bool expects_denial(const RequestBody& body) const;
   void run(Number number, const RequestBody& body);
   node::Caller caller() const;
   // False while the user exceeds its rate. The connection is flushed again a moment later.
@@ -72,8 +78,8 @@ class Requests {
   void on_placed(Number number);
   void on_read(Number number, node::Answer<node::Done> answer);
   bool admit_parts(Number number, size_t parts);
-  void answer_in_slices(Number number, store::ZnodeReadsResult result, std::unique_ptr<AnswerShare> share);
-  bool answer_slice(Number number, LongResult& result, AnswerShare& share);
+  void answer_in_slices(Number number, store::ZnodeReadsResult result, std::unique_ptr<env::MemoryShare> share);
+  bool answer_slice(Number number, LongResult& result, env::MemoryShare& share);
 
   // ---- other requests
   void handle(Number number, const MultiRequest& request);

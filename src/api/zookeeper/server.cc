@@ -182,6 +182,7 @@ size_t Server::largest_backlog() const {
 void Server::measure_requests(env::MetricPage& page) const {
   add_request_times(page, "zookeeper", "read", context_.times.reads);
   add_request_times(page, "zookeeper", "write", context_.times.writes);
+  context_.accounts.measure(page);
   context_.clients.report(context_.loop.now(), "zookeeper ", page.activity.clients);
 }
 

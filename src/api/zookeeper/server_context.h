@@ -14,6 +14,7 @@
 #include "api/zookeeper/watches.h"
 #include "core/node/client.h"
 #include "core/serving/access/access_control.h"
+#include "core/serving/memory_account.h"
 #include "core/store/types.h"
 #include "foundation/base/log.h"
 #include "foundation/env/loop.h"
@@ -75,7 +76,8 @@ struct ServerContext {
   uint64_t local_sessions = 0;  // read-only sessions created on this loop
   NonceSource nonces;           // for SASL challenges
 
-  env::Turns turns;           // encodes long replies in slices
+  env::Turns turns;  // encodes long replies in slices
+  MemoryAccounts accounts{loop, options.memory, log};
   ServerStatistics counters;  // the totals; the server adds the other fields
   RequestTimes times;
   env::HotList clients;  // counts packets

@@ -10,6 +10,11 @@
 namespace witan::api::zookeeper {
 namespace {
 
+size_t memory_of_path(std::string_view path) {
+  constexpr size_t kTables = 128;  // the entry, and its places in the index and in the set of the connection
+  return kTables + path.size();
+}
+
 size_t count_of(WatchKinds kinds) { return static_cast<size_t>(std::popcount(static_cast<unsigned>(kinds))); }
 
 }  // namespace
@@ -33,7 +38,10 @@ void Watches::add(uint32_t connection, std::string_view path, WatchKinds kinds) 
     index_.emplace(entries_[slot].path, slot);
   }
   WatchKinds& held = entries_[slot].watchers[connection];
-  if (held == kNoWatch) connections_[connection].insert(slot);
+  if (held == kNoWatch) {
+    connections_[connection].insert(slot);
+    memory_[connection] += memory_of_path(path);
+  }
   const auto fresh = static_cast<WatchKinds>(kinds & ~static_cast<unsigned>(held));
   watches_ += count_of(fresh);
   if ((fresh & kRecursiveWatch) != 0) ++recursive_;
@@ -58,6 +66,7 @@ void Watches::remove_all(uint32_t connection) {
   if (found == connections_.end()) return;
   const auto slots = std::move(found->second);
   connections_.erase(found);
+  memory_.erase(connection);
   for (const Slot slot : slots) remove_from(slot, connection, kAllWatches);
 }
 
@@ -76,14 +85,18 @@ void Watches::remove_from(Slot slot, uint32_t connection, WatchKinds kinds) {
   const auto mine = connections_.find(connection);
   if (mine != connections_.end()) {
     mine->second.erase(slot);
-    if (mine->second.empty()) connections_.erase(mine);
+    memory_[connection] -= memory_of_path(entry.path);
+    if (mine->second.empty()) {
+      connections_.erase(mine);
+      memory_.erase(connection);
+    }
   }
   if (entry.watchers.empty()) erase_path(slot);
 }
 
 void Watches::erase_path(Slot slot) {
   index_.erase(entries_[slot].path);
-  entries_[slot].path = std::string();
+  std::string().swap(entries_[slot].path);
   free_.push_back(slot);
 }
 
@@ -160,6 +173,11 @@ void Watches::collect_above(std::string_view path) {
 size_t Watches::paths_of(uint32_t connection) const {
   const auto found = connections_.find(connection);
   return found == connections_.end() ? 0 : found->second.size();
+}
+
+size_t Watches::memory_of(uint32_t connection) const {
+  const auto found = memory_.find(connection);
+  return found == memory_.end() ? 0 : found->second;
 }
 
 std::vector<uint32_t> Watches::connections() const {

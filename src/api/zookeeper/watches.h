@@ -78,6 +78,8 @@ class Watches {
   // ---- counts and listings
   bool watching(uint32_t connection) const { return connections_.contains(connection); }
   size_t paths_of(uint32_t connection) const;
+  // The memory of the watches of a connection, as if no other connection watched the same paths.
+  size_t memory_of(uint32_t connection) const;
   std::vector<uint32_t> connections() const;  // connections with at least one watch, sorted
   // Paths on which the connection has a watch of one of `kinds`, sorted.
   std::vector<std::string_view> listing(uint32_t connection, WatchKinds kinds = kAllWatches) const;
@@ -102,6 +104,7 @@ class Watches {
   std::vector<Slot> free_;
   absl::flat_hash_map<std::string_view, Slot> index_;  // by path
   absl::flat_hash_map<uint32_t, absl::btree_set<Slot>> connections_;
+  absl::flat_hash_map<uint32_t, size_t> memory_;  // has the keys of connections_
   size_t watches_ = 0;
   size_t recursive_ = 0;
   std::vector<uint32_t> found_;     // connections that receive the current event

@@ -25,6 +25,14 @@ struct Caller {
   std::string_view remote{};                 // the client's address with its port; empty: unknown
   // Set during a trial of access control: the member notes the rights that this caller lacks for the call.
   std::shared_ptr<const auth::TriedCaller> tried{};
+  // The API expects that this write of a session is denied, and the session has no other request in progress (core C7).
+  bool expects_denial = false;
+
+  // The user or token; empty for callers without credentials and for the member.
+  std::string_view user() const {
+    const std::string_view subject = auth::subject_of(principals);
+    return subject == auth::kMemberSubject ? std::string_view() : subject;
+  }
 
   // `subject` must outlive the result.
   static Caller of(std::string_view subject) { return subject.empty() ? Caller() : Caller{.principals = {subject}}; }

@@ -125,8 +125,8 @@ class Client : public StateClient {
 
   // ---- Maintenance (member_status.h)
   virtual void status(Function<void(Status)> done) = 0;
-  // Lists the quotas of prefixes. The read is linearizable, and the API judges who may see a quota.
-  virtual void quotas(Function<void(Answer<std::vector<store::PrefixQuota>>)> done) = 0;
+  // Lists the quotas of prefixes in this member's state. The API judges who may see a quota.
+  virtual void quotas(Function<void(std::vector<store::PrefixQuota>)> done) = 0;
   virtual void state_stats(bool with_sessions, Function<void(StateStats)> done) = 0;
   virtual void clocks(Function<void(ClockReport)> done) = 0;
   // During a trial, notes the ephemeral znodes of a session that its client could not delete under access control.

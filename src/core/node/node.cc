@@ -202,6 +202,8 @@ StateMachineOptions Node::Core::state_options() const {
   out.read_slice = options.read_slice;
   out.max_feature_level = options.max_feature_level;
   out.slow_request = options.slow_request;
+  out.memory = options.client_memory;
+  out.max_backlog_bytes = std::min(out.max_backlog_bytes, options.client_memory.limit() / 4);
   out.observer = environment.observer;
   out.settings.history_bytes = options.history_bytes;
   out.settings.memory_quota_bytes = options.memory_quota > 0 ? options.memory_quota : -1;

@@ -58,6 +58,7 @@ struct Options {
   Duration auto_compaction = seconds(3600);
   int64_t history_bytes = int64_t{1} << 30;
   int64_t memory_quota = 0;                         // 0: none
+  env::MemoryBudget client_memory;                  // shared with the APIs
   bool enforce_znode_quotas = false;                // writes above a hard ZooKeeper quota are refused
   Duration session_allowance = milliseconds(1000);  // see StateMachineOptions
   Duration idle_scan = seconds(60);

@@ -7,6 +7,7 @@
 #include <variant>
 
 #include "core/store/command.h"
+#include "foundation/env/memory_budget.h"
 
 namespace witan::node {
 
@@ -17,6 +18,7 @@ enum class Refusal : uint8_t {
   Stopping,         // this member is shutting down
   LeaderChanged,    // an entry of another term replaced the proposal in the log
   Timeout,          // a read or a query was not answered in time; it changed nothing
+  NoMemory,         // the answer does not fit into the memory for clients
   Other,
   Denied,  // the caller of a query lacks a right; commands and reads report that as their store::Failure
 };
@@ -36,6 +38,7 @@ struct Unknown {
 struct Done {
   store::Reply reply;
   uint64_t term = 0;
+  env::Reservation memory{};  // for a large reply and its encoding (core P5)
 };
 using Outcome = std::variant<Done, NotApplied, Unknown>;
 

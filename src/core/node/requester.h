@@ -4,6 +4,8 @@
 
 #include <atomic>
 #include <memory>
+#include <string>
+#include <string_view>
 #include <utility>
 
 #include "foundation/base/time.h"
@@ -25,6 +27,9 @@ class Requester {
   // True if the client does not wait for the answer.
   bool has_left() const { return state_ != nullptr && state_->left.load(std::memory_order_relaxed); }
 
+  // See RequesterSource::set_remote().
+  std::string_view remote() const { return state_ == nullptr ? std::string_view() : state_->remote; }
+
  private:
   friend class RequesterSource;
 
@@ -32,6 +37,7 @@ class Requester {
   struct State {
     std::atomic<bool> left{false};
     std::atomic<Instant> input_ended{Instant::never()};
+    std::string remote;  // constant while requesters exist
   };
 
   explicit Requester(std::shared_ptr<const State> state) : state_(std::move(state)) {}
@@ -58,6 +64,8 @@ class RequesterSource {
   static Requester departed() { return RequesterSource().requester(); }
 
   Requester requester() { return Requester(state()); }
+  // Names the client's connection for writes that have no Caller::remote. Call it before requester().
+  void set_remote(std::string_view remote) { state()->remote = remote; }
   // The client has closed its sending side at `time`, and may still read.
   void half_close(Instant time) { state()->input_ended.store(time, std::memory_order_relaxed); }
   // The input of the connection has ended at `time`, when the client had waited `waited` for its answer.

@@ -1,9 +1,11 @@
 #include "core/serving/http_server.h"
 
+#include <algorithm>
 #include <optional>
 #include <span>
 #include <utility>
 
+#include "core/serving/input_reservation.h"
 #include "foundation/base/chain.h"
 
 namespace witan::api {
@@ -14,19 +16,21 @@ constexpr Duration kLongestClose = seconds(10);
 // Unsent bytes above which the next request of a connection waits. This is more than the socket's low-water mark, so
 // on_drained() follows.
 constexpr size_t kMaxUnsent = size_t{128} << 10;
+// A handler keeps the body and the write that it plans from the body.
+constexpr size_t kCopiesOfBody = 2;
 
 }  // namespace
 
 // One HTTP/1 connection, which serves one request at a time. Reading is paused while a further request waits.
 // Otherwise reading continues, so that the departure of a client is noticed during a long request.
-class HttpServer::Connection final : private env::ConnectionHandler {
+class HttpServer::Connection final : private env::ConnectionHandler, private MemoryHolder {
  public:
   Connection(HttpServer& server, uint32_t id, std::unique_ptr<env::Connection> socket)
       : server_(server), id_(id), socket_(std::move(socket)),
         decoder_(server.options_.max_body, server.options_.larger_body) {}
   ~Connection() override {
     server_.loop_.cancel(timer_);
-    count_input(0);
+    server_.input_ -= input_;
     if (awaited_ != 0) server_.handler_.on_cancel({id_, awaited_});
   }
 
@@ -67,12 +71,15 @@ class HttpServer::Connection final : private env::ConnectionHandler {
  private:
   void on_bytes(std::string_view bytes) override {
     if (closing_) return;
+    account_.on_received(bytes.size());
     count_input(input_ + bytes.size());
     decoder_.feed(bytes);
     busy_ ? socket_->pause_reading(true) : next_request();
+    account_.update();
   }
   void on_drained() override {
     unread_body_ = nullptr;
+    account_.update();
     flush();
   }
   bool on_input_ended() override {
@@ -86,6 +93,14 @@ class HttpServer::Connection final : private env::ConnectionHandler {
     source_.reset();
     server_.connections_.remove_later(id_);
   }
+
+  Buffers buffers() const override {
+    const bool is_receiving = !busy_ && !body_memory_.is_waiting();
+    return {.input = input_ - std::min(input_, body_memory_.size()),
+            .output = socket_->unsent(),
+            .awaited = is_receiving ? std::max(input_, body_memory_.size() / kCopiesOfBody) : 0};
+  }
+  void evict(std::string_view reason) override { on_closed(reason); }
 
   void count_input(size_t bytes) { server_.input_ += bytes - std::exchange(input_, bytes); }
 
@@ -104,14 +119,28 @@ class HttpServer::Connection final : private env::ConnectionHandler {
     awaited_ = last_request_;
     begun_ = server_.loop_.now();
     source_.emplace();
+    if (request.method != "GET") source_->set_remote(peer().remote);
     if (input_ended_) source_->half_close(*input_ended_);
     server_.loop_.cancel(std::exchange(timer_, 0));
     socket_->pause_reading(decoder_.waiting() > 0);
     server_.handler_.on_request({id_, awaited_}, request);
   }
 
+  // A body of unknown length is mostly small, so the reservation is made only after its first bytes.
+  void reserve_body() {
+    if (!body_memory_.is_idle() || decoder_.body_received() < wire::Http1Decoder::kMaxHeader) return;
+    if (decoder_.body_expected() <= env::MemoryBudget::kSmall) return;
+    const size_t bytes = kCopiesOfBody * decoder_.body_expected();
+    body_memory_.request(server_.accounts_.requests(), peer().remote, bytes, [this](bool granted) {
+      if (closing_) return;
+      granted ? read_more() : refuse(503);
+      account_.update();
+    });
+  }
+
   void read_more() {
-    socket_->pause_reading(false);
+    reserve_body();
+    socket_->pause_reading(body_memory_.is_waiting());
     if (!decoder_.take_expectation()) return;
     Chain bytes;
     bytes.append(wire::kHttp1Continue);
@@ -146,9 +175,13 @@ class HttpServer::Connection final : private env::ConnectionHandler {
       bytes.append(response.body);
       for (const Blob& piece : shared) bytes.append(piece);
     }
+    account_.on_shared_output(bytes.shared_size());
+    account_.on_written(bytes.size());
     socket_->write(std::move(bytes));
     if (socket_->unsent() > kMaxUnsent) unread_body_ = response.shared_body;
     count_input(decoder_.waiting());
+    body_memory_.release();
+    account_.update();
     if (!keep) return leave();
     close_in(server_.options_.idle);
     server_.connections_.flush_later(id_);
@@ -173,6 +206,8 @@ class HttpServer::Connection final : private env::ConnectionHandler {
   const uint32_t id_;
   std::unique_ptr<env::Connection> socket_;
   wire::Http1Decoder decoder_;
+  MemoryAccount account_{server_.accounts_, *this, *socket_};
+  InputReservation body_memory_;  // until the answer
   std::shared_ptr<const std::vector<Blob>> unread_body_;
   size_t input_ = 0;  // this connection's share of HttpServer::input_
   uint32_t last_request_ = 0;

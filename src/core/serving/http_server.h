@@ -11,6 +11,7 @@
 
 #include "core/node/requester.h"
 #include "core/serving/connection_table.h"
+#include "core/serving/memory_account.h"
 #include "foundation/base/blob.h"
 #include "foundation/base/function.h"
 #include "foundation/base/time.h"
@@ -64,6 +65,8 @@ struct HttpOptions {
   size_t max_body = wire::Http1Decoder::kMaxBody;
   size_t max_input = size_t{256} << 20;  // bytes of all unanswered requests; above it, large requests are refused
   wire::Http1Decoder::BodyLimit larger_body = nullptr;  // raises `max_body` for some requests
+  env::MemoryBudget memory{};
+  Logger log{};
 };
 
 // All calls run on `loop`. `loop` and `handler` must outlive the server.
@@ -94,6 +97,7 @@ class HttpServer {
   void close_all();
 
   size_t connections() const { return connections_.size(); }
+  void measure(env::MetricPage& page) const { accounts_.measure(page); }
 
  private:
   class Connection;
@@ -102,6 +106,7 @@ class HttpServer {
   HttpHandler& handler_;
   const HttpOptions options_;
   size_t input_ = 0;  // see HttpOptions::max_input
+  MemoryAccounts accounts_{loop_, options_.memory, options_.log};
   ConnectionTable<Connection> connections_;
 };
 

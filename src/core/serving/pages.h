@@ -39,7 +39,7 @@ struct PageResponse {
   unsigned status = 200;
   std::string_view content_type;  // a constant
   wire::HttpHeaders headers;
-  std::shared_ptr<const std::vector<Blob>> body;  // not null; counts as AnswerMemory while it exists
+  std::shared_ptr<const std::vector<Blob>> body;  // not null; counts as env::MemoryBudget while it exists
 };
 
 class Pages {

@@ -298,6 +298,14 @@ Applied Store::apply(uint64_t index, const Command& command, bool want_reply) {
   return Applier(*state_, command.header, want_reply).apply(command.body);
 }
 
+Failure Store::foresee_denial(const Command& command, WallTime now) const {
+  const Header& header = command.header;
+  const Permit permit(*state_, header.principals, now);
+  if (!permit.allows(header, command.body)) return {.reason = Reason::PermissionDenied};
+  const auto* const txn = std::get_if<ZnodeTxn>(&command.body);
+  return txn == nullptr ? Failure{} : ZnodeTxnRun(*state_, *txn, header, permit.rights()).plan();
+}
+
 void Store::advance(uint64_t index) {
   if (!planted(Bug::NonIdempotentReplay)) {
     CHECK(index > state_->applied_index, "entry {} was applied after entry {}", index, state_->applied_index);

@@ -29,6 +29,7 @@ class RangeReader {
   bool step(size_t budget) { return advance(budget); }
   // Like step(), and subtracts the cost from `left`.
   bool advance(size_t& left);
+  ReadSize size() const;
   bool done() const;
   // take_items() returns the keys found since its last call, in order. It may be called before the end only if
   // streams() is true, that is, if the range is in key order (RangeStream).
@@ -53,6 +54,7 @@ class TxnReader {
   bool step(size_t budget) { return advance(budget); }
   // Like step(), and subtracts the cost from `left`.
   bool advance(size_t& left);
+  ReadSize size() const;
   Reply finish();
 
  private:
@@ -74,6 +76,7 @@ class ZnodeReader {
   bool step(size_t budget) { return advance(budget); }
   // Like step(), and subtracts the cost from `left`.
   bool advance(size_t& left);
+  ReadSize size() const;
   ZnodeReadsResult finish();
 
  private:

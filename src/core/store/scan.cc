@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <tuple>
 
+#include "foundation/base/chain.h"
 #include "foundation/base/check.h"
 
 namespace witan::store {
@@ -28,15 +29,22 @@ int order_of(const T& a, const T& b) {
   return a < b ? -1 : b < a ? 1 : 0;
 }
 
-int compare_by(SortTarget target, const KeyVersion& a, const KeyVersion& b) {
+// Returns 0 for the target Key.
+int compare_by(SortTarget target, const Version& a, const Version& b) {
   switch (target) {
     case SortTarget::Key: break;
-    case SortTarget::Version: return order_of(a.version->version, b.version->version);
-    case SortTarget::CreateRevision: return order_of(a.version->create_revision, b.version->create_revision);
-    case SortTarget::ModRevision: return order_of(a.version->mod_revision, b.version->mod_revision);
-    case SortTarget::Value: return a.version->value.view().compare(b.version->value.view());
+    case SortTarget::Version: return order_of(a.version, b.version);
+    case SortTarget::CreateRevision: return order_of(a.create_revision, b.create_revision);
+    case SortTarget::ModRevision: return order_of(a.mod_revision, b.mod_revision);
+    case SortTarget::Value: return a.value.view().compare(b.value.view());
   }
-  return a.key.view().compare(b.key.view());
+  return 0;
+}
+
+size_t memory_of_item(const Blob& key, size_t value) {
+  constexpr size_t kItemBytes = 64;     // the place in a growing vector, and the encoded numbers
+  constexpr size_t kSharedValue = 256;  // two nodes of a Chain
+  return kItemBytes + key.size() + (value < Chain::kShareFrom ? value : kSharedValue);
 }
 
 }  // namespace
@@ -114,9 +122,14 @@ bool Scan::walk(size_t& left) {
 bool Scan::visit(const Blob& key, const Version& version, size_t& left) {
   ++walked_;
   if (range_.count_only || !passes(version)) return true;
+  if (cutoff_.version) {
+    const int order = compare_by(range_.target, version, *cutoff_.version);
+    if (range_.order == SortOrder::Descend ? order < 0 : order > 0) return true;
+  }
   if (collect_ < 0 || found_ < collect_) {
     items_.push_back({key, VersionChain::share(&version)});
     ++found_;
+    found_bytes_ += memory_of_item(key, range_.keys_only ? 0 : version.value.size());
     if (sorts_ && range_.limit > 0 && range_.limit <= kFewItems && std::ssize(items_) >= 2 * kFewItems) {
       left -= std::min(left, items_.size());
       keep_first();
@@ -135,7 +148,8 @@ bool Scan::passes(const Version& version) const {
 }
 
 bool Scan::Before::operator()(const KeyVersion& a, const KeyVersion& b) const {
-  const int order = compare_by(target, a, b);
+  const int order =
+      target == SortTarget::Key ? a.key.view().compare(b.key.view()) : compare_by(target, *a.version, *b.version);
   if (order != 0) return descends ? order > 0 : order < 0;
   return a.key.view() < b.key.view();
 }
@@ -145,8 +159,9 @@ void Scan::keep_first() {
   const auto limit = static_cast<size_t>(range_.limit);
   if (limit >= items_.size()) return;
   const Before before{range_.target, range_.order == SortOrder::Descend};
-  std::nth_element(items_.begin(), items_.begin() + static_cast<ptrdiff_t>(limit), items_.end(), before);
+  std::nth_element(items_.begin(), items_.begin() + static_cast<ptrdiff_t>(limit) - 1, items_.end(), before);
   items_.resize(limit);
+  cutoff_ = items_.back();
   more_ = true;
 }
 
@@ -162,6 +177,21 @@ bool Scan::sort(size_t& left) {
   items_.resize(static_cast<size_t>(range_.limit));
   more_ = true;
   return true;
+}
+
+ReadSize Scan::size() const {
+  if (found_ == 0) return {};
+  const size_t average = found_bytes_ / static_cast<size_t>(found_);
+  const auto memory_of = [&](int64_t items) {
+    if (range_.limit <= 0 || items <= range_.limit) return average * static_cast<size_t>(items);
+    const bool keeps_all = collect_ < 0 && range_.limit > kFewItems && !done_;
+    return average * static_cast<size_t>(range_.limit) +
+           (keeps_all ? 2 * sizeof(KeyVersion) * static_cast<size_t>(items) : 0);
+  };
+  if (complete_) return {memory_of(found_), memory_of(found_)};
+  const KeyRangeView& keys = range_.range;
+  const auto live = static_cast<int64_t>(state_.index.count_live(keys.begin, keys.end.empty() ? nullptr : &keys.end));
+  return {memory_of(found_), memory_of(std::max(found_, found_ * count_.value_or(live) / walked_))};
 }
 
 RangeResult Scan::finish() {

@@ -26,6 +26,7 @@ struct Scan {
   // Like step(), and subtracts the cost from `left`.
   bool advance(size_t& left);
   bool done() const { return done_; }
+  ReadSize size() const;
   bool streams() const { return !sorts_; }
   Revision at() const { return at_; }
   std::vector<KeyVersion> take_items() { return std::exchange(items_, {}); }
@@ -59,6 +60,8 @@ struct Scan {
   std::optional<int64_t> count_;  // set if the count is known without a walk
   int64_t walked_ = 0;            // live keys visited
   int64_t found_ = 0;             // items collected, including those taken
+  size_t found_bytes_ = 0;        // the memory of the items that found_ counts
+  KeyVersion cutoff_;  // the last item that keep_first() has kept; an item behind the cutoff cannot be in the result
   bool more_ = false;
   bool complete_ = false;  // the whole range was visited
   bool done_ = false;

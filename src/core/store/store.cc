@@ -38,6 +38,7 @@ Usage Store::usage() const {
   usage.session_keys = s.leases.session_keys();
   usage.data_bytes = s.data_bytes + s.hidden.memory_bytes() + s.znode_rows.memory_bytes();
   usage.history_bytes = s.history.bytes_after(s.compacted);
+  usage.compacted_bytes = s.history.bytes() - usage.history_bytes;
   usage.memory_bytes = usage.data_bytes + s.history.bytes() + s.directories.memory_bytes() + s.leases.memory_bytes() +
                        s.former_acls.memory_bytes();
   return usage;
@@ -68,6 +69,10 @@ Digest Store::digest() const {
 
 VersionRef Store::get(std::string_view key) const { return VersionChain::share(state_->index.latest(key)); }
 
+size_t Store::count(const KeyRangeView& range) const {
+  return static_cast<size_t>(count_at(*state_, range, state_->revision, nullptr, 0).value_or(0));
+}
+
 OrFailure<RangeResult> Store::range(const Range& range) const {
   const Failure failure = state_->readable(range.revision);
   if (failure) return std::unexpected(failure);
@@ -93,6 +98,7 @@ bool RangeReader::advance(size_t& left) {
   left = std::max<size_t>(left, 1);
   return scan_->advance(left);
 }
+ReadSize RangeReader::size() const { return scan_->size(); }
 bool RangeReader::done() const { return scan_->done(); }
 bool RangeReader::streams() const { return scan_->streams(); }
 std::vector<KeyVersion> RangeReader::take_items() { return scan_->take_items(); }

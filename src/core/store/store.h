@@ -91,7 +91,8 @@ struct Usage {
   size_t session_keys = 0;    // keys owned by sessions
   int64_t data_bytes = 0;     // live keys and their versions, hidden znodes, access lists; equal on all members
   int64_t history_bytes = 0;  // versions since the compacted revision that only history contains; equal on all members
-  int64_t memory_bytes = 0;   // all of the above, tables, and versions not yet physically compacted; an estimate
+  int64_t compacted_bytes = 0;  // versions that are compacted, but not freed yet
+  int64_t memory_bytes = 0;     // all of the above, tables, and versions not yet physically compacted; an estimate
 };
 
 class Store {
@@ -109,6 +110,10 @@ class Store {
   // Raises applied_index() for an entry without a command (first entry of a term, configuration). Requires index >
   // applied_index().
   void advance(uint64_t index);
+
+  // Returns the failure that the command would have now for a missing right, and any failure of operations on znodes.
+  // Changes nothing.
+  Failure foresee_denial(const Command& command, WallTime now) const;
 
   // ---- Position and totals ----------------------------------------------------------------------
   uint64_t applied_index() const;
@@ -144,6 +149,8 @@ class Store {
 
   // ---- Reading ----------------------------------------------------------------------------------
   VersionRef get(std::string_view key) const;
+  // The number of keys that exist in the range now.
+  size_t count(const KeyRangeView& range) const;
   // Reads a range in one step; only for ranges that are known to be small. Counting never visits keys (core S5).
   // Failures: RevisionCompacted, RevisionInFuture.
   OrFailure<RangeResult> range(const Range& range) const;

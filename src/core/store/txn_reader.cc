@@ -44,6 +44,7 @@ struct TxnReader::Progress {
   std::vector<const Range*> ranges;
   std::optional<Scan> scan;
   std::vector<RangeResult> found;
+  size_t found_bytes = 0;
   // ACLs have no versions, so they are read at the start.
   std::vector<std::pair<const Range*, decltype(RangeResult::acls)>> acls;
 };
@@ -66,6 +67,7 @@ bool TxnReader::Progress::advance(size_t& left) {
     const Range& range = *ranges[found.size()];
     if (!scan) scan.emplace(state, range, range.revision > Revision(0) ? range.revision : at, nullptr);
     if (!scan->advance(left)) return false;
+    found_bytes += scan->size().collected;
     found.push_back(scan->finish());
     found.back().revision = at;
     for (auto& [asked, listed] : acls) {
@@ -133,6 +135,10 @@ TxnReader& TxnReader::operator=(TxnReader&&) noexcept = default;
 TxnReader::~TxnReader() = default;
 
 bool TxnReader::advance(size_t& left) { return progress_->advance(left); }
+ReadSize TxnReader::size() const {
+  const ReadSize last = progress_->scan ? progress_->scan->size() : ReadSize();
+  return {progress_->found_bytes + last.collected, progress_->found_bytes + last.expected};
+}
 Reply TxnReader::finish() { return std::move(progress_->reply); }
 
 TxnReader Store::start_txn(Txn txn) const {

@@ -159,4 +159,11 @@ struct PrefixQuota {
   int64_t keys = 0;
 };
 
+// The memory of the results of a read and of their encoding, in bytes. Large values do not count, because they are
+// shared.
+struct ReadSize {
+  size_t collected = 0;
+  size_t expected = 0;  // at the end, if the other keys are like the keys so far
+};
+
 }  // namespace witan::store

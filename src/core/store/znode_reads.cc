@@ -188,7 +188,8 @@ void ZnodeReader::Progress::list_children(std::string_view path) {
     const int64_t children = row == nullptr ? 0 : row->children;
     const bool is_root = path == "/";
     if (children == 0 && !is_root) return;
-    item().names.reserve(static_cast<size_t>(children) + 1);
+    constexpr size_t kFirstNames = 1024;  // a longer list may have to wait for its memory
+    item().names.reserve(std::min(static_cast<size_t>(children) + 1, kFirstNames));
     more = [this, is_root, walk = ChildWalk(state.index, path, tables.at(), children)](size_t& left) mutable {
       if (!walk.step(left, item().names)) return false;
       if (is_root) item().names.emplace_back(kHiddenRoot.substr(1));
@@ -232,6 +233,16 @@ ZnodeReader& ZnodeReader::operator=(ZnodeReader&&) noexcept = default;
 ZnodeReader::~ZnodeReader() = default;
 
 bool ZnodeReader::advance(size_t& left) { return progress_->advance(left); }
+
+// The encoding and the spare capacity of the list take as much again as the names.
+ReadSize ZnodeReader::size() const {
+  const size_t collected = progress_->name_bytes;
+  if (!progress_->more || progress_->names == 0) return {collected, 2 * collected};
+  const ZnodeReadsResult::Item& item = progress_->item();
+  const size_t missing = std::max(static_cast<size_t>(item.stat.children), item.names.size()) - item.names.size();
+  return {collected, 2 * (collected + missing * (sizeof(std::string) + item.names.back().size()))};
+}
+
 ZnodeReadsResult ZnodeReader::finish() { return std::move(progress_->out); }
 
 ZnodeReader Store::start_znodes(ZnodeReads reads, LeaseId session, std::vector<std::string_view> principals) const {

@@ -81,7 +81,7 @@ void Chain::consume(size_t n) {
 }
 
 void Chain::drop_first() {
-  nodes_[first_] = Node{};
+  const Node released = std::exchange(nodes_[first_], Node{});  // an assignment would keep the buffer of the string
   ++first_;
   offset_ = 0;
   // A chain that is filled as fast as it is drained never becomes empty, so its released nodes are erased here.
@@ -118,6 +118,14 @@ void Chain::clear() {
   first_ = 0;
   offset_ = 0;
   size_ = 0;
+}
+
+size_t Chain::shared_size() const {
+  size_t bytes = 0;
+  for (size_t i = first_; i < nodes_.size(); ++i) {
+    if (!nodes_[i].owner.is_null()) bytes += nodes_[i].slice.size() - (i == first_ ? offset_ : 0);
+  }
+  return bytes;
 }
 
 std::string Chain::flatten() const {

@@ -34,6 +34,8 @@ class Chain {
 
   size_t size() const { return size_; }
   bool empty() const { return size_ == 0; }
+  // The bytes that belong to Blobs. Visits all pieces.
+  size_t shared_size() const;
 
   // Sets `out` to the first pieces, at most `limit`, and consumes nothing. The views are valid until the chain changes.
   void peek(std::vector<std::string_view>& out, size_t limit) const;

@@ -87,6 +87,8 @@ void Activity::add(const Activity& other) {
   clients.insert(clients.end(), other.clients.begin(), other.clients.end());
   reads.insert(reads.end(), other.reads.begin(), other.reads.end());
   writes.insert(writes.end(), other.writes.begin(), other.writes.end());
+  users.insert(users.end(), other.users.begin(), other.users.end());
+  slowed.insert(slowed.end(), other.slowed.begin(), other.slowed.end());
   slow.insert(slow.end(), other.slow.begin(), other.slow.end());
 }
 

@@ -61,6 +61,26 @@ std::string_view prefix_of(std::string_view key);
 // The name under which HotList counts a client: "10.0.0.5" for "10.0.0.5:4711".
 inline std::string_view client_of(std::string_view remote) { return remote.substr(0, remote.rfind(':')); }
 
+// Counts the requests that have waited for their turn or for memory, by sender.
+class SlowedSenders {
+ public:
+  // A shorter wait is not counted, because it is normal under any load.
+  static constexpr Duration kNoticeable = milliseconds(20);
+
+  void add(Instant now, std::string_view sender, Duration waited) {
+    if (waited < kNoticeable) return;
+    ++count_;
+    senders_.add(now, sender, static_cast<size_t>(waited / milliseconds(1)));
+  }
+  uint64_t count() const { return count_; }
+  // In place of bytes, a Load has the milliseconds of waiting.
+  void report(Instant now, std::vector<Load>& out) const { senders_.report(now, "", out); }
+
+ private:
+  HotList senders_;
+  uint64_t count_ = 0;
+};
+
 struct SlowRequest {
   WallTime ended;
   std::string what;  // "put /a/b"; printable
@@ -73,6 +93,8 @@ struct Activity {
   std::vector<Load> clients;  // a client of several loops has several entries
   std::vector<Load> reads;    // by prefix
   std::vector<Load> writes;
+  std::vector<Load> users;        // by subject
+  std::vector<Load> slowed;       // see SlowedSenders
   std::vector<SlowRequest> slow;  // oldest first
 
   void add(const Activity& other);

@@ -2,17 +2,19 @@
 #pragma once
 
 #include <cstddef>
-#include <deque>
+#include <string>
+#include <string_view>
 #include <utility>
 
 #include "foundation/base/function.h"
+#include "foundation/env/fair_queue.h"
 #include "foundation/env/loop.h"
 #include "foundation/env/once_per_turn.h"
 
 namespace witan::env {
 
-// Other tasks of the loop run between two slices. Several pieces of work alternate. The destructor drops unfinished
-// work.
+// Other tasks of the loop run between two slices. Senders alternate, and so do the pieces of work of a sender. The
+// destructor drops unfinished work.
 class Turns {
  public:
   explicit Turns(Loop& loop) : next_(loop, [this] { run(); }) {}
@@ -21,13 +23,13 @@ class Turns {
 
   // Runs `slice` once in each turn until it returns true. Never runs it inside this call. If cancel_all() ends the work
   // earlier, `cancelled` runs instead of the remaining slices.
-  void add(Function<bool()> slice, Task cancelled = {}) {
-    work_.push_back({std::move(slice), std::move(cancelled)});
-    if (work_.size() == 1) next_.schedule();
+  void add(Function<bool()> slice, Task cancelled = {}, std::string_view sender = {}) {
+    work_.push(sender, 1, {std::move(slice), std::move(cancelled)});
+    if (!in_slice_) next_.schedule();
   }
   // Ends all work, for example because its data is replaced. Not called by a slice.
   void cancel_all() {
-    for (Work& work : std::exchange(work_, {})) {
+    for (Work& work : work_.take_if([](const Work&) { return true; })) {
       if (work.cancelled) work.cancelled();
     }
   }
@@ -40,17 +42,20 @@ class Turns {
     Task cancelled;
   };
 
-  // The empty entry stays in work_ while its slice runs, so that add() does not schedule a turn before the slice ends.
+  // The next turn is scheduled after the slice, so that the tasks which the slice posts run first.
   void run() {
     if (work_.empty()) return;
-    Work work = std::move(work_.front());
+    const std::string sender = work_.front_sender();
+    Work work = work_.pop();
+    in_slice_ = true;
     const bool over = work.slice();
-    work_.pop_front();
-    if (!over) work_.push_back(std::move(work));
+    in_slice_ = false;
+    if (!over) work_.push(sender, 1, std::move(work));
     if (!work_.empty()) next_.schedule();
   }
 
-  std::deque<Work> work_;
+  FairQueue<Work> work_;
+  bool in_slice_ = false;
   OncePerTurn next_;
 };
 

@@ -32,7 +32,7 @@ void GrpcDeframer::clear() {
   // Streams are pooled, so a buffer of ordinary size is kept for the next stream. A large one is freed.
   constexpr size_t kKeep = size_t{16} << 10;
   if (kept_.capacity() > kKeep) {
-    kept_ = std::string();
+    std::string().swap(kept_);
   } else {
     kept_.clear();
   }

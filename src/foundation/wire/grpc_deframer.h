@@ -30,6 +30,8 @@ class GrpcDeframer {
   void hold(std::string_view bytes) { kept_.append(bytes); }
   // Removes and returns the stored bytes, for a stream without gRPC's frames.
   std::string take() { return std::exchange(kept_, {}); }
+  // Allocates the whole message whose prefix was read last, so that its bytes are copied only once.
+  void expect_message() { kept_.reserve(kGrpcPrefix + declared_); }
   void clear();
 
   // Stored bytes, of a message that is incomplete or was not delivered yet.

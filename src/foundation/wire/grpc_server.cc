@@ -46,4 +46,6 @@ void GrpcServerConnection::pause_reading(StreamId stream, bool paused) { session
 size_t GrpcServerConnection::open_streams() const { return session_->open_streams(); }
 size_t GrpcServerConnection::memory() const { return session_->memory(); }
 
+size_t GrpcServerConnection::input_memory() const { return session_->input_memory(); }
+
 }  // namespace witan::wire

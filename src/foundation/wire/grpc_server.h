@@ -70,6 +70,9 @@ class GrpcHandler {
   virtual void on_call(const GrpcCall& call) = 0;
   // One complete message without its five-byte prefix, valid during the call.
   virtual void on_message(StreamId stream, std::string_view message) = 0;
+  // A message above GrpcServerOptions::large_message has begun. If the handler pauses the stream, the client cannot
+  // send the rest of the stream's first such message.
+  virtual void on_large_message(StreamId /*stream*/, size_t /*bytes*/) {}
   // The client will send no more messages.
   virtual void on_half_close(StreamId stream) = 0;
   // The client reset the stream, its deadline passed, a message was too large, or the connection was lost.
@@ -97,6 +100,8 @@ struct GrpcServerOptions {
   uint32_t max_streams = 10'000;             // concurrent streams, announced to the client; further ones are refused
   uint32_t stream_window = 1u << 20;         // bytes that a client may send ahead on one stream
   uint32_t connection_window = 8u << 20;     // bytes that a client may send ahead on all streams together
+  // If not 0, the window of a stream until the handler has accepted a larger message. At least 65,535.
+  uint32_t large_message = 0;
   // Size of a header list: names + values + 32 for each header. Announced to the client. A larger list fails its
   // stream, and a list of more than nine frames fails the connection.
   size_t max_header_list = size_t{64} << 10;
@@ -178,6 +183,8 @@ class GrpcServerConnection {
   size_t open_streams() const;
   // Bytes of memory without nghttp2's own: queued output, and input that is incomplete or unread.
   size_t memory() const;
+  // The input among these bytes.
+  size_t input_memory() const;
 
  private:
   class Session;

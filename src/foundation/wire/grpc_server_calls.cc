@@ -141,6 +141,7 @@ void GrpcServerConnection::Session::deliver_messages(ServerStream& s, std::strin
   const size_t before = s.input.buffered();
   delivering_ = &s;
   const auto verdict = s.input.feed(bytes, options_.max_message, [&](std::string_view message) {
+    s.large_reported = false;
     handler_.on_message(s.id, message);
     return !s.ended && !s.paused && !holds_input_;
   });
@@ -149,7 +150,7 @@ void GrpcServerConnection::Session::deliver_messages(ServerStream& s, std::strin
   if (s.ended) return drop_input(s);
   if (holds_input_ && s.input.buffered() > 0) hold_input(s);
   switch (verdict) {
-    case GrpcDeframer::Verdict::Ok: break;
+    case GrpcDeframer::Verdict::Ok: return await_message(s);
     case GrpcDeframer::Verdict::TooLarge:
       return fail_call(
           s, GrpcStatus::ResourceExhausted,
@@ -160,6 +161,19 @@ void GrpcServerConnection::Session::deliver_messages(ServerStream& s, std::strin
       return fail_call(s, GrpcStatus::Internal,
                        fmt::format("grpc: received unexpected payload format {}", s.input.flag()));
   }
+}
+
+void GrpcServerConnection::Session::await_message(ServerStream& s) {
+  if (options_.large_message == 0 || s.paused || holds_input_) return;
+  if (s.input.buffered() < kGrpcPrefix || s.input.declared() <= options_.large_message) return;
+  if (!s.large_reported) {
+    s.large_reported = true;
+    handler_.on_large_message(s.id, s.input.declared());
+    if (s.ended || s.paused) return;
+  }
+  s.input.expect_message();
+  nghttp2_session_set_local_window_size(http2_, NGHTTP2_FLAG_NONE, s.id.value,
+                                        static_cast<int32_t>(options_.stream_window));
 }
 
 void GrpcServerConnection::Session::deliver_body(ServerStream& s, std::string_view bytes) {

@@ -207,9 +207,10 @@ size_t GrpcServerConnection::Session::open_streams() const {
   return streams_.size() + (serves_http1 ? 1 : 0);
 }
 
-size_t GrpcServerConnection::Session::memory() const {
-  const size_t http1 = http1_ == nullptr ? 0 : http1_->buffered();
-  return queued_ + unfinished_ + output_.size() + preface_.size() + http1;
+size_t GrpcServerConnection::Session::memory() const { return queued_ + output_.size() + input_memory(); }
+
+size_t GrpcServerConnection::Session::input_memory() const {
+  return unfinished_ + preface_.size() + (http1_ == nullptr ? 0 : http1_->buffered());
 }
 
 }  // namespace witan::wire

@@ -51,6 +51,7 @@ class GrpcServerConnection::Session {
   void pause_reading(StreamId id, bool paused);
   size_t open_streams() const;
   size_t memory() const;
+  size_t input_memory() const;
 
  private:
   friend struct Callbacks;  // nghttp2's callbacks
@@ -86,6 +87,8 @@ class GrpcServerConnection::Session {
   void send_plain(ServerStream& s, const PlainAnswer& answer);
   void on_queued(ServerStream& s, size_t bytes);
   void deliver_messages(ServerStream& s, std::string_view bytes);
+  // Reports an incomplete large message, and opens the window unless the handler stops the stream.
+  void await_message(ServerStream& s);
   void deliver_body(ServerStream& s, std::string_view bytes);
   void hold_input(ServerStream& s);
   void drop_input(ServerStream& s);

@@ -121,6 +121,12 @@ void Http1Decoder::feed(std::string_view bytes) {
 unsigned Http1Decoder::error_status() const { return impl_->error; }
 uint64_t Http1Decoder::body_limit() const { return impl_->body_limit; }
 size_t Http1Decoder::waiting() const { return impl_->bytes.size(); }
+size_t Http1Decoder::body_received() const { return impl_->parser ? impl_->parser->get().body().size() : 0; }
+
+uint64_t Http1Decoder::body_expected() const {
+  if (!impl_->parser || !impl_->parser->is_header_done()) return 0;
+  return impl_->parser->content_length().value_or(impl_->body_limit);
+}
 
 Http1Decoder::Input Http1Decoder::next(Http1Request& request) {
   Impl& impl = *impl_;

@@ -56,6 +56,9 @@ class Http1Decoder {
   uint64_t body_limit() const;
   // Number of bytes that are not parsed yet.
   size_t waiting() const;
+  // The bytes of the body of an incomplete request so far, and at most at its end.
+  size_t body_received() const;
+  uint64_t body_expected() const;
 
  private:
   struct Impl;

@@ -46,7 +46,7 @@ class Http1Server {
   bool ended() const { return ended_; }
   // When the next request must have arrived; never() while a request is served.
   Instant deadline() const { return deadline_; }
-  size_t buffered() const { return decoder_.waiting(); }
+  size_t buffered() const { return decoder_.waiting() + decoder_.body_received(); }
 
  private:
   enum class Body : uint8_t { Whole, Chunks, UntilClose };  // of the current response

@@ -64,6 +64,11 @@ ZookeeperInput ZookeeperFramer::gather(std::string_view& bytes) {
   }
 }
 
+size_t ZookeeperFramer::expected() const {
+  if (ended_ || pending_used_ || pending_.size() < kPrefix) return 0;
+  return static_cast<size_t>(JuteReader(std::string_view(pending_).substr(0, kPrefix)).i32());
+}
+
 void ZookeeperFramer::release_pending() {
   // The memory of an unusually large packet is freed, because there are many idle connections.
   constexpr size_t kKeep = size_t{4} << 10;

@@ -35,6 +35,8 @@ class ZookeeperFramer {
 
   // Memory of an incomplete packet: at most twice the bytes that have arrived.
   size_t memory() const { return pending_.capacity(); }
+  // After More: the length of the incomplete packet; 0 if there is none.
+  size_t expected() const;
   // After Close: the length that was refused.
   int32_t refused_length() const { return refused_length_; }
 

@@ -73,7 +73,7 @@ void MemberConsole::start(node::Node& node, ApiLoop& loop, const Shared& shared)
                            .hosts = console_hosts_of(config_),
                            .metrics = &shared.metrics,
                            .access = shared.access,
-                           .answer_memory = shared.answer_memory,
+                           .memory = shared.memory,
                            .max_write_bytes = config_.max_request_bytes};
   loop.add(node.make_client(*loop_),
            [this, options = std::move(options), ask = asker(node)](env::Loop& own, node::Client& client) mutable {

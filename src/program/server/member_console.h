@@ -7,8 +7,8 @@
 #include "api/consul/server.h"
 #include "core/node/node.h"
 #include "core/serving/access/options.h"
-#include "core/serving/answer_memory.h"
 #include "core/serving/pages.h"
+#include "foundation/env/memory_budget.h"
 #include "foundation/env/metrics.h"
 #include "program/server/api_loop.h"
 #include "program/settings/config.h"
@@ -21,7 +21,7 @@ class MemberConsole final : private api::Pages {
   struct Shared {
     env::Metrics& metrics;
     api::AccessOptions access;
-    api::AnswerMemory answer_memory;
+    env::MemoryBudget memory;
   };
 
   // `consensus` is the loop of the node, on which start(), offer_address() and url() run.

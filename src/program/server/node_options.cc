@@ -54,6 +54,10 @@ node::Options node_options(const config::Config& config) {
   out.auto_compaction = config.auto_compaction;
   out.history_bytes = static_cast<int64_t>(config.history_bytes);
   out.memory_quota = static_cast<int64_t>(config.memory_quota.value_or(os::usable_memory() / 2));
+  if (const uint64_t memory = os::usable_memory(); memory != 0) {
+    out.client_memory = env::MemoryBudget(memory / 4);
+    out.max_tail_bytes = std::min<size_t>(out.max_tail_bytes, memory / 64);
+  }
   if (config.zookeeper.listen) {
     out.zookeeper = config.zookeeper.advertise->text();
     out.enforce_znode_quotas = config.zookeeper.enforce_quota;

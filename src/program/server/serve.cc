@@ -142,8 +142,6 @@ class MemberProcess {
   founding::Entrance entrance_{
       config_, {loop_, environment_, internal_port_, networks_.clients(ClientPort::Consul), supervisor_}};
   std::unique_ptr<node::Node> node_;
-  const api::AnswerMemory answer_memory_ =
-      os::usable_memory() == 0 ? api::AnswerMemory() : api::AnswerMemory(os::usable_memory() / 4);
   MemberAccess access_;
   agent::SavedTokens tokens_{{loop_, file_worker_, disk_, config_.data_dir}, log_};
   std::optional<TokenExchange> token_exchange_;
@@ -325,7 +323,7 @@ MemberProcess::Targets MemberProcess::add_etcd() {
   options.metrics = &metrics_;
   options.pages = console_.pages();
   options.access = access_.options();
-  options.answer_memory = answer_memory_;
+  options.memory = options_.client_memory;
   Targets targets;
   for (const auto& api_loop : api_loops_) {
     options.seed = rng.next();
@@ -353,7 +351,7 @@ MemberProcess::Targets MemberProcess::add_zookeeper() {
       .metrics = &metrics_,
       .addresses = &zookeeper_addresses_,
       .admin = {.command_url = config_.zookeeper.admin_url, .idle = config_.zookeeper.admin_idle}};
-  options.options.answer_memory = answer_memory_;
+  options.options.memory = options_.client_memory;
   options.options.access = access_.options();
   Rng rng = Rng(seed_).fork("zookeeper");
   Targets targets;
@@ -373,7 +371,7 @@ void MemberProcess::add_registry() {
   if (registry_gate_.loop != nullptr) return;
   discovery::Options options = config_.consul.options;
   options.name = config_.name;
-  options.answer_memory = answer_memory_;
+  options.memory = options_.client_memory;
   if (config_.peer_advertise->host != "localhost") options.address = config_.peer_advertise->host;
   options.seed = Rng(seed_).fork("consul").next();
   options.acl.bootstrap_reset = bootstrap_reset_of(config_);
@@ -473,7 +471,7 @@ Result<> MemberProcess::start() {
     end(1);
   });
   node_->on_removed([this](const Error& error) { on_removed(error); });
-  console_.start(*node_, *api_loops_.back(), {metrics_, access_.options(), answer_memory_});
+  console_.start(*node_, *api_loops_.back(), {metrics_, access_.options(), options_.client_memory});
   TRY(serve_apis());
   if (const std::string url = console_.url(); !url.empty()) log_.info("the console is at {}", url);
   if (access_.wishes().any()) {

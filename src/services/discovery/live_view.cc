@@ -25,6 +25,7 @@ Error error_of(const node::NotApplied& refusal) {
     case node::Refusal::NoLeader:
     case node::Refusal::LeaderChanged:
     case node::Refusal::Timeout: return {Code::Unavailable, "No cluster leader"};
+    case node::Refusal::NoMemory:
     case node::Refusal::TooManyRequests: return {Code::Exhausted, "RPC rate limit exceeded"};
     case node::Refusal::TooLarge: return {Code::OutOfRange, refusal.message};
     case node::Refusal::Denied: return {Code::Refused, "Permission denied"};

@@ -10,8 +10,8 @@
 #include <string_view>
 #include <vector>
 
-#include "core/serving/answer_memory.h"
 #include "foundation/base/time.h"
+#include "foundation/env/memory_budget.h"
 #include "services/registry/records.h"
 
 namespace witan::discovery {
@@ -90,7 +90,7 @@ struct Options {
   Duration min_session_ttl = seconds(10);
   bool pretty = false;               // all JSON is indented, as with `consul agent -dev`
   size_t max_connections = 100'000;  // further HTTP connections are closed at once
-  api::AnswerMemory answer_memory;   // above its limit, large answers get status 429
+  env::MemoryBudget memory;          // above its limit, large answers get status 429
   size_t max_topics = 100'000;       // whose last change the view remembers
 
   // The member writes these fields to registry::kSettings at its start. A field that is not set keeps its value.

@@ -140,7 +140,7 @@ void Federation::add(Origin origin, const Links::Seed& seed) {
   Server& server =
       servers_.emplace_back(++last_server_, origin, *seed.network, seed.datacenter, contact, context_.loop.now());
   server.client = std::make_shared<MemberClient>(context_.loop, server.network, seed.address,
-                                                 context_.live.view().options().answer_memory);
+                                                 context_.live.view().options().memory);
 }
 
 void Federation::learn(const Greeting& greeting) {
@@ -250,7 +250,7 @@ void Federation::lose(Server& server, const std::string& problem) {
   }
   for (const auto& [id, pending] : pending_) pending->on_lost(server);
   server.client = std::make_shared<MemberClient>(context_.loop, server.network, server.contact.address,
-                                                 context_.live.view().options().answer_memory);
+                                                 context_.live.view().options().memory);
 }
 
 // ---- Other servers' requests

@@ -30,7 +30,7 @@ void run_snapshot_job(Context& context, std::unique_ptr<Job> job, Done done) {
 class SaveJob {
  public:
   explicit SaveJob(const View& view)
-      : share(view.options().answer_memory), keys_(view.keys()), kv_root_(view.kv_root()), seal_(view.seal()),
+      : share(view.options().memory), keys_(view.keys()), kv_root_(view.kv_root()), seal_(view.seal()),
         cursor_(keys_.below(prefix_of(kind_))) {}
 
   Result<bool> step() {
@@ -43,7 +43,7 @@ class SaveJob {
   }
   size_t memory() const { return writer.memory() + opened_bytes_ + wire::Gzip::kMemory; }
 
-  AnswerShare share;
+  env::MemoryShare share;
   ArchiveWriter writer;  // refers to `keys_` and `opened_`
 
  private:
@@ -89,11 +89,11 @@ void save_view(Context& context, Respond respond) {
 }
 
 struct RestoreJob {
-  RestoreJob(const Options& options, const std::string& archive) : share(options.answer_memory), reader(archive) {}
+  RestoreJob(const Options& options, const std::string& archive) : share(options.memory), reader(archive) {}
   Result<bool> step() { return reader.step(); }
   size_t memory() const { return reader.memory(); }
 
-  AnswerShare share;
+  env::MemoryShare share;
   ArchiveReader reader;
   std::optional<Restoration> restoration;
   Author author;

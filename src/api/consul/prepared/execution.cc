@@ -61,8 +61,9 @@ Reply select_instances(const View& view, const Clearance& clearance, const Selec
   if (order.limit > 0 && found.size() > order.limit) found.resize(order.limit);
   if (order.for_dns) return records_reply(std::move(found));
   return *list_reply(std::move(found), "",
-                     [dc = view.options().datacenter, most = view.options().answer_memory.step_limit()](
-                         const auto& one) { return instance_json(one, dc, most); });
+                     [dc = view.options().datacenter, most = view.options().memory.step_limit()](const auto& one) {
+                       return instance_json(one, dc, most);
+                     });
 }
 
 class Execution final : public Wait {

@@ -9,6 +9,30 @@
 namespace witan::node {
 namespace {
 
+void add_to_shape(const store::Txn& txn, WriteShape& shape) {
+  for (const store::Compare& compare : txn.compares) shape.has_ranges |= !compare.range.single;
+  for (const auto* branch : {&txn.success, &txn.failure}) {
+    for (const store::Operation& operation : *branch) {
+      ++shape.operations;
+      if (const auto* range = std::get_if<store::Range>(&operation.what)) shape.has_ranges |= !range->range.single;
+      if (const auto* erase = std::get_if<store::DeleteRange>(&operation.what))
+        shape.has_ranges |= !erase->range.single;
+      if (const auto* nested = std::get_if<store::Txn>(&operation.what)) add_to_shape(*nested, shape);
+    }
+  }
+}
+
+WriteShape shape_of(const Caller& caller, const store::Body& body) {
+  WriteShape shape{.expects_denial = caller.expects_denial};
+  shape.is_urgent =
+      std::holds_alternative<store::LeaseRevoke>(body) || std::holds_alternative<store::SessionAttach>(body);
+  if (const auto* txn = std::get_if<store::Txn>(&body)) add_to_shape(*txn, shape);
+  if (const auto* erase = std::get_if<store::DeleteRange>(&body)) shape.has_ranges = !erase->range.single;
+  if (const auto* znodes = std::get_if<store::ZnodeTxn>(&body))
+    shape.operations = static_cast<uint32_t>(znodes->operations.size());
+  return shape;
+}
+
 template <class Callback, class Failure>
 void deny(env::Loop& loop, Callback done, Failure failure) {
   loop.post(
@@ -123,8 +147,12 @@ void LocalClient::propose(const Caller& caller, const store::Body& body, Functio
   }
   const bool at_once =
       std::holds_alternative<store::SessionOpen>(body) || std::holds_alternative<store::SessionAttach>(body);
-  submit(ProposalRequest{
-      .command = std::move(command), .done = std::move(done), .at_once = at_once, .requester = caller.requester});
+  submit(ProposalRequest{.command = std::move(command),
+                         .done = std::move(done),
+                         .at_once = at_once,
+                         .requester = caller.requester,
+                         .sender = Sender::of(caller),
+                         .shape = shape_of(caller, body)});
 }
 
 namespace {
@@ -140,7 +168,8 @@ void LocalClient::read(const Caller& caller, const store::Body& body, Consistenc
   submit(ReadRequest{.command = encode(caller, body),
                      .consistency = consistency,
                      .done = std::move(done),
-                     .options = unless_empty(std::move(options))});
+                     .options = unless_empty(std::move(options)),
+                     .sender = Sender::of(caller)});
 }
 
 ProposalTicket LocalClient::propose_as(const Caller& caller, const store::Body& body, Function<void(Outcome)> done) {
@@ -160,7 +189,9 @@ ProposalTicket LocalClient::propose_as(const Caller& caller, const store::Body& 
                          .session = caller.session,
                          .generation = caller.generation,
                          .ticket = ++last_ticket_,
-                         .requester = caller.requester});
+                         .requester = caller.requester,
+                         .sender = Sender::of(caller),
+                         .shape = shape_of(caller, body)});
   return last_ticket_;
 }
 
@@ -170,7 +201,8 @@ void LocalClient::read_as(const Caller& caller, const store::Body& body, Proposa
                      .consistency = Consistency::Local,
                      .done = std::move(done),
                      .after = after,
-                     .options = unless_empty(std::move(options))});
+                     .options = unless_empty(std::move(options)),
+                     .sender = Sender::of(caller)});
 }
 
 // ---- Queries ------------------------------------------------------------------------------------
@@ -233,7 +265,7 @@ void LocalClient::move_leader(const Caller& caller, MemberId to, Function<void(R
 
 void LocalClient::status(Function<void(Status)> done) { ask(&QueryPort::status, std::move(done)); }
 
-void LocalClient::quotas(Function<void(Answer<std::vector<store::PrefixQuota>>)> done) {
+void LocalClient::quotas(Function<void(std::vector<store::PrefixQuota>)> done) {
   ask(&QueryPort::quotas, std::move(done));
 }
 

@@ -59,7 +59,7 @@ class LocalClient final : public Client, public DeliveryPort {
                       Function<void(std::expected<MembersChanged, MemberFailure>)> done) override;
   void move_leader(const Caller& caller, MemberId to, Function<void(Result<>)> done) override;
   void status(Function<void(Status)> done) override;
-  void quotas(Function<void(Answer<std::vector<store::PrefixQuota>>)> done) override;
+  void quotas(Function<void(std::vector<store::PrefixQuota>)> done) override;
   void state_stats(bool with_sessions, Function<void(StateStats)> done) override;
   void clocks(Function<void(ClockReport)> done) override;
   void try_session(const auth::TriedCaller& caller, store::LeaseId session) override;

@@ -10,6 +10,7 @@
 
 #include "core/node/caller.h"
 #include "core/node/outcome.h"
+#include "core/node/ports/sender.h"
 #include "core/store/feature_level.h"
 #include "core/store/store.h"
 
@@ -36,10 +37,11 @@ inline NotApplied permission_denied() { return {Refusal::Denied, "permission den
 class Asker {
  public:
   Asker(const Caller& caller, WallTime now)
-      : subject_(auth::subject_of(caller.principals)), tried_(caller.tried), now_(now) {}
+      : subject_(auth::subject_of(caller.principals)), sender_(Sender::of(caller)), tried_(caller.tried), now_(now) {}
 
   // See Caller::tried.
   const auth::TriedCaller* tried() const { return tried_.get(); }
+  const Sender& sender() const { return sender_; }
 
   bool may_read(const store::Store& store, std::span<const store::KeyRange> ranges, store::Revision since) const {
     return test(store, [&](const store::Permit& permit) {
@@ -65,6 +67,7 @@ class Asker {
   }
 
   std::string subject_;
+  Sender sender_;
   std::shared_ptr<const auth::TriedCaller> tried_;
   WallTime now_;
 };

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "core/node/client.h"
+#include "core/node/ports/sender.h"
 #include "foundation/env/loop.h"
 
 namespace witan::node {
@@ -25,6 +26,14 @@ struct Arrival {
   Instant received;
 };
 
+// The properties of a command that decide about its turn, so that the state need not decode the command.
+struct WriteShape {
+  uint32_t operations = 1;
+  bool has_ranges = false;      // the cost depends on the number of keys in the state
+  bool is_urgent = false;       // ends a lease, or keeps a session alive
+  bool expects_denial = false;  // see Caller
+};
+
 struct ProposalRequest {
   Blob command;
   Function<void(Outcome)> done;
@@ -34,6 +43,8 @@ struct ProposalRequest {
   bool too_large = false;  // `command` is empty: the proposal is refused, in order
   bool at_once = false;    // fails if there is no leader: see Client::propose
   Requester requester{};
+  Sender sender{};
+  WriteShape shape{};
 };
 struct ReadRequest {
   Blob command;
@@ -41,8 +52,9 @@ struct ReadRequest {
   Function<void(Answer<Done>)> done;
   ProposalTicket after = 0;           // the read waits for the outcome of this proposal
   std::unique_ptr<LongRead> options;  // null: none were given
-  Arrival arrival{};                  // set by the state, like the next field
-  Instant begun = Instant::never();   // the start of the execution
+  Sender sender{};
+  Arrival arrival{};                 // set by the state, like the next field
+  Instant begun = Instant::never();  // the start of the execution
 };
 // All other requests: a call of one method of the port.
 using Query = Function<void(QueryPort&)>;

@@ -51,7 +51,7 @@ class QueryPort {
   virtual void move_leader(ClientId client, MemberId to, Reply<Result<>> done) = 0;
 
   virtual void status(ClientId client, Reply<Status> done) = 0;
-  virtual void quotas(ClientId client, Reply<Answer<std::vector<store::PrefixQuota>>> done) = 0;
+  virtual void quotas(ClientId client, Reply<std::vector<store::PrefixQuota>> done) = 0;
   virtual void list_sessions(ClientId client, Reply<Answer<std::vector<StateStats::Session>>> done) = 0;
   // Without the list of sessions.
   virtual void state_stats(ClientId client, Reply<StateStats> done) = 0;

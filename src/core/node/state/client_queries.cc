@@ -11,6 +11,8 @@ namespace {
 
 // Leases, keys or past changes that one turn examines.
 constexpr size_t kRowsAtOnce = 4096;
+// The memory of a listed lease or key with its encoding.
+constexpr size_t kBytesOfListedRow = 96;
 // A history that begins at most this many revisions ago is read without waiting for other long work.
 constexpr int64_t kRecentRevisions = 64;
 
@@ -93,6 +95,22 @@ void ClientQueries::when_current(ClientId client, Reply<Answer<Value>> done, The
         if (!ready) return answer(client, std::move(done), std::unexpected(std::move(ready.error())));
         then(std::move(done));
       });
+}
+
+// Like when_current(), but first reserves `bytes`, which stay reserved until `done` has run.
+template <class Value, class Then>
+void ClientQueries::when_reserved(ClientId client, const Asker& asker, size_t bytes, Reply<Answer<Value>> done,
+                                  Then then) {
+  if (bytes <= env::MemoryBudget::kSmall) return when_current(client, std::move(done), std::move(then));
+  auto start = [this, client, done = std::move(done), then = std::move(then)](Result<env::Reservation> memory) mutable {
+    if (!memory) return answer(client, std::move(done), std::unexpected(refusal_of_wait(memory.error())));
+    Reply<Answer<Value>> reply = [kept = std::move(*memory), done = std::move(done)](Answer<Value> value) mutable {
+      kept.reset();  // the API counts the encoded answer
+      done(std::move(value));
+    };
+    when_current(client, std::move(reply), std::move(then));
+  };
+  state_.long_work().reservations().add(asker.sender().name, {bytes, nullptr, std::move(start)});
 }
 
 // ---- Changes ------------------------------------------------------------------------------------
@@ -178,10 +196,12 @@ void ClientQueries::lease_time(ClientId client, const Asker& asker, store::Lease
                                Reply<Answer<LeaseTime>> done) {
   auto on_time = [this, client, asker, lease, with_keys, done = std::move(done)](Answer<LeaseTime> time) mutable {
     if (!time || !time->found || !with_keys) return answer(client, std::move(done), std::move(time));
-    when_current(client, std::move(done), [this, client, asker, lease, time = std::move(*time)](auto reply) mutable {
-      if (may_list(asker, lease)) return add_lease_keys(client, lease, std::move(time), std::move(reply));
-      answer(client, std::move(reply), std::unexpected(permission_denied()));
-    });
+    const size_t bytes = state_.store().lease(lease).value_or(store::LeaseInfo()).keys * kBytesOfListedRow;
+    when_reserved(client, asker, bytes, std::move(done),
+                  [this, client, asker, lease, time = std::move(*time)](auto reply) mutable {
+                    if (may_list(asker, lease)) return add_lease_keys(client, lease, std::move(time), std::move(reply));
+                    answer(client, std::move(reply), std::unexpected(permission_denied()));
+                  });
   };
   state_.leases().time(LeaseName{lease, store::LeaseKind::Etcd}, std::move(on_time));
 }
@@ -206,7 +226,8 @@ bool ClientQueries::may_list(const Asker& asker, store::LeaseId lease) {
 // Lists the leases in slices, and then judges them in slices.
 void ClientQueries::leases(ClientId client, const Asker& asker, store::LeaseKind kind,
                            Reply<Answer<std::vector<store::LeaseId>>> done) {
-  when_current(client, std::move(done), [this, client, asker, kind](auto waiting) {
+  const size_t bytes = state_.store().usage().leases * kBytesOfListedRow;
+  when_reserved(client, asker, bytes, std::move(done), [this, client, asker, kind](auto waiting) {
     const auto reply = state_.subscribers().reply_to(client, std::move(waiting));
     auto step = [this, asker, reply, reader = state_.store().start_leases(kind), ids = std::vector<store::LeaseId>(),
                  judged = size_t{0}]() mutable {
@@ -260,9 +281,8 @@ void ClientQueries::move_leader(ClientId client, MemberId to, Reply<Result<>> do
 
 void ClientQueries::status(ClientId client, Reply<Status> done) { answer(client, std::move(done), state_.status()); }
 
-void ClientQueries::quotas(ClientId client, Reply<Answer<std::vector<store::PrefixQuota>>> done) {
-  when_current(client, std::move(done),
-               [this, client](auto reply) { answer(client, std::move(reply), state_.store().quotas()); });
+void ClientQueries::quotas(ClientId client, Reply<std::vector<store::PrefixQuota>> done) {
+  answer(client, std::move(done), state_.store().quotas());
 }
 
 void ClientQueries::list_sessions(ClientId client, Reply<Answer<std::vector<StateStats::Session>>> done) {

@@ -41,7 +41,7 @@ class ClientQueries final : public QueryPort {
   void move_leader(ClientId client, MemberId to, Reply<Result<>> done) override;
 
   void status(ClientId client, Reply<Status> done) override;
-  void quotas(ClientId client, Reply<Answer<std::vector<store::PrefixQuota>>> done) override;
+  void quotas(ClientId client, Reply<std::vector<store::PrefixQuota>> done) override;
   void list_sessions(ClientId client, Reply<Answer<std::vector<StateStats::Session>>> done) override;
   void state_stats(ClientId client, Reply<StateStats> done) override;
   void clocks(ClientId client, Reply<ClockReport> done) override;
@@ -64,6 +64,8 @@ class ClientQueries final : public QueryPort {
   Function<void(Value)> answering(ClientId client, Reply<Value> done);
   template <class Value, class Then>
   void when_current(ClientId client, Reply<Answer<Value>> done, Then then);
+  template <class Value, class Then>
+  void when_reserved(ClientId client, const Asker& asker, size_t bytes, Reply<Answer<Value>> done, Then then);
   // Whether the asker may read all keys of the lease. A trial notes the keys that the asker could not read.
   bool may_list(const Asker& asker, store::LeaseId lease);
   void add_lease_keys(ClientId client, store::LeaseId lease, LeaseTime time, Reply<Answer<LeaseTime>> done);

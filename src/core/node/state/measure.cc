@@ -131,6 +131,10 @@ void StateMachine::measure(env::MetricPage& page) const {
   page.add(kClock, static_cast<double>(loop_.wall().ms) / 1000);
   for (const store::PrefixQuota& quota : store_->quotas()) measure_quota(page, quota);
   times_.measure(page);
+  proposer_.turns().measure(loop_.now(), page);
+  long_work_.reservations().measure(page);
+  env::measure_budget(page, options_.memory);
+  users_.report(loop_.now(), "", page.activity.users);
   read_executor_.prefixes().report(loop_.now(), "", page.activity.reads);
   counters_.written.report(loop_.now(), "", page.activity.writes);
   const raft::Configuration& configuration = members_.newest();

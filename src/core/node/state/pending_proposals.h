@@ -1,6 +1,6 @@
 // PendingProposals: proposals of this member's clients without an outcome yet (core P1, P2).
 //
-// States of a proposal:
+// A proposal may first wait for its turn (write_turns.h). Then it has these states:
 //
 //          there is a leader            the leader has answered
 //    Held -------------------> Sent ----------------------------> Appended
@@ -29,6 +29,7 @@
 #include "core/node/client.h"
 #include "core/node/ports/client_port.h"
 #include "core/node/ports/proposal.h"
+#include "core/node/state/write_turns.h"
 #include "core/raft/raft.h"
 #include "foundation/base/time.h"
 
@@ -49,6 +50,9 @@ class PendingProposals {
     Arrival arrival{};
     Requester requester{};
     std::vector<ReadRequest> then;  // reads that wait for the outcome
+    Blob waiting_command{};         // null after its turn has come
+    WriteTurns::Pass pass{};
+    size_t bytes = 0;  // counted in the budget
   };
 
   // Adds a proposal and returns its number, which is unique in this process. Numbers rise, and so must deadlines.

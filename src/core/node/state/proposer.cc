@@ -14,7 +14,7 @@ Proposer::Proposer(const Options& options, Parts parts, raft::Index index, raft:
 
 // ---- Clients ------------------------------------------------------------------------------------
 
-void Proposer::propose(ClientId client, const Arrival& arrival, ProposalRequest request) {
+void Proposer::propose(ClientId client, const Arrival& arrival, ProposalRequest request, size_t cost) {
   if (stopped_) return refuse(client, std::move(request), Refusal::Stopping, "the member is stopping");
   if (request.too_large) {
     return refuse(client, std::move(request), Refusal::TooLarge, "the command is larger than the request limit");
@@ -28,9 +28,6 @@ void Proposer::propose(ClientId client, const Arrival& arrival, ProposalRequest 
                   fmt::format("the request needs feature level {}, and the cluster has level {}: upgrade "
                               "all members and start them without --max-feature-level",
                               needed, parts_.store->level()));
-  }
-  if (pending_.size() >= options_.max_pending) {
-    return refuse(client, std::move(request), Refusal::TooManyRequests, "too many proposals are waiting");
   }
   const bool ordered = request.session != store::LeaseId(0) || request.at_once;
   if (ordered && order_.is_broken(request.session, request.generation)) {
@@ -48,7 +45,32 @@ void Proposer::propose(ClientId client, const Arrival& arrival, ProposalRequest 
                                         .requester = std::move(request.requester)},
                                        batch_deadline_);
   store::set_origin(request.command, store::Origin{options_.self, options_.incarnation, number});
-  batch_.push_back(Proposal{number, std::move(request.command), ordered ? order_.epoch() : 0});
+  PendingProposals::PendingProposal& proposal = *pending_.find(number);
+  proposal.bytes = sizeof(proposal) + request.command.size();
+  pending_bytes_ += proposal.bytes;
+  const auto pass =
+      turns_.add(arrival.received, {number, request.sender.name, cost, request.session, request.shape.is_urgent});
+  if (pass) {
+    proposal.pass = *pass;
+    return batch_.push_back(Proposal{number, std::move(request.command), ordered ? order_.epoch() : 0});
+  }
+  proposal.maybe_appended = false;
+  proposal.waiting_command = std::move(request.command);
+  // Connections stop reading long before this, unless they also carry renewals.
+  if (pending_.size() > options_.max_pending || pending_bytes_ > options_.memory.limit() / 4 * 3) {
+    resolve(number, NotApplied{Refusal::TooManyRequests, "too many proposals are waiting"});
+  }
+}
+
+// An ordered proposal is of the present epoch, because each new epoch fails all ordered proposals.
+void Proposer::begin_turn(uint64_t request, const WriteTurns::Pass& pass) {
+  PendingProposals::PendingProposal* const proposal = pending_.find(request);
+  if (proposal == nullptr) return turns_.finish(pass);
+  proposal->pass = pass;
+  if (proposal->requester.has_given_up(leader_since_)) return resolve(request, abandoned());
+  if (proposal->ordered && order_.is_broken(proposal->session, proposal->generation)) return out_of_order({request});
+  proposal->maybe_appended = true;
+  batch_.push_back(Proposal{request, std::move(proposal->waiting_command), proposal->ordered ? order_.epoch() : 0});
 }
 
 // A refusal also prevents the later commands of the session.
@@ -59,6 +81,9 @@ void Proposer::refuse(ClientId client, ProposalRequest request, Refusal refusal,
 }
 
 void Proposer::send() {
+  const Instant now = turns_.has_waiting() ? parts_.loop.now() : Instant();
+  while (const auto turn = turns_.next(now)) begin_turn(turn->first, turn->second);
+  memory_.resize(pending_bytes_);
   if (!batch_.empty()) consensus_->post(&ConsensusPort::propose, std::exchange(batch_, {}));
 }
 
@@ -89,14 +114,22 @@ void Proposer::reply(const store::Command& command, Done done) {
   const bool ended = reason == store::Reason::None || reason == store::Reason::LeaseNotFound ||
                      reason == store::Reason::SessionExpired;
   if (!ended || !parts_.store->is_ending(lease)) return resolve(request, std::move(done));
-  auto proposal = pending_.take(request);
+  auto proposal = take(request);
   if (!proposal) return;
   for (ReadRequest& read : proposal->then) parts_.serve(proposal->client, std::move(read));
   parts_.lease_ends.hold(lease, proposal->client, std::move(proposal->done), std::move(done));
 }
 
-void Proposer::resolve(uint64_t request, Outcome outcome) {
+std::optional<PendingProposals::PendingProposal> Proposer::take(uint64_t request) {
   auto proposal = pending_.take(request);
+  if (!proposal) return proposal;
+  turns_.finish(proposal->pass);
+  pending_bytes_ -= proposal->bytes;
+  return proposal;
+}
+
+void Proposer::resolve(uint64_t request, Outcome outcome) {
+  auto proposal = take(request);
   if (!proposal) return;
   if (!std::holds_alternative<Done>(outcome)) {
     ++failed_;
@@ -144,12 +177,15 @@ void Proposer::fail_ordered() {
 void Proposer::expire(Instant now) {
   while (const auto request = pending_.expired(now)) {
     const PendingProposals::PendingProposal* proposal = pending_.find(*request);
-    if (!proposal->maybe_appended) {
+    if (has_leader_ && !proposal->waiting_command.is_null()) {
+      resolve(*request, NotApplied{Refusal::TooManyRequests, "the write did not get its turn in time"});
+    } else if (!proposal->maybe_appended) {
       resolve(*request, NotApplied{Refusal::NoLeader, "no leader was found in time"});
     } else {
       resolve(*request, Unknown{proposal->lost_connection ? Unknown::Why::ConnectionLost : Unknown::Why::Timeout});
     }
   }
+  turns_.drop_before(pending_.oldest().value_or(UINT64_MAX));
   failed_ += parts_.lease_ends.fail(Unknown::Why::Timeout, now);
 }
 

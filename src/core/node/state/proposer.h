@@ -5,6 +5,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -31,6 +32,7 @@ class Proposer final : public ProposalOutcomes {
     uint64_t incarnation = 0;  // of this process
     Duration timeout;
     size_t max_pending = 0;  // further proposals are refused
+    env::MemoryBudget memory;
   };
   // The references outlive the proposer.
   struct Parts {
@@ -47,9 +49,12 @@ class Proposer final : public ProposalOutcomes {
   void connect(const Remote<ConsensusPort>& consensus) { consensus_ = &consensus; }
 
   // ---- Clients
-  // Adds a proposal to the batch of the next send(), or refuses the proposal.
-  void propose(ClientId client, const Arrival& arrival, ProposalRequest request);
+  // Accepts or refuses a proposal. `cost` decides about its turn.
+  void propose(ClientId client, const Arrival& arrival, ProposalRequest request, size_t cost);
+  // Sends the proposals whose turn has come. Call it after new proposals, and after outcomes.
   void send();
+  WriteTurns& turns() { return turns_; }
+  const WriteTurns& turns() const { return turns_; }
   // Takes `read` and returns true if the read must wait for the outcome of a proposal.
   bool hold_read(ClientId client, ReadRequest& read);
 
@@ -86,6 +91,10 @@ class Proposer final : public ProposalOutcomes {
 
  private:
   void refuse(ClientId client, ProposalRequest request, Refusal refusal, std::string why);
+  // Adds a proposal that has waited to the batch, unless the proposal must not be sent any more.
+  void begin_turn(uint64_t request, const WriteTurns::Pass& pass);
+  // Removes a proposal, and returns its pass and its memory.
+  std::optional<PendingProposals::PendingProposal> take(uint64_t request);
   void resolve(uint64_t request, Outcome outcome);
   void resolve_replaced(const std::vector<uint64_t>& requests);
   void end_earlier_terms();
@@ -102,6 +111,9 @@ class Proposer final : public ProposalOutcomes {
   std::vector<Proposal> batch_;
   Instant batch_deadline_;
   PendingProposals pending_;
+  WriteTurns turns_;
+  size_t pending_bytes_ = 0;
+  env::MemoryShare memory_{options_.memory, env::MemoryUse::Requests};  // pending_bytes_ at the last send()
   SessionOrder order_;
   uint64_t failed_ = 0;
 };

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <optional>
 #include <utility>
 
 #include "foundation/base/check.h"
@@ -22,6 +23,14 @@ bool has_reader(const ReadRequest& request) {
 NotApplied no_longer_needed() { return {Refusal::Other, "the answer is no longer needed"}; }
 
 }  // namespace
+
+struct ReadExecutor::LongReading {
+  ClientId client = 0;
+  ReadRequest request;
+  env::Reservation memory;
+  // Reads one slice, and sets the memory of the results so far. Returns the reply at the end.
+  Function<std::optional<store::Reply>(size_t& collected)> step;
+};
 
 void ReadExecutor::execute(const store::Store& store, ClientId client, ReadRequest request) {
   if (!has_reader(request)) return refuse(client, std::move(request), no_longer_needed());
@@ -73,7 +82,10 @@ size_t ReadExecutor::first_slice_keys(const ReadRequest& request) const {
   if (request.options == nullptr) return std::max(kKeysAtOnce, slice_);
   const size_t turn = kSlicesPerTurn * slice_;
   const size_t left = turn - std::min(turn, first_slices_);
-  return std::max(std::min(left, slice_), store::ZnodeReader::kZnodeCost);
+  // A read that waits for memory keeps its first slice, which only has to show the size of the keys.
+  constexpr size_t kSampleKeys = 64;
+  const size_t most = long_work_.reservations().size() > 0 ? kSampleKeys : std::max(left, kSampleKeys);
+  return std::max(std::min(most, slice_), store::ZnodeReader::kZnodeCost);
 }
 
 void ReadExecutor::count_first_slice(size_t keys) {
@@ -88,27 +100,59 @@ void ReadExecutor::read_in_slices(ClientId client, ReadRequest request, Reader r
   size_t left = given;
   const bool over = reader.advance(left);
   count_first_slice(given - left);
-  if (over) return answer(client, std::move(request), finish(reader));
+  const store::ReadSize size = reader.size();
+  const bool is_large = size.expected > env::MemoryBudget::kSmall && !request.sender.is_member();
+  if (over && (!is_large || request.options == nullptr)) return answer(client, std::move(request), finish(reader));
   if (request.options != nullptr && request.options->placed) {
     subscribers_.deliver(client, std::move(request.options->placed));
   }
-  auto shared = std::make_shared<ReadRequest>(std::move(request));
-  long_work_.add(
-      [this, client, shared, reader = std::move(reader), finish]() mutable {
-        if (!has_reader(*shared)) {
-          refuse(client, std::move(*shared), no_longer_needed());
-          return true;
-        }
-        if (!reader.step(slice_)) return false;
-        answer(client, std::move(*shared), finish(reader));
-        return true;
-      },
-      [this, client, shared] { refuse(client, std::move(*shared), state_replaced()); });
+  const auto read = std::make_shared<LongReading>(client, std::move(request));
+  read->step = [this, over, finish, reader = std::move(reader)](size_t& collected) mutable {
+    const bool is_complete = over || reader.step(slice_);
+    collected = reader.size().collected;
+    return is_complete ? std::optional(finish(reader)) : std::nullopt;
+  };
+  read->memory = std::make_shared<env::MemoryShare>(memory_);
+  is_large ? reserve(read, size.expected) : proceed(read);
 }
 
-void ReadExecutor::answer(ClientId client, ReadRequest request, store::Reply reply) {
+void ReadExecutor::reserve(const std::shared_ptr<LongReading>& read, size_t bytes) {
+  auto start = [this, read](Result<env::Reservation> memory) {
+    if (!memory) return refuse(read->client, std::move(read->request), refusal_of_wait(memory.error()));
+    read->memory = std::move(*memory);
+    proceed(read);
+  };
+  long_work_.reservations().add(read->request.sender.name,
+                                {bytes, [read] { return has_reader(read->request); }, start});
+}
+
+void ReadExecutor::proceed(const std::shared_ptr<LongReading>& read) {
+  long_work_.add([this, read] { return read_slice(*read); },
+                 [this, read] { refuse(read->client, std::move(read->request), state_replaced()); },
+                 read->request.sender.name);
+}
+
+bool ReadExecutor::read_slice(LongReading& read) {
+  if (!has_reader(read.request)) {
+    refuse(read.client, std::move(read.request), no_longer_needed());
+    return true;
+  }
+  size_t collected = 0;
+  std::optional<store::Reply> reply = read.step(collected);
+  const bool fits = read.request.sender.is_member() || read.memory->grow_to(collected);
+  if (!fits) {
+    refuse(read.client, std::move(read.request), no_memory());
+    return true;
+  }
+  if (!reply) return false;
+  answer(read.client, std::move(read.request), std::move(*reply), std::move(read.memory));
+  return true;
+}
+
+void ReadExecutor::answer(ClientId client, ReadRequest request, store::Reply reply, env::Reservation memory) {
   times_.read_ended(request.arrival, request.begun, request.command);
-  subscribers_.deliver(client, ReadReply{std::move(request.done), Done{std::move(reply), raft_status_.term.value}});
+  subscribers_.deliver(
+      client, ReadReply{std::move(request.done), Done{std::move(reply), raft_status_.term.value, std::move(memory)}});
 }
 
 void ReadExecutor::refuse(ClientId client, ReadRequest request, NotApplied why) {

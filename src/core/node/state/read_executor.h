@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstddef>
+#include <memory>
 
 #include "core/node/client.h"
 #include "core/node/ports/client_port.h"
@@ -22,12 +23,13 @@ class ReadExecutor {
     LongWork& long_work;
     const raft::Status& raft_status;  // has the term for the replies
     RequestTimes& times;
+    const env::MemoryBudget& memory;
   };
 
   // `slice` is the number of keys that a read examines in one slice.
   ReadExecutor(env::Loop& loop, size_t slice, const Parts& parts)
       : loop_(loop), slice_(slice), subscribers_(parts.subscribers), long_work_(parts.long_work),
-        raft_status_(parts.raft_status), times_(parts.times) {}
+        raft_status_(parts.raft_status), times_(parts.times), memory_(parts.memory) {}
 
   // Executes the read on `store` as it is now, and delivers the answer to the client.
   void execute(const store::Store& store, ClientId client, ReadRequest request);
@@ -35,13 +37,21 @@ class ReadExecutor {
   const env::HotList& prefixes() const { return prefixes_; }
 
  private:
+  struct LongReading;
+
   void read_range(const store::Store& store, ClientId client, ReadRequest request, const store::Range& range);
   template <class Reader, class Finish>
   void read_in_slices(ClientId client, ReadRequest request, Reader reader, Finish finish);
+  // Waits for `bytes` of memory, and then continues the read.
+  void reserve(const std::shared_ptr<LongReading>& read, size_t bytes);
+  // Runs the remaining slices.
+  void proceed(const std::shared_ptr<LongReading>& read);
+  // Returns true when the read is answered.
+  bool read_slice(LongReading& read);
   // The number of keys that the first slice of the read may examine.
   size_t first_slice_keys(const ReadRequest& request) const;
   void count_first_slice(size_t keys);
-  void answer(ClientId client, ReadRequest request, store::Reply reply);
+  void answer(ClientId client, ReadRequest request, store::Reply reply, env::Reservation memory = {});
 
   env::Loop& loop_;
   const size_t slice_;
@@ -49,6 +59,7 @@ class ReadExecutor {
   LongWork& long_work_;
   const raft::Status& raft_status_;
   RequestTimes& times_;
+  const env::MemoryBudget memory_;
   env::HotList prefixes_;
   size_t first_slices_ = 0;  // keys examined by the first slices of all reads in this turn of the loop
 };

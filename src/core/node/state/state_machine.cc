@@ -19,11 +19,11 @@ StateMachine::StateMachine(StateMachineOptions options, std::unique_ptr<store::S
     : options_(std::move(options)), loop_(loop), snapshots_(snapshots), logger_(logger), store_(std::move(store)),
       applied_(applied.index), applied_term_(applied.term), applied_terms_(raft::TermSpans::of(applied)),
       members_(options_.self, applied.configuration, store_->revision()), rebuild_(rebuild_sources()),
-      subscribers_(loop, options_.max_backlog_bytes), long_work_(loop, subscribers_),
+      subscribers_(loop, options_.max_backlog_bytes), long_work_(loop, subscribers_, options_.memory),
       client_snapshots_(long_work_, subscribers_), reads_(loop, options_.request_timeout, milliseconds(20)),
       leases_(loop, options_.election, options_.session_allowance, reads_, logger.named("lease")),
       lease_ends_(loop, options_.request_timeout, subscribers_, leader_proposer()),
-      proposer_({options_.self, options_.incarnation, options_.request_timeout, options_.max_pending},
+      proposer_({options_.self, options_.incarnation, options_.request_timeout, options_.max_pending, options_.memory},
                 {loop, store_, subscribers_, lease_ends_, times_,
                  [this](ClientId client, ReadRequest read) { serve(client, std::move(read)); }},
                 applied.index, applied.term),
@@ -134,6 +134,8 @@ store::ChangeBatchPtr StateMachine::apply_command(const raft::Entry& entry) {
     return nullptr;
   }
   const bool mine = proposer_.waits_for(command->header.origin);
+  const MemberId origin = command->header.origin.member;
+  if (origin != kNoMember && origin != options_.self) proposer_.turns().note_sender(applying_since_, "other members");
   const uint32_t level = store_->level();
   store::Applied applied = store_->apply(entry.index.value, *command, mine);
   if (store::marked_level(*command)) on_mark(level);
@@ -226,9 +228,12 @@ void StateMachine::submit(ClientId client, Instant sent, std::vector<Submission>
   arrival_ = {sent, loop_.now()};
   for (Submission& submission : submissions) {
     if (auto* proposal = std::get_if<ProposalRequest>(&submission)) {
-      proposer_.propose(client, arrival_, std::move(*proposal));
+      if (proposal->sender.is_user) users_.add(arrival_.received, proposal->sender.name, proposal->command.size());
+      admission_.admit(client, arrival_, std::move(*proposal));
     } else if (auto* read = std::get_if<ReadRequest>(&submission)) {
       ++counters_.reads;
+      if (read->sender.is_user) users_.add(arrival_.received, read->sender.name, read->command.size());
+      proposer_.turns().note_sender(arrival_.received, read->sender.name);
       read->arrival = arrival_;
       if (!proposer_.hold_read(client, *read)) serve(client, std::move(*read));
     } else {
@@ -276,6 +281,8 @@ void StateMachine::tick() {
 
 // Called after entries were applied, and by tick().
 void StateMachine::check_limits() {
+  proposer_.turns().set_closed(awaits_compaction(*store_));
+  proposer_.send();
   if (replacing()) return;
   if (raft_status_.ready_to_serve) {
     upkeep_.check_quota(*store_);
@@ -426,6 +433,7 @@ void StateMachine::stop(Task done) {
   stopped_ = true;
   subscribers_.deliver_stop();
   proposer_.stop();
+  long_work_.reservations().cancel_all();
   reads_.stop();
   leases_.stop();
   digest_checker_.stop();

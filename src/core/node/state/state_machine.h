@@ -2,6 +2,7 @@
 // committed entries to the store, and passes the requests of clients to its parts. Runs on the state's loop.
 //
 // The parts on the path of a request, each with its own header:
+//   WriteAdmission the rights, the cost and the memory of a command
 //   Proposer       a command, from its arrival to its outcome
 //   ReadQueue      waits until a linearizable read may run
 //   ReadExecutor   reads the store
@@ -43,6 +44,7 @@
 #include "core/node/state/state_rebuild.h"
 #include "core/node/state/subscribers.h"
 #include "core/node/state/upkeep.h"
+#include "core/node/state/write_admission.h"
 #include "core/store/feature_level.h"
 #include "core/store/store.h"
 #include "foundation/base/log.h"
@@ -73,6 +75,7 @@ struct StateMachineOptions {
   bool first_level_is_certain = false;  // by a mark or by the operator, so the reports of other members do not count
   Duration slow_request{};              // see RequestTimes
   Observer* observer = nullptr;
+  env::MemoryBudget memory;
 };
 
 class StateMachine final : public StatePort, public RequestPort {
@@ -200,10 +203,13 @@ class StateMachine final : public StatePort, public RequestPort {
   LongWork long_work_;
   ClientSnapshots client_snapshots_;
   ReadQueue reads_;
-  ReadExecutor read_executor_{loop_, options_.read_slice, {subscribers_, long_work_, raft_status_, times_}};
+  ReadExecutor read_executor_{
+      loop_, options_.read_slice, {subscribers_, long_work_, raft_status_, times_, options_.memory}};
   Lessor leases_;
   LeaseEnds lease_ends_;
   Proposer proposer_;
+  WriteAdmission admission_{{loop_, store_, raft_status_, subscribers_, reads_, long_work_, proposer_}};
+  env::HotList users_;
   AccessTrial trial_{loop_, store_, logger_};
   ClientQueries queries_{*this};
   DigestChecker digest_checker_;

@@ -34,6 +34,15 @@ int64_t used_bytes(const store::Usage& usage) {
   return usage.data_bytes + usage.history_bytes + kRowBytes * static_cast<int64_t>(usage.leases + usage.directories);
 }
 
+// A compaction to history_limit() ends this state.
+bool awaits_compaction(const store::Store& store) {
+  const int64_t quota = store.settings().memory_quota_bytes;
+  if (quota <= 0) return false;
+  const store::Usage usage = store.usage();
+  const bool is_close = used_bytes(usage) + usage.compacted_bytes > quota - quota / 10;
+  return is_close && usage.history_bytes + usage.compacted_bytes > quota / 8;
+}
+
 Upkeep::Upkeep(UpkeepOptions options, env::Loop& loop, Actions actions, Logger logger)
     : options_(std::move(options)), loop_(loop), actions_(std::move(actions)), logger_(std::move(logger)) {}
 
@@ -101,7 +110,7 @@ void Upkeep::delete_idle_znodes(const store::Store& store) {
 
 // Core S3: history is limited by time and by bytes, whichever comes first. The entries' stamps determine its age.
 void Upkeep::compact_history(const store::Store& store) {
-  if (compaction_proposed_ || loop_.now() < next_history_check_) return;
+  if (compaction_proposed_ || (loop_.now() < next_history_check_ && !awaits_compaction(store))) return;
   next_history_check_ = loop_.now() + seconds(1);
   store::Revision target = store.revision_to_fit(history_limit(store));
   if (options_.auto_compaction > Duration::zero()) {

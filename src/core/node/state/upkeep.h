@@ -18,6 +18,8 @@ namespace witan::node {
 
 // Bytes that count towards the quota. Data that compaction has hidden does not count, because it will be freed soon.
 int64_t used_bytes(const store::Usage& usage);
+// True if the state is close to its quota because of history that is about to be freed (core S3).
+bool awaits_compaction(const store::Store& store);
 
 struct UpkeepOptions {
   MemberId self;

@@ -437,7 +437,7 @@ void FakeClient::clocks(Function<void(ClockReport)> done) {
   loop_.post([done = std::move(done), out = clocks_now]() mutable { done(std::move(out)); });
 }
 
-void FakeClient::quotas(Function<void(Answer<std::vector<store::PrefixQuota>>)> done) {
+void FakeClient::quotas(Function<void(std::vector<store::PrefixQuota>)> done) {
   loop_.post([quotas = store_.quotas(), done = std::move(done)]() mutable { done(std::move(quotas)); });
 }
 

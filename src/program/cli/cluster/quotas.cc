@@ -12,6 +12,7 @@
 #include "program/cli/actions.h"
 #include "program/cli/cluster/calls.h"
 #include "program/cli/key_text.h"
+#include "program/cli/status.h"
 #include "program/cli/terminal.h"
 
 namespace witan::cli {

@@ -34,7 +34,7 @@ BootstrapServer::BootstrapServer(env::Loop& loop, Search& search, discovery::Opt
                                  const registry::Member& self)
     : loop_(loop), search_(search), options_(std::move(options)), view_(options_, {}),
       http_(loop, *this, {.idle = seconds(120), .max_connections = 1024, .max_body = discovery::kMaxBody}),
-      encoder_(loop, options_.answer_memory) {
+      encoder_(loop, options_.memory) {
   view_.set_membership({.members = {self}});
 }
 

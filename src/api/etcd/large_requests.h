@@ -1,0 +1,44 @@
+// LargeRequests: the large messages that one connection is receiving (core P5).
+#pragma once
+
+#include <cstddef>
+#include <map>
+#include <string_view>
+#include <utility>
+
+#include "core/serving/input_reservation.h"
+#include "foundation/wire/grpc.h"
+
+namespace witan::api::etcd {
+
+// The stream of a large message stays paused until the message has its memory. Other streams of the connection
+// continue, so that renewals do not wait behind large writes.
+class LargeRequests {
+ public:
+  // `resume` is called when a stream may continue, or with false if its call must fail. `remote` outlives this object.
+  LargeRequests(env::MemoryQueue& queue, std::string_view remote, Function<void(wire::StreamId, bool)> resume)
+      : queue_(queue), remote_(remote), resume_(std::move(resume)) {}
+
+  // A large message has begun on a stream that is now paused.
+  void add(wire::StreamId stream, size_t bytes) { waiting_[stream] = bytes; }
+  // The message is complete, or its call has ended. Ignores other streams.
+  void remove(wire::StreamId stream) {
+    waiting_.erase(stream);
+    admitted_.erase(stream);
+  }
+  // Lets further messages ask for memory. `unanswered` are the bytes of the connection's complete requests.
+  void admit(size_t unanswered);
+
+  // The streams that are paused.
+  size_t paused() const;
+  size_t reserved() const;
+
+ private:
+  env::MemoryQueue& queue_;
+  const std::string_view remote_;
+  Function<void(wire::StreamId, bool)> resume_;
+  std::map<wire::StreamId, size_t> waiting_;             // the sizes of the messages
+  std::map<wire::StreamId, InputReservation> admitted_;  // at most one of them waits for memory
+};
+
+}  // namespace witan::api::etcd

@@ -1,0 +1,87 @@
+// MemoryBudget: the memory that the clients of all APIs of a member may use together, beside the state (core P5).
+#pragma once
+
+#include <array>
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <memory>
+#include <utility>
+
+namespace witan::env {
+
+enum class MemoryUse : uint8_t {
+  Answers,   // results that are being collected or encoded, and answers in their first second
+  Requests,  // large requests that are being received, and writes without an outcome
+  Watches,
+  Buffers,  // other input and output of connections, and cached answers
+};
+
+// Copies refer to the same counts, and may be used on different loops. The limit is not divided among the loops,
+// because one answer may need most of the limit.
+class MemoryBudget {
+ public:
+  // A request or an answer up to this size needs no reservation, so that large ones stop no other request. This is also
+  // the low-water mark of a socket, below which a connection does not learn that its output was sent.
+  static constexpr size_t kSmall = size_t{64} << 10;
+
+  MemoryBudget() = default;
+  explicit MemoryBudget(size_t limit) : limit_(limit) {}
+
+  size_t limit() const { return limit_; }
+  // Limits data that is built in one step and copied a few times before it is counted.
+  size_t step_limit() const { return limit_ / 8; }
+  // Larger work begins with this much, and is refused if the rest is missing later.
+  size_t largest_reservation() const { return limit_ / 4; }
+
+  size_t used() const { return counts_->total.load(std::memory_order_relaxed); }
+  size_t used(MemoryUse use) const { return count_of(use).load(std::memory_order_relaxed); }
+  // Whether `bytes` more may be reserved. No use gets the whole budget, so that no use can stop the others.
+  bool has_room(MemoryUse use, size_t bytes = 0) const;
+  // The bytes that must be freed so that no reservation waits for long, if `uncounted` more are in use.
+  size_t shortage(size_t uncounted) const;
+  bool is_full() const { return used() > limit_; }
+  // True if memory without a reservation has exceeded the limit by far. Connections that grow are then closed.
+  bool overflows() const { return used() > limit_ + limit_ / 8; }
+
+ private:
+  friend class MemoryShare;
+
+  struct Counts {
+    std::atomic<size_t> total{0};
+    std::array<std::atomic<size_t>, 4> by_use{};
+  };
+  std::atomic<size_t>& count_of(MemoryUse use) const { return counts_->by_use[static_cast<size_t>(use)]; }
+
+  size_t limit_ = size_t{512} << 20;
+  std::shared_ptr<Counts> counts_ = std::make_shared<Counts>();
+};
+
+// Bytes of a budget, which the destructor returns. One loop at a time uses a share.
+class MemoryShare {
+ public:
+  explicit MemoryShare(MemoryBudget budget, MemoryUse use = MemoryUse::Buffers)
+      : budget_(std::move(budget)), use_(use) {}
+  ~MemoryShare() { resize(0); }
+  MemoryShare(const MemoryShare&) = delete;
+  MemoryShare& operator=(const MemoryShare&) = delete;
+
+  size_t size() const { return size_; }
+  // Counts `bytes` instead of size(), in any case. Returns false if the work must be refused: the share has grown, is
+  // not small, and the budget is full.
+  bool resize(size_t bytes);
+  // Like resize(), but keeps a larger reservation.
+  bool grow_to(size_t bytes) { return bytes <= size_ || resize(bytes); }
+  // Moves the bytes of `other`, which must be a share of the same budget, to this share.
+  void take(MemoryShare& other);
+
+ private:
+  const MemoryBudget budget_;
+  const MemoryUse use_;
+  size_t size_ = 0;
+};
+
+// Memory that was reserved for work, and that moves with the result from loop to loop. May be null.
+using Reservation = std::shared_ptr<MemoryShare>;
+
+}  // namespace witan::env

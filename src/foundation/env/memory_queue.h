@@ -1,0 +1,67 @@
+// MemoryQueue: work that waits in fair turns until its memory is reserved (core P5).
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string_view>
+#include <utility>
+
+#include "foundation/base/result.h"
+#include "foundation/env/activity.h"
+#include "foundation/env/fair_queue.h"
+#include "foundation/env/loop.h"
+#include "foundation/env/memory_budget.h"
+#include "foundation/env/metrics.h"
+#include "foundation/env/timer.h"
+
+namespace witan::env {
+
+// Belongs to one loop. The destructor drops the waiting work.
+class MemoryQueue {
+ public:
+  static constexpr Duration kLongestWait = seconds(30);
+
+  struct Work {
+    size_t bytes = 0;            // at most MemoryBudget::largest_reservation() of them are reserved
+    Function<bool()> is_wanted;  // null: always
+    // Runs once. Errors: Exhausted after kLongestWait; Unavailable if the work is not wanted or is cancelled.
+    Function<void(Result<Reservation>)> start;
+  };
+
+  MemoryQueue(Loop& loop, MemoryBudget budget, MemoryUse use)
+      : loop_(loop), budget_(std::move(budget)), use_(use), timer_(loop) {}
+
+  // Starts the work within this call if there is room and no other work waits.
+  void add(std::string_view sender, Work work);
+  void cancel_all();
+
+  size_t size() const { return queue_.size(); }
+  void measure(MetricPage& page) const;
+
+ private:
+  struct Waiting {
+    Work work;
+    Instant since;
+  };
+
+  void start(Work work);
+  // Starts the work that fits. Runs again soon while work waits, because other loops return memory without a notice.
+  void poll();
+  // Ends the work that is not wanted, or has waited for too long.
+  void drop_stale();
+
+  Loop& loop_;
+  const MemoryBudget budget_;
+  const MemoryUse use_;
+  FairQueue<Waiting> queue_;
+  SlowedSenders slowed_;
+  Timer timer_;
+  Instant next_drop_;
+};
+
+// Adds the metrics of a queue whose requests wait for `cause`.
+void measure_waiting(MetricPage& page, std::string_view cause, size_t waiting, uint64_t slowed);
+// Adds the metrics of the budget. Only one loop calls this.
+void measure_budget(MetricPage& page, const MemoryBudget& budget);
+
+}  // namespace witan::env
