@@ -6,6 +6,8 @@ witan_bench(NAME coding_bench SOURCES coding_bench.cc DEPS foundation/base)
 # The floor and the ZooKeeper client of etcd.py
 witan_bench(NAME floor_server SOURCES floor_server.cc raw_socket.h DEPS foundation/base)
 witan_bench(NAME zookeeper_load SOURCES zookeeper_load.cc raw_socket.h DEPS foundation/base)
+# The clients of crowd.py
+witan_bench(NAME crowd_load SOURCES crowd_load.cc raw_socket.h DEPS foundation/proto foundation/wire)
 # The driver of placement.py
 witan_bench(NAME placement_load SOURCES placement_load.cc DEPS client/library client/connection foundation/os)
 # The loads of library.py

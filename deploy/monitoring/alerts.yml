@@ -62,6 +62,11 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "the data of {{ $labels.instance }} takes more than 80 % of the memory quota"}
+      - alert: WitanPrefixNearlyFull
+        expr: max by (job, prefix, resource) (witan_prefix_quota_used{job=~"witan.*"} / witan_prefix_quota_limit) > 0.9
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.prefix }} uses more than 90 % of its quota of {{ $labels.resource }}"}
       - alert: WitanFilesNearlyExhausted
         expr: process_open_fds{job=~"witan.*"} / process_max_fds > 0.8
         for: 10m

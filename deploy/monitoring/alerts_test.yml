@@ -122,6 +122,18 @@ tests:
             exp_annotations: {summary: "the data of n1 takes more than 80 % of the memory quota"}
   - interval: 1m
     input_series:
+      - series: 'witan_prefix_quota_used{job="witan", instance="n1", prefix="/a/", resource="keys"}'
+        values: 95x30
+      - series: 'witan_prefix_quota_limit{job="witan", instance="n1", prefix="/a/", resource="keys"}'
+        values: 100x30
+    alert_rule_test:
+      - eval_time: 28m
+        alertname: WitanPrefixNearlyFull
+        exp_alerts:
+          - exp_labels: {severity: warning, job: witan, prefix: /a/, resource: keys}
+            exp_annotations: {summary: "/a/ uses more than 90 % of its quota of keys"}
+  - interval: 1m
+    input_series:
       - series: 'process_open_fds{job="witan", instance="n1"}'
         values: 900x30
       - series: 'process_max_fds{job="witan", instance="n1"}'

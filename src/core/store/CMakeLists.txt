@@ -15,7 +15,7 @@ witan_module(
   TESTS access_test.cc acl_test.cc builder_test.cc command_test.cc directory_test.cc history_test.cc index_test.cc
         types_test.cc lease_end_test.cc lease_holder_test.cc
         testing/model.cc new_cluster_test.cc quota_test.cc random_test.cc session_test.cc snapshot_test.cc store_test.cc
-        table_test.cc znode_txn_test.cc feature_level_test.cc
+        table_test.cc znode_txn_test.cc feature_level_test.cc prefix_quotas_test.cc
   DEPS foundation/base core/auth
   LIBS absl::btree absl::flat_hash_map
   PUBLIC_LIBS absl::inlined_vector)

@@ -5,7 +5,7 @@ witan_module(
           observer.cc operator.cc plan.cc program.cc quota_filler.cc recorded_recipes.cc strangers.cc watcher.cc
           world.cc
           znode_client.cc znode_lock_client.cc zookeeper.cc zookeeper_client.cc
-          ../../api/zookeeper/testing/client_codec.cc
+          ../../api/zookeeper/testing/client_codec.cc greedy_client.cc
   HEADERS channel.h cluster_key.h consul_client.h disk.h etcd.h history.h journal.h leader_churn.h lease_holder.h
           member.h nemesis.h observer.h operator.h plan.h program.h recorded_recipes.h testing/scenario.h strangers.h
           recipe_history.h system.h workload.h world.h znode_workload.h zookeeper.h zookeeper_client.h

@@ -321,6 +321,7 @@ void World::count_everything() {
   for (const auto& [queue, holds] : history_.holds) count("locks and leaderships held", holds.size());
   for (const auto& [queue, writes] : history_.fenced_writes) count("fenced writes", writes.size());
   for (const auto& [stream, seen] : history_.observations) count("observations", seen.size());
+  if (history_.full_prefixes > 0) count("fault: quota of a prefix filled", history_.full_prefixes);
   if (history_.full_quotas > 0) count("fault: quota filled", history_.full_quotas);
   for (const auto& [revision, user] : observer_.writers()) {
     if (!user.empty()) count("path: writes of users");

@@ -47,6 +47,7 @@ struct History {
   verify::ConsulHistory consul;
   std::string root_token;                    // only in worlds with guests
   std::optional<client::User> program_user;  // for each client::Api; only with Plan::logins
+  uint64_t full_prefixes = 0;                // writes of greedy clients that their quota has refused
   uint64_t full_quotas = 0;                  // how often the filler has used up the quota
 
   // ---- Programs that use the client library

@@ -105,6 +105,8 @@ Member::Member(Context context, MachineId machine, node::Options options, node::
     : context_(context), machine_(machine), options_(std::move(options)), observer_(observer), rng_(std::move(rng)),
       disk_(context.scheduler, rng_.fork("disk")), pace_(rng_.fork("pace"), context.plan.machines.disk_time),
       clock_(context.scheduler) {
+  // Room for a few large requests and answers.
+  if (context.plan.clients.greedy > 0) options_.client_memory = env::MemoryBudget(size_t{2} << 20);
   options_.data_dir = "data";
   options_.peer_listen = {.host = Network::host_of(machine), .port = kPeerPort};
   options_.peer_url = options_.peer_listen.url();
@@ -174,6 +176,7 @@ void Member::install(Process& process) {
     api->client = process.node->make_client(*api->loop);
     api->zookeeper_client = process.node->make_client(*api->loop);
     api::etcd::Options options;
+    options.memory = options_.client_memory;
     options.election_timeout = options_.election;
     options.watch_buffer_bytes = context_.plan.settings.watch_buffer_bytes;
     options.progress_interval = seconds(2);
@@ -181,6 +184,7 @@ void Member::install(Process& process) {
     options.access = access_options(context_.plan);
     options.access.seed = Rng(options.seed).fork("access").next();
     api::zookeeper::Options zookeeper;
+    zookeeper.memory = options_.client_memory;
     zookeeper.tick = context_.plan.settings.zookeeper_tick;
     api->loop->post([&api = *api, options, zookeeper, log = context_.log] {
       api.server = std::make_unique<api::etcd::Server>(*api.loop, *api.client, options, Logger(log, "etcd"));
@@ -202,6 +206,7 @@ void Member::install_consul(Process& process) {
                               .min_session_ttl = milliseconds(500),
                               .max_topics = context_.plan.settings.consul_topics,
                               .seed = Rng(process.seed).fork("consul").next()};
+    consul.memory = options_.client_memory;
     api::consul::Server::Parts parts{.log = Logger(context_.log, "consul")};
     if (linked_) {
       consul.datacenter = linked_->registry.datacenter;

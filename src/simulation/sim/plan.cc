@@ -124,6 +124,12 @@ void draw_rare_parts(Rng rng, Plan& plan) {
   if (rng.chance(1, 8)) plan.faults.removal_in_outage = static_cast<int>(rng.between(5, 20));
 }
 
+// Only worlds with a fast log can carry greedy clients.
+void draw_greedy_clients(Rng rng, Plan& plan) {
+  const bool is_fast = plan.network.buffer_bytes >= 20'000 && plan.settings.inflight_messages > 1;
+  if (is_fast && !plan.only_leader_churn && rng.chance(1, 6)) plan.clients.greedy = 1 + rng.below(2);
+}
+
 // In two of three worlds an entry that ends a lease deletes at most one or two keys (core L4a).
 void draw_lease_ends(Rng rng, MemberSettings& settings) {
   settings.lease_keys_at_once = static_cast<int64_t>(rng.below(3));
@@ -287,6 +293,7 @@ Plan draw_plan(uint64_t seed) {
   draw_leader_churn(rng.fork("short reigns"), plan);
   draw_zookeeper(rng.fork("zookeeper"), plan);
   draw_rare_parts(rng.fork("visitors"), plan);
+  draw_greedy_clients(Rng(seed).fork("greedy"), plan);
   draw_lease_ends(rng.fork("lease ends"), plan.settings);
   limit_load(plan);
   return plan;
@@ -332,10 +339,10 @@ Plan draw_access_plan(uint64_t seed) {
 }
 
 std::string describe(const Plan& plan) {
-  return fmt::format("{}, {}, {}; clients: {}; {}; {} deaf clients, {} clients with the library{}{}{}{}",
+  return fmt::format("{}, {}, {}; clients: {}; {}; {} deaf and {} greedy clients, {} clients with the library{}{}{}{}",
                      describe_members(plan), describe_machines(plan.machines), describe_network(plan.network),
                      describe_clients(plan.clients, plan.settings.zookeeper_tick), describe_faults(plan.faults),
-                     plan.clients.deaf, plan.clients.library + plan.clients.with_recipe,
+                     plan.clients.deaf, plan.clients.greedy, plan.clients.library + plan.clients.with_recipe,
                      plan.cluster_key ? ", members with a key" : "", describe_consul(plan), describe_conditions(plan),
                      plan.clients.guests > 0 ? fmt::format("; {} guests", plan.clients.guests) : "");
 }

@@ -62,6 +62,7 @@ struct Clients {
   size_t znodes = 5;      // all znode clients together use so many znodes
 
   size_t deaf = 0;     // send many requests and read no answer
+  size_t greedy = 0;   // exceed the window of writes, the memory for clients and the quota of a prefix
   size_t library = 0;  // use the C++ client library
 
   Recipe recipe = Recipe::Messages;

@@ -98,6 +98,7 @@ std::unique_ptr<Workload> make_placement_client(Context context, MachineId machi
 std::unique_ptr<Workload> make_mirror_client(Context context, MachineId machine, int number, History& history, Rng rng);
 // Requires MemberSettings::memory_quota.
 std::unique_ptr<Workload> make_quota_filler(Context context, MachineId machine, int number, History& history, Rng rng);
+std::unique_ptr<Workload> make_greedy_client(Context context, MachineId machine, int number, History& history, Rng rng);
 // Uses both protocols.
 std::unique_ptr<Workload> make_deaf_client(Context context, MachineId machine, int number, History& history, Rng rng);
 // Use the ZooKeeper protocol.

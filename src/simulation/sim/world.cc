@@ -160,6 +160,7 @@ void World::make_workloads() {
   make(plan_.clients.guests / 3, make_zookeeper_guest);
   make(plan_.clients.guests > 0 ? 1 : 0, make_administrator);
   make(plan_.settings.memory_quota > 0 ? 1 : 0, make_quota_filler);
+  make(plan_.clients.greedy, make_greedy_client);
   make(plan_.logins && plan_.logins->enabled_after > Duration::zero() ? 1 : 0, make_access_enabler);
   update_endpoints();
 }

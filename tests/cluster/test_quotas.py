@@ -1,0 +1,87 @@
+"""Quotas of prefixes, with the clients of all three APIs."""
+
+import json
+
+import pytest
+
+import access
+import consul_server
+import zk_client as zk
+from client import Client
+from commands import witan
+from metrics_page import ask
+
+QUOTA_EXCEEDED = -125
+
+
+@pytest.fixture
+def server(tmp_path):
+    with consul_server.cluster(1, tmp_path, "--snapshot-entries", "5") as cluster:
+        yield cluster[0]
+
+
+def quota(server, *words, code=0):
+    return witan("quota", *words, endpoints=server.endpoint, code=code)
+
+
+def listed(server, *flags):
+    return [json.loads(line) for line in quota(server, "list", "--json", *flags).splitlines()]
+
+
+def test_full_prefix_refuses_the_growth_of_each_api(server):
+    server.put("/v1/kv/shop/a", "1")
+    quota(server, "set", "/consul/shop/", "--keys", "1", "--bytes", "1KiB")
+    with Client(server.endpoint) as etcd, zk.connect(server.zookeeper_listen) as zookeeper:
+        assert "prefix with a quota" in etcd.refusal("Put", key=b"/consul/shop/b")[1]
+        assert zookeeper.error(zk.create("/consul/shop/b")) == QUOTA_EXCEEDED
+        assert zookeeper.error(zk.set_data("/consul/shop/a", bytes(1024))) == QUOTA_EXCEEDED
+        refused = server.call("PUT", "/v1/kv/shop/b", "2")
+        assert refused.status == 500 and "quota of a prefix" in refused.text
+
+        etcd.put(b"/consul/shopping")
+        zookeeper.value(zk.multi([zk.create("/consul/shop/b"), zk.delete("/consul/shop/a")]))
+        assert etcd.delete(b"/consul/shop/b").deleted == 1
+        server.put("/v1/kv/shop/c", "3")
+    assert listed(server) == [{"prefix": "/consul/shop/", "bytes": 15, "keys": 1, "max_bytes": 1024, "max_keys": 1}]
+
+
+def test_quota_survives_a_restart_and_can_be_replaced_and_removed(server):
+    quota(server, "set", "/a/", "--keys", "20")
+    with Client(server.endpoint) as etcd:
+        for number in range(20):
+            etcd.put(b"/a/%02d" % number)
+    server.kill()
+    server.start()
+    server.wait_ready()
+    assert listed(server) == [{"prefix": "/a/", "bytes": 100, "keys": 20, "max_keys": 20}]
+    assert 'witan_prefix_quota_used{prefix="/a/",resource="keys"} 20' in str(ask(server.endpoint, "/metrics"))
+    assert "witan quota list" in witan("put", "/a/x", "", endpoints=server.endpoint, code=1)
+    quota(server, "set", "/a/", "--bytes", "104")
+    witan("put", "/a/x", "", endpoints=server.endpoint)
+    witan("put", "/a/y", "", endpoints=server.endpoint, code=1)
+    quota(server, "remove", "/a/")
+    witan("put", "/a/y", "", endpoints=server.endpoint)
+    assert "has no quota" in quota(server, "remove", "/a/", code=4)
+
+
+def test_bad_quotas_are_refused(server):
+    assert "--bytes, --keys or both" in quota(server, "set", "/a/", code=2)
+    assert "--bytes" in quota(server, "set", "/a/", "--bytes", "much", code=2)
+    for prefix in ("/witan/services/", "x" * 1025):
+        assert "outside /witan/" in quota(server, "set", prefix, "--keys", "1", code=1)
+    assert listed(server) == []
+
+
+def test_quota_needs_its_feature_level(tmp_path):
+    with consul_server.cluster(1, tmp_path, "--max-feature-level", "7") as cluster:
+        assert "needs feature level 8" in quota(cluster[0], "set", "/a/", "--keys", "1", code=1)
+
+
+def test_only_root_sets_quotas_and_users_see_their_own(tmp_path):
+    with access.secured(tmp_path) as callers:
+        callers.new("ann", b"/a/")
+        root, ann = (f"--user={name}:{access.password_of(name)}" for name in ("root", "ann"))
+        for prefix in ("/", "/a/", "/b/"):
+            quota(callers.server, "set", prefix, "--keys", "5", root)
+        assert "permission denied" in quota(callers.server, "remove", "/a/", ann, code=1)
+        assert [one["prefix"] for one in listed(callers.server, ann)] == ["/a/"]
