@@ -46,14 +46,14 @@ def etcd_writes(server):
 def etcd_lists_without_reading(server):
     request = protos.rpc.RangeRequest(key=b"/", range_end=b"0").SerializeToString()
     with h2raw.Connection(server.endpoint) as connection:
-        connection.call(1, "/etcdserverpb.KV/Range", h2raw.message(request))
+        connection.call(1, b"/etcdserverpb.KV/Range", h2raw.message(request))
         time.sleep(6)
 
 
 def etcd_leaves_requests_incomplete(server):
     with h2raw.Connection(server.endpoint) as connection:
         for stream in range(1, 400, 2):
-            connection.call(stream, "/etcdserverpb.KV/Put", h2raw.message(bytes(16000), length=1 << 20), end=False)
+            connection.call(stream, b"/etcdserverpb.KV/Put", h2raw.message(bytes(16000), length=1 << 20), end=False)
         time.sleep(6)
 
 

@@ -14,7 +14,7 @@ import harness
 import zk_client as zk
 from client import Client
 from protos import rpc
-from waiting import eventually
+from metrics_page import metrics
 
 pytestmark = pytest.mark.skipif(harness.subject_kind() != "witan", reason="checks limits of witan")
 
@@ -150,6 +150,9 @@ def test_ranges_of_a_transaction_are_limited_in_the_store(server, etcd):
 def test_unread_answers_of_all_apis_share_the_limit(server, etcd):
     fill(server, 4000, 4000)
 
+    def evictions():
+        return metrics(server.endpoint)["witan_client_evictions_total"]
+
     def etcd_answers():
         with contextlib.suppress(grpc.RpcError):
             return len(etcd.get(**MANY).kvs) == 4000
@@ -161,19 +164,19 @@ def test_unread_answers_of_all_apis_share_the_limit(server, etcd):
         return False
 
     with contextlib.ExitStack() as stack:
-        for _ in range(20):
+        for _ in range(6):
             hog = stack.enter_context(h2raw.Connection(server.endpoint))
             hog.call(1, b"/etcdserverpb.KV/Range", h2raw.message(rpc.RangeRequest(**MANY).SerializeToString()))
             while hog.read_frame()[0] != h2raw.HEADERS:
                 pass
-        assert (etcd_answers(), zookeeper_answers()) == (False, False)
+        assert (etcd_answers(), zookeeper_answers()) == (True, True)
+        assert evictions() > 0
         assert len(etcd.get(**MANY, limit=10).kvs) == 10
-    eventually(etcd_answers)
+    before = evictions()
     with contextlib.ExitStack() as stack:
-        for _ in range(20):
+        for _ in range(6):
             session = stack.enter_context(zk.connect(server.zookeeper_listen))
             session.send(zk.get_children("/many"))
             session.socket.recv(1)
-        assert not zookeeper_answers()
-    eventually(zookeeper_answers)
+        assert zookeeper_answers() and evictions() > before
     assert_peak_below(server, LIMIT_MIB * 0.7)  # each thread reuses the memory that other threads have freed
