@@ -11,7 +11,7 @@ namespace witan::api::etcd {
 namespace {
 
 // Limits of one turn, which takes about a millisecond.
-constexpr size_t kKeysAtOnce = 4096;
+constexpr size_t kKeysAtOnce = 1024;
 constexpr size_t kBytesAtOnce = size_t{2} << 20;
 
 // A list of keys somewhere in a result.

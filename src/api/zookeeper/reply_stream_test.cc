@@ -41,7 +41,12 @@ class ReplyStreamTest : public ::testing::Test {
   const std::shared_ptr<testing::Wire> wire_ = std::make_shared<testing::Wire>();
   const env::testing::FakeSocket socket_{wire_};
   ConnectionStatistics statistics_;
-  ReplyStream replies_{context_, 1, socket_, statistics_};
+  struct EmptyHolder final : MemoryHolder {
+    Buffers buffers() const override { return {}; }
+    void evict(std::string_view reason) override { ADD_FAILURE() << reason; }
+  } holder_;
+  MemoryAccount account_{context_.accounts, holder_, socket_};
+  ReplyStream replies_{context_, 1, socket_, statistics_, account_};
 };
 
 TEST_F(ReplyStreamTest, ReplyRequestsAFlushAndIsCounted) {

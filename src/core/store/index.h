@@ -91,6 +91,16 @@ class Index {
     void next() {
       if (++at_ == leaf_->count) settle();
     }
+    // Starts to load a later key and its version, because a long walk otherwise waits for the memory at each key.
+    void prefetch() const {
+      constexpr uint32_t kAhead = 8;
+      const bool is_in_next = at_ + kAhead >= leaf_->count;
+      const Leaf* const leaf = is_in_next ? leaf_->next : leaf_;
+      const uint32_t at = at_ + kAhead - (is_in_next ? leaf_->count : 0);
+      if (leaf == nullptr || at >= leaf->count) return;
+      __builtin_prefetch(leaf->keys[at].data());
+      leaf->chains[at].prefetch();
+    }
 
    private:
     friend class Index;

@@ -110,6 +110,7 @@ bool Scan::walk(size_t& left) {
       return false;
     }
     --left;
+    if (!range_.range.single) cursor.prefetch();
     const Version* const version = cursor.chain().at(at_);
     if (version == nullptr) continue;
     if (!visit(cursor.key(), *version, left)) break;

@@ -51,6 +51,9 @@ class VersionChain {
   // number of removed steps.
   size_t trim(Revision revision);
 
+  // Starts to load the versions into the cache.
+  void prefetch() const { __builtin_prefetch(many()); }
+
   // Returns a new reference to `version`.
   static VersionRef share(const Version* version) {
     if (version != nullptr) version->references.fetch_add(1, std::memory_order_relaxed);

@@ -17,7 +17,7 @@ struct LongWorkTest : ::testing::Test {
   env::testing::TestLoop loop;
   testing::TestClient client{0, loop};
   Subscribers subscribers{loop, 1 << 20};
-  LongWork work{loop, subscribers};
+  LongWork work{loop, subscribers, {}};
 };
 
 struct ClientSnapshotsTest : LongWorkTest {

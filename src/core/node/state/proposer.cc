@@ -29,6 +29,10 @@ void Proposer::propose(ClientId client, const Arrival& arrival, ProposalRequest 
                               "all members and start them without --max-feature-level",
                               needed, parts_.store->level()));
   }
+  // Only the member's own writes can reach this limit, because they need no turn.
+  if (pending_.size() >= options_.max_pending + turns_.waiting()) {
+    return refuse(client, std::move(request), Refusal::TooManyRequests, "too many proposals are waiting");
+  }
   const bool ordered = request.session != store::LeaseId(0) || request.at_once;
   if (ordered && order_.is_broken(request.session, request.generation)) {
     return refuse(client, std::move(request), Refusal::LeaderChanged,
@@ -81,7 +85,7 @@ void Proposer::refuse(ClientId client, ProposalRequest request, Refusal refusal,
 }
 
 void Proposer::send() {
-  const Instant now = turns_.has_waiting() ? parts_.loop.now() : Instant();
+  const Instant now = turns_.waiting() > 0 ? parts_.loop.now() : Instant();
   while (const auto turn = turns_.next(now)) begin_turn(turn->first, turn->second);
   memory_.resize(pending_bytes_);
   if (!batch_.empty()) consensus_->post(&ConsensusPort::propose, std::exchange(batch_, {}));

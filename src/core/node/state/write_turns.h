@@ -57,7 +57,7 @@ class WriteTurns {
   // While the window is closed, only light writes pass.
   void set_closed(bool closed) { closed_ = closed; }
 
-  bool has_waiting() const { return !queue_.empty(); }
+  size_t waiting() const { return queue_.size(); }
   void measure(Instant now, env::MetricPage& page) const;
 
  private:
