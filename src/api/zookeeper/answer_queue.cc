@@ -66,18 +66,6 @@ void AnswerQueue::cut(uint64_t number) {
   if (Slot* slot = waiting(number)) done(*slot, Slot::State::Cut);
 }
 
-bool AnswerQueue::is_behind_request_since(uint64_t number, Instant time) {
-  return number != first_ && waiting(number) != nullptr && waiting(first_) != nullptr && slots_.front().began < time;
-}
-
-void AnswerQueue::skip(uint64_t number) {
-  Slot* slot = waiting(number);
-  if (slot == nullptr) return;
-  slot->stateless = true;
-  bytes_ -= slot->bytes;
-  done(*slot, Slot::State::Skipped);
-}
-
 bool AnswerQueue::hold_event(Chain& packet, int64_t zxid) {
   const auto last = std::find_if(slots_.rbegin(), slots_.rend(), [](const Slot& slot) {
     return (slot.state != Slot::State::Waiting || slot.placed) && !slot.stateless;
@@ -109,11 +97,6 @@ AnswerQueue::Left AnswerQueue::leave(Chain& out, int64_t zxid, Instant now, Requ
   Left left;
   while (!slots_.empty() && slots_.front().state != Slot::State::Waiting) {
     Slot& head = slots_.front();
-    if (head.state == Slot::State::Skipped) {
-      slots_.pop_front();
-      ++first_;
-      continue;
-    }
     if (head.state == Slot::State::Cut) {
       left.close = true;
       return left;

@@ -20,7 +20,7 @@ namespace witan::api::zookeeper {
 
 struct Slot {
   static constexpr int64_t kNoZxid = INT64_MIN;
-  enum class State : uint8_t { Waiting, Answered, Cut, Skipped };
+  enum class State : uint8_t { Waiting, Answered, Cut };
 
   int32_t xid = 0;
   ReplyForm form;
@@ -75,10 +75,6 @@ class AnswerQueue {
   void mark_stateless(uint64_t number);
   // Closes the connection instead of sending this reply.
   void cut(uint64_t number);
-  // True if this request and the first one are different and unanswered, and the first one began before `time`.
-  bool is_behind_request_since(uint64_t number, Instant time);
-  // The caller sends the reply of this request itself, out of order.
-  void skip(uint64_t number);
 
   // Holds an event until the replies before it are sent. Returns false and leaves `packet` unchanged if the event can
   // be sent at once.

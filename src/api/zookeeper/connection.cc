@@ -112,7 +112,7 @@ void Connection::update_reading() {
 
 void Connection::renew_while_paused() {
   is_renewal_due_ = true;
-  renewal_.start(ping_patience(session_), [this] {
+  renewal_.start(milliseconds(session_.timeout_ms) / 3, [this] {
     is_renewal_due_ = false;
     const bool waits_for_member = !replies_.all_answered() || packet_memory_.is_waiting();
     if (!paused_ || requests_ == nullptr || !waits_for_member) return;

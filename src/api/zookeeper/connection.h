@@ -38,7 +38,7 @@ class Connection final : private env::ConnectionHandler, private MemoryHolder {
   // ---- notifications
   // `packet` is an encoded notification.
   void on_event(const WatchEvent& event, std::string_view packet);
-  void on_ping_confirmed(uint64_t request) { replies_.reply_to_ping(request, ping_patience(session_)); }
+  void on_ping_confirmed(uint64_t request) { replies_.reply_stateless(request, {}); }
   // The session has ended, or was attached to another connection.
   void on_session(uint64_t generation);
   void on_gap();

@@ -28,15 +28,6 @@ void ReplyStream::reply_stateless(uint64_t number, Chain body, ErrorCode error) 
   send_ready();
 }
 
-// The zxid of the last reply is repeated, because later replies may show an older state than the present one (core F5).
-void ReplyStream::reply_to_ping(uint64_t number, Duration patience) {
-  if (closed_ || !queue_.is_behind_request_since(number, context_.loop.now() - patience))
-    return reply_stateless(number, {});
-  queue_.skip(number);
-  encode_reply(out_, {.xid = kPingXid, .zxid = statistics_.last_zxid}, Chain());
-  count_sent(1);
-}
-
 void ReplyStream::fail(uint64_t number, ErrorCode error) {
   queue_.answer(number, error);
   send_ready();

@@ -41,8 +41,6 @@ class ReplyStream {
   void reply(uint64_t number, EncodedReply encoded);
   // For replies that do not depend on the state: the header gets its zxid when the reply is sent.
   void reply_stateless(uint64_t number, Chain body, ErrorCode error = ErrorCode::Ok);
-  // Answers a ping. The reply overtakes a request that has waited for `patience`, so that the client stays connected.
-  void reply_to_ping(uint64_t number, Duration patience);
   // Replies with a header only: for errors, and for successes without a body.
   void fail(uint64_t number, ErrorCode error);
   // Replies like fail(), and closes the connection after this reply.

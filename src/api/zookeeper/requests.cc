@@ -375,9 +375,7 @@ void Requests::handle(Number number, const SyncRequest& request) {
 
 void Requests::handle(Number number, const PingRequest& /*request*/) {
   const RequestKey ping{.connection = connection_, .request = number};
-  if (session_.read_only || context_.liveness.ping(ping, previous_round_)) {
-    replies_.reply_to_ping(number, ping_patience(session_));
-  }
+  if (session_.read_only || context_.liveness.ping(ping, previous_round_)) replies_.reply_stateless(number, {});
 }
 
 // The reply to an auth packet has the zxid 0. The requests behind the packet already use the new identity.

@@ -20,9 +20,6 @@
 
 namespace witan::api::zookeeper {
 
-// A client pings after a third of its timeout, and leaves after two thirds without a reply.
-inline Duration ping_patience(const Session& session) { return milliseconds(session.timeout_ms) / 4; }
-
 // The destructor drops all requests in progress. Never close the connection or destroy this object within a call to it;
 // ReplyStream::close() takes effect later in the same turn.
 class Requests {
