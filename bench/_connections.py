@@ -56,7 +56,7 @@ class Session:
 
 
 async def outlive_leader(cluster: harness.Cluster) -> list[tuple[str, float]]:
-    leader = consul_server.leader_of(cluster.servers)
+    leader = consul_server.leader_of(cluster)
     ports = [member.zookeeper_port.number for member in cluster.servers]
     crowd = [Session() for _ in range(SESSIONS)]
     tasks = [asyncio.create_task(session.keep(ports, number)) for number, session in enumerate(crowd)]
