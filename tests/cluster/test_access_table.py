@@ -117,6 +117,8 @@ ETCD = {
     "/witan.Access/StartTrial": (ROOT, call_trial, "access control is on"),
     "/witan.Access/StopTrial": (ROOT, call_trial, None),
     "/witan.Access/TrialReport": (ROOT, call_trial, None),
+    "/witan.Quotas/Set": (ROOT, call_trial, "needs a prefix"),
+    "/witan.Quotas/List": (USERS, call_trial, None),
     "Lock": unary(RIGHT, lambda t: {"name": t.key + b"-lock", "lease": t.empty_lease}),
     "Unlock": unary(RIGHT, lambda t: {"key": t.leader.key}),
     "Campaign": unary(RIGHT, lambda t: {"name": t.key + b"-election", "lease": t.empty_lease}),
