@@ -14,6 +14,7 @@ import consul_server
 import harness
 import library_package
 import zk_client as zk
+from commands import witan
 from waiting import eventually
 
 FILES = harness.REPOSITORY / "deploy" / "monitoring"
@@ -140,6 +141,7 @@ def test_dashboard_and_alerts_find_their_data_in_prometheus(make_consul, tmp_pat
     flags = ("--consul-datacenter=dc2", "--primary-datacenter=dc1", f"--federate=dc1={primary.endpoint}")
     cluster = make_consul(3, *authority.server_flags(client_certificates=False), "--allow-plain-clients", *flags)
     eventually(lambda: cluster[0].get("/v1/agent/connect/ca/leaf/web").status == 200)
+    witan("quota", "set", "/limited/", "--keys", "10", endpoints=cluster.endpoints)
     job = {"job_name": "witan", "scrape_interval": "1s", "static_configs": [{"targets": cluster.endpoints.split(",")}]}
     settings = {"scrape_configs": [job], "rule_files": [str(FILES / "alerts.yml")]}
     (tmp_path / "prometheus.yml").write_text(json.dumps(settings))
