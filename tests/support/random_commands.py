@@ -100,11 +100,14 @@ class Commands:
         ])
 
     def with_newer_fields(self, command):
-        """Adds the fields of the levels 5 and 6 to some commands, and replaces a few by changes of rights."""
+        """Adds the fields of the levels 5 and 6 to some commands, and replaces a few by changes of rights or quotas."""
         if self.level < 6:
             return command
         if self.rarely(30):
             return self.access.change()
+        if self.level >= 8 and self.rarely(100):
+            limits = {"max_bytes": self.rng.randint(-1, 200), "max_keys": self.rng.randint(-1, 9)}
+            return {"quota_change": {"prefix": self.rng.choice(PATHS[1:]), **limits}}
         if "txn" in command:
             command["txn"]["despite_quota"] = self.rarely(2)
         if "lease_grant" in command:

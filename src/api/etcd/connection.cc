@@ -142,10 +142,10 @@ MemoryHolder::Buffers Connection::buffers() const {
       .awaited = has_enough_requests() ? 0 : receiving};
 }
 
-// Renewals must not wait behind writes. So their connection continues, and the member refuses writes at its own limit.
+// Renewals must not wait behind writes. So their connection continues, and refusal() limits its other calls.
 bool Connection::has_enough_requests() const {
   if (unanswered_ <= env::MemoryBudget::kSmall || renewal_streams_ > 0) return false;
-  return unanswered_ > kMaxUnansweredBytes || !service_.options().memory.has_room(env::MemoryUse::Requests);
+  return unanswered_ > kMaxUnansweredBytes || !service_.options().memory.welcomes_requests();
 }
 
 void Connection::count_output(size_t bytes, size_t shared) {
@@ -199,7 +199,9 @@ std::optional<Status> Connection::refusal(const wire::GrpcCall& call, const Meth
     return Status{wire::GrpcStatus::Unimplemented, "witan: this port serves only health checks and metrics"};
   }
   if (method == nullptr) return unknown_method(call.path);
-  if (account_.is_overdrawn() && method->open != lease_keep_alive) return status_of(Error::TooManyRequests);
+  const bool floods =
+      renewal_streams_ > 0 && unanswered_ > kMaxUnansweredBytes && !service_.options().memory.welcomes_requests();
+  if ((floods || account_.is_overdrawn()) && method->open != lease_keep_alive) return status_of(Error::TooManyRequests);
   const node::View view = service_.client().view();
   if (view.is_learner && !method->for_learners) return status_of(Error::NotSupportedForLearner);
   const auto version = wire::find_metadata(call.metadata, "client-api-version");

@@ -25,8 +25,9 @@ Space space_of(std::string_view request) {
 
 void propose_within(Space space, Service& service, CallKey call, const store::Body& body,
                     Function<void(node::Outcome)> done) {
-  if (space == Space::Quota) return service.client().propose(service.writer(call), body, std::move(done));
-  const node::Caller writer = service.writer(call);
+  node::Caller writer = service.writer(call);
+  writer.allows_late_reply = true;
+  if (space == Space::Quota) return service.client().propose(writer, body, std::move(done));
   const ReserveUser user{std::string(service.transport().subject(call)), writer.requester, std::string(writer.remote),
                          writer.tried};
   propose_with_reserve(service.client(), user, body, std::move(done));

@@ -4,7 +4,7 @@ namespace witan::api::zookeeper {
 
 bool ReplyStream::has_room() const {
   const Options& options = context_.options;
-  if (queue_.bytes() > env::MemoryBudget::kSmall && !options.memory.has_room(env::MemoryUse::Requests)) return false;
+  if (queue_.bytes() > env::MemoryBudget::kSmall && !options.memory.welcomes_requests()) return false;
   if (unsent() > env::MemoryBudget::kSmall && account_.is_overdrawn()) return false;
   return !ended_ && !closed_ && !queue_.blocked() && queue_.size() < options.max_outstanding &&
          queue_.bytes() < options.max_outstanding_bytes && unsent() < options.socket_high;

@@ -46,7 +46,7 @@ witan_module(
         state/pending_proposals_test.cc state/request_times_test.cc state/state_counters_test.cc
         state/state_rebuild_test.cc
         state/subscribers_test.cc state/upkeep_test.cc
-        testing/cluster.cc testing/test_raft.cc state/write_turns_test.cc
+        testing/cluster.cc testing/test_raft.cc state/write_turns_test.cc sharing_test.cc
   DEPS foundation/base foundation/env core/auth core/raft core/store core/wal core/peer
   TEST_DEPS foundation/env/testing
   TEST_LIBS witan_fake_client)

@@ -80,6 +80,19 @@ TEST_F(MemberAccess, AWriteBehindARevocationIsDeniedAndListenersSeeTheOrder) {
   EXPECT_FALSE(reads(cluster[2], "a"));
 }
 
+TEST_F(MemberAccess, ALaggingMemberRefusesNoFreshRight) {
+  Member& leader = *cluster.leader();
+  Member& follower = cluster[&leader == &cluster[0] ? 1 : 0];
+  Caller alice = Caller::of(kAlice);
+  alice.remote = "host:1";
+  ASSERT_TRUE(is_done(cluster.propose(leader, store::AccessChange{change_of(2, false)})));
+  std::optional<store::Reason> reason;
+  follower.client().propose(alice, store::Put{.key = "other"},
+                            [&](const Outcome& outcome) { reason = std::get<Done>(outcome).reply.failure.reason; });
+  ASSERT_TRUE(cluster.run_until([&] { return reason.has_value(); }));
+  EXPECT_EQ(reason, store::Reason::None);
+}
+
 TEST_F(MemberAccess, QueriesThatBypassTheLogAreJudged) {
   const store::LeaseId lease(7);
   cluster.propose(cluster[0], store::LeaseGrant{.id = lease, .ttl_ms = 600'000});

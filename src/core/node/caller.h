@@ -27,6 +27,8 @@ struct Caller {
   std::shared_ptr<const auth::TriedCaller> tried{};
   // The API expects that this write of a session is denied, and the session has no other request in progress (core C7).
   bool expects_denial = false;
+  // The reply of a transaction with long ranges may come after later changes and replies (core P4a).
+  bool allows_late_reply = false;
 
   // The user or token; empty for callers without credentials and for the member.
   std::string_view user() const {

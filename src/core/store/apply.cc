@@ -29,9 +29,9 @@ std::span<const std::string_view> principals_of(const Header& header) {
 // Applies one command. Each body has an overload of run(), which checks for failures first, in the order of etcd.
 class Applier {
  public:
-  Applier(State& state, const Header& header, bool want_reply)
-      : state_(state), header_(header), want_reply_(want_reply), permit_(state, principals_of(header), header.stamp),
-        writer_(state, header.stamp) {}
+  Applier(State& state, const Header& header, bool want_reply, size_t slice)
+      : state_(state), header_(header), reads_{.wanted = want_reply, .keys_left = slice, .pins = state.pins},
+        permit_(state, principals_of(header), header.stamp), writer_(state, header.stamp) {}
 
   Applied apply(const Body& body) {
     Applied out;
@@ -40,6 +40,7 @@ class Applier {
                             : Failure{.reason = Reason::PermissionDenied};
     CHECK(!out.reply.failure || !writer_.changed(), "a failed command has changed the state");
     out.changes = writer_.commit();
+    out.late = std::move(reads_.late);
     out.reply.revision = state_.revision;
     return out;
   }
@@ -96,7 +97,7 @@ class Applier {
     if (failure) return failure;
     if (!state_.prefix_quotas.admits(put)) return {.reason = Reason::PrefixIsFull};
     VersionRef previous = writer_.put(put);
-    if (want_reply_) reply.result = PutResult{put.want_previous ? std::move(previous) : VersionRef()};
+    if (reads_.wanted) reply.result = PutResult{put.want_previous ? std::move(previous) : VersionRef()};
     return {};
   }
 
@@ -104,15 +105,15 @@ class Applier {
     const Failure failure = refuse_corrupt();
     if (failure) return failure;
     DeleteResult result;
-    result.deleted = writer_.delete_range(del.range, del.want_previous && want_reply_ ? &result.previous : nullptr);
-    if (want_reply_) reply.result = std::move(result);
+    result.deleted = writer_.delete_range(del.range, del.want_previous && reads_.wanted ? &result.previous : nullptr);
+    if (reads_.wanted) reply.result = std::move(result);
     return {};
   }
 
   // Changes nothing. A Range is logged only to read at a defined position among the writes.
   Failure run(const Range& range, Reply& reply) {
     const Failure failure = state_.readable(range.revision);
-    if (failure || !want_reply_) return failure;
+    if (failure || !reads_.wanted) return failure;
     Scan scan(state_, range, range.revision > Revision(0) ? range.revision : state_.revision, nullptr);
     scan.step(SIZE_MAX);
     reply.result = scan.finish();
@@ -126,8 +127,8 @@ class Applier {
     failure = run.check();
     if (failure) return failure;
     if (!run.fits_quotas()) return {.reason = Reason::PrefixIsFull};
-    TxnResult result = run.run(writer_, want_reply_);
-    if (want_reply_) reply.result = std::move(result);
+    TxnResult result = run.run(writer_, reads_);
+    if (reads_.wanted) reply.result = std::move(result);
     return {};
   }
 
@@ -240,8 +241,8 @@ class Applier {
     failure = run.plan();
     if (failure) return failure;
     record_login();
-    ZnodeTxnResult result = run.run(writer_, want_reply_);
-    if (want_reply_) reply.result = std::move(result);
+    ZnodeTxnResult result = run.run(writer_, reads_.wanted);
+    if (reads_.wanted) reply.result = std::move(result);
     return {};
   }
 
@@ -281,21 +282,21 @@ class Applier {
 
   State& state_;
   const Header& header_;
-  const bool want_reply_;
+  TxnReads reads_;
   const Permit permit_;
   BatchWriter writer_;
 };
 
 }  // namespace
 
-Applied Store::apply(uint64_t index, const Command& command, bool want_reply) {
+Applied Store::apply(uint64_t index, const Command& command, bool want_reply, size_t slice) {
   advance(index);
   state_->largest_stamp = std::max(state_->largest_stamp, command.header.stamp);
   if (const auto marked = marked_level(command)) {
     assume_first_level(*marked);
     state_->marked_level = std::max(state_->marked_level, *marked);
   }
-  return Applier(*state_, command.header, want_reply).apply(command.body);
+  return Applier(*state_, command.header, want_reply, slice).apply(command.body);
 }
 
 Failure Store::foresee_denial(const Command& command, WallTime now) const {

@@ -34,6 +34,10 @@ uint32_t common_prefix(std::string_view a, std::string_view b) {
 // ---- Nodes --------------------------------------------------------------------------------------
 
 Index::KeyBlock::Found Index::KeyBlock::lower_bound(std::string_view key) const {
+  // A node of a large tree is seldom in the cache. Its lines load together here, and one by one in a binary search.
+  constexpr size_t kHeadsOfLine = 8;
+  for (size_t i = kHeadsOfLine - 1; i < kFanout; i += kHeadsOfLine) __builtin_prefetch(&heads[i]);
+  __builtin_prefetch(keys.data());
   if (count == 0) return {};
   if (skip > 0) {
     const int order = key.substr(0, skip).compare(keys[0].view().substr(0, std::min<size_t>(skip, key.size())));

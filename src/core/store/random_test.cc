@@ -386,7 +386,12 @@ class RandomStream : public testing::TestWithParam<uint64_t> {
     const Command decoded = *decode(bytes);
     log_.push_back(bytes);
     const Reply expected = model_.apply(decoded);
-    const Applied got = store_.apply(++index_, decoded, true);
+    ++index_;
+    Applied got = store_.apply(index_, decoded, true, index_ % 2 == 0 ? 1 : SIZE_MAX);
+    if (got.late != nullptr) {
+      for (bool is_done = false; !is_done;) is_done = got.late->step(2);
+      got.late->fill(got.reply);
+    }
     ASSERT_EQ(text(expected), text(got.reply)) << "command " << index_;
     if (std::holds_alternative<ZnodeTxn>(command.body)) {
       ASSERT_EQ(expected.failure.operation, got.reply.failure.operation);

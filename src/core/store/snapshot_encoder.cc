@@ -199,6 +199,7 @@ struct SnapshotEncoder::Progress {
     Index::Cursor cursor = state.index.lower_bound(next_key);
     for (int i = 0; i < kKeysAtOnce; ++i, cursor.next()) {
       if (cursor.done() || compacted <= Revision(2)) return false;
+      cursor.prefetch();
       // Versions written at the compacted revision are part of the batch of that revision.
       const Version* const version = cursor.chain().at(compacted - 1);
       if (version == nullptr || cursor.chain().at(compacted) != version) {
@@ -211,11 +212,23 @@ struct SnapshotEncoder::Progress {
     next_key = cursor.key();
     return true;
   }
+  // Starts to load later batches, and then their keys and versions, which are scattered in memory.
+  void prefetch_changes() const {
+    constexpr int64_t kAhead = 4;
+    if (next_batch + 2 * kAhead > revision) return;
+    __builtin_prefetch(&state.history.at(next_batch + 2 * kAhead).batch->changes);
+    const auto& changes = state.history.at(next_batch + kAhead).batch->changes;
+    if (changes.empty()) return;
+    __builtin_prefetch(changes.front().key.data());
+    __builtin_prefetch(changes.front().after.get());
+  }
+
   bool write_change(std::string& out) {
     if (next_batch > revision) return false;
     const History::Slot& slot = state.history.at(next_batch);
     const auto& changes = slot.batch->changes;
     if (next_change == 0) {
+      prefetch_changes();
       record(out, RecordType::Batch, [&](FieldWriter& w) {
         w.sint(1, slot.batch->revision.value);
         w.sint(2, slot.stamp.ms);

@@ -17,6 +17,7 @@
 
 #include "core/store/authorize.h"
 #include "core/store/command.h"
+#include "core/store/late_ranges.h"
 #include "core/store/lease_holder.h"
 #include "core/store/readers.h"
 #include "core/store/types.h"
@@ -45,7 +46,8 @@ using OrFailure = std::expected<T, Failure>;
 
 struct Applied {
   Reply reply;
-  ChangeBatchPtr changes;  // null if the revision did not change
+  ChangeBatchPtr changes;              // null if the revision did not change
+  std::shared_ptr<LateRanges> late{};  // null if the reply is complete
 };
 
 struct LeaseInfo {
@@ -105,8 +107,9 @@ class Store {
   // ---- Writing ----------------------------------------------------------------------------------
   // Applies one log entry. Every decoded command has a defined result. Without `want_reply`, results that only a client
   // needs (reads, previous values) are omitted; they never influence the state (etcd #18667).
-  // Requires index > applied_index().
-  Applied apply(uint64_t index, const Command& command, bool want_reply);
+  // After about `slice` keys, the ranges of a transaction are left to Applied::late, unless the transaction writes to
+  // a range after reading it. Requires index > applied_index().
+  Applied apply(uint64_t index, const Command& command, bool want_reply, size_t slice = SIZE_MAX);
   // Raises applied_index() for an entry without a command (first entry of a term, configuration). Requires index >
   // applied_index().
   void advance(uint64_t index);

@@ -1,6 +1,7 @@
 #include "core/store/txn.h"
 
 #include <algorithm>
+#include <memory>
 #include <utility>
 
 #include "core/store/scan.h"
@@ -67,6 +68,7 @@ void TxnRun::evaluate(const Txn& txn) {
   const bool success = std::ranges::all_of(
       txn.compares, [&](const Compare& compare) { return *CompareWalk(state_, compare, state_.revision).step(all); });
   succeeded_.push_back(success);
+  operations_ += (success ? txn.success : txn.failure).size();
   for (const Operation& operation : success ? txn.success : txn.failure) {
     if (const auto* nested = std::get_if<Txn>(&operation.what)) evaluate(*nested);
   }
@@ -138,48 +140,74 @@ bool TxnRun::fits_quotas() const {
   return state_.prefix_quotas.admits(selected, txn_.despite_quota);
 }
 
-TxnResult TxnRun::run(BatchWriter& writer, bool want_reply) const {
+TxnResult TxnRun::run(BatchWriter& writer, TxnReads& reads) const {
   At at;
-  return run_branch(txn_, at, writer, want_reply);
+  return run_branch(txn_, at, writer, reads);
 }
 
-TxnResult TxnRun::run_branch(const Txn& txn, At& at, BatchWriter& writer, bool want_reply) const {
+TxnResult TxnRun::run_branch(const Txn& txn, At& at, BatchWriter& writer, TxnReads& reads) const {
   TxnResult result;
   result.succeeded = succeeded_[at.txn++];
   const std::vector<Operation>& branch = result.succeeded ? txn.success : txn.failure;
-  if (want_reply) result.results.reserve(branch.size());
+  if (reads.wanted) result.results.reserve(branch.size());
   for (const Operation& operation : branch) {
-    OperationResult one = run_one(operation, at, writer, want_reply);
-    if (want_reply) result.results.push_back(std::move(one));
+    OperationResult one = run_one(operation, at, writer, reads);
+    if (reads.wanted) result.results.push_back(std::move(one));
   }
   return result;
 }
 
-OperationResult TxnRun::run_one(const Operation& operation, At& at, BatchWriter& writer, bool want_reply) const {
+OperationResult TxnRun::run_one(const Operation& operation, At& at, BatchWriter& writer, TxnReads& reads) const {
   OperationResult out;
+  ++at.operation;
   if (const auto* put = std::get_if<Put>(&operation.what)) {
     VersionRef previous = writer.put(*put);
     out.what = PutResult{put->want_previous ? std::move(previous) : VersionRef()};
   } else if (const auto* del = std::get_if<DeleteRange>(&operation.what)) {
     DeleteResult& result = out.what.emplace<DeleteResult>();
-    result.deleted = writer.delete_range(del->range, del->want_previous && want_reply ? &result.previous : nullptr);
+    result.deleted = writer.delete_range(del->range, del->want_previous && reads.wanted ? &result.previous : nullptr);
   } else if (const auto* range = std::get_if<Range>(&operation.what)) {
-    out.what = read(*range, writer, want_reply);
+    out.what = read(*range, at, writer, reads);
+    ++at.range;
   } else {
-    out.what = run_branch(std::get<Txn>(operation.what), at, writer, want_reply);
+    out.what = run_branch(std::get<Txn>(operation.what), at, writer, reads);
   }
   out.revision = writer.seen();
   return out;
 }
 
-RangeResult TxnRun::read(const Range& range, const BatchWriter& writer, bool want_reply) const {
-  if (!want_reply) return {};
+RangeResult TxnRun::read(const Range& range, const At& at, const BatchWriter& writer, TxnReads& reads) const {
+  if (!reads.wanted) return {};
   const Revision seen = writer.seen();
-  Scan scan(state_, range, range.revision > Revision(0) ? range.revision : seen, writer.pending());
-  scan.step(SIZE_MAX);
-  RangeResult result = scan.finish();
+  auto scan =
+      std::make_unique<Scan>(state_, range, range.revision > Revision(0) ? range.revision : seen, writer.pending());
+  reads.keys_left = std::max(reads.keys_left, operations_);  // a shorter range costs less than writes_to()
+  const bool is_done = scan->advance(reads.keys_left);
+  // All writes of the transaction have one revision, so a later read could not leave out some of them.
+  if (!is_done && (scan->at() <= state_.revision || !writes_to(range.range, at.operation))) {
+    scan->make_independent(reads.pins);
+    if (reads.late == nullptr) reads.late = std::make_shared<LateRanges>();
+    reads.late->add(at.range, std::move(scan));
+    return {};
+  }
+  scan->step(SIZE_MAX);
+  RangeResult result = scan->finish();
   result.revision = seen;
   return result;
+}
+
+bool TxnRun::writes_to(const KeyRangeView& range, uint32_t first) const {
+  bool writes = false;
+  At at;
+  check_each(txn_, at, [&](const Operation& operation) {
+    if (at.operation <= first) return Failure{};
+    if (const auto* const put = std::get_if<Put>(&operation.what)) writes |= range.contains(put->key);
+    if (const auto* const erase = std::get_if<DeleteRange>(&operation.what)) {
+      writes |= range.contains(erase->range.begin) || erase->range.contains(range.begin);
+    }
+    return Failure{};
+  });
+  return writes;
 }
 
 }  // namespace witan::store

@@ -23,6 +23,9 @@ class FairQueue {
   bool empty() const { return size_ == 0; }
   size_t size() const { return size_; }
   bool has(std::string_view sender) const { return lanes_.contains(sender); }
+  size_t senders() const { return lanes_.size(); }
+  // Requires has(sender).
+  size_t size_of(std::string_view sender) const { return lanes_.find(sender)->second.size(); }
 
   // The items of one sender keep their order. Requires cost > 0.
   void push(std::string_view sender, uint64_t cost, Item item) {

@@ -38,6 +38,9 @@ class MemoryBudget {
   size_t used(MemoryUse use) const { return count_of(use).load(std::memory_order_relaxed); }
   // Whether `bytes` more may be reserved. No use gets the whole budget, so that no use can stop the others.
   bool has_room(MemoryUse use, size_t bytes = 0) const;
+  // False if a connection with many unanswered requests must add no more. Room remains for the large requests of
+  // others.
+  bool welcomes_requests() const { return has_room(MemoryUse::Requests, limit_ / 8); }
   // The bytes that must be freed so that no reservation waits for long, if `uncounted` more are in use.
   size_t shortage(size_t uncounted) const;
   bool is_full() const { return used() > limit_; }

@@ -456,7 +456,7 @@ constexpr Setting kSettings[] = {
     {"snapshot-entries", "COUNT", "number of log entries after which a snapshot is written (default 1000000)",
      [](Config& c, std::string_view t) { return store_parsed(parse_number(t, 1, kMany), c.snapshot_entries); }},
     {"snapshot-bytes", "SIZE",
-     "log size after which a snapshot is written (default: the larger of 64MiB and the last snapshot)",
+     "log size after which a snapshot is written (default: the largest of 64MiB, the last snapshot and half its data)",
      [](Config& c, std::string_view t) { return set_bytes(c.snapshot_bytes, t, 0); }},
     {"api-threads", "COUNT",
      "threads for client connections; 0: consensus serves them (default: cores - 1, at least 1)", set_api_threads},

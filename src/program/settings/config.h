@@ -153,7 +153,7 @@ struct Config {
   Duration heartbeat = milliseconds(100);
   Duration election = milliseconds(1000);
   uint64_t snapshot_entries = 1'000'000;
-  uint64_t snapshot_bytes = 0;               // 0: the larger of 64 MiB and the last snapshot
+  uint64_t snapshot_bytes = 0;               // 0: 64 MiB, or more for a large state
   std::optional<unsigned> api_threads;       // none: depends on the machine; 0: use the node's thread
   Duration auto_compaction = seconds(3600);  // 0: history has no age limit
   uint64_t history_bytes = uint64_t{1} << 30;

@@ -23,7 +23,7 @@ void add_to_shape(const store::Txn& txn, WriteShape& shape) {
 }
 
 WriteShape shape_of(const Caller& caller, const store::Body& body) {
-  WriteShape shape{.expects_denial = caller.expects_denial};
+  WriteShape shape{.expects_denial = caller.expects_denial, .allows_late_reply = caller.allows_late_reply};
   shape.is_urgent =
       std::holds_alternative<store::LeaseRevoke>(body) || std::holds_alternative<store::SessionAttach>(body);
   if (const auto* txn = std::get_if<store::Txn>(&body)) add_to_shape(*txn, shape);

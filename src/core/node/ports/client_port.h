@@ -29,9 +29,10 @@ struct Arrival {
 // The properties of a command that decide about its turn, so that the state need not decode the command.
 struct WriteShape {
   uint32_t operations = 1;
-  bool has_ranges = false;      // the cost depends on the number of keys in the state
-  bool is_urgent = false;       // ends a lease, or keeps a session alive
-  bool expects_denial = false;  // see Caller
+  bool has_ranges = false;         // the cost depends on the number of keys in the state
+  bool is_urgent = false;          // ends a lease, or keeps a session alive
+  bool expects_denial = false;     // see Caller
+  bool allows_late_reply = false;  // see Caller
 };
 
 struct ProposalRequest {

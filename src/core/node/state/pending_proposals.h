@@ -53,6 +53,7 @@ class PendingProposals {
     Blob waiting_command{};         // null after its turn has come
     WriteTurns::Pass pass{};
     size_t bytes = 0;  // counted in the budget
+    bool allows_late_reply = false;
   };
 
   // Adds a proposal and returns its number, which is unique in this process. Numbers rise, and so must deadlines.

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "core/store/feature_level.h"
+#include "foundation/base/check.h"
 
 namespace witan::node {
 
@@ -29,8 +30,9 @@ void Proposer::propose(ClientId client, const Arrival& arrival, ProposalRequest 
                               "all members and start them without --max-feature-level",
                               needed, parts_.store->level()));
   }
-  // Only the member's own writes can reach this limit, because they need no turn.
-  if (pending_.size() >= options_.max_pending + turns_.waiting()) {
+  // Only the member's own writes can be so many without waiting for a turn.
+  const bool too_many_in_flight = pending_.size() >= options_.max_pending + turns_.waiting();
+  if (too_many_in_flight || is_crowded_by(request.sender.name)) {
     return refuse(client, std::move(request), Refusal::TooManyRequests, "too many proposals are waiting");
   }
   const bool ordered = request.session != store::LeaseId(0) || request.at_once;
@@ -52,6 +54,7 @@ void Proposer::propose(ClientId client, const Arrival& arrival, ProposalRequest 
   PendingProposals::PendingProposal& proposal = *pending_.find(number);
   proposal.bytes = sizeof(proposal) + request.command.size();
   pending_bytes_ += proposal.bytes;
+  proposal.allows_late_reply = request.shape.allows_late_reply;
   const auto pass =
       turns_.add(arrival.received, {number, request.sender.name, cost, request.session, request.shape.is_urgent});
   if (pass) {
@@ -60,10 +63,12 @@ void Proposer::propose(ClientId client, const Arrival& arrival, ProposalRequest 
   }
   proposal.maybe_appended = false;
   proposal.waiting_command = std::move(request.command);
-  // Connections stop reading long before this, unless they also carry renewals.
-  if (pending_.size() > options_.max_pending || pending_bytes_ > options_.memory.limit() / 4 * 3) {
-    resolve(number, NotApplied{Refusal::TooManyRequests, "too many proposals are waiting"});
-  }
+}
+
+// Connections stop reading long before this, unless they also carry renewals.
+bool Proposer::is_crowded_by(std::string_view sender) const {
+  const bool is_crowded = pending_.size() >= options_.max_pending || pending_bytes_ > options_.memory.limit() / 4 * 3;
+  return is_crowded && turns_.has_full_share(sender);
 }
 
 // An ordered proposal is of the present epoch, because each new epoch fails all ordered proposals.
@@ -122,6 +127,19 @@ void Proposer::reply(const store::Command& command, Done done) {
   if (!proposal) return;
   for (ReadRequest& read : proposal->then) parts_.serve(proposal->client, std::move(read));
   parts_.lease_ends.hold(lease, proposal->client, std::move(proposal->done), std::move(done));
+}
+
+Function<void(Outcome)> Proposer::postpone(const store::Command& command) {
+  auto proposal = pending_.take(command.header.origin.request);
+  CHECK(proposal && proposal->then.empty(), "only a waiting write without a session has a late reply");
+  parts_.times.write_applied(proposal->arrival, applied_ + 1, command.body);
+  pending_bytes_ -= proposal->bytes;
+  return [this, client = proposal->client, pass = proposal->pass,
+          done = std::move(proposal->done)](Outcome outcome) mutable {
+    parts_.subscribers.deliver(client, ProposalReply{std::move(done), std::move(outcome)});
+    turns_.finish(pass);
+    send();
+  };
 }
 
 std::optional<PendingProposals::PendingProposal> Proposer::take(uint64_t request) {

@@ -63,6 +63,10 @@ class Proposer final : public ProposalOutcomes {
   bool waits_for(const store::Origin& origin);
   // Delivers the reply to a command for which waits_for() is true.
   void reply(const store::Command& command, Done done);
+  // See Caller::allows_late_reply. Requires waits_for().
+  bool allows_late_reply(const store::Origin& origin) { return pending_.find(origin.request)->allows_late_reply; }
+  // In place of reply(): returns the function that delivers the outcome later. The write keeps its turn until then.
+  Function<void(Outcome)> postpone(const store::Command& command);
   // Call it for each applied entry, after reply().
   void applied(raft::Index index, raft::Term term);
   // A snapshot has replaced the state.
@@ -91,6 +95,8 @@ class Proposer final : public ProposalOutcomes {
 
  private:
   void refuse(ClientId client, ProposalRequest request, Refusal refusal, std::string why);
+  // True if too many writes wait, and `sender` has at least its share of them.
+  bool is_crowded_by(std::string_view sender) const;
   // Adds a proposal that has waited to the batch, unless the proposal must not be sent any more.
   void begin_turn(uint64_t request, const WriteTurns::Pass& pass);
   // Removes a proposal, and returns its pass and its memory.

@@ -116,6 +116,19 @@ void ReadExecutor::read_in_slices(ClientId client, ReadRequest request, Reader r
   is_large ? reserve(read, size.expected) : proceed(read);
 }
 
+// All transactions count as one sender, because each has waited for its turn as a write.
+void ReadExecutor::complete(std::shared_ptr<store::LateRanges> ranges, Done done, Function<void(Outcome)> deliver) {
+  const auto shared = std::make_shared<Function<void(Outcome)>>(std::move(deliver));
+  auto slice = [this, shared, ranges = std::move(ranges), done = std::move(done)]() mutable {
+    const bool is_complete = ranges->step(slice_);
+    if (!is_complete) return false;
+    ranges->fill(done.reply);
+    (*shared)(std::move(done));
+    return true;
+  };
+  long_work_.add(std::move(slice), [shared] { (*shared)(Unknown{Unknown::Why::LeaderLost}); }, "transactions");
+}
+
 void ReadExecutor::reserve(const std::shared_ptr<LongReading>& read, size_t bytes) {
   auto start = [this, read](Result<env::Reservation> memory) {
     if (!memory) return refuse(read->client, std::move(read->request), refusal_of_wait(memory.error()));

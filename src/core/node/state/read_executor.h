@@ -31,6 +31,8 @@ class ReadExecutor {
       : loop_(loop), slice_(slice), subscribers_(parts.subscribers), long_work_(parts.long_work),
         raft_status_(parts.raft_status), times_(parts.times), memory_(parts.memory) {}
 
+  // Reads the late ranges of a transaction into `done`. The outcome is Unknown if the store is replaced first.
+  void complete(std::shared_ptr<store::LateRanges> ranges, Done done, Function<void(Outcome)> deliver);
   // Executes the read on `store` as it is now, and delivers the answer to the client.
   void execute(const store::Store& store, ClientId client, ReadRequest request);
   void refuse(ClientId client, ReadRequest request, NotApplied why);

@@ -34,6 +34,7 @@ StateMachine::StateMachine(StateMachineOptions options, std::unique_ptr<store::S
                .settings = options_.settings},
               loop, upkeep_actions(), logger),
       snapshot_trigger_(options_.snapshot_entries, options_.snapshot_bytes) {
+  snapshot_trigger_.reset(used_bytes(store_->usage()));
   reads_.applied(applied_);
   if (options_.observer != nullptr) options_.observer->replaced(applied_, *store_);
 }
@@ -137,7 +138,8 @@ store::ChangeBatchPtr StateMachine::apply_command(const raft::Entry& entry) {
   const MemberId origin = command->header.origin.member;
   if (origin != kNoMember && origin != options_.self) proposer_.turns().note_sender(applying_since_, "other members");
   const uint32_t level = store_->level();
-  store::Applied applied = store_->apply(entry.index.value, *command, mine);
+  const bool slices = mine && proposer_.allows_late_reply(command->header.origin);
+  store::Applied applied = store_->apply(entry.index.value, *command, mine, slices ? options_.read_slice : SIZE_MAX);
   if (store::marked_level(*command)) on_mark(level);
   if (applied.changes) {
     counters_.add_changes(*applied.changes, applying_since_);
@@ -150,7 +152,12 @@ store::ChangeBatchPtr StateMachine::apply_command(const raft::Entry& entry) {
   if (std::holds_alternative<store::Txn>(command->body)) ++counters_.txns;
   update_leases(*command, applied.reply, entry.term);
   if (std::holds_alternative<store::Compact>(command->body)) free_compacted();
-  if (mine) proposer_.reply(*command, Done{std::move(applied.reply), entry.term.value});
+  if (applied.late != nullptr) {
+    read_executor_.complete(applied.late, Done{std::move(applied.reply), entry.term.value},
+                            proposer_.postpone(*command));
+  } else if (mine) {
+    proposer_.reply(*command, Done{std::move(applied.reply), entry.term.value});
+  }
   return std::move(applied.changes);
 }
 

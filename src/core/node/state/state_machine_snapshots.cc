@@ -14,7 +14,7 @@ void StateMachine::maybe_snapshot() {
   if (!snapshot_trigger_.due(snapshots_.newest_bytes(), store_->settings().memory_quota_bytes)) return;
   const raft::SnapshotMeta meta{
       .index = applied_, .term = applied_term_, .configuration = members_.applied(), .terms = applied_terms_};
-  snapshot_trigger_.reset();
+  snapshot_trigger_.reset(used_bytes(store_->usage()));
   if (planted(Bug::NonIdempotentReplay)) {
     // The bug: the snapshot gets the present index, but the content of the time when the log is durable.
     return consensus_->post(&ConsensusPort::when_durable, applied_, [this, meta] {
@@ -97,7 +97,7 @@ void StateMachine::replace_state(std::unique_ptr<store::Store> store, raft::Snap
   members_.on_replaced(std::move(meta.configuration), store_->revision());
   members_applied_ = true;
   announce_view();
-  snapshot_trigger_.reset();
+  snapshot_trigger_.reset(used_bytes(store_->usage()));
   std::erase_if(inbox_, [&](const raft::Entry& entry) { return entry.index <= applied_; });
   proposer_.replaced(applied_, applied_term_);
   trial_.on_access();

@@ -139,7 +139,7 @@ TEST(SnapshotTrigger, SnapshotIsDueAfterEntriesOrBytes) {
   EXPECT_FALSE(trigger.due(0, 0));
   trigger.applied(10);
   EXPECT_TRUE(trigger.due(0, 0));
-  trigger.reset();
+  trigger.reset(0);
   EXPECT_FALSE(trigger.due(0, 0));
   trigger.applied(100);
   EXPECT_TRUE(trigger.due(0, 0));
@@ -151,6 +151,15 @@ TEST(SnapshotTrigger, DefaultSizeFollowsTheLastSnapshotUpToAQuarterOfTheQuota) {
   EXPECT_TRUE(trigger.due(0, 0));
   EXPECT_FALSE(trigger.due(200 * kMiB, 0));
   EXPECT_TRUE(trigger.due(200 * kMiB, static_cast<int64_t>(400 * kMiB)));
+}
+
+TEST(SnapshotTrigger, AStateThatCompressesWellIsNotWrittenAfterEveryShortLog) {
+  SnapshotTrigger trigger(1000, 0);
+  trigger.reset(int64_t{600} << 20);
+  trigger.applied(size_t{200} << 20);
+  EXPECT_FALSE(trigger.due(1000, 0));
+  trigger.applied(size_t{100} << 20);
+  EXPECT_TRUE(trigger.due(1000, 0));
 }
 
 }  // namespace

@@ -57,6 +57,10 @@ class WriteTurns {
   // While the window is closed, only light writes pass.
   void set_closed(bool closed) { closed_ = closed; }
 
+  // True if `sender` has at least the average number of waiting writes.
+  bool has_full_share(std::string_view sender) const {
+    return queue_.has(sender) && queue_.size_of(sender) * queue_.senders() >= queue_.size();
+  }
   size_t waiting() const { return queue_.size(); }
   void measure(Instant now, env::MetricPage& page) const;
 

@@ -1,0 +1,81 @@
+// Greedy senders on whole members (core P4a, P7).
+#include <cstddef>
+#include <cstdint>
+#include <deque>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include <fmt/format.h>
+#include <gtest/gtest.h>
+
+#include "core/node/testing/cluster.h"
+
+namespace witan::node::sharing_test {
+
+namespace {
+
+struct Sharing : ::testing::Test {
+  Sharing() {
+    cluster.start();
+    cluster.loop().run_for(seconds(5));
+  }
+
+  // The outcome arrives later.
+  const std::optional<Outcome>& send(std::string_view remote, const store::Body& body) {
+    Caller caller = Caller::of({});
+    caller.remote = remote;
+    caller.allows_late_reply = true;
+    std::optional<Outcome>& slot = outcomes.emplace_back();
+    cluster[0].client().propose(caller, body, [this, remote, &slot](Outcome outcome) {
+      slot = std::move(outcome);
+      order.push_back(remote);
+    });
+    return slot;
+  }
+  bool settle() {
+    return cluster.run_until([this] { return order.size() == outcomes.size(); });
+  }
+
+  const env::MemoryBudget memory{size_t{16} << 20};
+  std::deque<std::optional<Outcome>> outcomes;
+  std::vector<std::string_view> order;  // the senders of the outcomes
+  testing::Cluster cluster{3, [this](Options& options) {
+                             options.read_slice = 1;
+                             options.client_memory = memory;
+                           }};
+};
+
+TEST_F(Sharing, LaterWritesPassTheLongRangeOfATransactionAndDoNotChangeIt) {
+  for (int i = 0; i < 50; ++i) cluster.put(cluster[0], fmt::format("k{}", i), "");
+  const store::KeyRangeView all{.begin = "k", .end = "l"};
+  const store::Txn txn{.success = {{store::Put{.key = "kz"}}, {store::Range{.range = all}}, {store::Put{.key = "a"}}}};
+  const auto& outcome = send("greedy", txn);
+  send("other", store::DeleteRange{all});
+  send("other", store::Compact{store::Revision(53)});
+  ASSERT_TRUE(settle());
+  EXPECT_EQ(order.back(), "greedy");
+  const Done done = std::get<Done>(outcome.value_or(Unknown{}));
+  const auto& range = std::get<store::RangeResult>(std::get<store::TxnResult>(done.reply.result).results.at(1).what);
+  EXPECT_EQ(range.items.size(), 51U);
+  EXPECT_EQ(range.revision, done.reply.revision);
+}
+
+TEST_F(Sharing, AFullQueueRefusesOnlyTheSenderThatHasFilledIt) {
+  const std::string value(200'000, 'v');
+  const store::Put put{.key = "k", .value = value};
+  for (int i = 0; i < 100; ++i) send("greedy", put);
+  const auto& last = send("greedy", put);
+  const auto& modest = send("modest", put);
+  ASSERT_TRUE(settle());
+  EXPECT_EQ(std::get<NotApplied>(last.value_or(Unknown{})).refusal, Refusal::TooManyRequests);
+  EXPECT_TRUE(testing::is_done(modest));
+  EXPECT_EQ(order.back(), "greedy");
+  EXPECT_EQ(memory.used(), 0U);
+}
+
+}  // namespace
+
+}  // namespace witan::node::sharing_test
