@@ -32,6 +32,8 @@ import harness
 Rows = Iterator[tuple[str, float]]
 
 TTL_S = 10
+ROUNDS = 3
+CALM_MS = 100
 GRANT_WITHIN_S = 180
 # The kind of crowd_load, its connections, and the outstanding calls of each.
 FLOODS = {
@@ -81,22 +83,42 @@ def renewed_leases(cluster: harness.Cluster, count: int) -> Iterator[None]:
         yield
 
 
+def beside_flood(name: str, member: harness.Server, seconds: int) -> Rows:
+    kind, connections, outstanding = FLOODS[name]
+    port = member.client_port.number
+    with load(kind, seconds, port, connections, outstanding) as flood:
+        median, p99, failed = run_load("bystander", seconds, port)
+        served, refused = result_of(flood)
+    yield f"bystander's p99 beside {name}, ms", p99
+    yield f"{kind}: bystander's median, ms", median
+    yield f"{kind}: failed puts of the bystander", failed
+    yield f"{kind}: served, 1/s", served / seconds
+    yield f"{kind}: refused, 1/s", refused / seconds
+    await_calm(member)
+
+
+def await_calm(member: harness.Server) -> None:
+    """Waits up to a minute until the member has worked off the requests of a flood that has ended."""
+    end = time.monotonic() + 60
+    while time.monotonic() < end and run_load("bystander", 1, member.client_port.number)[0] > CALM_MS:
+        pass
+
+
+def medians(rounds: list[dict[str, float]]) -> Rows:
+    for name in rounds[0]:
+        yield name, statistics.median(one[name] for one in rounds)
+
+
 def greedy(server: str, options: argparse.Namespace) -> Rows:
     with _requests.cluster(server, 3, options) as cluster:
         member = leader_and_follower(cluster)[1]
-        port = member.client_port.number
         with renewed_leases(cluster, 100_000):
-            yield "leases at the start", leased_keys(member)
-            yield "bystander's p99 without greedy clients, ms", run_load("bystander", options.seconds, port)[0]
-            for name, (kind, connections, outstanding) in FLOODS.items():
+            quiet = [run_load("bystander", options.seconds, member.client_port.number)[1] for _ in range(ROUNDS)]
+            yield "bystander's p99 without greedy clients, ms", statistics.median(quiet)
+            for name, (kind, _, _) in FLOODS.items():
                 before = _servers.resident_memory(member.pid)
-                with load(kind, options.seconds, port, connections, outstanding) as flood:
-                    p99, failed = run_load("bystander", options.seconds, port)
-                    served, refused = result_of(flood)
-                yield f"bystander's p99 beside {name}, ms", p99
-                yield f"{kind}: failed puts of the bystander", failed
-                yield f"{kind}: served, 1/s", served / options.seconds
-                yield f"{kind}: refused, 1/s", refused / options.seconds
+                yield f"{kind}: keys at the start", leased_keys(member)
+                yield from medians([dict(beside_flood(name, member, options.seconds)) for _ in range(ROUNDS)])
                 if kind == "lists":
                     yield "lists: more memory at the peak, MiB", (_servers.peak_memory(member.pid) - before) / 2**20
             yield "leases after the greedy clients", leased_keys(member)
@@ -122,16 +144,14 @@ def keys(server: str, options: argparse.Namespace) -> Rows:
         if run_load("fill", 900, port, 10, 100) != [1_000_000, 0]:
             raise RuntimeError(f"{server} has not stored a million keys")
         for kind, connections in (("puts", 10), ("puts", 100), ("puts", 1000), ("gets", 100)):
-            rates, costs = [], []
-            for _ in range(3):
-                before, seconds = _servers.cpu_seconds(pid), max(1, options.seconds // 3)
-                served, failed = run_load(kind, seconds, port, connections, 1000 // connections)
-                if failed > 0:
-                    raise RuntimeError(f"{server} has refused {failed:.0f} {kind}")
-                rates.append(served / seconds)
-                costs.append(1e6 * (_servers.cpu_seconds(pid) - before) / served)
-            yield f"random {kind} on {connections:,} connections, 1/s", statistics.median(rates)
-            yield f"random {kind} on {connections:,} connections, µs of server CPU", statistics.median(costs)
+            # One long run, because a median of short runs would leave out snapshots and garbage collection.
+            before, seconds = _servers.cpu_seconds(pid), ROUNDS * options.seconds
+            served, failed = run_load(kind, seconds, port, connections, 1000 // connections)
+            if failed > 0:
+                raise RuntimeError(f"{server} has refused {failed:.0f} {kind}")
+            cost = 1e6 * (_servers.cpu_seconds(pid) - before) / served
+            yield f"random {kind} on {connections:,} connections, 1/s", served / seconds
+            yield f"random {kind} on {connections:,} connections, µs of server CPU", cost
 
 
 PARTS = {"greedy": greedy, "leases": leases, "keys": keys, "sessions": _connections.sessions,
@@ -141,7 +161,7 @@ PARTS = {"greedy": greedy, "leases": leases, "keys": keys, "sessions": _connecti
 def arguments() -> argparse.Namespace:
     p = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     p.add_argument("--parts", default=",".join(PARTS), help="comma separated (default %(default)s)")
-    p.add_argument("--seconds", type=int, default=12, help="duration of each load (default %(default)s)")
+    p.add_argument("--seconds", type=int, default=6, help="duration of each round (default %(default)s)")
     p.add_argument("--leases", type=int, default=500_000, help="for the part leases (default %(default)s)")
     p.add_argument("--newest-etcd", metavar="PROGRAM", type=pathlib.Path, help="an etcd to measure, too")
     p.add_argument("--dir", default="/var/tmp", help="the data goes to a temporary folder in it (default %(default)s)")

@@ -1,8 +1,8 @@
 // Light clients of etcd's API for crowd.py. Each process is one load, on one thread, against ports of 127.0.0.1.
 //
 //   crowd_load leases COUNT PORT...                        prints "ready", and renews the leases until it is killed
-//   crowd_load bystander SECONDS PORT                      prints the p99 of its puts in ms, and its failures
-//   crowd_load KIND SECONDS PORT CONNECTIONS OUTSTANDING   prints the numbers of served and of failed calls
+//   crowd_load bystander SECONDS PORT                      prints the median and the p99 of its puts in ms, and its
+//   failures crowd_load KIND SECONDS PORT CONNECTIONS OUTSTANDING   prints the numbers of served and of failed calls
 #include <netinet/in.h>
 #include <netinet/tcp.h>
 #include <sys/epoll.h>
@@ -225,7 +225,8 @@ void stand_by(int epoll, size_t seconds, size_t port) {
   for (const double end = now_s() + 10; !sent.empty() && now_s() < end;) serve_until(epoll, now_s());
   for (const auto& [stream, time] : sent) times.push_back(now_s() - time);
   std::ranges::sort(times);
-  fmt::print("{:.1f} {}\n", 1000 * times[times.size() * 99 / 100], failed + sent.size());
+  fmt::print("{:.1f} {:.1f} {}\n", 1000 * times[times.size() / 2], 1000 * times[times.size() * 99 / 100],
+             failed + sent.size());
 }
 
 // ---- Floods

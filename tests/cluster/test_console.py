@@ -90,6 +90,8 @@ def test_cluster_has_the_verdict_of_witan_status_and_charts(page, demo):
 def test_load_names_clients_and_prefixes(page, demo):
     demo.etcd.put(b"/heavy/values/one", b"v" * 500_000)
     page.open(demo.address, "load").sees("etcd 127.0.0.1", "/shop/orders/", "/heavy/values/ 1 488.3 KiB")
+    demo.objects("quota", "set", "/heavy/", "--keys", "1")
+    page.sees("/heavy/ 1 of 1 488.3 KiB")
     picture(page, "load")
 
 

@@ -1,6 +1,8 @@
 """Quotas of prefixes, with the clients of all three APIs."""
 
+import contextlib
 import json
+import shutil
 
 import pytest
 
@@ -10,6 +12,7 @@ import zk_client as zk
 from client import Client
 from commands import witan
 from metrics_page import ask
+from task_queues import Queue
 
 QUOTA_EXCEEDED = -125
 
@@ -85,3 +88,32 @@ def test_only_root_sets_quotas_and_users_see_their_own(tmp_path):
             quota(callers.server, "set", prefix, "--keys", "5", root)
         assert "permission denied" in quota(callers.server, "remove", "/a/", ann, code=1)
         assert [one["prefix"] for one in listed(callers.server, ann)] == ["/a/"]
+
+
+def test_quota_is_restored_from_a_backup(server, tmp_path):
+    witan("put", "/a/1", "", endpoints=server.endpoint)
+    quota(server, "set", "/a/", "--keys", "1")
+    witan("backup", tmp_path / "backup", endpoints=server.endpoint)
+    server.kill()
+    shutil.rmtree(server.data_dir)
+    witan("restore", tmp_path / "backup", "--data-dir", server.data_dir, "--name", server.name,
+          "--initial-cluster", server.initial_cluster, "--initial-cluster-token", server.options.token)
+    server.start().wait_ready()
+    assert listed(server) == [{"prefix": "/a/", "bytes": 4, "keys": 1, "max_keys": 1}]
+    witan("put", "/a/2", "", endpoints=server.endpoint, code=1)
+
+
+def test_binary_prefix_stays_text(server):
+    assert "\x1b" not in quota(server, "set", '\udcff"\x1b', "--keys", "1")
+    assert listed(server)[0]["prefix_base64"] == "/yIb"
+
+
+def test_backlog_that_fills_its_prefix_is_worked_off(server):
+    quota(server, "set", "/q/", "--bytes", "100KiB")
+    with contextlib.closing(Queue(server.endpoint, "/q")) as queue:
+        refused = queue("submit", "--lines", "-", data=(b"x" * 1000 + b"\n") * 300, code=1)
+        assert b"witan quota list" in refused.stderr
+        queue.work("wc -c")
+        assert json.loads(queue("wait", "--json").stdout)["done"] == len(refused.stdout.split()) > 0
+        queue("purge", "--state", "done")
+        queue("submit", "x")

@@ -18,7 +18,7 @@ namespace witan::api::etcd {
 namespace {
 
 // Unsent bytes in the socket above which output stays in the session, where it still counts against its stream.
-constexpr size_t kSocketHigh = size_t{1} << 20;
+constexpr size_t kSocketHigh = size_t{256} << 10;
 // The limit of gRPC-Go, and so of etcd.
 constexpr size_t kMaxAnswer = INT32_MAX;
 // Time for a client to read the remaining output of a connection that is being closed.

@@ -10,8 +10,8 @@
 namespace witan::api::etcd {
 namespace {
 
-// Limits of one turn, which takes about a millisecond.
-constexpr size_t kKeysAtOnce = 1024;
+// Limits of one turn. A small request needs several turns of the loop, and waits for a piece in each.
+constexpr size_t kKeysAtOnce = 256;
 constexpr size_t kBytesAtOnce = size_t{2} << 20;
 
 // A list of keys somewhere in a result.
@@ -24,7 +24,7 @@ struct KeyList {
 bool is_short(std::span<const KeyList> lists) {
   size_t bytes = 0;
   return std::ranges::all_of(lists, [&](const KeyList& list) {
-    return list.items->size() <= kKeysAtOnce &&
+    return list.items->size() <= 4 * kKeysAtOnce &&
            (bytes += memory_of_keys(*list.items, list.with_values)) <= env::MemoryBudget::kSmall;
   });
 }
@@ -86,6 +86,14 @@ class LongAnswer {
   }
 
  private:
+  // Starts to load a later item, which another core has collected.
+  void prefetch(std::span<const store::KeyVersion> items) const {
+    constexpr size_t kAhead = 8;
+    if (next_ + kAhead >= items.size()) return;
+    __builtin_prefetch(items[next_ + kAhead].key.data(), 1);
+    __builtin_prefetch(items[next_ + kAhead].version.get(), 1);
+  }
+
   // Returns true at the end. Frees each key after encoding it, because freeing all keys at once would take long.
   bool encode_piece() {
     size_t keys = 0;
@@ -95,6 +103,7 @@ class LongAnswer {
       encoded_.resize(list_ + 1);
       for (; next_ < list.items->size(); ++next_) {
         if (keys == kKeysAtOnce || bytes >= kBytesAtOnce) return false;
+        prefetch(*list.items);
         store::KeyVersion& item = (*list.items)[next_];
         const size_t before = encoded_.back().size();
         put_keys(encoded_.back(), list.tag, {&item, 1}, list.with_values);

@@ -36,19 +36,24 @@ uint32_t common_prefix(std::string_view a, std::string_view b) {
 Index::KeyBlock::Found Index::KeyBlock::lower_bound(std::string_view key) const {
   // A node of a large tree is seldom in the cache. Its lines load together here, and one by one in a binary search.
   constexpr size_t kHeadsOfLine = 8;
-  for (size_t i = kHeadsOfLine - 1; i < kFanout; i += kHeadsOfLine) __builtin_prefetch(&heads[i]);
-  __builtin_prefetch(keys.data());
-  if (count == 0) return {};
-  if (skip > 0) {
-    const int order = key.substr(0, skip).compare(keys[0].view().substr(0, std::min<size_t>(skip, key.size())));
-    if (order < 0 || (order == 0 && key.size() < skip)) return {};
-    if (order > 0) return {.at = count};
+  for (size_t i = kHeadsOfLine - 1; i < kFanout; i += kHeadsOfLine) {
+    __builtin_prefetch(&heads[i]);
+    __builtin_prefetch(&keys[i]);
   }
+  if (count == 0) return {};
   const uint64_t head = head_of(key, skip);
   const auto begin = heads.begin();
   const auto first = std::lower_bound(begin, begin + count, head);
   auto at = static_cast<uint32_t>(first - begin);
-  if (at == count || heads[at] != head) return {.at = at};
+  const bool has_head = at < count && heads[at] == head;
+  // Each key has the common prefix. The key with the same head must be loaded anyway.
+  if (skip > 0) {
+    const int order =
+        key.substr(0, skip).compare(keys[has_head ? at : 0].view().substr(0, std::min<size_t>(skip, key.size())));
+    if (order < 0 || (order == 0 && key.size() < skip)) return {};
+    if (order > 0) return {.at = count};
+  }
+  if (!has_head) return {.at = at};
   const auto last = std::upper_bound(first, begin + count, head);
   const std::string_view tail = key.substr(skip);
   const auto* const found =

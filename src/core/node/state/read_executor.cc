@@ -108,7 +108,7 @@ void ReadExecutor::read_in_slices(ClientId client, ReadRequest request, Reader r
   }
   const auto read = std::make_shared<LongReading>(client, std::move(request));
   read->step = [this, over, finish, reader = std::move(reader)](size_t& collected) mutable {
-    const bool is_complete = over || reader.step(slice_);
+    const bool is_complete = over || reader.step(later_slice_);
     collected = reader.size().collected;
     return is_complete ? std::optional(finish(reader)) : std::nullopt;
   };
@@ -120,7 +120,7 @@ void ReadExecutor::read_in_slices(ClientId client, ReadRequest request, Reader r
 void ReadExecutor::complete(std::shared_ptr<store::LateRanges> ranges, Done done, Function<void(Outcome)> deliver) {
   const auto shared = std::make_shared<Function<void(Outcome)>>(std::move(deliver));
   auto slice = [this, shared, ranges = std::move(ranges), done = std::move(done)]() mutable {
-    const bool is_complete = ranges->step(slice_);
+    const bool is_complete = ranges->step(later_slice_);
     if (!is_complete) return false;
     ranges->fill(done.reply);
     (*shared)(std::move(done));

@@ -57,6 +57,8 @@ class ReadExecutor {
 
   env::Loop& loop_;
   const size_t slice_;
+  // A write visits this loop several times, and waits for a slice each time. So the slices after the first are short.
+  const size_t later_slice_ = (slice_ + 7) / 8;
   Subscribers& subscribers_;
   LongWork& long_work_;
   const raft::Status& raft_status_;

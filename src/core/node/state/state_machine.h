@@ -70,7 +70,7 @@ struct StateMachineOptions {
   // Added to session timeouts, because members report renewals late (core L6).
   Duration session_allowance = milliseconds(1000);
   Duration idle_scan = seconds(60);  // interval of the search for idle containers and TTL znodes
-  size_t read_slice = 4096;          // keys that a read examines in one slice, which takes less than a millisecond
+  size_t read_slice = 4096;          // keys that a read examines in its first slice, in less than a millisecond
   uint32_t max_feature_level = store::kFeatureLevel;
   bool first_level_is_certain = false;  // by a mark or by the operator, so the reports of other members do not count
   Duration slow_request{};              // see RequestTimes
