@@ -18,6 +18,7 @@ import harness
 import protos
 import zk_client as zk
 from client import Client
+from metrics_page import metrics
 
 LIMIT = 512 << 20
 FOLDER = "/consul/many"
@@ -57,6 +58,13 @@ def etcd_leaves_requests_incomplete(server):
         time.sleep(6)
 
 
+def gateway_writes(server):
+    with contextlib.closing(http.client.HTTPConnection(server.endpoint, timeout=60)) as connection:
+        connection.request("POST", "/v3/kv/put", b'{"key":"AAAA","value":"%s"}' % (b"A" * 1_200_000))
+        response = connection.getresponse()
+        return response.status, response.read()
+
+
 def zookeeper_writes(server):
     with zk.connect(server.zookeeper_listen) as session:
         session.send(*[zk.set_data("/big", VALUE)] * 10)
@@ -87,7 +95,8 @@ def consul_lists(server):
 
 
 GREEDY = {etcd_writes: 4, etcd_lists_without_reading: 40, etcd_leaves_requests_incomplete: 10, zookeeper_writes: 10,
-          zookeeper_lists_without_reading: 40, zookeeper_watches: 2, consul_writes: 10, consul_lists: 20}
+          zookeeper_lists_without_reading: 40, zookeeper_watches: 2, consul_writes: 10, consul_lists: 20,
+          gateway_writes: 10}
 
 
 @pytest.mark.long
@@ -126,6 +135,22 @@ def test_small_member_serves_a_bystander_beside_greedy_clients(tmp_path, threads
         for client in clients:
             client.result()
         assert attempts[consul_writes] > GREEDY[consul_writes]
+
+
+@pytest.mark.long
+def test_large_json_requests_wait_for_their_memory(tmp_path):
+    with harness.Cluster("witan", 1, tmp_path, harness.Options(), LimitedServer) as cluster:
+        with ThreadPoolExecutor(150) as pool:
+            assert {status for status, _ in pool.map(gateway_writes, [cluster[0]] * 150)} == {200}
+        assert metrics(cluster[0].endpoint)["witan_client_evictions_total"] == 0
+
+
+def test_transaction_with_too_large_an_answer_says_that_it_was_applied(make_cluster):
+    with Client(make_cluster(1, kind="witan")[0].endpoint) as etcd:
+        for number in range(40):
+            etcd.put(b"/%d" % number, VALUE)
+        ranges = [{"request_range": {"key": b"/", "range_end": b"0"}}] * 120
+        assert "was applied" in etcd.refusal("Txn", success=[{"request_put": {"key": b"w"}}, *ranges])[1]
 
 
 def test_writes_without_rights_are_not_logged(tmp_path):

@@ -108,8 +108,9 @@ def test_binary_prefix_stays_text(server):
     assert listed(server)[0]["prefix_base64"] == "/yIb"
 
 
-def test_backlog_that_fills_its_prefix_is_worked_off(server):
-    quota(server, "set", "/q/", "--bytes", "100KiB")
+@pytest.mark.parametrize("limit", ["--bytes=100KiB", "--keys=400"])
+def test_backlog_that_fills_its_prefix_is_worked_off(server, limit):
+    quota(server, "set", "/q/", limit)
     with contextlib.closing(Queue(server.endpoint, "/q")) as queue:
         refused = queue("submit", "--lines", "-", data=(b"x" * 1000 + b"\n") * 300, code=1)
         assert b"witan quota list" in refused.stderr

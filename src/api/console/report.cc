@@ -8,6 +8,7 @@
 #include <fmt/format.h>
 
 #include "core/auth/judge.h"
+#include "core/store/acl.h"
 #include "services/status/member_metrics.h"
 
 namespace witan::console {
@@ -32,6 +33,7 @@ std::vector<env::Load> with_described_subjects(std::vector<env::Load> loads) {
   for (env::Load& load : loads) {
     const bool is_subject = !auth::user_of(load.name).empty() || !auth::accessor_of(load.name).empty();
     if (is_subject) load.name = auth::describe_subject(load.name);
+    if (load.name == store::kSuperPrincipal) load.name = "console or superuser";
   }
   return loads;
 }

@@ -23,6 +23,9 @@ struct PlainAnswer;
 
 namespace witan::api::etcd {
 
+// The bytes of a response: the limit of gRPC-Go, and so of etcd.
+inline constexpr size_t kMaxAnswer = INT32_MAX;
+
 // Identifies a call of one client. Neither number is reused while a callback can still hold the key, so an answer to a
 // call that has ended is ignored. The key has eight bytes so that a callback with a key and one pointer needs no
 // allocation.

@@ -19,8 +19,6 @@ namespace {
 
 // Unsent bytes in the socket above which output stays in the session, where it still counts against its stream.
 constexpr size_t kSocketHigh = size_t{256} << 10;
-// The limit of gRPC-Go, and so of etcd.
-constexpr size_t kMaxAnswer = INT32_MAX;
 // Time for a client to read the remaining output of a connection that is being closed.
 constexpr Duration kCloseWithin = seconds(10);
 // Time for a new client to complete the HTTP/2 handshake.
@@ -112,11 +110,12 @@ void Connection::flush() {
   }
   in_turn_ = false;
   ended_.clear();
+  reserve_body();
   uncounted_output_ = 0;
   account_.update();
   const bool over = session_.wants_close() || (input_ended_ && session_.open_streams() == 0);
   if (over && !session_.wants_write()) begin_close();
-  const bool pause = !session_.wants_read() || has_enough_requests();
+  const bool pause = !session_.wants_read() || has_enough_requests() || body_memory_.is_waiting();
   if (pause != paused_) {
     paused_ = pause;
     socket_->pause_reading(pause);
@@ -132,14 +131,25 @@ size_t Connection::backlog() const {
 MemoryHolder::Buffers Connection::buffers() const {
   const size_t json = gateway_ != nullptr ? gateway_->memory() - gateway_->waiting_answers() : 0;
   const size_t incomplete = session_.input_memory() + json + (pages_ != nullptr ? pages_->memory() : 0);
-  const size_t reserved = large_requests_.reserved();
+  const size_t reserved = large_requests_.reserved() + body_memory_.size();
+  const bool waits_for_member =
+      has_enough_requests() || body_memory_.is_waiting() || (gateway_ != nullptr && gateway_->is_behind());
   // A paused stream waits for the member, and has at most its first window.
   const size_t of_paused = std::min(incomplete, large_requests_.paused() * env::MemoryBudget::kSmall);
   const size_t receiving = std::max(incomplete - of_paused, reserved);
   return {
       .input = of_paused + receiving - reserved + large_reads_.waiting_bytes() + session_.open_streams() * kBytesOfCall,
       .output = unsent() + session_.memory() - session_.input_memory(),
-      .awaited = has_enough_requests() ? 0 : receiving};
+      .awaited = waits_for_member ? 0 : receiving};
+}
+
+void Connection::reserve_body() {
+  const size_t expected = session_.expected_body();
+  if (expected == 0 && (gateway_ == nullptr || !gateway_->is_behind())) return body_memory_.release();
+  if (expected <= env::MemoryBudget::kSmall || !body_memory_.is_idle()) return;
+  body_memory_.request(service_.accounts().requests(), remote(), expected, [this](bool granted) {
+    granted ? touched() : evict("no memory for a large request became free in time");
+  });
 }
 
 // Renewals must not wait behind writes. So their connection continues, and refusal() limits its other calls.
@@ -251,12 +261,13 @@ wire::PlainCallHandler* Connection::plain_call_handler(const wire::PlainRequest&
   }
   if (!service_.options().gateway || !is_gateway_target(request.path)) return nullptr;
   if (gateway_ == nullptr) {
-    gateway_ =
-        std::make_unique<Gateway>(Gateway::Parts{.loop = service_.loop(),
-                                                 .session = session_,
-                                                 .calls = *this,
-                                                 .on_output = [this] { touched(); },
-                                                 .max_message = session_options(service_.options()).max_message});
+    gateway_ = std::make_unique<Gateway>(Gateway::Parts{.loop = service_.loop(),
+                                                        .session = session_,
+                                                        .calls = *this,
+                                                        .on_output = [this] { touched(); },
+                                                        .max_message = session_options(service_.options()).max_message,
+                                                        .turns = service_.turns(),
+                                                        .sender = remote()});
   }
   return gateway_.get();
 }

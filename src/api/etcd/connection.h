@@ -115,6 +115,8 @@ class Connection final : private env::ConnectionHandler, private wire::GrpcHandl
 
   // True if the client must wait for answers before the connection reads further requests.
   bool has_enough_requests() const;
+  // Keeps memory for a large HTTP/1 body from its first bytes until its conversion.
+  void reserve_body();
   void resume_large_message(wire::StreamId stream, bool has_memory);
   // Counts new output, and updates the account at once after much output in one turn.
   void count_output(size_t bytes, size_t shared);
@@ -152,6 +154,7 @@ class Connection final : private env::ConnectionHandler, private wire::GrpcHandl
   LargeReads large_reads_;
   LargeRequests large_requests_{service_.accounts().requests(), remote(),
                                 [this](wire::StreamId stream, bool granted) { resume_large_message(stream, granted); }};
+  InputReservation body_memory_;
   MemoryAccount account_{service_.accounts(), *this, *socket_};
   size_t unanswered_ = 0;        // bytes of the unary calls that wait only for the member
   size_t uncounted_output_ = 0;  // since the last update of account_

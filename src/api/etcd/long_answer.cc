@@ -80,8 +80,13 @@ class LongAnswer {
       return true;
     }
     if (!complete) return false;
+    Chain reply = respond_(encoded_);
+    if (reply.size() > kMaxAnswer && refusal_ == Error::AppliedWithoutAnswer) {
+      service_.fail(call_, Error::AppliedWithoutAnswer);
+      return true;
+    }
     service_.transport().hold(call_, share_);
-    service_.transport().reply(call_, respond_(encoded_));
+    service_.transport().reply(call_, std::move(reply));
     return true;
   }
 

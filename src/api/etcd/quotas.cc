@@ -20,18 +20,18 @@ std::optional<Status> error_of_quota_change(const node::Outcome& outcome) {
   using wire::GrpcStatus;
   const auto* const refused = std::get_if<node::NotApplied>(&outcome);
   if (refused != nullptr && refused->refusal == node::Refusal::Other) {  // the feature level is too low
-    return Status{GrpcStatus::FailedPrecondition, "witan: " + refused->message};
+    return Status{GrpcStatus::FailedPrecondition, refused->message};
   }
   const auto* const done = std::get_if<node::Done>(&outcome);
   switch (done == nullptr ? store::Reason::None : done->reply.failure.reason) {
-    case store::Reason::KeyNotFound: return Status{GrpcStatus::NotFound, "witan: this prefix has no quota"};
+    case store::Reason::KeyNotFound: return Status{GrpcStatus::NotFound, "this prefix has no quota"};
     case store::Reason::BadArguments:
       return Status{GrpcStatus::InvalidArgument,
-                    fmt::format("witan: a quota needs a prefix of 1 to {} bytes outside /witan/, and limits from 0 on",
+                    fmt::format("a quota needs a prefix of 1 to {} bytes outside /witan/, and limits from 0 on",
                                 PrefixQuota::kMaxPrefixBytes)};
     case store::Reason::QuotaExceeded:
       return Status{GrpcStatus::FailedPrecondition,
-                    fmt::format("witan: a cluster has at most {} quotas; remove one first", PrefixQuota::kMaxQuotas)};
+                    fmt::format("a cluster has at most {} quotas; remove one first", PrefixQuota::kMaxQuotas)};
     default: return error_of(outcome);
   }
 }

@@ -15,7 +15,7 @@ namespace witan::store {
 
 namespace {
 
-// The reserve is a quarter of a limit, but enough for the keys with which some workers claim their tasks.
+// The reserve is half of a limit, because the result of a task adds one key to two, and this much for the workers.
 constexpr int64_t kLeastReserveBytes = int64_t{64} << 10;
 constexpr int64_t kLeastReserveKeys = 64;
 
@@ -111,7 +111,7 @@ void PrefixQuotas::Plan::change(std::string_view key, std::optional<size_t> befo
 
 bool PrefixQuotas::Plan::fits(bool despite_quota) const {
   const auto exceeds = [despite_quota](int64_t usage, int64_t limit, int64_t least_reserve) {
-    const int64_t reserve = despite_quota ? std::max(limit / 4, least_reserve) : 0;
+    const int64_t reserve = despite_quota ? limit / 2 + least_reserve : 0;
     return limit >= 0 && usage - reserve > limit;
   };
   return std::ranges::none_of(growth_, [&](const auto& entry) {

@@ -48,4 +48,6 @@ size_t GrpcServerConnection::memory() const { return session_->memory(); }
 
 size_t GrpcServerConnection::input_memory() const { return session_->input_memory(); }
 
+size_t GrpcServerConnection::expected_body() const { return session_->expected_body(); }
+
 }  // namespace witan::wire

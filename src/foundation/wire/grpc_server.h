@@ -185,6 +185,8 @@ class GrpcServerConnection {
   size_t memory() const;
   // The input among these bytes.
   size_t input_memory() const;
+  // The largest size that an incomplete HTTP/1 body can reach; 0 while only a few bytes of a body have arrived.
+  size_t expected_body() const;
 
  private:
   class Session;

@@ -209,6 +209,8 @@ size_t GrpcServerConnection::Session::open_streams() const {
 
 size_t GrpcServerConnection::Session::memory() const { return queued_ + output_.size() + input_memory(); }
 
+size_t GrpcServerConnection::Session::expected_body() const { return http1_ == nullptr ? 0 : http1_->expected_body(); }
+
 size_t GrpcServerConnection::Session::input_memory() const {
   return unfinished_ + preface_.size() + (http1_ == nullptr ? 0 : http1_->buffered());
 }

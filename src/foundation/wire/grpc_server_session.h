@@ -52,6 +52,7 @@ class GrpcServerConnection::Session {
   size_t open_streams() const;
   size_t memory() const;
   size_t input_memory() const;
+  size_t expected_body() const;
 
  private:
   friend struct Callbacks;  // nghttp2's callbacks

@@ -47,6 +47,10 @@ class Http1Server {
   // When the next request must have arrived; never() while a request is served.
   Instant deadline() const { return deadline_; }
   size_t buffered() const { return decoder_.waiting() + decoder_.body_received(); }
+  // See GrpcServerConnection::expected_body().
+  size_t expected_body() const {
+    return decoder_.body_received() < Http1Decoder::kMaxHeader ? 0 : decoder_.body_expected();
+  }
 
  private:
   enum class Body : uint8_t { Whole, Chunks, UntilClose };  // of the current response

@@ -20,7 +20,7 @@ constexpr std::string_view kExitCodesHelp = R"(Exit codes:
        mirror --verify: the copy differs from its source
   4    get, delete, task, config: the key, task or version does not exist; services: the service has no instance;
        placement: the placement or the participant does not exist; auth: the user or role does not exist;
-       member: the member does not exist
+       member: the member does not exist; quota: the prefix has no quota
   124  lock, elect, group join, task wait, placement show, placement drain: the time of --wait has passed
   125  lock, elect: the lock or the leadership was lost, and the program was stopped
   126  lock, elect, task work, group join, placement join: the program cannot be executed

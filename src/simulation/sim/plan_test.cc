@@ -18,7 +18,7 @@ TEST(Plan, SeedsDrawTheSameWorldsAsBefore) {
             "think 80 ms, values 50; faults/100s: power 2 kill 11 restart 11 pause 0 partition 0 cut 0 stall 0 "
             "slownet 0 clock 4 slowdisk 0 stalldisk 0 full 0 rot 1 slowapply 20 members 10 transfer 0 compact 28 "
             "reconnect 12 churn 0 old copy 1 strangers 0 replacement 24 hasty removal 0 client pause 0 "
-            "client partition 0 client clock 0; 0 deaf clients, 0 clients with the library");
+            "client partition 0 client clock 0; 0 deaf and 0 greedy clients, 0 clients with the library");
   EXPECT_EQ(describe(draw_plan(14)),
             "5 members, election 1000 ms, snapshot every 100000 keeping 0, segments 4096, appends of 1 x1, tail "
             "20000, reads of 4096, compaction 3 s, history 20000, lease ends of 0 keys, 2 loops, task 0 ms, disk 0.3 "
@@ -27,7 +27,7 @@ TEST(Plan, SeedsDrawTheSameWorldsAsBefore) {
             "values 3000; faults/100s: power 0 kill 0 restart 0 pause 0 partition 0 cut 0 stall 0 slownet 0 clock 0 "
             "slowdisk 0 stalldisk 0 full 0 rot 0 slowapply 0 members 0 transfer 60 compact 0 reconnect 0 churn 100 "
             "old copy 0 strangers 0 replacement 0 hasty removal 0 client pause 0 client partition 0 client clock 0; "
-            "0 deaf clients, 0 clients with the library");
+            "0 deaf and 0 greedy clients, 0 clients with the library");
 }
 
 TEST(Plan, ValuesFitIntoTheBuffersOfTheNetwork) {

@@ -19,6 +19,8 @@ constexpr size_t kJsonOfConnection = size_t{8} << 20;
 constexpr size_t kMaxGatewayInput = size_t{64} << 20;
 // Requests of a stream that one turn converts: about 1 ms.
 constexpr int kRequestsInTurn = 64;
+// JSON that takes as long.
+constexpr size_t kLargeJson = size_t{64} << 10;
 
 wire::PlainAnswer json_answer(int status, std::string body, bool continues = false) {
   return {.status = status, .content_type = "application/json", .body = std::move(body), .continues = continues};
@@ -105,8 +107,28 @@ void Gateway::on_body_end(StreamId stream) {
   read(stream);
 }
 
-// The requests of a client wait while its responses do, so that unread responses do not pile up.
 void Gateway::read(StreamId stream) {
+  Call* const call = open_call(stream);
+  if (call == nullptr || call->awaits_turn) return;
+  if (call->input.memory() <= kLargeJson) return read_now(stream);
+  call->awaits_turn = true;
+  ++awaited_turns_;
+  parts_.session.pause_reading(stream, true);
+  Task convert = guard_.wrap([this, stream] {
+    --awaited_turns_;
+    if (Call* const open = open_call(stream)) open->awaits_turn = false;
+    read_now(stream);
+    parts_.on_output();
+  });
+  auto slice = [convert = std::move(convert)]() mutable {
+    convert();
+    return true;
+  };
+  parts_.turns.add(std::move(slice), {}, parts_.sender);
+}
+
+// The requests of a client wait while its responses do, so that unread responses do not pile up.
+void Gateway::read_now(StreamId stream) {
   for (int count = 0; count < kRequestsInTurn; ++count) {
     Call* const call = open_call(stream);
     if (call == nullptr || call->input_done) return;
@@ -138,6 +160,7 @@ void Gateway::read_later(StreamId stream) {
 // body is an empty request, and the bytes after the request of a unary call are ignored.
 Result<bool> Gateway::read_one(StreamId stream, Call& call) {
   const std::optional<std::string_view> json = TRY(call.input.next());
+  if (!json && !call.input.is_inside_object()) release_input(call);
   if (!json && !call.body_ended) return false;
   if (call.input.is_inside_object()) return fail(Code::Invalid, "unexpected EOF");
   const std::string message = json ? TRY(message_of_json(*call.types.request, *json)) : std::string();
@@ -146,9 +169,15 @@ Result<bool> Gateway::read_one(StreamId stream, Call& call) {
                 fmt::format("grpc: received message larger than max ({} vs. {})", message.size(), parts_.max_message));
   }
   const bool is_last = call.input_done = !json || !call.types.many_requests;
+  if (is_last) release_input(call);
   if (json || !call.types.many_requests) parts_.calls.on_message(stream, message);
   if (is_last && open_call(stream) != nullptr) parts_.calls.on_half_close(stream);
   return !is_last;
+}
+
+void Gateway::release_input(Call& call) {
+  input_bytes_ -= call.input.memory();
+  call.input.release();
 }
 
 void Gateway::pause_reading(StreamId stream, bool paused) {

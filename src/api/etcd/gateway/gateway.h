@@ -17,6 +17,7 @@
 #include "foundation/base/function.h"
 #include "foundation/base/guard.h"
 #include "foundation/env/loop.h"
+#include "foundation/env/turns.h"
 #include "foundation/wire/grpc_server.h"
 
 namespace witan::api::etcd {
@@ -32,6 +33,8 @@ class Gateway final : public wire::PlainCallHandler {
     wire::GrpcHandler& calls;  // gets the calls, by the rules of its class
     Task on_output;            // a task of the gateway may have given output to the session
     size_t max_message = 0;
+    env::Turns& turns;  // converts large requests
+    std::string_view sender;
   };
 
   // The references must outlive the gateway.
@@ -50,6 +53,8 @@ class Gateway final : public wire::PlainCallHandler {
   // Bytes of responses to unary calls that are not converted yet.
   size_t waiting_answers() const { return waiting_answers_; }
   size_t memory() const { return input_bytes_ + waiting_answers_; }
+  // True while input waits for its turn.
+  bool is_behind() const { return awaited_turns_ > 0; }
 
  private:
   struct Call {
@@ -59,6 +64,7 @@ class Gateway final : public wire::PlainCallHandler {
     env::TimerId deadline = 0;
     bool paused = false;
     bool read_posted = false;
+    bool awaits_turn = false;
     bool body_ended = false;
     bool input_done = false;  // on_half_close was called
     std::deque<JsonOutput> output{};
@@ -75,9 +81,12 @@ class Gateway final : public wire::PlainCallHandler {
   void on_writable(wire::StreamId stream) override;
 
   Call* open_call(wire::StreamId stream);
+  // Converts the input of a call: at once, or in the turn of the sender if the input is large.
   void read(wire::StreamId stream);
+  void read_now(wire::StreamId stream);
   void read_later(wire::StreamId stream);
   Result<bool> read_one(wire::StreamId stream, Call& call);
+  void release_input(Call& call);
   void fail_call(wire::StreamId stream, const Status& status);
   bool has_room(wire::StreamId stream) const;
   void write(wire::StreamId stream);
@@ -91,6 +100,7 @@ class Gateway final : public wire::PlainCallHandler {
   std::set<wire::StreamId> waiting_;  // calls whose output waits for room
   size_t input_bytes_ = 0;            // sum of input.memory() over calls_
   size_t waiting_answers_ = 0;
+  size_t awaited_turns_ = 0;
   Guard guard_;
 };
 

@@ -26,6 +26,11 @@ class JsonInput {
   // Whether next() has stopped inside an object.
   bool is_inside_object() const { return depth_ > 0; }
   size_t memory() const { return bytes_.size(); }
+  // Frees all bytes. Requires !is_inside_object().
+  void release() {
+    std::string().swap(bytes_);
+    begin_ = scanned_ = 0;
+  }
 
  private:
   void scan(char c);
