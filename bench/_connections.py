@@ -57,7 +57,7 @@ class Session:
 
 async def outlive_leader(cluster: harness.Cluster) -> list[tuple[str, float]]:
     leader = consul_server.leader_of(cluster)
-    ports = [member.zookeeper_port.number for member in cluster.servers]
+    ports = [cluster[i].zookeeper_port.number for i in range(len(cluster.servers))]
     crowd = [Session() for _ in range(SESSIONS)]
     tasks = [asyncio.create_task(session.keep(ports, number)) for number, session in enumerate(crowd)]
     await asyncio.sleep(1.5 * TIMEOUT_S)

@@ -77,10 +77,20 @@ def leader_and_follower(cluster: harness.Cluster) -> list[harness.Server]:
 
 @contextlib.contextmanager
 def renewed_leases(cluster: harness.Cluster, count: int) -> Iterator[None]:
-    """Continues with fewer leases if the servers cannot grant them all in time."""
+    """Continues with fewer leases if the servers cannot grant them all in time. A refusal ends the client."""
     with load("leases", count, *(member.client_port.number for member in cluster.servers)) as process:
         select.select([process.stdout], [], [], GRANT_WITHIN_S)
         yield
+
+
+@contextlib.contextmanager
+def plain_keys(cluster: harness.Cluster, count: int) -> Iterator[None]:
+    """In place of renewed_leases() for etcd, which on two cores refuses all writes beside so many renewals."""
+    with client.Client(cluster[0].endpoint, timeout_s=60) as etcd:
+        for first in range(0, count, 100):
+            puts = ({"key": b"/s/%012d" % (first + i), "value": b"v" * 100} for i in range(100))
+            etcd.call("Txn", success=[{"request_put": put} for put in puts])
+    yield
 
 
 def beside_flood(name: str, member: harness.Server, seconds: int) -> Rows:
@@ -112,15 +122,16 @@ def medians(rounds: list[dict[str, float]]) -> Rows:
 def greedy(server: str, options: argparse.Namespace) -> Rows:
     with _requests.cluster(server, 3, options) as cluster:
         member = leader_and_follower(cluster)[1]
-        with renewed_leases(cluster, 100_000):
+        with renewed_leases(cluster, 100_000) if server == "witan" else plain_keys(cluster, 100_000):
             quiet = [run_load("bystander", options.seconds, member.client_port.number)[1] for _ in range(ROUNDS)]
             yield "bystander's p99 without greedy clients, ms", statistics.median(quiet)
             for name, (kind, _, _) in FLOODS.items():
                 before = _servers.resident_memory(member.pid)
-                yield f"{kind}: keys at the start", leased_keys(member)
                 yield from medians([dict(beside_flood(name, member, options.seconds)) for _ in range(ROUNDS)])
                 if kind == "lists":
                     yield "lists: more memory at the peak, MiB", (_servers.peak_memory(member.pid) - before) / 2**20
+            if server != "witan":
+                return
             yield "leases after the greedy clients", leased_keys(member)
         due = time.monotonic() + TTL_S
         time.sleep(TTL_S)
@@ -132,10 +143,13 @@ def greedy(server: str, options: argparse.Namespace) -> Rows:
 def leases(server: str, options: argparse.Namespace) -> Rows:
     with _requests.cluster(server, 3, options) as cluster, renewed_leases(cluster, options.leases):
         leader, member = leader_and_follower(cluster)
-        yield f"of {options.leases:,} leases: before the leader's death", leased_keys(member)
+        granted = leased_keys(member)
+        yield f"of {options.leases:,} leases: granted until the first failure", granted
+        if granted < options.leases:
+            return
         leader.kill()
         time.sleep(2.5 * TTL_S)
-        yield f"of {options.leases:,} leases: 25 s after it", leased_keys(member)
+        yield f"of {options.leases:,} leases: 25 s after the leader's death", leased_keys(member)
 
 
 def keys(server: str, options: argparse.Namespace) -> Rows:
@@ -170,8 +184,8 @@ def arguments() -> argparse.Namespace:
     options.parts = options.parts.split(",")
     if unknown := set(options.parts) - set(PARTS):
         p.error(f"there is no part {unknown.pop()}; choose from {', '.join(PARTS)}")
-    if options.seconds < 1 or options.leases < 100:
-        p.error("--seconds must be at least 1, and --leases at least 100")
+    if options.seconds < 1 or options.leases < 100 or options.leases % 100 != 0:
+        p.error("--seconds must be at least 1, and --leases a positive multiple of 100")
     if options.newest_etcd and not options.newest_etcd.is_file():
         p.error(f"there is no program {options.newest_etcd}; docs/reference/performance.md says how to get it")
     return options

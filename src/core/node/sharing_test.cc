@@ -45,6 +45,7 @@ struct Sharing : ::testing::Test {
   testing::Cluster cluster{3, [this](Options& options) {
                              options.read_slice = 1;
                              options.client_memory = memory;
+                             options.memory_quota = int64_t{64} << 20;
                            }};
 };
 
@@ -74,6 +75,22 @@ TEST_F(Sharing, AFullQueueRefusesOnlyTheSenderThatHasFilledIt) {
   EXPECT_TRUE(testing::is_done(modest));
   EXPECT_EQ(order.back(), "greedy");
   EXPECT_EQ(memory.used(), 0U);
+}
+
+TEST_F(Sharing, LargeWritesContinueAfterACompactionCloseToTheQuota) {
+  const std::string value(size_t{1} << 20, 'v');
+  const store::KeyRangeView all{.begin = "k", .end = "l"};
+  for (const bool has_reader : {false, true}) {
+    for (int i = 0; i < 59; ++i) cluster.put(cluster[0], fmt::format("k{}", i), value);
+    const store::Revision before = cluster.status(cluster[0]).revision;
+    if (has_reader) send("reader", store::Txn{.success = {{store::Range{.range = all}}}});
+    send("other", store::DeleteRange{all});
+    send("other", store::Compact{before + 1});
+    ASSERT_TRUE(settle());
+    const auto& large = send("other", store::Put{.key = "a", .value = value});
+    ASSERT_TRUE(settle());
+    EXPECT_TRUE(testing::is_done(large)) << has_reader;
+  }
 }
 
 }  // namespace

@@ -38,7 +38,7 @@ Usage Store::usage() const {
   usage.session_keys = s.leases.session_keys();
   usage.data_bytes = s.data_bytes + s.hidden.memory_bytes() + s.znode_rows.memory_bytes();
   usage.history_bytes = s.history.bytes_after(s.compacted);
-  usage.compacted_bytes = s.history.bytes() - usage.history_bytes;
+  usage.compacted_bytes = s.history.bytes_after(s.trimmed) - usage.history_bytes;
   usage.memory_bytes = usage.data_bytes + s.history.bytes() + s.directories.memory_bytes() + s.leases.memory_bytes() +
                        s.former_acls.memory_bytes();
   return usage;

@@ -12,7 +12,7 @@ namespace {
 // Runs posted tasks one at a time. There are no timers.
 class TaskLoop final : public Loop {
  public:
-  Instant now() const override { return {}; }
+  Instant now() const override { return time; }
   WallTime wall() const override { return {}; }
   void post(Task task) override { tasks_.push_back(std::move(task)); }
   TimerId call_at(Instant /*when*/, Task /*task*/) override { return 0; }
@@ -28,9 +28,27 @@ class TaskLoop final : public Loop {
   }
   size_t posted() const { return tasks_.size(); }
 
+  Instant time;
+
  private:
   std::deque<Task> tasks_;
 };
+
+TEST(Turns, WorkGetsAThirdOfABusyLoop) {
+  TaskLoop loop;
+  Turns turns(loop);
+  int slices = 0;
+  turns.add([&] {
+    ++slices;
+    loop.time = loop.time + milliseconds(1);
+    return false;
+  });
+  loop.time = loop.time + milliseconds(10);
+  loop.run_one();
+  EXPECT_EQ(slices, 5);
+  loop.run_one();
+  EXPECT_EQ(slices, 6);
+}
 
 TEST(Turns, PiecesOfWorkAlternateOneSliceATurn) {
   TaskLoop loop;

@@ -151,7 +151,10 @@ store::ChangeBatchPtr StateMachine::apply_command(const raft::Entry& entry) {
   }
   if (std::holds_alternative<store::Txn>(command->body)) ++counters_.txns;
   update_leases(*command, applied.reply, entry.term);
-  if (std::holds_alternative<store::Compact>(command->body)) free_compacted();
+  if (std::holds_alternative<store::Compact>(command->body)) {
+    upkeep_.compacted();
+    free_compacted();
+  }
   if (applied.late != nullptr) {
     read_executor_.complete(applied.late, Done{std::move(applied.reply), entry.term.value},
                             proposer_.postpone(*command));
@@ -277,6 +280,8 @@ void StateMachine::tick() {
   wake_consensus();
   // The connection to the leader may have been restored without another event.
   proposer_.send_held();
+  // A reader may have held back the last compaction.
+  if (!replacing() && store_->usage().compacted_bytes > 0) free_compacted();
   check_limits();
   if (!raft_status_.ready_to_serve) return;
   if (loop_.now() >= next_comparison_) {
@@ -300,7 +305,6 @@ void StateMachine::check_limits() {
 
 // Frees the data that a compaction has hidden, in slices.
 void StateMachine::free_compacted() {
-  upkeep_.compacted();
   if (std::exchange(compacting_, true)) return;
   long_work_.add([this] {
     constexpr size_t kSlice = 2048;
