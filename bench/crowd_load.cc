@@ -53,6 +53,9 @@ class Link {
     broken = ::connect(socket_, reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0;
     const int on = 1;
     ::setsockopt(socket_, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+    // The end is a reset, because a server may still answer the calls of a client that has only closed its side.
+    const linger reset{.l_onoff = 1, .l_linger = 0};
+    ::setsockopt(socket_, SOL_SOCKET, SO_LINGER, &reset, sizeof reset);
     epoll_event event{.events = EPOLLIN | EPOLLOUT | EPOLLET, .data = {.ptr = this}};
     require(::epoll_ctl(epoll, EPOLL_CTL_ADD, socket_, &event) == 0, "epoll_ctl");
   }
