@@ -62,7 +62,8 @@ def test_flags_of_strict_placements_are_refused_elsewhere(db):
 
 def test_wait_says_that_partitions_have_no_primary(db):
     db("create", "--partitions 2")
-    db.start("controller")
+    # A placement without participants is settled before its controller runs.
+    line_with(db.start("controller"), "is the controller now")
     assert "is not ready: settled; 2 partitions without a primary" in db("show", "--wait").stderr
     db.refuses("show", "--wait 0s --ready", "2 partitions without a primary", code=124)
     db.join("a")

@@ -38,7 +38,8 @@ class Placement:
         return json.loads(self(command, flags, *words, "--json").stdout)
 
     def refuses(self, command, flags, text, code=1):
-        assert text in self(command, flags, code=code).stderr
+        error = self(command, flags, code=code).stderr
+        assert text in error, error
 
     def argv(self, command, *words):
         """The process leads a process group, as the job of a shell does."""
