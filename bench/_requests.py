@@ -47,6 +47,13 @@ LOADS = (
 )
 
 
+def etcd_program(text: str) -> pathlib.Path:
+    """The type of the flag --newest-etcd."""
+    if not pathlib.Path(text).is_file():
+        raise argparse.ArgumentTypeError(f"there is no program {text}; docs/reference/performance.md has the steps")
+    return pathlib.Path(text)
+
+
 def servers(options: argparse.Namespace) -> list[str]:
     """The servers of etcd's API."""
     return [name for name in ("original", "newest", "witan") if name != "newest" or options.newest_etcd]

@@ -177,7 +177,7 @@ def arguments() -> argparse.Namespace:
     p.add_argument("--parts", default=",".join(PARTS), help="comma separated (default %(default)s)")
     p.add_argument("--seconds", type=int, default=6, help="duration of each round (default %(default)s)")
     p.add_argument("--leases", type=int, default=500_000, help="for the part leases (default %(default)s)")
-    p.add_argument("--newest-etcd", metavar="PROGRAM", type=pathlib.Path, help="an etcd to measure, too")
+    p.add_argument("--newest-etcd", metavar="PROGRAM", type=_requests.etcd_program, help="an etcd to measure, too")
     p.add_argument("--dir", default="/var/tmp", help="the data goes to a temporary folder in it (default %(default)s)")
     p.add_argument("--json", action="store_true", help="print JSON instead of a table")
     options = p.parse_args()
@@ -186,8 +186,6 @@ def arguments() -> argparse.Namespace:
         p.error(f"there is no part {unknown.pop()}; choose from {', '.join(PARTS)}")
     if options.seconds < 1 or options.leases < 100 or options.leases % 100 != 0:
         p.error("--seconds must be at least 1, and --leases a positive multiple of 100")
-    if options.newest_etcd and not options.newest_etcd.is_file():
-        p.error(f"there is no program {options.newest_etcd}; docs/reference/performance.md says how to get it")
     return options
 
 

@@ -41,7 +41,7 @@ def arguments() -> argparse.Namespace:
     p.add_argument("--rounds", type=int, default=5, help="rounds of each server (default 5)")
     p.add_argument("--seconds", type=float, default=1, help="approximate duration of a round (default 1)")
     p.add_argument("--value-bytes", type=int, default=256)
-    p.add_argument("--newest-etcd", metavar="PROGRAM", type=pathlib.Path, help="a second etcd to measure")
+    p.add_argument("--newest-etcd", metavar="PROGRAM", type=_requests.etcd_program, help="a second etcd to measure")
     p.add_argument("--chart", metavar="FILE", type=pathlib.Path, help="also write the rates as a chart in SVG")
     p.add_argument("--dir", default="/var/tmp", help="the data goes to a temporary folder in it (default %(default)s)")
     p.add_argument("--json", action="store_true", help="print JSON instead of a table")
@@ -51,8 +51,6 @@ def arguments() -> argparse.Namespace:
         p.error(f"there is no part {unknown.pop()}; choose from {', '.join(PARTS)}")
     if options.rounds < 1 or options.seconds <= 0:
         p.error("--rounds and --seconds must be above 0")
-    if options.newest_etcd and not options.newest_etcd.is_file():
-        p.error(f"there is no program {options.newest_etcd}; docs/reference/performance.md says how to get it")
     return options
 
 

@@ -4,11 +4,9 @@
 #include <string_view>
 #include <vector>
 
-#include <absl/strings/escaping.h>
 #include <fmt/format.h>
 
 #include "foundation/base/printable.h"
-#include "foundation/base/utf8.h"
 #include "foundation/proto/etcd/quota.pb.h"
 #include "foundation/wire/json.h"
 #include "program/cli/actions.h"
@@ -24,13 +22,9 @@ namespace {
 constexpr int64_t kUnlimited = -1;
 
 // Like the keys of other commands, a prefix that is not UTF-8 has a field of its own.
-void write_prefix(wire::JsonWriter& out, const std::string& field, const std::string& prefix) {
-  is_utf8(prefix) ? out.field(field, prefix) : out.field(field + "_base64", absl::Base64Escape(prefix));
-}
-
 std::string quota_json(const witanpb::Quota& quota) {
   wire::JsonWriter out;
-  write_prefix(out.open('{'), "prefix", quota.prefix());
+  out.open('{').raw(json_field("prefix", quota.prefix()));
   out.field("bytes", quota.bytes()).field("keys", quota.keys());
   if (quota.max_bytes() != kUnlimited) out.field("max_bytes", quota.max_bytes());
   if (quota.max_keys() != kUnlimited) out.field("max_keys", quota.max_keys());
@@ -89,7 +83,7 @@ int remove_quota(const Client& client, const ClientCommand& command, const Argum
   const std::string prefix = arguments.text("PREFIX");
   if (!command.json) return print_now(fmt::format("removed the quota of {}\n", one_line_of(prefix)));
   wire::JsonWriter out;
-  write_prefix(out.open('{'), "removed", prefix);
+  out.open('{').raw(json_field("removed", prefix));
   return print_now(out.close('}').take() + '\n');
 }
 
