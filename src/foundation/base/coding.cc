@@ -4,7 +4,7 @@ namespace witan {
 namespace {
 
 // Removes a varint from the front of `rest`. False if it is cut short or longer than 64 bits.
-bool take_long_varint(std::string_view& rest, uint64_t& v) {
+[[gnu::noinline]] bool take_long_varint(std::string_view& rest, uint64_t& v) {
   v = 0;
   for (size_t i = 0; i < rest.size() && i < 10; ++i) {
     const auto byte = static_cast<unsigned char>(rest[i]);
@@ -19,7 +19,7 @@ bool take_long_varint(std::string_view& rest, uint64_t& v) {
 }
 
 // A fast path, because most tags, lengths and small numbers take one byte.
-inline bool take_varint(std::string_view& rest, uint64_t& v) {
+[[gnu::always_inline]] inline bool take_varint(std::string_view& rest, uint64_t& v) {
   if (rest.empty() || static_cast<unsigned char>(rest[0]) >= 0x80) return take_long_varint(rest, v);
   v = static_cast<unsigned char>(rest[0]);
   rest.remove_prefix(1);

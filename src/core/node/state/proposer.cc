@@ -15,7 +15,7 @@ Proposer::Proposer(const Options& options, Parts parts, raft::Index index, raft:
 
 // ---- Clients ------------------------------------------------------------------------------------
 
-void Proposer::propose(ClientId client, const Arrival& arrival, ProposalRequest request, size_t cost) {
+void Proposer::propose(ClientId client, const Arrival& arrival, ProposalRequest&& request, size_t cost) {
   if (stopped_) return refuse(client, std::move(request), Refusal::Stopping, "the member is stopping");
   if (request.too_large) {
     return refuse(client, std::move(request), Refusal::TooLarge, "the command is larger than the request limit");

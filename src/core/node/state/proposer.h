@@ -50,7 +50,7 @@ class Proposer final : public ProposalOutcomes {
 
   // ---- Clients
   // Accepts or refuses a proposal. `cost` decides about its turn.
-  void propose(ClientId client, const Arrival& arrival, ProposalRequest request, size_t cost);
+  void propose(ClientId client, const Arrival& arrival, ProposalRequest&& request, size_t cost);
   // Sends the proposals whose turn has come. Call it after new proposals, and after outcomes.
   void send();
   WriteTurns& turns() { return turns_; }

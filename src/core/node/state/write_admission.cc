@@ -57,7 +57,7 @@ RangeWork range_work_of(const ProposalRequest& request, const store::Store& stor
 
 }  // namespace
 
-void WriteAdmission::admit(ClientId client, const Arrival& arrival, ProposalRequest request) {
+void WriteAdmission::admit(ClientId client, const Arrival& arrival, ProposalRequest&& request) {
   if (denial_of(request)) return confirm_denial(client, arrival, std::move(request));
   propose(client, arrival, std::move(request));
 }
@@ -83,7 +83,7 @@ void WriteAdmission::confirm_denial(ClientId client, const Arrival& arrival, Pro
       });
 }
 
-void WriteAdmission::propose(ClientId client, const Arrival& arrival, ProposalRequest request) {
+void WriteAdmission::propose(ClientId client, const Arrival& arrival, ProposalRequest&& request) {
   const RangeWork ranges = range_work_of(request, *parts_.store);
   const size_t cost = request.command.size() + request.shape.operations * kCostOfOperation + ranges.cost;
   const size_t reply_bytes = ranges.returned_keys * kBytesOfReturnedKey;

@@ -27,7 +27,7 @@ class WriteAdmission {
   explicit WriteAdmission(const Parts& parts) : parts_(parts) {}
 
   // Passes the write to the proposer, now or later, or answers the write. The caller then calls Proposer::send().
-  void admit(ClientId client, const Arrival& arrival, ProposalRequest request);
+  void admit(ClientId client, const Arrival& arrival, ProposalRequest&& request);
 
  private:
   // Returns the failure that the write would have in the present state for a missing right.
@@ -35,7 +35,7 @@ class WriteAdmission {
   // Judges the write again when the state has all acknowledged changes of rights.
   void confirm_denial(ClientId client, const Arrival& arrival, ProposalRequest request);
   // Computes the cost, and waits for the memory of a large reply.
-  void propose(ClientId client, const Arrival& arrival, ProposalRequest request);
+  void propose(ClientId client, const Arrival& arrival, ProposalRequest&& request);
   void answer(ClientId client, ProposalRequest request, Outcome outcome);
 
   Parts parts_;
