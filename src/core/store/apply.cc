@@ -8,6 +8,7 @@
 
 #include "core/store/authorize.h"
 #include "core/store/batch_writer.h"
+#include "core/store/revert.h"
 #include "core/store/scan.h"
 #include "core/store/state.h"
 #include "core/store/store.h"
@@ -280,6 +281,27 @@ class Applier {
     return {.reason = state_.level() >= kFeatureOfQuotas ? state_.prefix_quotas.apply(change) : Reason::BadArguments};
   }
 
+  Failure run(const Revert& revert, Reply& reply) {
+    if (state_.level() < kFeatureOfRecovery) return {.reason = Reason::BadArguments};
+    const Failure failure =
+        std::ranges::all_of(revert.keys, &RevertedKey::deletes) ? refuse_corrupt() : refuse_growth();
+    if (failure) return failure;
+    OrFailure<RevertResult> result = apply_revert(state_, revert, writer_);
+    if (!result) return result.error();
+    reply.result = std::move(*result);
+    return {};
+  }
+
+  Failure run(const BackupNote& note, Reply&) {
+    if (state_.level() < kFeatureOfRecovery) return {.reason = Reason::BadArguments};
+    BackupRecord& backups = state_.backups;
+    const bool names_history = note.history != 0 || note.new_history != 0;
+    if (names_history && note.history != backups.history) return {.reason = Reason::VersionMismatch};
+    if (note.new_history != 0) backups.history = note.new_history;
+    backups.covered = std::max(backups.covered, std::min(WallTime{note.covered_ms}, state_.largest_stamp));
+    return {};
+  }
+
   State& state_;
   const Header& header_;
   TxnReads reads_;
@@ -293,6 +315,7 @@ Applied Store::apply(uint64_t index, const Command& command, bool want_reply, si
   advance(index);
   state_->largest_stamp = std::max(state_->largest_stamp, command.header.stamp);
   if (const auto marked = marked_level(command)) {
+    if (state_->level() < kFeatureOfRecovery) state_->znode_history_since = state_->revision;
     assume_first_level(*marked);
     state_->marked_level = std::max(state_->marked_level, *marked);
   }

@@ -90,6 +90,8 @@ bool Permit::allows(const Header& header, const Body& body) const {
         } else if constexpr (is_one_of<T, ZnodeTxn, ZnodeReads>) {
           if (missing_ != nullptr) try_out(what);
           return true;
+        } else if constexpr (std::is_same_v<T, Revert>) {
+          return std::ranges::all_of(what.keys, [this](const RevertedKey& item) { return allows(item); });
         } else if constexpr (std::is_same_v<T, AlarmChange>) {
           return overlook(auth::kMissingRoot, one_key("Alarm"));
         } else {
@@ -131,6 +133,13 @@ bool Permit::allows(const Put& put) const {
 
 bool Permit::allows(const DeleteRange& erase) const {
   return allows(Verb::Write, erase.range) && (!erase.want_previous || allows(Verb::Read, erase.range));
+}
+
+bool Permit::allows(const RevertedKey& item) const {
+  if (!allows(Verb::Write, one_key(item.key))) return false;
+  if (rights() == nullptr || item.deletes || !is_znode(item.key)) return true;
+  const Blob present = state_.znode_rows.acl_of(item.key);
+  return present.view() == item.acl || acl_allows(rights(), principals_, perm::kAdmin, present);
 }
 
 // Checks both branches, because the choice of the branch reveals the state.

@@ -29,6 +29,8 @@ class Permit {
   bool allows(auth::Verb verb, const KeyRangeView& range) const;
   // The right to read the range, and the permission of the znodes in it that were deleted at `since` or later.
   bool allows_past(const KeyRangeView& range, Revision since) const;
+  // The right to write the key, and the permission to change its access list if that differs.
+  bool allows(const RevertedKey& item) const;
   // The right on all keys of a lease.
   bool allows_keys_of(auth::Verb verb, LeaseId lease) const;
   // True if the caller owns the lease, or may write its keys.

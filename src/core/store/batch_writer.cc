@@ -68,6 +68,7 @@ void BatchWriter::delete_znode(std::string_view path) {
 
 void BatchWriter::write_znode_row(std::string_view path, ZnodeRow row) {
   batch();
+  remember_row(path, row);
   state_.znode_rows.set(path, std::move(row));
 }
 
@@ -121,8 +122,10 @@ void BatchWriter::update_directories(const Blob& key, bool created, bool again) 
     ZnodeRow row = state_.znode_rows.of(key);
     row.kind = ZnodeKind::Ordinary;
     row.ttl_ms = 0;
+    remember_row(key, row);
     return state_.znode_rows.set(key, std::move(row));
   }
+  for (const auto& [path, sequence] : effect->counters) remember_row(path, {}, sequence);
   retire_row(key);
   for (const std::string_view parent : effect->implied) {
     add_event(ZnodeEvent::Type::Deleted, parent, false);
@@ -130,7 +133,15 @@ void BatchWriter::update_directories(const Blob& key, bool created, bool again) 
   }
 }
 
+void BatchWriter::remember_row(std::string_view path, const ZnodeRow& next, int64_t dropped_sequence) {
+  if (state_.level() < kFeatureOfRecovery || is_hidden(path)) return;
+  ZnodeRow row = state_.znode_rows.of(path);
+  if (row == next && dropped_sequence == 0) return;
+  state_.znode_history.add({Blob(path), at_, std::move(row), dropped_sequence});
+}
+
 void BatchWriter::retire_row(std::string_view path) {
+  remember_row(path, {});
   if (state_.access.judge().enabled()) {
     Blob acl = state_.znode_rows.acl_of(path);
     if (!allows(acl, {}, perm::kRead)) state_.former_acls.add(path, {std::move(acl), at_});
@@ -221,7 +232,7 @@ ChangeBatchPtr BatchWriter::commit() {
   positions_.clear();
   state_.revision = at_;
   ChangeBatchPtr batch = std::move(batch_);
-  state_.history.append(batch, state_.largest_stamp);
+  state_.history.append(batch, state_.largest_stamp, state_.znode_history.bytes_at(at_));
   return batch;
 }
 

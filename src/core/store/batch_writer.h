@@ -40,6 +40,10 @@ class BatchWriter {
   void write_znode_row(std::string_view path, ZnodeRow row);
   // Adds the new access list of a znode to the batch, for the view of the registry.
   void announce_acl(std::string_view path);
+  // See Directories::raise_sequence(). Requires changed().
+  void raise_sequence(std::string_view path, int64_t sequence) {
+    state_.directories.raise_sequence(path, sequence, at_);
+  }
 
   // Ends the batch and returns it; null without changes. The revision rises after any change, even if the operations
   // cancel each other out.
@@ -52,6 +56,8 @@ class BatchWriter {
   ChangeBatch& batch();
   void update_directories(const Blob& key, bool created, bool again);
   void retire_row(std::string_view path);
+  // Adds the present row of a znode to the history, unless the row equals `next` and no counter is dropped.
+  void remember_row(std::string_view path, const ZnodeRow& next, int64_t dropped_sequence = 0);
   void add_event(ZnodeEvent::Type type, std::string_view path, bool follows);
   void move_lease(const Blob& key, const Version* before, const Version* after);
   void drop_transient_keys();

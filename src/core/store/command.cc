@@ -47,6 +47,32 @@ struct CommandFormat : MessageFormat {
     v.field(2, m.max_bytes);
     v.field(3, m.max_keys);
   }
+  static void fields(auto& v, Is<RevertedParent> auto& m) {
+    v.field(1, m.length);
+    v.field(2, m.acl);
+    v.field(3, m.sequence, Revert::kMaxSequence);
+  }
+  static void fields(auto& v, Is<RevertedKey> auto& m) {
+    v.field(1, m.key);
+    v.field(2, m.expected);
+    v.field(3, m.expected_acl);
+    v.field(4, m.deletes);
+    v.field(5, m.value);
+    v.field(6, m.null_value);
+    v.field(7, m.acl);
+    v.field(8, m.kind, ZnodeKind::Ttl);
+    v.field(9, m.ttl_ms);
+    v.field(10, m.sequence, Revert::kMaxSequence);
+    v.field(11, m.parents);
+    v.field(12, m.companion);
+    v.field(13, m.companion_value);
+  }
+  static void fields(auto& v, Is<Revert> auto& m) { v.field(1, m.keys); }
+  static void fields(auto& v, Is<BackupNote> auto& m) {
+    v.field(1, m.history);
+    v.field(2, m.new_history);
+    v.field(3, m.covered_ms);
+  }
   static void fields(auto&, Is<Nothing> auto&) {}
   static void fields(auto& v, Is<KeyRangeView> auto& m) {
     v.field(1, m.begin);
@@ -220,6 +246,9 @@ bool names_quota(const Variant& what) {
 
 // The feature level that a member needs to apply the command (core C5).
 uint32_t feature_level_of(const Command& command) {
+  if (std::holds_alternative<Revert>(command.body) || std::holds_alternative<BackupNote>(command.body)) {
+    return kFeatureOfRecovery;
+  }
   if (std::holds_alternative<QuotaChange>(command.body)) return kFeatureOfQuotas;
   if (!command.header.remote.empty()) return kFeatureOfHolders;
   const Body& body = command.body;

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "core/auth/rights.h"
+#include "core/store/recovery_commands.h"
 #include "core/store/types.h"
 #include "foundation/base/blob.h"
 #include "foundation/base/member_id.h"
@@ -89,8 +90,6 @@ struct Compact {
 // ---- Znodes of the ZooKeeper view (core T)
 // Paths are keys of the store. `acl` is encoded as in core/store/acl.h; an empty `acl` lets everybody do everything.
 // `expected` is a ZooKeeper version; -1 matches every version.
-
-enum class ZnodeKind : uint8_t { Ordinary = 0, Container = 1, Ttl = 2 };
 
 struct CreateZnode {
   std::string_view path;  // sequential: the prefix before the number
@@ -235,7 +234,7 @@ struct Nothing {};
 
 using Body = std::variant<Nothing, Put, DeleteRange, Range, Txn, Compact, LeaseGrant, LeaseRevoke, LeaseCheckpoint,
                           AlarmChange, SettingsChange, ZnodeTxn, ZnodeReads, SessionOpen, SessionAttach, LeaseCleanup,
-                          AccessChange, QuotaChange>;
+                          AccessChange, QuotaChange, Revert, BackupNote>;
 
 // ---- The header (core C1) -----------------------------------------------------------------------
 
@@ -386,7 +385,7 @@ struct Reply {
   Revision revision;  // of the store after this command
   Failure failure;    // false: success
   std::variant<std::monostate, PutResult, DeleteResult, RangeResult, TxnResult, LeaseGrantResult, AlarmResult,
-               ZnodeTxnResult, ZnodeReadsResult>
+               ZnodeTxnResult, ZnodeReadsResult, RevertResult>
       result;
 };
 

@@ -35,6 +35,8 @@ bool Store::compact_step(size_t budget) {
   if (run.target == Revision(0)) return false;
   for (size_t work = 0; run.at <= std::min(run.target, state.history.last()); ++work) {
     if (work >= std::max<size_t>(budget, 1)) return true;
+    const bool dropped = state.znode_history.drop_one(run.at);
+    if (dropped) continue;
     const ChangeBatch& batch = *state.history.at(run.at).batch;
     if (run.change < batch.changes.size()) {
       trim_key(state, batch.changes[run.change++].key);

@@ -66,7 +66,7 @@ std::optional<Directories::Effect> Directories::key_deleted(std::string_view key
     return effect;
   }
   for (std::string_view znode = key; znode != "/";) {
-    drop_row(znode);
+    drop_row(znode, effect);
     const std::string_view parent = parent_of(znode);
     remove_child(parent, revision);
     if (path_exists(parent)) break;
@@ -101,9 +101,19 @@ void Directories::remove_child(std::string_view parent, Revision revision) {
   digest_.add(digest_of_row(parent, *row));
 }
 
-void Directories::drop_row(std::string_view path) {
+void Directories::raise_sequence(std::string_view path, int64_t sequence, Revision revision) {
+  Directory row = of(path);
+  if (row.created >= sequence) return;
+  row.created = sequence;
+  row.changed = revision;
+  const bool fits = restore(path, row);
+  CHECK(fits, "{} does not exist", path);
+}
+
+void Directories::drop_row(std::string_view path, Effect& effect) {
   const Directory* const row = rows_.find(path);
   if (row == nullptr) return;
+  effect.counters.emplace_back(path, row->created);
   digest_.remove(digest_of_row(path, *row));
   memory_ -= row_bytes(path);
   rows_.erase(path);

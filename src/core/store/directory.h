@@ -38,11 +38,15 @@ class Directories {
     bool itself = true;
     // Implied ancestors that were created or deleted with the znode, from the nearest one up. Views into the key.
     absl::InlinedVector<std::string_view, 2> implied;
+    // The deleted znodes that had children once, each with Directory::created.
+    absl::InlinedVector<std::pair<std::string_view, int64_t>, 2> counters;
   };
   // `key` was created or deleted at `revision`. Requires that the index is up to date. Returns nullopt if `key` is not
   // a znode.
   std::optional<Effect> key_created(std::string_view key, Revision revision);
   std::optional<Effect> key_deleted(std::string_view key, Revision revision);
+  // Raises Directory::created to `sequence`. Requires that the znode exists.
+  void raise_sequence(std::string_view path, int64_t sequence, Revision revision);
 
   bool znode_exists(std::string_view path) const;
   Directory of(std::string_view path) const;
@@ -63,7 +67,7 @@ class Directories {
   bool is_explicit(std::string_view path) const { return index_.latest(path) != nullptr; }
   void add_child(std::string_view parent, Revision revision);
   void remove_child(std::string_view parent, Revision revision);
-  void drop_row(std::string_view path);
+  void drop_row(std::string_view path, Effect& effect);
 
   const Index& index_;
   DigestSum& digest_;

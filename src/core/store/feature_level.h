@@ -29,7 +29,9 @@ inline constexpr uint32_t kFeatureOfSealedChecks = 7;
 inline constexpr uint32_t kFeatureOfHolders = 7;
 inline constexpr uint32_t kFeatureOfNarrowRights = 7;
 inline constexpr uint32_t kFeatureOfQuotas = 8;  // quotas of prefixes
-inline constexpr uint32_t kFeatureLevel = 8;     // the highest level that this program supports
+// The commands Revert and BackupNote, the past of access lists, and backups in the container of etcd.
+inline constexpr uint32_t kFeatureOfRecovery = 9;
+inline constexpr uint32_t kFeatureLevel = 9;  // the highest level that this program supports
 
 // A mark is the entry that states a level: the command Nothing with that level in its header. So a program without
 // marks accepts the mark of a level that it supports, and stops at a higher one. The first mark of a log states the

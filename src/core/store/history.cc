@@ -67,10 +67,10 @@ int64_t history_bytes_of(const ChangeBatch& batch) {
   return bytes;
 }
 
-void History::append(ChangeBatchPtr batch, WallTime stamp) {
+void History::append(ChangeBatchPtr batch, WallTime stamp, int64_t znode_bytes) {
   CHECK(batch->revision == last() + 1, "revision {} after {}", batch->revision.value, last().value);
   const int64_t before = slots_.empty() ? dropped_bytes_ : slots_.back().bytes_so_far;
-  const int64_t bytes = history_bytes_of(*batch);
+  const int64_t bytes = history_bytes_of(*batch) + znode_bytes;
   slots_.push_back({std::move(batch), stamp, before + bytes});
 }
 

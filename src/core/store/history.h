@@ -30,8 +30,8 @@ class History {
   // Requires first() <= revision <= last().
   const Slot& at(Revision revision) const { return slots_[static_cast<size_t>(revision - first_)]; }
 
-  // Requires batch->revision == last() + 1.
-  void append(ChangeBatchPtr batch, WallTime stamp);
+  // Requires batch->revision == last() + 1. `znode_bytes` is ZnodeHistory::bytes_at().
+  void append(ChangeBatchPtr batch, WallTime stamp, int64_t znode_bytes = 0);
   // Sets the next revision of an empty history, for a store that is loaded from a snapshot.
   void start_at(Revision next) { first_ = next; }
 

@@ -30,6 +30,7 @@ Result<> Store::begin_cluster(uint64_t cluster_id, int64_t revision_bump) {
     return fail(Code::Invalid, fmt::format("the revision {} cannot be raised by {}: the highest revision is {}",
                                            state.revision, revision_bump, kMaxRevision));
   }
+  state.backups = {};
   state.alarms.apply({.member = kNoMember, .kind = AlarmKind::None, .active = false});
   for (const LeaseInfo& lease : state.leases.list({}, SIZE_MAX)) {
     if (lease.remaining_ms != 0) state.leases.checkpoint(lease.id, 0);

@@ -327,6 +327,7 @@ std::string full_text(const ZnodeReadsResult::Item& item) {
                      item.value.is_null(), item.value.view(), item.acl.view(), item.is_admin,
                      fmt::join(item.names, ","), item.count);
 }
+std::string text(const RevertResult& /*result*/) { return "revert"; }
 std::string text(const AlarmResult& r) {
   std::string out = "alarms";
   for (const AlarmChange& a : r.changed) out += fmt::format(" {}:{}:{}", a.member, static_cast<int>(a.kind), a.active);

@@ -69,6 +69,7 @@ struct SnapshotDecoder::Progress {
   bool read_access(std::string_view body);
   bool read_quota(std::string_view body);
   bool read_former_acl(std::string_view body);
+  bool read_former_znode(std::string_view body);
   bool read_lease(std::string_view body);
   bool read_directory(std::string_view body);
   bool read_znode(std::string_view body);
@@ -187,6 +188,7 @@ bool SnapshotDecoder::Progress::read(RecordType type, std::string_view body) {
     case RecordType::Access: return read_access(body);
     case RecordType::Quota: return read_quota(body);
     case RecordType::FormerAcl: return read_former_acl(body);
+    case RecordType::FormerZnode: return read_former_znode(body);
     case RecordType::Lease: return read_lease(body);
     case RecordType::Directory: return read_directory(body);
     case RecordType::Znode: return read_znode(body);
@@ -222,6 +224,9 @@ bool SnapshotDecoder::Progress::read_position(std::string_view body) {
       case 10: state->settings.lease_keys_at_once = r.sint(); break;
       case 11: marked_level = r.uint(); break;
       case 12: first_level = r.uint(); break;
+      case 13: state->znode_history_since = Revision(r.sint()); break;
+      case 14: state->backups.history = r.uint(); break;
+      case 15: state->backups.covered = WallTime{r.sint()}; break;
       default: break;
     }
   }
@@ -301,6 +306,31 @@ bool SnapshotDecoder::Progress::read_former_acl(std::string_view body) {
   }
   if (!r.ok() || state->level() < kFeatureOfAccess || !is_acl(row.acl) || row.deleted > state->revision) return false;
   state->former_acls.add(path, std::move(row));
+  return true;
+}
+
+bool SnapshotDecoder::Progress::read_former_znode(std::string_view body) {
+  FieldReader r(body);
+  FormerZnode znode;
+  uint64_t kind = 0;
+  while (r.next()) {
+    switch (r.field()) {
+      case 1: znode.path = Blob(r.bytes()); break;
+      case 2: znode.row.acl = Blob(r.bytes()); break;
+      case 3: znode.row.acl_version = r.sint(); break;
+      case 4: kind = r.uint(); break;
+      case 5: znode.row.ttl_ms = r.sint(); break;
+      case 6: znode.until = Revision(r.sint()); break;
+      case 7: znode.sequence = r.sint(); break;
+      default: break;
+    }
+  }
+  const bool in_order =
+      znode.until >= state->znode_history.newest() && znode.until > state->compacted && znode.until <= state->revision;
+  const bool is_row = is_znode(znode.path) && is_acl(znode.row.acl) && kind <= static_cast<uint64_t>(ZnodeKind::Ttl);
+  if (!r.ok() || state->level() < kFeatureOfRecovery || !in_order || !is_row) return false;
+  znode.row.kind = static_cast<ZnodeKind>(kind);
+  state->znode_history.add(std::move(znode));
   return true;
 }
 
@@ -435,7 +465,8 @@ bool SnapshotDecoder::Progress::read_batch(std::string_view body) {
 bool SnapshotDecoder::Progress::close_batch() {
   if (batch == nullptr) return true;
   if (batch->changes.size() != batch_changes) return false;
-  state->history.append(std::move(batch), batch_stamp);
+  const int64_t znode_bytes = state->znode_history.bytes_at(batch->revision);
+  state->history.append(std::move(batch), batch_stamp, znode_bytes);
   batch = nullptr;
   batch_changes = 0;
   return true;

@@ -23,6 +23,14 @@ void write_version(FieldWriter& w, const Version& version) {
   w.sint(7, version.modified.ms());
 }
 
+void write_znode_fields(FieldWriter& w, std::string_view path, const ZnodeRow& row) {
+  w.bytes(1, path);
+  w.bytes(2, row.acl);
+  w.sint(3, row.acl_version);
+  w.uint(4, static_cast<uint64_t>(row.kind));
+  w.sint(5, row.ttl_ms);
+}
+
 constexpr uint32_t kValueTag = 8 << 3 | static_cast<uint32_t>(WireType::Bytes);
 // The cost of a key without a record, in bytes of the budget.
 constexpr size_t kPassedKey = 64;
@@ -74,6 +82,10 @@ struct SnapshotEncoder::Progress {
       if (state.level() >= kFeatureOfEnding) w.sint(10, state.settings.lease_keys_at_once);
       w.uint(11, state.marked_level);
       if (state.marked_level != 0) w.uint(12, state.first_level);
+      if (state.level() < kFeatureOfRecovery) return;
+      w.sint(13, state.znode_history_since.value);
+      w.uint(14, state.backups.history);
+      w.sint(15, state.backups.covered.ms);
     });
   }
 
@@ -152,13 +164,7 @@ struct SnapshotEncoder::Progress {
       znodes.reset();
       return false;
     }
-    record(out, RecordType::Znode, [&](FieldWriter& w) {
-      w.bytes(1, row->first);
-      w.bytes(2, row->second.acl);
-      w.sint(3, row->second.acl_version);
-      w.uint(4, static_cast<uint64_t>(row->second.kind));
-      w.sint(5, row->second.ttl_ms);
-    });
+    record(out, RecordType::Znode, [&](FieldWriter& w) { write_znode_fields(w, row->first, row->second); });
     return true;
   }
   bool write_former(std::string& out) {
@@ -174,6 +180,17 @@ struct SnapshotEncoder::Progress {
     });
     return true;
   }
+  bool write_former_znode(std::string& out) {
+    if (next_former_znode == end_of_former_znodes) return false;
+    const FormerZnode& znode = state.znode_history.at(next_former_znode++);
+    record(out, RecordType::FormerZnode, [&](FieldWriter& w) {
+      write_znode_fields(w, znode.path, znode.row);
+      w.sint(6, znode.until.value);
+      w.sint(7, znode.sequence);
+    });
+    return true;
+  }
+
   bool write_hidden(std::string& out) {
     const auto row = hidden->next();
     if (!row) {
@@ -256,10 +273,10 @@ struct SnapshotEncoder::Progress {
   }
 
   using Stage = bool (Progress::*)(std::string&);
-  static constexpr std::array<Stage, 9> kStages = {
-      &Progress::write_head,  &Progress::write_lease,  &Progress::write_directory,
-      &Progress::write_znode, &Progress::write_hidden, &Progress::write_former,
-      &Progress::write_keys,  &Progress::write_change, &Progress::write_end};
+  static constexpr std::array<Stage, 10> kStages = {
+      &Progress::write_head,   &Progress::write_lease,  &Progress::write_directory,    &Progress::write_znode,
+      &Progress::write_hidden, &Progress::write_former, &Progress::write_former_znode, &Progress::write_keys,
+      &Progress::write_change, &Progress::write_end};
 
   State& state;
   Pin pin;
@@ -276,6 +293,8 @@ struct SnapshotEncoder::Progress {
   std::string next_key;
   Revision next_batch;
   size_t next_change = 0;
+  uint64_t next_former_znode = state.znode_history.first_after(compacted);
+  const uint64_t end_of_former_znodes = state.znode_history.first_after(revision);
 
   // Writes until the output and the cost of visited keys reach `budget` bytes. Returns false when all stages are
   // complete.

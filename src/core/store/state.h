@@ -18,6 +18,7 @@
 #include "core/store/prefix_quotas.h"
 #include "core/store/quota.h"
 #include "core/store/store.h"
+#include "core/store/znode_history.h"
 #include "core/store/znode_table.h"
 #include "core/store/znodes.h"
 
@@ -36,9 +37,12 @@ struct State {
   Revision revision{1};
   Revision compacted{-1};  // logical; not in the digest (core S7)
   WallTime largest_stamp;
+  BackupRecord backups;
   DigestSum digest;  // of the tables below; Store::digest() adds the fields above
   Index index;
   History history;
+  ZnodeHistory znode_history;
+  Revision znode_history_since{1};  // the revision at which the level reached kFeatureOfRecovery
   Directories directories{index, digest};
   HiddenTable hidden{digest};
   ZnodeTable znode_rows{digest};

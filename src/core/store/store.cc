@@ -28,6 +28,8 @@ void Store::assume_first_level(uint32_t level) {
   if (!level_is_marked()) state_->first_level = level;
 }
 
+const BackupRecord& Store::backups() const { return state_->backups; }
+
 Usage Store::usage() const {
   const State& s = *state_;
   Usage usage;
@@ -61,6 +63,9 @@ Digest Store::digest() const {
     settings.number(uint64_t{2}).number(s.settings.lease_keys_at_once);
   }
   if (s.level() >= kFeatureOfLevels) settings.number(uint64_t{3}).number(uint64_t{s.level()});
+  if (s.backups.history != 0 || s.backups.covered.ms != 0) {
+    settings.number(uint64_t{4}).number(s.backups.history).number(s.backups.covered.ms);
+  }
   sum.add(settings.value());
   return sum.value();
 }

@@ -128,6 +128,7 @@ class Store {
   const Settings& settings() const;
   std::vector<AlarmChange> alarms() const;         // active alarms, sorted by member and kind
   const std::vector<PrefixQuota>& quotas() const;  // sorted by prefix
+  const BackupRecord& backups() const;
   Usage usage() const;
   Digest digest() const;
 
@@ -227,6 +228,7 @@ class Store {
  private:
   // Deletes the history, and continues with an empty revision at `revision`.
   void restart_history_at(Revision revision);
+  friend class Past;
   friend class SnapshotEncoder;
   friend class SnapshotDecoder;
   friend class StoreBuilder;

@@ -24,6 +24,8 @@ using LeaseId = Strong<struct LeaseIdTag, int64_t>;
 
 enum class LeaseKind : uint8_t { Etcd = 0, ZooKeeper = 1, Consul = 2 };
 
+enum class ZnodeKind : uint8_t { Ordinary = 0, Container = 1, Ttl = 2 };
+
 // A wall-clock time in six bytes: milliseconds within about 4,400 years of 1970. Times outside that range are clamped.
 class Stamp {
  public:
@@ -164,6 +166,12 @@ struct PrefixQuota {
 struct ReadSize {
   size_t collected = 0;
   size_t expected = 0;  // at the end, if the other keys are like the keys so far
+};
+
+// The replicated facts about the backups of a cluster (core B2). A restored or recovered cluster starts without them.
+struct BackupRecord {
+  uint64_t history = 0;  // a random number, which the first archiver chooses
+  WallTime covered;      // the newest backup has all writes up to this time; 0: no backup is known
 };
 
 }  // namespace witan::store

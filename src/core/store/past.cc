@@ -1,0 +1,110 @@
+#include "core/store/past.h"
+
+#include <algorithm>
+#include "core/store/authorize.h"
+#include "core/store/path.h"
+#include "core/store/state.h"
+
+namespace witan::store {
+
+namespace {
+
+const VersionChain* chain_in(const Index& index, std::string_view key) {
+  const Index::Cursor cursor = index.lower_bound(key);
+  return !cursor.done() && cursor.key().view() == key ? &cursor.chain() : nullptr;
+}
+
+}  // namespace
+
+Past::Past(const Store& store, const Permit* permit) : store_(store), state_(*store.state_), permit_(permit) {}
+
+Revision Past::revision() const { return state_.revision; }
+Revision Past::oldest() const { return std::max(state_.compacted, Revision(1)); }
+uint32_t Past::level() const { return state_.level(); }
+
+WallTime Past::time_of(Revision revision) const {
+  return revision < state_.history.first() ? WallTime{} : state_.history.at(revision).stamp;
+}
+
+std::optional<Revision> Past::revision_at(WallTime time) const {
+  if (time < time_of(oldest())) return std::nullopt;
+  return state_.history.as_of(time, oldest());
+}
+
+bool Past::keeps(Revision revision, int64_t bytes) const {
+  const int64_t quota = state_.settings.memory_quota_bytes;
+  const int64_t needed = state_.history.bytes_after(revision) + bytes;
+  const bool is_tight = quota > 0 && store_.usage().memory_bytes + bytes >= quota / 10 * 9;
+  const bool is_long = state_.history.bytes_after(oldest()) + bytes > state_.settings.history_bytes;
+  return !(is_tight && needed > quota / 20) && !(is_long && needed > state_.settings.history_bytes / 2);
+}
+
+const ChangeBatch& Past::batch(Revision revision) const { return *state_.history.at(revision).batch; }
+
+std::vector<std::string_view> Past::paths_with_new_traits(Revision revision) const {
+  const ZnodeHistory& records = state_.znode_history;
+  const uint64_t end = records.first_after(revision);
+  std::vector<std::string_view> paths;
+  for (uint64_t number = records.first_after(revision - 1); number < end; ++number) {
+    paths.push_back(records.at(number).path.view());
+  }
+  return paths;
+}
+
+std::vector<std::string_view> Past::keys(const KeyRangeView& range, size_t limit) const {
+  std::vector<std::string_view> out;
+  for (Index::Cursor cursor = state_.index.lower_bound(range.begin);
+       out.size() < limit && !cursor.done() && range.contains(cursor.key()); cursor.next()) {
+    out.push_back(cursor.key().view());
+  }
+  return out;
+}
+
+const Version* Past::version(std::string_view key, Revision at) const {
+  const VersionChain* const chain = chain_in(state_.index, key);
+  return chain == nullptr ? nullptr : chain->at(at);
+}
+
+std::vector<KeyLife> Past::lives(std::string_view key, Revision at) const {
+  const VersionChain* const chain = chain_in(state_.index, key);
+  std::vector<KeyLife> out;
+  const Version* last = nullptr;
+  for (size_t i = 0; chain != nullptr && i < chain->size() && chain->revision_of(i) <= at; ++i) {
+    if (last != nullptr && chain->version_of(i) == nullptr) out.push_back({last, chain->revision_of(i)});
+    last = chain->version_of(i);
+  }
+  if (last != nullptr) out.push_back({last, Revision(0)});
+  return out;
+}
+
+Revision Past::last_change(std::string_view key) const {
+  const VersionChain* const chain = chain_in(state_.index, key);
+  return chain == nullptr ? Revision(0) : chain->latest_revision();
+}
+
+Revision Past::traits_since() const { return level() >= kFeatureOfRecovery ? state_.znode_history_since : revision(); }
+
+ZnodeTraits Past::traits(std::string_view key, Revision at) const {
+  if (is_hidden(key)) return {};
+  const ZnodeRow* const former = state_.znode_history.row_at(key, at);
+  const ZnodeRow row = former != nullptr ? *former : state_.znode_rows.of(key);
+  return {std::string(row.acl.view()), row.acl_version, row.kind, row.kind == ZnodeKind::Ttl ? row.ttl_ms : 0};
+}
+
+int64_t Past::sequence(std::string_view path) const { return state_.directories.of(path).created; }
+
+int64_t Past::highest_sequence(std::string_view path) const {
+  return std::min(Revert::kMaxSequence, std::max(sequence(path), state_.znode_history.highest_sequence(path)));
+}
+
+bool Past::may_read(const KeyRangeView& range, Revision since) const {
+  return permit_ == nullptr || permit_->allows_past(range, since + 1);
+}
+
+bool Past::may_write(const RevertedKey& item) const { return permit_ == nullptr || permit_->allows(item); }
+
+bool Past::may_do_everything() const {
+  return permit_ == nullptr || permit_->rights() == nullptr || permit_->rights()->is_root();
+}
+
+}  // namespace witan::store

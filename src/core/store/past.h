@@ -1,0 +1,80 @@
+// Past: reads the keys of a store at all revisions of its history, for `witan history` and `witan undo`.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+#include "core/store/recovery_commands.h"
+#include "core/store/types.h"
+
+namespace witan::store {
+
+class Permit;
+class Store;
+struct State;
+
+struct ZnodeTraits {
+  std::string acl;
+  int64_t acl_version = 0;
+  ZnodeKind kind = ZnodeKind::Ordinary;
+  int64_t ttl_ms = 0;
+};
+
+// A key from its creation to its deletion.
+struct KeyLife {
+  const Version* last = nullptr;
+  Revision deleted;  // 0: the key exists
+};
+
+// No command may be applied while a Past, or a view or pointer from it, is in use. Revisions in arguments must lie
+// between oldest() and revision(). Only the functions that begin with `may` judge the caller.
+class Past {
+ public:
+  // Without a permit, the caller has all rights.
+  explicit Past(const Store& store, const Permit* permit = nullptr);
+
+  Revision revision() const;
+  Revision oldest() const;
+  uint32_t level() const;
+  // 0 for revision 1 and for imported revisions.
+  WallTime time_of(Revision revision) const;
+  // The last revision at or before `time`; nullopt if that revision is compacted.
+  std::optional<Revision> revision_at(WallTime time) const;
+  // False if further `bytes` of data and history could make the leader compact `revision` (core S3).
+  bool keeps(Revision revision, int64_t bytes) const;
+  // Requires revision > oldest().
+  const ChangeBatch& batch(Revision revision) const;
+  // The znodes whose access list or kind the revision has replaced.
+  std::vector<std::string_view> paths_with_new_traits(Revision revision) const;
+
+  // The first `limit` keys in the range that exist or have a past.
+  std::vector<std::string_view> keys(const KeyRangeView& range, size_t limit) const;
+  // Null if the key did not exist.
+  const Version* version(std::string_view key, Revision at) const;
+  // The lives of a key as they were known at the revision `at`, oldest first. May include compacted lives.
+  std::vector<KeyLife> lives(std::string_view key, Revision at) const;
+  // The revision of the last put or deletion; 0 without any.
+  Revision last_change(std::string_view key) const;
+
+  // The oldest revision whose traits are recorded. traits() treats older revisions as this one.
+  Revision traits_since() const;
+  // The defaults for a key that is no znode.
+  ZnodeTraits traits(std::string_view key, Revision at) const;
+  // The number of the next sequential child of a path: now, and the highest in the history.
+  int64_t sequence(std::string_view path) const;
+  int64_t highest_sequence(std::string_view path) const;
+
+  bool may_read(const KeyRangeView& range, Revision since) const;
+  bool may_write(const RevertedKey& item) const;
+  bool may_do_everything() const;
+
+ private:
+  const Store& store_;
+  const State& state_;
+  const Permit* const permit_;
+};
+
+}  // namespace witan::store

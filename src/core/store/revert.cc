@@ -1,0 +1,106 @@
+#include "core/store/revert.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <string_view>
+#include <utility>
+#include <vector>
+#include "core/store/acl.h"
+#include "core/store/path.h"
+
+namespace witan::store {
+
+namespace {
+
+bool is_well_formed(const RevertedKey& item) {
+  const auto is_ancestor = [&](const RevertedParent& parent) {
+    return parent.length > 1 && parent.length < item.key.size() && item.key[parent.length] == '/' && is_acl(parent.acl);
+  };
+  const bool has_valid_ttl = item.kind == ZnodeKind::Ttl ? item.ttl_ms >= 0 : item.ttl_ms == 0;
+  return !item.key.empty() && is_acl(item.acl) && has_valid_ttl && std::ranges::all_of(item.parents, is_ancestor);
+}
+
+bool is_as_expected(const State& state, const RevertedKey& item) {
+  const Version* const present = state.index.latest(item.key);
+  if ((present == nullptr ? Revision(0) : present->mod_revision) != item.expected) return false;
+  return !is_znode(item.key) || state.znode_rows.of(item.key).acl_version == item.expected_acl;
+}
+
+void count_for_quotas(const State& state, const RevertedKey& item, PrefixQuotas::Plan& plan) {
+  const Version* const present = state.index.latest(item.key);
+  plan.change(item.key, present == nullptr ? std::nullopt : std::optional(present->value.size()),
+              item.deletes ? std::nullopt : std::optional(item.value.size()));
+}
+
+// The version of the access list rises if the list of an existing znode changes.
+void revert_row(const State& state, std::string_view path, ZnodeRow row, BatchWriter& writer) {
+  const ZnodeRow present = state.znode_rows.of(path);
+  const bool changes_acl = present.acl.view() != row.acl.view() && state.znodes().exists(path);
+  row.acl_version = present.acl_version + (changes_acl ? 1 : 0);
+  if (row != present) writer.write_znode_row(path, std::move(row));
+  if (changes_acl) writer.announce_acl(path);
+}
+
+// The rows come first, because the events contain the access lists. The counters need the znodes, so they come last.
+void revert_znode(const State& state, const RevertedKey& item, BatchWriter& writer) {
+  for (const RevertedParent& parent : item.parents) {
+    const std::string_view path = item.key.substr(0, parent.length);
+    if (parent.acl.empty() || state.index.latest(path) != nullptr || !state.znode_rows.of(path).is_plain()) continue;
+    revert_row(state, path, {.acl = Blob(parent.acl)}, writer);
+  }
+  const Blob acl = item.acl.empty() ? Blob() : Blob(item.acl);
+  revert_row(state, item.key, {.acl = acl, .kind = item.kind, .ttl_ms = item.ttl_ms}, writer);
+  if (item.null_value) {
+    writer.write_znode(item.key, Blob(), LeaseId(0));
+  } else {
+    writer.put({.key = item.key, .value = item.value});
+  }
+  writer.raise_sequence(item.key, item.sequence);
+  for (const RevertedParent& parent : item.parents) {
+    writer.raise_sequence(item.key.substr(0, parent.length), parent.sequence);
+  }
+}
+
+void revert_key(const State& state, const RevertedKey& item, BatchWriter& writer) {
+  if (item.deletes) {
+    writer.delete_range({.begin = item.key, .single = true}, nullptr);
+  } else if (is_znode(item.key)) {
+    revert_znode(state, item, writer);
+  } else {
+    writer.put({.key = item.key, .value = item.value});
+  }
+  if (item.companion.empty()) return;
+  if (item.companion_value.empty()) {
+    writer.delete_range({.begin = item.companion, .single = true}, nullptr);
+  } else {
+    writer.put({.key = item.companion, .value = item.companion_value});
+  }
+}
+
+}  // namespace
+
+OrFailure<RevertResult> apply_revert(const State& state, const Revert& revert, BatchWriter& writer) {
+  RevertResult result;
+  std::vector<const RevertedKey*> accepted;
+  PrefixQuotas::Plan quotas(state.prefix_quotas);
+  for (uint32_t i = 0; i < revert.keys.size(); ++i) {
+    const RevertedKey& item = revert.keys[i];
+    if (!is_well_formed(item) || (i > 0 && revert.keys[i - 1].key >= item.key)) {
+      return std::unexpected(Failure{.reason = Reason::BadArguments, .operation = i});
+    }
+    if (!is_as_expected(state, item)) {
+      result.skipped.push_back(i);
+      continue;
+    }
+    accepted.push_back(&item);
+    if (!state.prefix_quotas.empty()) count_for_quotas(state, item, quotas);
+  }
+  if (!quotas.fits(false)) return std::unexpected(Failure{.reason = Reason::PrefixIsFull});
+  // Deletions come last, so that an implied parent does not vanish with its access list and counter in between.
+  std::ranges::sort(accepted, {}, [](const RevertedKey* item) { return std::pair(item->deletes, item->key); });
+  for (const RevertedKey* item : accepted) revert_key(state, *item, writer);
+  return result;
+}
+
+}  // namespace witan::store
