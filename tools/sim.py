@@ -67,6 +67,7 @@ FOUND_WITHIN = {
     "any-term-accepted": 50,
     "joiner-accepts-any-list": 1200,
     "removal-counts-recent-members": 200,
+    "lagging-spare-promoted": 400,
     "removed-member-keeps-running": 600,
     "change-forgotten-with-its-leader": 1200,
     "answers-without-budget": 800,

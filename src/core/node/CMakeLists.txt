@@ -18,6 +18,7 @@ witan_module(
           state/replay_check.cc state/request_times.cc state/snapshots.cc state/state_machine.cc
           state/state_machine_snapshots.cc
           state/state_rebuild.cc state/subscribers.cc state/upkeep.cc state/write_turns.cc state/write_admission.cc
+          state/log_reader.cc consensus/autopilot.cc consensus/follower_watch.cc
   HEADERS bootstrap.h caller.h calls.h change_listener.h client.h data_directory.h first_level.h identity.h
           member_change.h member_status.h membership.h node.h observer.h outcome.h requester.h state_client.h survivor.h
           api/local_client.h
@@ -35,7 +36,8 @@ witan_module(
           state/session_order.h state/snapshot_trigger.h state/snapshots.h state/state_counters.h state/state_machine.h
           state/state_rebuild.h state/subscribers.h state/upkeep.h
           testing/cluster.h testing/fake_client.h testing/test_client.h testing/test_raft.h ports/sender.h
-          state/write_turns.h state/write_admission.h
+          state/write_turns.h state/write_admission.h state/log_reader.h consensus/autopilot.h
+          consensus/follower_watch.h
   TESTS access_test.cc calls_test.cc change_test.cc data_directory_test.cc feature_level_test.cc first_level_test.cc
         lease_end_test.cc membership_test.cc node_test.cc requester_test.cc session_test.cc survivor_test.cc
         consensus/change_requests_test.cc consensus/cluster_clock_test.cc consensus/leader_stats_test.cc

@@ -41,6 +41,7 @@ Result<> check_own_entry(const Options& options) {
 class Joiner final : public Preparation, public peer::Handler {
  public:
   static constexpr int kRounds = 10;
+  static constexpr int kRoundsWithAddition = 40;  // members that start together are added one at a time
 
   Joiner(const Options& options, const Environment& environment, std::string uuid,
          Function<void(Result<Identity>)> done)
@@ -55,9 +56,11 @@ class Joiner final : public Preparation, public peer::Handler {
 
   void ask_next() {
     if (targets_.empty()) {
-      return finish(fail(Code::Invalid, "to join an existing cluster, --initial-cluster must name its other members"));
+      return finish(
+          fail(Code::Invalid, "to join an existing cluster, --join or --initial-cluster must name its other members"));
     }
-    if (next_ == targets_.size() * kRounds) return finish(fail(Code::Unavailable, last_error_));
+    if (next_ == targets_.size() * (options_.adds_itself ? kRoundsWithAddition : kRounds))
+      return finish(fail(Code::Unavailable, last_error_));
     const env::Address& target = targets_[next_++ % targets_.size()];
     peers_->call_address(target, {static_cast<uint8_t>(CallKind::AskMembers), peer::Priority::Control, Blob("")},
                          seconds(2), [this, target](peer::CallResult reply) { on_reply(target, std::move(reply)); });
@@ -74,18 +77,23 @@ class Joiner final : public Preparation, public peer::Handler {
  private:
   void on_reply(const env::Address& target, peer::CallResult reply) {
     if (!reply)
-      return retry(fmt::format("no member of the cluster answered; the last one asked, {}: {}", target.text(),
-                               reply.error().message));
+      return retry(fmt::format("no member of the cluster answered; the last one asked, {}: {}{}", target.text(),
+                               reply.error().message, options_.adds_itself ? "; --join needs peer ports" : ""));
     const auto answer = decode_members(reply->view());
     if (!answer) return retry(fmt::format("{}: {}", target.text(), answer.error().message));
     answers_.insert_or_assign(answer->from, *answer);
     if (!answer->confirmed && !completes_quorum(*answer) && !planted(Bug::JoinerAcceptsAnyList)) {
       return retry(
           fmt::format("{} knows no leader that could confirm the list of members: start the other members, "
-                      "or name those that are members now in --initial-cluster",
-                      target.text()));
+                      "or name those that are members now in {}",
+                      target.text(), options_.adds_itself ? "--join" : "--initial-cluster"));
     }
     for (const MemberInfo& member : answer->members) {
+      if (options_.adds_itself && !member.name.empty() && (is_self(member) || member.name == options_.name)) {
+        return finish(fail(Code::Exists, fmt::format("the member {0} has this name or address: choose others, or run "
+                                                     "`witan member remove {0}` if that member has lost its data",
+                                                     member.name)));
+      }
       if (!is_self(member)) continue;
       return finish(Identity{.cluster_id = answer->cluster_id,
                              .member = member.id,
@@ -95,10 +103,28 @@ class Joiner final : public Preparation, public peer::Handler {
                              .initial_configuration = {},
                              .known_members = std::string(reply->view())});
     }
+    if (options_.adds_itself) return ask_for_addition(target);
     retry(
         fmt::format("the cluster has no member with the peer address {}; add it first: "
                     "witan member add {} --peer-urls={}",
                     options_.peer_url, options_.name, options_.peer_url));
+  }
+
+  // The next list shows whether the addition was committed.
+  void ask_for_addition(const env::Address& target) {
+    const peer::Call call{static_cast<uint8_t>(CallKind::Join), peer::Priority::Control, Blob(options_.peer_url)};
+    peers_->call_address(target, call, seconds(2), [this](const peer::CallResult& reply) {
+      if (!reply) return retry("the cluster has not added this member: " + reply.error().message);
+      const Result<ChangeAnswer> answer = decode_change_answer(reply->view());
+      if (!answer) {
+        return retry(fmt::format(
+            "the cluster has not added this member: {}; members of an earlier release need `witan member add`",
+            answer.error().message));
+      }
+      const bool is_full = !*answer && answer->error() == MemberFailure::TooManyLearners;
+      retry(is_full ? "the cluster has too many learners and spares: see `witan member list`, and remove one"
+                    : "the cluster has not added this member: see `witan status`");
+    });
   }
 
   bool is_self(const MemberInfo& member) const {

@@ -23,7 +23,7 @@ enum class CallKind : uint8_t {
   LeaseTime = 4,
   ChangeMembers = 5,
   Publish = 6,     // a started member reports its name, client URLs and directory UUID to the leader
-  AskMembers = 7,  // the only call that a joining member may make
+  AskMembers = 7,  // a joining member may make only this call and Join
   Digest = 8,      // the digest of the state at an entry (core S7)
   Rebuild = 9,     // the leader reports that the state of the called member differs from the majority's
   // The end of the leader's log. The log contains the proposals that the sender forwarded before this call up to this
@@ -32,6 +32,7 @@ enum class CallKind : uint8_t {
   Report = 11,     // the state of the called member for a console. Request: empty. Reply: see Node::on_report()
   TokenUses = 12,  // the login tokens in use at the sender. Reply: those of the called member
   Trial = 13,      // the findings of a trial of access control. Request: empty or "clear". Reply: an auth::TrialReport
+  Join = 14,       // adds a learner. Request: its peer URL. Reply: as for ChangeMembers
 };
 
 // A refusal has a code and a text. The refused call had no effect.

@@ -39,7 +39,19 @@
 #include "foundation/base/result.h"
 #include "foundation/base/time.h"
 
+namespace witan::store {
+class Past;
+}
+
 namespace witan::node {
+
+// Runs on the state's loop. It should take about a millisecond, and collect less than 1 MiB.
+using PastReader = Function<void(const store::Past&)>;
+
+struct LogRange {
+  uint64_t first = 0;  // 0: no entries
+  uint64_t last = 0;
+};
 
 // Identifies a proposal of this loop, so that a read can wait for its outcome; 0: none.
 using ProposalTicket = uint64_t;
@@ -66,6 +78,9 @@ class SnapshotStream {
   virtual void next(size_t max_bytes, Function<void(Answer<Blob>)> done) = 0;
   // The exact number of bytes that next() has not returned yet.
   virtual uint64_t remaining() const = 0;
+
+  store::Revision revision;
+  uint64_t keys = 0;
 };
 
 class Client : public StateClient {
@@ -78,6 +93,9 @@ class Client : public StateClient {
   virtual store::Revision revision() const = 0;
   // Reads past changes for a watch that starts in the past, or finds the revision from which a watch is live (core F3).
   virtual void history(const Caller& caller, HistoryRequest request, Function<void(Answer<History>)> done) = 0;
+  // Runs `reader` on a state with all writes that were acknowledged before the call. The reader must ask the Past for
+  // the rights of the caller. `done` gets the revision of that state.
+  virtual void read_past(const Caller& caller, PastReader reader, Function<void(Answer<store::Revision>)> done) = 0;
 
   // ---- Sessions of ZooKeeper
   // Replicates a command of a session. Commands of a session keep their order: one that could overtake an earlier one
@@ -136,6 +154,8 @@ class Client : public StateClient {
   virtual void hash_kv(const Caller& caller, store::Revision revision,
                        Function<void(std::expected<KvHash, HashFailure>)> done) = 0;
   virtual void snapshot(const Caller& caller, Function<void(Answer<std::unique_ptr<SnapshotStream>>)> done) = 0;
+  // Returns about the first MiB of the range, after all writes that were acknowledged before the call. Needs root.
+  virtual void read_log(const Caller& caller, LogRange range, Function<void(Answer<LogPage>)> done) = 0;
 };
 
 }  // namespace witan::node

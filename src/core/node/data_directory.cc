@@ -204,6 +204,7 @@ Result<Identity> create_member_from_backup(const Options& options, const DiskCon
   Rng rng = Rng(context.seed).fork("uuid");
   auto identity = make_initial_identity(options, make_uuid(rng));
   if (!identity) return identity;
+  if (backup.takes_any_name && options.initial_cluster.size() == 1) identity->name.clear();
   CHECK(backup.checksum.size() >= 8, "the backup has no checksum");
   identity->cluster_id = make_cluster_id(
       {identity->cluster_id, get_fixed64(backup.checksum.data()), static_cast<uint64_t>(backup.revision_bump)}, "");

@@ -63,6 +63,8 @@ struct Backup {
   std::unique_ptr<store::Store> store;
   std::string checksum;       // of the file, at least eight bytes
   int64_t revision_bump = 0;  // Store::begin_cluster()
+  // A single member then accepts the name of each start, because the dialects have different defaults.
+  bool takes_any_name = false;
 };
 // Initializes a vacant directory for one member of a new cluster whose state comes from a backup. Members that use the
 // same file, initial cluster, token and bump form one cluster, because the cluster id is computed from all of these. So

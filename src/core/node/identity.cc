@@ -78,7 +78,7 @@ Error removed_error(const Identity& identity, const std::string& directory) {
   return Error{Code::Refused,
                fmt::format("member {:x} ({}) was removed from cluster {:x} and cannot run any more. To add it again, "
                            "move its data directory {} away, add it with `witan member add {} --peer-urls=...`, and "
-                           "start it with --initial-cluster-state existing",
+                           "start it with --initial-cluster-state existing; --join replaces the last two steps",
                            identity.member.value, identity.name, identity.cluster_id, directory, identity.name)};
 }
 

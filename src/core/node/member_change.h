@@ -12,6 +12,19 @@
 
 namespace witan::node {
 
+// The settings of a member by which the leader changes the cluster without an operator (core M12, M13).
+struct MemberWishes {
+  // When a learner gets a vote.
+  enum class Vote : uint8_t { ByOperator, WhenCaughtUp, AsSpare };
+
+  Vote vote = Vote::ByOperator;
+  uint32_t replace_after_ms = 0;  // of a spare: the silence of a voter after which the spare takes its place
+  std::string zone;
+  uint32_t leader_priority = 0;
+
+  friend bool operator==(const MemberWishes&, const MemberWishes&) = default;
+};
+
 struct MemberInfo {
   MemberId id;
   std::string name;                      // empty: the member has not started yet
@@ -21,11 +34,13 @@ struct MemberInfo {
   uint32_t number = 0;         // 1 to 254
   std::string zookeeper;       // "host:port" for ZooKeeper clients; empty: none
   uint16_t election_port = 0;  // from a reconfig, only shown to clients; 0: none
+  bool is_spare = false;       // not sent to other members
 };
 
 struct AddMember {
   std::vector<std::string> peer_urls;
   bool learner = false;
+  bool by_itself = false;  // the member has asked, so a higher limit of learners applies. Not sent to other members
 };
 struct RemoveMember {
   MemberId id;
@@ -52,6 +67,7 @@ struct ReplaceMembers {
   std::vector<uint32_t> leaving;  // a number in both lists stays; unknown numbers are ignored
   bool whole = false;             // members that are not in `joining` are removed
   std::optional<uint64_t> expected_version;
+  bool needs_ready_joiners = false;  // each must answer and have caught up. Not sent to other members
   friend bool operator==(const ReplaceMembers&, const ReplaceMembers&) = default;
 };
 using MemberChange = std::variant<AddMember, RemoveMember, UpdateMember, PromoteMember, ReplaceMembers>;

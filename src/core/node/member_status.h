@@ -6,6 +6,7 @@
 #include <optional>
 #include <vector>
 
+#include <array>
 #include "core/store/command.h"
 #include "core/store/types.h"
 #include "foundation/base/blob.h"
@@ -13,6 +14,10 @@
 #include "foundation/base/time.h"
 
 namespace witan::node {
+
+// A member whose log has accepted nothing for this time, although writes wait, does not count towards a quorum. Healthy
+// disks pause for a second or two, and clients give up after seven.
+inline constexpr Duration kStallLimit = seconds(5);
 
 struct Status {
   uint64_t cluster_id = 0;
@@ -29,6 +34,9 @@ struct Status {
   int64_t counted_bytes = 0;    // towards the quota (core S3)
   int64_t quota_bytes = 0;      // 0: none
   std::vector<store::AlarmChange> alarms;
+  Duration disk_wait{};  // the age of the unfinished write of the log
+
+  bool is_stalled() const { return disk_wait >= kStallLimit; }
 };
 
 // The state of this member for operators who use ZooKeeper's tools.
@@ -71,7 +79,8 @@ struct ClockReport {
     int64_t ahead_ms = 0;  // relative to this member's clock; negative: behind
     Duration heard_ago{};
   };
-  std::vector<Member> members;  // the other members, by id
+  std::vector<Member> members;      // the other members, by id
+  std::vector<MemberId> stalled{};  // see kStallLimit; may include this member
 };
 
 struct KvHash {
@@ -83,5 +92,22 @@ struct KvHash {
 };
 
 enum class HashFailure : uint8_t { Compacted, Future, Denied };
+
+// Applied entries of the log, for an archive (core B1).
+struct LogPage {
+  struct Entry {
+    uint64_t term = 0;
+    Blob command;  // null for an entry of another kind
+  };
+
+  // The state of the member when it read the entries.
+  uint64_t applied_index = 0;
+  store::Revision revision;
+  WallTime stamp;
+  std::array<uint64_t, 2> digest{};
+  uint64_t history = 0;  // store::BackupRecord
+
+  std::vector<Entry> entries;  // from the requested index on; empty if the log does not have that index
+};
 
 }  // namespace witan::node

@@ -8,12 +8,14 @@
 #include "foundation/base/check.h"
 #include "foundation/base/coding.h"
 #include "foundation/base/digest.h"
+#include "foundation/base/planted.h"
 
 namespace witan::node {
 namespace {
 
 constexpr uint32_t kLastNumber = 254;  // the number is the first byte of session ids
 constexpr size_t kMostRemoved = 4096;
+constexpr size_t kMostJoinedLearners = 8;  // each costs the leader as much as a follower
 
 uint64_t first_eight_bytes(const std::array<unsigned char, 20>& digest) {
   uint64_t v = 0;
@@ -130,6 +132,15 @@ bool have_quorum(bool good(const ChangeContext&, MemberId), const raft::Configur
   return those >= voters / 2 + 1;
 }
 
+// Spares do not use up the learners of the operator.
+bool has_room_for_learner(const raft::Configuration& now, const AddMember& add, const ChangeContext& context) {
+  const auto counts = [&](const MemberInfo& member) {
+    return member.is_learner && (add.by_itself || !member.is_spare);
+  };
+  const auto learners = static_cast<size_t>(std::ranges::count_if(list_members(now), counts));
+  return learners < (add.by_itself ? kMostJoinedLearners : context.max_learners);
+}
+
 using Planned = std::expected<PlannedChange, MemberFailure>;
 
 Planned plan_add(const raft::Configuration& now, const AddMember& add, const ChangeContext& context) {
@@ -137,8 +148,7 @@ Planned plan_add(const raft::Configuration& now, const AddMember& add, const Cha
   // A new voter counts for the quorum at once. If it cannot connect to this member, the quorum may be lost.
   if (!context.reachable) return std::unexpected(MemberFailure::Unhealthy);
   if (url_in_use(now, urls, kNoMember)) return std::unexpected(MemberFailure::PeerUrlExists);
-  const auto learners = std::ranges::count_if(now.members, [&](const raft::Member& m) { return now.is_learner(m.id); });
-  if (add.learner && static_cast<size_t>(learners) >= context.max_learners) {
+  if (add.learner && !has_room_for_learner(now, add, context)) {
     return std::unexpected(MemberFailure::TooManyLearners);
   }
   const MemberId id = fresh_id(now, urls, context);
@@ -256,6 +266,9 @@ Planned plan_replace(const raft::Configuration& now, const ReplaceMembers& repla
   });
   for (const auto& [number, joiner] : joining) {
     TRY(join(planned, joiner, context));
+    if (replace.needs_ready_joiners && !is_ready(context, planned.subject) && !planted(Bug::LaggingSparePromoted)) {
+      return std::unexpected(MemberFailure::LearnerNotReady);
+    }
   }
   if (!enough_started(planned.target)) return std::unexpected(MemberFailure::NotEnoughStarted);
   // Members that are far behind cannot acknowledge the change before they have caught up, so they are not counted.
@@ -276,6 +289,10 @@ Blob encode(const MemberRecord& record) {
   w.bytes(6, record.zookeeper);
   w.uint(7, record.election_port);
   w.bytes(8, record.moved_to);
+  w.uint(9, static_cast<uint64_t>(record.wishes.vote));
+  w.uint(10, record.wishes.replace_after_ms);
+  w.bytes(11, record.wishes.zone);
+  w.uint(12, record.wishes.leader_priority);
   return Blob(out);
 }
 
@@ -292,6 +309,10 @@ Result<MemberRecord> decode_member(std::string_view bytes) {
       case 6: record.zookeeper = r.bytes(); break;
       case 7: record.election_port = static_cast<uint16_t>(r.uint()); break;
       case 8: record.moved_to = r.bytes(); break;
+      case 9: record.wishes.vote = static_cast<MemberWishes::Vote>(r.uint()); break;
+      case 10: record.wishes.replace_after_ms = static_cast<uint32_t>(r.uint()); break;
+      case 11: record.wishes.zone = r.bytes(); break;
+      case 12: record.wishes.leader_priority = static_cast<uint32_t>(r.uint()); break;
       default: break;
     }
   }
@@ -366,14 +387,16 @@ std::vector<MemberInfo> list_members(const raft::Configuration& configuration) {
   std::vector<MemberInfo> out;
   for (const raft::Member& member : configuration.members) {
     MemberRecord record = record_of(member);
-    out.push_back(MemberInfo{.id = member.id,
-                             .name = std::move(record.name),
-                             .peer_urls = std::move(record.peer_urls),
-                             .client_urls = std::move(record.client_urls),
-                             .is_learner = configuration.is_learner(member.id),
-                             .number = record.number,
-                             .zookeeper = std::move(record.zookeeper),
-                             .election_port = record.election_port});
+    out.push_back(MemberInfo{
+        .id = member.id,
+        .name = std::move(record.name),
+        .peer_urls = std::move(record.peer_urls),
+        .client_urls = std::move(record.client_urls),
+        .is_learner = configuration.is_learner(member.id),
+        .number = record.number,
+        .zookeeper = std::move(record.zookeeper),
+        .election_port = record.election_port,
+        .is_spare = configuration.is_learner(member.id) && record.wishes.vote == MemberWishes::Vote::AsSpare});
   }
   return out;
 }

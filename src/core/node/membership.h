@@ -26,6 +26,7 @@ struct MemberRecord {
   // listens on it.
   uint16_t election_port = 0;
   std::string moved_to = {};  // the peer URL that the member last published, unless peer_urls had it then (core M1e)
+  MemberWishes wishes = {};
 
   friend bool operator==(const MemberRecord&, const MemberRecord&) = default;
 };

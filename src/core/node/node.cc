@@ -262,6 +262,7 @@ void Node::Core::assemble(raft::Initial initial, std::unique_ptr<store::Store> s
   if (environment.metrics == nullptr) return;
   environment.metrics->add(environment.loop, [this](env::MetricPage& page) {
     log->measure(page);
+    consensus->measure(page);
     peers->measure(page);
   });
   environment.metrics->add(environment.state_loop, [this](env::MetricPage& page) { state->measure(page); });
@@ -287,7 +288,8 @@ MemberRecord Node::Core::own_record() const {
                       .name = options.name,
                       .peer_urls = {options.peer_url},
                       .client_urls = options.client_urls,
-                      .zookeeper = options.zookeeper};
+                      .zookeeper = options.zookeeper,
+                      .wishes = options.wishes};
 }
 
 Node::Node(std::unique_ptr<Core> core) : core_(std::move(core)) {}

@@ -32,6 +32,8 @@ struct Options {
   std::vector<std::string> client_urls;  // shown to clients
   std::string zookeeper;                 // "host:port", shown to ZooKeeper clients; empty: ZooKeeper is not served
 
+  MemberWishes wishes;
+
   // Used only if the data directory is empty.
   struct Initial {
     std::string name;
@@ -45,6 +47,7 @@ struct Options {
   };
   std::vector<Initial> initial_cluster;
   bool join_existing = false;
+  bool adds_itself = false;  // with `join_existing`: asks the cluster to add this member as a learner
   // If not set, a new cluster gets the default token, and an existing directory is accepted with any token.
   std::optional<std::string> token;
 

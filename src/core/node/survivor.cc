@@ -62,7 +62,16 @@ Result<> apply(const raft::Entry& entry, Survivor& survivor) {
   return {};
 }
 
-Result<> read_state(const Options& options, const DiskContext& context, Survivor& survivor) {
+// 0 if `entries` lack the applied entry.
+raft::Index last_applied(const std::optional<AppliedState>& applied, const std::vector<raft::Entry>& entries) {
+  if (!applied) return raft::Index(0);
+  const auto entry = std::ranges::find(entries, applied->index, &raft::Entry::index);
+  return entry != entries.end() && entry->term == applied->term ? entry->index : raft::Index(0);
+}
+
+enum class Entries : uint8_t { All, Committed };
+
+Result<> read_state(const Options& options, const DiskContext& context, Entries wanted, Survivor& survivor) {
   ReadOnlyDisk disk(context.disk);
   auto files = TRY(wal::SnapshotFiles::open(disk, snapshot_directory(options), Logger(context.log, "snapshot")));
   auto newest = TRY(load_newest(*files));
@@ -72,7 +81,8 @@ Result<> read_state(const Options& options, const DiskContext& context, Survivor
     meta = std::move(newest->meta);
     survivor.store = std::move(newest->store);
   }
-  auto log = TRY(wal::recover(disk, log_directory(options), meta.index, Logger(context.log, "log")));
+  const wal::Tail tail = wanted == Entries::All ? wal::Tail::Final : wal::Tail::Growing;
+  auto log = TRY(wal::recover(disk, log_directory(options), meta.index, Logger(context.log, "log"), tail));
   if (log.state.segments.empty()) {
     return fail(Code::Corrupt,
                 fmt::format("{} has no log; restore a backup instead: witan restore --help", log_directory(options)));
@@ -93,13 +103,26 @@ Result<> read_state(const Options& options, const DiskContext& context, Survivor
   TRY(settle_first_level(
       survivor.store,
       {.snapshots = *files, .entries = log.entries, .applied = applied, .written_at = options.written_at}));
+  const raft::Index committed = std::max(survivor.hard_state.commit, last_applied(applied, log.entries));
   for (const raft::Entry& entry : log.entries) {
+    if (wanted == Entries::Committed && entry.index > committed) break;
     TRY(apply(entry, survivor));
     if (applied && applied->index == entry.index && applied->term == entry.term) {
       TRY(compare_replay(*applied, survivor.store->digest(), options.data_dir));
     }
   }
   return {};
+}
+
+Result<Identity> identity_of_member(const std::string& data_dir, const DiskContext& context) {
+  auto identity = TRY(read_identity(context.disk, data_dir));
+  if (!identity) {
+    return fail(Code::NotFound,
+                fmt::format("{} is not the data directory of a member: name the one that the member was "
+                            "started with (--data-dir), or its folder 'witan' under `consul agent` or a zoo.cfg",
+                            data_dir));
+  }
+  return std::move(*identity);
 }
 
 // The configuration that follows `before`, with `self` as the only member.
@@ -122,18 +145,25 @@ Result<Survivor> read_survivor(const std::string& data_dir, const DiskContext& c
   Options options = in_directory(data_dir);
   options.written_at = written_at;
   // Read before the directory is locked, because locking creates a file in it.
-  auto identity = TRY(read_identity(context.disk, data_dir));
-  if (!identity) {
-    return fail(Code::NotFound,
-                fmt::format("{} is not the data directory of a member: name the one that the member was "
-                            "started with (--data-dir), or its folder 'witan' under `consul agent` or a zoo.cfg",
-                            data_dir));
-  }
+  Identity identity = TRY(identity_of_member(data_dir, context));
   Survivor survivor;
   survivor.lock = TRY(lock_directory(options, context.disk));
-  survivor.identity = std::move(*identity);
-  TRY(read_state(options, context, survivor));
+  survivor.identity = std::move(identity);
+  TRY(read_state(options, context, Entries::All, survivor));
   return survivor;
+}
+
+Result<std::unique_ptr<store::Store>> read_committed_state(const std::string& data_dir, const DiskContext& context) {
+  Survivor member;
+  member.identity = TRY(identity_of_member(data_dir, context));
+  if (member.identity.removed) return removed_error(member.identity, data_dir);
+  const auto applied = read_applied_state(context.disk, data_dir, member.identity.cluster_id);
+  TRY(read_state(in_directory(data_dir), context, Entries::Committed, member));
+  if (applied && member.last_index < applied->index) {
+    return fail(Code::Corrupt, fmt::format("the log in {} ends before the applied entry {}: use another member",
+                                           data_dir, applied->index));
+  }
+  return std::move(member.store);
 }
 
 Result<Identity> create_cluster_from_survivor(const std::string& data_dir, const DiskContext& context,

@@ -30,6 +30,10 @@ struct Survivor {
 // Refused (see settle_first_level(), also for `written_at`).
 Result<Survivor> read_survivor(const std::string& data_dir, const DiskContext& context, uint32_t written_at = 0);
 
+// Reads the state that a member has applied, without its lock, so the member may run. The last 100 ms may be missing.
+// Errors: as above. NotFound and Corrupt can also mean that the member has changed a file meanwhile.
+Result<std::unique_ptr<store::Store>> read_committed_state(const std::string& data_dir, const DiskContext& context);
+
 // Makes the member the only voter of a new cluster with a new id, on the state that was read. The other members are
 // recorded as removed, and both clusters refuse connections of each other. After an error the directory is unchanged.
 // After a crash during the call, a start refuses the directory, and repeating the call completes the recovery.

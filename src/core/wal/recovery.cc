@@ -19,8 +19,8 @@ constexpr raft::Index kLastIndex(uint64_t{1} << 62);  // above every real index;
 // Reads the segments in order, oldest first.
 class Recovery {
  public:
-  Recovery(env::Disk& disk, const std::string& directory, raft::Index keep_from, const Logger& logger)
-      : disk_(disk), directory_(directory), keep_from_(keep_from), logger_(logger) {}
+  Recovery(env::Disk& disk, const std::string& directory, raft::Index keep_from, const Logger& logger, Tail tail)
+      : disk_(disk), directory_(directory), keep_from_(keep_from), logger_(logger), tail_(tail) {}
 
   Result<Recovered> run() {
     const auto names = TRY(disk_.list(directory_));
@@ -56,7 +56,7 @@ class Recovery {
     TRY(begin_segment(path, sequence, *header));
     const auto end = TRY(read_records(path, *header, contents));
     out_.state.segments.push_back({sequence, header->generation, end, size});
-    if (!last) return {};
+    if (!last || tail_ == Tail::Growing) return {};
     // Only the last segment can end with a torn batch (core D2). For every other segment, the header of the next one
     // tells which batches there must be.
     TRY(check_tail(path, *header, contents, end));
@@ -174,6 +174,7 @@ class Recovery {
   const std::string& directory_;
   const raft::Index keep_from_;
   const Logger& logger_;
+  const Tail tail_;
   Recovered out_;
 };
 
@@ -201,8 +202,9 @@ Result<std::optional<Record>> read_record(BufferedReader& contents, uint64_t off
   return Record{*header, *payload};
 }
 
-Result<Recovered> recover(env::Disk& disk, const std::string& directory, raft::Index keep_from, const Logger& logger) {
-  return Recovery(disk, directory, keep_from, logger).run();
+Result<Recovered> recover(env::Disk& disk, const std::string& directory, raft::Index keep_from, const Logger& logger,
+                          Tail tail) {
+  return Recovery(disk, directory, keep_from, logger, tail).run();
 }
 
 }  // namespace witan::wal

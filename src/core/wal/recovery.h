@@ -53,7 +53,11 @@ struct Recovered {
   std::vector<raft::Entry> entries;  // from index `keep_from` on
 };
 
+// Growing: another process may append to the log, so records behind the first unreadable one prove no damage.
+enum class Tail : uint8_t { Final, Growing };
+
 // Reads all segments and checks them. Errors: as for Log::open().
-Result<Recovered> recover(env::Disk& disk, const std::string& directory, raft::Index keep_from, const Logger& logger);
+Result<Recovered> recover(env::Disk& disk, const std::string& directory, raft::Index keep_from, const Logger& logger,
+                          Tail tail = Tail::Final);
 
 }  // namespace witan::wal

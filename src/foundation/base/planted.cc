@@ -63,6 +63,7 @@ constexpr std::array kBugs = {
             "A joining member takes its identity from the first answer, even if that member's list is old."},
     BugInfo{Bug::RemovalCountsRecentMembers, "removal-counts-recent-members",
             "A removal counts every member as alive that was heard within the last election timeout."},
+    BugInfo{Bug::LaggingSparePromoted, "lagging-spare-promoted", "A spare replaces a voter without having caught up."},
     BugInfo{Bug::RemovedMemberKeepsRunning, "removed-member-keeps-running",
             "A removed member keeps running and serves its old data."},
     BugInfo{Bug::ChangeForgottenWithItsLeader, "change-forgotten-with-its-leader",

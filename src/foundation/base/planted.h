@@ -40,6 +40,7 @@ enum class Bug : uint8_t {
   AnyTermAccepted,
   JoinerAcceptsAnyList,
   RemovalCountsRecentMembers,
+  LaggingSparePromoted,
   RemovedMemberKeepsRunning,
   ChangeForgottenWithItsLeader,
   AnswersWithoutBudget,

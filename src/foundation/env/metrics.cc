@@ -18,6 +18,8 @@ constexpr Metric kStarted{"process_start_time_seconds", MetricKind::Gauge,
                           "Start time of the process since the Unix epoch in seconds."};
 constexpr Metric kLogBytes{"witan_disk_log_bytes", MetricKind::Gauge, "Bytes of the log's files on disk."};
 constexpr Metric kSnapshotBytes{"witan_disk_snapshot_bytes", MetricKind::Gauge, "Bytes of the snapshots on disk."};
+constexpr Metric kDiskFree{"witan_disk_free_bytes", MetricKind::Gauge, "Free bytes of the file system with the log."};
+constexpr Metric kDiskSize{"witan_disk_size_bytes", MetricKind::Gauge, "Size of the file system with the log."};
 
 double in_seconds(Duration duration) { return std::chrono::duration<double>(duration).count(); }
 
@@ -31,6 +33,8 @@ void describe(const MachineStats& stats, MetricPage& page) {
   add(kVirtual, stats.virtual_bytes);
   add(kLogBytes, stats.log_bytes);
   add(kSnapshotBytes, stats.snapshot_bytes);
+  add(kDiskFree, stats.disk_free_bytes);
+  add(kDiskSize, stats.disk_bytes);
   if (stats.processor_ms >= 0) page.add(kProcessor, static_cast<double>(stats.processor_ms) / 1000);
   if (stats.started.ms > 0) page.add(kStarted, static_cast<double>(stats.started.ms) / 1000);
 }

@@ -149,6 +149,8 @@ void Machine::measure(env::Loop& home, Function<void(env::MachineStats)> done) {
   worker_.run(
       [this, home = &home, done = std::move(done)]() mutable {
         const Memory used = memory();
+        std::error_code unknown;  // gives sizes of -1
+        const fs::space_info space = fs::space(directories_.log, unknown);
         const env::MachineStats stats{.open_files = open_files(),
                                       .max_files = max_files(),
                                       .log_bytes = bytes_of(directories_.log),
@@ -156,7 +158,9 @@ void Machine::measure(env::Loop& home, Function<void(env::MachineStats)> done) {
                                       .resident_bytes = used.resident_bytes,
                                       .virtual_bytes = used.virtual_bytes,
                                       .processor_ms = processor_ms(),
-                                      .started = process_started()};
+                                      .started = process_started(),
+                                      .disk_free_bytes = static_cast<int64_t>(space.available),
+                                      .disk_bytes = static_cast<int64_t>(space.capacity)};
         home->post([done = std::move(done), stats]() mutable { done(stats); });
       },
       Task());

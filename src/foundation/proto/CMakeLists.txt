@@ -2,6 +2,6 @@
 witan_proto(
   MODULE foundation/proto
   ROOT etcd # the imports are plain file names
-  PROTOS access.proto auth.proto election.proto health.proto kv.proto lock.proto quota.proto rpc.proto)
+  PROTOS access.proto archive.proto auth.proto election.proto health.proto kv.proto lock.proto quota.proto rpc.proto)
 
 witan_module(NAME foundation/proto)

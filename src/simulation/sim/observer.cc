@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "core/node/membership.h"
 #include "core/raft/types.h"
 #include "core/store/command.h"
 #include "core/wal/log.h"
@@ -124,6 +125,7 @@ void Observer::commit(const raft::Entry& entry, const store::Store& store, const
   if (entry.kind == raft::EntryKind::Command) note_command(entry, store, changes);
   if (entry.kind == raft::EntryKind::Membership) {
     if (auto configuration = raft::decode_configuration(entry.data.view())) {
+      check_new_voters(*configuration, entry.index);
       committed_configurations_.push_back(std::move(*configuration));
     }
   }
@@ -133,6 +135,27 @@ void Observer::commit(const raft::Entry& entry, const store::Store& store, const
   const bool first = std::exchange(committed_term_, entry.term.value) < entry.term.value;
   if (!rng_.chance(1, first ? kExamineFirst : kExamineEvery)) return;
   examine_disks();
+}
+
+void Observer::check_new_voters(const raft::Configuration& configuration, raft::Index index) {
+  for (const raft::Member& member : configuration.members) {
+    const bool is_promoted =
+        configuration.joint && member.outgoing == raft::Suffrage::Learner && member.incoming == raft::Suffrage::Voter;
+    if (!is_promoted || node::record_of(member).wishes.vote != node::MemberWishes::Vote::AsSpare) continue;
+    const MachineId machine = machines_.machine_of(member.id.value);
+    const std::optional<verify::LogImage>& image = known_image_of(machine, *machines_.disk_of(machine));
+    if (!image) continue;
+    const uint64_t stored = std::max(image->snapshot_index, image->entries.empty() ? 0 : image->entries.back().index);
+    if (stored * 10 >= (index.value - 1) * 9) continue;
+    findings_.add("quorum",
+                  fmt::format("the spare m{} got a vote at entry {}, with only {} entries", machine, index, stored));
+  }
+}
+
+std::vector<MemberId> Observer::departed() const {
+  std::vector<MemberId> ids = removed();
+  std::erase_if(ids, [this](MemberId id) { return committed_configurations_.back().find(id) != nullptr; });
+  return ids;
 }
 
 void Observer::note_command(const raft::Entry& entry, const store::Store& store, const store::ChangeBatchPtr& changes) {

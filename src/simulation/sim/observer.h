@@ -89,6 +89,8 @@ class Observer {
   std::set<MachineId> voters() const;
   // The member ids that the last committed configuration lists as removed.
   std::vector<MemberId> removed() const;
+  // The same without the members that still vote in a joint configuration.
+  std::vector<MemberId> departed() const;
   // The last configuration in the machine's log, committed or not; null if the machine has never run.
   const raft::Configuration* in_force(MachineId machine) const;
   // True if no membership change is in progress according to the leader's log.
@@ -116,6 +118,8 @@ class Observer {
   void replaced(MachineId machine, raft::Index index, const store::Store& store);
   void raft_status(MachineId machine, const raft::Status& raft_status);
   void commit(const raft::Entry& entry, const store::Store& store, const store::ChangeBatchPtr& changes);
+  // Checks that a spare which gets its vote at the entry `index` has stored most of the log (core M12).
+  void check_new_voters(const raft::Configuration& configuration, raft::Index index);
   void note_command(const raft::Entry& entry, const store::Store& store, const store::ChangeBatchPtr& changes);
   void note_lease_end(store::LeaseId id, bool expired, const store::Store& store, const store::ChangeBatchPtr& changes);
   void note_access(const store::Command& command, const store::Store& store, bool changed);

@@ -146,8 +146,37 @@ void limit_load(Plan& plan) {
   }
 }
 
+// Each group has a generator of its own, so that a new group does not change the worlds of existing seeds. The names of
+// the generators are part of the draw, so they must not change.
+Plan draw_plan_without_spares(uint64_t seed) {
+  Rng rng = Rng(seed).fork("plan");
+  Plan plan;
+  plan.seed = seed;
+  plan.members = one_of(rng, std::array<size_t, 8>{1, 3, 3, 3, 3, 3, 5, 5});
+  draw_settings(rng.fork("tuning"), plan.settings);
+  draw_machines_and_network(rng.fork("machines"), plan);
+  draw_clients(rng.fork("load"), plan.clients);
+  draw_faults(rng.fork("faults"), plan.faults);
+  draw_leader_churn(rng.fork("short reigns"), plan);
+  draw_zookeeper(rng.fork("zookeeper"), plan);
+  draw_rare_parts(rng.fork("visitors"), plan);
+  draw_greedy_clients(Rng(seed).fork("greedy"), plan);
+  draw_lease_ends(rng.fork("lease ends"), plan.settings);
+  limit_load(plan);
+  return plan;
+}
+
+// A voter that is dead for good leaves no room for the faults that stop another member for good.
+void draw_spares(Rng rng, Plan& plan) {
+  if (plan.members < 3 || plan.only_leader_churn || !rng.chance(1, 8)) return;
+  plan.replace_after = plan.settings.election * rng.between(2, 5);
+  FaultRates& faults = plan.faults;
+  faults.membership_change = faults.replacement = faults.removal_in_outage = faults.bit_rot = faults.old_copy = 0;
+  faults.partition = std::max(faults.partition, 20);
+}
+
 Plan draw_plan_with_failing_clients(uint64_t seed) {
-  Plan plan = draw_plan(seed);
+  Plan plan = draw_plan_without_spares(seed);
   Rng rng = Rng(seed).fork("library");
   const Clients drawn = plan.clients;
   plan.clients = {.kv = 1,
@@ -279,23 +308,9 @@ std::string describe_faults(const FaultRates& faults) {
 
 }  // namespace
 
-// Each group has a generator of its own, so that a new group does not change the worlds of existing seeds. The names of
-// the generators are part of the draw, so they must not change.
 Plan draw_plan(uint64_t seed) {
-  Rng rng = Rng(seed).fork("plan");
-  Plan plan;
-  plan.seed = seed;
-  plan.members = one_of(rng, std::array<size_t, 8>{1, 3, 3, 3, 3, 3, 5, 5});
-  draw_settings(rng.fork("tuning"), plan.settings);
-  draw_machines_and_network(rng.fork("machines"), plan);
-  draw_clients(rng.fork("load"), plan.clients);
-  draw_faults(rng.fork("faults"), plan.faults);
-  draw_leader_churn(rng.fork("short reigns"), plan);
-  draw_zookeeper(rng.fork("zookeeper"), plan);
-  draw_rare_parts(rng.fork("visitors"), plan);
-  draw_greedy_clients(Rng(seed).fork("greedy"), plan);
-  draw_lease_ends(rng.fork("lease ends"), plan.settings);
-  limit_load(plan);
+  Plan plan = draw_plan_without_spares(seed);
+  draw_spares(Rng(seed).fork("spares"), plan);
   return plan;
 }
 
@@ -339,12 +354,14 @@ Plan draw_access_plan(uint64_t seed) {
 }
 
 std::string describe(const Plan& plan) {
-  return fmt::format("{}, {}, {}; clients: {}; {}; {} deaf and {} greedy clients, {} clients with the library{}{}{}{}",
-                     describe_members(plan), describe_machines(plan.machines), describe_network(plan.network),
-                     describe_clients(plan.clients, plan.settings.zookeeper_tick), describe_faults(plan.faults),
-                     plan.clients.deaf, plan.clients.greedy, plan.clients.library + plan.clients.with_recipe,
-                     plan.cluster_key ? ", members with a key" : "", describe_consul(plan), describe_conditions(plan),
-                     plan.clients.guests > 0 ? fmt::format("; {} guests", plan.clients.guests) : "");
+  return fmt::format(
+      "{}, {}, {}; clients: {}; {}; {} deaf and {} greedy clients, {} clients with the library{}{}{}{}{}",
+      describe_members(plan), describe_machines(plan.machines), describe_network(plan.network),
+      describe_clients(plan.clients, plan.settings.zookeeper_tick), describe_faults(plan.faults), plan.clients.deaf,
+      plan.clients.greedy, plan.clients.library + plan.clients.with_recipe,
+      plan.cluster_key ? ", members with a key" : "", plan.replace_after > Duration::zero() ? ", spares" : "",
+      describe_consul(plan), describe_conditions(plan),
+      plan.clients.guests > 0 ? fmt::format("; {} guests", plan.clients.guests) : "");
 }
 
 }  // namespace witan::sim

@@ -124,6 +124,8 @@ struct Plan {
   uint64_t seed = 0;
   size_t members = 3;        // at the beginning
   bool cluster_key = false;  // members share a cluster key and use TLS
+  // Above zero, spares with this setting replace voters, and no operator changes the members.
+  Duration replace_after{};
   MemberSettings settings;
   Machines machines;
   NetworkOptions network;

@@ -11,6 +11,7 @@
 #include "simulation/sim/access/short_tokens.h"
 #include "simulation/sim/nemesis.h"
 #include "simulation/sim/operator.h"
+#include "simulation/sim/spare_keeper.h"
 #include "simulation/sim/zookeeper_client.h"
 #include "simulation/verify/wing_gong.h"
 
@@ -57,6 +58,12 @@ Context World::context(MachineId machine) {
 node::Options World::member_options(MachineId machine) const {
   node::Options out = node_options(plan_.settings, machine, members());
   out.join_existing = machine > plan_.members;
+  if (plan_.replace_after == Duration::zero()) return out;
+  out.adds_itself = out.join_existing;
+  out.wishes = {.vote = out.join_existing ? node::MemberWishes::Vote::AsSpare : node::MemberWishes::Vote::ByOperator,
+                .replace_after_ms = static_cast<uint32_t>(plan_.replace_after / milliseconds(1)),
+                .zone = fmt::format("z{}", machine % 3),
+                .leader_priority = machine == 2 ? 1U : 0U};
   return out;
 }
 
@@ -203,10 +210,11 @@ Verdict World::run() {
   operator_ = std::make_unique<Operator>(*this, rng_.fork("operator"));
   nemesis_ = std::make_unique<Nemesis>(*this, *operator_, rng_.fork("nemesis"));
   nemesis_->start();
+  if (plan_.replace_after > Duration::zero()) spare_keeper_ = std::make_unique<SpareKeeper>(*this, rng_.fork("spares"));
   run_for(plan_.fault_period);
   nemesis_->stop();
   heal();
-  operator_->repair_members();
+  spare_keeper_ ? spare_keeper_->end_faults() : operator_->repair_members();
   // The operator may have to start an added member first, because the cluster may have no quorum without it.
   for (const Instant end = scheduler_.now() + kRestPatience; operator_->busy() && scheduler_.now() < end;) {
     start_stopped_members();
@@ -321,6 +329,7 @@ std::string World::lease_of_program() const {
 std::string World::missing_for_rest() {
   start_stopped_members();
   std::string missing = member_missing_for_rest();
+  if (missing.empty() && spare_keeper_) missing = spare_keeper_->unfinished();
   for (const auto& workload : workloads_) {
     const std::string waits = workload->unfinished(observer_.truth());
     if (missing.empty()) missing = waits;

@@ -25,6 +25,7 @@ namespace witan::sim {
 class ZookeeperClient;
 class Nemesis;
 class Operator;
+class SpareKeeper;
 
 // The result of a world.
 struct Verdict {
@@ -143,6 +144,7 @@ class World final : private Observer::Machines {
   std::unique_ptr<Channel> setup_channel_;  // only in worlds with access control
   std::unique_ptr<Strangers> strangers_;
   std::unique_ptr<Operator> operator_;
+  std::unique_ptr<SpareKeeper> spare_keeper_;  // only with Plan::replace_after
   std::unique_ptr<Nemesis> nemesis_;
   Instant end_of_faults_{0};
   Instant recovered_ = Instant::never();  // set by run_recovered()

@@ -30,6 +30,8 @@ WriteShape shape_of(const Caller& caller, const store::Body& body) {
   if (const auto* erase = std::get_if<store::DeleteRange>(&body)) shape.has_ranges = !erase->range.single;
   if (const auto* znodes = std::get_if<store::ZnodeTxn>(&body))
     shape.operations = static_cast<uint32_t>(znodes->operations.size());
+  if (const auto* revert = std::get_if<store::Revert>(&body))
+    shape.operations = static_cast<uint32_t>(revert->keys.size());
   return shape;
 }
 
@@ -211,6 +213,14 @@ void LocalClient::history(const Caller& caller, HistoryRequest request, Function
   ask(&QueryPort::history, Asker(caller, loop_.wall()), std::move(request), std::move(done));
 }
 
+void LocalClient::read_past(const Caller& caller, PastReader reader, Function<void(Answer<store::Revision>)> done) {
+  ask(&QueryPort::read_past, Asker(caller, loop_.wall()), std::move(reader), std::move(done));
+}
+
+void LocalClient::read_log(const Caller& caller, LogRange range, Function<void(Answer<LogPage>)> done) {
+  ask(&QueryPort::read_log, Asker(caller, loop_.wall()), range, std::move(done));
+}
+
 void LocalClient::sync(Function<void(Answer<store::Revision>)> done) { ask(&QueryPort::sync, std::move(done)); }
 
 void LocalClient::renew_sessions(std::vector<store::LeaseId> ids,
@@ -296,7 +306,10 @@ void LocalClient::hash_kv(const Caller& caller, store::Revision revision,
 class LocalClient::Stream final : public SnapshotStream {
  public:
   Stream(LocalClient& client, OpenedSnapshot opened)
-      : client_(client), alive_(client.self_), id_(opened.id), remaining_(std::make_shared<uint64_t>(opened.bytes)) {}
+      : client_(client), alive_(client.self_), id_(opened.id), remaining_(std::make_shared<uint64_t>(opened.bytes)) {
+    revision = opened.revision;
+    keys = opened.keys;
+  }
   ~Stream() override {
     if (*alive_ != nullptr) client_.ask(&QueryPort::close_snapshot, id_);
   }

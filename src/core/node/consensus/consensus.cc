@@ -60,6 +60,10 @@ void Consensus::on_durable(raft::Persist done) {
 
 // Rule 8 of the architecture: a leader whose disk hangs steps down, so that another member takes over.
 void Consensus::on_deadline() {
+  if (driver_.is_leader()) {
+    followers_.observe(loop_.now(), driver_.raft().progress(), driver_.raft().last_index());
+    autopilot_.run();
+  }
   const auto since = log_.busy_since();
   if (!since || stalled_ || loop_.now() - *since < options_.raft.election) return;
   stalled_ = true;
@@ -73,6 +77,7 @@ void Consensus::on_deadline() {
 
 void Consensus::on_raft_status(const raft::Status& before, const raft::Status& now) {
   if (before.leader != now.leader || before.term != now.term) {
+    followers_.forget();
     if (planted(Bug::ChangeForgottenWithItsLeader)) changes_.fail_all();
     if (now.leader != kNoMember && now.leader != options_.raft.id) {
       logger_.info("following leader {} in term {}", now.leader, now.term);
@@ -142,6 +147,36 @@ void Consensus::leader_stats(Function<void(std::optional<StateStats::Leader>)> d
   done(leader_stats_.report(loop_.now(), driver_.raft().configuration(), driver_.raft().progress()));
 }
 
+void Consensus::clocks(Function<void(ClockReport)> done) {
+  ClockReport report = clock_.report(loop_.now(), loop_.wall());
+  for (const raft::Member& member : configuration().members) {
+    const Duration wait = member.id == driver_.self() ? log_.busy_for() : followers_.of(member.id).unacknowledged;
+    if (wait >= kStallLimit) report.stalled.push_back(member.id);
+  }
+  done(std::move(report));
+}
+
+void Consensus::measure(env::MetricPage& page) const {
+  using enum env::MetricKind;
+  constexpr env::Metric kDiskWait{"witan_disk_wait_seconds", Gauge, "Age of the unfinished write of the log."};
+  constexpr env::Metric kDurable{"witan_disk_durable_index", Gauge, "The last entry on the disk of this member."};
+  constexpr env::Metric kFollowerWait{
+      "witan_follower_wait_seconds", Gauge,
+      "On the leader: the time for which entries have waited without an acknowledgement of a member."};
+  constexpr env::Metric kSpare{"witan_member_is_spare", Gauge, "1 while this member waits to replace a voter."};
+  const auto in_seconds = [](Duration span) { return std::chrono::duration<double>(span).count(); };
+  page.add(kDiskWait, in_seconds(log_.busy_for()));
+  page.add(kDurable, static_cast<double>(driver_.raft().durable_index().value));
+  for (const MemberInfo& member : list_members(configuration())) {
+    if (member.id == driver_.self()) {
+      page.add(kSpare, member.is_spare ? 1 : 0);
+    } else if (driver_.is_leader()) {
+      page.add(kFollowerWait, in_seconds(followers_.of(member.id).unacknowledged),
+               fmt::format(R"(member="{:x}")", member.id.value));
+    }
+  }
+}
+
 void Consensus::applied(raft::Index index, WallTime stamp) {
   clock_.applied(stamp, loop_.now());
   changes_.applied(index);
@@ -176,7 +211,7 @@ void Consensus::call_leader(CallKind kind, peer::Priority priority, Blob payload
 
 void Consensus::on_call(MemberId from, peer::Call call, peer::Responder respond) {
   const auto kind = static_cast<CallKind>(call.kind);
-  if (from == kNoMember && kind != CallKind::AskMembers) {
+  if (from == kNoMember && kind != CallKind::AskMembers && kind != CallKind::Join) {
     return respond(encode_refusal(Error{Code::Refused, "only members may send this call"}));
   }
   switch (kind) {
@@ -185,6 +220,7 @@ void Consensus::on_call(MemberId from, peer::Call call, peer::Responder respond)
     case CallKind::ChangeMembers: return membership_.answer_change(call, std::move(respond));
     case CallKind::Publish: return membership_.answer_publish(from, call, std::move(respond));
     case CallKind::AskMembers: return membership_.answer_members(from, std::move(respond));
+    case CallKind::Join: return membership_.answer_join(from, call, std::move(respond));
     case CallKind::Report:
       if (reporter_) return reporter_(std::move(respond));
       return respond(encode_refusal(Error{Code::Refused, "this member makes no reports"}));

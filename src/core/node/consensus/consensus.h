@@ -10,6 +10,8 @@
 //   ChangeRequests      membership changes that clients of this member requested
 //   RecordPublisher     this member's own record in the membership
 //   LeadershipTransfer  hands leadership over
+//   FollowerWatch       which followers answer the leader, and keep up with it
+//   Autopilot           promotes joined members and spares, and prefers leaders
 //   ClusterClock        the stamps of entries
 //   MemberLevels        the feature levels of the other members
 #pragma once
@@ -22,6 +24,7 @@
 #include <vector>
 
 #include "core/node/calls.h"
+#include "core/node/consensus/autopilot.h"
 #include "core/node/consensus/change_requests.h"
 #include "core/node/consensus/cluster_clock.h"
 #include "core/node/consensus/leader_stats.h"
@@ -83,6 +86,8 @@ class Consensus final : public peer::Handler, public ConsensusPort, private Raft
   // Reports that no other member can connect to this one.
   void set_unreachable() { membership_.set_unreachable(); }
   size_t member_count() const { return driver_.raft().configuration().members.size(); }
+  // Adds the metrics of the writes that wait for this member and its followers.
+  void measure(env::MetricPage& page) const;
 
   // ConsensusPort
   void propose(std::vector<Proposal> proposals) override { proposals_.propose(std::move(proposals)); }
@@ -103,7 +108,8 @@ class Consensus final : public peer::Handler, public ConsensusPort, private Raft
     transfer_.transfer(to, std::move(done));
   }
   void leader_stats(Function<void(std::optional<StateStats::Leader>)> done) override;
-  void clocks(Function<void(ClockReport)> done) override { done(clock_.report(loop_.now(), loop_.wall())); }
+  void clocks(Function<void(ClockReport)> done) override;
+  void disk_wait(Function<void(Duration)> done) override { done(log_.busy_for()); }
   void common_level(Function<void(CommonLevel)> done) override {
     done(levels_.common(driver_.raft().configuration(), loop_.now()));
   }
@@ -164,6 +170,8 @@ class Consensus final : public peer::Handler, public ConsensusPort, private Raft
   ChangeRequests changes_{driver_, *this, membership_};
   RecordPublisher publisher_{driver_, *this, membership_};
   LeadershipTransfer transfer_{driver_};
+  FollowerWatch followers_{options_.raft.election};
+  Autopilot autopilot_{{driver_, followers_, membership_, transfer_, logger_}};
 
   bool wrong_release_ = false;       // see MemberLevels::check_release(); all messages are dropped
   bool stalled_ = false;             // the disk of the log does not respond, and this was logged

@@ -41,6 +41,7 @@ class LogWriter {
   void drain(Task done);
   // Start of the write in progress; nullopt: there is none. Used to detect a disk that stalls.
   std::optional<Instant> busy_since() const { return busy_since_; }
+  Duration busy_for() const { return busy_since_ ? loop_.now() - *busy_since_ : Duration::zero(); }
   // Size of the log on disk after the last completed write.
   uint64_t bytes() const { return bytes_; }
   // Adds the metrics of the log. Called on the loop.

@@ -103,6 +103,7 @@ void MembershipServer::record(MemberId id, const MemberRecord& published, Functi
   record.name = published.name;
   record.client_urls = published.client_urls;
   record.zookeeper = published.zookeeper;
+  record.wishes = published.wishes;
   record.directory_uuid = published.directory_uuid;
   record.moved_to = unlisted_url(record, published);
   member->info = encode(record);
@@ -155,6 +156,22 @@ void MembershipServer::answer_members(MemberId from, peer::Responder respond) {
                      [this, respond = std::move(respond)](Result<Blob> reply) mutable {
                        respond(reply && decode_members(reply->view()) ? *reply : member_list(false));
                      });
+}
+
+// The caller has proved the cluster key or its certificate, as every peer must (core M11).
+void MembershipServer::answer_join(MemberId from, const peer::Call& call, peer::Responder respond) {
+  constexpr size_t kLongestUrl = 512;
+  if (call.payload.size() > kLongestUrl) return respond(encode_change_answer(std::unexpected(MemberFailure::BadUrls)));
+  if (!driver_.is_leader() && from == kNoMember) {
+    return calls_.call_leader(CallKind::Join, peer::Priority::Control, call.payload, driver_.options().election,
+                              [respond = std::move(respond)](Result<Blob> reply) mutable {
+                                respond(reply ? *reply : encode_refusal(reply.error()));
+                              });
+  }
+  AddMember add{.peer_urls = {std::string(call.payload.view())}, .learner = true, .by_itself = true};
+  change(std::move(add), [respond = std::move(respond)](Result<ChangeAnswer> answer) mutable {
+    respond(answer ? encode_change_answer(*answer) : encode_refusal(answer.error()));
+  });
 }
 
 Blob MembershipServer::member_list(bool confirmed) const {

@@ -38,10 +38,11 @@ class MembershipServer {
   // another data directory than before (core M1b); those of raft::ProposeMembership.
   void record(MemberId id, const MemberRecord& published, Function<void(Result<>)> done);
 
-  // Answers to the calls ChangeMembers, Publish and AskMembers.
+  // Answers to the calls ChangeMembers, Publish, AskMembers and Join.
   void answer_change(const peer::Call& call, peer::Responder respond);
   void answer_publish(MemberId from, const peer::Call& call, peer::Responder respond);
   void answer_members(MemberId from, peer::Responder respond);
+  void answer_join(MemberId from, const peer::Call& call, peer::Responder respond);
 
  private:
   // The time at which a request arrived.

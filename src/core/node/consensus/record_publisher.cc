@@ -16,18 +16,24 @@ void RecordPublisher::publish(MemberRecord self, Task done) {
 
 void RecordPublisher::try_again() {
   if (!record_) return;
+  // Repeated often, because only one membership change runs at a time, and all members of a new cluster publish at
+  // once.
+  Duration pause = milliseconds(50);
   const bool address_recorded = is_address_recorded();
   if (!is_published() || (!address_recorded && old_leader_ != driver_.status().term)) {
     send(address_recorded);
   } else {
-    if (address_recorded) record_.reset();
+    const bool has_wishes = are_wishes_recorded();
+    if (!has_wishes) {
+      send(address_recorded);
+      pause = seconds(1);
+    }
+    if (address_recorded && has_wishes) record_.reset();
     if (done_) std::exchange(done_, Task())();
-    if (address_recorded) return;
+    if (!record_) return;
   }
   driver_.loop().cancel(timer_);
-  // Repeated often, because only one membership change runs at a time, and all members of a new cluster publish at
-  // once.
-  timer_ = driver_.loop().call_at(driver_.loop().now() + milliseconds(50), [this] { try_again(); });
+  timer_ = driver_.loop().call_at(driver_.loop().now() + pause, [this] { try_again(); });
 }
 
 void RecordPublisher::send(bool address_recorded) {
@@ -55,6 +61,10 @@ bool RecordPublisher::is_address_recorded() const {
   if (me == nullptr) return false;
   const MemberRecord present = record_of(*me);
   return present.moved_to == unlisted_url(present, *record_);
+}
+
+bool RecordPublisher::are_wishes_recorded() const {
+  return record_of(*driver_.raft().configuration().find(driver_.self())).wishes == record_->wishes;
 }
 
 bool RecordPublisher::is_published() const {

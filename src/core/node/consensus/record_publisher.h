@@ -27,6 +27,8 @@ class RecordPublisher {
   void try_again();
   void send(bool address_recorded);
   bool is_published() const;  // apart from the peer address
+  // Requires is_published(). The start does not wait for the wishes, because a leader of an earlier release drops them.
+  bool are_wishes_recorded() const;
   bool is_address_recorded() const;
 
   RaftDriver& driver_;

@@ -9,9 +9,11 @@
 #include <variant>
 
 #include "core/node/caller.h"
+#include "core/node/client.h"
 #include "core/node/outcome.h"
 #include "core/node/ports/sender.h"
 #include "core/store/feature_level.h"
+#include "core/store/past.h"
 #include "core/store/store.h"
 
 namespace witan::node {
@@ -54,6 +56,11 @@ class Asker {
   }
   bool may_list(const store::Store& store, store::LeaseId lease) const {
     return test(store, [&](const store::Permit& permit) { return permit.allows_keys_of(auth::Verb::Read, lease); });
+  }
+  void read_past(const store::Store& store, PastReader& reader) const {
+    const std::string_view subject = subject_;
+    const store::Permit permit = store.permit({&subject, 1}, now_);
+    reader(store::Past(store, &permit));
   }
   bool is_root(const store::Store& store) const {
     return test(store, [](const store::Permit& permit) { return permit.rights()->is_root(); });

@@ -49,6 +49,8 @@ class ConsensusPort : public MemberCalls {
   virtual void leader_stats(Function<void(std::optional<StateStats::Leader>)> done) = 0;
   // Returns the members' clocks, and the time that decides about expiry.
   virtual void clocks(Function<void(ClockReport)> done) = 0;
+  // See Status::disk_wait.
+  virtual void disk_wait(Function<void(Duration)> done) = 0;
   // Returns the highest feature level that all members accept. For the leader only.
   virtual void common_level(Function<void(CommonLevel)> done) = 0;
   // Sets the first level that this member reports to the others.

@@ -15,6 +15,8 @@ namespace witan::node {
 struct OpenedSnapshot {
   uint64_t id = 0;
   uint64_t bytes = 0;  // exact size of the stream
+  store::Revision revision;
+  uint64_t keys = 0;
 };
 
 // The methods run on the state's loop. A `done` runs on the loop of `client`, in order with its other deliveries.
@@ -29,6 +31,9 @@ class QueryPort {
   virtual void attach(ClientId client) = 0;
   virtual void wake_for(ClientId client, std::vector<store::KeyRange> ranges) = 0;
   virtual void history(ClientId client, const Asker& asker, HistoryRequest request, Reply<Answer<History>> done) = 0;
+  virtual void read_past(ClientId client, const Asker& asker, PastReader reader,
+                         Reply<Answer<store::Revision>> done) = 0;
+  virtual void read_log(ClientId client, const Asker& asker, LogRange range, Reply<Answer<LogPage>> done) = 0;
   virtual void sync(ClientId client, Reply<Answer<store::Revision>> done) = 0;
 
   virtual void renew_sessions(ClientId client, std::vector<store::LeaseId> ids,

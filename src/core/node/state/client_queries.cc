@@ -136,6 +136,29 @@ void ClientQueries::history(ClientId client, const Asker& asker, HistoryRequest 
       std::move(done), waits);
 }
 
+void ClientQueries::read_past(ClientId client, const Asker& asker, PastReader reader,
+                              Reply<Answer<store::Revision>> done) {
+  constexpr size_t kCollectedBytes = size_t{1} << 20;
+  when_reserved(client, asker, kCollectedBytes, std::move(done),
+                [this, client, asker, reader = std::move(reader)](auto waiting) mutable {
+                  const auto reply = state_.subscribers().reply_to(client, std::move(waiting));
+                  auto step = [this, asker, reply, reader = std::move(reader)]() mutable {
+                    asker.read_past(state_.store(), reader);
+                    reply(state_.store().revision());
+                    return true;
+                  };
+                  state_.long_work().add(
+                      std::move(step), [reply] { reply(std::unexpected(state_replaced())); }, asker.sender().name);
+                });
+}
+
+void ClientQueries::read_log(ClientId client, const Asker& asker, LogRange range, Reply<Answer<LogPage>> done) {
+  when_reserved(client, asker, LogReader::kPageBytes, std::move(done), [this, client, asker, range](auto reply) {
+    if (!asker.is_root(state_.store())) return answer(client, std::move(reply), std::unexpected(permission_denied()));
+    state_.log_reader().read(state_.store(), range, answering(client, std::move(reply)));
+  });
+}
+
 void ClientQueries::sync(ClientId client, Reply<Answer<store::Revision>> done) {
   when_current(client, std::move(done), [this, client, arrival = state_.arrival()](auto reply) {
     state_.times().read_ended(arrival, Instant::never(), {});
@@ -279,7 +302,13 @@ void ClientQueries::move_leader(ClientId client, MemberId to, Reply<Result<>> do
 
 // ---- Maintenance --------------------------------------------------------------------------------
 
-void ClientQueries::status(ClientId client, Reply<Status> done) { answer(client, std::move(done), state_.status()); }
+void ClientQueries::status(ClientId client, Reply<Status> done) {
+  state_.consensus().post(&ConsensusPort::disk_wait, [this, client, done = std::move(done)](Duration wait) mutable {
+    Status status = state_.status();
+    status.disk_wait = wait;
+    answer(client, std::move(done), std::move(status));
+  });
+}
 
 void ClientQueries::quotas(ClientId client, Reply<std::vector<store::PrefixQuota>> done) {
   answer(client, std::move(done), state_.store().quotas());

@@ -19,6 +19,8 @@ class ClientQueries final : public QueryPort {
   void attach(ClientId client) override;
   void wake_for(ClientId client, std::vector<store::KeyRange> ranges) override;
   void history(ClientId client, const Asker& asker, HistoryRequest request, Reply<Answer<History>> done) override;
+  void read_past(ClientId client, const Asker& asker, PastReader reader, Reply<Answer<store::Revision>> done) override;
+  void read_log(ClientId client, const Asker& asker, LogRange range, Reply<Answer<LogPage>> done) override;
   void sync(ClientId client, Reply<Answer<store::Revision>> done) override;
 
   void renew_sessions(ClientId client, std::vector<store::LeaseId> ids,

@@ -11,10 +11,11 @@ namespace witan::node {
 void ClientSnapshots::open(store::Store& store, ClientId client, Function<void(Answer<OpenedSnapshot>)> done) {
   long_work_.answer<OpenedSnapshot>(
       client,
-      [this, encoder = std::make_unique<store::SnapshotEncoder>(store)]() mutable -> std::optional<OpenedSnapshot> {
+      [this, revision = store.revision(), keys = store.usage().keys,
+       encoder = std::make_unique<store::SnapshotEncoder>(store)]() mutable -> std::optional<OpenedSnapshot> {
         constexpr size_t kSlice = size_t{128} << 10;
         if (!encoder->measure(kSlice)) return std::nullopt;
-        const OpenedSnapshot opened{.id = ++last_id_, .bytes = encoder->size()};
+        const OpenedSnapshot opened{.id = ++last_id_, .bytes = encoder->size(), .revision = revision, .keys = keys};
         encoders_.emplace(opened.id, std::move(encoder));
         return opened;
       },

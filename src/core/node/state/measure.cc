@@ -130,6 +130,11 @@ void StateMachine::measure(env::MetricPage& page) const {
   add(kAccessEnabled, store_->access()->settings.enabled ? 1 : 0);
   page.add(kClock, static_cast<double>(loop_.wall().ms) / 1000);
   for (const store::PrefixQuota& quota : store_->quotas()) measure_quota(page, quota);
+  constexpr env::Metric kBackupAge{"witan_backup_age_seconds", env::MetricKind::Gauge,
+                                   "Age of the newest backup or archived state. Absent before the first backup."};
+  if (const WallTime covered = store_->backups().covered; covered.ms != 0) {
+    page.add(kBackupAge, static_cast<double>(std::max<int64_t>(loop_.wall().ms - covered.ms, 0)) / 1000);
+  }
   times_.measure(page);
   proposer_.turns().measure(loop_.now(), page);
   long_work_.reservations().measure(page);

@@ -47,6 +47,7 @@ void StateMachine::connect(const Remote<ConsensusPort>& consensus, ReplayCheck& 
   level_raiser_.connect(consensus, [this]() -> const store::Store& { return *store_; });
   proposer_.connect(consensus);
   reads_.connect(consensus);
+  log_reader_.connect(consensus);
   leases_.connect(consensus, [this](store::LeaseId id) {
     const auto lease = store_->lease(id);
     return lease ? std::min(lease->keys, static_cast<size_t>(store_->settings().lease_keys_at_once)) : 0;

@@ -32,6 +32,7 @@
 #include "core/node/state/lease_ends.h"
 #include "core/node/state/lessor.h"
 #include "core/node/state/level_raiser.h"
+#include "core/node/state/log_reader.h"
 #include "core/node/state/long_work.h"
 #include "core/node/state/proposer.h"
 #include "core/node/state/read_executor.h"
@@ -124,6 +125,7 @@ class StateMachine final : public StatePort, public RequestPort {
   AccessTrial& trial() { return trial_; }
   LongWork& long_work() { return long_work_; }
   ClientSnapshots& client_snapshots() { return client_snapshots_; }
+  LogReader& log_reader() { return log_reader_; }
   const raft::Status& raft_status() const { return raft_status_; }
   const KnownMembers& members() const { return members_; }
   View view() const {
@@ -202,6 +204,7 @@ class StateMachine final : public StatePort, public RequestPort {
   Subscribers subscribers_;
   LongWork long_work_;
   ClientSnapshots client_snapshots_;
+  LogReader log_reader_{loop_};
   ReadQueue reads_;
   ReadExecutor read_executor_{
       loop_, options_.read_slice, {subscribers_, long_work_, raft_status_, times_, options_.memory}};

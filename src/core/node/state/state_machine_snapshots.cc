@@ -35,7 +35,7 @@ void StateMachine::write_snapshot(const raft::SnapshotMeta& meta) {
     if (!bytes) return fatal(std::move(bytes.error()));
     // Core D3: only now may the log be cut. Recent entries stay for members that are slightly behind.
     const uint64_t keep_from = index.value > options_.keep_entries ? index.value - options_.keep_entries : 0;
-    if (keep_from > 0) consensus_->post(&ConsensusPort::compact, raft::Index(keep_from));
+    if (keep_from > 0) log_reader_.compact(*store_, raft::Index(keep_from));
   });
 }
 

@@ -7,6 +7,7 @@
 
 #include "core/node/ports/asker.h"
 #include "core/store/feature_level.h"
+#include "core/store/past.h"
 #include "foundation/base/check.h"
 
 namespace witan::node::testing {
@@ -435,6 +436,17 @@ void FakeClient::state_stats(bool with_sessions, Function<void(StateStats)> done
 
 void FakeClient::clocks(Function<void(ClockReport)> done) {
   loop_.post([done = std::move(done), out = clocks_now]() mutable { done(std::move(out)); });
+}
+
+void FakeClient::read_past(const Caller& caller, PastReader reader, Function<void(Answer<store::Revision>)> done) {
+  const store::Permit permit = store_.permit(caller.principals, loop_.wall());
+  reader(store::Past(store_, &permit));
+  loop_.post([revision = store_.revision(), done = std::move(done)]() mutable { done(revision); });
+}
+
+// The fake has no log.
+void FakeClient::read_log(const Caller& /*caller*/, LogRange /*range*/, Function<void(Answer<LogPage>)> done) {
+  loop_.post([done = std::move(done)]() mutable { done(LogPage()); });
 }
 
 void FakeClient::quotas(Function<void(std::vector<store::PrefixQuota>)> done) {

@@ -112,6 +112,8 @@ class FakeClient final : public Client {
   void move_leader(const Caller& caller, MemberId to, Function<void(Result<>)> done) override;
   void status(Function<void(Status)> done) override;
   void quotas(Function<void(std::vector<store::PrefixQuota>)> done) override;
+  void read_past(const Caller& caller, PastReader reader, Function<void(Answer<store::Revision>)> done) override;
+  void read_log(const Caller& caller, LogRange range, Function<void(Answer<LogPage>)> done) override;
   void state_stats(bool with_sessions, Function<void(StateStats)> done) override;
   void clocks(Function<void(ClockReport)> done) override;
   void trial_report(bool clear, Function<void(auth::TrialReport)> done) override;

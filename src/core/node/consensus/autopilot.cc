@@ -1,0 +1,105 @@
+#include "core/node/consensus/autopilot.h"
+
+#include <fmt/format.h>
+#include <algorithm>
+#include <string>
+#include <utility>
+#include "foundation/base/planted.h"
+
+namespace witan::node {
+
+namespace {
+
+// In election timeouts. A member that has just stopped still counts as steady for one of them.
+constexpr int kSteadyForVote = 2;
+constexpr int kSteadyForLead = 10;
+constexpr int kLeastFailure = 2;
+
+constexpr int kMostDoublings = 6;
+constexpr Duration kTransfersCountFor = seconds(3600);
+
+}  // namespace
+
+void Autopilot::run() {
+  const RaftDriver& driver = parts_.driver;
+  const raft::Configuration& configuration = driver.raft().configuration();
+  if (is_busy_ || driver.loop().now() < next_run_ || !driver.status().ready_to_serve) return;
+  if (configuration.joint || !driver.raft().configuration_committed() || !configuration.is_voter(driver.self())) return;
+  next_run_ = driver.loop().now() + driver.options().election / 2;
+
+  std::vector<Seat> seats;
+  for (const raft::Member& member : configuration.members) {
+    const FollowerHealth health = member.id == driver.self() ? FollowerHealth() : parts_.followers.of(member.id);
+    seats.push_back({member.id, configuration.is_voter(member.id), record_of(member), health});
+  }
+  if (const std::optional<Promotion> promotion = choose_promotion(seats)) return promote(*promotion);
+  prefer_leader(seats);
+}
+
+bool Autopilot::has_caught_up(const Seat& learner) const {
+  return learner.health.steady >= kSteadyForVote * parts_.driver.options().election ||
+         planted(Bug::LaggingSparePromoted);
+}
+
+std::optional<Autopilot::Promotion> Autopilot::choose_promotion(const std::vector<Seat>& seats) const {
+  std::vector<Promotion> possible;
+  for (const Seat& learner : seats) {
+    const MemberWishes& wishes = learner.record.wishes;
+    if (learner.votes || !has_caught_up(learner)) continue;
+    if (wishes.vote == MemberWishes::Vote::WhenCaughtUp) possible.push_back({&learner, nullptr});
+    if (wishes.vote != MemberWishes::Vote::AsSpare) continue;
+    const Duration limit =
+        std::max<Duration>(milliseconds(wishes.replace_after_ms), kLeastFailure * parts_.driver.options().election);
+    for (const Seat& voter : seats) {
+      if (voter.votes && voter.health.failed() >= limit) possible.push_back({&learner, &voter});
+    }
+  }
+  if (possible.empty()) return std::nullopt;
+  return std::ranges::max(possible, {}, [](const Promotion& one) {
+    const bool replaces = one.replaced != nullptr;
+    return std::pair(replaces, replaces && one.replaced->record.wishes.zone == one.learner->record.wishes.zone);
+  });
+}
+
+// The membership server checks again, by fresh answers, that the learner and a quorum of both configurations are
+// there (core M5b). A replacement is one joint change, so the number of voters never differs.
+void Autopilot::promote(Promotion promotion) {
+  const MemberRecord& learner = promotion.learner->record;
+  ReplaceMembers change{
+      .joining = {{learner.number, learner.peer_urls, learner.zookeeper, false, learner.election_port}},
+      .leaving = {},
+      .expected_version = parts_.driver.raft().configuration().version,
+      .needs_ready_joiners = true};
+  std::string text = fmt::format("{} has caught up and becomes a voter", learner.name);
+  if (const Seat* const replaced = promotion.replaced) {
+    change.leaving.push_back(replaced->record.number);
+    text = fmt::format("the spare {} replaces {} ({}), which has failed for {} s", learner.name, replaced->record.name,
+                       replaced->id, replaced->health.failed() / seconds(1));
+  }
+  is_busy_ = true;
+  parts_.membership.change(std::move(change), [this, text](const Result<ChangeAnswer>& answer) {
+    is_busy_ = false;
+    if (answer && *answer) parts_.log.info("{}", text);
+  });
+}
+
+void Autopilot::prefer_leader(const std::vector<Seat>& seats) {
+  const Instant now = parts_.driver.loop().now();
+  if (now - last_transfer_ > kTransfersCountFor) transfers_ = 0;
+  const Duration wait = (kSteadyForLead << std::min(transfers_, kMostDoublings)) * parts_.driver.options().election;
+  if (transfers_ > 0 && now - last_transfer_ < wait) return;
+
+  const Seat* best = &*std::ranges::find(seats, parts_.driver.self(), &Seat::id);
+  for (const Seat& seat : seats) {
+    const bool is_preferred = seat.record.wishes.leader_priority > best->record.wishes.leader_priority;
+    if (is_preferred && seat.votes && seat.health.steady >= wait) best = &seat;
+  }
+  if (best->id == parts_.driver.self()) return;
+  parts_.log.info("transferring the leadership to {}, which has a higher --leader-priority", best->record.name);
+  ++transfers_;
+  last_transfer_ = now;
+  is_busy_ = true;
+  parts_.transfer.transfer(best->id, [this](const Result<>& /*moved*/) { is_busy_ = false; });
+}
+
+}  // namespace witan::node
