@@ -19,10 +19,21 @@ constexpr int64_t kDay_s = 86'400;
 constexpr int64_t kCertificateNotice_s = 30 * kDay_s;
 // A few slow writes happen on every shared disk.
 constexpr double kSlowSyncsTolerated = 0.5;
+// Besides two snapshots, a member needs room for a few segments of its log.
+constexpr int64_t kLeastFreeBytes = int64_t{256} << 20;
 
 std::string hex(uint64_t id) { return fmt::format("{:x}", id); }
 
 bool votes(const MemberStatus& member) { return member.listed && !member.learner; }
+
+bool disk_hangs(const MemberStatus& member) { return std::ranges::count(member.errors, kDiskHangs) > 0; }
+
+// Reads may still work then, because they need no disk.
+bool stalls_stop_writes(const ClusterStatus& cluster) {
+  const auto stalled =
+      std::ranges::count_if(cluster.members, [&](const auto& one) { return votes(one) && cluster.is_stalled(one); });
+  return stalled > 0 && cluster.failures_survived() < 0;
+}
 
 bool has_alarm(const ClusterStatus& cluster, std::string_view kind) {
   return std::ranges::any_of(cluster.members, [&](const MemberStatus& member) {
@@ -54,6 +65,8 @@ std::string member_json(const ClusterStatus& cluster, const MemberStatus& member
   out.raw("clock_difference_ms", clock ? std::to_string(*clock) : "null");
   if (member.certificate_left_s) out.field("certificate_expires_in_s", *member.certificate_left_s);
   out.optional("unprotected_peer_port", member.unprotected_peer_port);
+  out.optional("stalled", cluster.is_stalled(member));
+  if (member.disk_free) out.field("disk_free_bytes", *member.disk_free);
   if (member.feature_level == 0) return out.text();
   out.field("witan_version", member.witan_version).field("commit", member.commit);
   return out.field("feature_level", member.feature_level).field("max_feature_level", member.max_feature_level).text();
@@ -74,7 +87,11 @@ void add_member_problems(const ClusterStatus& cluster, std::vector<std::string>&
       out.push_back(fmt::format("{} does not answer: {}", name, member.error));
       continue;
     }
-    if (member.leader == kNoMember) {
+    if (disk_hangs(member)) {
+      out.push_back(fmt::format("the disk of {} hangs, so the member does not count towards the quorum", name));
+    } else if (cluster.is_stalled(member) && member.leader != kNoMember) {
+      out.push_back(fmt::format("{} stores none of the writes that wait for it: check its disk and network", name));
+    } else if (member.leader == kNoMember) {
       out.push_back(fmt::format("{} has no leader", name));
     } else if (!member.serves() && !member.learner) {
       out.push_back(fmt::format("{} does not answer reads: {}", name, member.refusal));
@@ -85,7 +102,7 @@ void add_member_problems(const ClusterStatus& cluster, std::vector<std::string>&
     }
     if (member.certificate_left_s.value_or(0) < 0) out.push_back(fmt::format("a certificate of {} has expired", name));
     for (const std::string& error : member.errors) {
-      if (member.leader != kNoMember) errors.insert(error_text(cluster, error));
+      if (member.leader != kNoMember && error != kDiskHangs) errors.insert(error_text(cluster, error));
     }
   }
   out.insert(out.end(), errors.begin(), errors.end());
@@ -124,7 +141,7 @@ std::string clock_text(int64_t ms) {
 
 std::string_view role_of(const MemberStatus& member) {
   if (!member.answers()) return "unreachable";
-  if (member.learner) return "learner";
+  if (member.learner) return member.spare ? "spare" : "learner";
   if (member.leader == kNoMember) return "no leader";
   return member.leader == member.id ? "leader" : "follower";
 }
@@ -157,8 +174,23 @@ std::optional<int64_t> ClusterStatus::clock_ms(const MemberStatus& member) const
 
 int ClusterStatus::voters() const { return static_cast<int>(std::ranges::count_if(members, votes)); }
 
+bool ClusterStatus::is_stalled(const MemberStatus& member) const {
+  const MemberStatus* const judge = leader();
+  const bool is_awaited = judge != nullptr && std::ranges::count(judge->stalled_followers, member.id) > 0;
+  return member.answers() && (disk_hangs(member) || is_awaited);
+}
+
+std::optional<int64_t> ClusterStatus::backup_age_s() const {
+  std::optional<int64_t> least;
+  for (const MemberStatus& member : members) {
+    if (member.answers() && member.backup_age_s) least = std::min(least.value_or(INT64_MAX), *member.backup_age_s);
+  }
+  return least;
+}
+
 int ClusterStatus::failures_survived() const {
-  const auto present = std::ranges::count_if(members, [](const auto& one) { return votes(one) && one.answers(); });
+  const auto present = std::ranges::count_if(
+      members, [this](const auto& one) { return votes(one) && one.answers() && !is_stalled(one); });
   return static_cast<int>(present) - (voters() / 2 + 1);
 }
 
@@ -180,6 +212,10 @@ std::vector<std::string> warnings_of(const ClusterStatus& cluster) {
       out.push_back(fmt::format("the disk of {} is slow: {:.0f} % of its last syncs took more than 50 ms",
                                 name_of(member), 100 * member.slow_syncs));
     }
+    if (member.disk_free && (*member.disk_free - kLeastFreeBytes) / 2 < member.in_use) {
+      out.push_back(fmt::format("the disk of {} has only {} MiB free, and a member ends when its disk is full",
+                                name_of(member), *member.disk_free >> 20));
+    }
     const int64_t left_s = member.certificate_left_s.value_or(INT64_MAX);
     if (left_s < 0 || left_s >= kCertificateNotice_s) continue;
     out.push_back(fmt::format(
@@ -193,7 +229,10 @@ std::vector<std::string> warnings_of(const ClusterStatus& cluster) {
 std::vector<std::string> advice_for(const ClusterStatus& cluster) {
   std::vector<std::string> out;
   const bool serves = std::ranges::any_of(cluster.members, &MemberStatus::serves);
-  if (!serves && cluster.voters() > 0 && cluster.failures_survived() < 0) {
+  if (stalls_stop_writes(cluster)) {
+    out.emplace_back(
+        "repair the disks, or start the members that are down; stop no member, because no quorum stores writes");
+  } else if (!serves && cluster.voters() > 0 && cluster.failures_survived() < 0) {
     std::vector<std::string> silent;
     for (const MemberStatus& member : cluster.members) {
       if (votes(member) && !member.answers()) silent.push_back(name_of(member));
@@ -209,10 +248,27 @@ std::vector<std::string> advice_for(const ClusterStatus& cluster) {
   return out;
 }
 
+std::string obstacle_to_stop(const ClusterStatus& cluster, const MemberStatus& member, uint64_t stored) {
+  if (!votes(member)) return {};
+  int working = 0;
+  std::vector<std::string> failing;
+  for (const MemberStatus& other : cluster.members) {
+    if (!votes(other) || other.id == member.id) continue;
+    const bool works = other.serves() && !cluster.is_stalled(other) && other.durable.value_or(other.applied) >= stored;
+    works ? void(++working) : failing.push_back(name_of(other));
+  }
+  const int quorum = cluster.voters() / 2 + 1;
+  if (working >= quorum) return {};
+  const std::string count =
+      fmt::format("the quorum is {} of {} voters, and {} would be left", quorum, cluster.voters(), working);
+  return failing.empty() ? count : fmt::format("{}; not working: {}", count, fmt::join(failing, ", "));
+}
+
 Condition condition_of(const ClusterStatus& cluster) {
   if (problems_of(cluster).empty()) return Condition::Healthy;
   const bool serves = std::ranges::any_of(cluster.members, &MemberStatus::serves);
-  return serves && !has_alarm(cluster, " alarm:") ? Condition::Degraded : Condition::NotServing;
+  return serves && !stalls_stop_writes(cluster) && !has_alarm(cluster, " alarm:") ? Condition::Degraded
+                                                                                  : Condition::NotServing;
 }
 
 std::string json_of(const ClusterStatus& cluster) {
@@ -224,6 +280,7 @@ std::string json_of(const ClusterStatus& cluster) {
   out.list("members", cluster.members, [&](const MemberStatus& member) { return member_json(cluster, member); });
   out.field("complaints", problems).optional("warnings", warnings_of(cluster)).optional("advice", advice_for(cluster));
   out.optional("access_trial", is_on_trial(cluster));
+  if (const std::optional<int64_t> age = cluster.backup_age_s()) out.field("backup_age_s", *age);
   if (cluster.voters() > 0)
     out.field("voters", cluster.voters()).field("failures_survived", cluster.failures_survived());
   return out.line();

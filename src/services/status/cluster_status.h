@@ -12,6 +12,9 @@
 
 namespace witan::health {
 
+// Among the errors of a member whose log accepts no writes.
+inline constexpr std::string_view kDiskHangs = "the disk of the log hangs";
+
 // State reported by one member. The members after `error` are only valid if `error` is empty.
 struct MemberStatus {
   MemberId id = kNoMember;  // kNoMember: unknown, because the endpoint did not answer
@@ -44,6 +47,11 @@ struct MemberStatus {
   bool listed = true;                      // false: an endpoint that is not in the list of members, or there is no list
   bool access_trial = false;               // access control is on trial
   std::string unprotected_peer_port = {};  // its number; empty: there is no such risk
+  bool spare = false;
+  std::optional<uint64_t> durable = {};   // the last index on its disk
+  std::optional<int64_t> disk_free = {};  // bytes
+  std::optional<int64_t> backup_age_s = {};
+  std::vector<MemberId> stalled_followers = {};  // they acknowledge none of the entries of this leader
 
   bool answers() const { return error.empty(); }
   bool serves() const { return answers() && refusal.empty(); }
@@ -61,24 +69,32 @@ struct ClusterStatus {
   std::optional<int64_t> clock_ms(const MemberStatus& member) const;
   // 0 if the members are not known.
   int voters() const;
+  // True if writes wait for the member in vain, although it may answer.
+  bool is_stalled(const MemberStatus& member) const;
+  // Nullopt if no backup is known.
+  std::optional<int64_t> backup_age_s() const;
   // The voters that may still fail before the quorum is lost; negative if it is lost. Requires voters() > 0.
   int failures_survived() const;
 };
 
 // The name of the member; without one, its id or its address.
 std::string name_of(const MemberStatus& member);
-// "leader", "follower", "learner", "no leader" or "unreachable".
+// "leader", "follower", "learner", "spare", "no leader" or "unreachable".
 std::string_view role_of(const MemberStatus& member);
 // "+3 ms", "-12.5 s"
 std::string clock_text(int64_t ms);
 
 // Problems of the cluster, one sentence each; empty if the cluster is healthy.
 std::vector<std::string> problems_of(const ClusterStatus& cluster);
-// Risks, which do not change the condition: a certificate that expires within 30 days, a slow disk, an even number of
-// voters, an unprotected peer port, and a trial of access control.
+// Risks, which do not change the condition: a certificate that expires within 30 days, a slow or nearly full disk, an
+// even number of voters, an unprotected peer port, and a trial of access control.
 std::vector<std::string> warnings_of(const ClusterStatus& cluster);
 // The next steps for an operator after a lost quorum or an alarm.
 std::vector<std::string> advice_for(const ClusterStatus& cluster);
+
+// Returns the reason why `member` must keep running; empty if a quorum of other voters serves reads, and has the entry
+// `stored` on its disks.
+std::string obstacle_to_stop(const ClusterStatus& cluster, const MemberStatus& member, uint64_t stored);
 
 // State of a cluster. The values are the exit codes of `witan status`; code 2 means wrong usage.
 enum class Condition : uint8_t {

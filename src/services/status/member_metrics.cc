@@ -5,6 +5,7 @@
 #include <optional>
 
 #include <fmt/format.h>
+#include <vector>
 
 namespace witan::health {
 namespace {
@@ -17,11 +18,11 @@ std::string_view between(std::string_view text, std::string_view begin, char end
   return text.substr(0, text.find(end));
 }
 
-// All numbers that are read here lie between 0 and a time in seconds, so that no conversion overflows.
+// All numbers that are read here lie between 0 and the bytes of a disk, so that no conversion overflows.
 std::optional<double> number_in(std::string_view text) {
   double number = 0;
   if (std::from_chars(text.data(), text.data() + text.size(), number).ec != std::errc()) return std::nullopt;
-  return number >= 0 && number < 1e12 ? std::optional(number) : std::nullopt;
+  return number >= 0 && number < 1e15 ? std::optional(number) : std::nullopt;
 }
 
 std::optional<double> metric(std::string_view page, std::string_view name) {
@@ -51,6 +52,23 @@ std::optional<int64_t> certificate_left_s(const MetricsAnswer& answer) {
   return least;
 }
 
+std::optional<int64_t> whole_metric(std::string_view page, std::string_view name) {
+  const std::optional<double> value = metric(page, name);
+  return value ? std::optional(static_cast<int64_t>(*value)) : std::nullopt;
+}
+
+std::vector<MemberId> stalled_followers(std::string_view page) {
+  constexpr std::string_view kBegin = "\nwitan_follower_wait_seconds{member=\"";
+  constexpr double kStallSeconds = 5;  // as node::kStallLimit
+  std::vector<MemberId> stalled;
+  for (size_t at = page.find(kBegin); at != std::string_view::npos; at = page.find(kBegin, at + 1)) {
+    if (number_in(between(page.substr(at), "} ", '\n')).value_or(0) < kStallSeconds) continue;
+    const std::string_view digits = between(page.substr(at), kBegin, '"');
+    std::from_chars(digits.data(), digits.data() + digits.size(), stalled.emplace_back().value, 16);
+  }
+  return stalled;
+}
+
 // A port on loopback is a risk only under access control, because otherwise the client ports are just as open.
 std::string_view unprotected_peer_port(std::string_view page) {
   const auto port_within = [page](std::string_view reach) {
@@ -73,6 +91,11 @@ void read_metrics(const MetricsAnswer& answer, MemberStatus& status) {
   status.unprotected_peer_port = unprotected_peer_port(answer.text);
   status.clock_ms = clock_difference_ms(answer);
   status.certificate_left_s = certificate_left_s(answer);
+  status.spare = metric(answer.text, "witan_member_is_spare") == 1;
+  status.durable = whole_metric(answer.text, "witan_disk_durable_index");
+  status.disk_free = whole_metric(answer.text, "witan_disk_free_bytes");
+  status.backup_age_s = whole_metric(answer.text, "witan_backup_age_seconds");
+  status.stalled_followers = stalled_followers(answer.text);
 }
 
 }  // namespace witan::health

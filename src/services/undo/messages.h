@@ -1,0 +1,149 @@
+// The messages of the service witan.History (docs/internals/formats/history.md).
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+#include "core/store/types.h"
+#include "foundation/base/blob.h"
+#include "foundation/base/result.h"
+
+namespace witan::undo {
+
+using store::Revision;
+
+// ---- Locate
+
+// A place in the history. At most one field is set; without any, the oldest revision.
+struct Moment {
+  std::optional<Revision> revision{};
+  std::optional<int64_t> time_ms{};
+  std::optional<int64_t> ago_ms{};  // by the clock of the member
+
+  bool is_empty() const { return !revision && !time_ms && !ago_ms; }
+};
+
+struct Location {
+  Revision revision;
+  int64_t time_ms = 0;  // of that revision; 0: unknown
+  Revision current;
+};
+
+// ---- Changes
+
+struct ChangesRequest {
+  std::string prefix;
+  Revision after;
+  uint64_t skip = 0;  // changes of the revision after `after` that earlier pages have examined
+  Revision last;
+};
+
+struct Change {
+  static constexpr size_t kMaxValue = 256;
+
+  std::string key;
+  Revision revision;
+  int64_t time_ms = 0;
+  bool deleted = false;
+  bool only_acl = false;
+  // The remaining fields describe the new value, or the deleted one.
+  std::string value;  // its beginning
+  uint64_t size = 0;
+  bool leased = false;
+};
+
+struct ChangesPage {
+  std::vector<Change> changes;
+  std::optional<ChangesRequest> next;
+};
+
+// ---- Undo
+
+// The effect of an undo on a key that differs. The values from Newer on leave the key as it is.
+enum class Effect : uint8_t { Create, Change, Delete, Newer, Leased, Lock, Recipe, Members, UnknownAcl, Denied };
+inline constexpr size_t kEffects = static_cast<size_t>(Effect::Denied) + 1;
+constexpr bool writes(Effect effect) { return effect <= Effect::Delete; }
+// One word, for lists and JSON.
+std::string_view name_of(Effect effect);
+// Why a key stays as it is, and what to do; empty if writes(effect).
+std::string_view reason_of(Effect effect);
+
+// See store::RevertedParent.
+struct Parent {
+  uint32_t length = 0;
+  std::string acl;
+  int64_t sequence = 0;
+};
+
+// A key at one revision, with all that the three APIs store.
+struct KeyState {
+  std::string key;
+  Blob value;
+  std::string acl;
+  store::ZnodeKind kind = store::ZnodeKind::Ordinary;
+  int64_t ttl_ms = 0;
+  uint64_t flags = 0;
+  bool is_locked = false;            // by a session of Consul
+  std::optional<Effect> obstacle{};  // an undo neither writes nor overwrites this state
+  // These numbers never fall.
+  uint64_t lock_index = 0;
+  int64_t sequence = 0;
+  std::vector<Parent> parents{};
+
+  size_t bytes() const;
+};
+
+// All keys of a backup from the cursor of a request up to `end`, ascending.
+struct BackupPage {
+  std::vector<KeyState> keys;
+  std::string end;  // empty: the end of the prefix
+};
+
+// The result of the scan of a recipe, so that the next page need not repeat the scan.
+struct RecipeMemo {
+  std::string name;
+  uint32_t kind = 0;
+  std::vector<Revision> deletions;  // that deleted the whole recipe, and that the undo takes back
+};
+
+struct Cursor {
+  std::string key;  // empty: the beginning of the prefix
+  RecipeMemo recipe{};
+};
+
+struct UndoRequest {
+  std::string prefix;
+  Revision to;    // ignored with `backup`
+  Revision seen;  // of the preview. A key that has changed since then is not written
+  bool applies = false;
+  Cursor cursor{};
+  std::optional<BackupPage> backup{};
+  std::vector<std::string> keys{};  // if any: only these keys, ascending
+  bool are_deferred = false;        // `keys` are those of steps with a turn, so the rules for recipes were applied
+  bool only_deleted = false;        // only the keys that are absent at `seen`, and none of a recipe
+};
+
+struct Step {
+  std::string key;
+  Effect effect = Effect::Create;
+  // A step with a turn is not applied with its page. After all pages, the client sends the keys of each turn, in the
+  // order of the turns, with `as_of` as the target.
+  Revision turn{};
+  Revision as_of{};
+};
+
+struct UndoPage {
+  std::vector<Step> steps;
+  std::optional<Cursor> next;
+};
+
+// Both exist for the requests and answers above. Error: Invalid.
+template <class Message>
+Blob encode(const Message& message);
+template <class Message>
+Result<Message> decode(std::string_view bytes);
+
+}  // namespace witan::undo

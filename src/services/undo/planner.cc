@@ -1,0 +1,275 @@
+#include "services/undo/planner.h"
+
+#include <fmt/format.h>
+#include <algorithm>
+#include <memory>
+#include <optional>
+#include <string_view>
+#include <utility>
+#include "core/auth/rights.h"
+#include "core/serving/member_keys.h"
+#include "core/store/feature_level.h"
+#include "services/discovery/rows.h"
+#include "services/undo/changes.h"
+#include "services/undo/key_state.h"
+#include "services/undo/recipes.h"
+
+namespace witan::undo {
+
+namespace {
+
+store::RevertedKey item_of(const PlannedWrite& write) {
+  const KeyState& state = write.state;
+  store::RevertedKey item{.key = state.key,
+                          .expected = write.expected,
+                          .expected_acl = write.expected_acl,
+                          .deletes = write.deletes,
+                          .value = state.value.view(),
+                          .null_value = state.value.is_null(),
+                          .acl = state.acl,
+                          .kind = state.kind,
+                          .ttl_ms = state.ttl_ms,
+                          .sequence = state.sequence,
+                          .companion = write.companion,
+                          .companion_value = write.companion_value};
+  for (const Parent& parent : state.parents) item.parents.push_back({parent.length, parent.acl, parent.sequence});
+  return item;
+}
+
+// `shown` is the state in the preview. A deletion would take the lock index of an entry back to 0.
+std::optional<Effect> obstacle_between(const std::optional<KeyState>& wanted, const std::optional<KeyState>& shown) {
+  if (wanted && wanted->obstacle) return wanted->obstacle;
+  if (!shown) return std::nullopt;
+  if (shown->obstacle) return shown->obstacle;
+  if (shown->is_locked || (!wanted && shown->lock_index > 0)) return Effect::Lock;
+  return std::nullopt;
+}
+
+Result<> check_request(const store::Past& past, const UndoRequest& request) {
+  if (past.level() < store::kFeatureOfRecovery) {
+    return fail(Code::Refused, fmt::format("an undo needs feature level {}, and the cluster has level {}: upgrade all "
+                                           "members and start them without --max-feature-level",
+                                           store::kFeatureOfRecovery, past.level()));
+  }
+  // The backup has the values, so the undo goes on after a compaction. Only a newer deletion can be forgotten then.
+  TRY(check_in_history(past, request.backup ? std::max(request.seen, past.oldest()) : request.seen));
+  // A page of a backup can set the access list of any parent.
+  if (request.backup) return past.may_do_everything() ? Result<>() : denied();
+  TRY(check_in_history(past, request.to));
+  if (request.to > request.seen) return fail(Code::Invalid, "the target is newer than the preview");
+  return {};
+}
+
+// The writes of an undo must not push out the history that its later pages need.
+Result<> check_room(const store::Past& past, const UndoRequest& request, const Plan& plan) {
+  constexpr size_t kMargin = 3;  // the index and the history of a small key need more memory than its command
+  if (!plan.page.next || plan.writes.empty()) return {};
+  size_t bytes = 0;
+  for (const PlannedWrite& write : plan.writes) {
+    const store::Version* const replaced = past.version(write.state.key, past.revision());
+    bytes += kMargin * write.state.bytes() + (replaced == nullptr ? 0 : replaced->value.size());
+  }
+  if (past.keeps(request.to, static_cast<int64_t>(bytes))) return {};
+  return fail(Code::Refused,
+              "memory is short, so further writes would drop the history that the undo reads: run `witan backup FILE` "
+              "now, and add --from FILE");
+}
+
+class PagePlanner {
+ public:
+  PagePlanner(const store::Past& past, const UndoRequest& request)
+      : past_(past), request_(request), begin_(std::max(request.prefix, request.cursor.key)),
+        memo_(request.cursor.recipe) {}
+
+  Result<Plan> run() {
+    const std::vector<std::string_view> keys = candidates();
+    if (!may_read(keys)) return denied();
+    std::string next = request_.backup ? request_.backup->end : "";
+    size_t bytes = 0;
+    for (size_t i = 0; i < keys.size(); ++i) {
+      std::optional<Decision> decision = i < kPageKeys ? decide(keys[i]) : std::nullopt;
+      if (decision) bytes += decision->write ? decision->write->state.bytes() : keys[i].size();
+      if (i == kPageKeys || (bytes > kPageBytes && !plan_.page.steps.empty())) {
+        next = keys[i];
+        break;
+      }
+      if (decision) add(std::move(*decision));
+    }
+    if (!next.empty()) plan_.page.next = Cursor{std::move(next), std::move(memo_)};
+    return std::move(plan_);
+  }
+
+ private:
+  struct Decision {
+    Step step;
+    std::optional<PlannedWrite> write{};
+  };
+
+  // The keys of the page and the first key of the next page, ascending.
+  std::vector<std::string_view> candidates() const {
+    const bool ends_early = request_.backup && !request_.backup->end.empty();
+    const std::string end = ends_early ? request_.backup->end : auth::end_of_prefix(request_.prefix);
+    std::vector<std::string_view> keys(request_.keys.begin(), request_.keys.end());
+    if (keys.empty()) keys = past_.keys({begin_, end}, kPageKeys + 1);
+    if (request_.backup && request_.keys.empty()) {
+      for (const KeyState& state : request_.backup->keys) keys.push_back(state.key);
+    }
+    std::erase_if(
+        keys, [&](std::string_view key) { return key.empty() || key < begin_ || !key.starts_with(request_.prefix); });
+    std::ranges::sort(keys);
+    keys.erase(std::unique(keys.begin(), keys.end()), keys.end());
+    keys.resize(std::min(keys.size(), kPageKeys + 1));
+    return keys;
+  }
+
+  // Judges only the range of this page, because the work grows with the access lists in the range.
+  bool may_read(const std::vector<std::string_view>& keys) const {
+    if (request_.backup) return true;
+    if (!request_.keys.empty()) {
+      return std::ranges::all_of(
+          keys, [&](std::string_view key) { return past_.may_read({.begin = key, .single = true}, request_.to); });
+    }
+    const std::string end =
+        keys.size() > kPageKeys ? std::string(keys.back()) + '\0' : auth::end_of_prefix(request_.prefix);
+    return past_.may_read({begin_, end}, request_.to);
+  }
+
+  std::optional<KeyState> wanted_state(std::string_view key, Revision at) const {
+    if (!request_.backup) return state_at(past_, key, at);
+    const std::vector<KeyState>& saved = request_.backup->keys;
+    const auto found = std::ranges::lower_bound(saved, key, {}, &KeyState::key);
+    return found != saved.end() && found->key == key ? std::optional(*found) : std::nullopt;
+  }
+
+  // The life of a key that ended with the whole recipe, unless the key was created again or the request excludes it.
+  std::optional<store::KeyLife> life_until_deletion(std::string_view key, const RecipeKey& recipe) {
+    const bool is_covered = request_.prefix.size() <= recipe.name.size() + 1 && request_.keys.empty();
+    if (!is_covered || request_.backup || request_.only_deleted) return std::nullopt;
+    if (past_.version(key, request_.seen) != nullptr) return std::nullopt;
+    if (memo_.name != recipe.name || memo_.kind != static_cast<uint32_t>(recipe.kind)) {
+      memo_ = find_deletions(past_, recipe, request_.to, request_.seen);
+    }
+    const std::vector<store::KeyLife> lives = past_.lives(key, request_.seen);
+    if (lives.empty() || lives.back().deleted <= request_.to) return std::nullopt;
+    return std::ranges::count(memo_.deletions, lives.back().deleted) > 0 ? std::optional(lives.back()) : std::nullopt;
+  }
+
+  // Nullopt if the key does not differ.
+  std::optional<Decision> decide(std::string_view key) {
+    if (key.starts_with(api::kAttributes)) return std::nullopt;  // they follow their entries
+    const std::optional<RecipeKey> recipe = request_.are_deferred ? std::nullopt : recipe_of(past_, key);
+    const std::optional<store::KeyLife> life = recipe ? life_until_deletion(key, *recipe) : std::nullopt;
+    const Revision target = request_.backup ? past_.revision() : request_.to;
+    const Revision at = life ? life->deleted - 1 : target;
+    std::optional<KeyState> wanted = wanted_state(key, at);
+    const std::optional<KeyState> shown = state_at(past_, key, std::max(request_.seen, past_.oldest()));
+    if (have_same_content(wanted, shown) || (request_.only_deleted && shown)) return std::nullopt;
+
+    const auto left_out = [key](Effect why) { return Decision{{std::string(key), why}}; };
+    if (key.starts_with(kMemberKeys)) return left_out(Effect::Members);
+    if (const std::optional<Effect> obstacle = obstacle_between(wanted, shown)) return left_out(*obstacle);
+    if (recipe && !life) return left_out(Effect::Recipe);
+
+    Decision decision{{std::string(key), shown ? Effect::Change : Effect::Create}};
+    if (!wanted) decision.step.effect = Effect::Delete;
+    if (has_changed_since_preview(key, shown)) {
+      return have_same_content(wanted, state_at(past_, key, past_.revision())) ? decision : left_out(Effect::Newer);
+    }
+    PlannedWrite write = write_of(key, std::move(wanted), at);
+    if (!past_.may_write(item_of(write))) return left_out(Effect::Denied);
+    if (recipe && life && recipe->is_record) {
+      decision.step.turn = life->last->create_revision;
+      decision.step.as_of = at;
+    } else {
+      decision.write = std::move(write);
+    }
+    return decision;
+  }
+
+  bool has_changed_since_preview(std::string_view key, const std::optional<KeyState>& shown) const {
+    return past_.last_change(key) > request_.seen || (shown && past_.traits(key, past_.revision()).acl != shown->acl);
+  }
+
+  PlannedWrite write_of(std::string_view key, std::optional<KeyState> wanted, Revision at) {
+    const Revision now = past_.revision();
+    const store::Version* const present = past_.version(key, now);
+    PlannedWrite write{.state = {.key = std::string(key), .value = {}, .acl = {}},
+                       .deletes = !wanted,
+                       .expected = present == nullptr ? Revision(0) : present->mod_revision,
+                       .expected_acl = past_.traits(key, now).acl_version};
+    if (wanted) {
+      write.state = std::move(*wanted);
+      counters_.complete(write.state, at);
+      std::erase_if(write.state.parents, [&](const Parent& parent) {
+        const std::string_view path = key.substr(0, parent.length);
+        return parent.sequence <= past_.sequence(path) && (parent.acl.empty() || past_.version(path, now) != nullptr);
+      });
+    }
+    const discovery::Attributes attributes{.flags = write.state.flags, .lock_index = write.state.lock_index};
+    if (attributes != discovery::Attributes()) write.companion_value = discovery::encode(attributes);
+    std::string companion = attributes_key(key);
+    if (!write.companion_value.empty() || past_.version(companion, now) != nullptr)
+      write.companion = std::move(companion);
+    return write;
+  }
+
+  void add(Decision decision) {
+    if (decision.write) {
+      decision.write->step = plan_.page.steps.size();
+      plan_.writes.push_back(std::move(*decision.write));
+    }
+    plan_.page.steps.push_back(std::move(decision.step));
+  }
+
+  const store::Past& past_;
+  const UndoRequest& request_;
+  const std::string begin_;
+  RecipeMemo memo_;
+  CounterReader counters_{past_};
+  Plan plan_;
+};
+
+}  // namespace
+
+store::Revert Plan::command() const {
+  store::Revert revert;
+  revert.keys.reserve(writes.size());
+  for (const PlannedWrite& write : writes) revert.keys.push_back(item_of(write));
+  return revert;
+}
+
+void Plan::on_applied(const store::RevertResult& result) {
+  for (const uint32_t position : result.skipped) page.steps[writes.at(position).step].effect = Effect::Newer;
+}
+
+Result<Plan> plan_page(const store::Past& past, const UndoRequest& request) {
+  TRY(check_request(past, request));
+  Plan plan = TRY(PagePlanner(past, request).run());
+  if (request.applies && !request.backup) TRY(check_room(past, request, plan));
+  return plan;
+}
+
+BackupPage read_backup_page(const store::Past& backup, const UndoRequest& request) {
+  const std::string end = auth::end_of_prefix(request.prefix);
+  const std::vector<std::string_view> keys =
+      backup.keys({std::max(request.prefix, request.cursor.key), end}, kPageKeys + 1);
+  CounterReader counters(backup);
+  BackupPage page;
+  size_t bytes = 0;
+  for (size_t i = 0; i < keys.size(); ++i) {
+    std::optional<KeyState> state = state_at(backup, keys[i], request.to);
+    if (state) {
+      counters.complete(*state, request.to);
+      if (!state->obstacle && recipe_of(backup, keys[i])) state->obstacle = Effect::Recipe;
+      bytes += state->bytes();
+    }
+    if (i == kPageKeys || (bytes > kPageBytes && !page.keys.empty())) {
+      page.end = keys[i];
+      break;
+    }
+    if (state) page.keys.push_back(std::move(*state));
+  }
+  return page;
+}
+
+}  // namespace witan::undo

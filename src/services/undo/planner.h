@@ -1,0 +1,43 @@
+// Plans an undo (core U), one bounded page of keys at a time. No I/O.
+#pragma once
+
+#include <cstddef>
+#include <cstdint>
+#include <string>
+#include <vector>
+#include "core/store/command.h"
+#include "core/store/past.h"
+#include "services/undo/messages.h"
+
+namespace witan::undo {
+
+inline constexpr size_t kPageKeys = 512;
+
+struct PlannedWrite {
+  size_t step = 0;  // its position in the page
+  KeyState state;   // of a deletion only the key
+  bool deletes = false;
+  Revision expected;
+  int64_t expected_acl = 0;
+  std::string companion{};  // as in store::RevertedKey
+  std::string companion_value{};
+};
+
+struct Plan {
+  UndoPage page;
+  std::vector<PlannedWrite> writes;
+
+  // The views refer to this object.
+  store::Revert command() const;
+  // Marks the keys that have changed between the plan and its command.
+  void on_applied(const store::RevertResult& result);
+};
+
+// A repeated request reports the keys that have their wanted content already as written.
+// Errors: denied(); Refused, for a feature level that is too low or for too little memory; OutOfRange; Invalid.
+Result<Plan> plan_page(const store::Past& past, const UndoRequest& request);
+
+// Reads the page of a backup for `request`, whose `to` is a revision in the history of that backup.
+BackupPage read_backup_page(const store::Past& backup, const UndoRequest& request);
+
+}  // namespace witan::undo

@@ -1,0 +1,254 @@
+#include "services/undo/planner.h"
+#include <fmt/format.h>
+#include <gtest/gtest.h>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <utility>
+#include "core/store/acl.h"
+#include "core/store/feature_level.h"
+#include "core/store/testing/tester.h"
+#include "foundation/base/rng.h"
+#include "services/undo/changes.h"
+
+namespace witan::undo {
+
+namespace {
+
+std::string acl_for(std::string_view user) {
+  const store::AclEntry entry{store::perm::kAll, "digest", user};
+  return store::encode_acl({&entry, 1});
+}
+
+struct UndoWorld : store::Tester {
+  explicit UndoWorld(uint32_t level = store::kFeatureLevel) { raise(level); }
+
+  void raise(uint32_t level) {
+    store.apply(store.applied_index() + 1, store::decode(store::encode_mark(level).view()).value(), false);
+  }
+  store::Reply znode(const store::ZnodeOperation& operation) {
+    const store::Command command{.header = {.principals = {store::kSuperPrincipal}},
+                                 .body = store::ZnodeTxn{{operation}}};
+    return store.apply(store.applied_index() + 1, command, true).reply;
+  }
+  void erase_all(const std::string& prefix) {
+    must(store::DeleteRange{.range = {prefix, auth::end_of_prefix(prefix)}});
+  }
+  store::Past past() const { return store::Past(store); }
+  int64_t now() const { return store.revision().value; }
+  UndoRequest request(const std::string& prefix, int64_t to) const {
+    return {.prefix = prefix, .to = Revision(to), .seen = store.revision()};
+  }
+
+  // Sends all messages through their encodings. Returns the steps as text.
+  std::string run(UndoRequest next, const store::Store* backup = nullptr) {
+    std::string text;
+    for (;;) {
+      if (backup != nullptr) next.backup = read_backup_page(store::Past(*backup), next);
+      Result<Plan> plan = plan_page(past(), decode<UndoRequest>(encode(next).view()).value());
+      if (!plan) return plan.error().message;
+      if (before_write) std::exchange(before_write, nullptr)();
+      const Blob command = store::encode({.body = plan->command()});
+      plan->on_applied(std::get<store::RevertResult>(apply(store::decode(command.view()).value().body).reply.result));
+      const UndoPage page = decode<UndoPage>(encode(plan->page).view()).value();
+      for (const Step& step : page.steps) {
+        text += fmt::format("{} {}{}; ", name_of(step.effect), step.key,
+                            step.turn.value == 0 ? "" : fmt::format(" in turn {}", step.turn));
+      }
+      if (!page.next) return text;
+      next.cursor = *page.next;
+    }
+  }
+  std::string undo(const std::string& prefix, int64_t to) { return run(request(prefix, to)); }
+
+  // All that an undo must bring back.
+  std::string contents() const {
+    std::string text;
+    const store::RangeResult all = store.range({}).value();
+    for (const auto& [key, version] : all.items) {
+      const store::ZnodeTraits traits = past().traits(key, store.revision());
+      text += fmt::format("{}={} {} {} {}\n", key.view(), version->value.is_null() ? "null" : version->value.view(),
+                          traits.acl, static_cast<int>(traits.kind), traits.ttl_ms);
+    }
+    return text;
+  }
+
+  std::function<void()> before_write;
+};
+
+class Undo : public ::testing::Test, public UndoWorld {};
+
+constexpr std::string_view kRecord = R"({"format":1})";
+
+TEST_F(Undo, NewerChangesStay) {
+  for (const char* const key : {"a", "b", "c"}) put(key, "old");
+  erase_all("");
+  const UndoRequest previewed = request("", now() - 1);
+  put("a", "new");
+  put("d", "new");
+  before_write = [&] { put("b", "new"); };
+  EXPECT_EQ(run(previewed), "newer a; newer b; create c; ");
+  const int64_t revision = now();
+  EXPECT_EQ(run(previewed), "newer a; newer b; create c; ");
+  EXPECT_EQ(now(), revision);
+  EXPECT_EQ(list(), "a=new b=new c=old d=new");
+}
+
+TEST_F(Undo, LeasesLocksAndKeysOfMembersStay) {
+  const auto entry = [&](const std::string& key, std::string_view attributes) {
+    put(key);
+    put("/witan/kv" + key, attributes);
+  };
+  grant(1);
+  put("/leased", "v", 1);
+  put("/witan/nodes/n");
+  entry("/ephemeral", R"({"session":"s","delete":true})");
+  entry("/released", R"({"session":"s","flags":7,"lock_index":2})");
+  entry("/semaphore", R"({"flags":16210313421097356768})");
+  const int64_t before = now();
+  entry("/released", R"({"lock_index":5})");
+  erase_all("/");
+  entry("/held", R"({"session":"t"})");
+  put("/waiter", "v", 1);
+  EXPECT_EQ(undo("/", before),
+            "leased /ephemeral; lock /held; leased /leased; create /released; lock /semaphore; leased /waiter; members "
+            "/witan/nodes/n; ");
+  const std::string_view attributes = store.get("/witan/kv/released")->value;
+  EXPECT_TRUE(attributes.contains(R"("flags":7)") && attributes.contains(R"("lock_index":5)") &&
+              !attributes.contains("session"))
+      << attributes;
+}
+
+TEST_F(Undo, ParentsGetTheirAclsAndSequenceNumbers) {
+  const std::string acl = acl_for("a:b");
+  const auto create_next = [&] { return znode({store::CreateZnode{.path = "/q/n", .sequential = true}}); };
+  znode({store::CreateZnode{.path = "/q", .acl = acl}});
+  create_next();
+  const int64_t before = now();
+  for (int i = 0; i < 5; ++i) create_next();
+  erase_all("/");
+  EXPECT_EQ(undo("/q/", before), "create /q/n0000000000; ");
+  EXPECT_EQ(past().traits("/q", store.revision()).acl, acl);
+  EXPECT_EQ(std::get<store::ZnodeTxnResult>(create_next().result).items[0].path, "/q/n0000000006");
+}
+
+TEST(UndoAfterUpgrade, AZnodeWithAnUnknownAclNeedsABackup) {
+  UndoWorld world(store::kFeatureOfRecovery - 1);
+  world.znode({store::CreateZnode{.path = "/a", .acl = acl_for("a:b")}});
+  world.put("plain");
+  const std::string contents = world.contents();
+  const auto backup = store::restore(snapshot_of(world.store)).value();
+  world.erase_all("");
+  EXPECT_TRUE(world.undo("", 3).contains("feature level 9"));
+  world.raise(store::kFeatureOfRecovery);
+  EXPECT_EQ(world.undo("", 3), "unknown_acl /a; create plain; ");
+  EXPECT_EQ(world.run(world.request("", 3), backup.get()), "create /a; ");
+  EXPECT_EQ(world.contents(), contents);
+}
+
+TEST_F(Undo, AQueueReturnsOnlyWholeAndAsItWasAtItsDeletion) {
+  put("/q/state/tasks/z", kRecord);
+  put("/q/state/tasks/done", kRecord);
+  const int64_t before = now();
+  remove("/q/state/tasks/done");
+  EXPECT_EQ(undo("/q/", before), "recipe /q/state/tasks/done; ");
+  put("/q/state/tasks/a", kRecord);
+  put("/q/data/a");
+  erase_all("/q/");
+  EXPECT_EQ(undo("/q/data/", now() - 1), "recipe /q/data/a; ");
+  put("/q/state/tasks/new", kRecord);
+  EXPECT_EQ(undo("/q/", before),
+            "create /q/data/a; create /q/state/tasks/a in turn 5; recipe /q/state/tasks/done; recipe "
+            "/q/state/tasks/new; create /q/state/tasks/z in turn 2; ");
+}
+
+TEST_F(Undo, APlacementThatLostItsHoldersOrWasCreatedAgainStays) {
+  for (const std::string name : {"/a", "/b"}) {
+    put(name + "/view/definition", kRecord);
+    put(name + "/control/holders/0", kRecord);
+  }
+  const int64_t before = now();
+  remove("/a/control/holders/0");
+  erase_all("/");
+  put("/b/view/definition", kRecord);
+  EXPECT_EQ(undo("/", before), "recipe /a/control/holders/0; recipe /a/view/definition; recipe /b/control/holders/0; ");
+}
+
+TEST_F(Undo, PagesCoverManyAndLargeKeys) {
+  for (int i = 0; i < 1500; ++i) put(fmt::format("/k/{}", i), std::string(i % 200 == 0 ? 300'000 : 1, 'v'));
+  const std::string wanted = contents();
+  const auto backup = store::restore(snapshot_of(store)).value();
+  for (const store::Store* const source : {static_cast<store::Store*>(nullptr), backup.get()}) {
+    erase_all("/k/");
+    for (int i = 0; i < 700; ++i) put(fmt::format("/k/{}x", i));
+    run(request("/k/", 1501), source);
+    EXPECT_TRUE(contents() == wanted);
+  }
+  size_t changes = 0;
+  for (std::optional<ChangesRequest> next({.prefix = "/k/", .after = Revision(1), .last = store.revision()}); next;) {
+    ChangesPage page = list_changes(past(), *next).value();
+    changes += page.changes.size();
+    next = std::move(page.next);
+  }
+  EXPECT_EQ(changes, 5U * 1500 + 4 * 700);
+}
+
+TEST_F(Undo, AFullQuotaAndACompactedTargetChangeNothing) {
+  put("/a/1");
+  put("/a/2");
+  erase_all("/a/");
+  must(store::QuotaChange{.prefix = "/a/", .max_keys = 1});
+  EXPECT_EQ(apply(plan_page(past(), request("/a/", 3)).value().command()).reply.failure.reason,
+            store::Reason::PrefixIsFull);
+  compact_all(4);
+  EXPECT_TRUE(undo("/a/", 3).contains("compacted up to revision 4"));
+  EXPECT_EQ(now(), 4);
+}
+
+void change_at_random(UndoWorld& world, Rng& rng) {
+  std::string path;
+  for (uint64_t depth = 1 + rng.below(3); depth > 0; --depth) path += fmt::format("/{}", rng.below(2));
+  const std::string acl = rng.chance(1, 2) ? "" : acl_for(fmt::format("u:{}", rng.below(3)));
+  const auto kind = static_cast<store::ZnodeKind>(rng.below(3));
+  switch (rng.below(8)) {
+    case 0: world.put(path, std::to_string(rng.below(3))); break;
+    case 1: world.remove(path); break;
+    case 2: world.erase_all(path); break;
+    case 3: world.znode({store::SetZnodeAcl{.path = path, .acl = acl}}); break;
+    default:
+      world.znode({store::CreateZnode{.path = path,
+                                      .null_value = rng.chance(1, 2),
+                                      .acl = acl,
+                                      .kind = kind,
+                                      .ttl_ms = kind == store::ZnodeKind::Ttl ? 5 : 0}});
+  }
+}
+
+TEST(UndoModel, EachRevisionOfARandomTreeReturnsAlsoThroughSnapshots) {
+  for (uint64_t seed = 1; seed <= 30; ++seed) {
+    SCOPED_TRACE(seed);
+    Rng rng(seed);
+    UndoWorld world;
+    std::map<int64_t, std::string> states = {{1, ""}};
+    for (int i = 0; i < 150; ++i) {
+      change_at_random(world, rng);
+      states[world.now()] = world.contents();
+      if (!rng.chance(1, 10)) continue;
+      const int64_t to = rng.between(world.past().oldest().value, world.now());
+      if (rng.chance(1, 4) && to > world.store.compacted().value) world.compact_all(to);
+      const auto copy = store::restore(snapshot_of(world.store)).value();
+      ASSERT_EQ(copy->usage().history_bytes, world.store.usage().history_bytes);
+      world.run(world.request("/", to), rng.chance(1, 2) ? copy.get() : nullptr);
+      ASSERT_EQ(world.contents(), states.at(to));
+      states[world.now()] = states.at(to);
+    }
+  }
+}
+
+}  // namespace
+
+}  // namespace witan::undo

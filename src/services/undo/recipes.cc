@@ -1,0 +1,143 @@
+#include "services/undo/recipes.h"
+
+#include <algorithm>
+#include <cstddef>
+#include <string>
+#include <vector>
+#include "core/auth/rights.h"
+
+namespace witan::undo {
+
+namespace {
+
+enum class RecipeRole : uint8_t { Data, Record };
+
+// A key or, with a final slash, a folder below the name of a recipe.
+struct RecipePart {
+  RecipeKind kind;
+  std::string_view path;
+  RecipeRole role = RecipeRole::Data;
+
+  bool is_folder() const { return path.ends_with('/'); }
+};
+
+constexpr std::string_view kHolders = "/control/holders/";
+constexpr RecipePart kRecipeParts[] = {
+    {RecipeKind::Queue, "/state/tasks/", RecipeRole::Record},
+    {RecipeKind::Queue, "/state/schedules/", RecipeRole::Record},
+    {RecipeKind::Queue, "/state/workers/", RecipeRole::Record},
+    {RecipeKind::Queue, "/data/"},
+    {RecipeKind::Queue, "/results/"},
+    {RecipeKind::Queue, "/pins/"},
+    {RecipeKind::Queue, "/limit"},
+    {RecipeKind::Configuration, "/state/history", RecipeRole::Record},
+    {RecipeKind::Configuration, "/versions/"},
+    {RecipeKind::Placement, "/view/definition", RecipeRole::Record},
+    {RecipeKind::Placement, kHolders},
+    {RecipeKind::Placement, "/control/owners/"},
+    {RecipeKind::Placement, "/control/members/"},
+    {RecipeKind::Placement, "/control/preferences/"},
+    {RecipeKind::Placement, "/control/drains/"},
+};
+
+constexpr size_t kMostDeletions = 64;  // the newest ones count
+constexpr Revision kNeverDeleted(INT64_MAX);
+
+std::vector<std::string_view> keys_of_part(const store::Past& past, std::string_view name, const RecipePart& part,
+                                           size_t limit) {
+  const std::string begin = std::string(name).append(part.path);
+  return past.keys({begin, part.is_folder() ? auth::end_of_prefix(begin) : "", !part.is_folder()}, limit);
+}
+
+// All records are objects of JSON with the field "format".
+bool has_record(const store::Past& past, std::string_view name, RecipeKind kind) {
+  constexpr size_t kSampledKeys = 4;
+  const auto is_record = [&](std::string_view key) {
+    const Revision last = past.last_change(key);
+    const store::Version* version = past.version(key, last);
+    if (version == nullptr) version = past.version(key, last - 1);
+    return version == nullptr || version->value.view().contains(R"("format")");  // null: the value is compacted
+  };
+  return std::ranges::any_of(kRecipeParts, [&](const RecipePart& part) {
+    return part.kind == kind && part.role == RecipeRole::Record &&
+           std::ranges::any_of(keys_of_part(past, name, part, kSampledKeys), is_record);
+  });
+}
+
+struct PartLife {
+  Revision created;
+  Revision deleted;
+  const RecipePart* part = nullptr;
+  bool is_leased = false;
+};
+
+// The lives that end after `to`, in the order of their beginnings.
+std::vector<PartLife> lives_of_recipe(const store::Past& past, const RecipeKey& recipe, Revision to, Revision seen) {
+  std::vector<PartLife> lives;
+  const auto add = [&](const RecipePart& part, std::string_view key) {
+    for (const auto& [last, deleted] : past.lives(key, seen)) {
+      const Revision end = deleted == Revision(0) ? kNeverDeleted : deleted;
+      if (end > to) lives.push_back({last->create_revision, end, &part, last->lease != store::LeaseId(0)});
+    }
+  };
+  for (const RecipePart& part : kRecipeParts) {
+    if (part.kind != recipe.kind) continue;
+    for (const std::string_view key : keys_of_part(past, recipe.name, part, SIZE_MAX)) add(part, key);
+  }
+  std::ranges::sort(lives, {}, &PartLife::created);
+  return lives;
+}
+
+// The revisions that have deleted a key without a lease, and have left no key at all.
+std::vector<Revision> whole_deletions(const std::vector<PartLife>& lives) {
+  std::vector<Revision> found;
+  Revision end;
+  Revision end_of_data;
+  for (size_t i = 0; i < lives.size(); ++i) {
+    end = std::max(end, lives[i].deleted);
+    if (!lives[i].is_leased) end_of_data = std::max(end_of_data, lives[i].deleted);
+    const Revision next = i + 1 < lives.size() ? lives[i + 1].created : kNeverDeleted;
+    if (end < next && end == end_of_data) found.push_back(end);
+  }
+  return found;
+}
+
+}  // namespace
+
+std::optional<RecipeKey> recipe_of(const store::Past& past, std::string_view key) {
+  constexpr size_t kLongestName = 4096;  // bounds the work for a hostile key
+  for (size_t slash = key.find('/'); slash <= kLongestName; slash = key.find('/', slash + 1)) {
+    const std::string_view name = key.substr(0, slash);
+    const std::string_view rest = key.substr(slash);
+    for (const RecipePart& part : kRecipeParts) {
+      const bool matches = part.is_folder() ? rest.starts_with(part.path) : rest == part.path;
+      if (matches && has_record(past, name, part.kind))
+        return RecipeKey{name, part.kind, part.role == RecipeRole::Record};
+    }
+  }
+  return std::nullopt;
+}
+
+RecipeMemo find_deletions(const store::Past& past, const RecipeKey& recipe, Revision to, Revision seen) {
+  RecipeMemo memo{std::string(recipe.name), static_cast<uint32_t>(recipe.kind), {}};
+  const std::vector<PartLife> lives = lives_of_recipe(past, recipe, to, seen);
+  if (lives.empty() || lives.front().created > to) return memo;
+  const std::vector<Revision> whole = whole_deletions(lives);
+  // Tasks are independent of each other, so the deleted ones join those that were submitted later.
+  if (recipe.kind == RecipeKind::Queue) {
+    memo.deletions.assign(whole.end() - static_cast<ptrdiff_t>(std::min(whole.size(), kMostDeletions)), whole.end());
+    return memo;
+  }
+  Revision last;  // the deletion of the only record
+  for (const PartLife& life : lives) {
+    if (life.part->role == RecipeRole::Record) last = std::max(last, life.deleted);
+  }
+  // A placement that was deleted key by key would come back without the epochs of its partitions.
+  const auto was_lost_before = [&](const PartLife& life) {
+    return life.part->path == kHolders && life.deleted < last && !std::ranges::binary_search(whole, life.deleted);
+  };
+  if (std::ranges::binary_search(whole, last) && std::ranges::none_of(lives, was_lost_before)) memo.deletions = {last};
+  return memo;
+}
+
+}  // namespace witan::undo
