@@ -6,6 +6,7 @@ import { counted, size, time } from "../format";
 import { useLive } from "../live";
 import { Badge, Confirm, Empty, Filter, KeyLink, Loaded, Preview, Table, useAction } from "../parts";
 import { go, href, type Query } from "../route";
+import { DeletedKeys } from "./deleted";
 
 interface Listing {
   keys: RawKey[];
@@ -86,7 +87,8 @@ function DeleteFolder({ prefix, onDone }: { prefix: Bytes; onDone: () => void })
       {counting && (
         <Confirm verb={`Delete ${counted(counting.count, "key")}`} work={erase} onClose={() => setCounting(undefined)}>
           <p>
-            This deletes {counted(counting.count, "key")} below <code>{show(prefix)}</code>, and cannot be undone.
+            This deletes {counted(counting.count, "key")} below <code>{show(prefix)}</code>. They can be restored until
+            the history is compacted, except for keys with a lease.
           </p>
         </Confirm>
       )}
@@ -124,7 +126,7 @@ const Rows = ({ listing, depth }: { listing: Listing; depth: number }): JSX.Elem
   </Table>
 );
 
-export function KeysPage({ query }: { query: Query }): JSX.Element {
+function PresentKeys({ query }: { query: Query }): JSX.Element {
   const { prefix = "", from = "", search, values } = query;
   const [creates, setCreates] = useState(false);
   const body = { prefix: btoa(prefix), from: btoa(from), text: btoa(search ?? ""), values: values !== undefined };
@@ -161,6 +163,7 @@ export function KeysPage({ query }: { query: Query }): JSX.Element {
           </label>
         </Filter>
         <div className="bar">
+          <a href={href("keys", { prefix, deleted: "1" })}>Deleted keys</a>
           <button type="button" onClick={() => setCreates(true)}>
             New key…
           </button>
@@ -169,6 +172,18 @@ export function KeysPage({ query }: { query: Query }): JSX.Element {
       </div>
       {creates && <NewKey key={prefix} prefix={prefix} onClose={() => setCreates(false)} />}
       <Loaded live={live}>{results}</Loaded>
+    </>
+  );
+}
+
+export function KeysPage({ query }: { query: Query }): JSX.Element {
+  const { prefix = "", from = "", deleted } = query;
+  if (!deleted) return <PresentKeys query={query} />;
+  return (
+    <>
+      <h1>Deleted keys</h1>
+      <Path path={prefix} />
+      <DeletedKeys key={prefix} prefix={prefix} from={from} />
     </>
   );
 }

@@ -22,12 +22,12 @@ set_target_properties(witan_console_files PROPERTIES CXX_COMPILER_LAUNCHER "")
 witan_module(
   NAME api/console
   SOURCES access.cc browser.cc call.cc catalog.cc cluster.cc console.cc entry_rules.cc holders.cc key_reads.cc
-          key_writes.cc mesh.cc recipes.cc report.cc session_end.cc sessions.cc survey.cc walk.cc
+          key_writes.cc mesh.cc recipes.cc report.cc session_end.cc sessions.cc survey.cc walk.cc deleted_keys.cc
   HEADERS browser.h call.h cluster.h console.h entry_rules.h holders.h options.h report.h survey.h walk.h
           testing/test_console.h
   TESTS console_test.cc
   DEPS foundation/base foundation/env core/auth core/store foundation/wire services/status services/registry
-       services/mesh core/serving services/discovery foundation/http
+       services/mesh core/serving services/discovery foundation/http services/undo
   TEST_DEPS foundation/env/testing
   TEST_LIBS witan_fake_client
   LIBS witan_console_files absl::strings)

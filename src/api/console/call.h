@@ -93,6 +93,8 @@ Result<> list_records(const CallPtr& call);
 Result<> key_history(const CallPtr& call);
 Result<> count_keys(const CallPtr& call);
 Result<> write_keys(const CallPtr& call);
+Result<> list_deleted_keys(const CallPtr& call);
+Result<> restore_keys(const CallPtr& call);
 Result<> list_recipes(const CallPtr& call);
 Result<> list_services(const CallPtr& call);
 Result<> list_instances(const CallPtr& call);

@@ -69,6 +69,8 @@ constexpr Endpoint kEndpoints[] = {{"visitor", describe_visitor},
                                    {"history", key_history},
                                    {"count", count_keys},
                                    {"write", write_keys},
+                                   {"deleted", list_deleted_keys},
+                                   {"restore", restore_keys},
                                    {"recipes", list_recipes},
                                    {"services", list_services},
                                    {"instances", list_instances},
@@ -174,7 +176,8 @@ class Console::Impl final : private node::ChangeListener {
   void audit(const Endpoint& endpoint, const Call& call, const Result<>& result) {
     using Outcome = api::AuditRecord::Outcome;
     const bool is_denied = !result && result.error().code == Code::Refused;
-    if (!is_denied && endpoint.serve != write_keys && endpoint.serve != end_session) return;
+    if (!is_denied && endpoint.serve != write_keys && endpoint.serve != end_session && endpoint.serve != restore_keys)
+      return;
     const Outcome failure = is_denied ? Outcome::Denied : Outcome::Failed;
     access_.audit({"console", endpoint.name, call.visitor.subject, call.visitor.remote, call.target,
                    result ? Outcome::Done : failure});

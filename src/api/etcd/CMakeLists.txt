@@ -6,16 +6,18 @@ witan_module(
           http.cc kv.cc large_reads.cc lease.cc lock.cc long_answer.cc lower.cc maintenance.cc member_urls.cc
           methods.cc page_calls.cc queue_call.cc reads_many.cc request.cc server.cc service.cc snapshot.cc
           snapshot_padding.cc
-          access_trial.cc audit_target.cc reserve.cc watch.cc quotas.cc keep_alive.cc large_requests.cc
+          access_trial.cc audit_target.cc reserve.cc watch.cc quotas.cc keep_alive.cc large_requests.cc archive.cc
+          history.cc
   HEADERS audit_target.h auth_calls.h call.h callers.h connection.h counts.h delete_guard.h
           encode.h errors.h event.h handlers.h header.h http.h large_reads.h long_answer.h
           lower.h member_urls.h options.h page_calls.h queue_call.h reads_many.h request.h server.h service.h
           snapshot_padding.h
-          reserve.h testing/test_api.h watch_hub.h watch_stream.h large_requests.h
+          reserve.h testing/test_api.h watch_hub.h watch_stream.h large_requests.h snapshot_container.h
   TESTS codec_test.cc errors_test.cc http_test.cc kv_test.cc large_reads_test.cc queue_test.cc server_test.cc
         services_test.cc testing/test_api.cc watch_model_test.cc watch_test.cc
   ALONE codec_test.cc # The other tests use generated classes with the same names as our requests.
-  DEPS foundation/base foundation/env core/auth core/store foundation/wire foundation/proto core/serving
+  DEPS foundation/base foundation/env core/auth core/store foundation/wire foundation/proto core/serving services/undo
+       services/status
   TEST_DEPS foundation/env/testing
   TEST_LIBS witan_fake_client
   LIBS absl::strings

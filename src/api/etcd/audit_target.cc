@@ -11,6 +11,7 @@
 #include "core/auth/trial.h"
 #include "foundation/base/coding.h"
 #include "foundation/proto/etcd/rpc.pb.h"
+#include "services/undo/messages.h"
 
 namespace witan::api::etcd {
 namespace {
@@ -64,6 +65,14 @@ AuditTarget alarm_target_of(std::string_view message) {
           .only_reads = request.action() == AlarmRequest::GET};
 }
 
+AuditTarget undo_target_of(std::string_view message) {
+  const Result<undo::UndoRequest> request = undo::decode<undo::UndoRequest>(message);
+  if (!request) return {};
+  const std::string goal = request->backup ? "a backup" : fmt::format("revision {}", request->to);
+  return {.text = fmt::format("{} to {}", request->prefix.substr(0, AuditRecord::kMaxTarget), goal),
+          .only_reads = !request->applies};
+}
+
 // The first field of a request is its key, name or id, and never a value or a password.
 std::string first_field_of(std::string_view message) {
   constexpr char kNumberTag = 1 << 3;
@@ -97,6 +106,8 @@ AuditTarget audit_target_of(const Method& method, std::string_view message) {
   const UnaryHandler handler = method.unary;
   if (handler == kv_txn) return txn_target_of(message);
   if (handler == maintenance_alarm) return alarm_target_of(message);
+  if (handler == history_undo) return undo_target_of(message);
+  if (handler == archive_note) return {};
   if (handler == kv_range || handler == kv_delete_range || method.open == kv_range_stream) {
     const auto request = parsed_or_empty<etcdserverpb::DeleteRangeRequest>(message);  // a Range begins alike
     return {range_target_of(request.key(), request.range_end())};

@@ -88,6 +88,8 @@ class StreamHandler {
   virtual ~StreamHandler() = default;
   virtual void on_message(std::string_view message) = 0;
   virtual void on_half_close() {}
+  // Called before the first message, unless the call has no header user-agent. The clients of this project send none.
+  virtual void on_user_agent() {}
   // The client has disconnected or cancelled the call, or its deadline has passed. Later messages to the client are
   // ignored.
   virtual void on_cancel() {}

@@ -229,6 +229,7 @@ void Connection::on_call(const wire::GrpcCall& call) {
   entry.method = method;
   if (method->open == lease_keep_alive) ++renewal_streams_;
   entry.require_leader = require_leader;
+  entry.has_user_agent = method->open != nullptr && wire::find_metadata(call.metadata, "user-agent").has_value();
   entry.received = received_;
   if (input_ended_) entry.source.half_close(*input_ended_);
   const std::string_view token = token_of_call(call.metadata);
@@ -241,6 +242,7 @@ void Connection::on_call(const wire::GrpcCall& call) {
 void Connection::admit(wire::StreamId stream, Call& call, const wire::Metadata& metadata) {
   if (const auto error = callers_.admit(stream, *call.method, metadata)) return finish(stream, status_of(*error));
   if (call.method->open != nullptr) call.handler = call.method->open(service_, CallKey{id_, stream});
+  if (call.has_user_agent) call.handler->on_user_agent();
 }
 
 void Connection::admit_after_sync(wire::StreamId stream, std::string token) {

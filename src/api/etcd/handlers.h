@@ -69,6 +69,15 @@ void access_start_trial(Service& service, CallKey call, std::string_view message
 void access_stop_trial(Service& service, CallKey call, std::string_view message);
 void access_trial_report(Service& service, CallKey call, std::string_view message);
 
+// history.cc
+void history_locate(Service& service, CallKey call, std::string_view message);
+void history_changes(Service& service, CallKey call, std::string_view message);
+void history_undo(Service& service, CallKey call, std::string_view message);
+
+// archive.cc
+void archive_read(Service& service, CallKey call, std::string_view message);
+void archive_note(Service& service, CallKey call, std::string_view message);
+
 // quotas.cc
 void quotas_set(Service& service, CallKey call, std::string_view message);
 void quotas_list(Service& service, CallKey call, std::string_view message);

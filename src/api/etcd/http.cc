@@ -9,6 +9,7 @@
 
 #include "api/etcd/counts.h"
 #include "api/etcd/service.h"
+#include "services/status/cluster_status.h"
 
 namespace witan::api::etcd {
 namespace {
@@ -23,7 +24,7 @@ PlainAnswer text_answer(int status, std::string body) {
 
 // ---- Health checks ------------------------------------------------------------------------------
 
-enum class Check : uint8_t { DataCorruption, LocalRead, QuorumRead, NotLearner };
+enum class Check : uint8_t { DataCorruption, LocalRead, QuorumRead, NotLearner, Disk };
 
 struct NamedCheck {
   Check check;
@@ -33,7 +34,8 @@ constexpr NamedCheck kLive[] = {{Check::LocalRead, "serializable_read"}};
 constexpr NamedCheck kReady[] = {{Check::DataCorruption, "data_corruption"},
                                  {Check::LocalRead, "serializable_read"},
                                  {Check::QuorumRead, "linearizable_read"},
-                                 {Check::NotLearner, "non_learner"}};
+                                 {Check::NotLearner, "non_learner"},
+                                 {Check::Disk, "disk"}};
 
 // Reads a key that cannot exist. `done` gets the error text, or nothing after success.
 void try_read(Service& service, node::Consistency consistency, Function<void(std::optional<std::string>)> done) {
@@ -57,7 +59,8 @@ struct HealthCheck {
   bool failed = false;
 
   void note(const std::optional<std::string>& error) {
-    const std::string_view name = checks[next++].name;
+    const auto [check, name] = checks[next++];
+    if (check == Check::Disk && !error) return;  // so that the report of a healthy member equals that of etcd
     report += error ? fmt::format("[-]{} failed: {}\n", name, *error) : fmt::format("[+]{} ok\n", name);
     failed = failed || error;
   }
@@ -81,6 +84,8 @@ void check_status(std::shared_ptr<HealthCheck> work, Check check) {
     std::optional<std::string> error;
     if (check == Check::NotLearner) {
       if (status.is_learner) error = "not supported for learner";
+    } else if (check == Check::Disk) {
+      if (status.is_stalled()) error = health::kDiskHangs;
     } else if (std::ranges::any_of(status.alarms, [](const auto& a) { return a.kind == store::AlarmKind::Corrupt; })) {
       error = "alarm activated: CORRUPT";
     }
@@ -92,7 +97,7 @@ void check_status(std::shared_ptr<HealthCheck> work, Check check) {
 void run_next(std::shared_ptr<HealthCheck> work) {
   if (work->next == work->checks.size()) return finish(*work);
   const Check check = work->checks[work->next].check;
-  if (check == Check::DataCorruption || check == Check::NotLearner) return check_status(std::move(work), check);
+  if (check != Check::LocalRead && check != Check::QuorumRead) return check_status(std::move(work), check);
   const auto consistency = check == Check::LocalRead ? node::Consistency::Local : node::Consistency::Linearizable;
   Service& service = work->service;
   try_read(service, consistency, [work = std::move(work)](const std::optional<std::string>& error) mutable {
@@ -137,6 +142,7 @@ void serve_health(Service& service, CallKey call, HttpTarget target) {
       if (!target.has("exclude", name)) return answer_health(service, call, fmt::format("ALARM {}", name));
     }
     const bool local = target.has("serializable", "true");
+    if (!local && status.is_stalled()) return answer_health(service, call, std::string(health::kDiskHangs));
     if (!local && status.leader == kNoMember) return answer_health(service, call, "RAFT NO LEADER");
     try_read(service, local ? node::Consistency::Local : node::Consistency::Linearizable,
              [&service, call](const std::optional<std::string>& error) {

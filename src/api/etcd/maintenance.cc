@@ -6,6 +6,7 @@
 
 #include "api/etcd/handlers.h"
 #include "foundation/proto/etcd/rpc.pb.h"
+#include "services/status/cluster_status.h"
 
 namespace witan::api::etcd {
 namespace {
@@ -35,6 +36,7 @@ void reply_status(Service& service, CallKey call, const node::Status& status) {
   response.set_storageversion(kStorageVersion);
   response.mutable_downgradeinfo()->set_enabled(false);
   if (status.leader == kNoMember) response.add_errors(std::string(text_of(Error::NoLeader)));
+  if (status.is_stalled()) response.add_errors(std::string(health::kDiskHangs));
   for (const store::AlarmChange& alarm : status.alarms) {
     response.add_errors(
         fmt::format("memberID:{} alarm:{}", alarm.member.value, AlarmType_Name(alarm_type(alarm.kind))));

@@ -5,6 +5,7 @@
 #include <cstdint>
 #include <string>
 
+#include "api/etcd/snapshot_container.h"
 #include "core/serving/access/options.h"
 #include "core/serving/pages.h"
 #include "foundation/base/time.h"
@@ -44,6 +45,8 @@ struct Options {
   const env::Metrics* metrics = nullptr;
   AccessOptions access;
   Pages* pages = nullptr;  // null: there is no console; must outlive the server
+  // For the tools of etcd. If null, they receive the same file as `witan backup`.
+  MakeSnapshotContainer foreign_snapshots = nullptr;
 };
 
 }  // namespace witan::api::etcd

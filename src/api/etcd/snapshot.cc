@@ -7,6 +7,7 @@
 
 #include "api/etcd/handlers.h"
 #include "api/etcd/snapshot_padding.h"
+#include "core/store/feature_level.h"
 #include "foundation/base/check.h"
 #include "foundation/base/digest.h"
 #include "foundation/proto/etcd/rpc.pb.h"
@@ -17,6 +18,21 @@ namespace {
 constexpr size_t kBlobBytes = size_t{32} << 10;
 // Bytes sent before the client has read them.
 constexpr size_t kAhead = size_t{256} << 10;
+
+class PaddedState final : public SnapshotContainer {
+ public:
+  explicit PaddedState(uint64_t length) : length_(length) {}
+
+  uint64_t size() const override { return padded_snapshot_bytes(length_); }
+  void add(std::string_view state, std::string& out) override { out.append(state); }
+  bool finish(std::string& out) override {
+    append_snapshot_padding(out, length_);
+    return true;
+  }
+
+ private:
+  const uint64_t length_;
+};
 
 class SnapshotCall final : public StreamHandler {
  public:
@@ -30,13 +46,11 @@ class SnapshotCall final : public StreamHandler {
       auto* self = static_cast<SnapshotCall*>(service.transport().handler(call));
       if (self == nullptr) return;
       if (!answer) return service.fail(call, status_of(answer.error()));
-      self->stream_ = std::move(*answer);
-      self->length_ = self->stream_->remaining();
-      self->remaining_ = padded_snapshot_bytes(self->length_);
-      self->read();
+      self->begin(std::move(*answer));
     });
   }
 
+  void on_user_agent() override { is_foreign_ = service_.client().view().feature_level >= store::kFeatureOfRecovery; }
   void on_writable() override { read(); }
   void on_access() override {
     if (!service_.access().standing(service_.transport().subject(call_)).rights->is_root()) {
@@ -45,6 +59,17 @@ class SnapshotCall final : public StreamHandler {
   }
 
  private:
+  void begin(std::unique_ptr<node::SnapshotStream> stream) {
+    stream_ = std::move(stream);
+    if (const MakeSnapshotContainer make = service_.options().foreign_snapshots; make != nullptr && is_foreign_) {
+      container_ = make({stream_->remaining(), stream_->revision.value, stream_->keys});
+    } else {
+      container_ = std::make_unique<PaddedState>(stream_->remaining());
+    }
+    remaining_ = container_->size();
+    read();
+  }
+
   void read() {
     if (stream_ == nullptr || reading_ || service_.transport().pending(call_) > kAhead) return;
     reading_ = true;
@@ -58,7 +83,7 @@ class SnapshotCall final : public StreamHandler {
     reading_ = false;
     if (!piece) return service_.fail(call_, status_of(piece.error()));
     if (piece->empty()) return finish();
-    buffer_.append(piece->view());
+    container_->add(piece->view(), buffer_);
     send_full();
     read();
   }
@@ -72,12 +97,17 @@ class SnapshotCall final : public StreamHandler {
   }
 
   void finish() {
-    append_snapshot_padding(buffer_, length_);
+    const bool is_complete = container_->finish(buffer_);
     send_full();
+    if (!is_complete) return read();
     if (!buffer_.empty()) send(buffer_);
-    CHECK(remaining_ == 0, "{} bytes of a snapshot of {} are missing", remaining_, length_);
+    CHECK(remaining_ == 0, "{} bytes of a snapshot of {} are missing", remaining_, container_->size());
     const auto digest = digest_.finish();
     respond({reinterpret_cast<const char*>(digest.data()), digest.size()});
+    // The commands of this project note their backups themselves, after they have checked the file.
+    if (is_foreign_ && service_.client().view().leader != kNoMember) {
+      service_.client().propose(node::Caller::member(), store::BackupNote{.covered_ms = begun_.ms}, [](const auto&) {});
+    }
     service_.transport().finish(call_, {});
   }
 
@@ -99,9 +129,11 @@ class SnapshotCall final : public StreamHandler {
   const CallKey call_;
   std::unique_ptr<node::SnapshotStream> stream_;
   Sha256 digest_;
-  std::string buffer_;      // less than one blob
-  uint64_t length_ = 0;     // size of the state
-  uint64_t remaining_ = 0;  // unsent bytes of the padded state
+  std::string buffer_;  // less than one blob
+  std::unique_ptr<SnapshotContainer> container_;
+  const WallTime begun_ = service_.loop().wall();
+  bool is_foreign_ = false;  // the client is of another project, and the feature level allows its special treatment
+  uint64_t remaining_ = 0;   // unsent bytes of the container
   bool started_ = false;
   bool reading_ = false;
 };

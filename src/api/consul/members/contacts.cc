@@ -17,6 +17,7 @@ void Contacts::update(Instant now, const node::View& view, std::vector<node::Mem
   for (node::MemberInfo& member : members) {
     const MemberId id = member.id;
     Contact contact{.member = std::move(member), .stable_since = clocks.clock};
+    contact.is_stalled = std::ranges::count(clocks.stalled, id) > 0;
     const auto heard = std::ranges::find(clocks.members, id, &node::ClockReport::Member::id);
     if (heard != clocks.members.end()) contact.heard_ago = heard->heard_ago;
     if (id == self_) contact.heard_ago = Duration::zero();

@@ -19,8 +19,9 @@ struct Contact {
   std::optional<Duration> heard_ago;  // none: not since the start of this process
   Duration silence{};                 // the part of `heard_ago` during which the leader was listening
   WallTime stable_since;              // the last change of healthy()
+  bool is_stalled = false;            // see node::kStallLimit
 
-  bool healthy() const { return heard_ago && *heard_ago < kContactLimit; }
+  bool healthy() const { return heard_ago && *heard_ago < kContactLimit && !is_stalled; }
 };
 
 class Contacts {

@@ -191,7 +191,7 @@ void MemberMonitor::maintain_own_record() {
   const env::Address& wanted = members_.size() == 1 ? setup_.address_if_alone : *setup_.address;
   const std::string listed = listed_address(*self);
   address_is_listed_ = address_is_listed_ || listed == wanted.text() || listed == setup_.address->text();
-  if (address_is_listed_ && !self->is_learner) return;
+  if (address_is_listed_ && (!self->is_learner || self->is_spare)) return;
   const std::string goal = address_is_listed_ ? "a voter" : "listed at " + wanted.text();
   changing_own_record_ = true;
   change(address_is_listed_ ? node::MemberChange(node::PromoteMember{self->id})

@@ -9,6 +9,7 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
+#include "api/consul/operators/secrets.h"
 #include "api/consul/prepared/definition.h"
 #include "foundation/base/coding.h"
 #include "foundation/wire/json.h"
@@ -110,6 +111,7 @@ size_t ArchiveRecord::bytes() const {
 }
 
 bool ArchiveRecord::is_valid() const {
+  if (kind > kLastKind) return is_valid_secret(*this);
   if (kind == Kind::Entry) return attributes.size() <= registry::kMaxValue;
   if (!attributes.empty() || key.size() > registry::kMaxKey) return false;
   const registry::Source source{discovery::below(prefix_of(kind), key)};

@@ -21,9 +21,9 @@ inline constexpr size_t kMaxArchiveRecords = 2'000'000;
 // A key of the tree. The views refer to the data of the writer's caller, or of the reader.
 struct ArchiveRecord {
   // A record may depend only on records of earlier kinds.
-  enum class Kind : uint8_t { Node, Service, Check, Session, Entry, ConfigEntry, Query };
-  static constexpr size_t kKinds = 7;
-  static constexpr Kind kLastKind = Kind::Query;
+  enum class Kind : uint8_t { Node, Service, Check, Session, Entry, ConfigEntry, Query, Authority, Access };
+  static constexpr size_t kKinds = 9;
+  static constexpr Kind kLastKind = Kind::Query;  // of the kinds that are one key each; secrets.h has the others
 
   Kind kind = Kind::Node;
   std::string_view key;  // after prefix_of()

@@ -124,7 +124,8 @@ Result<> Restoration::plan(Draft& draft) {
 
 Result<> Restoration::plan_writes(Draft& draft) {
   size_t bytes = 0;
-  for (; planned_.record < records_.size(); ++planned_.record) {
+  for (; planned_.record < records_.size() && records_[planned_.record].kind <= ArchiveRecord::kLastKind;
+       ++planned_.record) {
     const ArchiveRecord& record = records_[planned_.record];
     const std::string key = below(prefix_of(record.kind, kv_root_), record.key);
     bytes += record.bytes() + 8 * key.size();  // a key is in several compares and writes

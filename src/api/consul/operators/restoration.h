@@ -24,6 +24,9 @@ class Restoration {
   // Continues after the last plan, whose draft was committed.
   void advance() { at_ = planned_; }
   bool started() const { return at_.phase != Phase::Mark; }
+  // False if another restore has begun. Requires started().
+  bool is_current(const View& view) const { return cell_of(view.find(kRestoreMark)).value.view() == mark_; }
+  bool has_only_its_mark_left() const { return at_.phase == Phase::Unmark; }
   bool finished() const { return at_.phase == Phase::Done; }
 
  private:

@@ -4,9 +4,14 @@
 #include <optional>
 #include <utility>
 
+#include "api/consul/acl/gate.h"
+#include "api/consul/check_sealer.h"
 #include "api/consul/operators/endpoints.h"
 #include "api/consul/operators/restoration.h"
+#include "api/consul/operators/secrets.h"
 #include "api/consul/queries.h"
+#include "core/store/feature_level.h"
+#include "services/mesh/roots.h"
 
 namespace witan::api::consul {
 namespace {
@@ -26,27 +31,44 @@ void run_snapshot_job(Context& context, std::unique_ptr<Job> job, Done done) {
   }));
 }
 
+// Empty without a signer.
+Result<std::string> saved_signer(const View& view, const auth::Tables& tables) {
+  const store::VersionRef signer = view.find(mesh::kSignerKey);
+  if (!signer) return "";
+  return signer_for_snapshot(signer->value, {tables.settings.sealing_secret, view.options().mesh.secrets});
+}
+
 // Selects the records from the keys at one revision.
 class SaveJob {
  public:
-  explicit SaveJob(const View& view)
+  SaveJob(const View& view, const auth::Tables& tables)
       : share(view.options().memory), keys_(view.keys()), kv_root_(view.kv_root()), seal_(view.seal()),
+        access_(access_for_snapshot(tables)), roots_(view.find(mesh::kRootsKey)), signer_(saved_signer(view, tables)),
         cursor_(keys_.below(prefix_of(kind_))) {}
 
   Result<bool> step() {
     for (size_t count = 0; count < 256 && cursor_.size() > 0; ++count) TRY(add(cursor_.take()));
     if (cursor_.size() > 0) return false;
-    if (kind_ == ArchiveRecord::kLastKind) return true;
+    if (kind_ == ArchiveRecord::kLastKind) {
+      TRY(add_secrets());
+      return true;
+    }
     kind_ = static_cast<ArchiveRecord::Kind>(static_cast<int>(kind_) + 1);
     cursor_ = keys_.below(prefix_of(kind_, kv_root_));
     return false;
   }
-  size_t memory() const { return writer.memory() + opened_bytes_ + wire::Gzip::kMemory; }
+  size_t memory() const { return writer.memory() + opened_bytes_ + access_.size() + wire::Gzip::kMemory; }
 
   env::MemoryShare share;
-  ArchiveWriter writer;  // refers to `keys_` and `opened_`
+  ArchiveWriter writer;  // refers to the members below
 
  private:
+  Result<> add_secrets() {
+    if (!signer_) return signer_.error();
+    if (roots_ && !signer_->empty()) TRY(writer.add({ArchiveRecord::Kind::Authority, {}, roots_->value, *signer_}));
+    return access_.is_null() ? Result<>() : writer.add({ArchiveRecord::Kind::Access, {}, access_, {}});
+  }
+
   Result<> add(const View::Keys::Item& item) {
     const auto& [key, version] = item;
     if (version->lease != store::LeaseId(0) && kind_ != ArchiveRecord::Kind::Session) return {};
@@ -68,6 +90,9 @@ class SaveJob {
   const View::Keys keys_;
   const std::string kv_root_;
   const discovery::CheckSeal seal_;
+  const Blob access_;
+  const store::VersionRef roots_;
+  const Result<std::string> signer_;
   std::deque<std::string> opened_;  // the values of checks with secrets
   size_t opened_bytes_ = 0;
   ArchiveRecord::Kind kind_ = ArchiveRecord::Kind::Node;
@@ -85,7 +110,7 @@ void save_view(Context& context, Respond respond) {
     reply.row = [job = std::move(job)](size_t) { return job->writer.next(); };
     respond(std::move(reply));
   };
-  run_snapshot_job(context, std::make_unique<SaveJob>(view), std::move(done));
+  run_snapshot_job(context, std::make_unique<SaveJob>(view, context.gate.access().judge().tables()), std::move(done));
 }
 
 struct RestoreJob {
@@ -97,7 +122,49 @@ struct RestoreJob {
   ArchiveReader reader;
   std::optional<Restoration> restoration;
   Author author;
+  const ArchiveRecord* authority = nullptr;  // null once it is restored
+  std::optional<auth::Tables> access;        // likewise
 };
+
+// Finds the records with secrets, and checks that this member can open them.
+Result<> find_secrets(const Context& context, RestoreJob& job) {
+  for (const ArchiveRecord& record : job.reader.records()) {
+    if (record.kind == ArchiveRecord::Kind::Authority) job.authority = &record;
+    if (record.kind == ArchiveRecord::Kind::Access) job.access = auth::decode_tables(record.value);
+  }
+  if ((job.authority != nullptr || job.access) && context.member->view().feature_level < store::kFeatureOfAccess) {
+    return fail(Code::Refused, "the snapshot has tokens or an authority, which need feature level 6");
+  }
+  if (job.authority != nullptr)
+    TRY(signer_from_snapshot(job.authority->attributes, {"trial", context.live.view().options().mesh.secrets}));
+  return {};
+}
+
+void restore_authority(Context& context, const std::shared_ptr<RestoreJob>& job, Function<void(Result<>)> done) {
+  const auto plan = [&context, job, record = std::exchange(job->authority, nullptr)](Draft& draft) -> Result<> {
+    const std::string& secret = context.gate.access().judge().tables().settings.sealing_secret;
+    const std::string signer =
+        TRY(signer_from_snapshot(record->attributes, {secret, draft.view().options().mesh.secrets}));
+    draft.put_if_different(mesh::kRootsKey, record->value);
+    draft.put_if_different(mesh::kSignerKey, signer);
+    return {};
+  };
+  store_sealing_secret(context, context.guard.wrap([&context, plan, done = std::move(done)](Result<> stored) mutable {
+    stored ? context.committer.run(plan, std::move(done)) : done(std::move(stored));
+  }));
+}
+
+// The member is the author from here on, because the restore may remove the token of its caller.
+void restore_some_access(Context& context, const std::shared_ptr<RestoreJob>& job, Function<void(Result<>)> done) {
+  job->author = {};
+  const auto plan = [&context, job](const auth::Tables& own, auth::Change& change) -> Result<> {
+    if (!job->restoration->is_current(context.live.view())) return fail(Code::Refused, "another restore has begun");
+    const bool has_step = job->access && plan_access_step(own, *job->access, change);
+    if (!has_step) job->access.reset();
+    return {};
+  };
+  context.gate.access().changes().run(std::string(auth::kMemberSubject), plan, std::move(done));
+}
 
 void continue_restore(Context& context, const std::shared_ptr<RestoreJob>& job, Respond respond) {
   auto done = [&context, job, respond = std::move(respond)](const Result<>& committed) mutable {
@@ -117,6 +184,10 @@ void continue_restore(Context& context, const std::shared_ptr<RestoreJob>& job, 
     context.log.info("restored a snapshot of Consul's data with {} records", job->reader.records().size());
     respond(empty_reply());
   };
+  if (job->restoration->has_only_its_mark_left()) {
+    if (job->authority != nullptr) return restore_authority(context, job, std::move(done));
+    if (job->access) return restore_some_access(context, job, std::move(done));
+  }
   context.committer.run(
       [job](Draft& draft) {
         draft.author() = job->author;
@@ -144,7 +215,8 @@ void save_snapshot(const Request& request, Context& context, Respond respond) {
 
 void restore_snapshot(const Request& request, Context& context, Respond respond) {
   auto done = [&context, author = request.author, respond = std::move(respond)](std::unique_ptr<RestoreJob> job,
-                                                                                const Result<>& verified) mutable {
+                                                                                Result<> verified) mutable {
+    if (verified) verified = find_secrets(context, *job);
     if (!verified) return respond(fail(verified.error().code, "nothing was restored: " + verified.error().message));
     job->author = std::move(author);
     job->restoration.emplace(job->reader.records());
