@@ -20,12 +20,14 @@ set(WITAN_ALL_MODULES
     foundation/base foundation/env foundation/env/testing foundation/wire foundation/proto foundation/os foundation/http
     core/raft core/auth core/store core/wal core/peer core/node core/serving
     services/status services/registry services/mesh services/proxy services/discovery services/checks services/dns
+    services/undo
     services/watches
     api/etcd api/zookeeper api/consul api/agent api/console
     client/connection recipes/messaging recipes/tasks recipes/configuration recipes/placement recipes/mirror
     client/library
     simulation/verify simulation/sim
-    program/migrate/zookeeper program/migrate/etcd program/settings program/cli program/server program/main)
+    program/migrate/zookeeper program/migrate/etcd program/archive program/settings program/cli program/server
+    program/main)
 foreach(module IN LISTS WITAN_ALL_MODULES)
   add_subdirectory(src/${module})
 endforeach()

@@ -42,3 +42,5 @@ witan_fuzzer(NAME console SOURCES console_fuzz.cc DEPS api/console foundation/en
 witan_fuzzer(NAME etcd_flags SOURCES etcd_flags_fuzz.cc DEPS program/settings foundation/os LIBS absl::strings)
 witan_fuzzer(NAME mesh SOURCES mesh_fuzz.cc DEPS api/consul services/dns services/mesh recipes/mirror services/proxy)
 witan_fuzzer(NAME trunk SOURCES trunk_fuzz.cc DEPS services/proxy foundation/env/testing)
+witan_fuzzer(NAME archive SOURCES archive_fuzz.cc DEPS program/archive foundation/env/testing)
+witan_fuzzer(NAME undo SOURCES undo_fuzz.cc DEPS services/undo)

@@ -55,7 +55,7 @@ witan_install_library(deb_library deb_headers EXCLUDE_FROM_ALL)
 set(part COMPONENT deb_server EXCLUDE_FROM_ALL)
 install(FILES witan.toml agent.toml DESTINATION /etc/witan ${part})
 install(FILES example.hcl DESTINATION /etc/witan/agent.d ${part})
-install(FILES witan.service witan-agent.service DESTINATION lib/systemd/system ${part})
+install(FILES witan.service witan-agent.service witan-archive.service DESTINATION lib/systemd/system ${part})
 install(FILES ../README.md ../CHANGELOG.md ../ARCHITECTURE.md ../STYLE.md DESTINATION "${CMAKE_INSTALL_DOCDIR}" ${part})
 install(DIRECTORY "${PROJECT_SOURCE_DIR}/deploy/monitoring" DESTINATION "${share}/witan" ${part})
 foreach(library node-chart.js node-diff node-react) # the console contains their code

@@ -26,7 +26,7 @@ GROUPS = {
 
 BASE, ENV, WIRE, OS = "foundation/base", "foundation/env", "foundation/wire", "foundation/os"
 AUTH, SERVING, REGISTRY, MESH = "core/auth", "core/serving", "services/registry", "services/mesh"
-HTTP, WATCHES = "foundation/http", "services/watches"
+HTTP, WATCHES, UNDO = "foundation/http", "services/watches", "services/undo"
 CONNECTION, LIBRARY, SIM, VERIFY = "client/connection", "client/library", "simulation/sim", "simulation/verify"
 CLI, SETTINGS, SERVER, MAIN = "program/cli", "program/settings", "program/server", "program/main"
 
@@ -79,12 +79,17 @@ MODULES = {
     "services/dns": Module(
         (*BELOW_API, *CATALOG), headers(SERVING, "connection_table", "front_end", "request_metrics")
     ),
+    UNDO: Module(
+        (BASE, WIRE, AUTH),
+        (*API_SEES, *headers("core/store", "past", "path"),
+         *headers(SERVING, "member_keys"), "services/discovery/rows.h"),
+    ),
     WATCHES: Module((BASE, ENV, WIRE, OS, HTTP), ("services/discovery/filter.h",)),
-    "api/etcd": Module(API_USES, API_SEES, ("protobuf", "json")),
+    "api/etcd": Module((*API_USES, UNDO, "services/status"), API_SEES, ("protobuf", "json")),
     "api/zookeeper": Module(API_USES, (*API_SEES, *headers("core/store", "znode_events", "path")), ("json",)),
     "api/consul": Module((*API_USES, *CONSUL_SERVICES), (*API_SEES, *HTTP_ON_LOOP), ("re2",)),
     "api/agent": Module((*BELOW_API, *CONSUL_SERVICES, SERVING, "api/consul"), (*STATE_SEES, "core/store/store.h")),
-    "api/console": Module((*BELOW_API, *CATALOG, SERVING, "services/status", MESH), (*API_SEES, *HTTP_ON_LOOP)),
+    "api/console": Module((*BELOW_API, *CATALOG, SERVING, "services/status", MESH, UNDO), (*API_SEES, *HTTP_ON_LOOP)),
     CONNECTION: Module((BASE, ENV, WIRE, REGISTRY)),
     **dict.fromkeys((*RECIPES, "recipes/mirror"), Module(RECIPE_USES)),
     "recipes/placement": Module((*RECIPE_USES, "recipes/messaging")),
@@ -97,7 +102,11 @@ MODULES = {
         (BASE, ENV), headers("core/store", "acl", "builder", "path", "store"), ("zlib", "snappy")
     ),
     "program/migrate/etcd": Module(
-        (BASE, ENV, AUTH, "foundation/proto"), headers("core/store", "history_builder", "path", "store"), ("protobuf",)
+        (BASE, ENV, AUTH, "foundation/proto"),
+        (*headers("core/store", "history_builder", "path", "store"), "api/etcd/snapshot_container.h"), ("protobuf",)
+    ),
+    "program/archive": Module(
+        (BASE, ENV, AUTH, "foundation/proto"), headers("core/store", "snapshot", "store"), ("protobuf", "zstd")
     ),
     CLI: Module((ANYTHING,), libraries=("protobuf", "posix")),
     SETTINGS: Module((ANYTHING,), libraries=("toml++", "re2", "yaml")),

@@ -67,6 +67,26 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.prefix }} uses more than 90 % of its quota of {{ $labels.resource }}"}
+      - alert: WitanDiskHangs
+        expr: witan_disk_wait_seconds{job=~"witan.*"} > 5
+        for: 1m
+        labels: {severity: critical}
+        annotations: {summary: "the disk of {{ $labels.instance }} finishes no write"}
+      - alert: WitanFollowerStalled
+        expr: max by (job, member) (witan_follower_wait_seconds{job=~"witan.*"}) > 5
+        for: 2m
+        labels: {severity: warning}
+        annotations: {summary: "member {{ $labels.member }} stores none of the waiting writes"}
+      - alert: WitanDiskNearlyFull
+        expr: witan_disk_free_bytes{job=~"witan.*"} / witan_disk_size_bytes < 0.1
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "the disk of {{ $labels.instance }} is more than 90 % full"}
+      - alert: WitanBackupOld
+        expr: min by (job) (witan_backup_age_seconds{job=~"witan.*"}) > 25 * 3600
+        for: 10m
+        labels: {severity: warning}
+        annotations: {summary: "the newest backup of {{ $labels.job }} is older than a day"}
       - alert: WitanFilesNearlyExhausted
         expr: process_open_fds{job=~"witan.*"} / process_max_fds > 0.8
         for: 10m

@@ -134,6 +134,48 @@ tests:
             exp_annotations: {summary: "/a/ uses more than 90 % of its quota of keys"}
   - interval: 1m
     input_series:
+      - series: 'witan_disk_wait_seconds{job="witan", instance="n1"}'
+        values: 0+60x30
+    alert_rule_test:
+      - eval_time: 28m
+        alertname: WitanDiskHangs
+        exp_alerts:
+          - exp_labels: {severity: critical, job: witan, instance: n1}
+            exp_annotations: {summary: "the disk of n1 finishes no write"}
+  - interval: 1m
+    input_series:
+      - series: 'witan_follower_wait_seconds{job="witan", instance="n1", member="a1"}'
+        values: 0+60x30
+    alert_rule_test:
+      - eval_time: 28m
+        alertname: WitanFollowerStalled
+        exp_alerts:
+          - exp_labels: {severity: warning, job: witan, member: a1}
+            exp_annotations: {summary: "member a1 stores none of the waiting writes"}
+  - interval: 1m
+    input_series:
+      - series: 'witan_disk_free_bytes{job="witan", instance="n1"}'
+        values: 5x30
+      - series: 'witan_disk_size_bytes{job="witan", instance="n1"}'
+        values: 100x30
+    alert_rule_test:
+      - eval_time: 28m
+        alertname: WitanDiskNearlyFull
+        exp_alerts:
+          - exp_labels: {severity: warning, job: witan, instance: n1}
+            exp_annotations: {summary: "the disk of n1 is more than 90 % full"}
+  - interval: 1m
+    input_series:
+      - series: 'witan_backup_age_seconds{job="witan", instance="n1"}'
+        values: 100000x30
+    alert_rule_test:
+      - eval_time: 28m
+        alertname: WitanBackupOld
+        exp_alerts:
+          - exp_labels: {severity: warning, job: witan}
+            exp_annotations: {summary: "the newest backup of witan is older than a day"}
+  - interval: 1m
+    input_series:
       - series: 'process_open_fds{job="witan", instance="n1"}'
         values: 900x30
       - series: 'process_max_fds{job="witan", instance="n1"}'

@@ -9,6 +9,6 @@ witan_module(
   DEPS foundation/base foundation/env foundation/wire foundation/proto services/status services/registry foundation/os
        client/library foundation/http program/settings
   LIBS absl::strings
-  PARTS access cluster mesh operators
+  PARTS access cluster mesh operators recovery
         ../../recipes/configuration/commands ../../recipes/messaging/commands ../../recipes/mirror/commands
         ../../recipes/placement/commands ../../recipes/tasks/commands)

@@ -42,6 +42,8 @@ int fail_usage(std::string_view text);
 // Prints an error of os::run_job(), and returns the exit code of a shell for that error.
 int fail_program(const Error& error);
 
+Client connect(const Connection& connection);
+
 // Returns the error if no server answers. Called before a watch, which would wait for a server without a message.
 Result<> find_server(const Client& client);
 

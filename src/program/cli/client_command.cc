@@ -22,12 +22,10 @@ namespace witan::cli {
 namespace {
 
 std::string how_to_connect(const Connection& connection) {
-  const bool use_tls = connection.endpoints.starts_with("https://") || !connection.options.cacert.empty() ||
-                       !connection.options.cert.empty();
   const std::string question = fmt::format(
       "\nIs a server for etcd clients running at {}? --endpoints names other members", connection.endpoints);
-  return question + (use_tls ? ", and --cacert, --cert and --key the files with certificates."
-                             : " (https://HOST:PORT with TLS), and `witan status` shows their state.");
+  return question + (connection.uses_tls() ? ", and --cacert, --cert and --key the files with certificates."
+                                           : " (https://HOST:PORT with TLS), and `witan status` shows their state.");
 }
 
 constexpr const char* kHowToLogIn = "\n--user NAME:PASSWORD names a user of the cluster.";
@@ -106,10 +104,14 @@ int print_now(std::string_view text) {
   return kError;
 }
 
+Client connect(const Connection& connection) {
+  Client client(connection.endpoints, connection.options);
+  if (!connection.token.empty() && connection.options.user.empty()) use_token(client, connection.token);
+  return client;
+}
+
 int run(const ClientCommand& command) {
-  const Client client(command.connection.endpoints, command.connection.options);
-  const std::string& token = command.connection.token;
-  if (!token.empty() && command.connection.options.user.empty()) use_token(client, token);
+  const Client client = connect(command.connection);
   const Watch troubles = print_troubles(client, command.connection);
   return std::visit([&](const auto& action) { return act(client, command, action); }, command.action);
 }

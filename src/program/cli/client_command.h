@@ -31,12 +31,17 @@ struct Connection {
   std::string endpoints = "127.0.0.1:2379";
   ClientOptions options{};
   std::string token{};  // a login token or the secret of a Consul token; unused if `options` has a user
+
+  bool uses_tls() const {
+    return endpoints.starts_with("https://") || !options.cacert.empty() || !options.cert.empty();
+  }
 };
 
 struct Get {
   std::string key;
-  bool prefix = false;     // all keys that start with `key`
-  bool keys_only = false;  // print no values
+  bool prefix = false;              // all keys that start with `key`
+  bool keys_only = false;           // print no values
+  std::optional<std::string> at{};  // a text for parse_moment()
 };
 
 struct Put {

@@ -3,6 +3,9 @@
 #include <absl/strings/escaping.h>
 #include <fmt/format.h>
 
+#include <absl/strings/ascii.h>
+#include <absl/strings/str_replace.h>
+#include <algorithm>
 #include "foundation/base/json.h"
 #include "foundation/base/printable.h"
 #include "foundation/base/utf8.h"
@@ -45,6 +48,17 @@ std::string one_line_of(std::string_view bytes) {
     }
   }
   return printable(out);
+}
+
+std::string shell_word(const std::string& text) {
+  const auto is_plain = [](char c) { return absl::ascii_isalnum(c) || std::string_view("-_.,:/=").contains(c); };
+  if (!text.empty() && std::ranges::all_of(text, is_plain)) return text;
+  return '\'' + absl::StrReplaceAll(printable(text), {{"'", R"('\'')"}}) + '\'';
+}
+
+std::string counted(size_t count, std::string_view one, std::string_view many) {
+  if (count == 1) return fmt::format("1 {}", one);
+  return many.empty() ? fmt::format("{} {}s", count, one) : fmt::format("{} {}", count, many);
 }
 
 }  // namespace witan::cli

@@ -8,11 +8,16 @@
 
 #include <fmt/format.h>
 
+#include <vector>
+#include "client/connection/pager.h"
+#include "client/library/engine.h"
 #include "foundation/base/printable.h"
 #include "foundation/os/input_file.h"
+#include "foundation/wire/json_object.h"
 #include "program/cli/actions.h"
 #include "program/cli/ending.h"
 #include "program/cli/key_text.h"
+#include "program/cli/recovery/moment.h"
 
 namespace witan::cli {
 namespace {
@@ -48,22 +53,57 @@ int fail_missing(const std::string& key) {
   return kMissing;
 }
 
+// A revision needs no call, so that it also works with etcd.
+Result<Revision> revision_of_moment(const Client& client, const undo::Moment& moment) {
+  if (moment.revision) return moment.revision->value;
+  return TRY(locate_in_cluster(client, moment)).revision.value;
+}
+
+// Reads a page at a time.
+Result<std::vector<Entry>> read_at(const Client& client, const Get& options, const undo::Moment& moment) {
+  client::RangeRequest request{.key = options.key.empty() ? std::string(1, '\0') : options.key};
+  if (options.prefix) request.range_end = client::prefix_end(options.key);
+  request.revision = TRY(revision_of_moment(client, moment));
+  library::Engine& engine = *library::Access::engine(client);
+  client::PageSize size;
+  std::vector<Entry> entries;
+  for (;;) {
+    request.limit = size.keys();
+    auto read = engine.wait<client::RangeResponse>(
+        [&](client::Api& api, auto done) { api.range(request, engine.timeout(), std::move(done)); });
+    client::RangeResponse page = TRY(std::move(read));
+    size_t bytes = 0;
+    for (client::KeyValue& kv : page.kvs) {
+      bytes += kv.key.size() + kv.value.size();
+      entries.push_back({std::move(kv.key), std::move(kv.value), kv.create_revision, kv.mod_revision, kv.version});
+    }
+    if (!page.more || page.kvs.empty()) return entries;
+    size.on_page(std::ssize(page.kvs), bytes);
+    request.key = entries.back().key + '\0';
+  }
+}
+
+Result<std::vector<Entry>> read_now(const Client& client, const Get& options) {
+  if (options.prefix) return TRY(client.list(options.key)).entries;
+  Result<Entry> entry = client.get(options.key);
+  if (!entry && entry.error().code == Code::NotFound) return std::vector<Entry>();
+  if (!entry) return entry.error();
+  return std::vector<Entry>{std::move(*entry)};
+}
+
 }  // namespace
 
 int act(const Client& client, const ClientCommand& command, const Get& options) {
   const std::string task = "read " + one_line_of(options.key);
-  if (options.prefix) {
-    const Result<Listing> listing = client.list(options.key);
-    if (!listing) return fail_reading(command, task, listing.error());
-    std::string lines;
-    for (const Entry& entry : listing->entries) lines += line_of(entry, command, options.keys_only);
-    return print_now(lines);
-  }
-  const Result<Entry> entry = client.get(options.key);
-  if (!entry && entry.error().code == Code::NotFound) return fail_missing(options.key);
-  if (!entry) return fail_reading(command, task, entry.error());
-  const bool raw = !command.json && !options.keys_only;
-  return print_now(raw ? raw_value(entry->value) : line_of(*entry, command, options.keys_only));
+  const Result<undo::Moment> moment = options.at ? parse_moment("--at", *options.at) : undo::Moment();
+  if (!moment) return fail_usage(moment.error().message);
+  const Result<std::vector<Entry>> entries = options.at ? read_at(client, options, *moment) : read_now(client, options);
+  if (!entries) return fail_reading(command, task, entries.error());
+  if (!options.prefix && entries->empty()) return fail_missing(options.key);
+  if (!options.prefix && !command.json && !options.keys_only) return print_now(raw_value(entries->front().value));
+  std::string lines;
+  for (const Entry& entry : *entries) lines += line_of(entry, command, options.keys_only);
+  return print_now(lines);
 }
 
 int act(const Client& client, const ClientCommand& command, const Put& options) {
@@ -78,15 +118,24 @@ int act(const Client& client, const ClientCommand& command, const Put& options) 
 
 int act(const Client& client, const ClientCommand& command, const Delete& options) {
   const std::string task = "delete " + one_line_of(options.key);
-  if (options.prefix) {
-    const Result<Revision> revision = client.transaction().erase_all(options.key).commit();
-    if (!revision) return fail_with(command, task, revision.error());
-  } else {
-    const Result<bool> existed = client.erase(options.key);
-    if (!existed) return fail_with(command, task, existed.error());
-    if (!*existed) return fail_missing(options.key);
+  const client::DeleteRangeRequest request{.key = options.key,
+                                           .range_end = options.prefix ? client::prefix_end(options.key) : ""};
+  library::Engine& engine = *library::Access::engine(client);
+  const auto response = engine.wait<client::DeleteRangeResponse>(
+      [&](client::Api& api, auto done) { api.delete_range(request, engine.timeout(), std::move(done)); });
+  if (!response) return fail_with(command, task, response.error());
+  const auto count = static_cast<size_t>(response->deleted);
+  const Revision revision = response->header.revision;
+  if (count == 0 && !options.prefix) return fail_missing(options.key);
+  if (command.json)
+    return print_now(
+        wire::JsonObject().field("deleted", count > 0).field("count", count).field("revision", revision).line());
+  std::string text = options.prefix ? fmt::format("deleted {}\n", counted(count, "key")) : "deleted\n";
+  if (count > 0 && ::isatty(STDOUT_FILENO) == 1) {
+    text += fmt::format("to take it back: witan undo {}{} --to {}\n", shell_word(options.key),
+                        options.prefix ? "" : " --single", revision - 1);
   }
-  return print_now(command.json ? "{\"deleted\":true}\n" : "deleted\n");
+  return print_now(text);
 }
 
 int act(const Client& client, const ClientCommand& command, const WatchKeys& options) {

@@ -6,6 +6,7 @@
 #include <fmt/format.h>
 
 #include "foundation/base/printable.h"
+#include "foundation/wire/json.h"
 
 namespace witan::cli {
 namespace {
@@ -70,6 +71,10 @@ std::string text_of(const ClusterStatus& cluster) {
     rows.push_back(std::move(row));
   }
   out += table(rows) + "\n";
+  if (const std::optional<int64_t> age = cluster.backup_age_s()) {
+    out +=
+        fmt::format("the newest backup is {} old\n", wire::duration_text(seconds(std::min<int64_t>(*age, INT32_MAX))));
+  }
   switch (condition_of(cluster)) {
     case Condition::Healthy: out += "healthy\n"; break;
     case Condition::NotServing: out += "NOT SERVING\n"; break;

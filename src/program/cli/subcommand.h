@@ -73,6 +73,9 @@ struct CommandFamily {
 
 CommandFamily auth_commands();
 CommandFamily backup_command();
+CommandFamily archive_command();
+CommandFamily history_command();
+CommandFamily undo_command();
 CommandFamily export_commands();
 CommandFamily member_commands();
 CommandFamily quota_commands();

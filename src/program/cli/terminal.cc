@@ -18,4 +18,12 @@ void print_output(std::string_view text) {
 
 void print_error(std::string_view line) { std::fprintf(stderr, "%s\n", printable(line).c_str()); }
 
+Result<> confirm() {
+  print_output("Type yes to go on: ");
+  std::fflush(stdout);
+  char answer[16] = {};
+  if (std::fgets(answer, sizeof answer, stdin) != nullptr && std::string_view(answer) == "yes\n") return {};
+  return fail(Code::Refused, "nothing was changed; use --yes to skip this question");
+}
+
 }  // namespace witan::cli

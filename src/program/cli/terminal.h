@@ -3,6 +3,7 @@
 
 #include <string>
 #include <string_view>
+#include "foundation/base/result.h"
 
 namespace witan::cli {
 
@@ -14,5 +15,8 @@ void print_output(std::string_view text);
 
 // Writes printable(line) and a line feed to standard error.
 void print_error(std::string_view line);
+
+// Asks the user to type yes. Scripts use --yes instead. Error: Refused.
+Result<> confirm();
 
 }  // namespace witan::cli

@@ -17,7 +17,8 @@ constexpr std::string_view kExitCodesHelp = R"(Exit codes:
   2    wrong usage
   3    status: the cluster serves its clients, but has a problem; services --problems: a key is unreadable;
        config: a follower does not use the active version, or a key is unreadable;
-       mirror --verify: the copy differs from its source
+       mirror --verify: the copy differs from its source; archive --verify: a file is damaged or missing;
+       undo: a key could not be put back; member can-stop: the member must keep running
   4    get, delete, task, config: the key, task or version does not exist; services: the service has no instance;
        placement: the placement or the participant does not exist; auth: the user or role does not exist;
        member: the member does not exist; quota: the prefix has no quota
@@ -55,7 +56,7 @@ constexpr std::string_view kDeleteHelp = R"(Examples:
   witan delete /app/color
       deletes a key; the exit code is 4 if there was none
   witan delete --prefix /app/
-      deletes all keys that start with /app/, if there are any
+      deletes all keys that start with /app/, and prints their number; `witan undo` brings them back
 )";
 
 constexpr std::string_view kWatchHelp = R"(Examples:
@@ -178,6 +179,7 @@ std::vector<const CLI::App*> ClientCommands::declare(CLI::App& app) {
   get->add_option("KEY", key_, "the key")->required();
   get->add_flag("--prefix", prefix_, "print all keys that start with KEY");
   get->add_flag("--keys", keys_only_, "print no values");
+  get->add_option("--at", at_, "read the keys of this moment of the history")->type_name("REVISION|TIME|AGE");
 
   CLI::App* put = add(app, "put", "Store a value.", kPutHelp);
   put->add_option("KEY", key_, "the key")->required();
@@ -295,7 +297,10 @@ Result<cli::ClientCommand> ClientCommands::read(const CLI::App& command) const {
   const bool may_be_empty = (prefix_ && name != "delete") || name == "services";
   if (key_.empty() && !may_be_empty) return fail(Code::Invalid, "the first argument must not be empty");
   if (name == "get") {
-    out.action = cli::Get{.key = key_, .prefix = prefix_, .keys_only = keys_only_};
+    out.action = cli::Get{.key = key_,
+                          .prefix = prefix_,
+                          .keys_only = keys_only_,
+                          .at = command.count("--at") > 0 ? std::optional(at_) : std::nullopt};
   } else if (name == "put") {
     const bool given = command.count("VALUE") > 0 && value_ != "-";
     out.action = cli::Put{.key = key_, .value = given ? std::optional(value_) : std::nullopt};

@@ -52,6 +52,7 @@ class ClientCommands {
   bool json_ = false;
   bool prefix_ = false;
   bool keys_only_ = false;
+  std::string at_;
   int64_t from_ = 0;
   std::string ttl_ = "10s";
   std::string wait_;

@@ -10,9 +10,12 @@
 #include <CLI/CLI.hpp>
 
 #include "foundation/base/printable.h"
+#include "program/cli/recovery/archive_reading.h"
+#include "program/cli/recovery/moment.h"
 #include "program/cli/status.h"
 #include "program/main/client_commands.h"
 #include "program/main/completion.h"
+#include "program/main/server_command.h"
 #include "program/server/version.h"
 #include "program/settings/agent_config.h"
 #include "program/settings/etcd/urls.h"
@@ -305,17 +308,27 @@ CLI::Option* add_bump(CLI::App& command, int64_t& bump) {
 // The arguments of `witan restore`.
 struct RestoreArguments {
   Restore options;
+  std::string to;
+  std::optional<config::Config> server;  // of the words after --
   bool dry_run = false;
   Arguments member;
 };
 
 CLI::App* declare_restore(CLI::App& app, RestoreArguments& arguments) {
-  CLI::App* restore = app.add_subcommand("restore", "Create a new cluster from a backup made by `witan backup`.");
+  CLI::App* restore = app.add_subcommand("restore", "Create a new cluster from a backup or an archive.");
   restore->footer(
       "\nFor several members, run it on each with the same FILE, --initial-cluster and --initial-cluster-token, then\n"
-      "start them. The data directory must be empty. `witan serve` takes the same settings afterwards.\n");
+      "start them. The data directory must be empty. `witan serve` takes the same settings afterwards.\n"
+      "For other dialects, append the command of the server: `-- etcd FLAGS`, `-- zookeeper zoo.cfg` or\n"
+      "`-- consul agent FLAGS`.\n");
   restore->get_formatter()->column_width(38);
-  restore->add_option("FILE", arguments.options.file, "the backup")->required();
+  restore->add_option("FILE", arguments.options.file, "a file of `witan backup`, or a directory of `witan archive`")
+      ->required();
+  restore->add_option("--to", arguments.to, "the moment in an archive (default: the newest one)")
+      ->type_name(std::string(cli::kMomentHelp));
+  restore->add_option("--key-file", arguments.options.key_file, std::string(cli::kKeyFileHelp))->type_name("FILE");
+  restore->add_option("--history", arguments.options.history, std::string(cli::kHistoryFlagHelp))->type_name("ID");
+  restore->add_flag("--json", arguments.options.json, "print the report as JSON");
   restore->add_flag("--dry-run", arguments.dry_run, "check the whole file and print a report; write nothing");
   add_bump(*restore, arguments.options.revision_bump);
   restore->add_option("--config", arguments.member.config_path, "a TOML file with settings of witan serve")
@@ -343,9 +356,20 @@ Result<config::Config> read_founder(Arguments arguments, const CLI::App& command
 }
 
 Invocation restore(RestoreArguments arguments, const CLI::App& command, config::ConfigSources& sources) {
+  if (command.count("--to") > 0) {
+    const Result<undo::Moment> to = cli::parse_moment("--to", arguments.to);
+    if (!to) return usage_error(to.error().message);
+    arguments.options.to = *to;
+  }
   if (arguments.dry_run) return {.restore = std::move(arguments.options)};
-  Result<config::Config> config = read_founder(arguments.member, command, sources);
+  const auto is_given = [&](const auto& flag) { return command.count("--" + std::string(flag.first)) > 0; };
+  if (arguments.server && (command.count("--config") > 0 || std::ranges::any_of(arguments.member.given, is_given))) {
+    return usage_error("the command after -- has all settings of the member: remove those before it");
+  }
+  Result<config::Config> config =
+      arguments.server ? *arguments.server : read_founder(arguments.member, command, sources);
   if (!config) return usage_error(one_line(config.error().message));
+  arguments.options.has_name = command.count("--name") > 0 || config->name != config::Config().name;
   arguments.options.target = std::move(*config);
   return {.restore = std::move(arguments.options)};
 }
@@ -589,7 +613,9 @@ Invocation read_command_line(std::vector<std::string> arguments, config::ConfigS
   Arguments agent{.is_agent = true};
   ImportArguments imported;
   ImportEtcdArguments from_etcd;
-  RestoreArguments restored;
+  const Result<std::optional<config::Config>> server = take_server_command(arguments, sources);
+  if (!server) return usage_error(one_line(server.error().message));
+  RestoreArguments restored{.server = *server};
   RecoverArguments recovered;
   StatusArguments status;
   MakeKey key;

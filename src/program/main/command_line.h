@@ -12,6 +12,7 @@
 #include "program/main/cert_command.h"
 #include "program/settings/config.h"
 #include "program/settings/sources.h"
+#include "services/undo/messages.h"
 
 namespace witan::server {
 
@@ -33,9 +34,14 @@ struct ImportEtcd {
   std::optional<config::Config> target;  // the new member; none: only check the file
 };
 
-// `witan restore FILE`.
+// `witan restore FILE` and `witan restore DIRECTORY`.
 struct Restore {
   std::string file;
+  undo::Moment to{};  // these three are for an archive
+  std::string key_file{};
+  std::string history{};
+  bool json = false;
+  bool has_name = false;  // as in ImportEtcd
   int64_t revision_bump = 0;
   std::optional<config::Config> target;  // the new member; none: only check the file
 };

@@ -6,6 +6,7 @@
 
 #include "core/node/bootstrap.h"
 #include "foundation/wire/json.h"
+#include "program/cli/cluster/backup_file.h"
 #include "program/cli/cluster/contents.h"
 #include "program/cli/cluster/progress.h"
 #include "program/migrate/etcd/import.h"
@@ -24,6 +25,9 @@ Result<migrate::etcd::Imported> read_etcd_snapshot(const ImportEtcd& options, en
                             options.file));
   }
   const auto file = TRY(disk.open(options.file, env::OpenMode::Read));
+  if (TRY(cli::is_wrapped_backup(*file))) {
+    return fail(Code::Invalid, fmt::format("{}: it is a backup of Witan, which `witan restore` reads", options.file));
+  }
   auto imported = migrate::etcd::import_snapshot(
       *file, options.skip_hash_check ? Checksum::Optional : Checksum::Required, progress.callback());
   if (imported) return imported;
@@ -40,17 +44,6 @@ Result<> check_import_target(const ImportEtcd& options, const config::Config& ta
   }
   TRY(node::make_initial_identity(node_options(target), ""));
   return node::check_vacant(node_options(target), disk);
-}
-
-Result<node::Identity> create_imported_member(const ImportEtcd& options, const config::Config& target,
-                                              const node::DiskContext& context, migrate::etcd::Imported& imported) {
-  node::Backup backup{std::move(imported.store), imported.checksum, options.revision_bump};
-  node::Identity identity = TRY(node::create_member_from_backup(node_options(target), context, std::move(backup)));
-  if (options.has_name || target.initial_cluster.size() > 1) return identity;
-  // An identity without a name accepts the name of each start, because `etcd` and `witan serve` have other defaults.
-  identity.name.clear();
-  TRY(node::write_identity(context.disk, target.data_dir, identity));
-  return identity;
 }
 
 }  // namespace
@@ -70,7 +63,9 @@ Result<std::string> import_etcd(const ImportEtcd& options, const node::DiskConte
   const config::Config& target = *options.target;
   const store::Revision revision = imported.store->revision() + options.revision_bump;
   progress.show("writing and checking the data directory");
-  const node::Identity identity = TRY(create_imported_member(options, target, context, imported));
+  node::Backup backup{std::move(imported.store), imported.checksum, options.revision_bump, !options.has_name};
+  const node::Identity identity =
+      TRY(node::create_member_from_backup(node_options(target), context, std::move(backup)));
   json.field("data_dir", target.data_dir).field("cluster_id", fmt::format("{:x}", identity.cluster_id));
   if (options.json) return json.close('}').take() + '\n';
   text += fmt::format("wrote {}: {} of the new cluster {:x}, at revision {}\n", target.data_dir,

@@ -52,15 +52,6 @@ Result<std::string> read_file(const std::string& path) {
   return text;
 }
 
-// Asks the user of `witan recover` for confirmation. Scripts use --yes instead.
-Result<> confirm() {
-  cli::print_output("Type yes to go on: ");
-  std::fflush(stdout);
-  char answer[16] = {};
-  if (std::fgets(answer, sizeof answer, stdin) != nullptr && std::string_view(answer) == "yes\n") return {};
-  return fail(Code::Refused, "nothing was changed; use --yes to skip this question");
-}
-
 // Runs a command that works on a data directory, and returns the exit code.
 int run_offline(const Invocation& invocation) {
   os::Disk disk;
@@ -71,7 +62,7 @@ int run_offline(const Invocation& invocation) {
   if (invocation.import_zookeeper) {
     done = import_zookeeper(*invocation.import_zookeeper, context, write);
   } else if (invocation.recover) {
-    done = recover(*invocation.recover, context, write, confirm);
+    done = recover(*invocation.recover, context, write, cli::confirm);
   } else if (const auto report = invocation.restore ? restore(*invocation.restore, context)
                                                     : import_etcd(*invocation.import_etcd, context)) {
     cli::print_output(*report);

@@ -5,6 +5,8 @@
 #include <fmt/format.h>
 
 #include "program/cli/cluster/backup_file.h"
+#include "program/cli/cluster/contents.h"
+#include "program/main/restore_archive.h"
 #include "program/server/node_options.h"
 
 namespace witan::server {
@@ -28,29 +30,61 @@ std::string describe(const std::string& path, const store::Store& store) {
   return text;
 }
 
+Result<node::Backup> read_backup_file(const Restore& options, env::Disk& disk) {
+  const auto file = TRY(disk.open(options.file, env::OpenMode::Read));
+  if (!options.to.is_empty() || !options.key_file.empty() || !options.history.empty()) {
+    return fail(Code::Invalid,
+                "--to, --key-file and --history need a directory of `witan archive`; a file has one state");
+  }
+  cli::BackupContents contents = TRY(cli::read_backup(options.file, *file, nullptr));
+  return node::Backup{.store = std::move(contents.store), .checksum = std::move(contents.checksum)};
+}
+
 }  // namespace
 
 Result<std::string> restore(const Restore& options, const node::DiskContext& context) {
   if (options.target) {
+    if (!options.target->join.empty()) {
+      return fail(Code::Invalid,
+                  "a member with --join needs no restore: restore a member without that setting, and then start this "
+                  "one with an empty data directory");
+    }
     // Checked before the file is read, which can take long. create_member_from_backup() checks it again.
     TRY(node::check_vacant(node_options(*options.target), context.disk));
   }
-  const auto file = TRY(context.disk.open(options.file, env::OpenMode::Read));
-  cli::BackupContents contents = TRY(cli::read_backup(options.file, *file, nullptr));
-  node::Backup backup{.store = std::move(contents.store), .checksum = std::move(contents.checksum)};
-  std::string text = describe(options.file, *backup.store);
-  if (!options.target) return text + "the file is whole; nothing was written\n";
+  RestoreReport report;
+  report.json.open('{').field("file", options.file);
+  std::string& text = report.text;
+  const auto finish = [&](const char* last_line) {
+    return options.json ? report.json.close('}').take() + '\n' : text + last_line;
+  };
+  const bool is_archive = context.disk.list(options.file).has_value();
+  node::Backup backup =
+      TRY(is_archive ? read_archive(options, context.disk, report) : read_backup_file(options, context.disk));
+
+  text += describe(options.file, *backup.store);
+  cli::write_contents(report.json, *backup.store);
+  if (!options.target)
+    return finish(is_archive ? "the digests are equal; nothing was written\n"
+                             : "the file is whole; nothing was written\n");
+
   const config::Config& target = *options.target;
-  const store::Revision revision = backup.store->revision() + options.revision_bump;
-  backup.revision_bump = options.revision_bump;
+  if (options.revision_bump != 0) backup.revision_bump = options.revision_bump;
+  backup.takes_any_name = !options.has_name;
+  const bool is_bumped = backup.revision_bump != 0;
+  const store::Revision revision = backup.store->revision() + backup.revision_bump;
   const auto identity = TRY(node::create_member_from_backup(node_options(target), context, std::move(backup)));
+  report.json.field("data_dir", target.data_dir).field("cluster_id", fmt::format("{:x}", identity.cluster_id));
+  report.json.field("new_revision", revision.value);
   text += fmt::format("wrote {}: member {} of the new cluster {:x} ({}), at revision {}\n", target.data_dir,
                       target.name, identity.cluster_id, names(target), revision);
-  if (options.revision_bump == 0) text += kBumpAdvice;
+  if (!is_bumped) text += kBumpAdvice;
+  if (target.founding) text += "start this server, and then the other servers with empty data directories\n";
   if (target.initial_cluster.size() > 1) {
-    text += "restore the same file with the same --initial-cluster on every other member before it starts\n";
+    text += fmt::format("restore the same {} with the same list of members on every other member before it starts\n",
+                        is_archive ? "files to the same revision or time" : "file");
   }
-  return text;
+  return finish("");
 }
 
 }  // namespace witan::server

@@ -1,4 +1,4 @@
-// `witan restore FILE`: creates a new cluster from a backup made by `witan backup`.
+// `witan restore`: creates a new cluster from a file of `witan backup` or a directory of `witan archive`.
 #pragma once
 
 #include <string>

@@ -9,7 +9,7 @@ witan_module(
   TESTS api_loop_test.cc
   DEPS foundation/base foundation/env core/raft core/peer core/node core/store foundation/wire core/serving api/etcd
        api/zookeeper api/consul api/agent api/console foundation/os program/settings services/watches
-       program/migrate/zookeeper
+       program/migrate/zookeeper program/migrate/etcd
   TEST_DEPS foundation/env/testing
   TEST_LIBS witan_fake_client
   LIBS Threads::Threads

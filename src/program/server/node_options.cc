@@ -21,6 +21,17 @@ std::vector<std::string> urls(const config::Config& config) {
   return out;
 }
 
+node::MemberWishes wishes_of(const config::Config& config) {
+  node::MemberWishes wishes{.zone = config.zone, .leader_priority = config.leader_priority};
+  if (config.spare) {
+    wishes.vote = node::MemberWishes::Vote::AsSpare;
+    wishes.replace_after_ms = static_cast<uint32_t>(config.replace_after / milliseconds(1));
+  } else if (!config.join.empty()) {
+    wishes.vote = node::MemberWishes::Vote::WhenCaughtUp;
+  }
+  return wishes;
+}
+
 }  // namespace
 
 node::Options node_options(const config::Config& config) {
@@ -39,6 +50,8 @@ node::Options node_options(const config::Config& config) {
                                    .election_port = member.election_port});
   }
   out.join_existing = config.join_existing;
+  out.adds_itself = !config.join.empty();
+  out.wishes = wishes_of(config);
   out.token = config.initial_cluster_token;
   out.max_feature_level = config.max_feature_level;
   out.written_at = config.written_at;

@@ -32,6 +32,7 @@
 #include "foundation/os/signals.h"
 #include "foundation/os/udp_socket.h"
 #include "foundation/os/worker.h"
+#include "program/migrate/etcd/wrapped_state.h"
 #include "program/server/api_loop.h"
 #include "program/server/client_agent.h"
 #include "program/server/existing_data.h"
@@ -65,6 +66,7 @@ api::etcd::Options etcd_options(const config::Config& config) {
   out.peers_use_https = config.tls.peers.is_on();
   out.election_timeout = config.election;
   out.progress_interval = config.progress_interval;
+  if (config.etcd.is_command) out.foreign_snapshots = migrate::etcd::wrap_state;
   return out;
 }
 

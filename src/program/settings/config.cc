@@ -51,12 +51,25 @@ Parsed<void> set_data_dir(Config& config, std::string_view text) {
   return {};
 }
 
-Parsed<void> set_etcd_advertise(Config& config, std::string_view text) {
+Parsed<void> set_addresses(std::vector<env::Address>& into, std::string_view text) {
   std::vector<env::Address> addresses;
   for (const std::string_view part : split(text)) {
     addresses.push_back(TRY(parse_address(part)));
   }
-  config.etcd_advertise = std::move(addresses);
+  into = std::move(addresses);
+  return {};
+}
+
+Parsed<void> set_replace_after(Config& config, std::string_view text) {
+  const Duration span = TRY(parse_duration(text));
+  if (span < seconds(1) || span > std::chrono::days(30)) return std::unexpected(std::string("expected 1s to 30d"));
+  config.replace_after = span;
+  return {};
+}
+
+Parsed<void> set_zone(Config& config, std::string_view text) {
+  if (text.empty() || text.size() > 128) return std::unexpected(std::string("expected 1 to 128 bytes"));
+  config.zone = text;
   return {};
 }
 
@@ -303,7 +316,7 @@ constexpr Setting kSettings[] = {
      [](Config& c, std::string_view t) { return set_listen(c.etcd_listen, t); }},
     {"etcd-advertise", "ADDRESSES",
      "addresses announced to etcd clients; required when listening on all addresses (default: the listen address)",
-     set_etcd_advertise},
+     [](Config& c, std::string_view t) { return set_addresses(c.etcd_advertise, t); }},
     {"etcd-gateway", "true|false", "serve etcd's API as JSON below /v3/ (default true)",
      [](Config& c, std::string_view t) { return set_bool(c.etcd.gateway, t); }},
     {"console", "true|false", "serve the web console at /ui/ on the ports of etcd and Consul (default true)",
@@ -449,6 +462,16 @@ constexpr Setting kSettings[] = {
      set_initial_cluster_state},
     {"initial-cluster-token", "TEXT",
      "distinguishes clusters that were created with the same members (default witan-cluster)", set_token},
+    {"join", "ADDRESSES",
+     "peer addresses of a running cluster, to which a member without data adds itself (default: none)",
+     [](Config& c, std::string_view t) { return set_addresses(c.join, t); }},
+    {"spare", "", "stay a learner until a voter has failed, and then take its place (default false)",
+     [](Config& c, std::string_view t) { return set_bool(c.spare, t); }},
+    {"replace-after", "DURATION", "time for which a voter must have failed before this spare replaces it (default 5m)",
+     set_replace_after},
+    {"zone", "NAME", "location of this member; a spare of the same zone replaces it first (default: none)", set_zone},
+    {"leader-priority", "N", "the healthy voter with the highest priority becomes the leader (default 0)",
+     [](Config& c, std::string_view t) { return store_parsed(parse_number(t, 0, 1'000'000), c.leader_priority); }},
     {"heartbeat-ms", "MS", "interval between heartbeats of the leader (default 100)",
      [](Config& c, std::string_view t) { return set_milliseconds(c.heartbeat, t); }},
     {"election-ms", "MS", "time without a heartbeat after which an election starts (default 1000)",
@@ -533,7 +556,25 @@ Result<> check_etcd(Config& config) {
   return fail(Code::Invalid, "--etcd-advertise: a client cannot connect to 0.0.0.0; name a host");
 }
 
+// Runs after check_peers().
+Result<> check_join(Config& config) {
+  if (config.spare && !config.join_existing && !config.founding) {
+    return fail(Code::Invalid, "a spare cannot found a cluster: name a running member with --join");
+  }
+  if (config.join.empty()) return {};
+  if (config.founding)
+    return fail(Code::Invalid, "a server of `consul agent` joins with -retry-join: remove WITAN_JOIN");
+  if (config.peer_advertise->is_loopback() && !std::ranges::all_of(config.join, &env::Address::is_loopback)) {
+    return fail(Code::Invalid, "the cluster of --join cannot reach this member on loopback: set --peer-listen");
+  }
+  config.initial_cluster.clear();
+  for (const env::Address& address : config.join)
+    config.initial_cluster.push_back({.name = address.text(), .address = address});
+  return {};
+}
+
 Result<> check_peers(Config& config) {
+  if (!config.join.empty()) config.join_existing = true;
   if (config.peer_listen) return check_advertised(*config.peer_listen, config.peer_advertise, "peer", "member");
   if (config.initial_cluster.size() > 1 || config.join_existing) {
     return fail(
@@ -630,7 +671,7 @@ Result<> apply_setting(Config& config, const Setting& setting, std::string_view 
 }
 
 Result<> check(Config& config) {
-  for (const auto check_part : {check_etcd, check_peers, check_zookeeper, check_tls, check_federation}) {
+  for (const auto check_part : {check_etcd, check_peers, check_join, check_zookeeper, check_tls, check_federation}) {
     TRY(check_part(config));
   }
   if (!config.consul.dns_required) close_dns_beside_client_certificates(config);

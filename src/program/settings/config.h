@@ -149,6 +149,11 @@ struct Config {
   std::vector<std::string> warnings;          // complete sentences for the log
   std::vector<NamedAddress> initial_cluster;  // empty: check() sets it to this member
   bool join_existing = false;
+  std::vector<env::Address> join;  // peer addresses of the cluster to which this member adds itself
+  bool spare = false;
+  Duration replace_after = seconds(300);
+  std::string zone;
+  uint32_t leader_priority = 0;
   std::optional<std::string> initial_cluster_token;  // none: a new cluster uses witan-cluster
   Duration heartbeat = milliseconds(100);
   Duration election = milliseconds(1000);

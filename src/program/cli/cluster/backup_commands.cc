@@ -4,13 +4,17 @@
 
 #include <fmt/format.h>
 
+#include <thread>
+#include "core/node/survivor.h"
 #include "foundation/base/printable.h"
 #include "foundation/os/files/part_file.h"
+#include "foundation/os/loop.h"
 #include "foundation/wire/json.h"
 #include "program/cli/actions.h"
 #include "program/cli/cluster/backup_file.h"
 #include "program/cli/cluster/calls.h"
 #include "program/cli/cluster/contents.h"
+#include "program/cli/terminal.h"
 #include "program/migrate/etcd/export.h"
 
 namespace witan::cli {
@@ -19,6 +23,8 @@ namespace {
 constexpr std::string_view kBackupHelp = R"(Examples:
   witan backup /var/backups/witan.db
       saves all data of the cluster; `witan restore` makes a new cluster from the file
+  witan backup backup.db --data-dir /var/lib/zookeeper
+      reads the files of a running or stopped member, which then needs no etcd port
   witan backup etcd.db --endpoints OLD:2379
       saves a snapshot of a real etcd, for `witan import etcd`
 
@@ -34,10 +40,34 @@ constexpr std::string_view kExportHelp = R"(Examples:
 The command needs as much memory as a member. The file is compared with the data before it replaces an existing file.
 )";
 
-Result<std::string> save_backup(const Client& client, const std::string& path, bool json) {
+// A running member may change a file while the file is read.
+Result<Download> copy_from_directory(std::string directory, env::File& file, Progress& progress) {
+  constexpr int kAttempts = 3;
+  constexpr Duration kUntilRecorded = milliseconds(300);  // a member records its applied index every 100 ms
+  os::Disk disk;
+  if (disk.open(directory + "/witan/identity", env::OpenMode::Read)) directory += "/witan";
+  progress.show("reading the data directory");
+  Result<std::unique_ptr<store::Store>> state = Error();
+  for (int attempt = 0; attempt < kAttempts && !state; ++attempt) {
+    std::this_thread::sleep_for(kUntilRecorded);
+    state = node::read_committed_state(directory, {.disk = disk});
+  }
+  const std::unique_ptr<store::Store> store = TRY(std::move(state));
+  progress.clear();
+  print_error(fmt::format("witan: the backup is of this member's files, whose last entry is of {}",
+                          wire::time_text(store->largest_stamp())));
+  const uint64_t bytes = TRY(write_backup(*store, file));
+  return Download{bytes, store->revision().value};
+}
+
+Result<std::string> save_backup(const Client& client, const Arguments& arguments, bool json) {
+  const std::string path = arguments.text("FILE");
+  const std::string directory = arguments.text("--data-dir");
+  const WallTime begun = os::Loop("clock").wall();
   Progress progress;
   const auto part = TRY(os::PartFile::create(path));
-  const Download download = TRY(download_snapshot(client, part->file(), progress));
+  const Download download = TRY(directory.empty() ? download_snapshot(client, part->file(), progress)
+                                                  : copy_from_directory(directory, part->file(), progress));
   const bool is_etcd = TRY(is_snapshot_of_etcd(part->file()));
   if (is_etcd) {
     TRY(migrate::etcd::open_snapshot(part->file(), migrate::etcd::Checksum::Required, progress.callback()));
@@ -45,6 +75,8 @@ Result<std::string> save_backup(const Client& client, const std::string& path, b
     TRY(check_backup("the received data", part->file(), &progress));
   }
   TRY(part->publish());
+  // The file is good without the note, which an earlier feature level refuses.
+  if (!is_etcd && directory.empty()) (void)note_backup(client, {.covered_ms = begun.ms});
   if (json) {
     wire::JsonWriter out;
     out.open('{').field("file", path).field("format", is_etcd ? "etcd" : "witan").field("bytes", download.bytes);
@@ -86,7 +118,7 @@ Result<std::string> export_to_etcd(const Client& client, const Arguments& argume
 }
 
 int run_backup(const Client& client, const ClientCommand& command, const Arguments& arguments) {
-  const Result<std::string> report = save_backup(client, arguments.text("FILE"), command.json);
+  const Result<std::string> report = save_backup(client, arguments, command.json);
   return report ? print_now(*report) : fail_reading(command, "save the backup", report.error());
 }
 
@@ -102,7 +134,12 @@ constexpr Parameter kFileParameter{
 
 CommandFamily backup_command() {
   constexpr std::string_view kSummary = "Save all data of a running cluster in a file.";
-  return {"backup", kSummary, {{"", kSummary, kBackupHelp, {kFileParameter}, Subcommand::Program::None, run_backup}}};
+  const Parameter directory{
+      "--data-dir", Parameter::Kind::Name,
+      "read this directory of a member; `-- COMMAND` takes it from the command that runs the member", "PATH"};
+  return {"backup",
+          kSummary,
+          {{"", kSummary, kBackupHelp, {kFileParameter, directory}, Subcommand::Program::None, run_backup}}};
 }
 
 CommandFamily export_commands() {

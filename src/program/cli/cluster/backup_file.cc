@@ -12,6 +12,8 @@
 #include "foundation/base/digest.h"
 #include "foundation/base/function.h"
 #include "program/migrate/etcd/bolt_reader.h"
+#include "program/migrate/etcd/snapshot_file.h"
+#include "program/migrate/etcd/wrapped_state.h"
 
 namespace witan::cli {
 namespace {
@@ -43,9 +45,22 @@ Result<uint64_t> state_bytes(const std::string& name, env::File& file) {
   return *length;
 }
 
+// As scan_backup(), for the file that `etcdctl snapshot save` receives from a member with the name etcd.
+Result<std::string> scan_wrapped_backup(const std::string& name, env::File& file, Progress* progress,
+                                        Function<void(std::string_view)>& take) {
+  const auto show = [progress](std::string_view stage, uint64_t done, uint64_t total) {
+    if (progress != nullptr) progress->show(stage, done, total);
+  };
+  const auto opened = migrate::etcd::open_snapshot(file, migrate::etcd::Checksum::Required, show);
+  const Result<> read = opened ? migrate::etcd::read_wrapped_state(opened->database, std::ref(take)) : opened.error();
+  if (!read) return damaged(name, read.error().message);
+  return opened->checksum;
+}
+
 // Passes the state to `take` in pieces, and returns the checksum if it matches.
 Result<std::string> scan_backup(const std::string& name, env::File& file, Progress* progress,
                                 Function<void(std::string_view)> take) {
+  if (TRY(is_wrapped_backup(file))) return scan_wrapped_backup(name, file, progress, take);
   const auto length = TRY(state_bytes(name, file));
   const uint64_t padded = api::etcd::padded_snapshot_bytes(length);
   Sha256 sha;
@@ -65,9 +80,15 @@ Result<std::string> scan_backup(const std::string& name, env::File& file, Progre
 
 }  // namespace
 
+// The first piece of the state follows the head of the database, so a truncated file is recognized, too.
+Result<bool> is_wrapped_backup(env::File& file) {
+  return migrate::etcd::is_bolt_database(TRY(env::read_up_to(file, 0, 32))) &&
+         TRY(env::read_up_to(file, migrate::etcd::kWrappedStateOffset, kStateMagic.size())) == kStateMagic;
+}
+
 Result<bool> is_snapshot_of_etcd(env::File& file) {
   const std::string head = TRY(env::read_up_to(file, 0, 32));
-  return migrate::etcd::is_bolt_database(head);
+  return migrate::etcd::is_bolt_database(head) && !TRY(is_wrapped_backup(file));
 }
 
 // The decoder keeps its first error for finish(). That error is misleading if the checksum does not match.
@@ -83,6 +104,46 @@ Result<BackupContents> read_backup(const std::string& name, env::File& file, Pro
 Result<> check_backup(const std::string& name, env::File& file, Progress* progress) {
   TRY(scan_backup(name, file, progress, [](std::string_view) {}));
   return {};
+}
+
+Result<uint64_t> write_backup(store::Store& store, env::File& file) {
+  store::SnapshotEncoder encoder(store);
+  Sha256 sha;
+  uint64_t size = 0;
+  for (bool more = true; more;) {
+    std::string piece;
+    more = encoder.next(kPieceBytes, piece);
+    if (!more) api::etcd::append_snapshot_padding(piece, size + piece.size());
+    sha.update(piece);
+    if (!more) std::ranges::copy(sha.finish(), std::back_inserter(piece));
+    const std::string_view pieces[] = {piece};
+    TRY(file.write_at(size, pieces));
+    size += piece.size();
+  }
+  return size;
+}
+
+Result<> BackupStream::feed(std::string_view bytes) {
+  constexpr size_t kLongestTail = 2 * api::etcd::kSnapshotAlignment;
+  tail_ += bytes;
+  const size_t certain = tail_.size() - std::min(tail_.size(), kLongestTail);
+  TRY(decoder_.feed(std::string_view(tail_).substr(0, certain)));
+  decoded_ += certain;
+  tail_.erase(0, certain);
+  return {};
+}
+
+Result<std::unique_ptr<store::Store>> BackupStream::finish() {
+  constexpr size_t kEndBytes = api::etcd::kSnapshotTrailerBytes + kDigestBytes;
+  std::optional<uint64_t> length;
+  if (tail_.size() >= kEndBytes) {
+    length = api::etcd::snapshot_length(
+        std::string_view(tail_).substr(tail_.size() - kEndBytes, api::etcd::kSnapshotTrailerBytes),
+        decoded_ + tail_.size() - kDigestBytes);
+  }
+  if (!length || *length < decoded_) return fail(Code::Corrupt, "the end of the received data is missing");
+  TRY(decoder_.feed(std::string_view(tail_).substr(0, *length - decoded_)));
+  return decoder_.finish();
 }
 
 }  // namespace witan::cli

@@ -4,6 +4,7 @@
 #include <memory>
 #include <string>
 
+#include "core/store/snapshot.h"
 #include "core/store/store.h"
 #include "foundation/env/disk.h"
 #include "program/cli/cluster/progress.h"
@@ -21,5 +22,24 @@ Result<BackupContents> read_backup(const std::string& name, env::File& file, Pro
 Result<> check_backup(const std::string& name, env::File& file, Progress* progress);
 
 Result<bool> is_snapshot_of_etcd(env::File& file);
+
+// True for a backup of Witan in a bbolt database, which the functions above accept.
+Result<bool> is_wrapped_backup(env::File& file);
+
+// Writes the file that a member would send to `witan backup`, and returns its size.
+Result<uint64_t> write_backup(store::Store& store, env::File& file);
+
+// Builds the state from the stream that `witan backup` would save, without a file. Errors: those of the decoder, whose
+// own checksum and digest take the place of the file's checksum.
+class BackupStream {
+ public:
+  Result<> feed(std::string_view bytes);
+  Result<std::unique_ptr<store::Store>> finish();
+
+ private:
+  store::SnapshotDecoder decoder_;
+  uint64_t decoded_ = 0;
+  std::string tail_;  // may be padding
+};
 
 }  // namespace witan::cli

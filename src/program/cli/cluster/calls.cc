@@ -4,6 +4,7 @@
 
 #include "client/library/access.h"
 #include "client/library/engine.h"
+#include "foundation/proto/etcd/archive.pb.h"
 #include "foundation/proto/etcd/rpc.pb.h"
 
 namespace witan::cli {
@@ -13,11 +14,8 @@ namespace {
 struct Receiver {
   Result<> write(std::string_view bytes) {
     const auto response = TRY(parse_response<etcdserverpb::SnapshotResponse>(bytes));
-    const std::string_view blob = response.blob();
-    TRY(file.write_at(download.bytes, {&blob, 1}));
-    download.bytes += blob.size();
-    progress.show("receiving the data", download.bytes, download.bytes + response.remaining_bytes());
-    return {};
+    download.bytes += response.blob().size();
+    return take(response.blob(), response.remaining_bytes());
   }
 
   void start(client::Channel& channel) {
@@ -35,8 +33,7 @@ struct Receiver {
   // The caller destroys this object as soon as it has the result.
   void finish(Result<Download> result) { std::exchange(done, nullptr)(std::move(result)); }
 
-  env::File& file;
-  Progress& progress;
+  TakeSnapshot take;
   library::Done<Download> done{};
   client::Channel::StreamKey stream = 0;
   Download download{};
@@ -53,9 +50,9 @@ Result<std::string> call_member(const Client& client, std::string_view path, std
 }
 
 // A member sends its own state, which may lag. So a linearizable read on the same connection comes first.
-Result<Download> download_snapshot(const Client& client, env::File& file, Progress& progress) {
+Result<Download> download_snapshot(const Client& client, TakeSnapshot take) {
   library::Engine& engine = *library::Access::engine(client);
-  Receiver receiver{file, progress};
+  Receiver receiver{std::move(take)};
   return engine.wait<Download>([&](client::Api& api, library::Done<Download> done) {
     receiver.done = std::move(done);
     const client::RangeRequest no_key{.key = "witan", .range_end = "witan", .count_only = true};
@@ -65,6 +62,26 @@ Result<Download> download_snapshot(const Client& client, env::File& file, Progre
       receiver.start(api.channel());
     });
   });
+}
+
+Result<Download> download_snapshot(const Client& client, env::File& file, Progress& progress) {
+  uint64_t size = 0;
+  return download_snapshot(client, [&](std::string_view bytes, uint64_t remaining) -> Result<> {
+    TRY(file.write_at(size, {&bytes, 1}));
+    size += bytes.size();
+    progress.show("receiving the data", size, size + remaining);
+    return {};
+  });
+}
+
+// A repeated note has no further effect.
+Result<> note_backup(const Client& client, const store::BackupNote& note) {
+  witanpb::BackupNote request;
+  request.set_history(note.history);
+  request.set_new_history(note.new_history);
+  request.set_covered_ms(note.covered_ms);
+  TRY(call_member(client, "/witan.Archive/Note", request.SerializeAsString(), client::Api::Effect::Reads));
+  return {};
 }
 
 }  // namespace witan::cli

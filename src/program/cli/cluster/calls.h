@@ -7,6 +7,7 @@
 #include <string_view>
 
 #include "client/connection/api.h"
+#include "core/store/recovery_commands.h"
 #include "foundation/base/result.h"
 #include "foundation/env/disk.h"
 #include "program/cli/cluster/progress.h"
@@ -33,5 +34,12 @@ struct Download {
 
 // Writes the stream of Maintenance.Snapshot to the empty `file`. Further error: Io.
 Result<Download> download_snapshot(const Client& client, env::File& file, Progress& progress);
+
+// Passes the pieces of that stream to `take`, on another thread. An error of `take` ends the download.
+using TakeSnapshot = Function<Result<>(std::string_view bytes, uint64_t remaining)>;
+Result<Download> download_snapshot(const Client& client, TakeSnapshot take);
+
+// witan.Archive/Note.
+Result<> note_backup(const Client& client, const store::BackupNote& note);
 
 }  // namespace witan::cli

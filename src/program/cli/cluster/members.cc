@@ -4,7 +4,6 @@
 #include <utility>
 #include <vector>
 
-#include <absl/strings/ascii.h>
 #include <absl/strings/numbers.h>
 #include <absl/strings/str_join.h>
 #include <absl/strings/str_replace.h>
@@ -17,6 +16,8 @@
 #include "foundation/wire/url.h"
 #include "program/cli/actions.h"
 #include "program/cli/cluster/calls.h"
+#include "program/cli/cluster/can_stop.h"
+#include "program/cli/key_text.h"
 #include "program/cli/terminal.h"
 
 namespace witan::cli {
@@ -109,12 +110,6 @@ std::string change_report(const pb::Member& member, std::string_view result, boo
   if (json) return member_json(member).close('}').take() + '\n';
   const std::string name = member.name().empty() ? "" : fmt::format(" ({})", printable(member.name()));
   return fmt::format("member {:x}{}: {}\n", member.id(), name, result);
-}
-
-std::string shell_word(const std::string& text) {
-  const auto is_plain = [](char c) { return absl::ascii_isalnum(c) || std::string_view("-_.,:/=").contains(c); };
-  if (std::ranges::all_of(text, is_plain)) return text;
-  return '\'' + absl::StrReplaceAll(printable(text), {{"'", R"('\'')"}}) + '\'';
 }
 
 std::string without_schemes(const std::string& text) {
@@ -229,6 +224,8 @@ constexpr std::string_view kMemberHelp = R"(Examples:
       gives it a vote, after it has received the data
   witan member update n4 --peer-urls 10.0.0.5:2380
       tells the cluster the new address of a member
+  witan member can-stop n3
+      exits with 0 if the other voters are a quorum that stores writes, and with 3 if they are not
   witan member remove n3
       removes a member, which then ends
 )";
@@ -246,6 +243,7 @@ CommandFamily member_commands() {
       "member",
       "List, add, promote, remove and move members.",
       {{"list", "Print the members.", kMemberHelp, {}, kNone, run_member_action<list_members>},
+       {"can-stop", "Check that a quorum works without a member.", kMemberHelp, {member}, kNone, run_can_stop},
        {"add", "Add a member.", kMemberHelp, {name, urls, learner}, kNone, run_member_action<add_member>},
        {"promote", "Give a learner a vote.", kMemberHelp, {member}, kNone, run_member_action<promote_member>},
        {"remove", "Remove a member.", kMemberHelp, {member}, kNone, run_member_action<remove_member>},

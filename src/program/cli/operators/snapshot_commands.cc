@@ -52,8 +52,9 @@ struct RecordStats {
 
 // The names are those of Consul's types of records. The largest type comes first.
 std::vector<RecordStats> stats_of_records(const std::vector<ArchiveRecord>& records) {
-  std::vector<RecordStats> stats = {{"Register"}, {"Session"}, {"KVS"}, {"ConfigEntry"}, {"PreparedQuery"}};
-  constexpr std::array<size_t, ArchiveRecord::kKinds> kTypeOfKind = {0, 0, 0, 1, 2, 3, 4};
+  std::vector<RecordStats> stats = {{"Register"},      {"Session"},   {"KVS"}, {"ConfigEntry"},
+                                    {"PreparedQuery"}, {"ConnectCA"}, {"ACL"}};
+  constexpr std::array<size_t, ArchiveRecord::kKinds> kTypeOfKind = {0, 0, 0, 1, 2, 3, 4, 5, 6};
   for (const ArchiveRecord& record : records) {
     RecordStats& type = stats[kTypeOfKind.at(static_cast<size_t>(record.kind))];
     ++type.count;

@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include "foundation/base/check.h"
 #include "foundation/base/coding.h"
 
 namespace witan::migrate::etcd {
@@ -104,20 +105,39 @@ Result<uint64_t> BoltWriter::finish() {
   for (const auto& [name, root] : roots_) TRY(put(name, bucket_value(root)));
   const uint64_t root = TRY(end_tree());
   TRY(flush());
+  CHECK(root == pages_ - 1, "the root of a database is not its last page");
+  const std::string first_pages = head(pages_);
+  const std::string_view pieces[] = {first_pages};
+  TRY(file_.write_at(0, pieces));
+  return pages_ * kPageSize;
+}
+
+uint64_t BoltWriter::pages_of_bucket(uint64_t entries, size_t entry_bytes) {
+  const auto rounded_up = [](uint64_t amount, uint64_t unit) { return (amount + unit - 1) / unit; };
+  if (entries == 0) return 1;
+  const size_t bytes = kElement + entry_bytes;
+  uint64_t level = rounded_up(entries, std::max<size_t>((kPageSize - kPageHeader) / bytes, 1));
+  uint64_t pages = level * rounded_up(kPageHeader + bytes, kPageSize);
+  while (level > 1) {
+    level = rounded_up(level, kBranchElements);
+    pages += level;
+  }
+  return pages;
+}
+
+std::string BoltWriter::head(uint64_t pages) {
   std::string head;
   for (const uint64_t number : {0, 1}) {
     std::string fields;
     for (const uint32_t field : {kBoltMagic, kBoltVersion, uint32_t{kPageSize}, 0u}) put_fixed32(fields, field);
-    fields += bucket_value(root);
+    fields += bucket_value(pages - 1);
     // The number of the page is also its transaction, as in a new database of bbolt.
-    for (const uint64_t field : {kFreeListPage, pages_, number}) put_fixed64(fields, field);
+    for (const uint64_t field : {kFreeListPage, pages, number}) put_fixed64(fields, field);
     put_fixed64(fields, meta_checksum(fields));
     head.append(page_header(number, PageKind::Meta, 0)).append(fields).resize((number + 1) * kPageSize);
   }
-  head.append(page_header(kFreeListPage, PageKind::FreeList, 0)).resize(3 * kPageSize);
-  const std::string_view pieces[] = {head};
-  TRY(file_.write_at(0, pieces));
-  return pages_ * kPageSize;
+  head.append(page_header(kFreeListPage, PageKind::FreeList, 0)).resize(kHeadPages * kPageSize);
+  return head;
 }
 
 }  // namespace witan::migrate::etcd

@@ -29,6 +29,14 @@ class BoltWriter {
   // Completes the database, and returns its size. Does not sync the file.
   Result<uint64_t> finish();
 
+  // For a database that is sent before it is complete. A database has kHeadPages, the pages of its buckets, and with up
+  // to 100 short names one page for its root, which is the last page.
+  static constexpr uint64_t kHeadPages = 3;
+  // The pages of a bucket whose entries all have `entry_bytes`, with keys of at most 18 bytes.
+  static uint64_t pages_of_bucket(uint64_t entries, size_t entry_bytes);
+  // The first pages, which finish() writes last.
+  static std::string head(uint64_t pages);
+
  private:
   struct Element {
     std::string key;
@@ -47,8 +55,8 @@ class BoltWriter {
   uint32_t leaf_flags_ = 0;
   std::vector<Element> leaves_;  // the first key of each finished leaf of the bucket
   std::map<std::string, uint64_t, std::less<>> roots_;
-  uint64_t pages_ = 3;   // after the two meta pages and the free list
-  std::string pending_;  // the last pages, which are not in the file yet
+  uint64_t pages_ = kHeadPages;  // after the two meta pages and the free list
+  std::string pending_;          // the last pages, which are not in the file yet
 };
 
 }  // namespace witan::migrate::etcd

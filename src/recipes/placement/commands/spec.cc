@@ -156,11 +156,6 @@ Result<> SpecFlags::check_change(const PlacementSettings& stored) const {
                   counted(static_cast<size_t>(stored.spec.partitions), "partition"), model_text(stored.spec.model)));
 }
 
-std::string counted(size_t count, std::string_view one, std::string_view many) {
-  if (count == 1) return fmt::format("1 {}", one);
-  return many.empty() ? fmt::format("{} {}s", count, one) : fmt::format("{} {}", count, many);
-}
-
 std::string spec_text(std::string_view name, const PlacementSettings& settings) {
   const auto& [spec, durability] = settings;
   std::string out = fmt::format("{}: {} with {} each, {}", one_line_of(name),

@@ -6,6 +6,7 @@
 #include <vector>
 
 #include "foundation/wire/json.h"
+#include "program/cli/key_text.h"
 #include "program/cli/subcommand.h"
 #include "witan/placement.h"
 
@@ -32,9 +33,6 @@ class SpecFlags {
   const Arguments* arguments_;
   std::optional<StateModel> model_;
 };
-
-// "1 replica", "3 replicas"
-std::string counted(size_t count, std::string_view one, std::string_view many = {});
 
 // Two lines for people, with the name of the placement and all fields.
 std::string spec_text(std::string_view name, const PlacementSettings& settings);

@@ -1,0 +1,182 @@
+#include "program/archive/archiver.h"
+
+#include <fmt/format.h>
+#include <algorithm>
+#include <cstdlib>
+#include <vector>
+#include "foundation/base/digest.h"
+#include "foundation/proto/etcd/archive.pb.h"
+
+namespace witan::archive {
+
+namespace {
+
+// Each note is an entry, and so a file of an otherwise idle cluster.
+constexpr int64_t kNoteEvery_ms = 30'000;
+// A full backup costs the cluster much, so the pause after a failure doubles, up to eight minutes.
+constexpr int64_t kFirstRetry_ms = 500;
+constexpr int kMostRetryDoublings = 10;
+
+Result<witanpb::LogPage> parse_page(const std::string& bytes) {
+  witanpb::LogPage page;
+  const bool is_valid = page.ParseFromString(bytes);
+  if (!is_valid || page.terms_size() != page.commands_size())
+    return fail(Code::Unknown, "the server sent an invalid response");
+  return page;
+}
+
+std::string identity_of_entry(const witanpb::LogPage& page, int position) {
+  Sha256 sha;
+  sha.update(fmt::format("{} ", page.terms(position)));
+  sha.update(page.commands(position));
+  const auto digest = sha.finish();
+  return {digest.begin(), digest.end()};
+}
+
+}  // namespace
+
+Result<> Archiver::check_keys() const {
+  const auto histories = TRY(list_histories(folder_));
+  const FileName* newest = nullptr;
+  for (const auto& [history, files] : histories) {
+    if (newest == nullptr || files.back().end.stamp > newest->end.stamp) newest = &files.back();
+  }
+  if (newest == nullptr) return {};
+  const Result<FileEnd> read = read_blocks(folder_, *newest, nullptr);
+  return read || read.error().code == Code::Corrupt ? Result<>() : read.error();
+}
+
+Result<> Archiver::follow() {
+  FileEnd position = TRY(read_position());
+  if (position.name.history == 0) {
+    TRY(begin_history(0));
+    position = TRY(read_position());
+  }
+  if (position.name.history == 0) return fail(Code::Unavailable, "the endpoints belong to different clusters");
+  if (position.name.history != history()) TRY(resume(position));
+
+  switch (TRY(copy_entries(position))) {
+    case Copied::All: return note_progress();
+    case Copied::LogIsCut: return record_gap(position);
+    case Copied::LogDiffers: break;
+  }
+  TRY(begin_history(history()));
+  return fail(Code::Unavailable, "the cluster has lost entries that the archive has, so a new history begins");
+}
+
+Result<FileEnd> Archiver::read_position() {
+  const witanpb::LogPage page = TRY(parse_page(TRY(cluster_.read(0, 0))));
+  const witanpb::Position& applied = page.applied();
+  now_ = {page.asked_ms()};
+  const Point point{applied.index(), applied.revision(), {applied.stamp_ms()}};
+  return FileEnd{{applied.history(), FileName::Kind::Entries, 0, point}, {applied.digest_high(), applied.digest_low()}};
+}
+
+Result<> Archiver::begin_history(uint64_t present) {
+  return cluster_.note({.history = present, .new_history = rng_.next() | 1});
+}
+
+Result<> Archiver::resume(const FileEnd& position) {
+  auto histories = TRY(list_histories(folder_));
+  const Files& files = histories[position.name.history];
+  const FileName* last = nullptr;
+  const FileName* full = nullptr;
+  for (const FileName& file : files) {
+    const FileName*& newest = file.kind == FileName::Kind::Full ? full : last;
+    if (newest == nullptr || file.end.index >= newest->end.index) newest = &file;
+  }
+  if (last == nullptr) last = full;
+  const Result<FileEnd> end = last == nullptr ? position : read_blocks(folder_, *last, nullptr);
+  if (!end && end.error().code != Code::Corrupt) return end.error();
+  if (!end) options_.report("damage", end.error().message);
+
+  const bool has_full = full != nullptr && end && is_whole(files, *full);
+  end_ = end.value_or(position);
+  full_ = has_full ? std::optional(full->end) : std::nullopt;
+  const std::vector<Window> windows = windows_of(files);
+  const bool is_covered = end && !windows.empty() && windows.back().last.index >= this->end().index;
+  chain_start_ = is_covered ? 0 : this->end().index;
+  noted_ = {};
+  const std::string_view others =
+      histories.size() > 1 ? "; the files of other histories stay until you delete them" : "";
+  options_.report("history", fmt::format("{} the history {:016x} at {}{}", last == nullptr ? "beginning" : "continuing",
+                                         history(), text_of(this->end()), others));
+  return {};
+}
+
+bool Archiver::is_whole(const Files& files, const FileName& full) const {
+  Files needed = continuation_of(files, full);
+  needed.push_back(full);
+  for (const FileName& file : needed) {
+    const Result<FileEnd> read = read_blocks(folder_, file, nullptr);
+    if (read) continue;
+    options_.report("damage", read.error().message + "; a new full backup follows");
+    return false;
+  }
+  return true;
+}
+
+// A cluster whose disks were all set back keeps the number of its history. So the copy begins with the last entry of
+// the archive, which must be unchanged.
+Result<Archiver::Copied> Archiver::copy_entries(FileEnd position) {
+  const uint64_t last = position.name.end.index;
+  if (last < end().index) return Copied::LogDiffers;
+  if (last == end().index) return position.digest == end_.digest ? Copied::All : Copied::LogDiffers;
+  const auto writer = TRY(BlockWriter::create(folder_, "entries.part"));
+  for (uint64_t next = end().index + (end_.last_entry.empty() ? 1 : 0); next <= last;) {
+    const std::string bytes = TRY(cluster_.read(next, last));
+    const witanpb::LogPage page = TRY(parse_page(bytes));
+    if (page.applied().history() != history() || page.applied().index() < last) {
+      return fail(Code::Unavailable, "the cluster was replaced");
+    }
+    if (page.commands().empty()) return Copied::LogIsCut;
+    if (next == end().index && identity_of_entry(page, 0) != end_.last_entry) return Copied::LogDiffers;
+    TRY(writer->add(bytes));
+    position.last_entry = identity_of_entry(page, page.commands_size() - 1);
+    next += static_cast<uint64_t>(page.commands_size());
+  }
+  position.name.after = end().index;
+  TRY(writer->publish(position));
+  end_ = std::move(position);
+  return Copied::All;
+}
+
+Result<> Archiver::record_gap(FileEnd position) {
+  position.name.kind = FileName::Kind::Gap;
+  position.name.after = end().index;
+  const auto writer = TRY(BlockWriter::create(folder_, "entries.part"));
+  TRY(writer->publish(position));
+  options_.report(
+      "gap",
+      fmt::format("the member has deleted the entries after {}, so the archive has a gap until the next full backup",
+                  text_of(end())));
+  end_ = std::move(position);
+  chain_start_ = end().index;
+  return {};
+}
+
+Result<> Archiver::note_progress() {
+  if (!is_complete() || std::abs(now_.ms - noted_.ms) < kNoteEvery_ms) return {};
+  TRY(cluster_.note({.history = history(), .covered_ms = now_.ms}));
+  noted_ = now_;
+  return {};
+}
+
+bool Archiver::wants_full() const {
+  const int64_t pause_ms = kFirstRetry_ms << std::min(full_failures_, kMostRetryDoublings);
+  if (history() == 0 || (full_failures_ > 0 && std::abs(now_.ms - full_failed_.ms) < pause_ms)) return false;
+  return !full_ || !is_complete() || end().stamp.ms - full_->stamp.ms >= options_.full_every / milliseconds(1);
+}
+
+void Archiver::on_full(const Result<FileName>& full) {
+  if (!full) {
+    ++full_failures_;
+    full_failed_ = now_;
+    return;
+  }
+  full_failures_ = 0;
+  if (full->history == history()) full_ = full->end;
+  options_.report("full", "wrote and verified a full backup of " + text_of(full->end));
+}
+
+}  // namespace witan::archive

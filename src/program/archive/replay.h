@@ -1,0 +1,65 @@
+// Replayer: builds the state of any moment from an archive, with the store's own code (core B3).
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+#include "core/store/store.h"
+#include "program/archive/catalog.h"
+
+namespace witan::archive {
+
+struct Target {
+  enum class Kind : uint8_t {
+    Index,
+    Revision,  // the first state with this revision
+    Time,      // the last state at or before this time
+  };
+
+  Kind kind = Kind::Index;
+  int64_t value = 0;
+
+  // The end of the newest file, also if that file is useless, so that no restore silently gives an older state.
+  static Target newest(const Files& files) { return {Kind::Index, static_cast<int64_t>(newest_of(files).end.index)}; }
+};
+
+using OnProgress = std::function<void(std::string_view stage, uint64_t done, uint64_t total)>;
+
+// Reads one history. Needs the memory of one state.
+class Replayer {
+ public:
+  // `folder` must outlive this object.
+  Replayer(const Folder& folder, Files files, OnProgress progress)
+      : folder_(folder), files_(std::move(files)), progress_(std::move(progress)) {}
+
+  // Compares the digest after each file. Avoids a damaged file if other files lead to the target.
+  // Errors: OutOfRange, with the damage and the nearest possible targets; Refused and Io, as in read_blocks().
+  Result<std::unique_ptr<store::Store>> restore(Target target);
+  // Reads and replays all files, and adds all faults to damage(). Errors: Refused, Io.
+  Result<> verify();
+
+  // Without the files that were found to be damaged.
+  std::vector<Window> windows() const { return windows_of(files_); }
+  const std::vector<std::string>& damage() const { return damage_; }
+
+ private:
+  // The full backup and the files of entries that lead to the target; empty if there are none.
+  Files path_to(Target target) const;
+  // Replays up to the entry `limit`, and sets `found` to the index of the target. Returns null after a damaged file.
+  Result<std::unique_ptr<store::Store>> replay(const Files& path, Target target, uint64_t limit, uint64_t& found);
+  // Drops a damaged or missing file from files_. Returns any other error.
+  Result<> set_aside(const FileName& file, const Error& error);
+  Error unreachable(Target target) const;
+  void find_missing_files();
+
+  const Folder& folder_;
+  Files files_;
+  const OnProgress progress_;
+  std::vector<std::string> damage_;
+};
+
+}  // namespace witan::archive

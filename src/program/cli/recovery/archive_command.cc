@@ -1,0 +1,226 @@
+// `witan archive`.
+#include <fmt/format.h>
+#include <algorithm>
+#include <atomic>
+#include <cstddef>
+#include <cstdint>
+#include <functional>
+#include <future>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <vector>
+#include "foundation/base/printable.h"
+#include "foundation/os/boot_time.h"
+#include "foundation/os/disk.h"
+#include "foundation/os/machine.h"
+#include "foundation/proto/etcd/archive.pb.h"
+#include "foundation/wire/json_object.h"
+#include "program/archive/archiver.h"
+#include "program/archive/full_backup.h"
+#include "program/cli/actions.h"
+#include "program/cli/cluster/backup_file.h"
+#include "program/cli/key_text.h"
+#include "program/cli/recovery/archive_reading.h"
+#include "program/cli/recovery/moment.h"
+#include "program/cli/terminal.h"
+#include "program/cli/until_signal.h"
+
+namespace witan::cli {
+
+namespace {
+
+// Downloads have a connection of their own, so that they do not delay the entries.
+class ArchivedCluster final : public archive::Cluster {
+ public:
+  ArchivedCluster(const Client& client, const Connection& connection) : client_(client), connection_(connection) {}
+
+  Result<std::string> read(uint64_t first, uint64_t last) override {
+    witanpb::LogRange range;
+    range.set_first(first);
+    range.set_last(last);
+    Result<std::string> page =
+        call_member(client_, "/witan.Archive/Read", range.SerializeAsString(), client::Api::Effect::Reads);
+    if (!page) return explain_missing_service(page.error());
+    return page;
+  }
+
+  Result<> note(const store::BackupNote& note) override { return note_backup(client_, note); }
+
+  Result<std::unique_ptr<store::Store>> download() override {
+    BackupStream stream;
+    const auto take = [&](std::string_view bytes, uint64_t /*remaining*/) -> Result<> {
+      if (is_stopping_) return fail(Code::Unavailable, "the archiver is stopping");
+      return stream.feed(bytes);
+    };
+    TRY(download_snapshot(connect(connection_), take));
+    return stream.finish();
+  }
+
+  void stop_download() { is_stopping_ = true; }
+
+ private:
+  const Client& client_;
+  const Connection& connection_;
+  std::atomic<bool> is_stopping_ = false;
+};
+
+// Calls an Archiver at its interval, and takes the full backups on a second thread.
+class ArchiveRun {
+ public:
+  ArchiveRun(const Client& client, const ClientCommand& command, const Arguments& arguments,
+             const archive::Folder& folder)
+      : command_(command), arguments_(arguments), folder_(folder), cluster_(client, command.connection),
+        archiver_(folder, cluster_,
+                  {.full_every = arguments.duration("--full-every", archive::Archiver::Options().full_every),
+                   .seed = os::random_seed(),
+                   .report = std::bind_front(&ArchiveRun::report, this)}) {}
+
+  Result<> run() {
+    TRY(archiver_.check_keys());
+    Result<> result = follow_until_end();
+    cluster_.stop_download();
+    if (full_.valid()) full_.wait();
+    if (!result) return result;
+    if (!archiver_.is_complete()) return fail(Code::Io, "the full backup is not complete yet: run the command again");
+    report("end", "the archive ends at " + text_of(archiver_.end()));
+    return {};
+  }
+
+ private:
+  Result<> follow_until_end() {
+    const bool is_once = arguments_.has("--once");
+    const Duration interval = arguments_.duration("--interval", seconds(1));
+    for (bool is_last = false;;) {
+      const Instant begun = os::boot_now();
+      const Result<> collected = collect_full();
+      const Result<> followed = archiver_.follow();
+      Result<> result = followed ? collected : followed;
+      // Only the first errors can show a wrong argument. Later, the archiver outlasts every outage.
+      const bool is_mistake = !result && archiver_.history() == 0 &&
+                              (result.error().code == Code::Refused || result.error().code == Code::Invalid);
+      if (!result && (is_once || is_mistake)) return result;
+      show_trouble(result);
+      if (is_last || (is_once && !full_.valid() && !archiver_.wants_full())) return {};
+      if (followed && !full_.valid() && archiver_.wants_full()) start_full();
+      const Duration pause =
+          archiver_.is_complete() || !followed ? interval : std::min<Duration>(interval, milliseconds(250));
+      is_last = wait_for_end_signal(signals_, std::max(pause - (os::boot_now() - begun), Duration::zero())) != 0;
+    }
+  }
+
+  // The retention comes first, because it may free the space for the backup.
+  void start_full() {
+    const Duration keep = arguments_.duration("--keep", std::chrono::days(3));
+    const WallTime oldest{archiver_.end().stamp.ms - keep / milliseconds(1)};
+    full_ = std::async(std::launch::async, [this, oldest, history = archiver_.history()] {
+      const Result<size_t> deleted = archive::delete_before(folder_, history, oldest);
+      if (!deleted) print_error("witan: the old files stay: " + deleted.error().message);
+      if (deleted && *deleted > 0)
+        report("retention", fmt::format("deleted {} beyond --keep", counted(*deleted, "file")));
+      return archive::take_full(folder_, cluster_, history);
+    });
+  }
+
+  Result<> collect_full() {
+    if (!full_.valid() || full_.wait_for(seconds(0)) != std::future_status::ready) return {};
+    const Result<archive::FileName> full = full_.get();
+    archiver_.on_full(full);
+    return full ? Result<>() : fail(full.error().code, "the full backup has failed: " + full.error().message);
+  }
+
+  // Prints a lasting error once.
+  void show_trouble(const Result<>& result) {
+    const std::string trouble = result ? "" : result.error().message;
+    if (trouble == trouble_) return;
+    trouble_ = trouble;
+    if (!result) return print_error(fmt::format("witan: the archive falls behind: {}; trying again", trouble));
+    if (archiver_.is_complete()) report("current", "the archive has caught up at " + text_of(archiver_.end()));
+  }
+
+  void report(std::string_view event, const std::string& text) const {
+    print_now(command_.json ? wire::JsonObject().field("event", event).field("text", text).line()
+                            : printable(text) + '\n');
+  }
+
+  const ClientCommand& command_;
+  const Arguments& arguments_;
+  const archive::Folder& folder_;
+  SignalQueue signals_;
+  ArchivedCluster cluster_;
+  archive::Archiver archiver_;
+  std::future<Result<archive::FileName>> full_;
+  std::string trouble_;
+};
+
+// Returns the exit code.
+Result<int> verify_archive(const archive::Folder& folder, bool is_json) {
+  Progress progress;
+  wire::JsonWriter json;
+  json.open('{').key("histories").open('[');
+  std::string text;
+  std::vector<std::string> damage;
+  const Histories histories = TRY(read_histories(folder));
+  for (const auto& [history, files] : histories) {
+    archive::Replayer replayer(folder, files, progress.callback());
+    TRY(replayer.verify());
+    text += describe_windows(history, replayer.windows(), json);
+    damage.insert(damage.end(), replayer.damage().begin(), replayer.damage().end());
+  }
+  progress.clear();
+  for (const std::string& fault : damage) text += printable(fault) + '\n';
+  text += damage.empty()
+              ? "all files are whole, and give the states that the cluster had\n"
+              : "take these files from another copy of the archive, or restart the archiver for a new full backup\n";
+  const int printed = print_now(is_json ? json.close(']').field("damage", damage).close('}').take() + '\n' : text);
+  return damage.empty() ? printed : kUnreadable;
+}
+
+Result<int> use_archive(const Client& client, const ClientCommand& command, const Arguments& arguments) {
+  os::Disk disk;
+  const archive::Folder folder = TRY(archive_folder(disk, arguments.text("DIRECTORY"), arguments.text("--key-file")));
+  if (arguments.has("--verify")) return verify_archive(folder, command.json);
+  TRY(disk.make_directory(folder.path));
+  const auto lock = disk.lock(folder.path);
+  if (!lock && lock.error().code == Code::Exists)
+    return fail(Code::Exists,
+                fmt::format("another process uses {}: give each archiver its own directory", folder.path));
+  if (!lock) return lock.error();
+  TRY(ArchiveRun(client, command, arguments, folder).run());
+  return kDone;
+}
+
+int run_archive(const Client& client, const ClientCommand& command, const Arguments& arguments) {
+  const Result<int> code = use_archive(client, command, arguments);
+  return code ? *code
+              : fail_reading(command, arguments.has("--verify") ? "verify the archive" : "archive", code.error());
+}
+
+constexpr std::string_view kArchiveHelp = R"(Examples:
+  witan archive /var/backups/witan
+      copies all changes of the cluster into the directory, until Ctrl-C; `witan restore` and `witan undo` read it
+  witan archive /var/backups/witan --keep 14d --key-file archive.key
+      keeps two weeks, and encrypts the files with a key of `witan key archive.key`
+  witan archive /var/backups/witan --verify
+      replays all files without a cluster; the exit code is 3 if one is damaged or missing
+
+The archiver needs the rights of root, and during a full backup as much memory as a member.
+)";
+
+}  // namespace
+
+CommandFamily archive_command() {
+  using Kind = Parameter::Kind;
+  constexpr std::string_view kSummary = "Keep a continuous backup in a directory.";
+  const std::vector<Parameter> parameters = {
+      {.name = "DIRECTORY", .kind = Kind::Name, .help = "the archive", .required = true},
+      {"--keep", Kind::Duration, "how far back a restore must reach (default 3d)", "DURATION", false, 1000},
+      {"--full-every", Kind::Duration, "time between full backups (default 6h)", "DURATION", false, 1000},
+      {"--interval", Kind::Duration, "time between files with new changes (default 1s)", "DURATION", false, 50},
+      {"--key-file", Kind::Name, kKeyFileHelp, "FILE"},
+      {"--once", Kind::Switch, "end as soon as the archive is up to date"},
+      {"--verify", Kind::Switch, "only check the files"}};
+  return {"archive", kSummary, {{"", kSummary, kArchiveHelp, parameters, Subcommand::Program::None, run_archive}}};
+}
+
+}  // namespace witan::cli

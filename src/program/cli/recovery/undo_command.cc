@@ -1,0 +1,279 @@
+// `witan undo`.
+#include <fmt/format.h>
+#include <unistd.h>
+#include <array>
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+#include "foundation/os/disk.h"
+#include "foundation/os/loop.h"
+#include "foundation/wire/json_object.h"
+#include "program/cli/actions.h"
+#include "program/cli/cluster/backup_file.h"
+#include "program/cli/key_text.h"
+#include "program/cli/recovery/archive_reading.h"
+#include "program/cli/recovery/moment.h"
+#include "program/cli/terminal.h"
+#include "services/undo/changes.h"
+#include "services/undo/planner.h"
+
+namespace witan::cli {
+
+namespace {
+
+// Counts and prints the steps of one pass over the keys.
+class UndoTally {
+ public:
+  enum class Listed : uint8_t { Some, All, Json };
+
+  explicit UndoTally(Listed listed) : listed_(listed) {}
+
+  void add(const undo::Step& step, bool is_shown) {
+    constexpr size_t kSomeLines = 20;
+    const size_t count = ++counts_.at(static_cast<size_t>(step.effect));
+    if (!is_shown) return;
+    const std::string_view name = undo::name_of(step.effect);
+    if (listed_ == Listed::Json) {
+      wire::JsonWriter out;
+      out.open('{').field(undo::writes(step.effect) ? "action" : "left_out", name).raw(json_field("key", step.key));
+      lines_ += out.close('}').take() + '\n';
+    } else if (listed_ == Listed::All || count <= kSomeLines + 1) {
+      const std::string key =
+          listed_ == Listed::All || count <= kSomeLines ? one_line_of(step.key) : "… (--all lists every key)";
+      lines_ +=
+          undo::writes(step.effect) ? fmt::format("{}\t{}\n", name, key) : fmt::format("leave\t{}\t{}\n", key, name);
+    }
+  }
+
+  void print_lines(Progress& progress) {
+    if (lines_.empty()) return;
+    if (::isatty(STDOUT_FILENO) == 1) progress.clear();
+    print_now(std::exchange(lines_, {}));
+  }
+
+  size_t count(undo::Effect effect) const { return counts_.at(static_cast<size_t>(effect)); }
+  size_t writes() const {
+    return count(undo::Effect::Create) + count(undo::Effect::Change) + count(undo::Effect::Delete);
+  }
+  // Leases, locks and the like are left out by design, but these keys were meant to change.
+  bool is_incomplete() const {
+    return count(undo::Effect::Newer) + count(undo::Effect::UnknownAcl) + count(undo::Effect::Denied) > 0;
+  }
+
+  std::string text(std::string_view head) const {
+    std::string out =
+        fmt::format("{}: {} created, {} changed, {} deleted\n", head, counted(count(undo::Effect::Create), "key"),
+                    count(undo::Effect::Change), count(undo::Effect::Delete));
+    for (size_t i = 0; i < undo::kEffects; ++i) {
+      const auto effect = static_cast<undo::Effect>(i);
+      if (undo::writes(effect) || count(effect) == 0) continue;
+      out += fmt::format("  {} left out: {}\n", counted(count(effect), "key"), undo::reason_of(effect));
+    }
+    return out;
+  }
+
+  std::string json(const undo::UndoRequest& request) const {
+    wire::JsonObject out;
+    out.field("applied", request.applies).field("to", request.to.value).field("before", request.seen.value);
+    for (size_t i = 0; i < undo::kEffects; ++i) out.field(undo::name_of(static_cast<undo::Effect>(i)), counts_.at(i));
+    return out.line();
+  }
+
+ private:
+  const Listed listed_;
+  std::array<size_t, undo::kEffects> counts_{};
+  std::string lines_;
+};
+
+// The passes of one command. Keeps only the records of deleted recipes in memory, and the state of a backup.
+class UndoRun {
+ public:
+  UndoRun(const Client& client, const Arguments& arguments) : client_(client), arguments_(arguments) {}
+
+  // Returns a description of the target.
+  Result<std::string> prepare(const undo::Moment& moment) {
+    const bool has_backup = arguments_.has("--from");
+    const undo::Location target = has_backup ? TRY(open_backup(moment)) : TRY(locate_in_cluster(client_, moment));
+    if (target.revision.value == 1 && (moment.time_ms || moment.ago_ms)) {
+      return fail(Code::OutOfRange, "this moment is before the first write; `witan history` lists the times");
+    }
+    request_.prefix = arguments_.text("PREFIX");
+    if (arguments_.has("--single")) request_.keys = {request_.prefix};
+    request_.to = target.revision;
+    request_.seen = has_backup ? TRY(locate_in_cluster(client_, {})).current : target.current;
+    const std::string time =
+        target.time_ms == 0 ? "" : fmt::format(" ({})", archive::exact_time_text({target.time_ms}));
+    return fmt::format("revision {}{}{}", target.revision, time, has_backup ? " of the backup" : "");
+  }
+
+  Result<> preview(UndoTally& tally) {
+    progress_.show("comparing the keys");
+    Result<> done = run_pages(request_, tally);
+    progress_.clear();
+    expected_ = tally.writes();
+    return done;
+  }
+
+  Result<> apply(UndoTally& tally) {
+    request_.applies = true;
+    Result<> done = run_pages(request_, tally);
+    if (done) done = run_turns(tally);
+    progress_.clear();
+    return done;
+  }
+
+  const undo::UndoRequest& request() const { return request_; }
+
+ private:
+  Result<undo::Location> open_backup(undo::Moment moment) {
+    const std::string path = arguments_.text("--from");
+    os::Disk disk;
+    const bool is_archive = disk.list(path).has_value();
+    if (is_archive) {
+      const archive::Folder folder = TRY(archive_folder(disk, path, arguments_.text("--key-file")));
+      const Histories histories = TRY(read_histories(folder));
+      const archive::Files files = TRY(choose_history(histories, arguments_.text("--history")));
+      backup_ = TRY(archive::Replayer(folder, files, progress_.callback()).restore(target_of(moment, files)));
+    } else {
+      const auto file = TRY(disk.open(path, env::OpenMode::Read));
+      backup_ = TRY(read_backup(path, *file, &progress_)).store;
+    }
+    if (is_archive || !arguments_.has("--to")) moment = {.revision = backup_->revision()};
+    return undo::locate(store::Past(*backup_), moment, os::Loop("clock").wall());
+  }
+
+  Result<> run_pages(undo::UndoRequest request, UndoTally& tally) {
+    for (;;) {
+      if (backup_ != nullptr) request.backup = undo::read_backup_page(store::Past(*backup_), request);
+      undo::UndoPage page = TRY(call_history<undo::UndoPage>(client_, "Undo", request));
+      for (undo::Step& step : page.steps) {
+        if (request.applies && step.turn.value != 0) {
+          turns_[{step.turn, step.as_of}].push_back(std::move(step.key));
+        } else {
+          tally.add(step, !request.applies || step.effect == undo::Effect::Newer);
+        }
+      }
+      tally.print_lines(progress_);
+      if (request.applies) progress_.show("writing the keys", tally.writes(), expected_);
+      if (!page.next) return {};
+      request.cursor = std::move(*page.next);
+    }
+  }
+
+  // See undo::Step::turn.
+  Result<> run_turns(UndoTally& tally) {
+    for (auto& [turn, keys] : std::exchange(turns_, {})) {
+      undo::UndoRequest request = request_;
+      request.to = turn.second;
+      request.keys = std::move(keys);
+      request.are_deferred = true;
+      TRY(run_pages(std::move(request), tally));
+    }
+    return {};
+  }
+
+  const Client& client_;
+  const Arguments& arguments_;
+  Progress progress_;
+  std::unique_ptr<store::Store> backup_;
+  undo::UndoRequest request_;
+  size_t expected_ = 0;  // writes
+  std::map<std::pair<store::Revision, store::Revision>, std::vector<std::string>> turns_;
+};
+
+int fail_undo(const ClientCommand& command, const Arguments& arguments, const Error& error) {
+  fail_reading(command, "undo", error);
+  if (error.message.contains("compacted") && !arguments.has("--from"))
+    print_error("--from names a backup or an archive with older data.");
+  if (error.message.contains("permission denied") && arguments.has("--from"))
+    print_error("--from needs the role root.");
+  return kError;
+}
+
+int apply_undo(const ClientCommand& command, const Arguments& arguments, UndoRun& run, UndoTally& tally) {
+  const undo::UndoRequest& request = run.request();
+  if (const Result<> applied = run.apply(tally); !applied) {
+    fail_undo(command, arguments, applied.error());
+    print_error(fmt::format(
+        "The undo has stopped after {}. Repeat the command with --to {} to complete it. It began at revision {}.",
+        counted(tally.writes(), "key"), request.to, request.seen));
+    return kError;
+  }
+  const std::string way_back =
+      fmt::format("to take it back: witan undo {}{}{} --to {}\n", shell_word(request.prefix),
+                  request.keys.empty() ? "" : " --single", request.prefix.empty() ? " --everything" : "", request.seen);
+  const int printed = print_now(command.json ? tally.json(request) : tally.text("done") + way_back);
+  return tally.is_incomplete() ? kUnreadable : printed;
+}
+
+int run_undo(const Client& client, const ClientCommand& command, const Arguments& arguments) {
+  // An unset variable in a script must not take back all keys.
+  if (arguments.text("PREFIX").empty() && !arguments.has("--everything"))
+    return fail_usage("the empty prefix needs --everything");
+  if (!arguments.has("--to") && !arguments.has("--from"))
+    return fail_usage("undo needs --to or --from; `witan history` lists the revisions");
+  const Result<undo::Moment> moment =
+      arguments.has("--to") ? parse_moment("--to", arguments.text("--to")) : undo::Moment();
+  if (!moment) return fail_usage(moment.error().message);
+  UndoRun run(client, arguments);
+  const Result<std::string> target = run.prepare(*moment);
+  if (!target) return fail_undo(command, arguments, target.error());
+
+  UndoTally::Listed listed = arguments.has("--all") ? UndoTally::Listed::All : UndoTally::Listed::Some;
+  if (command.json) listed = UndoTally::Listed::Json;
+  UndoTally preview(listed);
+  if (const Result<> seen = run.preview(preview); !seen) return fail_undo(command, arguments, seen.error());
+  if (!command.json) print_now(preview.text("plan for " + *target));
+
+  const bool may_ask = !command.json && ::isatty(STDIN_FILENO) == 1 && ::isatty(STDOUT_FILENO) == 1;
+  if (preview.writes() == 0 || (!arguments.has("--yes") && !may_ask)) {
+    const std::string text = preview.writes() == 0 ? "nothing to change\n" : "nothing was changed: add --yes\n";
+    const int printed = print_now(command.json ? preview.json(run.request()) : text);
+    return preview.is_incomplete() ? kUnreadable : printed;
+  }
+  if (!command.json && preview.writes() > 1) {
+    print_now(
+        fmt::format("a large undo is not atomic: after an interruption, repeat it with --to {}\n", run.request().to));
+  }
+  if (const Result<> agreed = arguments.has("--yes") ? Result<>() : confirm(); !agreed)
+    return fail_without_advice("undo", agreed.error());
+  UndoTally applied(listed);
+  return apply_undo(command, arguments, run, applied);
+}
+
+constexpr std::string_view kUndoHelp = R"(Examples:
+  witan undo /app/ --to 10m
+      shows how the keys below /app/ differ from ten minutes ago, and on a terminal asks whether to put them back
+  witan undo /app/ --to 41 --yes
+      puts them back as they were at revision 41, without a question; keys that were created since then are deleted
+  witan undo /app/ --from backup.db
+      takes the keys from a backup or an archive, for a mistake that is older than the history
+
+An undo makes new writes, with ACLs and flags. It leaves out what leases, locks, running recipes and the members own.
+The exit code is 3 if a key was left out because it has a newer change, an unknown ACL, or needs more rights.
+)";
+
+}  // namespace
+
+CommandFamily undo_command() {
+  using Kind = Parameter::Kind;
+  constexpr std::string_view kSummary = "Put the keys with a prefix back as they were.";
+  const std::vector<Parameter> parameters = {
+      {.name = "PREFIX", .kind = Kind::Text, .help = "the beginning of the keys", .required = true},
+      {"--to", Kind::Name, "the moment whose keys return (default with --from: the newest one)", kMomentHelp},
+      {"--from", Kind::Name, "a file of `witan backup` or a directory of `witan archive`", "BACKUP"},
+      {"--key-file", Kind::Name, kKeyFileHelp, "FILE"},
+      {"--history", Kind::Name, kHistoryFlagHelp, "ID"},
+      {"--single", Kind::Switch, "only the key that equals PREFIX"},
+      {"--everything", Kind::Switch, "accept the empty PREFIX, which all keys have"},
+      {"--all", Kind::Switch, "list all keys, and not only 20 of each kind"},
+      {"--yes", Kind::Switch, "do not ask for confirmation"}};
+  return {"undo", kSummary, {{"", kSummary, kUndoHelp, parameters, Subcommand::Program::None, run_undo}}};
+}
+
+}  // namespace witan::cli
