@@ -46,6 +46,7 @@ PRESETS = ("release", "gcc", "debug", "planted", "asan", "asan-quick", "tsan")
 # The targets that a script of bench/ runs, besides the server.
 BENCH_PROGRAMS = {
     "crowd": ("crowd_load",),
+    "recovery": ("crowd_load",),
     "etcd": ("floor_server", "zookeeper_load"),
     "library": ("library_load", "configuration_load", "messaging_load", "registry_load", "tasks_load", "grpc_echo"),
     "registry": ("agents_load",),

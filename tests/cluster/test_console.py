@@ -143,6 +143,17 @@ def test_delete_needs_a_confirmation_of_the_present_count(page, demo):
     assert demo.etcd.prefix(b"/old").count == 0
 
 
+def test_deleted_keys_are_listed_and_restored(page, demo):
+    for name in (b"a", b"<b>", b"c"):
+        demo.etcd.put(b"/gone/" + name, b"value of " + name)
+    demo.etcd.delete(b"/gone/", range_end=b"/gone0")
+    page.open(demo.address, "keys?prefix=/gone/").click("Deleted keys").sees("/gone/<b> value of <b>")
+    page.click("Restore key…").click("Restore").sees("Restored 1 key.").sees_no("value of <b>")
+    picture(page, "deleted")
+    page.click("Undo deletion…").click("Restore").sees("The history has no deleted key")
+    assert demo.etcd.prefix(b"/gone/").count == 3
+
+
 def test_binary_and_large_values_are_shown_as_such(page, demo, tmp_path):
     demo.etcd.put(b"/odd/\xff\x1b\xe2\x80\xae", bytes(range(256)))
     demo.etcd.put(b"/odd/large", "ü".encode() * 300_000 + b"!")

@@ -31,6 +31,8 @@ CALLS = [
     ("records", {}),
     ("history", {"key": b64(SECRET)}),
     ("count", {"prefix": b64(SECRET)}),
+    ("deleted", {"prefix": b64(b"/sec")}),
+    ("restore", {"prefix": b64(b"/sec"), "deleted": 2}),
     ("write", put(SECRET, b"changed")),
     ("write", {"changes": [{"key": b64(SECRET), "delete": True}]}),
     ("write", {"changes": [{"prefix": b64(b"/sec"), "counted_at": 10**9}]}),
@@ -50,6 +52,8 @@ CALLS = [
 
 def store_secrets(etcd):
     lease = etcd.call("LeaseGrant", TTL=600).ID
+    etcd.put(b"/second", b"secret")
+    etcd.delete(b"/second")
     etcd.put(SECRET, b"secret")
     etcd.put(b"%s/%x" % (SECRET, lease), lease=lease)
     etcd.put(b"/secret/group/%x" % lease, b"secret\n", lease=lease)
@@ -92,7 +96,7 @@ def test_no_call_shows_or_changes_a_key_without_the_right(tmp_path):
             if name != "write" and b"secret" in decoded(ask(server.consul_listen, name, body, root.token))
         }
         without_secrets = {"visitor", "login", "cluster", "count", "write", "services", "datacenters", "end_session"}
-        assert shown == {name for name, _ in CALLS} - without_secrets
+        assert shown == {name for name, _ in CALLS} - without_secrets - {"restore"}
 
         assert ask(server.endpoint, "cluster").status == 403
         assert ask(server.endpoint, "write", put(b"/consul/own"), alice.token).json["succeeded"]

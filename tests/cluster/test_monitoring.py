@@ -142,6 +142,7 @@ def test_dashboard_and_alerts_find_their_data_in_prometheus(make_consul, tmp_pat
     cluster = make_consul(3, *authority.server_flags(client_certificates=False), "--allow-plain-clients", *flags)
     eventually(lambda: cluster[0].get("/v1/agent/connect/ca/leaf/web").status == 200)
     witan("quota", "set", "/limited/", "--keys", "10", endpoints=cluster.endpoints)
+    witan("backup", tmp_path / "backup.db", endpoints=cluster.endpoints)
     job = {"job_name": "witan", "scrape_interval": "1s", "static_configs": [{"targets": cluster.endpoints.split(",")}]}
     settings = {"scrape_configs": [job], "rule_files": [str(FILES / "alerts.yml")]}
     (tmp_path / "prometheus.yml").write_text(json.dumps(settings))

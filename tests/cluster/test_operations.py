@@ -1,4 +1,4 @@
-"""Runs every command of four pages of the manual, and compares the output with the page."""
+"""Runs every command of five pages of the manual, and compares the output with the page."""
 
 
 import pytest
@@ -17,7 +17,7 @@ def terminal(tmp_path):
 @pytest.mark.parametrize(
     ("page", "members", "commands"),
     [("operate/operations.md", 3, 40), ("learn/registry.md", 1, 10), ("operate/agent.md", 2, 10),
-     ("learn/tutorial.md", 1, 20)],
+     ("learn/tutorial.md", 1, 20), ("operate/recovery.md", 1, 8)],
 )
 def test_commands_of_the_page(terminal, page, members, commands):
     files, steps = read_page((harness.REPOSITORY / "docs" / page).read_text("utf-8"))

@@ -1,0 +1,115 @@
+"""Members that join by themselves, spares, the preferred leader, and the verdict on a disk that hangs."""
+
+import dataclasses
+import json
+import shutil
+import subprocess
+
+import pytest
+
+import consul_server
+import harness
+import metrics_page
+from commands import run_witan, witan
+from console_calls import ask
+from waiting import eventually
+
+HANGING_SYNC = """
+#include <stdlib.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+int fdatasync(int file) {
+  while (access(getenv("HANG_WHILE"), F_OK) == 0) usleep(20000);
+  return syscall(SYS_fdatasync, file);
+}
+"""
+
+
+def status(cluster):
+    return json.loads(run_witan("status", "--json", endpoints=cluster.endpoints).stdout)
+
+
+def roles(cluster):
+    return {each["name"]: each["role"].replace("leader", "follower") for each in status(cluster)["members"]
+            if each["name"]}
+
+
+def join(cluster, name, *flags, through=0):
+    server = cluster.new_member(name)
+    server.initial_state = "new"
+    extra = ("--join", cluster[through].peer_port.address, *flags)
+    server.options = dataclasses.replace(server.options, extra=extra)
+    return server.start()
+
+
+@pytest.mark.long
+def test_members_join_and_a_spare_replaces_a_dead_one(tmp_path):
+    witan("key", tmp_path / "key")
+    key = f"--cluster-key-file={tmp_path}/key"
+    with harness.Cluster("witan", 1, tmp_path, harness.Options(extra=(key,))) as cluster:
+        witan("put", "k", "v", endpoints=cluster.endpoints)
+        stranger = join(cluster, "stranger")
+        second, third = join(cluster, "n2", key, "--zone=b"), join(cluster, "n3", key, "--leader-priority=1")
+        voters = dict.fromkeys(("n1", "n2", "n3"), "follower")
+        eventually(lambda: roles(cluster) == voters, 60)
+        for name, zone in (("far", "a"), ("near", "b")):
+            join(cluster, name, key, "--spare", f"--zone={zone}", "--replace-after=8s", through=2).wait_ready()
+        eventually(lambda: status(cluster)["leader"] == "n3", 60)
+        assert roles(cluster) == voters | {"far": "spare", "near": "spare"}
+
+        second.kill()
+        voters["near"] = voters.pop("n2")
+        eventually(lambda: roles(cluster) == voters | {"far": "spare"}, 60)
+        second.start().wait_exit(30)
+        assert "removed" in second.log_tail()
+        third.kill()
+        assert witan("get", "k", "--timeout", "20s", endpoints=cluster.endpoints) == "v"
+        assert stranger.wait_exit(60) == 1
+
+
+def test_a_member_without_its_data_does_not_join_as_itself(tmp_path):
+    with harness.Cluster("witan", 1, tmp_path) as cluster:
+        spare = join(cluster, "s", "--spare").wait_ready()
+        address = cluster.new_member("manual").peer_port.address
+        witan("member", "add", "manual", "--learner", "--peer-urls", address, endpoints=cluster[0].endpoint)
+        assert witan("member", "can-stop", "s", endpoints=cluster[0].endpoint) == "s can stop\n"
+        assert "0 would be left" in witan("member", "can-stop", "n1", endpoints=cluster[0].endpoint, code=3)
+        witan("member", "can-stop", "nobody", endpoints=cluster[0].endpoint, code=4)
+        spare.stop()
+        spare.start().wait_ready().stop()
+        shutil.rmtree(spare.data_dir)
+        assert spare.start().wait_exit() == 1 and "witan member remove s" in spare.log_tail()
+    assert "--join" in witan("serve", "--spare", "--data-dir", tmp_path / "unused", code=2)
+
+
+@pytest.mark.long
+def test_a_member_whose_disk_hangs_counts_in_no_verdict(tmp_path):
+    subprocess.run(["cc", "-shared", "-fPIC", "-o", tmp_path / "hang.so", "-xc", "-"], input=HANGING_SYNC, text=True,
+                   check=True)
+    cluster = consul_server.cluster(3, tmp_path)
+    for server in cluster.servers:
+        variables = {"LD_PRELOAD": str(tmp_path / "hang.so"), "HANG_WHILE": str(tmp_path / server.name)}
+        server.options = dataclasses.replace(server.options, env=variables)
+    with cluster:
+        leader = consul_server.leader_of(cluster)
+        sick, other = (each for each in cluster.servers if each is not leader)
+
+        def can_stop(server):
+            return run_witan("member", "can-stop", server.name, endpoints=leader.endpoint).returncode
+
+        eventually(lambda: can_stop(other) == 0)
+        (tmp_path / sick.name).touch()
+        assert (can_stop(other), can_stop(sick)) == (3, 0)
+        eventually(lambda: f"the disk of {sick.name} hangs" in str(status(cluster)["complaints"]))
+        assert status(cluster)["failures_survived"] == 0
+        eventually(lambda: "hangs" in ask(leader.endpoint, "cluster").text)
+        eventually(lambda: leader.get("/v1/operator/autopilot/health").status == 429)
+        probes = ("/health", "/readyz", "/livez")
+        assert [metrics_page.ask(sick.endpoint, path)[0] for path in probes] == [503, 503, 200]
+
+        (tmp_path / other.name).touch()
+        assert can_stop(leader) == 3
+        eventually(lambda: not status(cluster)["serving"])
+        for server in (sick, other):
+            (tmp_path / server.name).unlink()
+        eventually(lambda: status(cluster)["healthy"])
