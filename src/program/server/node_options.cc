@@ -21,6 +21,14 @@ std::vector<std::string> urls(const config::Config& config) {
   return out;
 }
 
+// The data may take half of the memory. Stacks, the buffers of the log and the allocator's freed pages take about
+// 150 MiB under greedy clients, which the last quarter of a small machine does not cover.
+uint64_t budget_of(uint64_t memory) {
+  constexpr uint64_t kUncountedBytes = uint64_t{192} << 20;
+  const uint64_t left = memory / 2 - std::min(memory / 2, kUncountedBytes);
+  return std::clamp(left, memory / 8, memory / 4);
+}
+
 node::MemberWishes wishes_of(const config::Config& config) {
   node::MemberWishes wishes{.zone = config.zone, .leader_priority = config.leader_priority};
   if (config.spare) {
@@ -68,7 +76,7 @@ node::Options node_options(const config::Config& config) {
   out.history_bytes = static_cast<int64_t>(config.history_bytes);
   out.memory_quota = static_cast<int64_t>(config.memory_quota.value_or(os::usable_memory() / 2));
   if (const uint64_t memory = os::usable_memory(); memory != 0) {
-    out.client_memory = env::MemoryBudget(memory / 4);
+    out.client_memory = env::MemoryBudget(budget_of(memory));
     out.max_tail_bytes = std::min<size_t>(out.max_tail_bytes, memory / 64);
   }
   if (config.zookeeper.listen) {
