@@ -505,6 +505,7 @@ void Requests::handle(Number number, const ReconfigRequest& request) {
 
 // Accepts any path, as ZooKeeper does.
 bool Requests::watch(std::string_view path, WatchKinds kinds) {
+  if (replies_.closed()) return false;
   if (path.size() > store::kMaxPathBytes) return true;  // no znode can have this path
   context_.watches.add(connection_, path, kinds);
   if (context_.watches.paths_of(connection_) <= context_.options.max_watched_paths && count_watches()) return true;
