@@ -16,6 +16,7 @@ SYSTEMCTL = f"""#!/bin/bash
 value() {{ sed -n "s/^$1=//p" {UNIT}; }}
 daemon() {{ start-stop-daemon --pidfile /run/witan.pid "$@"; }}
 case " $* " in
+  *" try-restart witan-archive.service "*) ;;
   *restart*) "$0" stop && "$0" start ;;
   *" start "*)
     read -r program arguments <<< "$(value ExecStart)"
