@@ -203,7 +203,8 @@ StateMachineOptions Node::Core::state_options() const {
   out.max_feature_level = options.max_feature_level;
   out.slow_request = options.slow_request;
   out.memory = options.client_memory;
-  out.max_backlog_bytes = std::min(out.max_backlog_bytes, options.client_memory.limit() / 4);
+  // The backlog shares its values with the history, so it needs memory of its own only after a compaction.
+  out.max_backlog_bytes = std::min(out.max_backlog_bytes, options.client_memory.limit());
   out.observer = environment.observer;
   out.settings.history_bytes = options.history_bytes;
   out.settings.memory_quota_bytes = options.memory_quota > 0 ? options.memory_quota : -1;
