@@ -2,6 +2,7 @@
 
 import json
 import shutil
+import subprocess
 
 import pytest
 
@@ -10,6 +11,7 @@ import client
 import consul_agents
 import consul_server
 import harness
+import releases
 import zk_client as zk
 from commands import witan
 from etcd_command import WitanAsEtcd
@@ -52,6 +54,17 @@ def test_an_earlier_feature_level_keeps_the_format_of_its_release(tmp_path):
         assert harness.etcdctl(cluster.endpoints, "snapshot", "save", str(tmp_path / "s.db")).code == 0
         assert (tmp_path / "s.db").read_bytes().startswith(b"WITANSTO")
         assert "feature level 9" in witan("archive", tmp_path / "archive", endpoints=cluster.endpoints, code=1)
+
+
+@pytest.mark.accept
+@pytest.mark.released
+@pytest.mark.parametrize("release", releases.LEVELS)
+def test_a_released_backup_command_saves_a_member_named_etcd(tmp_path, release):
+    with harness.Cluster("etcd", 1, tmp_path, server_class=WitanAsEtcd) as cluster:
+        witan("put", "k", "v", endpoints=cluster.endpoints)
+        command = [releases.program(release), "backup", tmp_path / "b.db", "--endpoints", cluster.endpoints]
+        subprocess.run(command, check=True, timeout=60)
+    assert json.loads(witan("restore", tmp_path / "b.db", "--json", "--data-dir", tmp_path / "new"))["keys"] == 1
 
 
 class ZooCfgServer(harness.WitanServer):

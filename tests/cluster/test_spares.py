@@ -7,6 +7,7 @@ import subprocess
 
 import pytest
 
+import consul_agents
 import consul_server
 import harness
 import metrics_page
@@ -65,6 +66,21 @@ def test_members_join_and_a_spare_replaces_a_dead_one(tmp_path):
         third.kill()
         assert witan("get", "k", "--timeout", "20s", endpoints=cluster.endpoints) == "v"
         assert stranger.wait_exit(60) == 1
+
+
+@pytest.mark.long
+def test_a_server_of_consul_agent_can_be_a_spare(tmp_path):
+    def voters():
+        answer = spare.get("/v1/operator/raft/configuration")
+        return answer.status == 200 and {server["Node"]: server["Voter"] for server in answer.json["Servers"]}
+
+    with consul_agents.Datacenter(consul_agents.witan_as_consul(), tmp_path, 3) as old:
+        spare = old.own(consul_agents.Agent(old.program, "spare", tmp_path, server=True, retry_join=old.joins))
+        spare.options = harness.Options(env={"WITAN_SPARE": "true", "WITAN_REPLACE_AFTER": "8s"})
+        spare.start().wait_ready()
+        assert voters() == {"s1": True, "s2": True, "s3": True, "spare": False}
+        old.servers[1].kill()
+        eventually(lambda: voters() == {"s1": True, "s3": True, "spare": True}, 60)
 
 
 def test_a_member_without_its_data_does_not_join_as_itself(tmp_path):
