@@ -30,6 +30,17 @@ Result<> add_uses(X509* certificate, X509* issuer, Use use) {
   return add(NID_ext_key_usage, use == Use::Client ? "clientAuth" : "serverAuth,clientAuth");
 }
 
+Result<> add_name_constraints(X509* certificate, const std::vector<std::string>& domains) {
+  if (domains.empty()) return {};
+  Subject checked;
+  TRY(add_hosts(checked, domains));
+  std::string value = "critical";
+  for (const std::string& domain : domains) value += ",permitted;DNS:" + domain;
+  const OpenSslPointer<X509_EXTENSION, X509_EXTENSION_free> made(
+      X509V3_EXT_conf_nid(nullptr, nullptr, NID_name_constraints, value.c_str()));
+  return check_part(made ? X509_add_ext(certificate, made.get(), -1) : 0, value);
+}
+
 // The other names are not passed as a setting of OpenSSL, in which a comma would begin a further name.
 Result<> add_names(X509* certificate, const Subject& subject) {
   const auto* const common = reinterpret_cast<const unsigned char*>(subject.name.c_str());
@@ -60,8 +71,22 @@ Result<Certificate> sign(const Subject& subject, X509* issuer, EVP_PKEY* issuer_
   TRY(check_part(X509_set_issuer_name(made, X509_get_subject_name(issuer)), "this issuer"));
   TRY(check_part(X509_set_pubkey(made, subject.key), "this key"));
   TRY(add_uses(made, issuer, subject.use));
+  TRY(add_name_constraints(made, subject.permitted_domains));
   TRY(check_part(X509_sign(made, issuer_key, EVP_sha256()), "an authority whose key cannot sign with SHA-256"));
   return owner;
+}
+
+Result<> add_hosts(Subject& subject, const std::vector<std::string>& hosts) {
+  constexpr std::string_view kLetters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.*";
+  for (const std::string& host : hosts) {
+    const OpenSslPointer<ASN1_OCTET_STRING, ASN1_OCTET_STRING_free> address(a2i_IPADDRESS(host.c_str()));
+    const bool is_name = !host.empty() && host.size() <= 253 && host.find_first_not_of(kLetters) == std::string::npos;
+    if (!is_name && (address == nullptr || host.find_first_not_of("0123456789abcdefABCDEF:.") != std::string::npos)) {
+      return fail(Code::Invalid, fmt::format("'{}' is not a host name or an IP address without a port", host));
+    }
+    subject.other_names.emplace_back(address == nullptr ? GEN_DNS : GEN_IPADD, host);
+  }
+  return {};
 }
 
 }  // namespace witan::x509

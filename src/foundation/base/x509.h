@@ -51,7 +51,11 @@ struct Subject {
   int serial_bits = 127;  // of the random serial number
   WallTime begin;
   WallTime end;
+  std::vector<std::string> permitted_domains{};  // the only ones for which an authority may sign; empty: all
 };
+
+// Adds host names and IP addresses to the other names. Error: Invalid.
+Result<> add_hosts(Subject& subject, const std::vector<std::string>& hosts);
 
 // Without `issuer`, the certificate is self-signed. Error: Invalid, with the cause.
 Result<Certificate> sign(const Subject& subject, X509* issuer, EVP_PKEY* issuer_key);

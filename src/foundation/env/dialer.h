@@ -13,9 +13,10 @@
 namespace witan::env {
 
 struct DialTls {
-  std::string server_name;  // a host name or an IP address
-  bool verify = true;       // the certificate must contain server_name, and the system must trust its issuer
-  std::string protocol;     // offered by ALPN, such as "h2"; empty: none
+  std::string server_name;    // a host name or an IP address
+  bool verify = true;         // the certificate must contain server_name, and the system must trust its issuer
+  std::string protocol;       // offered by ALPN, such as "h2"; empty: none
+  std::string authorities{};  // in PEM, in place of those of the system; empty: none
 };
 
 // A Dialer belongs to one loop, and must outlive its operations and connections.

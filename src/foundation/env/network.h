@@ -23,6 +23,8 @@ struct PeerInfo {
   std::string common_name{};            // in the subject of that certificate
   std::string subject{};                // as in RFC 2253: "CN=alice,O=example"
   bool encrypted = false;
+  bool is_guest = false;       // has neither a certificate nor the cluster key, on a peer port with TLS
+  std::string java_subject{};  // `subject` as Java spells it
 };
 
 // Callbacks of a connection. None of them runs inside a call to the connection.

@@ -26,19 +26,6 @@ Result<Signer> signer_of(const CertifiedKey& authority) {
   return out;
 }
 
-Result<> add_hosts(x509::Subject& subject, const std::vector<std::string>& hosts) {
-  constexpr std::string_view kLetters = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_.*";
-  for (const std::string& host : hosts) {
-    const OpenSslPointer<ASN1_OCTET_STRING, ASN1_OCTET_STRING_free> address(a2i_IPADDRESS(host.c_str()));
-    const bool is_name = !host.empty() && host.size() <= 253 && host.find_first_not_of(kLetters) == std::string::npos;
-    if (!is_name && (address == nullptr || host.find_first_not_of("0123456789abcdefABCDEF:.") != std::string::npos)) {
-      return fail(Code::Invalid, fmt::format("'{}' is not a host name or an IP address without a port", host));
-    }
-    subject.other_names.emplace_back(address == nullptr ? GEN_DNS : GEN_IPADD, host);
-  }
-  return {};
-}
-
 Result<> add_revocation(X509_CRL* list, const Signer& signer, const std::string& text, ASN1_TIME* now) {
   const x509::Certificate certificate(x509::from_pem(text, PEM_read_bio_X509));
   if (certificate == nullptr || X509_verify(certificate.get(), signer.key.get()) != 1) {
@@ -63,6 +50,7 @@ Result<CertifiedKey> make_certificate(const CertificateRequest& request, const C
   if (request.kind == CertificateRequest::Kind::Authority) subject.use = x509::Use::SignsLeaves;
   if (request.kind == CertificateRequest::Kind::Member) subject.use = x509::Use::ServerAndClient;
   TRY(add_hosts(subject, request.hosts));
+  subject.permitted_domains = request.permitted_domains;
   const auto certificate = TRY(x509::sign(subject, signer.certificate.get(), (signer.key ? signer.key : key).get()));
   return CertifiedKey{x509::to_pem(PEM_write_bio_X509, certificate.get()),
                       x509::to_pem(PEM_write_bio_PrivateKey, key.get(), nullptr, nullptr, 0, nullptr, nullptr)};

@@ -24,6 +24,7 @@ struct CertificateRequest {
   std::vector<std::string> hosts{};  // alternative names: host names and IP addresses
   WallTime begin{};
   WallTime end{};
+  std::vector<std::string> permitted_domains{};  // as in x509::Subject
 };
 
 struct CertifiedKey {

@@ -12,8 +12,11 @@
 #include <openssl/pkcs12.h>
 #include <openssl/ssl.h>
 
+#include <openssl/provider.h>
 #include "foundation/base/openssl_pointer.h"
+#include "foundation/base/x509.h"
 #include "foundation/os/input_file.h"
+#include "foundation/os/java_key_store.h"
 
 namespace witan::os {
 namespace {
@@ -71,7 +74,8 @@ Result<FileContents> parse_pkcs12(PKCS12* store, const std::string& password) {
   X509* own = nullptr;
   STACK_OF(X509)* others = nullptr;
   if (PKCS12_parse(store, password.c_str(), &key, &own, &others) != 1) {
-    return fail(Code::Invalid, take_file_error() + " (the password is wrong, or PKCS#12 uses an outdated cipher)");
+    return fail(Code::Invalid,
+                take_file_error() + " (the password is wrong, or OpenSSL lacks the cipher of this PKCS#12 file)");
   }
   FileContents out;
   out.key.reset(key);
@@ -81,30 +85,73 @@ Result<FileContents> parse_pkcs12(PKCS12* store, const std::string& password) {
   return out;
 }
 
-Result<FileContents> parse_certificate_file(const std::string& path, const std::string& password) {
+Result<std::string> pem_of_pkcs12(PKCS12* store, const std::string& password) {
+  const FileContents contents = TRY(parse_pkcs12(store, password));
+  std::string text;
+  for (const auto& certificate : contents.certificates) text += x509::to_pem(PEM_write_bio_X509, certificate.get());
+  if (contents.key == nullptr) return text;
+  return text + x509::to_pem(PEM_write_bio_PrivateKey, contents.key.get(), nullptr, nullptr, 0, nullptr, nullptr);
+}
+
+// Java 8 and OpenSSL 1.1 encrypt with RC2. That cipher is loaded into a private instance of OpenSSL, so that nothing
+// else can use it. Only text leaves the instance.
+Result<FileContents> parse_old_pkcs12(PKCS12* store, const std::string& password) {
+  using Provider = OpenSslPointer<OSSL_PROVIDER, OSSL_PROVIDER_unload>;
+  const OpenSslPointer<OSSL_LIB_CTX, OSSL_LIB_CTX_free> instance(OSSL_LIB_CTX_new());
+  const Provider usual(OSSL_PROVIDER_load(instance.get(), "default"));
+  const Provider legacy(OSSL_PROVIDER_load(instance.get(), "legacy"));
+  OSSL_LIB_CTX* const before = OSSL_LIB_CTX_set0_default(instance.get());  // of this thread
+  const Result<std::string> text = pem_of_pkcs12(store, password);
+  OSSL_LIB_CTX_set0_default(before);
+  return text ? parse_pem(*text, "") : text.error();
+}
+
+// One JKS file may be both stores.
+enum class StoreRole : uint8_t { Keys, Trust };
+
+Result<FileContents> parse_jks(const std::string& bytes, const std::string& password, StoreRole role) {
+  const JavaKeyStore store = TRY(parse_java_key_store(bytes, password));
+  FileContents out;
+  for (const std::string& certificate : role == StoreRole::Trust ? store.trusted : store.chain) {
+    const auto* der = reinterpret_cast<const unsigned char*>(certificate.data());
+    out.certificates.emplace_back(d2i_X509(nullptr, &der, static_cast<long>(certificate.size())));
+    if (out.certificates.back() == nullptr) return fail(Code::Invalid, take_file_error());
+  }
+  if (role == StoreRole::Trust) return out;
+  if (store.key.empty()) return fail(Code::Invalid, "the JKS file has no key with the password of the store");
+  const auto* der = reinterpret_cast<const unsigned char*>(store.key.data());
+  out.key.reset(d2i_AutoPrivateKey(nullptr, &der, static_cast<long>(store.key.size())));
+  return out;
+}
+
+Result<FileContents> parse_certificate_file(const std::string& path, const std::string& password,
+                                            StoreRole role = StoreRole::Keys) {
   const std::string bytes = TRY(read_whole_file(path));
-  if (bytes.starts_with("\xfe\xed\xfe\xed") || bytes.starts_with("\xce\xce\xce\xce")) {
+  if (is_java_key_store(bytes)) return parse_jks(bytes, password, role);
+  if (bytes.starts_with("\xce\xce\xce\xce")) {
     return fail(Code::Invalid,
-                "JKS is not supported: convert the file with keytool -importkeystore -srckeystore FILE "
+                "JCEKS is not supported: convert the file with keytool -importkeystore -srckeystore FILE "
                 "-destkeystore FILE.p12 -deststoretype pkcs12");
   }
   const auto* der = reinterpret_cast<const unsigned char*>(bytes.data());
   const OpenSslPointer<PKCS12, PKCS12_free> store(d2i_PKCS12(nullptr, &der, static_cast<long>(bytes.size())));
   ERR_clear_error();
-  return store != nullptr ? parse_pkcs12(store.get(), password) : parse_pem(bytes, password);
+  if (store == nullptr) return parse_pem(bytes, password);
+  Result<FileContents> contents = parse_pkcs12(store.get(), password);
+  return contents ? std::move(contents) : parse_old_pkcs12(store.get(), password);
 }
 
 std::unexpected<Error> unusable_file(const std::string& path, std::string_view content, std::string_view why) {
   return fail(Code::Invalid, fmt::format("cannot use '{}' as the file with {}: {}", path, content, why));
 }
 
-constexpr std::string_view kNoneFound = "none found (expected PEM without a pass phrase, or PKCS#12)";
+constexpr std::string_view kNoneFound = "none found (expected PEM without a pass phrase, PKCS#12 or JKS)";
 
 Result<> use_authorities(SSL_CTX* context, const CertificateFiles& files, TlsUse use) {
   constexpr std::string_view kContent = "the certificates of authorities";
   int added = 0;
   for (const std::string& path : authority_files(files.authorities)) {
-    const Result<FileContents> contents = parse_certificate_file(path, files.authorities_password);
+    const Result<FileContents> contents = parse_certificate_file(path, files.authorities_password, StoreRole::Trust);
     if (!contents) return unusable_file(path, kContent, contents.error().message);
     for (const auto& certificate : contents->certificates) {
       added += X509_STORE_add_cert(SSL_CTX_get_cert_store(context), certificate.get());
@@ -122,7 +169,7 @@ Result<> use_chain(SSL_CTX* context, const FileContents& contents) {
     const bool first = next == contents.certificates.front();
     const long used =
         first ? SSL_CTX_use_certificate(context, next.get()) : SSL_CTX_add1_chain_cert(context, next.get());
-    if (used != 1) return fail(Code::Invalid, take_file_error());
+    if (used != 1) return fail(Code::Invalid, take_file_error() + " (use RSA with 2048 bits or ECDSA, and SHA-256)");
   }
   return {};
 }
@@ -161,17 +208,22 @@ std::vector<std::string> authority_files(const std::string& path) {
 Result<> load_certificate_files(SSL_CTX* context, const CertificateFiles& files, TlsUse use) {
   if (!files.authorities.empty()) {
     TRY(use_authorities(context, files, use));
-  } else if (use == TlsUse::Client && SSL_CTX_set_default_verify_paths(context) != 1) {
+  } else if ((use == TlsUse::Client || files.trusts_system) && SSL_CTX_set_default_verify_paths(context) != 1) {
     return fail(Code::Invalid, "cannot use the system's certificates of authorities");
   }
   return files.certificate.empty() ? Result<>() : use_own_certificate(context, files, use);
 }
 
 // The server names no authority to its clients, because a client of Go then withholds a certificate of a newer root.
-Result<> load_certificate_texts(SSL_CTX* context, const CertificateTexts& texts) {
-  const FileContents authorities = TRY(parse_pem(texts.authorities, ""));
+Result<> load_authority_text(SSL_CTX* context, const std::string& text) {
+  const FileContents authorities = TRY(parse_pem(text, ""));
   if (authorities.certificates.empty()) return fail(Code::Invalid, "there is no certificate of an authority");
   for (const auto& one : authorities.certificates) X509_STORE_add_cert(SSL_CTX_get_cert_store(context), one.get());
+  return {};
+}
+
+Result<> load_certificate_texts(SSL_CTX* context, const CertificateTexts& texts) {
+  TRY(load_authority_text(context, texts.authorities));
   const FileContents own = TRY(parse_pem(texts.certificate + '\n' + texts.key, ""));
   TRY(use_chain(context, own));
   return use_private_key(context, own);

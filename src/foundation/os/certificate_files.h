@@ -11,14 +11,17 @@ struct ssl_ctx_st;
 
 namespace witan::os {
 
-// A file is in PEM or PKCS#12 format; its contents decide.
+// A file is in PEM, PKCS#12 or JKS format; its contents decide.
 struct CertificateFiles {
   std::string authorities;     // file or directory; empty: a client trusts the authorities of the system, a server none
   std::string certificate;     // followed by its chain; empty: none
   std::string key;             // the private key of `certificate`; may be the same file
   std::string revocations{};   // revocation lists, in PEM or DER format; empty: none
   std::string key_password{};  // of `certificate` and `key`
-  std::string authorities_password{};  // of a PKCS#12 file
+  std::string authorities_password{};  // of a PKCS#12 or JKS file
+  bool trusts_system = false;          // without `authorities`, a server also trusts those of the system
+
+  bool has_authorities() const { return !authorities.empty() || trusts_system; }
 };
 
 // The same in PEM, without files.
@@ -35,7 +38,8 @@ std::vector<std::string> authority_files(const std::string& path);
 
 // Loads all files but the revocation lists into an SSL_CTX. Error: Invalid, with the file and the cause.
 Result<> load_certificate_files(ssl_ctx_st* context, const CertificateFiles& files, TlsUse use);
-// Error: Invalid, with the cause.
+// Error of both: Invalid, with the cause.
+Result<> load_authority_text(ssl_ctx_st* context, const std::string& text);
 Result<> load_certificate_texts(ssl_ctx_st* context, const CertificateTexts& texts);
 
 }  // namespace witan::os

@@ -45,12 +45,13 @@ class SystemDialer final : public env::Dialer {
   }
 
   // Created at the first use, because reading the system's authorities takes many milliseconds.
-  Result<const TlsContext*> tls_context() {
+  Result<std::shared_ptr<const TlsContext>> tls_context(const std::string& authorities) {
+    if (!authorities.empty()) return std::shared_ptr<const TlsContext>(TRY(TlsContext::trusting(authorities)));
     if (tls_context_ == nullptr) {
       const std::shared_ptr<TlsCredentials> credentials = TRY(TlsCredentials::load({}, TlsUse::Client));
       tls_context_ = credentials->context();
     }
-    return tls_context_.get();
+    return tls_context_;
   }
 
   Loop& loop_;
@@ -123,7 +124,7 @@ class SystemDialer::Dial final : public env::Operation {
   void on_connected() {
     connection_ = std::make_unique<Stream>(loop_, std::move(socket_), dialer_.stream_options_);
     if (!tls_) return finish({});
-    const Result<const TlsContext*> context = dialer_.tls_context();
+    const auto context = dialer_.tls_context(tls_->authorities);
     if (!context) return finish(fail(Code::Exhausted, context.error().message));
     TlsStream::Role role{.context = **context,
                          .is_client = true,
@@ -131,7 +132,8 @@ class SystemDialer::Dial final : public env::Operation {
                          .verify = tls_->verify,
                          .protocol = tls_->protocol,
                          .input_left = kMaxDialedTlsBytes,
-                         .judges_as_go = true};
+                         .judges_as_go = true,
+                         .owner = *context};
     auto stream = std::make_unique<TlsStream>(loop_, std::move(connection_), std::move(role));
     stream->start_handshake({}, [this](Result<> result) { finish(std::move(result)); });
     connection_ = std::move(stream);

@@ -6,6 +6,7 @@
 #include <netdb.h>
 #include <netinet/in.h>
 
+#include <algorithm>
 #include <bit>
 #include <cstdint>
 #include <cstring>
@@ -13,6 +14,7 @@
 #include <map>
 #include <sstream>
 #include <utility>
+#include "foundation/os/names.h"
 
 namespace witan::os {
 namespace {
@@ -92,6 +94,12 @@ std::string ip_address_bytes(const std::string& text) {
   const bool is_v6 = text.contains(':');
   std::string bytes(is_v6 ? 16 : 4, '\0');
   return ::inet_pton(is_v6 ? AF_INET6 : AF_INET, text.c_str(), bytes.data()) == 1 ? bytes : "";
+}
+
+bool is_same_host(const std::string& one, const std::string& other) {
+  const Addresses first = look_up_host(one).value_or(Addresses());
+  const Addresses second = look_up_host(other).value_or(Addresses());
+  return std::ranges::find_first_of(first, second) != first.end();
 }
 
 }  // namespace witan::os

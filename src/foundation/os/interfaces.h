@@ -26,4 +26,7 @@ std::vector<std::string> interface_addresses();
 // Returns the 4 or 16 bytes of an IP address, or the empty text for any other text.
 std::string ip_address_bytes(const std::string& text);
 
+// True if two host names or addresses have an address in common. May block for DNS.
+bool is_same_host(const std::string& one, const std::string& other);
+
 }  // namespace witan::os

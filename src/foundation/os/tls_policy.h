@@ -33,10 +33,13 @@ struct TlsPolicy {
   ClientCertificates client_certificates = ClientCertificates::Ignored;
   // The other end must have one of these names as its common name or as an alternative name; empty: any name.
   std::vector<std::string> allowed_names{};
-  bool only_common_name = false;  // alternative names do not count for `allowed_names`
-  bool names_users = true;        // false: PeerInfo::common_name stays empty, so that no API takes the name for a user
+  // An alternative name of the other end must be valid for one of these hosts; empty: no such rule.
+  std::vector<std::string> allowed_hosts{};
+  bool members_are_servers = true;  // false: a member may connect with a certificate that is only for clients
+  bool only_common_name = false;    // alternative names do not count for `allowed_names`
+  bool names_users = true;  // false: PeerInfo::common_name stays empty, so that no API takes the name for a user
   // The name that a server must have instead of its host; empty: none. Among members, an accepted connection without
-  // this name must begin with `guest_preface`.
+  // this name, or without a certificate, must begin with `guest_preface`.
   std::string server_name{};
   std::string guest_preface{};
   // Among members, one name of the server must satisfy this function; null: no such rule.
@@ -48,6 +51,7 @@ struct TlsPolicy {
   // PeerInfo::alpn. Other programs ignore the extension, whereas a server of Go refuses an unknown name in ALPN.
   std::string own_protocol{};
   bool only_tls13 = false;
+  bool only_tls12 = false;
   std::string ciphers{};                 // for TLS 1.2, from cipher_list_of(); empty: OpenSSL's default
   std::vector<std::string> protocols{};  // of ALPN; a server prefers the first, and a client offers only the first
   bool accepts_plain = false;            // the first bytes of a connection select plain text or TLS

@@ -12,6 +12,8 @@
 
 #include "foundation/base/check.h"
 #include "foundation/base/openssl_pointer.h"
+#include "foundation/os/certificate_chain.h"
+#include "foundation/os/java_names.h"
 #include "foundation/os/tls_stream.h"
 
 namespace witan::os {
@@ -48,7 +50,7 @@ std::string common_name_of(const X509_NAME* subject) {
   return {};
 }
 
-// Letters outside ASCII are not escaped, as in Java, so that ZooKeeper's ACLs match.
+// Letters outside ASCII are not escaped.
 std::string rfc2253_of(const X509_NAME* subject) {
   const OpenSslPointer<BIO, BIO_free> out(BIO_new(BIO_s_mem()));
   X509_NAME_print_ex(out.get(), subject, 0, XN_FLAG_RFC2253 & ~ASN1_STRFLGS_ESC_MSB);
@@ -60,6 +62,7 @@ std::string rfc2253_of(const X509_NAME* subject) {
 void read_certified_names(const X509* certificate, env::PeerInfo& peer) {
   peer.common_name = common_name_of(X509_get_subject_name(certificate));
   peer.subject = rfc2253_of(X509_get_subject_name(certificate));
+  peer.java_subject = java_name_of(X509_get_subject_name(certificate));
   peer.identities = {peer.common_name};
   const OpenSslPointer<GENERAL_NAMES, GENERAL_NAMES_free> names(
       static_cast<GENERAL_NAMES*>(X509_get_ext_d2i(certificate, NID_subject_alt_name, nullptr, nullptr)));
@@ -73,12 +76,29 @@ void read_certified_names(const X509* certificate, env::PeerInfo& peer) {
   std::erase(peer.identities, "");
 }
 
+// Go ignores Netscape's extension, but a certificate that the extension reserves for clients must not make a member.
+bool is_for_servers(X509* certificate) {
+  constexpr int kServerBit = 1;
+  const OpenSslPointer<ASN1_BIT_STRING, ASN1_BIT_STRING_free> types(
+      static_cast<ASN1_BIT_STRING*>(X509_get_ext_d2i(certificate, NID_netscape_cert_type, nullptr, nullptr)));
+  if (types != nullptr && ASN1_BIT_STRING_get_bit(types.get(), kServerBit) == 0) return false;
+  return has_usage(certificate, CertificateUsage::Server);
+}
+
+bool is_valid_for_host(X509* certificate, const std::string& host) {
+  constexpr unsigned kFlags = X509_CHECK_FLAG_NEVER_CHECK_SUBJECT | X509_CHECK_FLAG_NO_PARTIAL_WILDCARDS;
+  if (X509_check_ip_asc(certificate, host.c_str(), 0) == 1) return true;
+  return !host.starts_with('.') && X509_check_host(certificate, host.data(), host.size(), kFlags, nullptr) == 1;
+}
+
 // Returns OpenSSL's code for the first rule of the policy that the certificate of the other end breaks.
 int judge_certificate(X509* certificate, const TlsStream::Role& role) {
   const TlsPolicy& policy = *role.policy;
   const bool among_members = policy.ends == TlsPolicy::Ends::Members;
-  if (among_members && X509_check_purpose(certificate, X509_PURPOSE_SSL_SERVER, 0) != 1) {
-    return X509_V_ERR_INVALID_PURPOSE;
+  if (among_members && policy.members_are_servers && !is_for_servers(certificate)) return X509_V_ERR_INVALID_PURPOSE;
+  const auto fits = [&](const std::string& host) { return is_valid_for_host(certificate, host); };
+  if (!policy.allowed_hosts.empty() && std::ranges::none_of(policy.allowed_hosts, fits)) {
+    return X509_V_ERR_APPLICATION_VERIFICATION;
   }
   env::PeerInfo peer;
   read_certified_names(certificate, peer);
@@ -96,18 +116,27 @@ int judge_certificate(X509* certificate, const TlsStream::Role& role) {
   return needs_name && !has(policy.server_name) ? X509_V_ERR_HOSTNAME_MISMATCH : X509_V_OK;
 }
 
-int verify_by_policy(int valid, X509_STORE_CTX* chain) {
-  if (valid == 0) return 0;
+bool has_revoked(const STACK_OF(X509) * chain, const Revocations& revocations) {
+  for (int i = 0; i < sk_X509_num(chain); ++i) {
+    if (revocations.contains(sk_X509_value(chain, i))) return true;
+  }
+  return false;
+}
+
+// Returns 1 if the certificate of the other end is accepted.
+int verify_by_policy(X509_STORE_CTX* chain, void*) {
   const auto& role =
       ruled_role(static_cast<const SSL*>(X509_STORE_CTX_get_ex_data(chain, SSL_get_ex_data_X509_STORE_CTX_idx())));
-  X509* const certificate = X509_STORE_CTX_get_current_cert(chain);
-  int verdict = role.context.revocations().contains(certificate) ? X509_V_ERR_CERT_REVOKED : X509_V_OK;
-  if (verdict == X509_V_OK && X509_STORE_CTX_get_error_depth(chain) == 0) {
-    verdict = judge_certificate(certificate, role);
+  if (role.policy == nullptr) return X509_verify_cert(chain);
+  CertificateUsage usage = role.is_client ? CertificateUsage::Server : CertificateUsage::Client;
+  if (role.policy->ends == TlsPolicy::Ends::Group) usage = CertificateUsage::Any;
+  int verdict = verify_chain(chain, usage);
+  if (verdict == X509_V_OK && has_revoked(X509_STORE_CTX_get0_chain(chain), role.context.revocations())) {
+    verdict = X509_V_ERR_CERT_REVOKED;
   }
-  if (verdict == X509_V_OK) return 1;
+  if (verdict == X509_V_OK) verdict = judge_certificate(X509_STORE_CTX_get0_cert(chain), role);
   X509_STORE_CTX_set_error(chain, verdict);
-  return 0;
+  return verdict == X509_V_OK ? 1 : 0;
 }
 
 // Without a common protocol the handshake continues, because the first bytes select the protocol anyway.
@@ -152,6 +181,8 @@ int verify_mode_of(const TlsStream::Role& role) {
 
 }  // namespace
 
+void enable_policies(SSL_CTX* context) { SSL_CTX_set_cert_verify_callback(context, verify_by_policy, nullptr); }
+
 void enable_protocol_choice(SSL_CTX* context) { SSL_CTX_set_alpn_select_cb(context, choose_protocol, nullptr); }
 
 void enable_own_protocol(SSL_CTX* context) {
@@ -162,10 +193,9 @@ void enable_own_protocol(SSL_CTX* context) {
 
 void apply_policy(SSL* ssl) {
   const TlsStream::Role& role = ruled_role(ssl);
-  SSL_set_verify(ssl, verify_mode_of(role), verify_by_policy);
-  // As in etcd and Consul, a trusted intermediate authority ends a chain.
-  X509_VERIFY_PARAM_set_flags(SSL_get0_param(ssl), X509_V_FLAG_PARTIAL_CHAIN);
-  if (role.policy->ends == TlsPolicy::Ends::Group) CHECK(SSL_set_purpose(ssl, X509_PURPOSE_ANY) == 1);
+  SSL_set_verify(ssl, verify_mode_of(role), nullptr);
+  CHECK(SSL_set_purpose(ssl, X509_PURPOSE_ANY) == 1);  // for verify_chain()
+  if (role.policy->only_tls12) CHECK(SSL_set_max_proto_version(ssl, TLS1_2_VERSION) == 1);
   if (role.policy->only_tls13) CHECK(SSL_set_min_proto_version(ssl, TLS1_3_VERSION) == 1);
   // Without a usable suite of TLS 1.2, only TLS 1.3 remains.
   if (!role.policy->ciphers.empty() && SSL_set_cipher_list(ssl, role.policy->ciphers.c_str()) != 1) {
@@ -204,11 +234,7 @@ bool matches_host(std::string_view pattern, std::string_view host) {
 }
 
 bool is_peer_revoked(const SSL* ssl, const Revocations& revocations) {
-  const STACK_OF(X509)* const chain = SSL_get0_verified_chain(ssl);
-  for (int i = 0; i < sk_X509_num(chain); ++i) {
-    if (revocations.contains(sk_X509_value(chain, i))) return true;
-  }
-  return false;
+  return has_revoked(SSL_get0_verified_chain(ssl), revocations);
 }
 
 }  // namespace witan::os

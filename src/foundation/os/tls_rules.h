@@ -11,6 +11,8 @@ struct ssl_ctx_st;
 
 namespace witan::os {
 
+// Must be called for each context whose connections may have a policy.
+void enable_policies(ssl_ctx_st* context);
 // Lets the accepted connections of `context` choose among the protocols of their policies.
 void enable_protocol_choice(ssl_ctx_st* context);
 

@@ -204,8 +204,15 @@ std::unique_ptr<TlsContext> TlsContext::without_certificates(TlsUse use, std::ve
   SSL_CTX* ssl = context->get();
   CHECK(ssl != nullptr && SSL_CTX_set_min_proto_version(ssl, TLS1_2_VERSION) == 1);
   SSL_CTX_set_options(ssl, SSL_OP_NO_RENEGOTIATION);
+  enable_policies(ssl);
   if (use == TlsUse::Server) prepare_server(ssl, !context->keys_.empty());
   return context;
+}
+
+Result<std::unique_ptr<const TlsContext>> TlsContext::trusting(const std::string& authorities) {
+  std::unique_ptr<TlsContext> context = without_certificates(TlsUse::Client, {});
+  TRY(load_authority_text(context->get(), authorities));
+  return std::unique_ptr<const TlsContext>(std::move(context));
 }
 
 Result<std::unique_ptr<const TlsContext>> TlsContext::with_texts(const CertificateTexts& texts) {
@@ -288,9 +295,12 @@ void TlsStream::advance_handshake() {
   peer_ = describe_peer(ssl_, std::move(peer_));
   if (role_.policy != nullptr && !role_.policy->names_users) peer_.common_name.clear();
   if (role_.has_own_protocol && SSL_version(ssl_) == TLS1_3_VERSION) peer_.alpn = role_.policy->own_protocol;
-  const bool has_certificate = SSL_session_reused(ssl_) != 1;
-  if (is_certified_server() && has_certificate && !has_certified_name(peer_, role_.policy->server_name)) {
-    missing_preface_ = role_.policy->guest_preface;
+  const bool has_key = SSL_session_reused(ssl_) == 1;
+  if (is_certified_server() && !has_key && !role_.policy->guest_preface.empty()) {
+    const std::string& name = role_.policy->server_name;
+    peer_.is_guest = SSL_get0_peer_certificate(ssl_) == nullptr;
+    if (peer_.is_guest || (!name.empty() && !has_certified_name(peer_, name)))
+      missing_preface_ = role_.policy->guest_preface;
   }
   open();
 }
@@ -406,7 +416,9 @@ bool TlsStream::deliver_plain(std::string_view bytes) {
     const std::string_view begin = bytes.substr(0, missing_preface_.size());
     if (!missing_preface_.starts_with(begin)) {
       in_ = {};
-      end(fmt::format("its certificate lacks the name {}, so it is no member", role_.policy->server_name));
+      end(peer_.is_guest
+              ? "it has no certificate, so it is no member"
+              : fmt::format("its certificate lacks the name {}, so it is no member", role_.policy->server_name));
       return false;
     }
     missing_preface_.remove_prefix(begin.size());

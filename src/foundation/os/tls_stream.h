@@ -33,6 +33,8 @@ class TlsContext {
   // Errors: Invalid, naming the file that cannot be used.
   static Result<std::unique_ptr<const TlsContext>> with_certificates(const CertificateFiles& files, TlsUse use,
                                                                      std::vector<ClusterKey> keys);
+  // For a client without a certificate. `authorities` is PEM. Error: Invalid.
+  static Result<std::unique_ptr<const TlsContext>> trusting(const std::string& authorities);
   // For both ends. Error: Invalid.
   static Result<std::unique_ptr<const TlsContext>> with_texts(const CertificateTexts& texts);
   ~TlsContext();
