@@ -7,8 +7,8 @@ endif()
 witan_module(
   NAME foundation/wire
   SOURCES dns.cc grpc.cc grpc_client.cc grpc_deframer.cc grpc_request_head.cc grpc_server.cc grpc_server_callbacks.cc
-          grpc_server_calls.cc grpc_server_session.cc grpc_server_streams.cc gzip.cc hcl.cc http1.cc http1_client.cc
-          http1_server.cc json.cc jute.cc limits.cc ${url_reader} url_escapes.cc zookeeper_frames.cc
+          grpc_server_calls.cc grpc_server_gzip.cc grpc_server_session.cc grpc_server_streams.cc gzip.cc hcl.cc http1.cc
+          http1_client.cc http1_server.cc json.cc jute.cc limits.cc ${url_reader} url_escapes.cc zookeeper_frames.cc
   HEADERS consul_refusal.h dns.h grpc.h grpc_client.h grpc_deframer.h grpc_request_head.h grpc_server.h
           grpc_server_session.h
           grpc_server_streams.h gzip.h hcl.h http1.h http1_client.h http1_server.h json.h jute.h keep_alive.h limits.h

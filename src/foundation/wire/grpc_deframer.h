@@ -36,6 +36,7 @@ class GrpcDeframer {
 
   // Stored bytes, of a message that is incomplete or was not delivered yet.
   size_t buffered() const { return kept_.size(); }
+  std::string_view stored() const { return kept_; }
   // Length and flag byte in the prefix that was read last.
   uint32_t declared() const { return declared_; }
   uint8_t flag() const { return flag_; }

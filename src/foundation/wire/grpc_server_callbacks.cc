@@ -208,7 +208,7 @@ void GrpcServerConnection::Session::submit_error(ServerStream& s) {
   size_t count = 3;
   if (!s.status_message.empty()) headers[count++] = copied_value("grpc-message", s.status_message);
   // Tells a client that compresses which encoding is accepted (gRPC: compression.md).
-  if (s.status == GrpcStatus::Unimplemented) headers[count++] = constant("grpc-accept-encoding", "identity");
+  if (s.status == GrpcStatus::Unimplemented) headers[count++] = constant("grpc-accept-encoding", "identity,gzip");
   s.headers_sent = true;
   nghttp2_submit_response(http2_, s.id.value, headers.data(), count, nullptr);
 }

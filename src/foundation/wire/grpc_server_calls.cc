@@ -37,7 +37,7 @@ std::optional<CallRefusal> refusal_of(const GrpcRequestHead& head, Instant now, 
     if (*timeout <= Duration::zero()) return CallRefusal{GrpcStatus::DeadlineExceeded, "context deadline exceeded"};
     deadline = deadline_after(now, *timeout);
   }
-  if (head.encoding().empty() || head.encoding() == "identity") return std::nullopt;
+  if (head.encoding().empty() || head.encoding() == "identity" || head.encoding() == "gzip") return std::nullopt;
   return CallRefusal{GrpcStatus::Unimplemented,
                      fmt::format("grpc: Decompressor is not installed for grpc-encoding \"{}\"", head.encoding())};
 }
@@ -63,6 +63,7 @@ void GrpcServerConnection::Session::on_request(StreamId id, bool end_stream) {
     return end_call(s, refusal->status, refusal->message);
   }
   streams_.set_deadline(s, deadline);
+  s.gzip = head_.encoding() == "gzip";
   handler_.on_call(GrpcCall{id, head_.path(), head_.authority(), head_.metadata(), deadline, s.tag});
   if (end_stream) on_end_of_input(s);
 }
@@ -138,6 +139,15 @@ void GrpcServerConnection::Session::on_data(ServerStream* s, StreamId id, std::s
 // Passes the complete messages in the stored input and `bytes` to the handler, until the handler stops the stream.
 void GrpcServerConnection::Session::deliver_messages(ServerStream& s, std::string_view bytes) {
   if (s.plain) return deliver_body(s, bytes);
+  deliver_frames(s, bytes);
+  while (s.gzip && starts_compressed(s)) {
+    const bool expanded = expand_message(s);
+    if (!expanded) return;
+    deliver_frames(s, {});
+  }
+}
+
+void GrpcServerConnection::Session::deliver_frames(ServerStream& s, std::string_view bytes) {
   const size_t before = s.input.buffered();
   delivering_ = &s;
   const auto verdict = s.input.feed(bytes, options_.max_message, [&](std::string_view message) {
@@ -156,6 +166,7 @@ void GrpcServerConnection::Session::deliver_messages(ServerStream& s, std::strin
           s, GrpcStatus::ResourceExhausted,
           fmt::format("grpc: received message larger than max ({} vs. {})", s.input.declared(), options_.max_message));
     case GrpcDeframer::Verdict::Compressed:
+      if (s.gzip) return;
       return fail_call(s, GrpcStatus::Internal, "grpc: compressed flag set with identity or empty encoding");
     case GrpcDeframer::Verdict::BadFlag:
       return fail_call(s, GrpcStatus::Internal,
@@ -168,7 +179,7 @@ void GrpcServerConnection::Session::await_message(ServerStream& s) {
   if (s.input.buffered() < kGrpcPrefix || s.input.declared() <= options_.large_message) return;
   if (!s.large_reported) {
     s.large_reported = true;
-    handler_.on_large_message(s.id, s.input.declared());
+    handler_.on_large_message(s.id, s.gzip ? options_.max_message : s.input.declared());
     if (s.ended || s.paused) return;
   }
   s.input.expect_message();

@@ -88,6 +88,12 @@ class GrpcServerConnection::Session {
   void send_plain(ServerStream& s, const PlainAnswer& answer);
   void on_queued(ServerStream& s, size_t bytes);
   void deliver_messages(ServerStream& s, std::string_view bytes);
+  // The same, up to the first compressed message.
+  void deliver_frames(ServerStream& s, std::string_view bytes);
+  // True if deliver_frames() has stopped at a compressed message.
+  bool starts_compressed(const ServerStream& s) const;
+  // Replaces that message in the input by its plain form. False: the message must wait, or the call has failed.
+  bool expand_message(ServerStream& s);
   // Reports an incomplete large message, and opens the window unless the handler stops the stream.
   void await_message(ServerStream& s);
   void deliver_body(ServerStream& s, std::string_view bytes);
@@ -127,8 +133,9 @@ class GrpcServerConnection::Session {
   // ---- calls
   GrpcRequestHead head_;  // one is enough, because the header blocks of requests never interleave
   ServerStreams streams_;
-  size_t queued_ = 0;      // sum of output.size() over all streams
-  size_t unfinished_ = 0;  // sum of input.buffered() over all streams
+  size_t queued_ = 0;          // sum of output.size() over all streams
+  size_t unfinished_ = 0;      // sum of input.buffered() over all streams
+  Instant expansion_paid_at_;  // when the rate of expansion has covered all compressed messages so far
   // Callbacks that must not be made inside nghttp2 or inside a call of the handler. run_delayed_callbacks() makes them.
   std::vector<StreamId> resumed_;       // their input can be delivered again
   std::vector<StreamId> writable_;      // their output has fallen to the low-water mark

@@ -31,6 +31,7 @@ struct ServerStreamState {
   bool paused = false;               // the handler has called pause_reading()
   bool held = false;                 // the connection holds back the input, because too much output waits
   bool client_done = false;          // END_STREAM was received
+  bool gzip = false;                 // messages may be compressed
   bool large_reported = false;       // on_large_message was called for the incomplete message
   bool half_close_reported = false;  // on_half_close was called
 

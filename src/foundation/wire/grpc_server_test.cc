@@ -256,16 +256,16 @@ TEST(GrpcServer, TooLargeMessageAfterResponsesIsRefusedInTrailers) {
 TEST(GrpcServer, CompressionIsRefusedAsGrpcSpecifies) {
   ConnectedPair j;
   j.echo();
-  const StreamId gzip = j.client.call("/s/M", "x", {{"grpc-encoding", "gzip"}});
+  const StreamId zstd = j.client.call("/s/M", "x", {{"grpc-encoding", "zstd"}});
   const StreamId identity = j.client.call("/s/M", "x", {{"grpc-encoding", "identity"}});
   const StreamId flagged = j.client.start("/s/M");
   j.client.send_raw(flagged, std::string("\1\0\0\0\1x", 6));
   const StreamId odd = j.client.start("/s/M");
   j.client.send_raw(odd, std::string("\2\0\0\0\1x", 6));
   j.run();
-  EXPECT_EQ(j.client.answer(gzip).status(), GrpcStatus::Unimplemented);
-  EXPECT_EQ(j.client.answer(gzip).message(), "grpc: Decompressor is not installed for grpc-encoding \"gzip\"");
-  EXPECT_THAT(j.client.answer(gzip).headers, Contains(Pair("grpc-accept-encoding", "identity")));
+  EXPECT_EQ(j.client.answer(zstd).status(), GrpcStatus::Unimplemented);
+  EXPECT_EQ(j.client.answer(zstd).message(), "grpc: Decompressor is not installed for grpc-encoding \"zstd\"");
+  EXPECT_THAT(j.client.answer(zstd).headers, Contains(Pair("grpc-accept-encoding", "identity,gzip")));
   EXPECT_EQ(j.client.answer(identity).status(), GrpcStatus::Ok);
   EXPECT_EQ(j.client.answer(flagged).status(), GrpcStatus::Internal);
   EXPECT_EQ(j.client.answer(flagged).message(), "grpc: compressed flag set with identity or empty encoding");
