@@ -149,10 +149,11 @@ void answer_login(Service& service, CallKey call, const AccessControl::Login& lo
 void auth_authenticate(Service& service, CallKey call, std::string_view message) {
   etcdserverpb::AuthenticateRequest request;
   if (!service.parse(call, message, request)) return;
-  if (!check_name(request.name(), Error::AuthFailed) || !auth::check_password(request.password())) {
+  const std::string password(auth::hashed_part(request.password()));
+  if (!check_name(request.name(), Error::AuthFailed) || !auth::check_password(password)) {
     return service.fail(call, service.access().enabled() ? Error::AuthFailed : Error::AuthNotEnabled);
   }
-  AccessControl::Login login{std::string(service.transport().remote(call)), request.name(), request.password(), true};
+  AccessControl::Login login{std::string(service.transport().remote(call)), request.name(), password, true};
   auto log_in = [&service, call, login = std::move(login)](const auto&...) mutable {
     if (!service.access().judge().identifies_callers()) return postpone_login(service, call, login);
     auto answer = [&service, call, login](const auto& subject) { answer_login(service, call, login, subject); };

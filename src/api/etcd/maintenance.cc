@@ -21,12 +21,18 @@ void put_alarm(const store::AlarmChange& alarm, etcdserverpb::AlarmResponse& out
   shown.set_alarm(alarm_type(alarm.kind));
 }
 
+// JSON omits a zero, and scripts expect these fields also from an empty store.
+template <class Number>
+Number never_zero(Number number) {
+  return number == 0 ? 1 : number;
+}
+
 void reply_status(Service& service, CallKey call, const node::Status& status) {
   etcdserverpb::StatusResponse response;
   fill(*response.mutable_header(), service.header(status.revision, status.term));
   response.set_version(kVersion);
-  response.set_dbsize(status.bytes_allocated);
-  response.set_dbsizeinuse(status.bytes_in_use);
+  response.set_dbsize(never_zero(status.bytes_allocated));
+  response.set_dbsizeinuse(never_zero(status.bytes_in_use));
   response.set_dbsizequota(status.quota_bytes);
   response.set_leader(status.leader.value);
   response.set_raftindex(status.commit_index);
@@ -140,7 +146,7 @@ void maintenance_hash(Service& service, CallKey call, std::string_view message) 
     if (!result) return service.fail(call, error_of_hash(result.error()));
     etcdserverpb::HashResponse response;
     fill(*response.mutable_header(), service.header(result->revision, result->term));
-    response.set_hash(result->hash);
+    response.set_hash(never_zero(result->hash));
     service.reply(call, response);
   });
 }
@@ -153,7 +159,7 @@ void maintenance_hash_kv(Service& service, CallKey call, std::string_view messag
                              if (!result) return service.fail(call, error_of_hash(result.error()));
                              etcdserverpb::HashKVResponse response;
                              fill(*response.mutable_header(), service.header(result->revision, result->term));
-                             response.set_hash(result->hash);
+                             response.set_hash(never_zero(result->hash));
                              response.set_compact_revision(result->compacted.value);
                              response.set_hash_revision(result->hash_revision.value);
                              service.reply(call, response);

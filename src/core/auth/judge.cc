@@ -43,6 +43,9 @@ void add_policy(std::vector<Rule>& rules, const Tables& tables, std::string_view
 // Identities stand for the rules that Consul gives them.
 void add_links(std::vector<Rule>& rules, const Tables& tables, const Links& links) {
   for (const std::string& id : links.policies) add_policy(rules, tables, id);
+  for (const TemplateLink& link : links.templates) {
+    if (!link.subject.elsewhere) std::ranges::copy(link.rules, std::back_inserter(rules));
+  }
   for (const Identity& service : links.services) {
     if (service.elsewhere) continue;
     rules.push_back({Resource::Service, service.name, false, Rule::Level::Write});
@@ -66,6 +69,9 @@ std::string text_of_sources(std::span<const std::string> roles, const Links& lin
   for (const std::string& policy : links.policies) add('p', policy);
   for (const Identity& service : links.services) add(service.elsewhere ? '-' : 's', service.name);
   for (const Identity& node : links.nodes) add(node.elsewhere ? '-' : 'n', node.name);
+  // The rules count, because two releases may fill one template differently.
+  if (!links.templates.empty())
+    add('t', std::string(encode(Tables{.roles = {{.links = {.templates = links.templates}}}}).view()));
   return text;
 }
 

@@ -22,8 +22,7 @@ std::string bcrypt_of(std::string_view password, const std::string& setting) {
 }  // namespace
 
 Result<> check_password(std::string_view password) {
-  constexpr size_t kMaxBytes = 72;
-  if (password.size() <= kMaxBytes && !password.contains('\0')) return {};
+  if (password == hashed_part(password) && !password.contains('\0')) return {};
   return fail(Code::Invalid, "a password has at most 72 bytes, and no NUL");
 }
 

@@ -16,6 +16,8 @@ inline constexpr unsigned kMinCost = 4;
 inline constexpr unsigned kDefaultCost = 10;
 inline constexpr unsigned kMaxCost = 15;
 
+// The bytes that bcrypt reads. Only these count at a login, because etcd has stored hashes of longer passwords.
+inline std::string_view hashed_part(std::string_view password) { return password.substr(0, 72); }
 // Error: Invalid, because bcrypt would ignore the bytes after a NUL or after the first 72.
 Result<> check_password(std::string_view password);
 // Requires that check_password() accepts the password, kSaltBytes random bytes, and a cost within the limits.

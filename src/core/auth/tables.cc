@@ -33,10 +33,23 @@ struct TablesFormat : MessageFormat {
     v.field(2, m.datacenters);
     v.field(3, m.elsewhere);
   }
+  static void fields(auto& v, Is<TemplateLink> auto& m) {
+    v.field(1, m.name);
+    v.field(2, m.subject);
+    v.field(3, m.rules);
+  }
+  static void fields(auto& v, Is<LoginRecord> auto& m) {
+    v.field(1, m.id);
+    v.field(2, m.method);
+    v.field(3, m.definition);
+    v.field(4, m.created);
+    v.field(5, m.modified);
+  }
   static void fields(auto& v, Is<Links> auto& m) {
     v.field(1, m.policies);
     v.field(2, m.services);
     v.field(3, m.nodes);
+    v.field(4, m.templates);
   }
   static void fields(auto& v, Is<User> auto& m) {
     v.field(1, m.name);
@@ -76,6 +89,7 @@ struct TablesFormat : MessageFormat {
     v.field(8, m.expires_at_ms);
     v.field(9, m.created);
     v.field(10, m.modified);
+    v.field(11, m.method);
   }
   static void fields(auto& v, Is<Settings> auto& m) {
     v.field(1, m.enabled);
@@ -92,6 +106,8 @@ struct TablesFormat : MessageFormat {
     v.field(4, m.roles);
     v.field(5, m.policies);
     v.field(6, m.tokens);
+    v.field(7, m.methods);
+    v.field(8, m.bindings);
   }
   static void fields(auto& v, Is<Change> auto& m) {
     v.field(1, m.put);
@@ -99,6 +115,8 @@ struct TablesFormat : MessageFormat {
     v.field(3, m.removed_roles);
     v.field(4, m.removed_policies);
     v.field(5, m.removed_tokens);
+    v.field(6, m.removed_methods);
+    v.field(7, m.removed_bindings);
   }
 };
 using TablesCodec = MessageCodec<TablesFormat>;
@@ -135,6 +153,19 @@ const User* Tables::user(std::string_view name) const { return find_row(users, &
 const Role* Tables::role(std::string_view name) const { return find_row(roles, &Role::name, name); }
 const Policy* Tables::policy(std::string_view id) const { return find_row(policies, &Policy::id, id); }
 const Token* Tables::token(std::string_view accessor) const { return find_row(tokens, &Token::accessor, accessor); }
+const LoginRecord* Tables::method(std::string_view name) const { return find_row(methods, &LoginRecord::id, name); }
+const LoginRecord* Tables::binding(std::string_view id) const { return find_row(bindings, &LoginRecord::id, id); }
+
+bool uses_logins(const Tables& tables) {
+  const auto has_template = [](const auto& record) { return !record.links.templates.empty(); };
+  const auto has_method = [](const Token& token) { return !token.method.empty(); };
+  return !tables.methods.empty() || !tables.bindings.empty() || std::ranges::any_of(tables.roles, has_template) ||
+         std::ranges::any_of(tables.tokens, has_template) || std::ranges::any_of(tables.tokens, has_method);
+}
+
+bool uses_logins(const Change& change) {
+  return uses_logins(change.put) || !change.removed_methods.empty() || !change.removed_bindings.empty();
+}
 
 Tables apply_change(const Tables& tables, Change change) {
   CHECK(change.put.revision == tables.revision, "a change of revision {} meets {}", change.put.revision,
@@ -146,6 +177,8 @@ Tables apply_change(const Tables& tables, Change change) {
   change_rows(out.roles, &Role::name, std::move(change.removed_roles), std::move(change.put.roles));
   change_rows(out.policies, &Policy::id, std::move(change.removed_policies), std::move(change.put.policies));
   change_rows(out.tokens, &Token::accessor, std::move(change.removed_tokens), std::move(change.put.tokens));
+  change_rows(out.methods, &LoginRecord::id, std::move(change.removed_methods), std::move(change.put.methods));
+  change_rows(out.bindings, &LoginRecord::id, std::move(change.removed_bindings), std::move(change.put.bindings));
   return out;
 }
 
@@ -156,7 +189,8 @@ std::optional<Tables> decode_tables(std::string_view bytes) {
   Tables tables;
   const bool valid = TablesCodec::decode(bytes, tables) && tables.revision > 0 &&
                      is_ordered(tables.users, &User::name) && is_ordered(tables.roles, &Role::name) &&
-                     is_ordered(tables.policies, &Policy::id) && is_ordered(tables.tokens, &Token::accessor);
+                     is_ordered(tables.policies, &Policy::id) && is_ordered(tables.tokens, &Token::accessor) &&
+                     is_ordered(tables.methods, &LoginRecord::id) && is_ordered(tables.bindings, &LoginRecord::id);
   return valid ? std::optional(std::move(tables)) : std::nullopt;
 }
 

@@ -71,11 +71,20 @@ struct Identity {
   friend bool operator==(const Identity&, const Identity&) = default;
 };
 
+// A templated policy of Consul. It has its own rules, so that apply needs no template.
+struct TemplateLink {
+  std::string name;
+  Identity subject;  // the name is the variable of the template, and may be empty
+  std::vector<Rule> rules;
+  friend bool operator==(const TemplateLink&, const TemplateLink&) = default;
+};
+
 // The sources of Consul's rules in a role or token. An id without a policy is ignored.
 struct Links {
   std::vector<std::string> policies;
   std::vector<Identity> services;
   std::vector<Identity> nodes;
+  std::vector<TemplateLink> templates{};
 
   friend bool operator==(const Links&, const Links&) = default;
 };
@@ -126,7 +135,18 @@ struct Token {
   uint32_t created = 0;
   uint32_t modified = 0;
 
+  std::string method{};  // the auth method whose login has created the token; empty: none
   friend bool operator==(const Token&, const Token&) = default;
+};
+
+// An auth method of Consul, or one of its binding rules. Apply does not read these records.
+struct LoginRecord {
+  std::string id;          // the name of a method, or the UUID of a rule
+  std::string method;      // of a rule
+  std::string definition;  // JSON
+  uint32_t created = 0;
+  uint32_t modified = 0;
+  friend bool operator==(const LoginRecord&, const LoginRecord&) = default;
 };
 
 struct Settings {
@@ -146,12 +166,16 @@ struct Tables {
   std::vector<Role> roles;
   std::vector<Policy> policies;
   std::vector<Token> tokens;
+  std::vector<LoginRecord> methods{};
+  std::vector<LoginRecord> bindings{};
 
   // Null if there is no such record.
   const User* user(std::string_view name) const;
   const Role* role(std::string_view name) const;
   const Policy* policy(std::string_view id) const;
   const Token* token(std::string_view accessor) const;
+  const LoginRecord* method(std::string_view name) const;
+  const LoginRecord* binding(std::string_view id) const;
 };
 using TablesPtr = std::shared_ptr<const Tables>;
 
@@ -162,12 +186,18 @@ struct Change {
   std::vector<std::string> removed_roles;
   std::vector<std::string> removed_policies;
   std::vector<std::string> removed_tokens;
+  std::vector<std::string> removed_methods{};
+  std::vector<std::string> removed_bindings{};
 
   // A change of `tables` that changes nothing yet.
   static Change of(const Tables& tables) { return {.put = {.revision = tables.revision, .settings = tables.settings}}; }
   // The revision of the tables after this change.
   uint32_t next_revision() const { return put.revision + 1; }
 };
+
+// True if a field is set that needs store::kFeatureOfLogins.
+bool uses_logins(const Tables& tables);
+bool uses_logins(const Change& change);
 
 // Requires that the revisions are equal.
 Tables apply_change(const Tables& tables, Change change);

@@ -3,13 +3,14 @@
 #include <memory>
 #include <optional>
 #include <utility>
+#include "core/store/feature_level.h"
 
 namespace witan::store {
 
 // The result is decoded again, so that the state never has tables that a snapshot could not restore.
-Reason AccessTable::apply(std::string_view change) {
+Reason AccessTable::apply(std::string_view change, uint32_t level) {
   std::optional<auth::Change> decoded = auth::decode_change(change);
-  if (!decoded) return Reason::BadArguments;
+  if (!decoded || (level < kFeatureOfLogins && uses_logins(*decoded))) return Reason::BadArguments;
   if (decoded->put.revision != judge_.tables().revision) return Reason::VersionMismatch;
   const Blob encoded = auth::encode(auth::apply_change(judge_.tables(), std::move(*decoded)));
   return restore(encoded) ? Reason::None : Reason::QuotaExceeded;

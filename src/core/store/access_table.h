@@ -19,7 +19,7 @@ class AccessTable {
   const Blob& encoded() const { return encoded_; }
 
   // `change` is an encoded auth::Change. Failures: BadArguments, VersionMismatch, QuotaExceeded.
-  Reason apply(std::string_view change);
+  Reason apply(std::string_view change, uint32_t level);
   // Takes the tables of a snapshot. Returns false if they are invalid.
   bool restore(std::string_view tables);
 

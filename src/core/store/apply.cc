@@ -274,7 +274,8 @@ class Applier {
 
   // Runs under all alarms, so that an operator can always take a right away.
   Failure run(const AccessChange& change, Reply&) {
-    return {.reason = state_.level() >= kFeatureOfAccess ? state_.access.apply(change.change) : Reason::BadArguments};
+    return {.reason = state_.level() >= kFeatureOfAccess ? state_.access.apply(change.change, state_.level())
+                                                         : Reason::BadArguments};
   }
 
   Failure run(const QuotaChange& change, Reply&) {

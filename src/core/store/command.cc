@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "core/auth/tables.h"
 #include "core/store/acl.h"
 #include "core/store/command_layout.h"
 #include "foundation/base/check.h"
@@ -246,6 +247,10 @@ bool names_quota(const Variant& what) {
 
 // The feature level that a member needs to apply the command (core C5).
 uint32_t feature_level_of(const Command& command) {
+  if (const auto* const access = std::get_if<AccessChange>(&command.body)) {
+    const std::optional<auth::Change> change = auth::decode_change(access->change);
+    if (change && uses_logins(*change)) return kFeatureOfLogins;
+  }
   if (std::holds_alternative<Revert>(command.body) || std::holds_alternative<BackupNote>(command.body)) {
     return kFeatureOfRecovery;
   }

@@ -31,7 +31,8 @@ inline constexpr uint32_t kFeatureOfNarrowRights = 7;
 inline constexpr uint32_t kFeatureOfQuotas = 8;  // quotas of prefixes
 // The commands Revert and BackupNote, the past of access lists, and backups in the container of etcd.
 inline constexpr uint32_t kFeatureOfRecovery = 9;
-inline constexpr uint32_t kFeatureLevel = 9;  // the highest level that this program supports
+inline constexpr uint32_t kFeatureOfLogins = 10;  // Consul's auth methods, binding rules and templated policies
+inline constexpr uint32_t kFeatureLevel = 10;     // the highest level that this program supports
 
 // A mark is the entry that states a level: the command Nothing with that level in its header. So a program without
 // marks accepts the mark of a level that it supports, and stops at a higher one. The first mark of a log states the

@@ -26,6 +26,7 @@ void Passwords::hash(std::string_view remote, std::string password, std::string 
 
 void Passwords::verify(std::string_view remote, std::string password, std::string hash,
                        Function<void(Result<bool>)> done) {
+  password = std::string(auth::hashed_part(password));
   std::string proof = MatchedPasswords::proof_of(password, hash);
   const bool is_known = verified_.contains(proof);
   if (is_known || !auth::check_password(password)) {

@@ -29,6 +29,7 @@ class TableChanges {
   // the plan; Refused; Unavailable, without a leader; Exhausted, for full tables or a full queue; Unknown, if the
   // change may have been made.
   void run(std::string subject, Plan plan, Function<void(Result<>)> done, node::Requester requester = {});
+  size_t waiting() const { return queue_.size(); }
 
  private:
   struct Work {
