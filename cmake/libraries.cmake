@@ -3,7 +3,7 @@
 #
 #   fmt::fmt  absl::<name>  protobuf::libprotobuf  witan::nghttp2  witan::isal  witan::zstd  witan::zlib
 #   witan::snappy  witan::jemalloc  witan::json and witan::url (of Boost)  witan::re2  witan::ldns
-#   OpenSSL::SSL  witan::crypt  witan::yaml
+#   OpenSSL::SSL  witan::crypt  witan::yaml  witan::gssapi  witan::krb5
 #   Boost::headers (Asio, Beast; header only)  spdlog::spdlog  CLI11::CLI11  tomlplusplus::tomlplusplus
 #   GTest::gmock (tests have it already)  benchmark::benchmark
 
@@ -41,8 +41,11 @@ if(PROJECT_IS_TOP_LEVEL)
   witan_pkg_config(snappy snappy)
   witan_pkg_config(jemalloc jemalloc)
   witan_pkg_config(yaml yaml-0.1)
+  witan_pkg_config(gssapi krb5-gssapi)
+  witan_pkg_config(krb5 krb5)
   witan_pkg_config(re2 re2)
-  set_target_properties(PkgConfig::witan_re2 PROPERTIES INTERFACE_COMPILE_OPTIONS "")
+  set_target_properties(PkgConfig::witan_re2 PkgConfig::witan_gssapi PkgConfig::witan_krb5
+                        PROPERTIES INTERFACE_COMPILE_OPTIONS "")
 endif()
 if(WITAN_TESTS)
   find_package(GTest REQUIRED)

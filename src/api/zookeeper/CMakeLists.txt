@@ -20,5 +20,6 @@ witan_module(
   DEPS foundation/base foundation/env core/auth core/store foundation/wire core/serving
   TEST_DEPS foundation/env/testing
   TEST_LIBS witan_fake_client
-  LIBS absl::strings witan::json
-  PUBLIC_LIBS absl::btree absl::flat_hash_map absl::flat_hash_set)
+  LIBS absl::strings witan::json witan::gssapi witan::krb5 witan::re2
+  PUBLIC_LIBS absl::btree absl::flat_hash_map absl::flat_hash_set
+  PARTS kerberos)

@@ -3,7 +3,9 @@
 #include <optional>
 #include <string>
 
+#include <algorithm>
 #include "api/zookeeper/reply_codec.h"
+#include "foundation/base/check.h"
 
 namespace witan::api::zookeeper {
 
@@ -23,6 +25,35 @@ std::expected<Chain, ErrorCode> Authentication::answer_token(std::string_view to
   if (!answer) return std::unexpected(ErrorCode::AuthFailed);
   if (exchange_->done()) identities_.add_sasl_user(exchange_->user(), exchange_->is_super());
   return encode_body(SaslReply{.token = *answer});
+}
+
+void Authentication::answer_ticket(env::Loop& home, std::string_view token, Function<void(Result<Chain>)> done) {
+  CHECK(on_ticket_ == nullptr, "two steps of one exchange run at once");
+  on_ticket_ = std::move(done);
+  auto finish = guard_.wrap([this](const Result<SaslStep>& step) { finish_step(step); });
+  if (token.size() > KerberosExchange::kMaxToken) {
+    return home.post([finish]() mutable { finish(Error{Code::Refused, "the ticket is larger than 64 KiB"}); });
+  }
+  if (kerberos_ == nullptr) kerberos_ = options_.kerberos();
+  options_.kerberos_loop->post([&home, finish, weak = std::weak_ptr(kerberos_), token = std::string(token)] {
+    const std::shared_ptr<KerberosExchange> exchange = weak.lock();
+    if (exchange != nullptr) home.post([answer = finish, step = exchange->answer(token)]() mutable { answer(step); });
+  });
+}
+
+void Authentication::finish_step(const Result<SaslStep>& step) {
+  Function<void(Result<Chain>)> done = std::exchange(on_ticket_, nullptr);
+  if (!step) return done(step.error());
+  if (!step->user.empty()) {
+    kerberos_user_ = step->user;
+    identities_.add_sasl_user(step->user, std::ranges::count(options_.sasl_users->super, step->user) > 0);
+  }
+  done(encode_body(step->token ? SaslReply{.token = *step->token} : SaslReply{}));
+}
+
+bool Authentication::is_sufficient() const {
+  const auto has = [this](const std::string& scheme) { return identities_.has_scheme(scheme); };
+  return options_.required_schemes.empty() || std::ranges::any_of(options_.required_schemes, has);
 }
 
 }  // namespace witan::api::zookeeper

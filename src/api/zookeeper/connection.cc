@@ -31,7 +31,7 @@ Connection::Connection(ServerContext& context, uint32_t id, std::unique_ptr<env:
       authentication_(socket_->peer().remote, context.options, context.nonces),
       replies_(context, id, *socket_, statistics_, account_) {
   statistics_.established = context_.loop.wall();
-  authentication_.identities().use_access(context.access, socket_->peer());
+  authentication_.identities().use_access(context.access, socket_->peer(), context.options.x509_super);
 }
 
 Connection::~Connection() {

@@ -159,7 +159,7 @@ std::string text_of_cons(const Report& report) {
 std::string text_of_conf(const ServerInfo& info, const Report& report) {
   const Options& o = info.options;
   Text out;
-  put(out, "clientPort={}\nsecureClientPort=-1\n", info.client_port);
+  put(out, "clientPort={}\nsecureClientPort={}\n", info.client_port, info.secure_client_port);
   put(out, "dataDir={0}\ndataDirSize={1}\ndataLogDir={0}\ndataLogSize={2}\n", info.data_dir,
       std::max<int64_t>(report.machine.snapshot_bytes, 0), std::max<int64_t>(report.machine.log_bytes, 0));
   put(out, "tickTime={}\nmaxClientCnxns={}\nminSessionTimeout={}\nmaxSessionTimeout={}\n", o.tick / milliseconds(1),

@@ -43,6 +43,7 @@ void Identities::add(std::string principal) {
 bool Identities::add_authenticated(std::string_view scheme, JuteText proof, std::string_view super_digest,
                                    size_t limit) {
   if (scheme == kIp) return true;  // added by the constructor
+  if (scheme == kX509) return has_scheme(kX509);
   if (scheme != kDigest || views_.size() >= limit) return false;
   std::string id = digest_id(proof.value_or(std::string_view()));
   if (id.find(':') > kMaxDigestUser) return false;
@@ -57,12 +58,21 @@ void Identities::add_sasl_user(std::string_view user, bool is_super) {
   set_subject(auth::user_subject(user, 0));
 }
 
-void Identities::use_access(AccessControl& access, const env::PeerInfo& peer) {
+void Identities::use_access(AccessControl& access, const env::PeerInfo& peer, std::string_view x509_super) {
   access_ = &access;
   under_control_ = access.enabled();
   x509_ids_ = peer.encrypted;
-  if (!peer.subject.empty()) add(fmt::format("{}:{}", kX509, peer.subject));
+  if (!peer.java_subject.empty()) add(fmt::format("{}:{}", kX509, peer.java_subject));
+  if (peer.subject != peer.java_subject) {
+    other_x509_ = fmt::format("{}:{}", kX509, peer.subject);
+    add(other_x509_);
+  }
+  if (!x509_super.empty() && peer.java_subject == x509_super) add(std::string(store::kSuperPrincipal));
   if (!peer.common_name.empty()) set_subject(subject_of_certificate(peer));
+}
+
+bool Identities::has_scheme(std::string_view scheme) const {
+  return std::ranges::any_of(views_, [&](std::string_view principal) { return split(principal).first == scheme; });
 }
 
 // The last subject among the principals is the caller.
@@ -136,7 +146,7 @@ std::vector<ClientInfo> Identities::list() const {
   std::vector<ClientInfo> out;
   for (const std::string_view principal : views_) {
     const auto [scheme, id] = split(principal);
-    if (!auth::user_of(principal).empty()) continue;
+    if (!auth::user_of(principal).empty() || principal == other_x509_) continue;
     out.push_back({.scheme = scheme, .user = scheme == kDigest ? id.substr(0, id.find(':')) : id});
   }
   return out;
@@ -163,7 +173,7 @@ std::optional<std::string> Identities::lower_acl(const AclList& acl, size_t& roo
         const auto [scheme, id] = split(principal);
         // The principal of a superuser is not an identity that an ACL can contain.
         const bool named = scheme == kDigest || scheme == kX509 || (scheme == kSasl && sasl_ids_);
-        if (!named) continue;
+        if (!named || principal == other_x509_) continue;
         if (principal.size() > room) return std::nullopt;
         room -= principal.size();
         entries.push_back({.permissions = permissions, .scheme = scheme, .id = id});

@@ -32,7 +32,8 @@ class Identities {
   void add_sasl_user(std::string_view user, bool is_super);
 
   // Adds the identity of a certificate, and lets rights count from now on. `access` must outlive this object.
-  void use_access(AccessControl& access, const env::PeerInfo& peer);
+  void use_access(AccessControl& access, const env::PeerInfo& peer, std::string_view x509_super = {});
+  bool has_scheme(std::string_view scheme) const;
   // Makes a user of the tables the caller of all further requests. Takes effect only with access control or its trial.
   void set_subject(std::string subject);
   // Keeps the password of an auth packet that has arrived while access control was off. Requires use_access().
@@ -74,6 +75,8 @@ class Identities {
   bool under_control_ = false;          // access control was on at the last review()
   std::deque<std::string> principals_;  // a deque, because views_ points into the strings
   std::vector<std::string_view> views_;
+  // The principal of the certificate in OpenSSL's spelling, if that differs from Java's. It only matches stored ACLs.
+  std::string other_x509_;
   std::string early_subject_;                // of a certificate or SASL, until access control or its trial begins
   std::unique_ptr<EarlyLogin> early_login_;  // of the last digest
 };

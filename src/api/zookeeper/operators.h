@@ -26,7 +26,8 @@ struct ServerInfo {
   std::string version;  // "3.9.5-witan-0.1.0, built on 2026-01-31 12:00 UTC"
   Options options;
   std::vector<std::string> whitelist = {"srvr"};  // of four-letter words; "*": all
-  uint16_t client_port = 0;
+  int client_port = 0;                            // -1: none, like the next
+  int secure_client_port = -1;
   std::string data_dir;
   int64_t server_id = 0;  // from ZooKeeper's configuration file; 0: there was none
   // From a configuration file that lists several servers; 0: none.

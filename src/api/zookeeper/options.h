@@ -7,7 +7,9 @@
 #include <memory>
 #include <string>
 
+#include <vector>
 #include "api/zookeeper/digest_md5.h"
+#include "api/zookeeper/kerberos/acceptor.h"
 #include "core/serving/access/options.h"
 #include "foundation/base/time.h"
 #include "foundation/env/memory_budget.h"
@@ -28,6 +30,13 @@ struct Options {
   // Users that can authenticate by SASL (DIGEST-MD5); their identity is "sasl:user". Null: SASL is off. A SASL request
   // then receives a null token, and the client continues without authentication.
   std::shared_ptr<const SaslUsers> sasl_users;
+  // Replaces the passwords of `sasl_users`, which must not be null then. Its exchanges run on `kerberos_loop`, which
+  // must stop before the API loops are destroyed.
+  KerberosAcceptor kerberos;
+  env::Loop* kerberos_loop = nullptr;
+  std::string x509_super;  // the subject of the superuser's certificate; empty: none
+  // A request of a client without an identity of one of these schemes closes its connection. Empty: no such rule.
+  std::vector<std::string> required_schemes;
   // Delay before a failed SASL authentication is rejected, so that guessing passwords is slow. In addition, kazoo's
   // start() reports a rejection that arrives at once as a lost connection.
   Duration sasl_refused_after = milliseconds(100);

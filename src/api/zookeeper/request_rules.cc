@@ -14,7 +14,8 @@ RequestRules rules_of(const RequestBody& body) {
             .needs_leader =
                 is_write<T> || is_one_of<T, DeleteContainerRequest, MultiRequest, SyncRequest, ReconfigRequest>,
             .reads_many =
-                is_one_of<T, GetChildrenRequest, GetEphemeralsRequest, GetAllChildrenNumberRequest, MultiReadRequest>};
+                is_one_of<T, GetChildrenRequest, GetEphemeralsRequest, GetAllChildrenNumberRequest, MultiReadRequest>,
+            .authenticates = is_one_of<T, AuthRequest, SaslRequest>};
       },
       body);
 }

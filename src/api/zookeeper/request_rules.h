@@ -29,6 +29,8 @@ struct RequestRules {
   bool needs_leader = false;
   // The reply is a list of any length.
   bool reads_many = false;
+  // Adds an identity, so it needs none.
+  bool authenticates = false;
 };
 
 RequestRules rules_of(const RequestBody& body);

@@ -107,6 +107,9 @@ bool Requests::begin(std::string_view packet) {
     replies_.fail(number, ErrorCode::MarshallingError);
   } else if (request.verdict == Verdict::Unimplemented) {
     replies_.fail_last(number, ErrorCode::Unimplemented);
+  } else if (!rules.authenticates && !authentication_.is_sufficient()) {
+    context_.log.info("closing the connection of {}: it has not authenticated", replies_.remote());
+    replies_.fail_last(number, ErrorCode::SessionClosedRequireSaslAuth);
   } else if (session_.read_only && rules.needs_leader) {
     replies_.fail(number, ErrorCode::NotReadOnly);
   } else {
@@ -421,17 +424,34 @@ void Requests::refuse_login(Number number, std::string_view user) {
 void Requests::handle(Number number, const SaslRequest& request) {
   replies_.waiting(number)->zxid = 0;
   const size_t before = authentication_.identities().principals().size();
-  auto answer = authentication_.answer_token(request.token, context_.loop.wall());
+  if (!context_.options.kerberos) {
+    auto answer = authentication_.answer_token(request.token, context_.loop.wall());
+    return answer_sasl(number, before,
+                       answer ? Result<Chain>(std::move(*answer)) : fail(Code::Refused, "wrong user or password"));
+  }
+  logging_in_ = true;
+  auto done = [this, number, before](Result<Chain> answer) {
+    logging_in_ = false;
+    if (replies_.waiting(number) == nullptr) return;
+    answer_sasl(number, before, std::move(answer));
+    context_.owner.flush_later(connection_);
+  };
+  authentication_.answer_ticket(context_.loop, request.token, callback(std::move(done)));
+}
+
+void Requests::answer_sasl(Number number, size_t before, Result<Chain> answer) {
   // Only the last step of the exchange adds an identity.
   if (!answer || authentication_.identities().principals().size() > before) {
     audit("sasl", authentication_.sasl_user(), answer ? ErrorCode::Ok : ErrorCode::AuthFailed);
   }
   if (answer) return replies_.reply_stateless(number, std::move(*answer));
   ++context_.counters.authentications_failed;
-  context_.log.info("the SASL authentication of {} failed", replies_.remote());
+  context_.log.info("the SASL authentication of {} failed: {}", replies_.remote(), answer.error().message);
+  const bool is_required = std::ranges::count(context_.options.required_schemes, "sasl") > 0;
+  const ErrorCode error = is_required ? ErrorCode::SessionClosedRequireSaslAuth : ErrorCode::AuthFailed;
   replies_.end();
   const Instant when = context_.loop.now() + context_.options.sasl_refused_after;
-  refusal_timer_ = context_.loop.call_at(when, [this, number, error = answer.error()] {
+  refusal_timer_ = context_.loop.call_at(when, [this, number, error] {
     refusal_timer_ = 0;
     replies_.waiting(number)->last = true;
     replies_.reply_stateless(number, encode_body(SaslReply{}), error);

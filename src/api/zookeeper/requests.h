@@ -88,6 +88,8 @@ class Requests {
   void log_in(Number number, std::string_view proof);
   void refuse_login(Number number, std::string_view user);
   void handle(Number number, const SaslRequest& request);
+  // `before` is the number of principals before this step of the exchange.
+  void answer_sasl(Number number, size_t before, Result<Chain> answer);
   void handle(Number number, const WhoAmIRequest& request);
   void handle(Number number, const CloseSessionRequest& request);
   void handle(Number number, const ReconfigRequest& request);
@@ -106,7 +108,7 @@ class Requests {
   wire::AnswerBudget budget_;  // limits the size of pending answers of reads that may be large
   node::ProposalTicket last_write_;
   bool closes_session_ = false;
-  bool logging_in_ = false;      // a password is being verified, and all later requests wait
+  bool logging_in_ = false;      // a password or ticket is being verified, and all later requests wait
   uint64_t last_round_ = 0;      // Liveness round of the last request
   uint64_t previous_round_ = 0;  // Liveness round of the last request in an earlier round
 
