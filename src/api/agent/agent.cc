@@ -8,6 +8,7 @@
 #include "api/agent/forwarder.h"
 #include "api/agent/local_store.h"
 #include "api/agent/lookups.h"
+#include "api/agent/own_certificate.h"
 #include "api/agent/presence.h"
 #include "api/agent/publisher.h"
 #include "api/agent/saved_state.h"
@@ -30,14 +31,16 @@ class ClientAgent final : public Agent, private api::consul::Upstream {
       : options_(std::move(options)), loop_(environment.loop), log_(environment.parts.log),
         rng_(options_.registry.seed), lock_(std::move(lock)),
         directory_{loop_, environment.worker, environment.disk, options_.data_dir}, store_(loop_),
-        saved_(directory_, log_), answers_(directory_, log_), link_(
-                                                                  loop_, environment.network,
-                                                                  {.seeds = options_.endpoints,
-                                                                   .node = options_.registry.name,
-                                                                   .address = options_.registry.address,
-                                                                   .memory = options_.registry.memory,
-                                                                   .seed = rng_.fork("link").next()},
-                                                                  [this] { presence_->report_soon(); }, log_),
+        saved_(directory_, log_), answers_(directory_, log_),
+        link_(
+            loop_, environment.network,
+            {.seeds = options_.endpoints,
+             .node = options_.registry.name,
+             .address = options_.registry.address,
+             .memory = options_.registry.memory,
+             .seed = rng_.fork("link").next(),
+             .guest_token = [this] { return options_.is_guest ? access_.agent_token() : ""; }},
+            [this] { presence_->report_soon(); }, log_),
         access_(
             directory_, {link_, answers_}, options_.registry, [this] { server_->review_access(); }, log_),
         forwarder_(loop_, link_, answers_, access_, options_.registry.memory),
@@ -63,6 +66,10 @@ class ClientAgent final : public Agent, private api::consul::Upstream {
         loop_, Publisher::Parts{live, link_, access_}, [this] { return server_->is_configured(); }, log_);
     presence_.emplace(Presence::Parts{loop_, live, link_, *publisher_, saved_, access_, signer_}, options_.peer_ports,
                       log_);
+    if (options_.certificate_path.empty()) return {};
+    OwnCertificate::Options own{options_.certificate_path, options_.registry.name, options_.certificate_hosts,
+                                [this] { return access_.agent_token(); }};
+    certificate_.emplace(directory_, signer_, std::move(own), log_);
     return {};
   }
 
@@ -145,6 +152,7 @@ class ClientAgent final : public Agent, private api::consul::Upstream {
   std::optional<api::consul::Server> server_;
   std::optional<Publisher> publisher_;
   std::optional<Presence> presence_;
+  std::optional<OwnCertificate> certificate_;
 };
 
 }  // namespace

@@ -23,6 +23,9 @@ struct AgentOptions {
   std::vector<env::Address> endpoints;  // of members; not empty
   bool peer_ports = false;              // the endpoints are peer ports; false: ports for etcd clients
   std::string data_dir;
+  bool is_guest = false;           // see api/consul/link/guests.h
+  std::string certificate_path{};  // of an OwnCertificate; empty: none
+  std::vector<std::string> certificate_hosts{};
 };
 
 // All references must outlive the agent. The worker must have no task left when the disk ends.

@@ -112,7 +112,11 @@ Link::~Link() = default;
 
 Blob Link::encode(std::string_view method, std::string_view target, std::string_view body,
                   std::string_view token) const {
-  return Blob(api::consul::member_request(method, target, headers_ + api::consul::token_header(token), body));
+  std::string headers = headers_ + api::consul::token_header(token);
+  if (const std::string own = options_.guest_token ? options_.guest_token() : ""; !own.empty()) {
+    headers += fmt::format("{}: {}\r\n", api::consul::kAgentTokenHeader, wire::url_encode(own));
+  }
+  return Blob(api::consul::member_request(method, target, headers, body));
 }
 
 std::unique_ptr<env::Operation> Link::send(Request request, Done done) {

@@ -10,6 +10,7 @@
 #include <string>
 #include <vector>
 
+#include <functional>
 #include "api/consul/member_client.h"
 #include "core/node/requester.h"
 #include "foundation/base/log.h"
@@ -25,6 +26,8 @@ class Link {
     std::string address;
     env::MemoryBudget memory;
     uint64_t seed = 0;
+    // Returns the agent token of a guest (api/consul/link/guests.h); empty for other agents. May be null.
+    std::function<std::string()> guest_token{};
   };
 
   struct Request {

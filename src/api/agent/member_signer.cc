@@ -9,7 +9,9 @@
 namespace witan::agent {
 
 std::unique_ptr<env::Operation> MemberSigner::sign(Order order, Function<void(Result<mesh::Leaf>)> done) {
-  const std::string target = fmt::format("{}?service={}", api::consul::kSignPath, wire::url_encode(order.service));
+  const std::string_view path = order.agent_hosts.empty() ? api::consul::kSignPath : api::consul::kCertificatePath;
+  std::string target = fmt::format("{}?service={}", path, wire::url_encode(order.service));
+  for (const std::string& host : order.agent_hosts) target += "&host=" + wire::url_encode(host);
   const Blob bytes = link_.encode("PUT", target, order.public_key, order.token);
   return link_.send({.bytes = [bytes] { return Blob(bytes); }, .repeatable = true, .needs_leader = false},
                     [done = std::move(done)](const Result<wire::Http1Answer>& answer) mutable {

@@ -106,6 +106,7 @@ class RecordList {
     out_.field("policies", policies_of(links)).key("identities").open('[');
     for (const auth::Identity& service : links.services) out_.value("service " + service.name);
     for (const auth::Identity& node : links.nodes) out_.value("node " + node.name);
+    for (const auth::TemplateLink& link : links.templates) out_.value(link.name + ' ' + link.subject.name);
     out_.close(']');
   }
   std::vector<std::string> policies_of(const auth::Links& links) const {

@@ -10,4 +10,4 @@ witan_module(
   TEST_DEPS foundation/env/testing
   TEST_LIBS witan_fake_client
   LIBS absl::strings absl::time witan::re2
-  PARTS acl connect federation link members operators prepared)
+  PARTS acl connect federation link login members operators prepared)

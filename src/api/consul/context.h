@@ -18,6 +18,7 @@ class Gate;
 class Leaves;
 class Replicator;
 class MemberMonitor;
+class Verifiers;
 
 // Actions of the whole process. All are called on the loop of the registry, and call `done` on that loop. A null
 // function means that the process lacks the action.
@@ -45,6 +46,7 @@ struct Context {
   MemberMonitor* monitor = nullptr;
   Federation* federation = nullptr;
   Authority* authority = nullptr;
+  Verifiers* verifiers = nullptr;
   Replicator* replicator = nullptr;  // also null in the primary datacenter
 };
 

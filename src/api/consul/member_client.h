@@ -34,6 +34,8 @@ inline constexpr std::string_view kSubjectHeader = "x-witan-subject";
 // Headers of a client agent: its name, percent-encoded, and its address.
 inline constexpr std::string_view kNodeHeader = "x-witan-node";
 inline constexpr std::string_view kAddressHeader = "x-witan-address";
+// The agent token of a guest (link/guests.h), percent-encoded.
+inline constexpr std::string_view kAgentTokenHeader = "x-witan-agent-token";
 // The datacenters that have forwarded a request, separated by commas.
 inline constexpr std::string_view kViaHeader = "x-witan-via";
 // A header of an error after which the request was certainly not applied, and may succeed at another member.

@@ -52,6 +52,9 @@ struct Request {
   std::string holder_address{};  // the client's, if a new session may store its holder (store::kFeatureOfHolders)
 };
 
+// With this parameter of `witan import consul`, an update also creates its record, which so keeps its id.
+inline bool is_import(const Request& request) { return request.target.has("import") && !request.clearance.limited(); }
+
 // Both parse a parameter as Go does. The error is Invalid, with `message`.
 Result<uint64_t> parse_number(std::string_view text, std::string_view message);
 Result<bool> parse_flag(std::string_view text, std::string_view message);

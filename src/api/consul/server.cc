@@ -15,7 +15,9 @@
 #include "api/consul/connect/leaves.h"
 #include "api/consul/federation/forwarding.h"
 #include "api/consul/federation/replicator.h"
+#include "api/consul/link/guests.h"
 #include "api/consul/link/member_answerer.h"
+#include "api/consul/login/verifiers.h"
 #include "api/consul/member_client.h"
 #include "api/consul/members/member_monitor.h"
 #include "api/consul/queries.h"
@@ -94,6 +96,7 @@ class Server::Impl final : public HttpHandler {
       context_.monitor = &monitor_.emplace(context_, std::move(parts_.setup));
       context_.federation = &federation_.emplace(context_, std::move(parts_.links));
       context_.authority = &authority_.emplace(context_);
+      context_.verifiers = &verifiers_.emplace(loop, gate_.access(), std::move(parts_.dialer), parts_.log);
       if (options_.is_secondary()) context_.replicator = &replicator_.emplace(context_);
       if (!options_.is_secondary()) policy_repair_.emplace(context_);
       if (!options_.is_secondary()) initial_entries_.emplace(context_, options_.mesh.initial_entries);
@@ -115,6 +118,7 @@ class Server::Impl final : public HttpHandler {
     }
     ++requests_;
     clients_.add(context_.loop.now(), env::client_of(http_.remote(key)), http.body.size());
+    if (auto refusal = refuse_guest(http, http_.peer(key), context_)) return reply(key, std::move(*refusal));
     auto routed = route(http, http_.peer(key), options_);
     const bool is_known = routed || routed.error().status == 405;
     const std::string_view path = routed ? routed->route->path : std::string_view(http.target);
@@ -332,6 +336,7 @@ class Server::Impl final : public HttpHandler {
   std::optional<Replicator> replicator_;
   std::optional<InitialEntries> initial_entries_;  // of a member of the primary datacenter
   std::optional<CheckSealer> sealer_;              // of a member
+  std::optional<Verifiers> verifiers_;             // of a member
   std::optional<PolicyRepair> policy_repair_;      // of a member of the primary datacenter
   std::optional<Leaves> leaves_;
   MemberAnswerer answerer_;

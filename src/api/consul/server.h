@@ -15,6 +15,7 @@
 #include "core/serving/pages.h"
 #include "foundation/base/log.h"
 #include "foundation/env/datagram_socket.h"
+#include "foundation/env/dialer.h"
 #include "services/checks/prober.h"
 #include "services/discovery/options.h"
 
@@ -34,7 +35,8 @@ class Server final : public FrontEnd {
     MemberSetup setup;
     Links links;
     AccessOptions access;
-    Pages* pages = nullptr;  // null: there is no console; must outlive the server
+    Pages* pages = nullptr;                 // null: there is no console; must outlive the server
+    std::unique_ptr<env::Dialer> dialer{};  // for the keys of auth methods; may be null
   };
 
   // The registry of a member. `loop` and `client` must outlive the server. Requires that check_definitions() accepts

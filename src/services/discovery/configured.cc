@@ -36,6 +36,7 @@ Result<> write_own_node(Draft& draft, const AgentNode& own, const Definitions& d
   registry::Node node{
       .name = own.name, .id = definitions.node_id, .address = own.address, .meta = definitions.node_meta};
   node.origin = own.origin;
+  node.tagged_addresses = {{"lan", own.address}, {"wan", own.address}};
   for (const registry::Member& member : draft.view().membership().members) {
     if (node.id.empty() && member.name == own.name) node.id = member.id;
   }

@@ -207,7 +207,8 @@ bool may_be_missing(std::span<const std::string> path) {
   const auto is_optional = [&](std::string_view name) {
     return std::ranges::any_of(kOptional, [&](std::string_view end) { return name.ends_with(end); });
   };
-  if (path.size() > 1 && path.front() == "Tags") return true;  // a map for members
+  if (path.size() > 1 && path.front() == "Tags") return true;                                // a map for members
+  if (path.size() == 2 && (path.front() == "value" || path.front() == "list")) return true;  // claims of a login
   return std::ranges::any_of(path, is_optional) && (path.size() > 1 || !path.back().ends_with("Meta"));
 }
 
@@ -216,6 +217,12 @@ bool may_be_missing(std::span<const std::string> path) {
 bool is_omitted_if_zero(std::span<const std::string> path) {
   constexpr std::string_view kStructures[] = {"Connect", "ServiceConnect", "Proxy", "ServiceProxy", "Definition"};
   return path.size() > 1 && std::ranges::count(kStructures, path[path.size() - 2]) > 0;
+}
+
+void add_free_selectors(std::vector<wire::Texts>& out, const FilterExpression& e, wire::Texts variables) {
+  if (!e.selector.empty() && std::ranges::count(variables, e.selector.front()) == 0) out.push_back(e.selector);
+  variables.insert(variables.end(), e.names.begin(), e.names.end());
+  for (const FilterExpression& operand : e.operands) add_free_selectors(out, operand, variables);
 }
 
 // Evaluates an expression for one result.
@@ -338,6 +345,12 @@ Result<bool> Filter::matches(std::string_view json) const {
   const bool result = run.holds(*root_);
   if (!run.error().empty()) return fail(Code::Invalid, "Failed to evaluate the filter: " + run.error());
   return result;
+}
+
+std::vector<wire::Texts> Filter::selectors() const {
+  std::vector<wire::Texts> out;
+  if (!empty()) add_free_selectors(out, *root_, {});
+  return out;
 }
 
 }  // namespace witan::discovery

@@ -13,6 +13,8 @@
 #include <memory>
 #include <string_view>
 
+#include <string>
+#include <vector>
 #include "foundation/base/result.h"
 
 namespace witan::discovery {
@@ -28,6 +30,8 @@ class Filter {
   bool empty() const { return root_ == nullptr; }
   // Error: Invalid, if a selector names no field of `json`, or if the evaluation takes too many steps.
   Result<bool> matches(std::string_view json) const;
+  // The names of each selector that begins at the result, and not at a variable.
+  std::vector<std::vector<std::string>> selectors() const;
 
  private:
   std::shared_ptr<const FilterExpression> root_;

@@ -74,6 +74,7 @@ struct MeshOptions {
   std::vector<std::string> secrets;
   // Config entries in the JSON format of PUT /v1/config. At its start, a member creates those that are missing.
   std::vector<std::string> initial_entries;
+  bool signs_for_agents = false;  // auto_encrypt.allow_tls
 };
 
 struct Options {

@@ -83,6 +83,7 @@ Result<Certificate> issue(const CertificateOrder& order, const Issuer& issuer) {
                         .serial_bits = 63,
                         .begin = {(now_s - kClockToleranceS) * 1000},
                         .end = {(now_s + lifetime_s) * 1000}};
+  TRY(add_hosts(subject, order.hosts));
   if (order.kind == Kind::Root) {
     subject.use = x509::Use::SignsAuthorities;
     subject.serial_bits = 53;  // the number appears in JSON, and JavaScript represents 53 bits exactly

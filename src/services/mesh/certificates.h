@@ -5,6 +5,7 @@
 #include <string>
 #include <string_view>
 
+#include <vector>
 #include "foundation/base/result.h"
 #include "foundation/base/time.h"
 
@@ -29,6 +30,7 @@ struct CertificateOrder {
   std::string public_key;
   WallTime now;
   Duration lifetime{};  // ends with the certificate of the issuer at the latest
+  std::vector<std::string> hosts{};
 };
 
 struct Certificate {

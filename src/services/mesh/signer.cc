@@ -75,11 +75,15 @@ Result<Leaf> issue_leaf(const LeafOrder& order, const Roots& roots, const Signer
   const std::string key = TRY(signer.unseal(secrets));
   Leaf leaf{.uri = Identity{roots.trust_domain, order.datacenter, order.service}.uri(),
             .issuer = issuer_id(roots, signer)};
+  if (!order.agent_hosts.empty()) {
+    leaf.uri = fmt::format("spiffe://{}/agent/client/dc/{}/id/{}", roots.trust_domain, order.datacenter, order.service);
+  }
   const CertificateOrder wanted{.name = order.service,
                                 .uri = leaf.uri,
                                 .public_key = order.public_key,
                                 .now = order.now,
-                                .lifetime = roots.lifetimes.leaf};
+                                .lifetime = roots.lifetimes.leaf,
+                                .hosts = order.agent_hosts};
   leaf.certificate = TRY(issue(wanted, {signer.certificate.pem, key}));
   if (signer.is_intermediate()) leaf.certificate.pem += signer.certificate.pem;
   leaf.certificate.pem += roots.bridges_from(signer.root);

@@ -6,6 +6,7 @@
 #include <string>
 #include <string_view>
 
+#include <vector>
 #include "services/mesh/identity.h"
 #include "services/mesh/roots.h"
 
@@ -52,6 +53,8 @@ struct LeafOrder {
   std::string service;
   std::string public_key;
   WallTime now;
+  // Not empty: the certificate is for the HTTPS port of a client agent, and `service` is its node.
+  std::vector<std::string> agent_hosts{};
 };
 // Errors: those of check_service_name(), Signer::unseal() and issue().
 Result<Leaf> issue_leaf(const LeafOrder& order, const Roots& roots, const Signer& signer, const Secrets& secrets);

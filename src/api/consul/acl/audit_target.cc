@@ -13,8 +13,8 @@ namespace {
 // target without a change here. No field of the list holds a secret.
 void add_record_names(std::string& names, const wire::Json& record) {
   if (!record.is_object()) return;
-  for (const std::string_view field :
-       {"Kind", "Key", "Node", "Service", "ServiceID", "Check", "CheckID", "Name", "SourceName", "DestinationName"}) {
+  for (const std::string_view field : {"Kind", "Key", "Node", "Service", "ServiceID", "Check", "CheckID", "Name",
+                                       "SourceName", "DestinationName", "AuthMethod"}) {
     const wire::Json value = record[field];
     if (value.is_text()) add_target(names, value.text());
     if (value.is_object()) add_record_names(names, value);

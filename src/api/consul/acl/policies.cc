@@ -45,10 +45,10 @@ Result<Reply> put_policy(const AclCall& call, auth::Change& change) {
   const std::string& id = call.request.argument;
   TRY(refuse_builtin(id));
   const auth::Policy* const before = call.tables.policy(id);
-  if (!id.empty() && before == nullptr) return fail(Code::NotFound, "Cannot find policy to update");
+  const std::string stored_id = TRY(id_for_put(call, "policy", before != nullptr));
   const wire::JsonDocument document(call.request.body);
   const wire::Json in = document.root();
-  auth::Policy policy{.id = before != nullptr ? id : call.access.new_id(),
+  auth::Policy policy{.id = stored_id,
                       .name = in["Name"].text(),
                       .description = in["Description"].text(),
                       .source = in["Rules"].text(),

@@ -7,8 +7,10 @@
 #include <absl/strings/escaping.h>
 #include <fmt/format.h>
 
+#include "api/consul/acl/templates.h"
 #include "foundation/base/digest.h"
 #include "foundation/base/json.h"
+#include "services/discovery/rows.h"
 
 namespace witan::api::consul {
 namespace {
@@ -41,10 +43,15 @@ std::optional<auth::Policy> policy_with(const auth::Tables& tables, std::string 
   return found == builtin.end() ? std::nullopt : std::optional(*found);
 }
 
+}  // namespace
+
 Result<auth::Identity> make_identity(const AclCall& call, std::string_view noun, std::string name,
                                      wire::Texts datacenters) {
+  if (name.empty())
+    return fail(Code::Invalid,
+                fmt::format("{} identity has an invalid name. The name, variable or claim is missing", noun));
   const auto is_plain = [](char c) { return absl::ascii_isalnum(c) || c == '-' || c == '_' || c == '.'; };
-  if (name.empty() || name.size() > kMaxIdentityName || !std::ranges::all_of(name, is_plain)) {
+  if (name.size() > kMaxIdentityName || !std::ranges::all_of(name, is_plain)) {
     return fail(Code::Invalid,
                 fmt::format("{} identity has an invalid name. Only letters, digits, '-', '_' and '.' are "
                             "allowed",
@@ -53,8 +60,6 @@ Result<auth::Identity> make_identity(const AclCall& call, std::string_view noun,
   const bool elsewhere = excludes_this_cluster(call, datacenters);
   return auth::Identity{std::move(name), std::move(datacenters), elsewhere};
 }
-
-}  // namespace
 
 std::vector<auth::Policy> builtin_policies() {
   return {builtin_policy(auth::kManagementPolicy, "global-management", "write", "Built-in policy with all rights"),
@@ -84,6 +89,13 @@ Result<> check_record_name(std::string_view noun, std::string_view name, size_t 
                                          noun, most));
 }
 
+Result<std::string> id_for_put(const AclCall& call, std::string_view noun, bool exists) {
+  const std::string& id = call.request.argument;
+  if (id.empty()) return call.access.new_id();
+  if (exists || (is_import(call.request) && discovery::is_uuid(id))) return id;
+  return fail(Code::NotFound, fmt::format("Cannot find {} to update", noun));
+}
+
 Result<> check_record_id(const AclCall& call, const wire::Json& in, std::string_view id_field) {
   const std::string id = in[id_field].text();
   if (id.empty() || id == call.request.argument) return {};
@@ -97,11 +109,12 @@ bool excludes_this_cluster(const AclCall& call, const wire::Texts& datacenters) 
 }
 
 Result<auth::Links> read_links(const AclCall& call, const wire::Json& in) {
-  if (!in["TemplatedPolicies"].items().empty()) {
-    return fail(Code::Invalid,
-                "Witan does not support templated policies; use a policy, or a service or node identity");
-  }
   auth::Links links;
+  for (const wire::Json one : in["TemplatedPolicies"].items()) {
+    auth::TemplateLink link = TRY(link_template(call, one["TemplateName"].text(),
+                                                one["TemplateVariables"]["Name"].text(), one["Datacenters"].texts()));
+    if (std::ranges::count(links.templates, link) == 0) links.templates.push_back(std::move(link));
+  }
   for (const wire::Json link : in["Policies"].items()) {
     const std::string id = link["ID"].text();
     const std::string name = link["Name"].text();
@@ -144,6 +157,12 @@ void write_links(wire::JsonWriter& out, const auth::Tables& tables, const auth::
     list.field("Datacenter", one.datacenters.empty() ? "" : one.datacenters.front()).close('}');
   }
   add_list("NodeIdentities");
+  for (const auth::TemplateLink& link : links.templates) {
+    list.open('{').field("TemplateName", link.name);
+    if (!link.subject.name.empty()) list.key("TemplateVariables").open('{').field("Name", link.subject.name).close('}');
+    list.optional("Datacenters", link.subject.datacenters).close('}');
+  }
+  add_list("TemplatedPolicies");
 }
 
 // The hash changes with each change of the record, and is the same in lists.

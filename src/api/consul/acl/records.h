@@ -19,12 +19,17 @@ std::optional<auth::Policy> policy_with_name(const auth::Tables& tables, std::st
 // Null if there is none.
 const auth::Role* role_with_id(const auth::Tables& tables, std::string_view id);
 
+// The id of the record that a PUT creates or replaces. `exists`: a record has the id in the path. Error: NotFound.
+Result<std::string> id_for_put(const AclCall& call, std::string_view noun, bool exists);
+
 // Errors of the following functions: Invalid.
 // `noun` is "Policy" or "Role".
 Result<> check_record_name(std::string_view noun, std::string_view name, size_t most);
 // The field `id_field` must be empty for a new record, and may repeat the argument otherwise.
 Result<> check_record_id(const AclCall& call, const wire::Json& in, std::string_view id_field);
-// Reads the fields Policies, ServiceIdentities and NodeIdentities.
+Result<auth::Identity> make_identity(const AclCall& call, std::string_view noun, std::string name,
+                                     wire::Texts datacenters);
+// Reads the fields Policies, TemplatedPolicies, ServiceIdentities and NodeIdentities.
 Result<auth::Links> read_links(const AclCall& call, const wire::Json& in);
 // True if the list is not empty and lacks the datacenter of this cluster.
 bool excludes_this_cluster(const AclCall& call, const wire::Texts& datacenters);

@@ -62,11 +62,10 @@ Result<Reply> get_role(const AclCall& call) {
 
 Result<Reply> put_role(const AclCall& call, auth::Change& change) {
   const auth::Role* const before = role_with_id(call.tables, call.request.argument);
-  if (!call.request.argument.empty() && before == nullptr) return fail(Code::NotFound, "Cannot find role to update");
+  const std::string id = TRY(id_for_put(call, "role", before != nullptr));
   const wire::JsonDocument document(call.request.body);
   const wire::Json in = document.root();
-  auth::Role role =
-      before != nullptr ? *before : auth::Role{.id = call.access.new_id(), .created = change.next_revision()};
+  auth::Role role = before != nullptr ? *before : auth::Role{.id = id, .created = change.next_revision()};
   role.name = in["Name"].text();
   role.description = in["Description"].text();
   role.links = TRY(read_links(call, in));

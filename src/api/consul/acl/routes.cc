@@ -7,6 +7,7 @@
 #include "api/consul/acl/endpoints.h"
 #include "api/consul/acl/gate.h"
 #include "api/consul/link/process_tokens.h"
+#include "api/consul/login/jwt.h"
 
 namespace witan::api::consul {
 namespace {
@@ -40,23 +41,7 @@ void read_acls(const Request& request, Context& context, Respond respond) {
   respond(run_acl_reader(kReader, request, context));
 }
 
-void run_acl_editor(AclEditor editor, const Request& request, Context& context, Respond respond) {
-  const auto reply = std::make_shared<Reply>();
-  auto plan = [editor, request, &context, reply](const auth::Tables& /*tables*/, auth::Change& change) -> Result<> {
-    const AclCall call = acl_call(request, context);
-    *reply = TRY(call.access.judge().identifies_callers() ? editor(call, change) : acls_are_off());
-    if (reply->status == 200) purge_expired_tokens(call, change);
-    return {};
-  };
-  context.gate.access().changes().run(
-      request.author.subject, std::move(plan),
-      [reply, respond = std::move(respond)](const Result<>& changed) mutable {
-        changed ? respond(std::move(*reply)) : respond(changed.error());
-      },
-      request.author.requester);
-}
-
-// The author of a bootstrap is the member, because its guard ignores the caller.
+// The author of a bootstrap or logout is the member, because its guard ignores the caller.
 template <AclEditor kEditor>
 void edit_acls(const Request& request, Context& context, Respond respond) {
   run_acl_editor(kEditor, request, context, std::move(respond));
@@ -64,16 +49,20 @@ void edit_acls(const Request& request, Context& context, Respond respond) {
 
 // A local token stays in its datacenter.
 bool is_for_global_token(const Request& request, Context& context) {
-  if (request.argument.empty()) return !wire::JsonDocument(request.body).root()["Local"].flag();
+  if (request.argument.empty() || is_import(request)) return !wire::JsonDocument(request.body).root()["Local"].flag();
   const std::string accessor = request.argument.substr(0, request.argument.find('/'));
   const auth::Token* const token = context.gate.access().judge().tables().token(accessor);
   return token == nullptr || !token->local;
 }
 
+bool has_global_token(const Request& request, Context& context) {
+  const auth::Token* const token = context.gate.access().judge().token_with_secret(request.credentials.token);
+  return token != nullptr && !token->local;
+}
+
 Result<Reply> unsupported_acl_feature(const Request& /*request*/, const View& /*view*/) {
   return fail(Code::Invalid,
-              "Witan does not support this ACL endpoint: it has tokens, policies and roles, but no auth methods, "
-              "binding rules, login or templated policies");
+              "Witan does not support this ACL endpoint: it has neither legacy tokens nor logins by OIDC");
 }
 
 void set_agent_token(const Request& request, Context& context, Respond respond) {
@@ -127,11 +116,62 @@ constexpr Route kAclRoutes[] = {
      .missing = "Missing role ID",
      .call = edit_acls<delete_role>,
      .at_primary = always},
+    {.method = "GET", .path = "/v1/acl/templated-policies", .call = read_acls<list_templates>},
+    {.method = "GET",
+     .path = "/v1/acl/templated-policy/name/",
+     .missing = "Missing templated policy Name",
+     .call = read_acls<get_template>},
+    {.method = "POST",
+     .path = "/v1/acl/templated-policy/preview/",
+     .missing = "Missing templated policy Name",
+     .call = read_acls<preview_template>},
+    {.method = "GET", .path = "/v1/acl/auth-methods", .call = read_acls<list_methods>},
+    {.method = "PUT", .path = "/v1/acl/auth-method", .call = edit_acls<put_method>},
+    {.method = "GET",
+     .path = "/v1/acl/auth-method/",
+     .missing = "Missing auth method Name",
+     .call = read_acls<get_method>},
+    {.method = "PUT", .path = "/v1/acl/auth-method/", .call = edit_acls<put_method>},
+    {.method = "DELETE",
+     .path = "/v1/acl/auth-method/",
+     .missing = "Missing auth method Name",
+     .call = edit_acls<delete_method>},
+    {.method = "GET", .path = "/v1/acl/binding-rules", .call = read_acls<list_bindings>},
+    {.method = "PUT", .path = "/v1/acl/binding-rule", .call = edit_acls<put_binding>},
+    {.method = "GET",
+     .path = "/v1/acl/binding-rule/",
+     .missing = "Missing binding rule ID",
+     .call = read_acls<get_binding>},
+    {.method = "PUT", .path = "/v1/acl/binding-rule/", .call = edit_acls<put_binding>},
+    {.method = "DELETE",
+     .path = "/v1/acl/binding-rule/",
+     .missing = "Missing binding rule ID",
+     .call = edit_acls<delete_binding>},
+    {.method = "POST", .path = "/v1/acl/login", .call = log_in, .max_body = 2 * kMaxJwtBytes},
+    {.method = "POST", .path = "/v1/acl/logout", .call = edit_acls<log_out>, .at_primary = has_global_token},
     {.method = "*", .path = "/v1/acl/", .read = unsupported_acl_feature},
     {.method = "PUT", .path = "/v1/agent/token/", .call = set_agent_token, .local = true},
 };
 
 }  // namespace
+
+void run_acl_editor(Function<Result<Reply>(const AclCall&, auth::Change&)> editor, const Request& request,
+                    Context& context, Respond respond) {
+  const auto reply = std::make_shared<Reply>();
+  auto plan = [editor = std::move(editor), request, &context, reply](const auth::Tables& /*tables*/,
+                                                                     auth::Change& change) mutable -> Result<> {
+    const AclCall call = acl_call(request, context);
+    *reply = TRY(call.access.judge().identifies_callers() ? editor(call, change) : acls_are_off());
+    if (reply->status == 200) purge_expired_tokens(call, change);
+    return {};
+  };
+  context.gate.access().changes().run(
+      request.author.subject, std::move(plan),
+      [reply, respond = std::move(respond)](const Result<>& changed) mutable {
+        changed ? respond(std::move(*reply)) : respond(changed.error());
+      },
+      request.author.requester);
+}
 
 std::span<const Route> acl_routes() { return kAclRoutes; }
 

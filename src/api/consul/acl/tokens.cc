@@ -38,29 +38,14 @@ std::string token_time(int64_t ms) {
   return absl::FormatTime("%Y-%m-%dT%H:%M:%E3SZ", absl::FromUnixMillis(ms), absl::UTCTimeZone());
 }
 
-std::string token_json(const auth::Tables& tables, const auth::Token& token, bool with_secret) {
-  wire::JsonWriter out;
-  out.open('{').field("AccessorID", token.accessor).field("SecretID", with_secret ? token.secret : "<hidden>");
-  write_links(out.field("Description", token.description), tables, token.links);
-  if (!token.roles.empty()) {
-    out.key("Roles").open('[');
-    for (const std::string& name : token.roles) {
-      const auth::Role* const role = tables.role(name);
-      out.open('{').field("ID", role != nullptr ? role->id : "").field("Name", name).close('}');
-    }
-    out.close(']');
-  }
-  out.field("Local", token.local).field("CreateTime", token_time(token.created_at_ms));
-  if (token.expires_at_ms != 0) out.field("ExpirationTime", token_time(token.expires_at_ms));
-  return finish_record(out, token.created, token.modified);
-}
-
 // An id is never both an accessor and a secret, because accessors are not secret. An expired token with the id is
 // removed by `change`, because no client can delete such a token.
 Result<std::string> free_token_id(const AclCall& call, std::string_view field, std::string wanted,
                                   auth::Change& change) {
   if (wanted.empty()) return call.access.new_id();
-  if (!discovery::is_uuid(wanted) || wanted.starts_with(kReservedIds)) {
+  // Consul accepts any text as the secret of its first token.
+  const bool is_old_secret = is_import(call.request) && field == "SecretID" && wanted != kAnonymousSecret;
+  if ((!discovery::is_uuid(wanted) && !is_old_secret) || wanted.starts_with(kReservedIds)) {
     return fail(Code::Invalid, fmt::format("Invalid Token: {} is not a valid UUID, or is reserved", field));
   }
   for (const auth::Token* const holder : {call.tables.token(wanted), call.access.judge().token_with_secret(wanted)}) {
@@ -89,11 +74,16 @@ Result<int64_t> token_expiry(const AclCall& call, const wire::Json& in) {
 
 Result<auth::Token> new_token(const AclCall& call, const wire::Json& in, auth::Change& change) {
   auth::Token token{.local = in["Local"].flag(), .created_at_ms = call.now.ms, .created = change.next_revision()};
-  token.accessor = TRY(free_token_id(call, "AccessorID", in["AccessorID"].text(), change));
+  token.accessor = TRY(free_token_id(call, "AccessorID", in["AccessorID"].text(call.request.argument), change));
   token.secret = TRY(free_token_id(call, "SecretID", in["SecretID"].text(), change));
   token.expires_at_ms = TRY(token_expiry(call, in));
   if (token.accessor == token.secret) return fail(Code::Invalid, "Invalid Token: SecretID is already in use");
   if (has_expired(token, call.now)) return fail(Code::Invalid, "ExpirationTime cannot be before CreateTime");
+  if (!is_import(call.request)) return token;
+  token.method = in["AuthMethod"].text();
+  absl::Time created;
+  const bool has_time = absl::ParseTime(absl::RFC3339_full, in["CreateTime"].text(), &created, nullptr);
+  if (has_time) token.created_at_ms = std::clamp<int64_t>(absl::ToUnixMillis(created), 0, call.now.ms);
   return token;
 }
 
@@ -129,6 +119,7 @@ Result<std::vector<std::string>> roles_of_token(const AclCall& call, const wire:
 Result<auth::Token> cloned_token(const AclCall& call, const wire::Json& in, uint32_t revision) {
   const std::string& argument = call.request.argument;
   auth::Token token = TRY(token_with_accessor(call, argument.substr(0, argument.size() - kCloneSuffix.size())));
+  if (!token.method.empty()) return fail(Code::Invalid, "Cannot clone a token created from an auth method");
   token.accessor = call.access.new_id();
   token.secret = call.access.new_id();
   token.created_at_ms = call.now.ms;
@@ -147,6 +138,25 @@ uint32_t bootstrap_index(const auth::Tables& tables) {
 }
 
 }  // namespace
+
+std::string token_json(const auth::Tables& tables, const auth::Token& token, bool with_secret) {
+  wire::JsonWriter out;
+  out.open('{').field("AccessorID", token.accessor).field("SecretID", with_secret ? token.secret : "<hidden>");
+  write_links(out.field("Description", token.description), tables, token.links);
+  if (!token.roles.empty()) {
+    out.key("Roles").open('[');
+    for (const std::string& name : token.roles) {
+      const auth::Role* const role = tables.role(name);
+      out.open('{').field("ID", role != nullptr ? role->id : "").field("Name", name).close('}');
+    }
+    out.close(']');
+  }
+  out.field("Local", token.local)
+      .optional("AuthMethod", token.method)
+      .field("CreateTime", token_time(token.created_at_ms));
+  if (token.expires_at_ms != 0) out.field("ExpirationTime", token_time(token.expires_at_ms));
+  return finish_record(out, token.created, token.modified);
+}
 
 Result<Reply> bootstrap_acls(const AclCall& call, auth::Change& change) {
   const auto& reset = call.options.acl.bootstrap_reset;
@@ -178,7 +188,7 @@ Result<Reply> list_tokens(const AclCall& call) {
     const auto lacks = [&](std::string_view parameter, auto count) {
       return !target.get(parameter).empty() && count == 0;
     };
-    return !has_expired(token, call.now) && target.get("authmethod").empty() &&
+    return !has_expired(token, call.now) && !lacks("authmethod", token.method == target.get("authmethod") ? 1 : 0) &&
            !lacks("policy", std::ranges::count(token.links.policies, target.get("policy"))) &&
            !lacks("role", role == nullptr ? 0 : std::ranges::count(token.roles, role->name)) &&
            !lacks("servicename",
@@ -221,7 +231,9 @@ Result<Reply> put_token(const AclCall& call, auth::Change& change) {
   if (request.argument.ends_with(kCloneSuffix)) {
     token = TRY(cloned_token(call, in, change.next_revision()));
   } else {
-    token = TRY(request.argument.empty() ? new_token(call, in, change) : existing_token(call, in));
+    const bool is_new =
+        request.argument.empty() || (is_import(request) && !token_with_accessor(call, request.argument));
+    token = TRY(is_new ? new_token(call, in, change) : existing_token(call, in));
     token.description = in["Description"].text();
     token.links = TRY(read_links(call, in));
     token.roles = TRY(roles_of_token(call, in));

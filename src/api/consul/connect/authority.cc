@@ -284,7 +284,8 @@ Result<mesh::Leaf> Authority::issue(const Order& order) {
   if (++signatures_ > kSignaturesPerSecond)
     return fail(Code::Exhausted, "rate limit reached for certificates; try again later");
   ++leaves_;
-  return issue_leaf({context_.live.view().options().datacenter, order.service, order.public_key, context_.loop.wall()},
+  return issue_leaf({context_.live.view().options().datacenter, order.service, order.public_key, context_.loop.wall(),
+                     order.agent_hosts},
                     *roots_, *signer_, secrets());
 }
 

@@ -116,13 +116,35 @@ struct LeafSigning final : Wait {
   std::unique_ptr<env::Operation> operation;
 };
 
-WaitPtr sign_for_agent(const Request& request, Context& context, Respond respond) {
+WaitPtr sign_order(LeafSource::Order order, Context& context, Respond respond) {
   auto wait = std::make_unique<LeafSigning>();
-  wait->operation = context.authority->sign({std::string(request.target.get("service")), request.body, ""},
-                                            [respond = std::move(respond)](const Result<mesh::Leaf>& leaf) mutable {
-                                              leaf ? respond(json_reply(encode(*leaf))) : respond(leaf.error());
-                                            });
+  wait->operation =
+      context.authority->sign(std::move(order), [respond = std::move(respond)](const Result<mesh::Leaf>& leaf) mutable {
+        leaf ? respond(json_reply(encode(*leaf))) : respond(leaf.error());
+      });
   return wait;
+}
+
+WaitPtr sign_for_agent(const Request& request, Context& context, Respond respond) {
+  return sign_order({std::string(request.target.get("service")), request.body, ""}, context, std::move(respond));
+}
+
+// An agent must not get the name of a server, because an operator may trust the roots of the mesh on the peer port.
+WaitPtr certify_agent(const Request& request, Context& context, Respond respond) {
+  const Options& options = context.live.view().options();
+  const LeafSource::Order order{request.caller.agent, request.body, "", request.target.all("host")};
+  const auto names_server = [&](const std::string& name) {
+    return name.starts_with("server.") && name.ends_with('.' + options.dns.domain);
+  };
+  if (!options.mesh.signs_for_agents) {
+    respond(fail(Code::Refused, "set auto_encrypt.allow_tls on the servers"));
+  } else if (order.agent_hosts.empty() || names_server(order.service) ||
+             std::ranges::any_of(order.agent_hosts, names_server)) {
+    respond(fail(Code::Invalid, "the certificate of an agent needs a host, and cannot have the name of a server"));
+  } else {
+    return sign_order(order, context, std::move(respond));
+  }
+  return nullptr;
 }
 
 // The rights and the root must be current, because the result can sign for every service.
@@ -162,6 +184,7 @@ constexpr Route kAuthorityRoutes[] = {
      .wait = ca_leaf,
      .local = true},
     {.method = "PUT", .path = kSignPath, .wait = sign_for_agent, .internal = true, .for_client = true},
+    {.method = "PUT", .path = kCertificatePath, .wait = certify_agent, .internal = true},
     {.method = "PUT",
      .path = kIntermediatePath,
      .call = sign_for_datacenter,

@@ -4,6 +4,7 @@
 #include <memory>
 #include <string>
 
+#include <vector>
 #include "foundation/base/function.h"
 #include "foundation/env/operation.h"
 #include "services/mesh/signer.h"
@@ -15,7 +16,8 @@ class LeafSource {
   struct Order {
     std::string service;
     std::string public_key;
-    std::string token;  // has the right service:write
+    std::string token;                       // has the right service:write
+    std::vector<std::string> agent_hosts{};  // as in mesh::LeafOrder; the token then has node:write
   };
 
   virtual ~LeafSource() = default;

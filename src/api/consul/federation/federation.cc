@@ -257,7 +257,8 @@ void Federation::lose(Server& server, const std::string& problem) {
 
 Result<> Federation::check_link(const env::PeerInfo& peer) const {
   const bool is_near = env::Address{wire::host_of_authority(peer.remote)}.is_loopback();
-  if (is_near || links_.trusts_everybody || peer.alpn == kPeerProtocol || !peer.identities.empty()) return {};
+  if ((is_near && !peer.is_guest) || links_.trusts_everybody || peer.alpn == kPeerProtocol || !peer.identities.empty())
+    return {};
   return fail(Code::Refused, fmt::format("{}: a link from another machine needs a client certificate; give the members "
                                          "of both datacenters --cert-file, --key-file and --trusted-ca-file",
                                          discovery::kDenied));

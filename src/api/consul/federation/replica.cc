@@ -27,6 +27,8 @@ auth::Links localized(auth::Links links, std::string_view datacenter) {
   for (auto* const identities : {&links.services, &links.nodes}) {
     for (auth::Identity& one : *identities) one.elsewhere = excludes(one.datacenters, datacenter);
   }
+  for (auth::TemplateLink& link : links.templates)
+    link.subject.elsewhere = excludes(link.subject.datacenters, datacenter);
   return links;
 }
 
@@ -174,6 +176,14 @@ auth::Tables shared_tables(const auth::Tables& tables, SharedRoles roles) {
   std::ranges::copy_if(tables.tokens, std::back_inserter(shared.tokens),
                        [](const auth::Token& one) { return !one.local; });
   return shared;
+}
+
+void omit_logins(auth::Tables& shared) {
+  for (auth::Role& role : shared.roles) role.links.templates.clear();
+  for (auth::Token& token : shared.tokens) {
+    token.links.templates.clear();
+    token.method.clear();
+  }
 }
 
 bool plan_table_step(const auth::Tables& own, const auth::Tables& primary, std::string_view datacenter,

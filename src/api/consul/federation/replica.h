@@ -13,6 +13,8 @@ namespace witan::api::consul {
 enum class SharedRoles : uint8_t { WithLinks, All };
 // Returns the policies, the roles and the global tokens. Users, grants and settings stay in their cluster.
 auth::Tables shared_tables(const auth::Tables& tables, SharedRoles roles = SharedRoles::WithLinks);
+// Removes the fields that a datacenter below store::kFeatureOfLogins cannot read, so that it still learns of deletions.
+void omit_logins(auth::Tables& shared);
 
 // Each of these functions adds one bounded step to `change`, and returns false if nothing is left to do.
 

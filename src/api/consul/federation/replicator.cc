@@ -12,6 +12,7 @@
 #include "api/consul/federation/replica.h"
 #include "api/consul/link/extract.h"
 #include "api/consul/link/protocol.h"
+#include "core/store/feature_level.h"
 #include "foundation/base/printable.h"
 #include "foundation/wire/consul_refusal.h"
 
@@ -37,7 +38,8 @@ class ReplicaWait final : public Wait {
       : context_(context), credentials_(request.credentials), tables_version_(request.target.get("tables")),
         keys_version_(request.target.get("keys")),
         roles_(request.target.get("roles") == "all" ? SharedRoles::All : SharedRoles::WithLinks),
-        respond_(std::move(respond)), until_(context.loop.now() + kReplicaWait), timer_(context.loop) {
+        reads_logins_(request.target.get("logins") == "true"), respond_(std::move(respond)),
+        until_(context.loop.now() + kReplicaWait), timer_(context.loop) {
     // The secondary datacenter recognizes this one by the trust domain.
     Authority& authority = *context.authority;
     authority.has_roots() ? poll() : authority.create_roots(guard_.wrap([this](const Result<>&) { poll(); }));
@@ -47,7 +49,7 @@ class ReplicaWait final : public Wait {
  private:
   std::string tables_version() const {
     const auth::Tables& tables = context_.gate.access().judge().tables();
-    return fmt::format("{:x}-{}", context_.member->cluster_id(), tables.revision);
+    return fmt::format("{:x}-{}{}", context_.member->cluster_id(), tables.revision, reads_logins_ ? "-logins" : "");
   }
   bool keys_differ() const { return changed_since(context_.live.view(), prefix_range(topic_of(kMesh)), keys_version_); }
 
@@ -69,7 +71,9 @@ class ReplicaWait final : public Wait {
     wire::JsonWriter out;
     out.open('{').field("tables_version", tables_version()).field("keys_version", version_of(view));
     if (tables_version() != tables_version_) {
-      const Blob bytes = judge.enabled() ? auth::encode(shared_tables(judge.tables(), roles_)) : Blob();
+      auth::Tables shared = shared_tables(judge.tables(), roles_);
+      if (!reads_logins_) omit_logins(shared);
+      const Blob bytes = judge.enabled() ? auth::encode(shared) : Blob();
       out.field("tables", absl::Base64Escape({bytes.data(), bytes.size()}));
     }
     if (!keys_differ()) return json_reply(out.close('}').take());
@@ -87,6 +91,7 @@ class ReplicaWait final : public Wait {
   const std::string tables_version_;
   const std::string keys_version_;
   const SharedRoles roles_;
+  const bool reads_logins_;
   Respond respond_;
   Instant until_;
   env::Timer timer_;
@@ -148,6 +153,8 @@ void Replicator::fetch() {
                     .parameters = {{"tables", tables_version_}, {"keys", keys_version_}, {"roles", "all"}},
                     .headers = token_header(token),
                     .wait = kReplicaWait};
+  if (context_.member->view().feature_level >= store::kFeatureOfLogins)
+    request.parameters.emplace_back("logins", "true");
   request_ = send_to_datacenter(context_, std::move(request),
                                 [this, token](Result<Reply> reply) { on_fetched(token, std::move(reply)); });
 }

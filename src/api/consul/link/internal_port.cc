@@ -66,8 +66,9 @@ class InternalPort::Sorter final : public env::Connection, private env::Connecti
   std::string first_;
 };
 
-// A connection without a certificate has the cluster key, or the port demands neither.
+// Except for a guest, a connection without a certificate has the cluster key, or the port demands neither.
 bool InternalPort::is_member(const env::PeerInfo& peer) const {
+  if (peer.is_guest) return false;
   const bool has_certificate = !peer.subject.empty() || !peer.identities.empty();
   return member_name_.empty() || !has_certificate || std::ranges::count(peer.identities, member_name_) > 0;
 }

@@ -20,6 +20,7 @@ inline constexpr std::string_view kExtractPath = "/v1/internal/agent/extract";
 inline constexpr std::string_view kRightsPath = "/v1/internal/agent/rights";
 inline constexpr std::string_view kTrialPath = "/v1/internal/agent/trial";
 inline constexpr std::string_view kSignPath = "/v1/internal/agent/sign";
+inline constexpr std::string_view kCertificatePath = "/v1/internal/agent/certificate";
 
 // The requests of a server to another datacenter (docs/internals/formats/federation.md).
 inline constexpr std::string_view kHelloPath = "/v1/internal/datacenter/hello";

@@ -126,7 +126,7 @@ void remove_named_peer(const Request& request, Context& context, const std::vect
   const std::string_view field = by_id ? "id" : "address";
   const std::string_view wanted = request.target.get(field);
   const auto found = std::ranges::find_if(contacts, [&](const Contact& one) {
-    return (by_id ? server_id(context, one.member.id) : listed_address(one.member)) == wanted;
+    return by_id ? has_server_id(context, one.member, wanted) : listed_address(one.member) == wanted;
   });
   if (found == contacts.end()) {
     return respond(

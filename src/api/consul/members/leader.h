@@ -21,4 +21,16 @@ inline std::string server_id(const Context& context, MemberId id) {
   return uuid_text(context.member->cluster_id(), id.value);
 }
 
+// The id in lists of servers: the node_id in the files of the member, or else `derived`, its server_id().
+inline std::string listed_id(const View& view, std::string_view name, const std::string& derived) {
+  const registry::NodePtr node = view.catalog().node(name);
+  return node && node->origin.starts_with(registry::kOriginFile) && !node->id.empty() ? node->id : derived;
+}
+
+// A request may name a member by either id.
+inline bool has_server_id(const Context& context, const node::MemberInfo& member, std::string_view id) {
+  const std::string derived = server_id(context, member.id);
+  return id == derived || id == listed_id(context.live.view(), member.name, derived);
+}
+
 }  // namespace witan::api::consul

@@ -19,7 +19,10 @@ Result<Reply> raft_configuration(const Request&, const View& view) {
   wire::JsonWriter out;
   out.open('{').key("Servers").open('[');
   for (const registry::Member& member : view.membership().members) {
-    out.open('{').field("ID", member.id).field("Node", member.name).field("Address", member.address.text());
+    out.open('{')
+        .field("ID", listed_id(view, member.name, member.id))
+        .field("Node", member.name)
+        .field("Address", member.address.text());
     out.field("Leader", member.name == view.membership().leader).field("ProtocolVersion", "3");
     out.field("Voter", member.voter).close('}');
   }
@@ -30,7 +33,9 @@ Result<Reply> raft_configuration(const Request&, const View& view) {
 
 void write_server_health(wire::JsonWriter& out, const Context& context, const Contact& contact) {
   const node::MemberInfo& member = contact.member;
-  out.open('{').field("ID", server_id(context, member.id)).field("Name", member.name);
+  out.open('{')
+      .field("ID", listed_id(context.live.view(), member.name, server_id(context, member.id)))
+      .field("Name", member.name);
   out.field("Address", listed_address(member));
   out.field("SerfStatus", contact.silence < kFailureSilence ? "alive" : "failed").field("Version", kConsulVersion);
   out.field("Leader", member.id == context.member->member_id());
@@ -73,7 +78,7 @@ void transfer_at_leader(const Request& request, Context& context, const std::vec
                         Respond respond) {
   const std::string_view id = request.target.get("id");
   const auto target = std::ranges::find_if(contacts, [&](const Contact& one) {
-    if (!id.empty()) return server_id(context, one.member.id) == id;
+    if (!id.empty()) return has_server_id(context, one.member, id);
     return one.member.id != context.member->member_id() && !one.member.is_learner && one.healthy();
   });
   if (target == contacts.end()) {

@@ -31,6 +31,7 @@ class AccessStep {
   bool plan() {
     put_policies();
     put_roles();
+    put_login_records();
     put_tokens();
     if (bytes_ == 0) remove_others();
     if (saved_.settings.bootstrapped_at != 0 && own_.settings.bootstrapped_at == 0 && bytes_ == 0) {
@@ -80,6 +81,17 @@ class AccessStep {
     }
   }
 
+  void put_login_records() {
+    for (const auth::LoginRecord& method : saved_.methods) {
+      const auth::LoginRecord* const present = own_.method(method.id);
+      if (!is_full() && differs(method, present)) put(&auth::Tables::methods, method, present);
+    }
+    for (const auth::LoginRecord& rule : saved_.bindings) {
+      const auth::LoginRecord* const present = own_.binding(rule.id);
+      if (!is_full() && differs(rule, present)) put(&auth::Tables::bindings, rule, present);
+    }
+  }
+
   // A change creates at most one token (auth::User). Two tokens never have the same secret.
   void put_tokens() {
     for (const auth::Token& token : saved_.tokens) {
@@ -101,6 +113,12 @@ class AccessStep {
 
   // Policies go last, because a rule may deny. A role that etcd's API uses only loses its policies.
   void remove_others() {
+    for (const auth::LoginRecord& method : own_.methods) {
+      if (saved_.method(method.id) == nullptr) remove(change_.removed_methods, method.id);
+    }
+    for (const auth::LoginRecord& rule : own_.bindings) {
+      if (saved_.binding(rule.id) == nullptr) remove(change_.removed_bindings, rule.id);
+    }
     for (const auth::Token& token : own_.tokens) {
       if (saved_.token(token.accessor) == nullptr) remove(change_.removed_tokens, token.accessor);
     }
@@ -148,12 +166,14 @@ Result<std::string> signer_from_snapshot(std::string_view saved, const mesh::Sec
 }
 
 Blob access_for_snapshot(const auth::Tables& tables) {
-  if (tables.tokens.empty() && tables.policies.empty()) return {};
+  if (tables.tokens.empty() && tables.policies.empty() && tables.methods.empty()) return {};
   const auth::Tables saved{.revision = tables.revision,
                            .settings = {.bootstrapped_at = tables.settings.bootstrapped_at},
                            .roles = tables.roles,
                            .policies = tables.policies,
-                           .tokens = tables.tokens};
+                           .tokens = tables.tokens,
+                           .methods = tables.methods,
+                           .bindings = tables.bindings};
   return auth::encode(saved);
 }
 

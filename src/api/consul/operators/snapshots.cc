@@ -135,6 +135,9 @@ Result<> find_secrets(const Context& context, RestoreJob& job) {
   if ((job.authority != nullptr || job.access) && context.member->view().feature_level < store::kFeatureOfAccess) {
     return fail(Code::Refused, "the snapshot has tokens or an authority, which need feature level 6");
   }
+  if (job.access && uses_logins(*job.access) && context.member->view().feature_level < store::kFeatureOfLogins) {
+    return fail(Code::Refused, "the snapshot has auth methods or templated policies, which need feature level 10");
+  }
   if (job.authority != nullptr)
     TRY(signer_from_snapshot(job.authority->attributes, {"trial", context.live.view().options().mesh.secrets}));
   return {};

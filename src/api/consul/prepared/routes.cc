@@ -4,6 +4,7 @@
 #include <memory>
 #include <utility>
 
+#include <absl/strings/ascii.h>
 #include "api/consul/acl/gate.h"
 #include "api/consul/link/protocol.h"
 #include "api/consul/prepared/definition.h"
@@ -140,7 +141,8 @@ Result<Reply> plan_deletion(const Request& request, Draft& draft, Gate& /*gate*/
 
 Result<Reply> plan_query(const Request& request, Draft& draft, Gate& gate) {
   PreparedQuery query = TRY(parse_query(request.body));
-  const bool is_new = request.argument.empty();
+  const bool keeps_id = is_import(request) && discovery::is_uuid(request.argument);
+  const bool is_new = request.argument.empty() || (keeps_id && !query_with_id(draft.view(), request.argument));
   if (is_new && !query.id.empty()) return fail(Code::Invalid, "ID must be empty when creating a new prepared query");
   const PreparedQuery before = is_new ? PreparedQuery() : TRY(claim_stored_query(request, draft));
   query.id = before.id;
@@ -153,7 +155,7 @@ Result<Reply> plan_query(const Request& request, Draft& draft, Gate& gate) {
   if (!is_new && !keeps_key) draft.erase(before.source.key);
   if (!keeps_key) TRY(make_room(draft, query));
   const uint64_t high = draft.rng().next();
-  if (is_new) query.id = uuid_text(high, draft.rng().next());
+  if (is_new) query.id = keeps_id ? absl::AsciiStrToLower(request.argument) : uuid_text(high, draft.rng().next());
   const std::string value = encode(query);
   if (value.size() > registry::kMaxValue) return fail(Code::OutOfRange, "the query is too large");
   draft.put(key_of(query), value);
