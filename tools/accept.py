@@ -15,9 +15,10 @@ RELEASES = json.loads((ROOT / "tests/released/levels.json").read_text())
 # The marks of the black-box tests of each part.
 MARKS = {
     "upgrade": "accept and released",
-    "install": "accept and not released and not agent and not etcd",
+    "install": "accept and not released and not agent and not etcd and not moving",
     "agent": "accept and agent",
     "etcd": "accept and etcd",
+    "moving": "accept and moving",
     "soak": "soak",
 }
 PARTS = ("code", "access", *MARKS, "debian13")

@@ -34,6 +34,7 @@ examples:
   ./dev accept code               the rest of --all: the analyser, g++, more worlds, deliberate bugs
   ./dev accept upgrade            build the releases, then upgrade and roll back their clusters under load
   ./dev accept agent              Patroni behind client agents while members are killed; more seeds against Consul
+  ./dev accept moving             logins through a real KDC, and a job of Nomad with its workload identity
   ./dev sim                       random simulated worlds for one minute
   ./dev sim 42                    repeat the world of seed 42
   ./dev bench etcd                compare speed and memory with etcd, ZooKeeper and Consul

@@ -86,7 +86,9 @@ MODULES = {
     ),
     WATCHES: Module((BASE, ENV, WIRE, OS, HTTP), ("services/discovery/filter.h",)),
     "api/etcd": Module((*API_USES, UNDO, "services/status"), API_SEES, ("protobuf", "json")),
-    "api/zookeeper": Module(API_USES, (*API_SEES, *headers("core/store", "znode_events", "path")), ("json",)),
+    "api/zookeeper": Module(
+        API_USES, (*API_SEES, *headers("core/store", "znode_events", "path")), ("json", "gssapi", "re2")
+    ),
     "api/consul": Module((*API_USES, *CONSUL_SERVICES), (*API_SEES, *HTTP_ON_LOOP), ("re2",)),
     "api/agent": Module((*BELOW_API, *CONSUL_SERVICES, SERVING, "api/consul"), (*STATE_SEES, "core/store/store.h")),
     "api/console": Module((*BELOW_API, *CATALOG, SERVING, "services/status", MESH, UNDO), (*API_SEES, *HTTP_ON_LOOP)),
@@ -142,6 +144,7 @@ LIBRARIES = {
     "boost/beast": "beast",
     "boost/json": "json",
     "boost/url": "url",
+    "gssapi/": "gssapi",
     "ldns/": "ldns",
     "re2/": "re2",
     "openssl/": "openssl",

@@ -8,7 +8,7 @@ witan_module(
   TESTS key_text_test.cc program_test.cc signal_queue_test.cc status_test.cc
   DEPS foundation/base foundation/env foundation/wire foundation/proto services/status services/registry foundation/os
        client/library foundation/http program/settings
-  LIBS absl::strings
-  PARTS access cluster mesh operators recovery
-        ../../recipes/configuration/commands ../../recipes/messaging/commands ../../recipes/mirror/commands
+  LIBS absl::strings absl::time
+  PARTS access cluster import mesh operators recovery ../../recipes/configuration/commands
+         ../../recipes/messaging/commands ../../recipes/mirror/commands
         ../../recipes/placement/commands ../../recipes/tasks/commands)

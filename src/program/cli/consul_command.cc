@@ -10,6 +10,7 @@
 #include "foundation/os/input_file.h"
 #include "foundation/wire/json.h"
 #include "program/cli/access/acl_commands.h"
+#include "program/cli/access/tls_commands.h"
 #include "program/cli/consul_actions.h"
 #include "program/cli/consul_flags.h"
 #include "program/cli/mesh/actions.h"
@@ -47,7 +48,29 @@ struct ConsulCommand {
   Result<int> (*with_files)(const ConsulClient&, const GoFlags&, HclReader) = nullptr;  // in place of `action`
 };
 
+constexpr std::string_view kMethodFlags =
+    "name=NAME type=jwt display-name=TEXT description=TEXT max-token-ttl=DURATION token-locality=local|global "
+    "config=JSON|@FILE|- no-merge meta format=pretty|json";
+constexpr std::string_view kBindingFlags =
+    "id=ID method=NAME description=TEXT selector=EXPRESSION bind-type=TYPE bind-name=NAME bind-vars=name=VALUE "
+    "no-merge meta format=pretty|json";
+
 constexpr ConsulCommand kConsulCommands[] = {
+    {"acl auth-method create", "", "Create an auth method.", kMethodFlags, consul_acl<acl_create, AclKind::Method>},
+    {"acl auth-method delete", "", "Delete an auth method with its rules and tokens.", "name=NAME",
+     consul_acl<acl_delete, AclKind::Method>},
+    {"acl auth-method list", "", "List the auth methods.", "meta format=pretty|json",
+     consul_acl<acl_list, AclKind::Method>},
+    {"acl auth-method read", "", "Print an auth method.", "name=NAME meta format=pretty|json",
+     consul_acl<acl_read, AclKind::Method>},
+    {"acl auth-method update", "", "Change an auth method.", kMethodFlags, consul_acl<acl_update, AclKind::Method>},
+    {"acl binding-rule create", "", "Create a binding rule.", kBindingFlags, consul_acl<acl_create, AclKind::Binding>},
+    {"acl binding-rule delete", "", "Delete a binding rule.", "id=ID", consul_acl<acl_delete, AclKind::Binding>},
+    {"acl binding-rule list", "", "List the binding rules.", "method=NAME meta format=pretty|json",
+     consul_acl<acl_list, AclKind::Binding>},
+    {"acl binding-rule read", "", "Print a binding rule.", "id=ID meta format=pretty|json",
+     consul_acl<acl_read, AclKind::Binding>},
+    {"acl binding-rule update", "", "Change a binding rule.", kBindingFlags, consul_acl<acl_update, AclKind::Binding>},
     {"acl bootstrap", "[FILE|-]", "Create the first management token, with a random secret or that of FILE.",
      "format=pretty|json", consul_acl_bootstrap},
     {"acl policy create", "", "Create a policy.",
@@ -62,7 +85,7 @@ constexpr ConsulCommand kConsulCommands[] = {
      consul_acl<acl_update, AclKind::Policy>},
     {"acl role create", "", "Create a role.",
      "name=NAME description=TEXT policy-id=ID policy-name=NAME service-identity=NAME[:DC] node-identity=NAME:DC meta "
-     "format=pretty|json",
+     "format=pretty|json templated-policy=NAME var=name:VALUE",
      consul_acl<acl_create, AclKind::Role>},
     {"acl role delete", "", "Delete a role.", "id=ID name=NAME", consul_acl<acl_delete, AclKind::Role>},
     {"acl role list", "", "List the roles.", "meta format=pretty|json", consul_acl<acl_list, AclKind::Role>},
@@ -70,15 +93,17 @@ constexpr ConsulCommand kConsulCommands[] = {
      consul_acl<acl_read, AclKind::Role>},
     {"acl role update", "", "Change a role.",
      "id=ID name=NAME description=TEXT no-merge policy-id=ID policy-name=NAME service-identity=NAME[:DC] "
-     "node-identity=NAME:DC meta format=pretty|json",
+     "node-identity=NAME:DC meta format=pretty|json templated-policy=NAME var=name:VALUE",
      consul_acl<acl_update, AclKind::Role>},
     {"acl set-agent-token", "TYPE TOKEN|@FILE|-", "Replace a token of the agent: default, agent, dns, replication.", "",
      consul_set_agent_token},
+    {"acl templated-policy list", "", "List the templated policies.", "format=pretty|json", consul_list_templates},
     {"acl token clone", "", "Create a token with the rights of another token.",
      "id=ID accessor-id=ID description=TEXT format=pretty|json", consul_acl_clone},
     {"acl token create", "", "Create a token.",
      "accessor=ID secret=ID description=TEXT expires-ttl=DURATION local policy-id=ID policy-name=NAME "
-     "service-identity=NAME[:DC] node-identity=NAME:DC role-id=ID role-name=NAME meta format=pretty|json",
+     "service-identity=NAME[:DC] node-identity=NAME:DC role-id=ID role-name=NAME meta format=pretty|json "
+     "templated-policy=NAME var=name:VALUE",
      consul_acl<acl_create, AclKind::Token>},
     {"acl token delete", "", "Delete a token.", "id=ID accessor-id=ID", consul_acl<acl_delete, AclKind::Token>},
     {"acl token list", "", "List the tokens.", "meta format=pretty|json", consul_acl<acl_list, AclKind::Token>},
@@ -87,7 +112,7 @@ constexpr ConsulCommand kConsulCommands[] = {
     {"acl token update", "", "Change a token.",
      "id=ID accessor-id=ID description=TEXT policy-id=ID policy-name=NAME service-identity=NAME[:DC] "
      "node-identity=NAME:DC role-id=ID role-name=NAME merge-policies merge-roles merge-service-identities "
-     "merge-node-identities meta format=pretty|json",
+     "merge-node-identities meta format=pretty|json templated-policy=NAME var=name:VALUE",
      consul_acl<acl_update, AclKind::Token>},
     {"catalog datacenters", "", "List the datacenters, the nearest first.", "", consul_datacenters},
     {"catalog nodes", "", "List the nodes, or the nodes of one service.",
@@ -120,6 +145,7 @@ constexpr ConsulCommand kConsulCommands[] = {
     {"intention list", "", "List the intentions.", "format=pretty|json", consul_intention_list},
     {"intention match", "NAME", "List the intentions of a destination or source, in the order of their precedence.",
      "destination source", consul_intention_match},
+    {"keygen", "", "Print a new key for the setting encrypt.", "", consul_keygen},
     {"kv delete", "KEY", "Delete an entry, or all entries with a prefix.", "recurse cas modify-index=N",
      consul_kv_delete},
     {"kv export", "[PREFIX]", "Print entries as JSON.", "", consul_kv_export},
@@ -132,6 +158,9 @@ constexpr ConsulCommand kConsulCommands[] = {
     {"lock", "PREFIX PROGRAM...", "Run a program while a lock is held; -n allows several holders.",
      "n=N name=TEXT timeout=DURATION try=DURATION monitor-retry=N child-exit-code pass-stdin shell verbose",
      consul_lock},
+    {"login", "", "Exchange a JWT for a token, and write its secret to a file.",
+     "method=NAME type=jwt bearer-token-file=FILE token-sink-file=FILE meta=KEY=VALUE", consul_login},
+    {"logout", "", "Delete the token of a login.", "", consul_logout},
     {"maint", "", "Begin or end the maintenance of the node or of a service; without flags, show it.",
      "enable disable reason=TEXT service=ID", consul_maint},
     {"members", "", "List the servers and the client agents.", "detailed wan status=NAME|NAME filter=EXPRESSION",
@@ -151,6 +180,12 @@ constexpr ConsulCommand kConsulCommands[] = {
     {"snapshot restore", "FILE", "Make the entries, the sessions and the catalog equal to a snapshot.", "",
      consul_snapshot_restore},
     {"snapshot save", "FILE", "Save the entries, the sessions and the catalog.", "", consul_snapshot_save},
+    {"tls ca create", "", "Create a certificate authority for agents.",
+     "days=N domain=NAME common-name=NAME name-constraint additional-name-constraint=DOMAIN", consul_create_authority},
+    {"tls cert create", "", "Create the certificate of a server, a client agent or a command.",
+     "server client cli ca=FILE key=FILE days=N dc=NAME domain=NAME node=NAME additional-dnsname=NAME "
+     "additional-ipaddress=ADDRESS",
+     consul_create_certificate},
     {"version", "", "Print the release of Consul that Witan follows.", "format=pretty|json", consul_version},
     {"watch", "[PROGRAM...]", "Run a program after each change of some data; without a program, print the data.",
      "type=key|keyprefix|services|nodes|service|checks|event key=KEY prefix=PREFIX service=NAME tag=TAG "
@@ -159,7 +194,8 @@ constexpr ConsulCommand kConsulCommands[] = {
 };
 
 Result<int> run_consul_action(const ConsulCommand& command, std::span<const std::string> words, HclReader read) {
-  const bool offline = command.action == consul_version || command.action == consul_snapshot_inspect;
+  const bool offline = command.action == consul_version || command.action == consul_snapshot_inspect ||
+                       command.action == consul_keygen || command.name.starts_with("tls ");
   const std::string known = fmt::format("{} {}", command.flags, offline ? "" : kConsulClientFlags);
   const GoFlags flags = TRY(GoFlags::parse(words, known));
   if (flags.help) {

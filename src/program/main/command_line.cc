@@ -20,6 +20,7 @@
 #include "program/settings/agent_config.h"
 #include "program/settings/etcd/urls.h"
 #include "program/settings/zoo_file.h"
+#include "program/settings/zoo_own_host.h"
 
 namespace witan::server {
 namespace {
@@ -66,7 +67,7 @@ Examples:
   witan zookeeper /etc/zookeeper/conf/zoo.cfg
       runs a server for ZooKeeper clients, as configured in the file
   witan zookeeper zoo.cfg -Djava.security.auth.login.config=/etc/zookeeper/jaas.conf
-      also accepts the SASL users (DIGEST-MD5) in the section Server of jaas.conf
+      also accepts the SASL users or the Kerberos keytab in the section Server of jaas.conf
   witan zookeeper zoo.cfg -Dzookeeper.DigestAuthenticationProvider.superDigest=super:D/InIHSb7yEEbrWz8b9l71RjZJU=
       also applies a property from SERVER_JVMFLAGS
 )";
@@ -214,6 +215,7 @@ Result<> apply_configuration_file(config::Config& config, const Arguments& argum
 // Later sources override earlier ones: file, environment, flags. `arguments` has only the flags that were given.
 Result<config::Config> read_sources(const Arguments& arguments, const config::ConfigSources& sources) {
   config::Config config = arguments.is_agent ? default_agent_config(sources) : config::Config();
+  config.refusals = sources.refusals;
   TRY(apply_configuration_file(config, arguments, sources));
   TRY(apply_environment(config, sources, arguments.known()));
   for (const config::Setting& setting : arguments.known()) {
@@ -222,6 +224,7 @@ Result<config::Config> read_sources(const Arguments& arguments, const config::Co
     TRY(apply_setting(config, setting, text, fmt::format("--{} {}", setting.name, text)));
   }
   TRY(read_named_files(config, sources));
+  name_own_server(config, sources);
   TRY(arguments.is_agent ? check_client_agent(config) : check(config));
   config.reread = [arguments, sources] { return read_sources(arguments, sources); };
   return config;
@@ -566,6 +569,17 @@ std::string help_of(const CLI::App& command) {
   return command.help("witan", has_one_part ? CLI::AppFormatMode::All : CLI::AppFormatMode::Normal);
 }
 
+// The flags of Consul and etcd have another syntax, so CLI11 only lists these commands.
+std::optional<Invocation> foreign_invocation(const std::vector<std::string>& arguments) {
+  if (arguments.empty()) return std::nullopt;
+  std::vector<std::string> rest(arguments.begin() + 1, arguments.end());
+  if (arguments[0] == "proxy") rest.insert(rest.begin(), {"connect", "proxy"});
+  if (arguments[0] == "consul" || arguments[0] == "proxy") return Invocation{.consul = std::move(rest)};
+  if (arguments[0] == "etcd") return Invocation{.etcd = std::move(rest)};
+  if (arguments[0] == "check") return Invocation{.check = std::move(rest)};
+  return std::nullopt;
+}
+
 Invocation read_with(CLI::App& app, const std::vector<Command>& commands, std::vector<std::string> arguments) {
   const auto parsed = [&] {
     return std::ranges::find_if(commands, [](const Command& command) { return command.app->parsed(); });
@@ -594,16 +608,7 @@ Invocation read_with(CLI::App& app, const std::vector<Command>& commands, std::v
 }  // namespace
 
 Invocation read_command_line(std::vector<std::string> arguments, config::ConfigSources& sources) {
-  // The flags of Consul and etcd have another syntax, so CLI11 only lists these commands.
-  if (!arguments.empty() && arguments[0] == "consul") {
-    return {.consul = std::vector(arguments.begin() + 1, arguments.end())};
-  }
-  if (!arguments.empty() && arguments[0] == "proxy") {
-    arguments.insert(arguments.begin(), "connect");
-    return {.consul = std::move(arguments)};
-  }
-  if (!arguments.empty() && arguments[0] == "etcd")
-    return {.etcd = std::vector(arguments.begin() + 1, arguments.end())};
+  if (std::optional<Invocation> foreign = foreign_invocation(arguments)) return std::move(*foreign);
   CLI::App app("Witan: a coordination service for etcd, ZooKeeper and Consul clients.", "witan");
   app.footer(fmt::format("{}\n{}", kExamples, kExitCodesHelp));
   app.set_version_flag("--version", version_text(), "Print the version and exit");
@@ -620,9 +625,12 @@ Invocation read_command_line(std::vector<std::string> arguments, config::ConfigS
   StatusArguments status;
   MakeKey key;
   CertCommand cert;
+  WordCommand word;
+  cli::ImportConsul from_consul;
   const auto run = [&](const CLI::App& command) { return serve_invocation(member, command, sources); };
   const auto import = [&](const CLI::App& command) {
     const CLI::App& part = *command.get_subcommands().front();
+    if (part.get_name() == "consul") return Invocation{.import_consul = from_consul};
     return is_import_of_etcd(part) ? import_etcd(from_etcd, part, sources) : import_zookeeper(imported, sources);
   };
   ClientCommands client;
@@ -638,6 +646,9 @@ Invocation read_command_line(std::vector<std::string> arguments, config::ConfigS
        [](const CLI::App&) { return usage_error("proxy must be the first argument"); }},
       {app.add_subcommand("etcd", "Run a server with the flags, variables or YAML file of etcd."),
        [](const CLI::App&) { return usage_error("etcd must be the first argument"); }},
+      {app.add_subcommand("check", "List what Witan refuses or ignores in the settings of etcd, ZooKeeper or Consul."),
+       [](const CLI::App&) { return usage_error("check must be the first argument"); }},
+      {declare_word(app, word), [&](const CLI::App&) { return Invocation{.word = word}; }},
       {declare_import(app, imported), import},
       {declare_restore(app, restored), [&](const CLI::App& it) { return restore(restored, it, sources); }},
       {declare_recover(app, recovered), [&](const CLI::App& it) { return recover(recovered, it, sources); }},
@@ -648,6 +659,7 @@ Invocation read_command_line(std::vector<std::string> arguments, config::ConfigS
       {declare_version(app), print_version},
   };
   declare_import_etcd(*app.get_subcommand("import"), from_etcd);
+  declare_import_consul(*app.get_subcommand("import"), from_consul);
   for (const CLI::App* command : client.declare(app)) {
     commands.push_back({command, [&](const CLI::App& it) { return use_cluster(client, it); }});
   }

@@ -10,6 +10,7 @@
 #include "foundation/base/result.h"
 #include "program/cli/client_command.h"
 #include "program/main/cert_command.h"
+#include "program/main/move_arguments.h"
 #include "program/settings/config.h"
 #include "program/settings/sources.h"
 #include "services/undo/messages.h"
@@ -75,6 +76,9 @@ struct Invocation {
   std::optional<config::Config> serve;
   std::optional<std::vector<std::string>> consul;  // the words after `consul`
   std::optional<std::vector<std::string>> etcd;    // the words after `etcd`
+  std::optional<std::vector<std::string>> check;   // the words after `check`
+  std::optional<WordCommand> word;
+  std::optional<cli::ImportConsul> import_consul;
   std::optional<ImportZookeeper> import_zookeeper;
   std::optional<ImportEtcd> import_etcd;
   std::optional<Restore> restore;

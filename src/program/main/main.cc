@@ -21,6 +21,7 @@
 #include "program/cli/client_command.h"
 #include "program/cli/status.h"
 #include "program/cli/terminal.h"
+#include "program/main/check_command.h"
 #include "program/main/command_line.h"
 #include "program/main/consul_agent.h"
 #include "program/main/etcd_command.h"
@@ -82,12 +83,15 @@ int print_failure(const Error& error) {
   return 1;
 }
 
-int make_certificates(CertCommand command) {
-  command.now = os::Loop("clock").wall();
-  const Result<std::string> report = run_cert(command);
+int print_report(const Result<std::string>& report) {
   if (!report) return print_failure(report.error());
   cli::print_output(*report);
   return std::fflush(stdout) == 0 ? 0 : 1;
+}
+
+int make_certificates(CertCommand command) {
+  command.now = os::Loop("clock").wall();
+  return print_report(run_cert(command));
 }
 
 int show_status(const ShowStatus& options) {
@@ -121,7 +125,8 @@ int run(std::vector<std::string> words) {
                                 .read_file = read_file,
                                 .list = [](const std::string& path) { return os::Disk().list(path); },
                                 .interfaces = os::network_interfaces,
-                                .host_name = os::describe_host().name};
+                                .host_name = os::describe_host().name,
+                                .is_same_host = os::is_same_host};
   for (const std::string& variable : os::environment_with({})) {
     sources.variables.push_back(variable.substr(0, variable.find('=')));
   }
@@ -136,6 +141,9 @@ int run(std::vector<std::string> words) {
   if (invocation.cert) return make_certificates(*invocation.cert);
   if (invocation.consul) return run_consul(*invocation.consul, sources);
   if (invocation.etcd) return run_etcd(*invocation.etcd, sources);
+  if (invocation.check) return run_check(*invocation.check, sources);
+  if (invocation.word) return print_report(ask_word(*invocation.word, sources));
+  if (invocation.import_consul) return cli::import_consul(*invocation.import_consul);
   if (!invocation.serve) return invocation.exit_code;
   return serve(*invocation.serve);
 }

@@ -8,7 +8,8 @@
 # FILE is a path, or a name in the configuration directory (--config, ZOOCFGDIR; default: ../conf beside the script,
 # otherwise /etc/zookeeper/conf); without it zoo.cfg (ZOOCFG). -D properties are taken from SERVER_JVMFLAGS and
 # JVMFLAGS. The pid is stored in dataDir/zookeeper_server.pid (ZOOPIDFILE), the server's output in
-# zookeeper-$USER-server-$HOSTNAME.out in ZOO_LOG_DIR (default: dataDir).
+# zookeeper-$USER-server-$HOSTNAME.out in ZOO_LOG_DIR (default: dataDir). `status` takes the stores for
+# secureClientPort from CLIENT_JVMFLAGS and JVMFLAGS.
 set -u
 
 here="$(cd -P "$(dirname "$(readlink -f "${BASH_SOURCE[0]}")")" && pwd)"
@@ -114,17 +115,25 @@ stop() {
   echo STOPPED
 }
 
-# Sets `address` and `port` to the client address of this server.
+# Sets `address`, `port` and `secure` to the client address of this server. A port without TLS comes first.
 find_client_port() {
   address="$(value_of clientPortAddress "$config")"
   port="$(value_of clientPort "$config")"
-  [ -n "$port" ] || {
+  secure=false
+  [ "${port:-0}" != 0 ] || {
     local servers="$config" id line
     [ -z "$(value_of dynamicConfigFile "$config")" ] || servers="$(value_of dynamicConfigFile "$config")"
     id="$(text_of "$data_dir/myid" | tr -d '[:space:]')"
     line="$(value_of "server\\.${id:-[0-9]*}" "$servers")"
-    case "$line" in *\;*) ;; *) fail "Client port not found in $config." ;; esac
-    port="${line##*;}"
+    case "$line" in
+      *\;?*) port="${line##*;}" ;;
+      *)
+        secure=true
+        address="$(value_of secureClientPortAddress "$config")"
+        port="$(value_of secureClientPort "$config")"
+        ;;
+    esac
+    [ -n "$port" ] || fail "Client port not found in $config."
     if [ "${port%:*}" != "$port" ]; then
       address="${port%:*}"
       port="${port##*:}"
@@ -136,11 +145,15 @@ find_client_port() {
 }
 
 status() {
-  local address port answer
+  local address port secure answer flag properties=()
   find_client_port
-  echo "Client port found: $port. Client address: $address. Client SSL: false."
-  answer="$(timeout 10 bash -c 'exec 3<>"/dev/tcp/$0/$1" && printf srvr >&3 && cat <&3' "$address" "$port" 2>/dev/null |
-    grep '^Mode: ')"
+  echo "Client port found: $port. Client address: $address. Client SSL: $secure."
+  # shellcheck disable=SC2086  # flags are words
+  for flag in ${CLIENT_JVMFLAGS:-} ${JVMFLAGS:-} "-Dzookeeper.client.secure=$secure"; do
+    case "$flag" in -D*) properties+=("$flag") ;; esac
+  done
+  case "$address" in *:*) address="[$address]" ;; esac
+  answer="$("$witan" zookeeper-word srvr "$address:$port" "${properties[@]}" | grep '^Mode: ')"
   [ -n "$answer" ] || fail "Error contacting service. It is probably not running."
   echo "$answer"
 }

@@ -235,7 +235,7 @@ TEST_F(ZooFileTest, WarnsAboutIncompleteSaslSettings) {
   EXPECT_THAT(warnings("", {jaas}), ElementsAre(HasSubstr("authProvider.1=")));
   EXPECT_THAT(warnings("authProvider.1=org.example.Provider\n"), ElementsAre(HasSubstr("authProvider.1")));
   files["/jaas"] = "Server { com.sun.security.auth.module.Krb5LoginModule required; };";
-  EXPECT_THAT(refusal(kAlone, {jaas}), AllOf(HasSubstr("/jaas, line 1"), HasSubstr("Krb5LoginModule")));
+  EXPECT_THAT(refusal(kAlone, {jaas}), AllOf(HasSubstr("/jaas"), HasSubstr("needs useKeyTab")));
   EXPECT_THAT(refusal(kAlone, {"-Djava.security.auth.login.config=/nowhere"}), HasSubstr("/nowhere"));
 }
 
@@ -267,10 +267,9 @@ TEST_F(ZooFileTest, ErrorsNameFileAndLine) {
                              "[::1:1:2", "a:1:2;x", "a:1:2;:3"}) {
     EXPECT_THAT(line(std::string("server.1=") + server + "\n"), HasSubstr("line 3: server.1")) << server;
   }
-  EXPECT_THAT(line("server.0=a:1:2\n"), HasSubstr("server.0"));
-  EXPECT_THAT(line("server.255=a:1:2\n"), HasSubstr("254"));
+  EXPECT_THAT(line("server.-1=a:1:2\n"), HasSubstr("server.-1"));
   EXPECT_THAT(line("sslQuorum=maybe\n"), HasSubstr("line 3: sslQuorum"));
-  EXPECT_THAT(line("enforce.auth.enabled=true\n"), HasSubstr("without authentication"));
+  EXPECT_THAT(line("enforce.auth.enabled=true\n"), HasSubstr("enforce.auth.schemes"));
   EXPECT_THAT(line("server.1=a:1:2\nserver.2=b:1:2\n"), HasSubstr("initLimit"));
   EXPECT_THAT(line("server.1=a:1:2;5\n"), HasSubstr("clientPort"));
   EXPECT_THAT(refusal("clientPort=1\n"), HasSubstr("dataDir is missing"));

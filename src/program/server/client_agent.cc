@@ -58,6 +58,11 @@ class AgentProcess {
     options.registry.name = config_.name;
     options.registry.address = own.address;
     options.registry.seed = os::random_seed();
+    options.is_guest = config_.tls.peers.is_guest();
+    if (own.auto_encrypt) {
+      options.certificate_path = config_.tls.self_signed.front().certificate;
+      options.certificate_hosts = config_.tls.self_signed.front().hosts;
+    }
     api::consul::Server::Parts parts{.prober = system_prober(loop_, log_), .log = log_};
     parts.process.reload = [this](auto done) { reloader_->reload(std::move(done)); };
     parts.process.leave = [this](auto done) { begin_to_stop(true, std::move(done)); };

@@ -48,9 +48,7 @@ Result<> check_other_data(env::Disk& disk, const std::string& directory, const s
         "NEW`, and start Witan in NEW; or use another directory");
   }
   if (has_used_folder(disk, directory, "raft") || has_entry(disk, directory, "raft.db")) {
-    return refuse(
-        "Consul",
-        "start Witan in another directory, and move the entries with `consul kv export` and `consul kv import`");
+    return refuse("Consul", "start Witan in another directory, and copy the running Consul with `witan import consul`");
   }
   if (!has_zookeeper_data(disk, directory)) return {};
   return refuse("ZooKeeper", fmt::format("run `witan import zookeeper {0} --data-dir {1}` and start Witan with its "

@@ -6,6 +6,7 @@
 
 #include <fmt/format.h>
 
+#include <cstdlib>
 #include "core/serving/access/token_uses.h"
 #include "foundation/os/input_file.h"
 #include "foundation/wire/json_object.h"
@@ -60,6 +61,11 @@ Result<> MemberAccess::open(const config::Config& config, const Logger& log) {
     audit_ = TRY(of_flag("--audit-log", os::LineFile::open(access.audit_file, gap, log)));
     options_.audit = [file = audit_.get()](const std::string& line) { file->append(line); };
   }
+  if (std::optional<api::zookeeper::KerberosSettings> settings = config.zookeeper.kerberos) {
+    settings->replay_cache = config.data_dir + "/kerberos-replays";
+    kerberos_ = TRY(open_kerberos(*settings));
+    tickets_.emplace("kerberos");
+  }
   const auto& acl = config.consul.options.acl;
   wishes_ = {.enable = acl.enabled,
              .default_allow = acl.default_allow,
@@ -68,6 +74,16 @@ Result<> MemberAccess::open(const config::Config& config, const Logger& log) {
     wishes_.root_password = TRY(of_flag("--reset-root-password-file", read_root_password(access.root_password_file)));
   }
   return {};
+}
+
+void MemberAccess::add_kerberos(api::zookeeper::Options& options) {
+  options.kerberos = kerberos_;
+  if (tickets_) options.kerberos_loop = &tickets_->loop();
+}
+
+void choose_krb5_file(const config::Config& config) {
+  const std::string& file = config.zookeeper.krb5_file;
+  if (!file.empty()) ::setenv("KRB5_CONFIG", file.c_str(), 1);  // NOLINT(concurrency-mt-unsafe): see the header
 }
 
 std::function<std::optional<uint64_t>()> bootstrap_reset_of(const config::Config& config) {

@@ -1,4 +1,4 @@
-// MemberAccess: the parts of access control that the front ends of a member share: the thread for passwords, the keys
+// MemberAccess: the parts of access control that the front ends of a member share: the threads for logins, the keys
 // for JWTs, the counters of the limits, and the audit log.
 #pragma once
 
@@ -7,6 +7,7 @@
 #include <memory>
 #include <optional>
 
+#include "api/zookeeper/options.h"
 #include "core/serving/access/options.h"
 #include "core/serving/access/setup.h"
 #include "foundation/base/log.h"
@@ -21,18 +22,27 @@ class MemberAccess {
  public:
   // Reads the files that the configuration names. Errors: Io and Invalid, with the flag.
   Result<> open(const config::Config& config, const Logger& log);
-  // Must be called before the API loops are destroyed, because the thread posts to them.
-  void stop() { hashing_.stop(); }
+  // Must be called before the API loops are destroyed, because the threads post to them.
+  void stop() {
+    hashing_.stop();
+    if (tickets_) tickets_->stop();
+  }
+  void add_kerberos(api::zookeeper::Options& options);
 
   const api::AccessOptions& options() const { return options_; }
   const api::AccessWishes& wishes() const { return wishes_; }
 
  private:
   os::LoopThread hashing_{"passwords"};
+  api::zookeeper::KerberosAcceptor kerberos_;
+  std::optional<os::LoopThread> tickets_;  // only with `kerberos_`
   std::unique_ptr<os::LineFile> audit_;
   api::AccessOptions options_;
   api::AccessWishes wishes_;
 };
+
+// Names the krb5.conf of the configuration to MIT's library. Requires: the process has one thread.
+void choose_krb5_file(const config::Config& config);
 
 // Returns a function that reads the number in Consul's file acl-bootstrap-reset of the data directory.
 std::function<std::optional<uint64_t>()> bootstrap_reset_of(const config::Config& config);

@@ -43,7 +43,7 @@ console::Datacenters datacenters_of(const api::consul::Context& context) {
 void measure_peer_ports(const config::Config& config, env::MetricPage& page) {
   static constexpr env::Metric kUnprotected{"witan_peer_port_unprotected", env::MetricKind::Gauge,
                                             "Peer ports that need no cluster key and no certificate."};
-  if (!config.peer_listen || !config.cluster_key_file.empty() || config.tls.peers.is_required()) return;
+  if (!config.peer_listen || config.authenticates_peers()) return;
   std::vector<env::Address> ports = config.etcd.more_peer_listen;
   ports.push_back(*config.peer_listen);
   for (const env::Address& address : ports) {

@@ -22,6 +22,8 @@ os::NetworkOptions network_options(LogSink& log, size_t share) {
   return {.spare_descriptors = spare_descriptors() / share, .log = Logger(&log, "net")};
 }
 
+std::unique_ptr<env::Dialer> system_dialer(env::Loop& loop) { return os::make_dialer(loop, spare_descriptors()); }
+
 std::unique_ptr<checks::Prober> system_prober(env::Loop& loop, const Logger& log) {
   const size_t spare = spare_descriptors();
   return checks::make_prober(loop, os::make_dialer(loop, spare), os::make_launcher(loop, spare), log);

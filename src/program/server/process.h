@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "foundation/base/log.h"
+#include "foundation/env/dialer.h"
 #include "foundation/env/loop.h"
 #include "foundation/os/cluster_key.h"
 #include "foundation/os/network.h"
@@ -22,6 +23,7 @@ os::NetworkOptions network_options(LogSink& log, size_t share);
 // Returns the network that authenticates with the cluster keys; null without keys.
 std::unique_ptr<os::TlsNetwork> secured(env::Network& network, std::vector<os::ClusterKey> keys, Logger log);
 std::unique_ptr<checks::Prober> system_prober(env::Loop& loop, const Logger& log);
+std::unique_ptr<env::Dialer> system_dialer(env::Loop& loop);
 
 // The supervisor at NOTIFY_SOCKET, if there is one.
 class Supervisor {

@@ -36,8 +36,12 @@ std::string_view name_of_port(ClientPort port) {
 os::TlsPolicy policy_of_port(ClientPort port, const config::TlsConfig& all, const config::ServerTls& tls,
                              const Logger& log) {
   os::TlsPolicy policy{.client_certificates = tls.clients,
+                       .allowed_names = tls.allowed_names,
+                       .allowed_hosts = tls.allowed_hosts,
+                       .only_common_name = true,
                        .names_users = all.client_cert_auth.value_or(tls.names_users),
                        .only_tls13 = tls.only_tls13,
+                       .only_tls12 = tls.only_tls12,
                        .ciphers = tls.ciphers,
                        .accepts_plain = tls.accepts_plain,
                        .port_name = fmt::format("the {} port", name_of_port(port)),
@@ -46,6 +50,30 @@ os::TlsPolicy policy_of_port(ClientPort port, const config::TlsConfig& all, cons
   if (port == ClientPort::Etcd) policy.protocols.emplace_back("h2");
   policy.protocols.emplace_back("http/1.1");
   policy.answer_to_plain = "HTTP/1.0 400 Bad Request\r\n\r\nThis port needs TLS: use https://.\n";
+  return policy;
+}
+
+os::TlsPolicy policy_of_peers(const config::PeerTls& peers, const Logger& log) {
+  constexpr std::string_view kRefusal =
+      "this member accepts only connections with TLS: start the other one with --peer-cert-file and its companions";
+  const bool has_guests = peers.proof == config::PeerProof::OnlyMembers;
+  os::TlsPolicy policy{
+      .ends = os::TlsPolicy::Ends::Members,
+      .client_certificates = has_guests ? os::ClientCertificates::Optional : os::ClientCertificates::Required,
+      .allowed_names = peers.allowed_names,
+      .allowed_hosts = peers.allowed_hosts,
+      .members_are_servers = peers.outgoing_certificate.empty(),
+      .server_name = peers.member_name,
+      .only_tls13 = peers.only_tls13,
+      .ciphers = peers.ciphers,
+      .answer_to_plain = peer::make_frame(peer::FrameType::Refuse, kRefusal).flatten(),
+      .port_name = "the peer port",
+      .log = log.named("peers")};
+  if (has_guests || !peers.member_name.empty()) policy.guest_preface = api::consul::kInternalPreface;
+  if (peers.proof == config::PeerProof::None) {
+    policy.client_certificates = os::ClientCertificates::Ignored;
+    policy.verifies_server = false;
+  }
   return policy;
 }
 
@@ -102,12 +130,14 @@ class SecureNetworks::Port final : public env::Network {
       return plain.listen(address, os::refusing_tls(std::move(targets), name, owner_.log_));
     }
     const bool is_common = tls == &owner_.config_.tls.clients;
+    os::TlsPolicy policy = policy_of_port(port_, owner_.config_.tls, *tls, owner_.log_);
+    policy.accepts_plain |= std::ranges::count(owner_.config_.tls.mixed_addresses, address) > 0;
     os::CertificateNetwork secure(plain, is_common ? owner_.common_credentials_ : owner_.port_credentials_.at(port_),
-                                  policy_of_port(port_, owner_.config_.tls, *tls, owner_.log_));
+                                  policy);
     auto listener = TRY(secure.listen(address, std::move(targets)));
     owner_.log_.info("the {} port {} uses TLS{}{}", name_of_port(port_), listener->local().text(),
                      tls->clients == os::ClientCertificates::Required ? " with client certificates" : "",
-                     tls->accepts_plain ? ", and also serves plain text" : "");
+                     policy.accepts_plain ? ", and also serves plain text" : "");
     return listener;
   }
   void connect(env::Loop& loop, const env::Address& address, Duration timeout, ConnectDone done) override {
@@ -121,6 +151,7 @@ class SecureNetworks::Port final : public env::Network {
 
 Result<std::unique_ptr<SecureNetworks>> SecureNetworks::open(const config::Config& config, LogSink& log) {
   auto networks = std::make_unique<SecureNetworks>(config, log);
+  for (const os::SelfSigned& wanted : config.tls.self_signed) TRY(os::ensure_self_signed(wanted));
   TRY(networks->load_client_certificates());
   TRY(networks->open_members());
   networks->watcher_.emplace(std::move(networks->watched_), networks->log_);
@@ -166,18 +197,23 @@ Result<> SecureNetworks::load_client_certificates() {
 }
 
 Result<> SecureNetworks::open_members() {
-  if (config_.tls.upstream) {
-    const auto credentials = TRY(os::TlsCredentials::load(*config_.tls.upstream, os::TlsUse::Client));
+  const config::PeerTls& peers = config_.tls.peers;
+  if (config_.tls.upstream || peers.is_guest()) {
+    const auto credentials =
+        TRY(os::TlsCredentials::load(config_.tls.upstream.value_or(peers.files), os::TlsUse::Client));
+    const os::TlsPolicy policy = config_.tls.upstream ? os::TlsPolicy{.log = log_} : policy_of_peers(peers, log_);
     watched_.push_back({"members", credentials});
-    members_ = keep(std::make_unique<os::CertificateNetwork>(*plain_members_, credentials, os::TlsPolicy{.log = log_}));
+    members_ = keep(std::make_unique<os::CertificateNetwork>(*plain_members_, credentials, policy));
     return {};
   }
   if (config_.client_agent ? !config_.client_agent->peer_ports : !config_.peer_listen) return {};
   std::vector<os::ClusterKey> keys;
   if (!config_.cluster_key_file.empty() && config_.tls.peers.is_required()) {
     log_.warn("the cluster key is not used, because members need certificates (--peer-tls-mode)");
-  } else if (!config_.cluster_key_file.empty()) {
-    keys = TRY(os::read_cluster_keys(config_.cluster_key_file, log_.named("server")));
+  } else if (config_.has_cluster_key()) {
+    keys =
+        TRY(config_.cluster_key_file.empty() ? os::parse_cluster_keys(config_.cluster_key)
+                                             : os::read_cluster_keys(config_.cluster_key_file, log_.named("server")));
     members_ = keep(secured(*plain_members_, keys, log_.named("peers")));
   }
   if (config_.peer_listen && keys.empty() && !config_.tls.peers.is_required() && config_.tls.demands_certificates()) {
@@ -186,7 +222,9 @@ Result<> SecureNetworks::open_members() {
         "--cluster-key-file or --peer-listen off",
         config_.peer_listen->text());
   }
-  if (config_.tls.peers.is_on()) members_ = TRY(secure_peers(std::move(keys), *members_));
+  // A cluster key encrypts, too, and certificates that prove nothing would bypass it.
+  const bool has_only_key = peers.proof == config::PeerProof::None && !keys.empty();
+  if (peers.is_on() && !has_only_key) members_ = TRY(secure_peers(std::move(keys), *members_));
   const std::vector<env::Address>& more = config_.etcd.more_peer_listen;
   if (!more.empty()) members_ = keep(std::make_unique<SeveralAddresses>(*members_, more));
   return {};
@@ -194,19 +232,8 @@ Result<> SecureNetworks::open_members() {
 
 Result<env::Network*> SecureNetworks::secure_peers(std::vector<os::ClusterKey> keys, env::Network& old_way) {
   const config::PeerTls& peers = config_.tls.peers;
-  constexpr std::string_view kRefusal =
-      "this member accepts only connections with TLS: start the other one with --peer-cert-file and its companions";
-  os::TlsPolicy policy{.ends = os::TlsPolicy::Ends::Members,
-                       .client_certificates = os::ClientCertificates::Required,
-                       .allowed_names = peers.allowed_names,
-                       .server_name = peers.member_name,
-                       .guest_preface = std::string(peers.member_name.empty() ? "" : api::consul::kInternalPreface),
-                       .only_tls13 = peers.only_tls13,
-                       .ciphers = peers.ciphers,
-                       .accepts_plain = !peers.is_required() && keys.empty(),
-                       .answer_to_plain = peer::make_frame(peer::FrameType::Refuse, kRefusal).flatten(),
-                       .port_name = "the peer port",
-                       .log = log_.named("peers")};
+  os::TlsPolicy policy = policy_of_peers(peers, log_);
+  policy.accepts_plain = peers.mode != config::PeerTlsMode::Require && keys.empty();
   const auto credentials = TRY(os::TlsCredentials::load(peers.files, os::TlsUse::Server, std::move(keys)));
   watched_.push_back({"members", credentials});
   const env::PeerInfo own = os::own_names(*credentials);
@@ -221,8 +248,13 @@ Result<env::Network*> SecureNetworks::secure_peers(std::vector<os::ClusterKey> k
     };
     wan_ = keep(std::make_unique<os::CertificateNetwork>(*plain_members_, credentials, std::move(foreign)));
   }
-  env::Network* const secure =
-      keep(std::make_unique<os::CertificateNetwork>(*plain_members_, credentials, std::move(policy)));
+  env::Network* secure = keep(std::make_unique<os::CertificateNetwork>(*plain_members_, credentials, policy));
+  if (!peers.outgoing_certificate.empty()) {
+    const auto outgoing = TRY(os::TlsCredentials::load(peers.outgoing_files(), os::TlsUse::Client));
+    watched_.push_back({"members-outgoing", outgoing});
+    env::Network* const connecting = keep(std::make_unique<os::CertificateNetwork>(*plain_members_, outgoing, policy));
+    secure = keep(std::make_unique<SplitNetwork>(secure, *connecting));
+  }
   if (compares_hosts(config_, own, log_))
     return keep(os::comparing_hosts(*secure, peers.compared_hosts, log_.named("peers")));
   return peers.mode == config::PeerTlsMode::Allow ? keep(std::make_unique<SplitNetwork>(secure, old_way)) : secure;

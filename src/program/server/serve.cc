@@ -105,6 +105,7 @@ class MemberProcess {
                      Targets (MemberProcess::*add)());
   Result<std::string> listen(ClientPort port, const env::Address& address, Targets targets);
   Result<> serve_etcd();
+  Result<> serve_metrics();
   Targets add_etcd();
   Targets add_probes();
   Targets add_zookeeper();
@@ -261,6 +262,7 @@ void MemberProcess::make_api_loops() {
 Result<> MemberProcess::serve_apis() {
   TRY(serve_etcd());
   TRY(serve_api("ZooKeeper", ClientPort::ZooKeeper, config_.zookeeper.listen, &MemberProcess::add_zookeeper));
+  TRY(serve_metrics());
   const auto fail_if = [this](bool required, std::string_view flag, Result<> served) -> Result<> {
     if (served || required) return served;
     log_.warn("the default address of {} is not served: {}", flag, served.error().message);
@@ -304,9 +306,20 @@ Result<> MemberProcess::serve_etcd() {
     console_.offer_address(ClientPort::Etcd, address, listeners_.back()->local());
     served_.push_back(fmt::format("etcd on {}", where));
   }
+  return {};
+}
+
+// The front end of etcd serves the metrics, also without a port of its own.
+Result<> MemberProcess::serve_metrics() {
+  const std::optional<env::Address>& of_zookeeper = config_.zookeeper.metrics_listen;
+  if (!config_.etcd_listen && (of_zookeeper || !config_.etcd.metrics_listen.empty())) add_etcd();
   for (const env::Address& address : config_.etcd.metrics_listen) {
     TRY(serve_api("metrics", ClientPort::Etcd, address, &MemberProcess::add_probes));
   }
+  if (!of_zookeeper) return {};
+  // Several servers on one machine may have the default port in their files.
+  const Result<> served = serve_api("metrics", ClientPort::Etcd, of_zookeeper, &MemberProcess::add_probes);
+  if (!served) log_.warn("metricsProvider.httpPort is not served: {}", served.error().message);
   return {};
 }
 
@@ -355,6 +368,7 @@ MemberProcess::Targets MemberProcess::add_zookeeper() {
       .admin = {.command_url = config_.zookeeper.admin_url, .idle = config_.zookeeper.admin_idle}};
   options.options.memory = options_.client_memory;
   options.options.access = access_.options();
+  access_.add_kerberos(options.options);
   Rng rng = Rng(seed_).fork("zookeeper");
   Targets targets;
   for (size_t i = 0; i < api_loops_.size(); ++i) {
@@ -385,6 +399,7 @@ void MemberProcess::add_registry() {
   auto make = [this, options, links = open.links, log = log_.named("registry")](env::Loop& loop, node::Client& client) {
     api::consul::Server::Parts parts{.prober = system_prober(loop, log), .log = log, .setup = entrance_.setup()};
     parts.links = links;
+    parts.dialer = system_dialer(loop);
     parts.access = access_.options();
     parts.pages = console_.pages();
     parts.process.leave = [this, &loop](auto done) {
@@ -553,6 +568,7 @@ void MemberProcess::end(int exit_code) {
 }  // namespace
 
 int serve(const config::Config& config) {
+  choose_krb5_file(config);
   os::LogOptions log_options{.format = config.log_format, .level = config.log_level};
   if (config.client_agent) log_options.waiting_lines /= 16;  // saves 3 MB on each machine
   const auto log = os::make_log_sink(log_options);

@@ -34,9 +34,11 @@ api::zookeeper::Options zookeeper_options(const config::Config& config) {
   out.root = config.zookeeper.root;
   out.digest_logins = config.zookeeper.digest_logins;
   out.super_digest = config.zookeeper.super_digest;
-  if (config.zookeeper.sasl_users) {
-    out.sasl_users = std::make_shared<const api::zookeeper::SaslUsers>(
-        api::zookeeper::SaslUsers{.passwords = *config.zookeeper.sasl_users, .super = config.zookeeper.sasl_super});
+  out.x509_super = config.zookeeper.x509_super;
+  out.required_schemes = config.zookeeper.required_schemes;
+  if (config.zookeeper.sasl_users || config.zookeeper.kerberos) {
+    out.sasl_users = std::make_shared<const api::zookeeper::SaslUsers>(api::zookeeper::SaslUsers{
+        .passwords = config.zookeeper.sasl_users.value_or(config::Passwords()), .super = config.zookeeper.sasl_super});
   }
   out.sasl_ids = config.zookeeper.sasl_ids;
   out.max_connections_per_address = config.zookeeper.max_connections;
@@ -55,6 +57,11 @@ std::shared_ptr<const api::zookeeper::ServerInfo> zookeeper_server_info(const co
   info->options = zookeeper_options(config);
   info->whitelist = config.zookeeper.words;
   info->client_port = config.zookeeper.listen->port;
+  for (const config::SecureAddress& secure : config.tls.addresses) {
+    if (secure.port != config::ClientPort::ZooKeeper || secure.tls.accepts_plain) continue;
+    info->secure_client_port = secure.address.port;
+    if (secure.address == config.zookeeper.listen) info->client_port = -1;
+  }
   info->data_dir = config.data_dir;
   info->environment = {{"host.name", host.name},     {"os.name", host.system}, {"os.arch", host.machine},
                        {"os.version", host.release}, {"user.name", host.user}, {"user.home", host.home},

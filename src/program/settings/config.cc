@@ -544,8 +544,7 @@ Result<> check_advertised(const env::Address& listen, std::optional<env::Address
 Result<> check_etcd(Config& config) {
   if (!config.etcd_listen) {
     config.etcd_advertise.clear();
-    if (config.etcd.metrics_listen.empty()) return {};
-    return fail(Code::Invalid, "--metrics-listen needs --etcd-listen, because that API serves the metrics");
+    return {};
   }
   if (!config.etcd.client_urls.empty()) return {};
   if (config.etcd_advertise.empty()) {
@@ -612,6 +611,15 @@ Result<> check_ports(const Config& config) {
   return {};
 }
 
+Result<> check_quorum_sasl(Config& config) {
+  const std::string& setting = config.zookeeper.quorum_sasl;
+  if (setting.empty() || !config.peer_listen || config.authenticates_peers()) return {};
+  return fail(Code::Invalid,
+              setting +
+                  ": members cannot authenticate each other with SASL: make a key with `witan key FILE` and "
+                  "start each with --cluster-key-file FILE, or use sslQuorum");
+}
+
 Result<> check_zookeeper(Config& config) {
   if (!config.zookeeper.listen) return {};
   if (auto valid = check_advertised(*config.zookeeper.listen, config.zookeeper.advertise, "zookeeper", "client");
@@ -671,11 +679,13 @@ Result<> apply_setting(Config& config, const Setting& setting, std::string_view 
 }
 
 Result<> check(Config& config) {
-  for (const auto check_part : {check_etcd, check_peers, check_join, check_zookeeper, check_tls, check_federation}) {
-    TRY(check_part(config));
+  TRY(config.refusals.note(check_etcd(config)));
+  TRY(check_peers(config));
+  for (const auto check_part : {check_join, check_zookeeper, check_quorum_sasl, check_tls, check_federation}) {
+    TRY(config.refusals.note(check_part(config)));
   }
   if (!config.consul.dns_required) close_dns_beside_client_certificates(config);
-  TRY(check_ports(config));
+  TRY(config.refusals.note(check_ports(config)));
   // No released program could open the data of one release at the level of the other.
   if (config.written_at != 0 && config.max_feature_level < store::kFeatureOfLevels &&
       config.max_feature_level != config.written_at) {
@@ -738,7 +748,7 @@ Result<> check_exposure(Config& config) {
   if (config.peer_listen) ports.push_back(*config.peer_listen);
   const auto open = std::ranges::find_if_not(ports, is_loopback);
   if (open == ports.end()) return {};
-  if (!config.cluster_key_file.empty() || config.tls.peers.is_required() || config.insecure_peers) return {};
+  if (config.authenticates_peers() || config.insecure_peers) return {};
   if (config.etcd.is_command) {
     config.warnings.push_back(
         fmt::format("any host that reaches the peer port {} can act as a member and change all data: use https:// with "

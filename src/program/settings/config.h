@@ -11,6 +11,7 @@
 #include <utility>
 #include <vector>
 
+#include "api/zookeeper/kerberos/acceptor.h"
 #include "core/store/feature_level.h"
 #include "foundation/base/log.h"
 #include "foundation/base/result.h"
@@ -19,6 +20,7 @@
 #include "foundation/os/log.h"
 #include "program/settings/access_config.h"
 #include "program/settings/federation_config.h"
+#include "program/settings/refusals.h"
 #include "program/settings/sasl_users.h"
 #include "program/settings/tls_config.h"
 #include "program/settings/values.h"
@@ -58,11 +60,17 @@ struct ZooKeeperConfig {
   Duration max_session{};  // 0: twenty ticks
   std::string super_digest;
   bool digest_logins = true;
-  std::string sasl_file;                // file of sasl_users; empty: not set
-  std::optional<Passwords> sasl_users;  // none: SASL is off
-  std::vector<std::string> sasl_super;  // SASL users with all permissions
-  bool sasl_ids = false;                // ACLs may have the scheme sasl
-  uint64_t max_connections = 60;        // per client address
+  std::string sasl_file;                                     // file of sasl_users; empty: not set
+  std::optional<Passwords> sasl_users;                       // none: SASL is off
+  std::vector<std::string> sasl_super;                       // SASL users with all permissions
+  bool sasl_ids = false;                                     // ACLs may have the scheme sasl
+  std::optional<api::zookeeper::KerberosSettings> kerberos;  // replaces `sasl_users`
+  std::string krb5_file;                                     // empty: that of the system
+  std::string x509_super;
+  std::vector<std::string> required_schemes;
+  std::string quorum_sasl;                     // the setting that asks for SASL between the members; empty: none
+  std::optional<env::Address> metrics_listen;  // metricsProvider.httpPort
+  uint64_t max_connections = 60;               // per client address
   uint64_t max_packet = 0xfffff;
   Duration container_check = seconds(60);
   bool read_only = false;
@@ -112,6 +120,7 @@ struct ClientAgentConfig {
   // The signal also removes the node from the catalog, as `consul leave` does.
   bool leave_on_terminate = false;
   bool leave_on_interrupt = false;
+  bool auto_encrypt = false;  // the members sign TlsConfig::self_signed
 };
 
 // How a server of `consul agent` finds its cluster.
@@ -122,9 +131,13 @@ struct Founding {
 };
 
 struct Config {
+  bool has_cluster_key() const { return !cluster_key_file.empty() || !cluster_key.empty(); }
+  bool authenticates_peers() const { return has_cluster_key() || tls.peers.is_required(); }
+
   // Reads all files and directories again, with the same flags. It blocks, has no side effects, and may run on any
   // thread. Null: the command has no such files.
   std::function<Result<Config>()> reread;
+  Refusals refusals;  // of ConfigSources
   // Set for `consul agent -server`, unless WITAN_ variables name the members or the peer port of a single server. If
   // the seeds are all expected servers, `initial_cluster` has them; otherwise `initial_cluster` has only this member.
   std::optional<Founding> founding;
@@ -138,8 +151,9 @@ struct Config {
   // None: no peer port, so the member can only be a cluster of one.
   std::optional<env::Address> peer_listen = env::Address{.host = "127.0.0.1", .port = 2380};
   std::optional<env::Address> peer_advertise;  // none: check() sets it to peer_listen
-  std::string cluster_key_file;                // empty: members do not authenticate each other
-  bool insecure_peers = false;                 // allows a peer port without a key that other machines can reach
+  std::string cluster_key_file;                // empty: none
+  std::string cluster_key;      // a line of such a file, from Consul's `encrypt`; counts only without the file
+  bool insecure_peers = false;  // allows a peer port without a key that other machines can reach
   TlsConfig tls;
   EtcdConfig etcd;
   ZooKeeperConfig zookeeper;

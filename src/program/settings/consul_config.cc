@@ -109,6 +109,7 @@ std::vector<std::string> agent_files(const GoFlags& flags, const ConfigSources& 
 Result<AgentSettings> read_agent_settings(const GoFlags& flags, const ConfigSources& sources) {
   if (!flags.arguments.empty()) return fail(Code::Invalid, "unexpected argument " + flags.arguments[0]);
   AgentSettings agent;
+  agent.refusals = sources.refusals;
   if (flags.is_on("dev")) {
     agent.server = agent.options.pretty = true;
     agent.bind_addr = "127.0.0.1";
@@ -118,9 +119,9 @@ Result<AgentSettings> read_agent_settings(const GoFlags& flags, const ConfigSour
     return fail(Code::Invalid, "-config-format must be either 'hcl' or 'json'");
   }
   for (const std::string& path : agent_files(flags, sources)) {
-    const std::string contents = TRY(sources.read_file(path));
+    const Result<std::string> contents = sources.read_file(path);
     const Syntax syntax = syntax_of_file(format.empty() ? path : '.' + format);
-    TRY(merge_agent_text(agent, path, contents, syntax));
+    TRY(sources.refusals.note(contents ? merge_agent_text(agent, path, *contents, syntax) : contents.error()));
   }
   for (const auto& [name, value] : flags.given) TRY(merge_flag(agent, name, value));
   for (const std::string& text : flags.all("hcl")) TRY(merge_agent_text(agent, "-hcl", text, Syntax::Hcl));
@@ -224,8 +225,10 @@ bool lists_all_servers(const AgentSettings& agent, AgentServers servers, const e
 Result<AgentServers> joined_servers(const AgentSettings& agent, const ConfigSources& sources) {
   AgentServers servers;
   for (const JoinAddress& join : agent.join) {
-    const std::vector<env::Address> all = TRY(agent_addresses(join.where, join.text, agent.serf_port, sources));
-    for (const env::Address& address : all) servers.emplace(address.text(), address);
+    const auto all = agent_addresses(join.where, join.text, agent.serf_port, sources);
+    if (!all) TRY(sources.refusals.note(all.error()));
+    for (const env::Address& address : all.value_or(std::vector<env::Address>{{"localhost", agent.serf_port}}))
+      servers.emplace(address.text(), address);
   }
   return servers;
 }
@@ -406,16 +409,18 @@ std::string_view peer_port_obstacle(const Config& config, const AgentSettings& a
   if (!config.cluster_key_file.empty()) {
     return sources.read_file(config.cluster_key_file) ? "" : "the cluster key file cannot be read";
   }
-  return agent.encrypt.empty() ? "" : "encrypt does not protect the port, and WITAN_CLUSTER_KEY_FILE is not set";
+  return agent.encrypt.empty() || config.has_cluster_key()
+             ? ""
+             : "encrypt is no key of `consul keygen`, and WITAN_CLUSTER_KEY_FILE is not set";
 }
 
 Result<> check_agent_exposure(Config& config, const AgentSettings& agent) {
   constexpr std::string_view kRemedy =
       "make a key with `witan key FILE`, copy it to all agents and start each with WITAN_CLUSTER_KEY_FILE=FILE";
-  const bool is_protected = !config.cluster_key_file.empty() || config.tls.peers.is_required();
+  const bool is_protected = config.authenticates_peers();
   if (!agent.encrypt.empty() && (config.peer_listen || config.client_agent) && !is_protected) {
-    return fail(Code::Invalid, fmt::format("{} does not protect the connections of Witan's members: {}",
-                                           agent.where("encrypt"), kRemedy));
+    return fail(Code::Invalid,
+                fmt::format("{} is no key of `consul keygen`: correct it, or {}", agent.where("encrypt"), kRemedy));
   }
   // An open peer port is only a warning, because the replaced server had no protection either.
   if (!check_exposure(config)) {
@@ -429,27 +434,32 @@ Result<Config> config_of_agent(AgentSettings agent, bool is_dev, const ConfigSou
   if (agent.serf_port == 0)
     return fail(Code::Invalid, agent.where("ports.serf_lan") + " must be a port from 1 to 65535");
   Config config;
-  TRY(apply_agent_basics(config, agent));
-  TRY(apply_agent_listen(config.consul, agent, sources));
-  TRY(add_definitions(config, agent.definitions));
-  TRY(agent.server ? apply_agent_members(config, agent, sources) : apply_client_agent(config, agent, sources));
-  if (agent.server) apply_agent_wan(config, agent, sources);
+  config.refusals = sources.refusals;
+  const Refusals& refusals = sources.refusals;
+  TRY(refusals.note(apply_agent_basics(config, agent)));
+  TRY(refusals.note(apply_agent_listen(config.consul, agent, sources)));
+  TRY(refusals.note(add_definitions(config, agent.definitions)));
+  TRY(refusals.note(agent.server ? apply_agent_members(config, agent, sources)
+                                 : apply_client_agent(config, agent, sources)));
+  if (agent.server && config.peer_advertise) apply_agent_wan(config, agent, sources);
   if (!agent.server && !agent.wan_join.empty()) agent.without_effect.insert("retry_join_wan");
   config.data_dir.clear();
-  if (!is_dev) TRY(apply_agent_data_dir(config, agent));
+  if (!is_dev) TRY(refusals.note(apply_agent_data_dir(config, agent)));
   TRY(apply_environment(config, sources));
   TRY(read_named_files(config, sources));
-  TRY(apply_agent_tls(config, agent, sources));
+  TRY(refusals.note(apply_agent_tls(config, agent, sources)));
   if (const std::string_view obstacle = peer_port_obstacle(config, agent, sources); !obstacle.empty()) {
     config.peer_listen.reset();
     config.warnings.push_back(fmt::format("other agents cannot join this server, because {}", obstacle));
   }
-  TRY(agent.server ? check(config) : check_client_agent(config));
-  TRY(check_agent_scripts(config, agent));
-  TRY(check_acl_datacenter(config, agent));
-  TRY(check_agent_exposure(config, agent));
+  TRY(refusals.note(config.client_agent ? check_client_agent(config) : check(config)));
+  TRY(refusals.note(check_agent_scripts(config, agent)));
+  TRY(refusals.note(check_acl_datacenter(config, agent)));
+  TRY(refusals.note(check_agent_exposure(config, agent)));
   if (is_dev && !agent.data_dir.empty()) agent.without_effect.insert("data_dir");
-  if (!agent.encrypt.empty()) agent.without_effect.insert("encrypt");
+  if (!config.cluster_key_file.empty() || config.tls.peers.is_required() || config.tls.peers.is_guest())
+    config.cluster_key.clear();
+  if (!agent.encrypt.empty() && config.cluster_key.empty()) agent.without_effect.insert("encrypt");
   if (agent.server && agent.leave_on_terminate.value_or(false)) agent.without_effect.insert("leave_on_terminate");
   if (agent.server && !agent.skip_leave_on_interrupt.value_or(true))
     agent.without_effect.insert("skip_leave_on_interrupt");
@@ -471,8 +481,8 @@ std::string agent_flags() {
   return out;
 }
 
-Result<GoFlags> parse_agent_flags(std::span<const std::string> words) {
-  return GoFlags::parse(words, agent_flags().append(kOtherAgentFlags));
+Result<GoFlags> parse_agent_flags(std::span<const std::string> words, const Refusals& refusals) {
+  return GoFlags::parse(words, agent_flags().append(kOtherAgentFlags), refusals);
 }
 
 Result<AgentConfig> read_agent_config(const GoFlags& flags, const ConfigSources& sources) {

@@ -20,7 +20,7 @@ struct AgentConfig {
 // The flags of `consul agent` that have an effect, for GoFlags::describe().
 std::string agent_flags();
 // Also accepts the flags without effect.
-Result<GoFlags> parse_agent_flags(std::span<const std::string> words);
+Result<GoFlags> parse_agent_flags(std::span<const std::string> words, const Refusals& refusals = {});
 
 // Later sources override earlier ones: files in the order of the flags, other flags, -hcl, WITAN_ variables. The result
 // has passed check(), and its warnings name the settings without effect.

@@ -24,13 +24,13 @@ struct AgentKeys {
 constexpr std::string_view kTlsKeys =
     "verify_incoming verify_outgoing verify_server_hostname cert_file key_file ca_file ca_path tls_min_version "
     "tls_cipher_suites";
-constexpr std::string_view kTlsDetails = "use_auto_cert";
+constexpr std::string_view kTlsDetails = "use_auto_cert tls_prefer_server_cipher_suites";
 
 // These keys promise a protection that Witan does not give.
 constexpr AgentKeys kAgentSecurityKeys[] = {
     {"audit", "enabled"},
     {"auto_config", "enabled authorization"},
-    {"auto_encrypt", "tls allow_tls"},
+
     {"http_config", "block_endpoints allow_write_http_from"},
 };
 
@@ -51,6 +51,11 @@ constexpr AgentKeys kAgentKeysWithoutEffect[] = {
      "segment segments server_name server_rejoin_age_max "
      "syslog_facility tagged_addresses telemetry translate_wan_addrs ui ui_config ui_content_path ui_dir "
      "unix_sockets use_streaming_backend version xds"},
+    {"",
+     "advertise_addr_wan_ipv4 advertise_addr_wan_ipv6 check_deregister_interval_min check_reap_interval cloud "
+     "disable_kv_key_validation enable_acl_replication enable_xds_load_balancing non_voting_server "
+     "primary_gateways_interval raft_prevote_disabled read_replica sync_coordinate_interval_min "
+     "sync_coordinate_rate_target"},
     {"", kTlsDetails},
     {"acl", "disabled_ttl enable_token_replication policy_ttl role_ttl"},
     {"acl.tokens", "agent_master agent_recovery managed_service_provider"},
@@ -181,10 +186,13 @@ void note_places(AgentSettings& settings, const Document& document, const Value&
 Result<> refuse_security_keys(const AgentSettings& settings, std::string_view json) {
   const wire::JsonDocument document(json);
   const std::set<std::string> refused = keys_in_use(document.root(), kAgentSecurityKeys);
-  if (refused.empty()) return {};
-  return fail(Code::Invalid, settings.where(*refused.begin()) +
-                                 " is a security setting that Witan does not support: remove the setting, and "
-                                 "restrict the ports to trusted hosts");
+  for (const std::string& key : refused) {
+    TRY(settings.refusals.note(
+        fail(Code::Invalid, settings.where(key) +
+                                " is a security setting that Witan does not support: remove the setting, and "
+                                "restrict the ports to trusted hosts")));
+  }
+  return {};
 }
 
 // The other contents of these blocks have no effect, so nothing in them is an error.
@@ -250,6 +258,39 @@ void merge_config_entries(AgentSettings& settings, const Document& document, con
   }
 }
 
+// Returns a copy of `value` for each of its innermost fields, with only that field.
+std::vector<Value> single_fields_of(const Value& value) {
+  if (value.kind != Value::Kind::Object || value.children.empty()) return {value};
+  std::vector<Value> copies;
+  for (const Value& child : value.children) {
+    for (Value& single : single_fields_of(child)) {
+      copies.push_back({.kind = value.kind, .line = child.line, .name = value.name, .children = {std::move(single)}});
+    }
+  }
+  return copies;
+}
+
+Result<> merge_agent_entry(AgentSettings& settings, const Document& document, const Value& entry) {
+  if (TRY(read_definition_entry(document, entry, settings.definitions))) return {};
+  if (entry.has_name("configentries")) {
+    for (const Value& block : entry.items()) merge_config_entries(settings, document, block);
+    return {};
+  }
+  if (is_replaced(settings, entry)) {
+    settings.without_effect.insert(entry.name);
+    return {};
+  }
+  note_places(settings, document, entry, "");
+  const Value object{.kind = Value::Kind::Object, .line = entry.line, .children = {entry}};
+  TRY(refuse_security_keys(settings, json_of(object)));
+  // A block reports only its first error.
+  for (const Value& part : settings.refusals.collects() ? single_fields_of(object) : std::vector{object}) {
+    TRY(settings.refusals.note(
+        document.read(part, [&](std::string_view json) { return merge_agent_json(settings, json); })));
+  }
+  return {};
+}
+
 }  // namespace
 
 std::string AgentSettings::where(std::string_view key) const {
@@ -258,21 +299,8 @@ std::string AgentSettings::where(std::string_view key) const {
 }
 
 Result<> merge_agent_document(AgentSettings& settings, const Document& document) {
-  for (const Value& entry : document.entries()) {
-    if (TRY(read_definition_entry(document, entry, settings.definitions))) continue;
-    if (entry.has_name("configentries")) {
-      for (const Value& block : entry.items()) merge_config_entries(settings, document, block);
-      continue;
-    }
-    if (is_replaced(settings, entry)) {
-      settings.without_effect.insert(entry.name);
-      continue;
-    }
-    note_places(settings, document, entry, "");
-    const Value object{.kind = Value::Kind::Object, .line = entry.line, .children = {entry}};
-    TRY(refuse_security_keys(settings, json_of(object)));
-    TRY(document.read(object, [&](std::string_view json) { return merge_agent_json(settings, json); }));
-  }
+  for (const Value& entry : document.entries())
+    TRY(settings.refusals.note(merge_agent_entry(settings, document, entry)));
   return {};
 }
 

@@ -26,6 +26,7 @@ struct AgentSettings {
   // Names the source of a setting for an error: "a.hcl, line 3: ports.http", "-http-port: ports.http", or only the key.
   std::string where(std::string_view key) const;
 
+  Refusals refusals;
   std::string node_name;
   std::string data_dir;
   std::string pid_file;

@@ -2,6 +2,9 @@
 
 #include <fmt/format.h>
 
+#include <absl/strings/escaping.h>
+#include <algorithm>
+#include "core/auth/signing.h"
 #include "program/settings/consul_settings.h"
 #include "program/settings/tls_settings.h"
 
@@ -55,15 +58,29 @@ bool is_complete(const os::CertificateFiles& files) {
   return !files.authorities.empty() && !files.certificate.empty() && !files.key.empty();
 }
 
-// The switches are the steps by which Consul's agents move to TLS. Both ends of a connection need a certificate.
+// The switches are the steps by which Consul's agents move to TLS.
 Result<> apply_internal_rpc(Config& config, const ConsulTls& tls) {
   const ResolvedTls rpc = resolve_tls(tls.internal_rpc, tls.defaults);
   PeerTls& peers = config.tls.peers;
   if (peers.is_on()) return {};  // by WITAN_ variables
+  const discovery::Options& options = config.consul.options;
+  const std::string member_name =
+      rpc.hostname ? fmt::format("server.{}.{}", options.datacenter, options.dns.domain) : "";
+  const bool wants_tls = rpc.incoming || rpc.outgoing || tls.auto_encrypt || tls.allows_auto_encrypt;
+  if (config.client_agent && rpc.files.certificate.empty() && (tls.auto_encrypt || (rpc.outgoing && !rpc.incoming))) {
+    if (!tls.auto_encrypt && config.has_cluster_key()) return {};
+    if (rpc.files.authorities.empty())
+      return fail(Code::Invalid, "auto_encrypt and verify_outgoing need ca_file or ca_path to verify the servers");
+    peers.files.authorities = rpc.files.authorities;
+    peers.member_name = member_name;
+    peers.proof = PeerProof::OnlyMembers;
+    return {};
+  }
   if (!is_complete(rpc.files)) {
-    if (!rpc.incoming && !rpc.outgoing) return {};
+    if (!wants_tls) return {};
     return fail(Code::Invalid,
-                "verify_incoming and verify_outgoing between agents need cert_file, key_file and ca_file or ca_path");
+                "auto_encrypt, verify_incoming and verify_outgoing between agents need cert_file, key_file and ca_file "
+                "or ca_path");
   }
   peers.files.authorities = rpc.files.authorities;
   peers.files.certificate = rpc.files.certificate;
@@ -71,9 +88,16 @@ Result<> apply_internal_rpc(Config& config, const ConsulTls& tls) {
   peers.mode = rpc.incoming ? PeerTlsMode::Require : rpc.outgoing ? PeerTlsMode::Prefer : PeerTlsMode::Allow;
   peers.only_tls13 = rpc.only_tls13;
   peers.ciphers = rpc.ciphers;
-  const discovery::Options& options = config.consul.options;
-  if (rpc.hostname) peers.member_name = fmt::format("server.{}.{}", options.datacenter, options.dns.domain);
+  peers.member_name = member_name;
+  if (tls.allows_auto_encrypt || !config.authenticates_peers()) peers.proof = PeerProof::OnlyMembers;
   return {};
+}
+
+// All agents of a datacenter share this key, so it can be the cluster key. Consul accepts only the sizes of AES.
+void adopt_gossip_key(Config& config, const std::string& encrypt) {
+  std::string key;
+  const bool is_key = absl::Base64Unescape(encrypt, &key) && (key.size() == 16 || key.size() == 24 || key.size() == 32);
+  if (is_key) config.cluster_key = absl::BytesToHexString(auth::keyed_digest(key, "witan cluster key"));
 }
 
 Result<ServerTls> https_tls_of(const ResolvedTls& https) {
@@ -98,6 +122,11 @@ void ConsulTls::merge(const wire::Json& root) {
   merge_tls_block(internal_rpc, root["tls"]["internal_rpc"]);
   merge_tls_switch(https.verify_incoming, root["verify_incoming_https"]);
   merge_tls_switch(internal_rpc.verify_incoming, root["verify_incoming_rpc"]);
+  const wire::Json automatic = root["auto_encrypt"];
+  auto_encrypt = automatic["tls"].flag(auto_encrypt);
+  allows_auto_encrypt = automatic["allow_tls"].flag(allows_auto_encrypt);
+  for (const std::string_view key : {"dns_san", "ip_san"})
+    std::ranges::copy(automatic[key].texts(), std::back_inserter(auto_hosts));
   https_addr = root["addresses"]["https"].text(https_addr);
   const wire::Json port = root["ports"]["https"];
   https_port = port.encoded().starts_with('-') ? uint16_t{0} : port.number(https_port);
@@ -109,9 +138,18 @@ Result<> apply_consul_tls(Config& config, AgentSettings& agent, const std::vecto
     return agent.places.contains(fmt::format("ports.{}", port)) ||
            agent.places.contains(fmt::format("addresses.{}", port)) || environment(variable).has_value();
   };
-  TRY(apply_internal_rpc(config, agent.tls));
+  adopt_gossip_key(config, agent.encrypt);
+  TRY(config.refusals.note(apply_internal_rpc(config, agent.tls)));
+  if (agent.tls.allows_auto_encrypt)
+    config.consul.options.mesh.signs = config.consul.options.mesh.signs_for_agents = true;
   ConsulConfig& consul = config.consul;
-  const ResolvedTls resolved = resolve_tls(agent.tls.https, agent.tls.defaults);
+  ResolvedTls resolved = resolve_tls(agent.tls.https, agent.tls.defaults);
+  if (config.client_agent && agent.tls.auto_encrypt && !https.empty() && resolved.files.certificate.empty()) {
+    const std::string path = config.data_dir + "/auto-encrypt.pem";
+    resolved.files.certificate = resolved.files.key = path;
+    config.tls.self_signed = {{path, path, agent.tls.auto_hosts, std::chrono::days(1)}};
+    config.client_agent->auto_encrypt = true;
+  }
   if (!https.empty() && resolved.files.certificate.empty() && !resolved.incoming) {
     agent.without_effect.insert("ports.https");  // the test harness of Consul's Go client always sets this port
   } else if (!https.empty()) {

@@ -31,8 +31,11 @@ struct ConsulTls {
   ConsulTlsBlock defaults;  // also the older keys of the top level
   ConsulTlsBlock https;
   ConsulTlsBlock internal_rpc;
-  std::string https_addr;   // empty: client_addr
-  uint16_t https_port = 0;  // 0: off
+  std::string https_addr;            // empty: client_addr
+  uint16_t https_port = 0;           // 0: off
+  bool auto_encrypt = false;         // of a client agent
+  bool allows_auto_encrypt = false;  // of a server
+  std::vector<std::string> auto_hosts = {"localhost", "127.0.0.1", "::1"};
 
   // Merges the keys of a file or flag.
   void merge(const wire::Json& root);

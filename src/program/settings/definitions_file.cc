@@ -114,7 +114,11 @@ bool is_node_id(std::string_view id) {
 
 Result<> read_file_node(const Document& document, const Value& entry, discovery::Definitions& into) {
   const discovery::Definitions before{.node_meta = into.node_meta, .node_id = into.node_id};
-  const Value object{.kind = Value::Kind::Object, .line = entry.line, .children = {entry}};
+  Value object{.kind = Value::Kind::Object, .line = entry.line, .children = {entry}};
+  for (Value& field : object.children.front().children) {
+    if (field.kind == Value::Kind::Scalar && !field.is_null() && !field.json.starts_with('"'))
+      field.json = '"' + field.json + '"';
+  }
   return document.read(object, [&](std::string_view json) -> Result<> {
     const wire::JsonDocument parsed(json);
     into.node_id = absl::AsciiStrToLower(parsed.root()["node_id"].text(before.node_id));

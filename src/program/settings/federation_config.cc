@@ -81,7 +81,7 @@ Result<> check_endpoints(Config& config) {
 
 void check_wan(Config& config) {
   FederationConfig& federation = config.federation;
-  const bool is_protected = !config.cluster_key_file.empty() || config.tls.peers.is_required() || config.insecure_peers;
+  const bool is_protected = config.authenticates_peers() || config.insecure_peers;
   const bool is_near = federation.wan_listen && federation.wan_listen->is_loopback() &&
                        std::ranges::all_of(federation.wan_seeds, &env::Address::is_loopback);
   if (config.peer_listen && federation.wan_listen && (is_protected || is_near)) return;

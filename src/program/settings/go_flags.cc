@@ -31,7 +31,7 @@ std::vector<std::string_view> words_in(std::string_view text) {
   return out;
 }
 
-Result<GoFlags> GoFlags::parse(std::span<const std::string> words, std::string_view known) {
+Result<GoFlags> GoFlags::parse(std::span<const std::string> words, std::string_view known, const Refusals& refusals) {
   const std::vector<std::string_view> flags = words_in(known);
   GoFlags out;
   auto next = words.begin();
@@ -42,7 +42,11 @@ Result<GoFlags> GoFlags::parse(std::span<const std::string> words, std::string_v
     const std::string name(flag_name(word));
     if (name == "h" || name == "help") return GoFlags{.help = true};
     const auto declared = std::ranges::find(flags, name, flag_name);
-    if (declared == flags.end()) return fail(Code::Invalid, "flag provided but not defined: -" + name);
+    if (declared == flags.end()) {
+      TRY(refusals.note(fail(Code::Invalid, "flag provided but not defined: -" + name)));
+      if (next != words.end() && !next->starts_with('-')) ++next;  // its value
+      continue;
+    }
     std::string value = "true";
     if (word.contains('=')) {
       value = word.substr(name.size() + 1);
@@ -50,7 +54,9 @@ Result<GoFlags> GoFlags::parse(std::span<const std::string> words, std::string_v
       if (next == words.end()) return fail(Code::Invalid, "flag needs an argument: -" + name);
       value = *next++;
     }
-    out.given.emplace_back(name, TRY(flag_value(*declared, value)));
+    const Result<std::string> checked = flag_value(*declared, value);
+    if (!checked) TRY(refusals.note(checked.error()));
+    if (checked) out.given.emplace_back(name, *checked);
   }
   out.arguments.assign(next, words.end());
   return out;

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "foundation/base/result.h"
+#include "program/settings/refusals.h"
 
 namespace witan::config {
 
@@ -20,7 +21,8 @@ struct GoFlags {
 
   // `known` lists the flags, separated by spaces: "recurse flags=N". A flag without '=' is a switch, and a value named
   // N is a whole number. Error: Invalid.
-  static Result<GoFlags> parse(std::span<const std::string> words, std::string_view known);
+  static Result<GoFlags> parse(std::span<const std::string> words, std::string_view known,
+                               const Refusals& refusals = {});
   // Formats such a list for a help text.
   static std::string describe(std::string_view known);
 

@@ -13,15 +13,17 @@ struct IgnoredSetting {
 };
 constexpr IgnoredSetting kIgnored[] = {
     {"dataLogDir", "everything is kept in dataDir"},
-    {"ssl.", "Witan has no such setting for TLS, and members always need certificates"},
-    {"authProvider.", "the schemes digest, ip and sasl are supported"},
+    {"ssl.", "Witan has no such setting for TLS (the case counts), and members always need certificates"},
+    {"authProvider.", "the schemes digest, ip, x509 and sasl are supported"},
     {"allowSaslFailedClients", "a client that fails SASL is disconnected"},
     {"letAnySaslUserDoX", "a SASL user has only its own identity"},
-    {"kerberos.", "SASL is DIGEST-MD5"},
+    {"kerberos.", "a server needs only its keytab"},
+    {"jaasLoginRenew", "a server needs only its keytab"},
+    {"requireClientAuthScheme", "ZooKeeper ignores it, too; set sessionRequireClientSASLAuth"},
     {"quorum.auth.", "members do not use SASL among themselves"},
     {"group.", "all participants have the same weight"},
     {"weight.", "all participants have the same weight"},
-    {"metricsProvider.", "there is no port for metrics; use mntr or the AdminServer"},
+    {"metricsProvider.", "the port serves the metrics of Witan without TLS"},
     {"audit.enable", "set WITAN_AUDIT_LOG to a file for the audit log"},
     {"skipACL", "ACLs are always checked"},
     {"localSessionsEnabled", "all sessions are global"},
@@ -71,16 +73,6 @@ constexpr std::string_view kWithoutEffect[] = {"autopurge.",
                                                "watchManagerName",
                                                "znode.container."};
 
-// Security settings that are not supported. They are refused, because the user would not notice that the protection is
-// missing.
-constexpr IgnoredSetting kRefused[] = {
-    {"sessionRequireClientSASLAuth", "clients without a password would be served"},
-    {"enforce.auth.enabled", "clients would be served without authentication"},
-    {"quorum.auth.enableSasl", "members would not authenticate each other with SASL"},
-    {"quorum.auth.learnerRequireSasl", "members would not authenticate each other with SASL"},
-    {"quorum.auth.serverRequireSasl", "members would not authenticate each other with SASL"},
-};
-
 bool matches_setting(std::string_view pattern, std::string_view name) {
   return name == pattern || ((pattern.ends_with('.') || pattern.ends_with('_')) && name.starts_with(pattern));
 }
@@ -95,11 +87,6 @@ std::optional<std::string_view> why_ignored(std::string_view name) {
     if (matches_setting(pattern, name)) return "";
   }
   return std::nullopt;
-}
-
-std::optional<std::string_view> why_refused(std::string_view name) {
-  const auto* const refused = std::ranges::find(kRefused, name, &IgnoredSetting::name);
-  return refused == std::end(kRefused) ? std::nullopt : std::optional(refused->reason);
 }
 
 std::vector<std::string_view> ignored_zoo_settings() {

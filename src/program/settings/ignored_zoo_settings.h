@@ -11,10 +11,6 @@ namespace witan::config {
 // ZooKeeper has no such setting, or if apply_zoo_setting() reads it.
 std::optional<std::string_view> why_ignored(std::string_view name);
 
-// The danger if this security setting were ignored. Such a setting is refused if it is enabled. Returns nullopt for all
-// other settings.
-std::optional<std::string_view> why_refused(std::string_view name);
-
 // The names of the settings with a reason in why_ignored(). A name that ends with '.' or '_' is a prefix.
 std::vector<std::string_view> ignored_zoo_settings();
 

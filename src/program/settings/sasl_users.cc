@@ -12,7 +12,6 @@
 namespace witan::config {
 namespace {
 
-constexpr std::string_view kModule = "org.apache.zookeeper.server.auth.DigestLoginModule";
 constexpr std::string_view kUser = "user_";
 
 std::unexpected<Error> wrong_at(std::string_view path, size_t line, std::string_view what) {
@@ -129,7 +128,7 @@ class JaasReader {
   JaasReader(std::string_view path, std::string_view contents, std::string_view section)
       : path_(path), section_(section), tokens_(contents), token_(tokens_.next()) {}
 
-  Result<std::optional<Passwords>> read() {
+  Result<std::optional<JaasSection>> read() {
     while (token_.kind != Token::Kind::End) {
       const Token name = token_;
       TRY(take_text("the name of a section"));
@@ -169,10 +168,8 @@ class JaasReader {
   Result<> take_module() {
     const Token module = token_;
     TRY(take_text("the class of a login module"));
-    if (wanted_ && module.text != kModule) {
-      return wrong_at(path_, module.line,
-                      fmt::format("{} uses {}, which is not supported; only {} is", section_, module.text, kModule));
-    }
+    is_kerberos_ = wanted_ && module.text.ends_with(".Krb5LoginModule");
+    if (is_kerberos_) found_->kerberos.emplace();
     constexpr std::string_view kFlags[] = {"required", "requisite", "sufficient", "optional"};
     std::string flag = token_.text;
     for (char& c : flag) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
@@ -191,11 +188,12 @@ class JaasReader {
     TRY(take_mark('='));
     const Token value = token_;
     TRY(take_text("a value"));
+    if (is_kerberos_) (*found_->kerberos)[name.text] = value.text;
     if (!wanted_ || !name.text.starts_with(kUser)) return {};
     if (value.text.find("${") != std::string::npos) {
       return wrong_at(path_, value.line, fmt::format("{}: variables such as ${{...}} are not supported", name.text));
     }
-    (*found_)[name.text.substr(kUser.size())] = value.text;
+    found_->users[name.text.substr(kUser.size())] = value.text;
     return {};
   }
 
@@ -205,7 +203,8 @@ class JaasReader {
   Token token_;  // the next token
   std::set<std::string> names_;
   bool wanted_ = false;
-  std::optional<Passwords> found_;
+  bool is_kerberos_ = false;  // of the current module
+  std::optional<JaasSection> found_;
 };
 
 }  // namespace
@@ -228,8 +227,8 @@ Result<Passwords> parse_sasl_users(std::string_view path, std::string_view conte
   return out;
 }
 
-Result<std::optional<Passwords>> parse_jaas(std::string_view path, std::string_view contents,
-                                            std::string_view section) {
+Result<std::optional<JaasSection>> parse_jaas(std::string_view path, std::string_view contents,
+                                              std::string_view section) {
   return JaasReader(path, contents, section).read();
 }
 

@@ -17,10 +17,16 @@ using Passwords = std::map<std::string, std::string, std::less<>>;  // by user n
 // are ignored. Errors: Invalid, with file and line.
 Result<Passwords> parse_sasl_users(std::string_view path, std::string_view contents);
 
+struct JaasSection {
+  Passwords users;
+  std::optional<std::map<std::string, std::string>> kerberos;  // the options of Krb5LoginModule; none without it
+};
+
 // Parses the users in `section` of a JAAS file, as ZooKeeper uses it:
 //   Server { org.apache.zookeeper.server.auth.DigestLoginModule required user_NAME="PASSWORD" ... ; };
-// Returns nullopt if the file does not have the section. Errors: Invalid, with file and line, for a malformed file or
-// another login module.
-Result<std::optional<Passwords>> parse_jaas(std::string_view path, std::string_view contents, std::string_view section);
+// Returns nullopt if the file does not have the section. Errors: Invalid, with file and line, for a malformed file.
+// As in ZooKeeper, the users of any login module count.
+Result<std::optional<JaasSection>> parse_jaas(std::string_view path, std::string_view contents,
+                                              std::string_view section);
 
 }  // namespace witan::config

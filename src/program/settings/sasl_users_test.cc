@@ -30,7 +30,7 @@ TEST(SaslUsersTest, ErrorsNameTheLineButNotThePassword) {
 std::optional<Passwords> jaas(std::string_view text, std::string_view section = "Server") {
   const auto parsed = parse_jaas("f", text, section);
   EXPECT_TRUE(parsed.has_value()) << parsed.error().message;
-  return parsed.value_or(std::nullopt);
+  return parsed && *parsed ? std::optional((*parsed)->users) : std::nullopt;
 }
 
 TEST(JaasTest, ParsesTheUsersOfASection) {
@@ -61,14 +61,11 @@ TEST(JaasTest, ErrorsNameTheLineButNotThePassword) {
            "Server {\n" + module + " user_a=; };", "Server {\n" + module + " user_a=\"secret\n; };",
            "Server {\n" + module + " user_a=\"secret", "Server { " + module + " user_a=secret; }\nServer {};",
            "Server { " + module + " user_a=secret; };\nServer {};", "\n/* Server { };", "Server {\nx maybe; };",
-           "Server {\n" + module + " user_a=\"${secret}\"; };", "Server {\nx.Krb5LoginModule required; };",
-           "\n= {};"}) {
+           "Server {\n" + module + " user_a=\"${secret}\"; };", "\n= {};"}) {
     const auto parsed = parse_jaas("f", bad, "Server");
     ASSERT_FALSE(parsed.has_value()) << bad;
     EXPECT_THAT(parsed.error().message, AllOf(HasSubstr("f, line 2"), Not(HasSubstr("secret")))) << bad;
   }
-  EXPECT_THAT(parse_jaas("f", "Server {\nx.Krb5LoginModule required; };", "Server").error().message,
-              AllOf(HasSubstr("line 2"), HasSubstr("x.Krb5LoginModule")));
 }
 
 }  // namespace

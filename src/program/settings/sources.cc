@@ -29,7 +29,7 @@ Result<> apply_environment(Config& config, const ConfigSources& sources, std::sp
     const std::string variable = environment_name(setting.name);
     const std::optional<std::string> text = sources.environment(variable);
     if (!text) continue;
-    TRY(apply_setting(config, setting, *text, fmt::format("{}={}", variable, *text)));
+    TRY(sources.refusals.note(apply_setting(config, setting, *text, fmt::format("{}={}", variable, *text))));
   }
   return {};
 }

@@ -20,7 +20,9 @@ struct ConfigSources {
   std::function<Result<std::vector<std::string>>(const std::string& path)> list;
   std::function<std::vector<os::InterfaceAddress>()> interfaces;
   std::string host_name;
-  std::vector<std::string> variables{};  // the names in the environment
+  std::vector<std::string> variables{};                                        // the names in the environment
+  std::function<bool(const std::string&, const std::string&)> is_same_host{};  // may be null
+  Refusals refusals{};
 };
 
 // Applies the WITAN_ variables of the settings `known`.

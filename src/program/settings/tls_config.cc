@@ -19,6 +19,13 @@ std::string known_ciphers_of(std::string_view names) {
   return list.empty() ? "!ALL" : list;  // no suite of TLS 1.2
 }
 
+os::CertificateFiles PeerTls::outgoing_files() const {
+  os::CertificateFiles out = files;
+  out.certificate = outgoing_certificate;
+  out.key = outgoing_key;
+  return out;
+}
+
 const ServerTls* TlsConfig::of(ClientPort port, const env::Address& address) const {
   for (const SecureAddress& secure : addresses) {
     if (secure.port == port && secure.address == address) return &secure.tls;
@@ -30,7 +37,7 @@ const ServerTls* TlsConfig::of(ClientPort port, const env::Address& address) con
 
 bool TlsConfig::demands_certificates(ClientPort port, const env::Address& address) const {
   const ServerTls* const tls = of(port, address);
-  return tls != nullptr && tls->demands_certificates();
+  return tls != nullptr && tls->demands_certificates() && std::ranges::count(mixed_addresses, address) == 0;
 }
 
 bool TlsConfig::demands_certificates() const {
@@ -39,7 +46,8 @@ bool TlsConfig::demands_certificates() const {
 }
 
 bool TlsConfig::is_used() const {
-  return !clients.files.certificate.empty() || !addresses.empty() || peers.is_on() || upstream.has_value();
+  return !clients.files.certificate.empty() || !addresses.empty() || peers.is_on() || peers.is_guest() ||
+         upstream.has_value();
 }
 
 }  // namespace witan::config

@@ -10,6 +10,7 @@
 
 #include "foundation/env/address.h"
 #include "foundation/os/certificate_files.h"
+#include "foundation/os/self_signed.h"
 #include "foundation/os/tls_policy.h"
 
 namespace witan::config {
@@ -23,6 +24,9 @@ struct ServerTls {
   bool only_tls13 = false;
   std::string ciphers{};    // as in os::TlsPolicy
   bool names_users = true;  // the common name of a client is its user, unless TlsConfig::client_cert_auth is set
+  bool only_tls12 = false;  // these three as in os::TlsPolicy
+  std::vector<std::string> allowed_names{};
+  std::vector<std::string> allowed_hosts{};
 
   bool demands_certificates() const { return clients == os::ClientCertificates::Required && !accepts_plain; }
 };
@@ -45,6 +49,13 @@ enum class PeerTlsMode : uint8_t {
   Require,  // uses only certificates
 };
 
+// The ends of a connection to the peer port that must show a certificate of the authorities.
+enum class PeerProof : uint8_t {
+  Both,
+  OnlyMembers,  // a client agent needs none (api/consul/link/guests.h)
+  None,         // --peer-auto-tls
+};
+
 struct PeerTls {
   os::CertificateFiles files{};
   PeerTlsMode mode = PeerTlsMode::Require;
@@ -56,9 +67,18 @@ struct PeerTls {
   // other certificates would fall apart.
   bool only_common_name = false;  // for `allowed_names`
   os::ComparedHosts compared_hosts = os::ComparedHosts::None;
+  std::vector<std::string> allowed_hosts{};  // as in os::TlsPolicy
+  // For the connections that this member opens; empty: those of `files`.
+  std::string outgoing_certificate{};
+  std::string outgoing_key{};
+  PeerProof proof = PeerProof::Both;
+
+  // True for a client agent that has only the authorities.
+  bool is_guest() const { return !is_on() && proof == PeerProof::OnlyMembers; }
+  os::CertificateFiles outgoing_files() const;
 
   bool is_on() const { return !files.certificate.empty(); }
-  bool is_required() const { return is_on() && mode == PeerTlsMode::Require; }
+  bool is_required() const { return is_on() && mode == PeerTlsMode::Require && proof != PeerProof::None; }
 };
 
 struct TlsConfig {
@@ -69,6 +89,8 @@ struct TlsConfig {
   std::string needs_peer_crl;
   std::set<ClientPort> plain_ports;
   std::vector<env::Address> plain_addresses;     // of the etcd API; they have no TLS in spite of `clients`
+  std::vector<env::Address> mixed_addresses;     // of the etcd API; they serve plain text beside TLS
+  std::vector<os::SelfSigned> self_signed;       // files that the process creates at its start
   std::vector<SecureAddress> addresses;          // override `clients`
   std::optional<env::Address> second_zookeeper;  // secureClientPort beside clientPort; also in `addresses`
   PeerTls peers;

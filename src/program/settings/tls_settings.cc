@@ -127,7 +127,7 @@ struct TlsNeed {
 Result<> share_revocations(TlsConfig& tls) {
   const std::string& revocations = tls.clients.files.revocations;
   for (SecureAddress& secure : tls.addresses) {
-    if (!secure.tls.files.authorities.empty()) secure.tls.files.revocations = revocations;
+    if (secure.tls.files.has_authorities()) secure.tls.files.revocations = revocations;
   }
   const auto missing = [](std::string_view setting, std::string_view variable) {
     return fail(Code::Invalid,
@@ -158,8 +158,8 @@ Result<> check_tls(Config& config) {
   const Files upstream = tls.upstream.value_or(Files());
   const bool has_own = !own.certificate.empty();
   const bool has_peer = tls.peers.is_on();
-  const auto has_authorities = [](const SecureAddress& secure) { return !secure.tls.files.authorities.empty(); };
-  const bool verifies_clients = !own.authorities.empty() || std::ranges::any_of(tls.addresses, has_authorities);
+  const auto has_authorities = [](const SecureAddress& secure) { return secure.tls.files.has_authorities(); };
+  const bool verifies_clients = own.has_authorities() || std::ranges::any_of(tls.addresses, has_authorities);
   const TlsNeed needs[] = {
       {has_own, "cert-file", !own.key.empty(), "key-file"},
       {!own.key.empty(), "key-file", has_own, "cert-file"},
@@ -169,19 +169,21 @@ Result<> check_tls(Config& config) {
       {!own.revocations.empty(), "client-crl-file", verifies_clients, "trusted-ca-file"},
       {tls.clients.accepts_plain, "allow-plain-clients", has_own, "cert-file"},
       {has_peer, "peer-cert-file", !peer.key.empty(), "peer-key-file"},
-      {has_peer, "peer-cert-file", !peer.authorities.empty(), "peer-trusted-ca-file"},
+      {has_peer, "peer-cert-file", peer.has_authorities() || tls.peers.proof == PeerProof::None,
+       "peer-trusted-ca-file"},
       {!peer.key.empty(), "peer-key-file", has_peer, "peer-cert-file"},
-      {!peer.authorities.empty(), "peer-trusted-ca-file", has_peer, "peer-cert-file"},
-      {!peer.revocations.empty(), "peer-crl-file", has_peer, "peer-cert-file"},
+      {!peer.authorities.empty(), "peer-trusted-ca-file", has_peer || tls.peers.is_guest(), "peer-cert-file"},
+      {!peer.revocations.empty(), "peer-crl-file", has_peer || tls.peers.is_guest(), "peer-cert-file"},
       {!tls.peers.allowed_names.empty(), "peer-cert-allowed-cn", has_peer, "peer-cert-file"},
       {tls.peers.mode != PeerTlsMode::Require, "peer-tls-mode", has_peer, "peer-cert-file"},
       {!upstream.certificate.empty(), "cert", !upstream.key.empty(), "key"},
       {!upstream.key.empty(), "key", !upstream.certificate.empty(), "cert"},
   };
   for (const TlsNeed& need : needs) {
-    if (need.is_set && !need.is_met) return fail(Code::Invalid, fmt::format("--{} needs --{}", need.name, need.needed));
+    if (!need.is_set || need.is_met) continue;
+    TRY(config.refusals.note(fail(Code::Invalid, fmt::format("--{} needs --{}", need.name, need.needed))));
   }
-  if (!own.authorities.empty()) tls.clients.clients = os::ClientCertificates::Required;
+  if (own.has_authorities()) tls.clients.clients = os::ClientCertificates::Required;
   return share_revocations(tls);
 }
 

@@ -78,7 +78,7 @@ TEST(TlsSettings, OnlyRequiredCertificatesProtectThePeerPort) {
 
 TEST(TlsSettings, ZooKeeperHasASecurePortBesideOrInsteadOfThePlainPort) {
   const std::string secure = "secureClientPort=2281\nssl.keyStore.location=k\nssl.keyStore.passwordPath=p\n";
-  EXPECT_THAT(error_of(of_zoo(secure)), HasSubstr("ssl.trustStore.location"));
+  EXPECT_THAT(of_zoo(secure)->warnings, ::testing::Contains(HasSubstr("trustStore.location")));
   const Config only = *of_zoo(secure + "ssl.trustStore.location=t\n");
   EXPECT_EQ(only.zookeeper.listen->port, 2281);
   EXPECT_FALSE(only.tls.second_zookeeper);

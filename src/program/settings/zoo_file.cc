@@ -12,6 +12,7 @@
 
 #include "program/settings/properties.h"
 #include "program/settings/values.h"
+#include "program/settings/zoo_sasl.h"
 #include "program/settings/zoo_server.h"
 #include "program/settings/zoo_settings.h"
 
@@ -29,11 +30,12 @@ Result<> read_jvm_properties(ZooSettings& settings, std::span<const std::string>
     // In Java, -Dname without a value is an empty string.
     const std::string value = text.substr(std::min(equals + 1, text.size()));
     // The AdminServer shows the properties to everybody.
-    const bool is_secret = name.ends_with(kSuperPassword) || name.ends_with("Store.password");
+    const bool is_secret = absl::AsciiStrToLower(name).ends_with("password");
     file.properties.emplace_back(name, is_secret ? "***" : value);
     const std::string where = "-D" + name;
     if (name.starts_with("zookeeper.")) name.erase(0, std::string_view("zookeeper.").size());
-    TRY(apply_zoo_setting(settings, {.name = name, .value = trimmed(value), .where = where, .is_property = true}));
+    TRY(settings.config.refusals.note(
+        apply_zoo_setting(settings, {.name = name, .value = trimmed(value), .where = where, .is_property = true})));
   }
   return {};
 }
@@ -66,7 +68,8 @@ Result<> read_settings_file(ZooSettings& settings, const std::string& path, File
     if (!is_allowed_in(kind, name)) {
       return fail(Code::Invalid, fmt::format("{}: {} is not allowed in a dynamicConfigFile", where, name));
     }
-    TRY(apply_zoo_setting(settings, {.name = name, .value = trimmed(property.value), .where = where}));
+    TRY(settings.config.refusals.note(
+        apply_zoo_setting(settings, {.name = name, .value = trimmed(property.value), .where = where})));
   }
   return {};
 }
@@ -83,17 +86,32 @@ Result<> read_settings_files(ZooSettings& settings, const std::string& path, Rea
 
 // ---- Members ------------------------------------------------------------------------------------
 
+// The number of a member is one byte of the ids of its sessions, and 0 and 255 are reserved.
+constexpr uint32_t kLastMemberNumber = 254;
+
+// Gives the highest free numbers to the servers whose own numbers are not possible.
+void replace_reserved_numbers(const ZooSettings& settings) {
+  uint32_t next = kLastMemberNumber;
+  for (NamedAddress& member : settings.config.initial_cluster) {
+    if (member.number >= 1 && member.number <= kLastMemberNumber) continue;
+    while (settings.servers.contains(next)) --next;
+    settings.config.warnings.push_back(fmt::format("server.{} is server.{} in /zookeeper/config", member.number, next));
+    member.number = next--;
+  }
+}
+
 bool is_single_server(const ZooSettings& settings) {
   return settings.servers.empty() || (settings.servers.size() == 1 && settings.standalone);
 }
 
-Result<> check_servers(const ZooSettings& settings, const std::string& path) {
+Result<> check_servers(const ZooSettings& settings, std::optional<uint32_t> own, const std::string& path) {
+  if (settings.servers.size() > kLastMemberNumber) return fail(Code::Invalid, path + ": the maximum is 254 servers");
   if (settings.init_limit == 0 || settings.sync_limit == 0) {
     return fail(Code::Invalid, fmt::format("{}: {} is missing; it is required for several servers", path,
                                            settings.init_limit == 0 ? "initLimit" : "syncLimit"));
   }
   for (const auto& [number, server] : settings.servers) {
-    if (server.quorum.is_wildcard()) {
+    if (server.quorum.is_wildcard() && own.value_or(number) != number) {
       return fail(Code::Invalid,
                   fmt::format("{}: server.{}={} is not an address for other servers: name the host, and add "
                               "quorumListenOnAllIPs=true to listen on all addresses",
@@ -113,7 +131,7 @@ Result<uint32_t> read_own_number(const ZooSettings& settings, ReadFile& read_fil
     return fail(contents.error().code, fmt::format("the file myid with the number of this server cannot be read: {}",
                                                    contents.error().message));
   }
-  const Parsed<uint64_t> number = parse_number(trimmed(*contents), 1, 255);
+  const Parsed<uint64_t> number = parse_number(trimmed(*contents), 0, INT32_MAX);
   if (!number) return fail(Code::Invalid, fmt::format("{}: {}", path, number.error()));
   const auto own = static_cast<uint32_t>(*number);
   if (settings.servers.contains(own)) return own;
@@ -124,8 +142,11 @@ Result<uint32_t> read_own_number(const ZooSettings& settings, ReadFile& read_fil
 Result<const ZooServer*> find_own_server(const ZooSettings& settings, const std::string& path, ReadFile& read_file) {
   if (settings.servers.empty()) return nullptr;
   if (is_single_server(settings)) return &settings.servers.begin()->second;
-  TRY(check_servers(settings, path));
-  return &settings.servers.at(TRY(read_own_number(settings, read_file)));
+  const Result<uint32_t> own = read_own_number(settings, read_file);
+  TRY(settings.config.refusals.note(check_servers(settings, own ? std::optional(*own) : std::nullopt, path)));
+  if (own) return &settings.servers.at(*own);
+  TRY(settings.config.refusals.note(own.error()));
+  return &settings.servers.begin()->second;
 }
 
 // Client address of a server. The local clientPort is used for servers without one, because zoo.cfg is usually the same
@@ -153,6 +174,7 @@ void apply_members(const ZooSettings& settings, const ZooServer& self, ZooKeeper
                                       .election_port = server.election_port});
     file.servers += server.line() + "\n";
   }
+  replace_reserved_numbers(settings);
   file.server_id = self.number;
   file.init_limit = settings.init_limit;
   file.sync_limit = settings.sync_limit;
@@ -192,27 +214,13 @@ void apply_admin(const ZooSettings& settings) {
   listen = env::Address{.host = settings.admin_host, .port = settings.admin_port.value_or(kPort)};
 }
 
-// As in ZooKeeper, a JAAS file without the section is allowed.
-Result<> apply_sasl(const ZooSettings& settings, ReadFile& read_file) {
-  if (settings.jaas_file.empty()) return {};
+void apply_metrics(const ZooSettings& settings) {
+  if (!settings.metrics_class.ends_with(".PrometheusMetricsProvider")) return;
   Config& config = settings.config;
-  const std::string contents = TRY(read_file(settings.jaas_file));
-  std::optional<Passwords>& users = config.zookeeper.sasl_users;
-  users = TRY(parse_jaas(settings.jaas_file, contents, settings.jaas_section));
-  if (!users) {
-    config.warnings.push_back(
-        fmt::format("{} has no section {}, so SASL is disabled", settings.jaas_file, settings.jaas_section));
-    return {};
-  }
-  // As in ZooKeeper, the property only changes the password of an existing user.
-  const auto super = users->find("super");
-  if (settings.sasl_super_password && super != users->end()) super->second = *settings.sasl_super_password;
-  if (!config.zookeeper.sasl_ids) {
-    config.warnings.push_back(
-        "ACLs cannot name SASL users, as in ZooKeeper, without "
-        "authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider");
-  }
-  return {};
+  const Parsed<uint16_t> port = parse_port(settings.metrics_port);
+  if (!port) return config.warnings.push_back("metricsProvider.httpPort stays closed: " + port.error());
+  config.zookeeper.metrics_listen = env::Address{settings.metrics_host, *port};
+  config.tls.plain_addresses.push_back(*config.zookeeper.metrics_listen);
 }
 
 // With another algorithm, ZooKeeper accepts no password for a superDigest of SHA-1.
@@ -243,7 +251,8 @@ Result<> apply_zoo_file(Config& config, const std::string& path, std::span<const
   TRY(read_jvm_properties(settings, defined, file));
   TRY(read_settings_files(settings, path, read_file));
 
-  if (settings.data_dir.empty()) return fail(Code::Invalid, fmt::format("{}: dataDir is missing", path));
+  if (settings.data_dir.empty())
+    TRY(config.refusals.note(fail(Code::Invalid, fmt::format("{}: dataDir is missing", path))));
   config.data_dir = settings.data_dir + "/witan";
   config.replaced_dirs.insert(config.replaced_dirs.begin(), settings.data_dir);
   config.etcd_listen.reset();
@@ -260,8 +269,9 @@ Result<> apply_zoo_file(Config& config, const std::string& path, std::span<const
   } else {
     apply_members(settings, *self, file);
   }
-  TRY(apply_client_port(settings, self, path));
-  TRY(apply_sasl(settings, read_file));
+  TRY(config.refusals.note(apply_client_port(settings, self, path)));
+  TRY(config.refusals.note(apply_zoo_sasl(settings, read_file)));
+  apply_metrics(settings);
   apply_admin(settings);
   apply_digest_algorithm(settings);
   TRY(settings.tls.apply(config, path, read_file));

@@ -22,7 +22,7 @@ Parsed<bool> parse_bool(std::string_view text) {
   std::string lower(text);
   for (char& c : lower) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
   if (lower == "true" || lower == "yes") return true;
-  if (lower == "false" || lower == "no") return false;
+  if (lower == "false" || lower == "no" || lower.empty()) return false;
   return std::unexpected(std::string("expected true or false"));
 }
 
@@ -74,6 +74,11 @@ Parsed<void> read_data_dir(ZooSettings& settings, std::string_view value) {
   if (value.empty()) return invalid("expected the path of a directory");
   settings.data_dir = value;
   return {};
+}
+
+Parsed<void> read_client_port(ZooSettings& settings, std::string_view value) {
+  settings.client_port.reset();
+  return value == "0" ? Parsed<void>() : read_port<&ZooSettings::client_port>(settings, value);
 }
 
 Parsed<void> read_peer_type(ZooSettings& settings, std::string_view value) {
@@ -151,7 +156,7 @@ struct ZooKey {
 constexpr ZooKey kKeys[] = {
     {.name = "tickTime", .same_as = "zookeeper-tick-ms"},
     {.name = "dataDir", .read = read_data_dir},
-    {.name = "clientPort", .read = read_port<&ZooSettings::client_port>},
+    {.name = "clientPort", .read = read_client_port},
     {.name = "clientPortAddress", .read = read_host<&ZooSettings::client_host>},
     {.name = "minSessionTimeout", .same_as = "zookeeper-min-session-ms"},
     {.name = "maxSessionTimeout", .same_as = "zookeeper-max-session-ms"},
@@ -188,6 +193,18 @@ constexpr ZooKey kKeys[] = {
     {.name = "java.security.auth.login.config", .read = read_jaas_file, .property = true},
     {.name = "sasl.serverconfig", .read = read_text<&ZooSettings::jaas_section>, .property = true},
     {.name = kSuperPassword, .read = read_text<&ZooSettings::sasl_super_password>, .property = true},
+    {.name = "java.security.krb5.conf", .read = read_text<&ZooKeeperConfig::krb5_file>, .property = true},
+    {.name = "java.security.krb5.realm", .read = read_text<&ZooSettings::default_realm>, .property = true},
+    {.name = "security.auth_to_local", .read = read_text<&ZooSettings::name_rules>, .property = true},
+    {.name = "kerberos.removeHostFromPrincipal", .read = read_bool<&ZooSettings::removes_host>, .property = true},
+    {.name = "kerberos.removeRealmFromPrincipal", .read = read_bool<&ZooSettings::removes_realm>, .property = true},
+    {.name = "sessionRequireClientSASLAuth", .read = read_bool<&ZooSettings::requires_sasl>, .property = true},
+    {.name = "enforce.auth.enabled", .read = read_bool<&ZooSettings::enforces_schemes>, .property = true},
+    {.name = "enforce.auth.schemes", .read = read_text<&ZooSettings::enforced_schemes>, .property = true},
+    {.name = "X509AuthenticationProvider.superUser", .read = read_text<&ZooKeeperConfig::x509_super>, .property = true},
+    {.name = "metricsProvider.className", .read = read_text<&ZooSettings::metrics_class>},
+    {.name = "metricsProvider.httpHost", .read = read_text<&ZooSettings::metrics_host>},
+    {.name = "metricsProvider.httpPort", .read = read_text<&ZooSettings::metrics_port>},
 };
 
 Parsed<void> read_value(const ZooKey& key, ZooSettings& settings, std::string_view value) {
@@ -200,8 +217,7 @@ Parsed<void> read_value(const ZooKey& key, ZooSettings& settings, std::string_vi
 // ---- Settings whose names have a number ---------------------------------------------------------
 
 Parsed<void> read_server(ZooSettings& settings, const WrittenSetting& written) {
-  // The number is one byte of the ids of the sessions that the server creates, and 255 is reserved.
-  const Parsed<uint64_t> number = parse_number(written.name.substr(written.name.find('.') + 1), 1, 254);
+  const Parsed<uint64_t> number = parse_number(written.name.substr(written.name.find('.') + 1), 0, INT32_MAX);
   if (!number) return invalid("the server's number: " + number.error());
   ZooServer server = TRY(parse_zoo_server(static_cast<uint32_t>(*number), written.value));
   if (written.value.find('|') != std::string_view::npos) {
@@ -258,10 +274,9 @@ Result<> apply_zoo_setting(ZooSettings& settings, const WrittenSetting& written)
   const auto refuse = [&](std::string_view why) {
     return fail(Code::Invalid, fmt::format("{}: {}: {}", written.where, written.name, why));
   };
-  if (const std::optional<std::string_view> danger = why_refused(written.name)) {
-    const Parsed<bool> enabled = parse_bool(written.value);
-    if (enabled && !*enabled) return {};
-    return refuse(fmt::format("this is not supported yet: {}", *danger));
+  const bool is_quorum_switch = written.name.starts_with("quorum.auth.") && written.name.ends_with("Sasl");
+  if (is_quorum_switch && parse_bool(written.value).value_or(true)) {
+    settings.config.zookeeper.quorum_sasl = fmt::format("{}: {}", written.where, written.name);
   }
   if (read_sasl(settings.config.zookeeper, written)) return {};
   const Parsed<bool> is_tls = settings.tls.read(written.name, written.value);

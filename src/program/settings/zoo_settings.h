@@ -42,6 +42,17 @@ struct ZooSettings {
   std::string jaas_file;
   std::string jaas_section = "Server";
   std::optional<std::string> sasl_super_password;
+  std::string name_rules = "DEFAULT";  // these four as in api::zookeeper::NameSettings
+  std::string default_realm;
+  bool removes_host = false;
+  bool removes_realm = false;
+  bool requires_sasl = false;
+  bool enforces_schemes = false;
+  std::string enforced_schemes;
+
+  std::string metrics_class;
+  std::string metrics_host = "0.0.0.0";
+  std::string metrics_port = "7000";
 
   std::vector<std::string> without_effect;  // names of tuning parameters that Witan does not need
 };
@@ -55,7 +66,7 @@ struct WrittenSetting {
 };
 
 // Stores the value of a setting. Adds a warning to config.warnings if the setting is unknown or has no effect. Messages
-// never contain passwords. Errors: Invalid, for malformed values and for security settings that are not supported.
+// never contain passwords. Errors: Invalid, for malformed values.
 Result<> apply_zoo_setting(ZooSettings& settings, const WrittenSetting& written);
 
 // The password of a SASL user, which must not be shown.

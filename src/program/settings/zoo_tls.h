@@ -8,6 +8,7 @@
 #include <string_view>
 
 #include "foundation/base/function.h"
+#include "foundation/os/tls_client.h"
 #include "program/settings/config.h"
 
 namespace witan::config {
@@ -26,12 +27,15 @@ class ZooTls {
   // Called after the ports of `config` are set. If secureClientPort is the only port for clients, it is
   // config.zookeeper.listen. Errors: Invalid, with `path`, for a missing store.
   Result<> apply(Config& config, const std::string& path, ReadFile& read_file) const;
+  // The same settings as those of a client. Error: Invalid, with the file.
+  Result<os::TlsClient> client(ReadFile& read_file) const;
 
  private:
   std::string text(const std::string& name, std::string_view fallback = {}) const;
   bool is_on(const std::string& name) const { return text(name) == "true"; }
   Result<std::string> password(const std::string& store, ReadFile& read_file) const;
-  Result<os::CertificateFiles> stores(const std::string& prefix, bool needs_trust, ReadFile& read_file) const;
+  Result<os::CertificateFiles> stores(const std::string& prefix, bool needs_trust, ReadFile& read_file,
+                                      os::TlsUse use = os::TlsUse::Server) const;
   // `prefix` is "ssl." or "ssl.quorum." in all of these.
   bool has_only_tls13(const std::string& prefix) const;
   // The name of a setting that switches the check of revocations on; empty if there is none.

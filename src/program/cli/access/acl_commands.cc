@@ -9,6 +9,8 @@
 #include <absl/strings/str_join.h>
 #include <absl/strings/str_split.h>
 #include <fmt/format.h>
+#include "foundation/os/input_file.h"
+#include "foundation/wire/json_object.h"
 
 namespace witan::cli {
 namespace {
@@ -26,6 +28,8 @@ struct AclNames {
 AclNames acl_names(AclKind kind) {
   if (kind == AclKind::Token) return {"token", "Token", "tokens", "AccessorID"};
   if (kind == AclKind::Policy) return {"policy", "Policy", "policies", "ID"};
+  if (kind == AclKind::Method) return {"auth-method", "Auth method", "auth-methods", "Name"};
+  if (kind == AclKind::Binding) return {"binding-rule", "Binding rule", "binding-rules", "ID"};
   return {"role", "Role", "roles", "ID"};
 }
 
@@ -120,6 +124,26 @@ Result<std::string> acl_link_json(AclKind target, std::string_view flag, const s
   return out.close('}').take();
 }
 
+Result<std::string> json_in_text(std::string_view text) {
+  const wire::JsonDocument document(TRY(os::normalize_text(text)));
+  TRY(document.check());
+  return document.root().encoded();
+}
+
+// Converts "name:web" or "name=web", the only variable of a templated policy.
+Result<std::string> variables_json(const std::string& text, char separator) {
+  const std::string prefix = fmt::format("name{}", separator);
+  if (text.empty()) return "null";
+  if (!absl::AsciiStrToLower(text).starts_with(prefix))
+    return fail(Code::Invalid, fmt::format("expected the variable {}VALUE", prefix));
+  return acl_json_of(wire::TextMap{{"Name", text.substr(prefix.size())}});
+}
+
+Result<std::string> template_link_json(const std::string& name, const GoFlags& flags) {
+  const std::string variables = TRY(variables_json(flags.text("var"), ':'));
+  return wire::JsonObject().field("TemplateName", name).raw("TemplateVariables", variables).text();
+}
+
 struct AclLinkList {
   std::string_view field;
   std::string_view flags;       // the beginning of their names
@@ -130,7 +154,8 @@ struct AclLinkList {
 constexpr AclLinkList kAclLinkLists[] = {{"Policies", "policy-", "merge-policies"},
                                          {"Roles", "role-", "merge-roles", AclKind::Role},
                                          {"ServiceIdentities", "service-identity", "merge-service-identities"},
-                                         {"NodeIdentities", "node-identity", "merge-node-identities"}};
+                                         {"NodeIdentities", "node-identity", "merge-node-identities"},
+                                         {"TemplatedPolicies", "templated-policy", "merge-templated-policies"}};
 
 // Adds the lists of the flags to `body`, and the elements of `old` that stay. Returns the number of all elements.
 Result<size_t> add_acl_links(AclBody& body, const wire::Json& old, bool keep_old, const ConsulClient& client,
@@ -141,10 +166,11 @@ Result<size_t> add_acl_links(AclBody& body, const wire::Json& old, bool keep_old
     std::set<std::string> services;  // a new identity replaces the old identity of its service
     for (const auto& [flag, value] : flags.given) {
       if (!flag.starts_with(list.flags)) continue;
-      links.push_back(TRY(acl_link_json(list.target, flag, value, client)));
+      links.push_back(TRY(flag == "templated-policy" ? template_link_json(value, flags)
+                                                     : acl_link_json(list.target, flag, value, client)));
       if (flag == "service-identity") services.insert(value.substr(0, value.find(':')));
     }
-    const bool keep = keep_old || flags.is_on(list.merge_flag);
+    const bool keep = keep_old || flags.is_on(list.merge_flag) || (links.empty() && list.field == "TemplatedPolicies");
     for (const wire::Json& link : keep ? old[list.field].items() : std::vector<wire::Json>()) {
       if (!services.contains(link["ServiceName"].text())) links.push_back(link.encoded());
     }
@@ -156,17 +182,31 @@ Result<size_t> add_acl_links(AclBody& body, const wire::Json& old, bool keep_old
 
 // Adds the fields other than links that the flags name.
 Result<> add_acl_fields(AclBody& body, const GoFlags& flags) {
-  constexpr std::pair<std::string_view, std::string_view> kTexts[] = {
-      {"name", "Name"},       {"description", "Description"},   {"accessor", "AccessorID"},
-      {"secret", "SecretID"}, {"expires-ttl", "ExpirationTTL"}, {"rules", "Rules"}};
+  constexpr std::pair<std::string_view, std::string_view> kTexts[] = {{"name", "Name"},
+                                                                      {"description", "Description"},
+                                                                      {"accessor", "AccessorID"},
+                                                                      {"secret", "SecretID"},
+                                                                      {"expires-ttl", "ExpirationTTL"},
+                                                                      {"rules", "Rules"},
+                                                                      {"type", "Type"},
+                                                                      {"display-name", "DisplayName"},
+                                                                      {"max-token-ttl", "MaxTokenTTL"},
+                                                                      {"token-locality", "TokenLocality"},
+                                                                      {"config", "Config"},
+                                                                      {"method", "AuthMethod"},
+                                                                      {"selector", "Selector"},
+                                                                      {"bind-type", "BindType"},
+                                                                      {"bind-name", "BindName"}};
   for (const auto& [flag, field] : kTexts) {
     if (flags.all(flag).empty()) continue;
     std::string value = flags.text(flag);
-    if (flag == "rules" && (value == "-" || value.starts_with('@'))) {
+    if ((flag == "rules" || flag == "config") && (value == "-" || value.starts_with('@'))) {
       value = TRY(read_input(value == "-" ? value : value.substr(1), kMaxAclInputMiB));
     }
-    body[std::string(field)] = acl_json_of(value);
+    body[std::string(field)] =
+        flag == "config" ? TRY(in_context("Error loading -config", json_in_text(value))) : acl_json_of(value);
   }
+  if (!flags.text("bind-vars").empty()) body["BindVars"] = TRY(variables_json(flags.text("bind-vars"), '='));
   if (flags.is_on("local")) body["Local"] = "true";
   if (!flags.all("valid-datacenter").empty()) body["Datacenters"] = acl_json_of(flags.all("valid-datacenter"));
   return {};
@@ -177,10 +217,13 @@ Result<> add_acl_fields(AclBody& body, const GoFlags& flags) {
 Result<int> acl_create(AclKind kind, const ConsulClient& client, const GoFlags& flags) {
   TRY(check_acl_format(flags));
   const std::string noun = acl_names(kind).noun;
-  if (kind != AclKind::Token && flags.text("name").empty()) return fail(Code::Invalid, "Missing required '-name' flag");
+  if (kind != AclKind::Token && kind != AclKind::Binding && flags.text("name").empty())
+    return fail(Code::Invalid, "Missing required '-name' flag");
   AclBody body;
+  if (kind == AclKind::Binding) body["BindType"] = R"("service")";
   const wire::JsonDocument nothing("{}");
-  if (TRY(add_acl_links(body, nothing.root(), false, client, flags)) == 0 && kind != AclKind::Policy) {
+  if (TRY(add_acl_links(body, nothing.root(), false, client, flags)) == 0 &&
+      (kind == AclKind::Token || kind == AclKind::Role)) {
     return fail(Code::Invalid, fmt::format("Cannot create a {} without specifying -policy-name, -policy-id, {}"
                                            "-service-identity, or -node-identity at least once",
                                            noun, kind == AclKind::Token ? "-role-name, -role-id, " : ""));
@@ -207,7 +250,7 @@ Result<int> acl_update(AclKind kind, const ConsulClient& client, const GoFlags& 
   AclBody body;
   for (const auto& [field, value] : old.root().fields()) {
     const bool is_link = std::ranges::find(kAclLinkLists, field, &AclLinkList::field) != std::end(kAclLinkLists);
-    const bool stays = merge ? !is_link && field != "Hash" : field == "ID" || field == "Name";
+    const bool stays = merge ? !is_link && field != "Hash" : field == "ID" || field == "Name" || field == "Type";
     if (stays) body[std::string(field)] = value.encoded();
   }
   TRY(add_acl_links(body, old.root(), merge && kind == AclKind::Role, client, flags));
@@ -228,7 +271,9 @@ Result<int> acl_list(AclKind kind, const ConsulClient& client, const GoFlags& fl
   TRY(check_acl_format(flags));
   const AclNames names = acl_names(kind);
   const std::string context = fmt::format("Failed to retrieve the {} list", names.noun);
-  return print_acl(kind, TRY(in_context(context, get_acl(client, names.plural))), flags);
+  ConsulUrl url("acl/" + names.plural);
+  if (!flags.text("method").empty()) url.with("authmethod", flags.text("method"));
+  return print_acl(kind, TRY(in_context(context, client.call("GET", url))).body, flags);
 }
 
 Result<int> consul_acl_bootstrap(const ConsulClient& client, const GoFlags& flags) {
@@ -270,6 +315,15 @@ Result<int> consul_set_agent_token(const ConsulClient& client, const GoFlags& fl
   TRY(in_context(fmt::format("Failed to set ACL token \"{}\"", type),
                  put_acl(client, "agent/token/" + std::string(found->second), body)));
   return print_line(fmt::format("ACL token \"{}\" set successfully", type));
+}
+
+Result<int> consul_list_templates(const ConsulClient& client, const GoFlags& flags) {
+  TRY(check_acl_format(flags));
+  const std::string body = TRY(get_acl(client, "templated-policies"));
+  if (flags.text("format") == "json") return print_acl(AclKind::Policy, body, flags);
+  const wire::JsonDocument templates(body);
+  for (const auto& [name, one] : templates.root().fields()) print_line(name);
+  return 0;
 }
 
 }  // namespace witan::cli

@@ -23,4 +23,8 @@ Result<int> consul_acl_bootstrap(const ConsulClient& client, const GoFlags& flag
 Result<int> consul_acl_clone(const ConsulClient& client, const GoFlags& flags);
 Result<int> consul_set_agent_token(const ConsulClient& client, const GoFlags& flags);
 
+Result<int> consul_list_templates(const ConsulClient& client, const GoFlags& flags);
+Result<int> consul_login(const ConsulClient& client, const GoFlags& flags);
+Result<int> consul_logout(const ConsulClient& client, const GoFlags& flags);
+
 }  // namespace witan::cli

@@ -39,6 +39,10 @@ struct AclLines {
       return fmt::format("{} (Datacenters: {})", identity["ServiceName"].text(),
                          places.empty() ? "all" : absl::StrJoin(places, ", "));
     });
+    add_list("Templated Policies", object["TemplatedPolicies"], [](const wire::Json& link) {
+      const std::string variable = link["TemplateVariables"]["Name"].text();
+      return link["TemplateName"].text() + (variable.empty() ? "" : fmt::format(" (Name: {})", variable));
+    });
     add_list("Node Identities", object["NodeIdentities"], [](const wire::Json& identity) {
       return fmt::format("{} (Datacenter: {})", identity["NodeName"].text(), identity["Datacenter"].text());
     });
@@ -60,6 +64,7 @@ std::string acl_token_text(const wire::Json& token, AclLayout layout) {
   if (!layout.in_list) lines.add("SecretID", token["SecretID"].text());
   lines.add("Description", token["Description"].text());
   lines.add("Local", token["Local"].flag() ? "true" : "false");
+  if (token["AuthMethod"]) lines.add("Auth Method", token["AuthMethod"].text());
   lines.add("Create Time", acl_time_text(token["CreateTime"].text()));
   if (token["ExpirationTime"]) lines.add("Expiration Time", acl_time_text(token["ExpirationTime"].text()));
   if (layout.meta) lines.add_meta(token);
@@ -67,10 +72,27 @@ std::string acl_token_text(const wire::Json& token, AclLayout layout) {
   return std::move(lines.text);
 }
 
+// The first field of an auth method or a binding rule identifies it.
+std::string acl_login_text(const wire::Json& object, AclLayout layout) {
+  AclLines lines{.indent = layout.in_list ? "   " : "", .width = 15};
+  for (const auto& [name, value] : object.fields()) {
+    if (layout.in_list && lines.text.empty()) {
+      lines.text = shown(value.text()) + ":\n";
+    } else if (name == "Config") {
+      size_t depth = 0;
+      lines.text += "Config:\n" + wire::indent_json(value.encoded(), depth) + '\n';
+    } else if (name != "Hash" && (layout.meta || !name.ends_with("Index"))) {
+      lines.add(name, value.is_text() ? value.text() : value.encoded());
+    }
+  }
+  return std::move(lines.text);
+}
+
 }  // namespace
 
 std::string acl_text(AclKind kind, const wire::Json& object, AclLayout layout) {
   if (kind == AclKind::Token) return acl_token_text(object, layout);
+  if (kind == AclKind::Method || kind == AclKind::Binding) return acl_login_text(object, layout);
   AclLines lines{.indent = layout.in_list ? "   " : "", .width = 14};
   if (layout.in_list) lines.text = shown(object["Name"].text()) + ":\n";
   lines.add("ID", object["ID"].text());

@@ -1,4 +1,4 @@
-// Consul's tokens, policies and roles in the format "pretty" of `consul acl`.
+// Consul's ACL records in the format "pretty" of `consul acl`.
 #pragma once
 
 #include <cstdint>
@@ -8,7 +8,7 @@
 
 namespace witan::cli {
 
-enum class AclKind : uint8_t { Token, Policy, Role };
+enum class AclKind : uint8_t { Token, Policy, Role, Method, Binding };
 
 struct AclLayout {
   bool meta = false;     // with the hash and the indexes

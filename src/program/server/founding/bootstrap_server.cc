@@ -60,7 +60,7 @@ Result<api::consul::Reply> BootstrapServer::reply_to(const wire::Http1Request& h
   auto routed = api::consul::route(http, peer, options_);
   if (!routed) return std::move(routed.error());
   const api::consul::Route& route = *routed->route;
-  if (route.path == api::consul::kServerReportPath) {
+  if (route.path == api::consul::kServerReportPath && !peer.is_guest) {
     return api::consul::json_reply(encode_report(search_.report_to(routed->request.target.get("from"))));
   }
   const bool is_internal = api::consul::is_internal(peer);

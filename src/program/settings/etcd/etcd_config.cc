@@ -4,12 +4,12 @@
 #include <utility>
 
 #include <absl/strings/str_replace.h>
-#include <absl/strings/str_split.h>
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "foundation/os/cipher_suites.h"
+#include <absl/strings/ascii.h>
 #include "foundation/os/memory.h"
+#include "program/settings/etcd/etcd_tls.h"
 #include "program/settings/etcd/flags.h"
 #include "program/settings/etcd/urls.h"
 
@@ -32,16 +32,14 @@ constexpr EqualFlag kEqualFlags[] = {
     {"auth-token-ttl", "auth-token-ttl"},
     {"bcrypt-cost", "bcrypt-cost"},
 };
-constexpr std::string_view kClientTlsFlags[] = {"cert-file", "key-file", "trusted-ca-file", "client-cert-auth",
-                                                "client-crl-file"};
-constexpr std::string_view kPeerTlsFlags[] = {"peer-cert-file", "peer-key-file", "peer-trusted-ca-file",
-                                              "peer-crl-file", "peer-cert-allowed-cn"};
+
 constexpr std::string_view kDefaultClientUrl = "http://localhost:2379";
 constexpr std::string_view kDefaultPeerUrl = "http://localhost:2380";
 
 class EtcdTranslation {
  public:
-  EtcdTranslation(EtcdFlags flags, bool has_ipv6) : flags_(std::move(flags)), has_ipv6_(has_ipv6) {
+  EtcdTranslation(EtcdFlags flags, bool has_ipv6, Refusals refusals) : flags_(std::move(flags)), has_ipv6_(has_ipv6) {
+    config_.refusals = refusals;
     config_.etcd.is_command = true;
     config_.name = "default";
     config_.data_dir = flags_.text("name", config_.name) + ".etcd";
@@ -51,33 +49,27 @@ class EtcdTranslation {
   }
 
   Result<Config> run() {
-    for (const auto& [flag, setting] : kEqualFlags) TRY(copy(flag, setting));
-    TRY(set_client_ports());
-    TRY(set_peer_ports());
-    TRY(set_protocols());
-    TRY(set_history());
-    TRY(set_quota());
-    TRY(set_log());
+    fit_numbers();
+    for (const auto& [flag, setting] : kEqualFlags) TRY(config_.refusals.note(copy(flag, setting)));
+    using Self = EtcdTranslation;
+    for (const auto step :
+         {&Self::set_client_ports, &Self::set_peer_ports, &Self::set_history, &Self::set_quota, &Self::set_log}) {
+      TRY(config_.refusals.note((this->*step)()));
+    }
+    TRY(apply_etcd_tls(config_, flags_, schemes_));
     warn_of("settings without effect here", flags_.ignored);
     warn_of("settings that etcd does not have", flags_.unknown);
     return std::move(config_);
   }
 
  private:
-  std::string where(std::string_view flag) const {
-    const EtcdValue* const value = flags_.find(flag);
-    return value != nullptr ? fmt::format("{} {}", value->where, value->text) : fmt::format("--{}", flag);
-  }
-  std::unexpected<Error> refuse(std::string_view flag, std::string_view why) const {
-    return fail(Code::Invalid, fmt::format("{}: {}", where(flag), why));
-  }
   template <class T>
   Result<T> checked(std::string_view flag, Parsed<T> parsed) const {
-    if (!parsed) return refuse(flag, parsed.error());
+    if (!parsed) return flags_.refusal(flag, parsed.error());
     return std::move(*parsed);
   }
   Result<> set(std::string_view flag, std::string_view setting, std::string_view text) {
-    return apply_setting(config_, *find_setting(setting), text, where(flag));
+    return apply_setting(config_, *find_setting(setting), text, flags_.where(flag));
   }
   Result<> copy(std::string_view flag, std::string_view setting) {
     return flags_.find(flag) == nullptr ? Result<>() : set(flag, setting, flags_.text(flag));
@@ -86,18 +78,20 @@ class EtcdTranslation {
     if (!names.empty()) config_.warnings.push_back(fmt::format("{}: {}", kind, fmt::join(names, ", ")));
   }
 
-  // As in etcd, the scheme of a URL selects TLS, and certificates alone do not.
-  Result<> set_certificates(std::span<const std::string_view> names, bool has_tls, std::string_view urls) {
-    if (has_tls && flags_.find(names[0]) == nullptr) {
-      return refuse(urls, fmt::format("TLS needs --{} and --{}", names[0], names[1]));
+  // etcd replaces some numbers by its defaults, and allows others that exceed the limits here.
+  void fit_numbers() {
+    const auto number = [&](std::string_view flag) { return whole_text_as<uint64_t>(flags_.text(flag)); };
+    constexpr uint64_t kMaxCostOfEtcd = 31;
+    const uint64_t cost = number("bcrypt-cost").value_or(auth::kDefaultCost);
+    if (cost < auth::kMinCost || cost > kMaxCostOfEtcd) flags_.values.erase("bcrypt-cost");
+    if (number("auth-token-ttl") == 0U) flags_.values.erase("auth-token-ttl");
+    const std::pair<std::string, uint64_t> limits[] = {
+        {"bcrypt-cost", auth::kMaxCost}, {"max-request-bytes", 10 << 20}, {"max-txn-ops", 1'000'000}};
+    for (const auto& [flag, most] : limits) {
+      if (number(flag).value_or(0) <= most) continue;
+      config_.warnings.push_back(fmt::format("{}: the maximum of {} is used", flags_.where(flag), most));
+      flags_.values.at(flag).text = std::to_string(most);
     }
-    if (!has_tls && flags_.find(names[0]) != nullptr) {
-      config_.warnings.push_back(fmt::format("--{} has no effect, because --{} has no https://", names[0], urls));
-    }
-    for (const std::string_view name : names) {
-      if (has_tls) TRY(copy(name, name));
-    }
-    return {};
   }
 
   // Appends the addresses of a flag to `addresses`. Returns whether one of them has TLS.
@@ -107,8 +101,17 @@ class EtcdTranslation {
     std::vector<EtcdUrl> urls = TRY(checked(flag, parse_etcd_urls(text)));
     for (EtcdUrl& url : urls) {
       if (has_ipv6_ && url.address.is_wildcard()) url.address.host = "::";  // as in etcd, for both protocols
+    }
+    for (const EtcdUrl& url : urls) {
+      const auto is_twin = [&](const EtcdUrl& other) {
+        return other.address == url.address && other.has_tls != url.has_tls;
+      };
+      if (flag.starts_with("listen-client") && !url.has_tls && std::ranges::any_of(urls, is_twin)) {
+        config_.tls.mixed_addresses.push_back(url.address);
+        continue;
+      }
       if (std::ranges::count(taken_, url.address) > 0) {
-        return refuse(flag, fmt::format("{} is named twice: use another port", url.address.text()));
+        return flags_.refusal(flag, fmt::format("{} is named twice: use another port", url.address.text()));
       }
       taken_.push_back(url.address);
       addresses.push_back(url.address);
@@ -122,7 +125,9 @@ class EtcdTranslation {
     bool has_tls = TRY(add_listeners("listen-client-urls", kDefaultClientUrl, etcd.more_listen));
     // etcd serves no gRPC on these ports, so without the gateway they give no access to data.
     has_tls |= TRY(add_listeners("listen-client-http-urls", "", etcd.gateway ? etcd.more_listen : etcd.metrics_listen));
+    schemes_.plain_clients = !config_.tls.plain_addresses.empty() || !config_.tls.mixed_addresses.empty();
     has_tls |= TRY(add_listeners("listen-metrics-urls", "", etcd.metrics_listen));
+    schemes_.secure_clients = has_tls;
     config_.etcd_listen = etcd.more_listen.front();
     etcd.more_listen.erase(etcd.more_listen.begin());
     constexpr std::string_view kAdvertise = "advertise-client-urls";
@@ -132,7 +137,7 @@ class EtcdTranslation {
     const auto announced = TRY(checked(kAdvertise, parse_etcd_urls(flags_.text(kAdvertise, kDefaultClientUrl))));
     std::ranges::transform(announced, std::back_inserter(etcd.client_urls), &EtcdUrl::text);
     std::ranges::sort(etcd.client_urls);
-    return set_certificates(kClientTlsFlags, has_tls, "listen-client-urls");
+    return {};
   }
 
   Result<> set_peer_ports() {
@@ -141,8 +146,10 @@ class EtcdTranslation {
     std::vector<env::Address>& more = config_.etcd.more_peer_listen;
     const size_t plain_before = config_.tls.plain_addresses.size();
     const bool has_tls = TRY(add_listeners(kListen, kDefaultPeerUrl, more));
+    schemes_.secure_peers = has_tls;
     if (has_tls && config_.tls.plain_addresses.size() > plain_before) {
-      return refuse(kListen, "use http:// or https:// in all URLs; WITAN_PEER_TLS_MODE moves a running cluster to TLS");
+      return flags_.refusal(kListen,
+                            "use http:// or https:// in all URLs; WITAN_PEER_TLS_MODE moves a running cluster to TLS");
     }
     config_.peer_listen = more.front();
     more.erase(more.begin());
@@ -150,31 +157,17 @@ class EtcdTranslation {
     const std::string address = TRY(checked(kAdvertise, peer_address_of(announced)));
     TRY(set(kAdvertise, "peer-advertise", address));
     if (announced.contains(',')) config_.warnings.push_back("of the peer URLs, only " + address + " is announced");
-    if (const EtcdValue* const cluster = flags_.find("initial-cluster")) {
+    // etcd takes its default value, which packages write into their files, for no value.
+    const EtcdValue* const cluster = flags_.find("initial-cluster");
+    if (cluster != nullptr && cluster->text != fmt::format("default={}", kDefaultPeerUrl)) {
       const std::string members = TRY(checked("initial-cluster", initial_cluster_of(cluster->text)));
       TRY(set("initial-cluster", "initial-cluster", members));
     }
     // Members connect as they listen, so these URLs would get plain text.
     for (const std::string_view flag : {kAdvertise, std::string_view("initial-cluster")}) {
       if (!has_tls && flags_.text(flag).contains("https://"))
-        return refuse(flag, "--listen-peer-urls needs https://, too");
+        return flags_.refusal(flag, "--listen-peer-urls needs https://, too");
     }
-    const bool skips_clients = flags_.text("peer-skip-client-san-verification") == "true";
-    config_.tls.peers.compared_hosts = skips_clients ? os::ComparedHosts::Outgoing : os::ComparedHosts::All;
-    config_.tls.peers.only_common_name = flags_.find("peer-cert-allowed-cn") != nullptr;
-    return set_certificates(kPeerTlsFlags, has_tls, kListen);
-  }
-
-  Result<> set_protocols() {
-    const std::string version = flags_.text("tls-min-version", "TLS1.2");
-    if (version != "TLS1.2" && version != "TLS1.3") return refuse("tls-min-version", "expected TLS1.2 or TLS1.3");
-    std::vector<std::string> suites = absl::StrSplit(flags_.text("cipher-suites"), ',', absl::SkipWhitespace());
-    for (std::string& suite : suites) suite = std::string(trimmed(suite));
-    const Result<std::string> ciphers = os::cipher_list_of(suites);
-    if (!ciphers) return refuse("cipher-suites", ciphers.error().message);
-    TlsConfig& tls = config_.tls;
-    tls.clients.ciphers = tls.peers.ciphers = *ciphers;
-    tls.clients.only_tls13 = tls.peers.only_tls13 = version == "TLS1.3" || (!suites.empty() && ciphers->empty());
     return {};
   }
 
@@ -185,7 +178,7 @@ class EtcdTranslation {
     const std::string mode = flags_.text("auto-compaction-mode", "periodic");
     const std::string retention = flags_.text("auto-compaction-retention", "0");
     if (mode != "periodic" && mode != "revision")
-      return refuse("auto-compaction-mode", "expected periodic or revision");
+      return flags_.refusal("auto-compaction-mode", "expected periodic or revision");
     if (mode == "revision") {
       if (retention != "0") flags_.ignored.emplace_back("auto-compaction-mode=revision (the size limits the history)");
       return {};
@@ -204,8 +197,11 @@ class EtcdTranslation {
   }
 
   Result<> set_log() {
-    const std::string level = flags_.text("log-level", "info");
-    TRY(set("log-level", "log-level", level == "panic" || level == "fatal" ? "error" : level));
+    const std::string level = absl::AsciiStrToLower(flags_.text("log-level", "info"));
+    TRY(set("log-level", "log-level",
+            level == "panic" || level == "dpanic" || level == "fatal" ? "error"
+            : level == "warning"                                      ? "warn"
+                                                                      : level));
     const std::string format = flags_.text("log-format", "console");
     return set("log-format", "log-format", format == "console" ? "text" : format);
   }
@@ -213,8 +209,19 @@ class EtcdTranslation {
   EtcdFlags flags_;
   bool has_ipv6_;
   Config config_;
+  EtcdSchemes schemes_;
   std::vector<env::Address> taken_;
 };
+
+// etcd resolves names when it compares the announced URL with the initial cluster. All founders need the same list, so
+// the member announces the spelling of that list.
+void adopt_listed_address(Config& config, const ConfigSources& sources) {
+  const auto own = std::ranges::find(config.initial_cluster, config.name, &NamedAddress::name);
+  std::optional<env::Address>& announced = config.peer_advertise;
+  if (!sources.is_same_host || own == config.initial_cluster.end() || !announced || own->address == *announced) return;
+  if (own->address.port == announced->port && sources.is_same_host(own->address.host, announced->host))
+    announced = own->address;
+}
 
 }  // namespace
 
@@ -222,13 +229,14 @@ Result<Config> read_etcd_config(const GoFlags& flags, const ConfigSources& sourc
   EtcdFlags collected = TRY(collect_etcd_flags(flags, sources));
   const auto is_ipv6 = [](const os::InterfaceAddress& one) { return one.address.contains(':'); };
   const bool has_ipv6 = sources.interfaces && std::ranges::any_of(sources.interfaces(), is_ipv6);
-  Config config = TRY(EtcdTranslation(std::move(collected), has_ipv6).run());
+  Config config = TRY(EtcdTranslation(std::move(collected), has_ipv6, sources.refusals).run());
   TRY(apply_environment(config, sources));
   TRY(read_named_files(config, sources));
+  adopt_listed_address(config, sources);
   if (const Result<> valid = check(config); !valid) {
-    return fail(Code::Invalid,
-                absl::StrReplaceAll(valid.error().message, {{"--election-ms", "--election-timeout"},
-                                                            {"--heartbeat-ms", "--heartbeat-interval"}}));
+    TRY(sources.refusals.note(
+        fail(Code::Invalid, absl::StrReplaceAll(valid.error().message, {{"--election-ms", "--election-timeout"},
+                                                                        {"--heartbeat-ms", "--heartbeat-interval"}}))));
   }
   TRY(check_exposure(config));
   return config;

@@ -8,6 +8,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include <fmt/format.h>
 #include "program/settings/etcd/flags.h"
 
 namespace witan::config::etcd_config_test {
@@ -80,8 +81,7 @@ TEST(EtcdFlags, TuningFlagsAreNamedInOneWarning) {
 }
 
 TEST(EtcdFlags, FlagsThatCannotBeFollowedStopTheStart) {
-  for (const std::string flag : {"--auto-tls", "--peer-auto-tls=1", "--client-cert-allowed-hostname=h", "--proxy=on",
-                                 "--host-whitelist=h", "--tls-max-version=TLS1.2", "--force-new-cluster"}) {
+  for (const std::string flag : {"--proxy=on", "--force-new-cluster"}) {
     EXPECT_THAT(error_of(of(flag)), HasSubstr(flag.substr(0, flag.find('=')) + " is not supported: "));
   }
   EXPECT_THAT(error_of(of("", {{"ETCD_DISCOVERY_SRV", "x"}})), HasSubstr("ETCD_DISCOVERY_SRV is not supported"));
@@ -90,6 +90,7 @@ TEST(EtcdFlags, FlagsThatCannotBeFollowedStopTheStart) {
 
 TEST(EtcdFlags, ErrorsHaveTheNamesOfEtcd) {
   const std::pair<const char*, const char*> cases[] = {
+      {"--host-whitelist=h", "use only https://"},
       {"--nam=a", "not defined: -nam"},
       {"--client-cert-auth false", "'false' is not a valid flag"},
       {"--listen-client-urls=http://:1", "--advertise-client-urls is required"},
@@ -136,10 +137,12 @@ TEST(EtcdFile, KeysOutsideOfTheirSectionGrantNothing) {
   const Config config = of_file(R"(
 listen-client-urls: https://localhost:1
 client-cert-auth: true
+client-cert-allowed-hostname: h
 client-transport-security: {cert-file: c, key-file: k, trusted-ca-file: t, skip-client-san-verification: true}
 TLS-Min-Version: TLS1.3
 )")
                             .value();
+  EXPECT_TRUE(config.tls.clients.allowed_hosts.empty());
   EXPECT_FALSE(config.tls.client_cert_auth.value_or(config.tls.clients.names_users));
   EXPECT_EQ(config.tls.peers.compared_hosts, os::ComparedHosts::All);
   EXPECT_TRUE(config.tls.clients.only_tls13);
@@ -152,11 +155,29 @@ TEST(EtcdFlags, HttpPortsWithoutTheGatewayServeOnlyProbes) {
 }
 
 TEST(EtcdFile, ErrorsNameTheLine) {
-  for (const std::string line : {"name: b", "data-dir: *x", "data-dir: {a: b}", "data-dir: [[a]]", "a: b: c",
-                                 "heartbeat-interval: soon", "peer-transport-security: {auto-tls: true}",
-                                 "client-transport-security: {allowed-cn: x}", "peer-transport-security: on"}) {
+  for (const std::string line : {"data-dir: *y", "data-dir: {a: b}", "data-dir: [[a]]", "a: b: c",
+                                 "heartbeat-interval: soon", "peer-transport-security: on"}) {
     EXPECT_THAT(error_of(of_file("name: &x a\n" + line)), testing::StartsWith("f, line 2: ")) << line;
   }
+}
+
+TEST(EtcdFile, AliasesMergesAndNumbersHaveTheirMeaning) {
+  const Config config =
+      of_file(
+          "x: &base {name: merged, data-dir: merged, y: {z: &n 0x20}}\nname: a\nname: b\n<<: *base\n"
+          "max-txn-ops: *n\nelection-timeout: 2.5e+3\nheartbeat-interval: 0200\nmax-request-bytes: 33_554_432")
+          .value();
+  EXPECT_EQ(config.name + config.data_dir, "bmerged");
+  EXPECT_EQ(config.etcd.max_txn_operations, 32U);
+  EXPECT_EQ(config.election, milliseconds(2500));
+  EXPECT_EQ(config.heartbeat, milliseconds(128));
+  EXPECT_EQ(config.max_request_bytes, 10U << 20);
+}
+
+TEST(EtcdFile, AliasesCannotMultiplyTheWork) {
+  std::string text = "a0: &a0 {}\n";
+  for (int i = 0; i < 60; ++i) text += fmt::format("a{0}: &a{0} [*a{1}, *a{1}]\n", i + 1, i);
+  EXPECT_THAT(error_of(of_file(text + "<<: *a60")), HasSubstr("expand too far"));
 }
 
 }  // namespace

@@ -8,6 +8,9 @@
 #include <absl/strings/numbers.h>
 #include <fmt/format.h>
 
+#include <absl/strings/str_split.h>
+#include <cmath>
+#include "foundation/base/text.h"
 #include "program/settings/etcd/yaml_file.h"
 
 namespace witan::config {
@@ -22,7 +25,9 @@ constexpr std::string_view kWithEffect =
     "enable-grpc-gateway cert-file=FILE key-file=FILE trusted-ca-file=FILE client-cert-auth client-crl-file=FILE "
     "peer-cert-file=FILE peer-key-file=FILE peer-trusted-ca-file=FILE peer-client-cert-auth peer-crl-file=FILE "
     "peer-cert-allowed-cn=NAMES cipher-suites=NAMES tls-min-version=TLS1.2|TLS1.3 auth-token=simple|jwt,... "
-    "peer-skip-client-san-verification "
+    "peer-skip-client-san-verification auto-tls peer-auto-tls self-signed-cert-validity=YEARS "
+    "client-cert-allowed-hostname=HOSTS client-cert-allowed-cn=NAMES peer-cert-allowed-hostname=HOSTS "
+    "peer-client-cert-file=FILE peer-client-key-file=FILE tls-max-version=TLS1.2|TLS1.3 host-whitelist=HOSTS "
     "auth-token-ttl=SECONDS bcrypt-cost=COST log-level=LEVEL log-format=json|console version";
 
 // Flags that tune parts which Witan does not have, or that only loosen a check.
@@ -40,7 +45,7 @@ constexpr std::string_view kFlagsWithoutEffect =
     "log-outputs= log-package-levels= log-rotation-config-json= logger= max-concurrent-streams= max-learners= "
     "max-snapshots= max-wals= memory-mlock metrics= pre-vote proxy-dial-timeout= "
     "proxy-failure-wait= proxy-read-timeout= proxy-refresh-interval= proxy-write-timeout= raft-read-timeout= "
-    "raft-write-timeout= self-signed-cert-validity= snapshot-catch-up-entries= snapshot-catchup-entries= "
+    "raft-write-timeout= snapshot-catch-up-entries= snapshot-catchup-entries= "
     "snapshot-count= socket-reuse-address socket-reuse-port stop-grpc-service-on-defrag strict-reconfig-check "
     "txn-mode-write-with-shared-buffer unsafe-no-fsync v2-deprecation= wal-dir= warning-apply-duration= "
     "warning-unary-request-duration=";
@@ -51,18 +56,8 @@ struct UnsupportedFlag {
   std::string_view harmless;  // the value that asks for nothing
   std::string_view advice;
 };
-constexpr std::string_view kMakeCertificates = "make certificates with `witan cert`";
-constexpr std::string_view kOneCertificate = "use one certificate for both directions, in --peer-cert-file";
 constexpr std::string_view kNameMembers = "name the members in --initial-cluster";
 constexpr UnsupportedFlag kUnsupportedFlags[] = {
-    {"auto-tls", "false", kMakeCertificates},
-    {"peer-auto-tls", "false", kMakeCertificates},
-    {"client-cert-allowed-hostname=", "", "use an authority for only these clients, or users with `witan auth`"},
-    {"peer-cert-allowed-hostname=", "", "list the common names in --peer-cert-allowed-cn"},
-    {"peer-client-cert-file=", "", kOneCertificate},
-    {"peer-client-key-file=", "", kOneCertificate},
-    {"tls-max-version=", "TLS1.3", "TLS 1.3 is always on"},
-    {"host-whitelist=", "*", "the gateway refuses all web pages, but /metrics and /health do not check the host"},
     {"force-new-cluster", "false", "run `witan recover` on the stopped member"},
     {"discovery=", "", kNameMembers},
     {"discovery-endpoints=", "", kNameMembers},
@@ -96,6 +91,25 @@ Result<std::string> switch_text(const EtcdValue& value) {
   return fail(Code::Invalid, fmt::format("{} {}: expected true or false", value.where, value.text));
 }
 
+bool takes_number(std::string_view declared) {
+  return std::ranges::count(words_in("MS BYTES COUNT SECONDS COST YEARS"), declared.substr(declared.find('=') + 1)) > 0;
+}
+
+// Converts the whole numbers of Go and YAML: "0x10", "0o20", "020", "+1_000", "8.6e+09".
+std::optional<std::string> decimal_of(std::string text) {
+  absl::AsciiStrToLower(&text);
+  std::erase(text, '_');
+  if (text.starts_with('+')) text.erase(0, 1);
+  constexpr std::pair<std::string_view, int> kBases[] = {{"0x", 16}, {"0b", 2}, {"0o", 8}, {"0", 8}, {"", 10}};
+  for (const auto& [prefix, base] : kBases) {
+    if (!text.starts_with(prefix)) continue;
+    if (const auto number = whole_text_as<int64_t>(text.substr(prefix.size()), base)) return std::to_string(*number);
+  }
+  const std::optional<double> real = whole_text_as<double>(text);
+  if (real && std::isfinite(*real) && *real == std::floor(*real)) return fmt::format("{:.0f}", *real);
+  return std::nullopt;
+}
+
 using EtcdValues = std::map<std::string, EtcdValue, std::less<>>;
 
 void set_etcd_value(EtcdValues& values, std::string_view name, EtcdValue value) {
@@ -124,7 +138,16 @@ Result<EtcdValues> values_of_file(const std::string& path, const ConfigSources& 
   const std::string text = TRY(sources.read_file(path));
   const std::vector<YamlSetting> settings = TRY(parse_etcd_yaml(path, text));
   EtcdValues values;
-  for (const YamlSetting& setting : settings) set_etcd_value(values, setting.flag, {setting.text, setting.where});
+  for (const YamlSetting& setting : settings) {
+    if (setting.is_nested && declared_in(kWithEffect, setting.flag)) {
+      TRY(sources.refusals.note(fail(Code::Invalid, setting.where + ": expected a value or a list of values")));
+      continue;
+    }
+    // A number in the file is in nanoseconds.
+    const auto number =
+        setting.flag.ends_with("watch-progress-notify-interval") ? decimal_of(setting.text) : std::nullopt;
+    set_etcd_value(values, setting.flag, {number ? *number + "ns" : setting.text, setting.where});
+  }
   return values;
 }
 
@@ -138,6 +161,7 @@ Result<> sort_flag(const std::string& name, EtcdValue value, EtcdFlags& out) {
     return {};
   }
   if (!declared->contains('=')) value.text = TRY(switch_text(value));
+  if (takes_number(*declared)) value.text = decimal_of(value.text).value_or(value.text);
   if (!is_unsupported) {
     out.values.emplace(name, std::move(value));
   } else if (value.text != unsupported->harmless) {
@@ -158,10 +182,25 @@ std::string EtcdFlags::text(std::string_view name, std::string_view fallback) co
   return value != nullptr ? value->text : std::string(fallback);
 }
 
+std::vector<std::string> EtcdFlags::list(std::string_view name) const {
+  std::vector<std::string> items = absl::StrSplit(text(name), ',', absl::SkipWhitespace());
+  for (std::string& item : items) item = std::string(trimmed(item));
+  return items;
+}
+
+std::string EtcdFlags::where(std::string_view name) const {
+  const EtcdValue* const value = find(name);
+  return value != nullptr ? fmt::format("{} {}", value->where, value->text) : fmt::format("--{}", name);
+}
+
+Error EtcdFlags::refusal(std::string_view name, std::string_view why) const {
+  return {Code::Invalid, fmt::format("{}: {}", where(name), why)};
+}
+
 std::string_view etcd_flags_with_effect() { return kWithEffect; }
 
-Result<GoFlags> parse_etcd_flags(std::span<const std::string> words) {
-  GoFlags flags = TRY(GoFlags::parse(words, all_etcd_flags()));
+Result<GoFlags> parse_etcd_flags(std::span<const std::string> words, const Refusals& refusals) {
+  GoFlags flags = TRY(GoFlags::parse(words, all_etcd_flags(), refusals));
   if (flags.arguments.empty()) return flags;
   return fail(Code::Invalid,
               fmt::format("'{}' is not a valid flag; a switch takes its value after '='", flags.arguments[0]));
@@ -176,7 +215,7 @@ Result<EtcdFlags> collect_etcd_flags(const GoFlags& flags, const ConfigSources& 
     out.from_file = true;
   }
   for (auto& [name, value] : values) {
-    if (!value.text.empty()) TRY(sort_flag(name, std::move(value), out));
+    if (!value.text.empty()) TRY(sources.refusals.note(sort_flag(name, std::move(value), out)));
   }
   return out;
 }

@@ -26,12 +26,18 @@ struct EtcdFlags {
   // Null if the flag is not set.
   const EtcdValue* find(std::string_view name) const;
   std::string text(std::string_view name, std::string_view fallback = {}) const;
+  bool is_on(std::string_view name) const { return text(name) == "true"; }
+  // The items between the commas.
+  std::vector<std::string> list(std::string_view name) const;
+  // The source and the value of a flag, for an error.
+  std::string where(std::string_view name) const;
+  Error refusal(std::string_view name, std::string_view why) const;
 };
 
 // In the syntax of GoFlags.
 std::string_view etcd_flags_with_effect();
 // Error: Invalid, in the words of Go's package flag.
-Result<GoFlags> parse_etcd_flags(std::span<const std::string> words);
+Result<GoFlags> parse_etcd_flags(std::span<const std::string> words, const Refusals& refusals = {});
 
 // Flags override variables. As in etcd, a file replaces both. Errors: Invalid, also for a flag that Witan cannot follow
 // and must not ignore; those of reading the file.

@@ -1,15 +1,14 @@
 #include "program/settings/etcd/yaml_file.h"
 
-#include <yaml.h>
-
 #include <algorithm>
-#include <set>
+#include <map>
 #include <utility>
 
 #include <absl/strings/ascii.h>
 #include <fmt/format.h>
 
-#include "foundation/base/check.h"
+#include <memory>
+#include "program/settings/etcd/yaml_tree.h"
 
 namespace witan::config {
 namespace {
@@ -19,7 +18,7 @@ constexpr std::string_view kPeerSection = "peer-transport-security";
 // The keys of these sections, and the flags for clients and for peers.
 struct SecurityKey {
   std::string_view key;
-  std::string_view for_clients;  // empty: etcd has no such flag
+  std::string_view for_clients;
   std::string_view for_peers;
 };
 constexpr SecurityKey kSecurityKeys[] = {
@@ -30,122 +29,112 @@ constexpr SecurityKey kSecurityKeys[] = {
     {"client-cert-auth", "client-cert-auth", "peer-client-cert-auth"},
     {"trusted-ca-file", "trusted-ca-file", "peer-trusted-ca-file"},
     {"auto-tls", "auto-tls", "peer-auto-tls"},
-    {"allowed-cn", "", "peer-cert-allowed-cn"},
+    {"allowed-cn", "client-cert-allowed-cn", "peer-cert-allowed-cn"},
     {"allowed-hostname", "client-cert-allowed-hostname", "peer-cert-allowed-hostname"},
     {"skip-client-san-verification", "skip-client-san-verification", "peer-skip-client-san-verification"},
 };
 
-// Reads events, and not a document, so that the first wrong level ends the work.
+bool is_yaml_section(std::string_view key) {
+  return key == kClientSection || key == kPeerSection || key == "discovery-config" || key == "socket-options";
+}
+
+// A key that etcd ignores in its place gets a name that no flag has.
+std::string flag_of_key(std::string_view section, const std::string& key) {
+  if (section == "socket-options") return "socket-" + key;
+  if (section == kClientSection || section == kPeerSection) {
+    const auto* const known = std::ranges::find(kSecurityKeys, key, &SecurityKey::key);
+    if (known == std::end(kSecurityKeys)) return fmt::format("{} (in {})", key, section);
+    return std::string(section == kPeerSection ? known->for_peers : known->for_clients);
+  }
+  const bool needs_section =
+      key == "client-cert-auth" || key == "client-cert-allowed-cn" || key.ends_with("-allowed-hostname");
+  return needs_section ? key + " (outside of its section)" : key;
+}
+
 class YamlReader {
  public:
-  YamlReader(std::string_view path, std::string_view text) : path_(path) {
-    CHECK(yaml_parser_initialize(&parser_) == 1, "out of memory");
-    yaml_parser_set_input_string(&parser_, reinterpret_cast<const unsigned char*>(text.empty() ? "" : text.data()),
-                                 text.size());
-  }
-  ~YamlReader() { yaml_parser_delete(&parser_); }
-  YamlReader(const YamlReader&) = delete;
-  YamlReader& operator=(const YamlReader&) = delete;
+  explicit YamlReader(std::string_view path) : path_(path) {}
 
-  Result<std::vector<YamlSetting>> read() {
-    for (TRY(advance()); type_ != YAML_STREAM_END_EVENT; TRY(advance())) {
-      if (type_ == YAML_MAPPING_START_EVENT) {
-        TRY(read_mapping(""));
-      } else if (type_ == YAML_SEQUENCE_START_EVENT || !scalar_.empty()) {
-        return error("expected lines of the form name: value");
-      }
-    }
+  Result<std::vector<YamlSetting>> read(const YamlNode& documents) {
+    TRY(read_section("", documents));
     return std::move(settings_);
   }
 
  private:
-  std::string place() const { return fmt::format("{}, line {}", path_, line_); }
-  std::unexpected<Error> error(std::string_view what) const {
-    return fail(Code::Invalid, fmt::format("{}: {}", place(), what));
+  struct Field {
+    size_t line = 0;
+    const YamlNode* value = nullptr;
+  };
+  using Fields = std::map<std::string, Field>;
+
+  Error error(size_t line, std::string_view what) const {
+    return {Code::Invalid, fmt::format("{}, line {}: {}", path_, line, what)};
   }
 
-  Result<> advance() {
-    yaml_event_t event;
-    if (yaml_parser_parse(&parser_, &event) != 1) {
-      line_ = std::max(line_, parser_.problem_mark.line + 1);
-      return error(parser_.problem != nullptr ? parser_.problem : "out of memory");
-    }
-    type_ = event.type;
-    line_ = event.start_mark.line + 1;
-    scalar_.clear();
-    if (type_ == YAML_SCALAR_EVENT) {
-      scalar_.assign(reinterpret_cast<const char*>(event.data.scalar.value), event.data.scalar.length);
-      if (event.data.scalar.style == YAML_PLAIN_SCALAR_STYLE && (scalar_ == "~" || scalar_ == "null")) scalar_.clear();
-    }
-    yaml_event_delete(&event);
-    if (type_ == YAML_ALIAS_EVENT) return error("aliases are not supported: repeat the value");
+  // Counts a visit of a node, because aliases can multiply a short text.
+  Result<> spend(const YamlNode& node) {
+    constexpr size_t kMaxBytes = 64 << 20;
+    constexpr size_t kBytesOfNode = 256;
+    spent_ += kBytesOfNode + node.text.size();
+    if (spent_ > kMaxBytes) return error(node.line, "the aliases of the file expand too far");
     return {};
   }
 
-  Result<> read_mapping(const std::string& section) {
-    for (TRY(advance()); type_ != YAML_MAPPING_END_EVENT; TRY(advance())) {
-      if (type_ != YAML_SCALAR_EVENT) return error("expected a name");
-      const std::string key = absl::AsciiStrToLower(scalar_);  // etcd ignores the case
-      if (!seen_.emplace(section, key).second) return error(fmt::format("{} is set twice", key));
-      const std::string where = fmt::format("{}: {}", place(), key);
-      TRY(advance());
-      if (type_ == YAML_MAPPING_START_EVENT && section.empty() && is_section(key)) {
-        TRY(read_mapping(key));
-        continue;
+  // Adds the keys of a mapping, or of a list of mappings, that `fields` lacks. So the last of a repeated key counts,
+  // and the keys that `<<` merges count least.
+  Result<> add_fields(Fields& fields, const YamlNode& node) {
+    TRY(spend(node));
+    if (!node.text.empty()) return error(node.line, "expected lines of the form name: value");
+    std::vector<std::shared_ptr<const YamlNode>> merged;
+    if (node.kind == YamlNode::Kind::List) merged = node.children;
+    for (size_t end = node.kind == YamlNode::Kind::Mapping ? node.children.size() : 0; end > 0; end -= 2) {
+      const YamlNode& key = *node.children[end - 2];
+      TRY(spend(key));
+      if (key.kind != YamlNode::Kind::Scalar) return error(key.line, "expected a name");
+      if (key.text == "<<") {
+        merged.push_back(node.children[end - 1]);
+      } else {
+        fields.emplace(absl::AsciiStrToLower(key.text),
+                       Field{key.line, node.children[end - 1].get()});  // etcd ignores the case
       }
-      std::string text = TRY(read_value());
-      if (!text.empty()) TRY(add(section, key, {.text = std::move(text), .where = where}));
+    }
+    for (const auto& other : merged) TRY(add_fields(fields, *other));
+    return {};
+  }
+
+  Result<> read_section(const std::string& section, const YamlNode& node) {
+    Fields fields;
+    TRY(add_fields(fields, node));
+    for (const auto& [key, field] : fields) {
+      TRY(section.empty() && is_yaml_section(key) ? read_section(key, *field.value) : add_setting(section, key, field));
     }
     return {};
   }
 
-  static bool is_section(std::string_view key) {
-    return key == kClientSection || key == kPeerSection || key == "discovery-config" || key == "socket-options";
-  }
-
-  Result<std::string> read_value() {
-    if (type_ == YAML_SCALAR_EVENT) return scalar_;
-    if (type_ != YAML_SEQUENCE_START_EVENT) return error("expected a value or a list, because this is no section");
-    std::string list;
-    for (TRY(advance()); type_ != YAML_SEQUENCE_END_EVENT; TRY(advance())) {
-      if (type_ != YAML_SCALAR_EVENT) return error("expected a list of values");
-      list.append(list.empty() ? "" : ",").append(scalar_);
+  Result<> add_setting(const std::string& section, const std::string& key, const Field& field) {
+    TRY(spend(*field.value));
+    YamlSetting setting{flag_of_key(section, key), field.value->text,
+                        fmt::format("{}, line {}: {}", path_, field.line, key)};
+    for (const auto& item : field.value->children) {
+      TRY(spend(*item));
+      setting.is_nested |= field.value->kind == YamlNode::Kind::Mapping || item->kind != YamlNode::Kind::Scalar;
+      setting.text.append(setting.text.empty() ? "" : ",").append(item->text);
     }
-    return list;
-  }
-
-  Result<> add(std::string_view section, const std::string& key, YamlSetting setting) {
-    if (is_section(key)) return error(fmt::format("{} needs lines of the form name: value below it", key));
-    setting.flag = section == "socket-options" ? "socket-" + key : key;
-    // etcd ignores this key here, and so takes no certificate for a user.
-    if (section.empty() && key == "client-cert-auth") setting.flag += " (outside of its section)";
-    if (section == kClientSection || section == kPeerSection) {
-      const auto* const known = std::ranges::find(kSecurityKeys, key, &SecurityKey::key);
-      setting.flag = known == std::end(kSecurityKeys) ? ""
-                     : section == kPeerSection        ? known->for_peers
-                                                      : known->for_clients;
-      if (setting.flag.empty()) return error(fmt::format("{} is not supported in {}: remove it", key, section));
-    }
-    // A number in the file is in nanoseconds.
-    const bool is_number = setting.text.find_first_not_of("0123456789") == std::string::npos;
-    if (is_number && key.ends_with("watch-progress-notify-interval")) setting.text += "ns";
-    settings_.push_back(std::move(setting));
+    if (setting.is_nested) setting.text = "...";
+    if (!setting.text.empty()) settings_.push_back(std::move(setting));
     return {};
   }
 
-  std::string_view path_;
-  yaml_parser_t parser_{};
-  yaml_event_type_t type_ = YAML_NO_EVENT;  // of the current event, like the next two
-  size_t line_ = 1;
-  std::string scalar_;
-  std::set<std::pair<std::string, std::string>> seen_;
+  const std::string_view path_;
+  size_t spent_ = 0;
   std::vector<YamlSetting> settings_;
 };
 
 }  // namespace
 
 Result<std::vector<YamlSetting>> parse_etcd_yaml(std::string_view path, std::string_view text) {
-  return YamlReader(path, text).read();
+  const YamlNode documents = TRY(parse_yaml(path, text));
+  return YamlReader(path).read(documents);
 }
 
 }  // namespace witan::config

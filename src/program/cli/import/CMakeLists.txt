@@ -1,0 +1,2 @@
+witan_part(SOURCES consul_entries.cc consul_kinds.cc consul_records.cc import_consul.cc
+           HEADERS consul_copy.h consul_kinds.h import_consul.h)

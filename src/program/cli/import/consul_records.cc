@@ -1,0 +1,136 @@
+// Copies the records of consul_kinds(), one kind after the other.
+#include <absl/time/time.h>
+#include <fmt/format.h>
+#include <algorithm>
+#include <cstddef>
+#include <string>
+#include "program/cli/import/consul_copy.h"
+#include "program/cli/import/consul_kinds.h"
+
+namespace witan::cli {
+
+namespace {
+
+// The fields of a record that Witan derives or measures itself.
+bool is_derived_field(const std::string& path, const wire::Json& parent) {
+  if (path == "/Check/Status" || path == "/Check/Output") return !parent["Definition"].is_blank();
+  return path == "/CreateTime" || path == "/Policies/Name" || path == "/Roles/Name" ||
+         path == "/TemplatedPolicies/TemplateID";
+}
+
+// Returns a text that is equal for values with the same meaning: without empty fields, and with sorted names.
+std::string meaning_of(const wire::Json& value, const std::string& path = "") {
+  if (value.is_blank() || value.encoded() == R"("0s")") return "";
+  if (path == "/Token") return "hidden";
+  absl::Time time;
+  const bool is_time = path == "/ExpirationTime" && absl::ParseTime(absl::RFC3339_full, value.text(), &time, nullptr);
+  if (is_time) return std::to_string(absl::ToUnixMillis(time));
+  if (!value.is_list() && !value.is_object()) return value.encoded();
+  wire::Texts parts;
+  if (value.is_list()) {
+    for (const wire::Json item : value.items()) parts.push_back(meaning_of(item, path));
+  } else {
+    for (const auto& [name, field] : value.fields()) {
+      const std::string inner = fmt::format("{}/{}", path, name);
+      const std::string meaning = is_derived_field(inner, value) ? "" : meaning_of(field, inner);
+      if (!meaning.empty()) parts.push_back(fmt::format("{}:{}", name, meaning));
+    }
+  }
+  if (value.is_object() || path == "/Roles") std::ranges::sort(parts);
+  return parts.empty() ? "" : fmt::format("[{}]", fmt::join(parts, ","));
+}
+
+bool has_record(const ConsulRecords& stored, const std::string& id, const ConsulRecord& wanted) {
+  if (!stored.by_id.contains(id)) return false;
+  const wire::JsonDocument found(stored.by_id.at(id).write.body);
+  return meaning_of(found.root()) == meaning_of(wire::JsonDocument(wanted.write.body).root());
+}
+
+// Returns false if Witan refuses.
+Result<bool> erase_record(ConsulCopy& copy, const ConsulRecord& record) {
+  const auto erased = send_to(copy.target, record.erase.method, record.erase.url, record.erase.body);
+  if (erased || erased.error().code == Code::NotFound) return true;
+  TRY(copy.excuse("the deletion of " + record.label, erased.error()));
+  return false;
+}
+
+// Returns the number of records that only Witan has. The token of the import is none of them.
+Result<size_t> prune_records(ConsulCopy& copy, const ConsulRecords& wanted, const ConsulRecords& stored) {
+  size_t surplus = 0;
+  for (const auto& [id, record] : stored.by_id) {
+    if (wanted.by_id.contains(id) || id == copy.target.token) continue;
+    ++surplus;
+    if (surplus <= kListedSurplus) copy.surplus.push_back(record.label);
+    if (copy.command.prunes && !copy.command.dry_run) TRY(erase_record(copy, record));
+  }
+  return surplus;
+}
+
+// Returns those of `ids` that were written. A refused record gets a second attempt after all others, which may free
+// its name. Before that, --prune deletes its older version, so that no outdated right stays.
+Result<wire::Texts> write_records(ConsulCopy& copy, const ConsulKind& kind, const wire::Texts& ids,
+                                  const ConsulRecords& wanted, ConsulRecords& stored) {
+  const auto write = [&](const std::string& id) {
+    const ConsulRequest& request = wanted.by_id.at(id).write;
+    return send_to(copy.target, request.method, stored.by_id.contains(id) ? stored.by_id.at(id).write.url : request.url,
+                   request.body);
+  };
+  wire::Texts written;
+  wire::Texts refused;
+  for (const std::string& id : ids) {
+    copy.progress.show(kind.name, written.size(), ids.size());
+    const Result<ConsulAnswer> done = write(id);
+    if (!done && done.error().code == Code::Unknown) return done.error();
+    (done ? written : refused).push_back(id);
+    const bool is_outdated = !done && done.error().message.contains("response code: 400") && stored.by_id.contains(id);
+    if (!is_outdated || !copy.command.prunes || !kind.is_acl || id == copy.target.token) continue;
+    const bool is_erased = TRY(erase_record(copy, stored.by_id.at(id)));
+    if (is_erased) stored.by_id.erase(id);
+  }
+  for (const std::string& id : refused) {
+    const Result<ConsulAnswer> done = write(id);
+    if (done) {
+      written.push_back(id);
+    } else {
+      TRY(copy.excuse(wanted.by_id.at(id).label + (stored.by_id.contains(id) ? ", whose older version stays" : ""),
+                      done.error()));
+    }
+  }
+  return written;
+}
+
+// Deletions come first, because a new record may have the name of an old one.
+Result<> copy_kind(ConsulCopy& copy, const ConsulKind& kind) {
+  copy.progress.show(kind.name);
+  const ConsulRecords wanted = TRY(kind.read(copy.source));
+  ConsulRecords stored = TRY(kind.read(copy.target));
+  std::ranges::copy(wanted.omitted, std::back_inserter(copy.not_carried));
+  CopyCount count{.kind = kind.name, .found = wanted.by_id.size()};
+  count.surplus = TRY(prune_records(copy, wanted, stored));
+  wire::Texts written;
+  for (const auto& [id, record] : wanted.by_id) {
+    if (record.is_opaque || !has_record(stored, id, record)) written.push_back(id);
+  }
+  if (!copy.command.dry_run) written = TRY(write_records(copy, kind, written, wanted, stored));
+  count.written = written.size();
+  copy.counts.push_back(count);
+  if (copy.command.dry_run || written.empty()) return {};
+  stored = TRY(kind.read(copy.target));
+  for (const std::string& id : written) {
+    const ConsulRecord& record = wanted.by_id.at(id);
+    if (!has_record(stored, id, record))
+      copy.not_carried.push_back(record.label + ": Witan returns it differently; compare both sides");
+  }
+  return {};
+}
+
+}  // namespace
+
+Result<> copy_records(ConsulCopy& copy, bool with_acls) {
+  for (const ConsulKind& kind : consul_kinds()) {
+    if (with_acls || !kind.is_acl) TRY(copy_kind(copy, kind));
+  }
+  return {};
+}
+
+}  // namespace witan::cli
