@@ -1,5 +1,6 @@
 """Fixtures that start servers: the reference (Debian's etcd or ZooKeeper) and the subject (witan)."""
 
+import contextlib
 import os
 import shutil
 
@@ -125,3 +126,10 @@ def _delete_files(directory):
     """Deletes the files of a cluster. Preallocated logs are large, and the report already has the last log lines."""
     if "WITAN_KEEP_DATA" not in os.environ:
         shutil.rmtree(directory, ignore_errors=True)
+
+
+@pytest.fixture
+def stack():
+    """Ends what a test has started."""
+    with contextlib.ExitStack() as exits:
+        yield exits

@@ -35,8 +35,8 @@ def touch(path):
     [
         ("member/snap/db", "witan import etcd"),
         ("snap/db", "witan import etcd"),
-        ("raft/raft.db", "consul kv export"),
-        ("raft/wal/wal-meta.db", "consul kv export"),
+        ("raft/raft.db", "witan import consul"),
+        ("raft/wal/wal-meta.db", "witan import consul"),
         ("version-2/log.1", "witan import zookeeper"),
         ("snapshot.1f.gz", "witan import zookeeper"),
     ],

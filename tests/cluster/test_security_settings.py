@@ -46,10 +46,9 @@ ETCD = {
         denied="member n1", only_witan="member elsewhere"),
     "cors": Row(("--cors=http://a.test:1",), denied="origin http://b.test:1", only_original="origin http://a.test:1"),
     "enable-grpc-gateway": Row(("--enable-grpc-gateway=false",), denied="page /v3/kv/range"),
-    "client-cert-allowed-hostname": Row((TRUST, "--client-cert-allowed-hostname=localhost"), "client n1", "client root",
-                                        refusal="is not supported"),
-    "peer-cert-allowed-hostname": Row(("--peer-cert-allowed-hostname=localhost",), "member n1", "member alias",
-                                      refusal="is not supported"),
+    "client-cert-allowed-hostname": Row((TRUST, "--client-cert-allowed-hostname=localhost"),
+                                        "client n1", "client root"),
+    "peer-cert-allowed-hostname": Row(("--peer-cert-allowed-hostname=localhost",), "member n1", "member alias"),
 }
 
 SUPER = "foreign_znode super:secret"
@@ -74,8 +73,12 @@ ZOOKEEPER = {
     "digest.enabled": Row(("-Dzookeeper.DigestAuthenticationProvider.enabled=false",), "anonymous", SUPER),
     "digestAlg": Row(("DigestAuthenticationProvider.digestAlg=SHA-256", "reconfigEnabled=true"), "anonymous",
                      f"{SUPER}, reconfig"),
-    "enforce.auth": Row(("enforce.auth.enabled=true", "enforce.auth.schemes=digest"), denied="anonymous",
-                        refusal="not supported"),
+    "sessionRequireClientSASLAuth": Row(
+        ("sessionRequireClientSASLAuth=true",
+         "authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider"),
+        denied="anonymous"),
+    "a key store alone": Row(("ssl.trustStore.location=",), "anonymous", "client, client root"),
+    "enforce.auth": Row(("enforce.auth.enabled=true", "enforce.auth.schemes=digest"), denied="anonymous"),
 }
 
 DENY = 'acl { enabled = true default_policy = "deny" }'

@@ -8,6 +8,7 @@ import pytest
 
 import access
 import harness
+from secured_consul import Key
 
 # The token "revoked" had the rules of "right".
 EVERYBODY = {"nobody", "wrong", "revoked", "right", "root"}
@@ -18,6 +19,8 @@ RULES = "".join(f'{kind}_prefix "" {{ policy = "write" }}\n' for kind in KINDS) 
 RULES += 'service_prefix "thing" { policy = "write"\n intentions = "write" }'
 PAIR = "?source=$&destination=$"
 QUERY = {"Name": "new$", "Service": {"Service": "$"}}
+METHOD = {"Type": "jwt", "Config": {"JWTValidationPubKeys": [Key().pem]}}
+BINDING = {"AuthMethod": "$", "BindType": "role", "BindName": "r"}
 OTHER_RULES = "".join(f'{kind}_prefix "other" {{ policy = "write" }}\n' for kind in KINDS)
 _numbers = itertools.count()
 
@@ -146,6 +149,21 @@ ROUTES = {
     "DELETE acl/token/": guarded(ROOT, "$token"),
     "DELETE acl/policy/": guarded(ROOT, "$policy"),
     "DELETE acl/role/": guarded(ROOT, "$role"),
+    "GET acl/templated-policies": guarded(ROOT),
+    "GET acl/templated-policy/name/": guarded(ROOT, "builtin/dns"),
+    "POST acl/templated-policy/preview/": guarded(ROOT, "builtin/node", {"Name": "$"}),
+    "GET acl/auth-methods": guarded(ROOT),
+    "GET acl/auth-method/": guarded(ROOT, "$"),
+    "PUT acl/auth-method": guarded(ROOT, "", METHOD | {"Name": "new$"}),
+    "PUT acl/auth-method/": guarded(ROOT, "$", METHOD),
+    "DELETE acl/auth-method/": guarded(ROOT, "$"),
+    "GET acl/binding-rules": guarded(ROOT),
+    "GET acl/binding-rule/": guarded(ROOT, "$binding"),
+    "PUT acl/binding-rule": guarded(ROOT, "", BINDING),
+    "PUT acl/binding-rule/": guarded(ROOT, "$binding", BINDING),
+    "DELETE acl/binding-rule/": guarded(ROOT, "$binding"),
+    "POST acl/login": guarded(set(), "", {"AuthMethod": "$", "BearerToken": "x"}),  # no caller has a JWT
+    "POST acl/logout": guarded(set()),
 }
 # Routes between Witan's processes, which the port for clients does not have, and routes of features that Witan lacks.
 NOT_SERVED = [
@@ -153,7 +171,7 @@ NOT_SERVED = [
     *("PUT internal/datacenter/" + name for name in ("hello", "select", "intermediate")),
     "GET internal/datacenter/replica",
     *("GET internal/" + name for name in ("agent/endpoints", "agent/extract", "agent/rights", "server/report")),
-    "PUT internal/agent/trial",
+    "PUT internal/agent/trial", "PUT internal/agent/certificate",
     *("* " + path for path in ("acl/", "coordinate/", "discovery-chain/", "peering/", "peerings", "agent/monitor",
                                "agent/host", "agent/metrics/stream", "internal/", "operator/")),
 ]
@@ -181,6 +199,7 @@ def new_things(root):
 
     put(f"kv/{name}", "value")
     put(f"event/fire/{name}")
+    put(f"acl/auth-method/{name}", METHOD)
     check = {"TTL": "1h", "Status": "passing"}
     put("agent/service/register", {"Name": name, "Connect": {"Native": True}, "Check": check})
     intention = {"SourceName": name, "DestinationName": name, "Action": "allow"}
@@ -188,12 +207,13 @@ def new_things(root):
     ids = {"session": put("session/create", {"Node": name, "Checks": []}).json["ID"],
            "policy": put("acl/policy", {"Name": name}).json["ID"], "role": put("acl/role", {"Name": name}).json["ID"],
            "token": put("acl/token", {}).json["AccessorID"], "": name,
+           "binding": put("acl/binding-rule", BINDING | {"AuthMethod": name}).json["ID"],
            "intention": root.consul("POST", "connect/intentions", intention).json["ID"],
            "query": root.consul("POST", "query", {"Name": name, "Service": {"Service": name}}).json["ID"]}
 
     def expand(value):
         text = value if value is None or isinstance(value, str) else json.dumps(value)
-        return text and re.sub(r"\$(session|policy|role|token|intention|query|)", lambda found: ids[found[1]], text)
+        return text and re.sub(r"\$(session|policy|role|token|intention|query|binding|)", lambda found: ids[found[1]], text)
 
     return expand
 

@@ -206,7 +206,7 @@ def test_every_flag_of_debians_etcd_is_known():
     "flag, code, text",
     [
         ("--nmae=a", 2, "not defined: -nmae"),
-        ("--peer-auto-tls", 1, "witan cert"),
+        ("--force-new-cluster", 1, "witan recover"),
         ("--config-file=none", 1, "none cannot be read"),
     ],
 )

@@ -316,7 +316,7 @@ def check_sessions(servers, numbers):
 
 @pytest.mark.parametrize("lines, expected", [
     (["tickTime=soon"], "line 5: tickTime: 'soon'"), (["server.1=a:1:2", "server.2=b:1:2"], "initLimit"),
-    (["enforce.auth.enabled=true"], "without authentication"),
+    (["enforce.auth.enabled=true"], "enforce.auth.schemes"),
 ])
 def test_unsupported_zoo_cfg_is_refused(tmp_path, lines, expected):
     server = FromFile("bad", tmp_path / "bad", lines)

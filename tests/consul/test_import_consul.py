@@ -1,0 +1,127 @@
+"""`witan import consul` copies a real Consul with default deny."""
+
+import base64
+import json
+import os
+
+import pytest
+
+from commands import run_witan
+from secured_consul import ROOT, Key, add_method, start_server
+
+
+def run_import(source, target, *flags, code=0, token=ROOT):
+    done = run_witan("import", "consul", source.consul_listen, "--to", target.consul_listen, "--json", *flags,
+                     code=code, env=os.environ | {"CONSUL_HTTP_TOKEN": token})
+    assert ROOT not in done.stdout + done.stderr
+    return json.loads(done.stdout) if done.stdout else done.stderr
+
+
+def counts(report, field):
+    return {kind["kind"]: kind[field] for kind in report["kinds"] if kind[field]}
+
+
+def entries(server):
+    return [(entry["Key"], entry["Value"], entry["Flags"]) for entry in server.ask("GET", "kv/?recurse")]
+
+
+@pytest.fixture
+def sides(stack, tmp_path, real_consul_program):
+    old = start_server(stack, tmp_path, "old", real_consul_program, connect={"enabled": True})
+    return old, start_server(stack, tmp_path, "new")
+
+
+def test_clients_go_on_with_their_tokens_and_a_repetition_follows_changes(sides):
+    old, new = sides
+    policy = old.ask("PUT", "acl/policy", {"Name": "app", "Rules": 'key_prefix "app/" { policy = "write" }'})
+    old.ask("PUT", "acl/policy", {"Name": "open", "Rules": 'key "open" { policy = "read" }'})
+    old.ask("PUT", "acl/token/00000000-0000-0000-0000-000000000002", {"Policies": [{"Name": "open"}]})
+    old.ask("PUT", "acl/role", {"Name": "r", "Policies": [{"Name": "app"}],
+                                "ServiceIdentities": [{"ServiceName": "web"}]})
+    token, revoked = (old.ask("PUT", "acl/token", {"Roles": [{"Name": "r"}], "ExpirationTTL": "1h"}) for _ in range(2))
+    secret = token["SecretID"]
+    for key in ("open", "app/", "app//a b?#%", "app/ü", *(f"app/{i}" for i in range(150))):
+        entry = {"Verb": "set", "Key": key, "Value": base64.b64encode(os.urandom(len(key) % 5)).decode(),
+                 "Flags": 2**63 + 1}
+        old.ask("PUT", "txn", [{"KV": entry}])
+    old.ask("PUT", "kv/app/large?flags=7", os.urandom(512 << 10))
+    old.ask("PUT", "catalog/register", {"Node": "far", "Address": "127.0.0.9", "NodeMeta": {"external-node": "true"},
+                                        "Service": {"Service": "db", "Port": 5432, "Tags": ["b", "a"],
+                                                    "Address": "127.0.0.8"},
+                                        "Check": {"Name": "up", "Status": "passing", "ServiceID": "db"}})
+    query = old.ask("POST", "query", {"Name": "q", "Service": {"Service": "db"}, "Token": secret})["ID"]
+    old.ask("POST", "connect/intentions", {"SourceName": "web", "DestinationName": "db", "Action": "allow",
+                                           "Meta": {"a": "b"}})
+    old.ask("PUT", "config", {"Kind": "service-defaults", "Name": "db", "Protocol": "tcp"})
+
+    assert counts(run_import(old, new, "--dry-run"), "written")["KV entries"] == 155
+    assert new.get("kv/open").status == 404
+    run_import(old, new)
+    new.restart()
+    assert entries(new) == entries(old) and new.ask("GET", f"acl/policy/{policy['ID']}")["Name"] == "app"
+    for server in sides:
+        attempts = (("app/1", secret), ("open", secret), ("open", ""), ("app/1", ""))
+        assert [server.send("GET", f"kv/{key}", token=one).status for key, one in attempts] == [200, 403, 200, 403]
+        assert server.ask("GET", "acl/token/self", token=secret)["AccessorID"] == token["AccessorID"]
+        assert server.ask("GET", f"query/{query}/execute", token="")["Nodes"][0]["Service"]["Tags"] == ["b", "a"]
+        assert server.ask("GET", "connect/intentions/check?source=web&destination=db")["Allowed"]
+
+    old.ask("DELETE", f"acl/token/{revoked['AccessorID']}")
+    old.ask("DELETE", "kv/app/1")
+    old.ask("PUT", "kv/app/2", "changed")
+    again = run_import(old, new)
+    assert counts(again, "written") == {"queries": 1, "KV entries": 1}
+    assert counts(again, "surplus") == {"tokens": 1, "KV entries": 1}
+    assert again["surplus"] == [f"token {revoked['AccessorID']}", "KV entry app/1"]
+    run_import(old, new, "--prune")
+    assert entries(new) == entries(old) and new.send("GET", "kv/app/2", token=revoked["SecretID"]).status == 403
+    assert "global-management" in run_import(old, new, code=1, token=secret)
+
+
+def test_what_cannot_be_carried_is_listed_and_an_unsafe_target_is_refused(sides, stack, tmp_path):
+    old, new = sides
+    legacy = old.ask("PUT", "acl/create", {"Rules": 'key "" { policy = "read" }'})["ID"]
+    old.ask("PUT", "config", {"Kind": "service-resolver", "Name": "db", "ConnectTimeout": "5s"})
+    old.ask("PUT", f"kv/lock?acquire={old.ask('PUT', 'session/create')['ID']}", "x")
+    report = run_import(old, new, code=3)
+    text = json.dumps(report)
+    assert "service-resolver/db" in text and "sessions and their locks (1)" in text and "legacy" in text
+    assert legacy not in text and entries(new) == entries(old)
+    assert "no Witan" in run_import(new, old, code=1)
+    assert "to everybody" in run_import(old, start_server(stack, tmp_path, "open", acl={}), code=1)
+
+
+def test_reserved_and_swapped_names_give_nobody_further_rights(sides):
+    old, new = sides
+    a, b = (old.ask("PUT", "acl/policy", {"Name": name, "Rules": f'key "{name}" {{ policy = "read" }}'})
+            for name in "ab")
+    for role, policy in (("anonymous", "a"), ("root", "b")):
+        old.ask("PUT", "acl/role", {"Name": role, "Policies": [{"Name": policy}]})
+    token = old.ask("PUT", "acl/token", {"Roles": [{"Name": "anonymous"}, {"Name": "root"}], "Local": True})
+
+    def readable(secret):
+        return [key for key in "abc" if new.send("GET", f"kv/{key}", token=secret).status != 403]
+
+    assert len(run_import(old, new, code=3)["not_carried"]) == 2
+    assert (readable(""), readable(token["SecretID"])) == ([], ["a", "b"])
+    for policy, name in ((a, "c"), (b, "a"), (a, "b")):
+        old.ask("PUT", f"acl/policy/{policy['ID']}", policy | {"Name": name})
+    old.ask("DELETE", f"acl/token/{token['AccessorID']}")
+    old.ask("PUT", "acl/token", {"SecretID": token["SecretID"], "Roles": [{"Name": "root"}]})
+    assert sum("older version stays" in line for line in run_import(old, new, code=3)["not_carried"]) == 3
+    assert len(run_import(old, new, "--prune", code=3)["not_carried"]) == 2
+    assert (readable(""), readable(token["SecretID"])) == ([], ["b"])
+
+
+def test_auth_methods_keep_their_rules_and_tokens(stack, tmp_path):
+    """The source is Witan, because the Consul of the tests is older than the type jwt."""
+    old, new = (start_server(stack, tmp_path, name) for name in ("old", "new"))
+    key = Key()
+    add_method(old, {"JWTValidationPubKeys": [key.pem]}, MaxTokenTTL="1h")
+    old.ask("PUT", "acl/binding-rule", {"AuthMethod": "jobs", "BindType": "templated-policy",
+                                        "BindName": "builtin/dns"})
+    token = old.log_in(key.sign()).json
+    run_import(old, new)
+    assert counts(run_import(old, new), "written") == {}
+    assert new.log_in(key.sign()).json["TemplatedPolicies"] == token["TemplatedPolicies"]
+    assert new.ask("POST", "acl/logout", token=token["SecretID"])
