@@ -202,6 +202,7 @@ class StreamPair:
         self.streams = [c.watch() for c in pair.clients]
         self.watchers = [{}, {}]  # one dict per server: watch id -> Watcher
         self.first_revision = {}
+        self.replayed = {}  # watch id -> the revisions that were past at its creation, and have a previous one
         self.pending = [[], []]  # responses without events, in order
 
     def close(self):
@@ -244,6 +245,7 @@ class StreamPair:
         for side in (0, 1):
             self.watchers[side][created.watch_id] = Watcher(request)
         self.first_revision[created.watch_id] = request.start_revision or revision + 1
+        self.replayed[created.watch_id] = range(compacted + 1, revision + 1)
         if 0 < request.start_revision < compacted:
             gone = self.control()
             if not gone.canceled or gone.compact_revision != compacted:
@@ -282,6 +284,8 @@ class StreamPair:
             for side, watcher in enumerate((first, second)):
                 while len(watcher.events) < total:
                     self._next(side)
+            if first.request.prev_kv:
+                _restore_previous(first.events[first.compared:], self.replayed[watch_id], history)
             self._compare(watch_id, first, second, expected)
             first.history_seen, first.compared = len(history), total
 
@@ -296,6 +300,14 @@ class StreamPair:
             surplus = watcher.events[first.compared + len(expected):]
             if surplus:
                 raise Difference(f"{name}: watch {watch_id} got events that are not in the history: {surplus}")
+
+
+def _restore_previous(events, replayed, history):
+    """etcd at times omits prev_kv in the first events of a watch that starts in the past."""
+    for event in events:
+        if event.kv.mod_revision in replayed and event.kv.version != 1 and not event.HasField("prev_kv"):
+            earlier = [e.kv for e in history if e.kv.key == event.kv.key and e.kv.mod_revision < event.kv.mod_revision]
+            event.prev_kv.CopyFrom(earlier[-1])
 
 
 def _create_fields(request):
