@@ -213,7 +213,8 @@ def new_things(root):
 
     def expand(value):
         text = value if value is None or isinstance(value, str) else json.dumps(value)
-        return text and re.sub(r"\$(session|policy|role|token|intention|query|binding|)", lambda found: ids[found[1]], text)
+        names = r"\$(session|policy|role|token|intention|query|binding|)"
+        return text and re.sub(names, lambda found: ids[found[1]], text)
 
     return expand
 

@@ -54,7 +54,8 @@ def test_an_agent_without_a_certificate_needs_its_token_and_is_no_member(stack, 
                "acl": {"enabled": True, "tokens": {"agent": token["SecretID"]}}}
     agent, other = (new_agent(stack, tmp_path, name, **common).start() for name in "ab")
     assert agent.wait_ready().ask("PUT", "kv/k", "1") and agent.send("GET", "kv/k", token="").status == 403
-    assert other.output.wait_for("auto_encrypt needs acl.tokens.agent", 30)
+    eventually(lambda: "auto_encrypt needs acl.tokens.agent" in other.get("kv/k").text, 60, ignoring=OSError)
+    assert "b" not in [node["Node"] for node in server.ask("GET", "catalog/nodes")]
     eventually(lambda: other.send("PUT", "agent/token/agent", {"Token": ROOT}).status == 200, 30)
     assert other.wait_ready().ask("PUT", "kv/k", "2")
     assert as_guest(server, guest_request(token["SecretID"])) == b"HTTP/1.1 403"

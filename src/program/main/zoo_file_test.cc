@@ -260,7 +260,7 @@ TEST_F(ZooFileTest, WarnsAboutSettingsWithoutEffect) {
 TEST_F(ZooFileTest, ErrorsNameFileAndLine) {
   const auto line = [&](const std::string& more) { return refusal(kAlone + more); };
   EXPECT_THAT(line("tickTime=soon\n"), AllOf(HasSubstr("zoo.cfg, line 3: tickTime"), HasSubstr("soon")));
-  EXPECT_THAT(line("clientPort=0\n"), HasSubstr("line 3: clientPort"));
+  EXPECT_THAT(line("clientPort=65536\n"), HasSubstr("line 3: clientPort"));
   EXPECT_THAT(line("standaloneEnabled=maybe\n"), HasSubstr("maybe"));
   EXPECT_THAT(line("minSessionTimeout=5000\nmaxSessionTimeout=4000\n"), HasSubstr("5000"));
   for (const char* server : {"a", "a:1", "a:1:2:spectator", "a:1:2:observer:3", ":1:2", "a:0:2", "a:1:70000",

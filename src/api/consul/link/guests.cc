@@ -12,6 +12,8 @@ namespace witan::api::consul {
 std::optional<Reply> refuse_guest(const wire::Http1Request& http, const env::PeerInfo& peer, Context& context) {
   const View& view = context.live.view();
   if (!peer.is_guest || !view.options().mesh.signs_for_agents) return std::nullopt;
+  // The guard of a report demands the same right, and its refusal leaves the agent connected for a new token.
+  if (http.target == kReportPath) return std::nullopt;
   const std::string node = wire::url_decode(http.header(kNodeHeader)).value_or("");
   const std::string token = wire::url_decode(http.header(kAgentTokenHeader)).value_or("");
   const auto admits = [&](std::string_view secret) -> Result<> {
@@ -24,8 +26,7 @@ std::optional<Reply> refuse_guest(const wire::Http1Request& http, const env::Pee
   if (http.target.substr(0, http.target.find('?')) == kRightsPath && admits(http.header("x-consul-token")))
     return std::nullopt;
   Reply refusal = text_reply(
-      http.target == kReportPath ? kAgentRefused : 500,
-      "auto_encrypt needs acl.tokens.agent with node:write on the agent's node: " + admitted.error().message);
+      500, "auto_encrypt needs acl.tokens.agent with node:write on the agent's node: " + admitted.error().message);
   refusal.headers = fmt::format("{}: true\r\n", kNotAppliedHeader);
   return refusal;
 }
