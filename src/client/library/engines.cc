@@ -14,6 +14,7 @@
 
 #include "client/library/engine.h"
 #include "client/library/signals_blocked.h"
+#include "witan/exit.h"
 
 namespace witan::library {
 namespace {
@@ -117,8 +118,6 @@ void Engines::on_exit(Which which) {
 
 }  // namespace
 
-void prepare_exit() { after_all_globals(); }
-
 std::shared_ptr<Engine> share(std::unique_ptr<Engine> engine) {
   Engines& engines = Engines::of_this_process();
   const Engines::Position entry = engines.add(engine.get());
@@ -128,3 +127,5 @@ std::shared_ptr<Engine> share(std::unique_ptr<Engine> engine) {
 }
 
 }  // namespace witan::library
+
+void witan::end_all_clients() { library::after_all_globals(); }

@@ -11,8 +11,4 @@ class Engine;
 // the process's exit. The engine then flushes its requests and shuts down in the background.
 std::shared_ptr<Engine> share(std::unique_ptr<Engine> engine);
 
-// Does what the exit of the process does: closes the sessions of all engines, and waits for the servers. For a process
-// that is about to end by a signal.
-void prepare_exit();
-
 }  // namespace witan::library

@@ -11,7 +11,6 @@
 
 #include <fmt/format.h>
 
-#include "client/library/engines.h"
 #include "foundation/base/printable.h"
 #include "program/cli/actions.h"
 #include "program/cli/ending.h"
@@ -19,6 +18,7 @@
 #include "program/cli/program.h"
 #include "program/cli/until_signal.h"
 #include "witan/election.h"
+#include "witan/exit.h"
 #include "witan/holding.h"
 #include "witan/mutex.h"
 #include "witan/session.h"
@@ -106,7 +106,7 @@ int hold_until_signal(const Holding& holding, const Hold& options, const ClientC
 // After Ctrl-C, releases the lock and ends the calling script, too.
 int unless_interrupted(int exit_code, const SignalQueue& signals) {
   if (!signals.interrupted()) return exit_code;
-  library::prepare_exit();
+  end_all_clients();
   signals.end_by_interrupt();
 }
 
