@@ -1,0 +1,103 @@
+// Placements, their participants and their routers.
+#include "witan/placement.h"
+#include <functional>
+#include <string>
+#include <string_view>
+#include <tuple>
+#include <utility>
+#include "python/native/binding.h"
+#include "witan/participant.h"
+#include "witan/router.h"
+
+namespace witan::python {
+
+namespace {
+
+// The settings stay as they are if `change` fails.
+Result<> update_placement(const Placement& placement,
+                          const std::function<Result<PlacementSettings>(const PlacementSettings&)>& change,
+                          bool force) {
+  Result<PlacementSettings> changed;
+  const auto apply = [&](PlacementSettings& settings) {
+    changed = change(settings);
+    if (changed) settings = *changed;
+  };
+  const Result<> stored = placement.update_settings(apply, force);
+  return changed ? stored : changed.error();
+}
+
+// A transition has its role only once, because the role moves to Python.
+template <class Kind>
+Binding<Kind> bind_transition(nb::module_& module, const char* name) {
+  Binding<Kind> binding(module, name);
+  binding.now("source", &Transition::from)
+      .now("target", &Transition::to)
+      .now("reason", &Transition::reason)
+      .now("stop_token", &Transition::stop_token)
+      .now("take_role", +[](Kind& self) { return std::move(self.role()); });
+  return binding;
+}
+
+auto data_of_transition(const DataTransition& self) {
+  return std::tuple(self.origin(), self.epoch(), self.held_epoch(), self.online_holders(), self.ticket());
+}
+
+Result<Route> find_route(const Router& router, std::string_view key, const Wait& wait) {
+  return router.find(key, wait);
+}
+
+}  // namespace
+
+void bind_placement(nb::module_& module) {
+  Binding<Placement>(module, "Placement")
+      .made_from<Client, std::string>()
+      .on_thread("ensure", &Placement::ensure)
+      .on_thread("settings", &Placement::settings)
+      .on_thread("prefer", &Placement::prefer)
+      .on_thread("remove", &Placement::remove)
+      .on_thread("status", &Placement::status)
+      .on_thread("data_status", &Placement::data_status)
+      .on_thread("plan", &Placement::plan)
+      .on_thread("drain", &Placement::drain)
+      .on_thread("enable", &Placement::enable)
+      .on_thread("reset", &Placement::reset)
+      .on_thread("accept_loss", &Placement::accept_loss)
+      .on_thread("accept_data_loss", &Placement::accept_data_loss)
+      .on_thread("control", &Placement::control)
+      .on_thread("update", update_placement);
+  Binding<HolderSet>(module, "HolderSet")
+      .made_from<Placement, int, Revision>()
+      .on_thread("replicate", &HolderSet::replicate)
+      .on_thread("admit", &HolderSet::admit)
+      .on_thread("remove", &HolderSet::remove)
+      .on_thread("read", &HolderSet::read);
+  Binding<Participant>(module, "Participant")
+      .made_from<Session, std::string, ParticipantOptions>()
+      .on_thread("run", &Participant::run)
+      .on_thread("run_with_data", &Participant::run_with_data)
+      .on_thread("work", &Participant::work)
+      .now("enter", &Participant::enter)
+      .now("handle", &Participant::handle);
+  Binding<Role>(module, "Role").as_holding().now("partition", &Role::partition).now("state", &Role::state);
+  bind_transition<Transition>(module, "Transition");
+  bind_transition<DataTransition>(module, "DataTransition").now("data", data_of_transition);
+  Binding<Router>(module, "Router")
+      .made_from<Client, std::string>()
+      .on_thread("find", find_route)
+      .on_thread("partitions", &Router::partitions)
+      .on_thread("replicas", &Router::replicas)
+      .later("subscribe", &Router::subscribe)
+      .later("call", &Router::call)
+      .later("scatter", &Router::scatter);
+  module.def("state_models", [] {
+    return to_python(
+        std::vector{StateModel::primary_replica(), StateModel::leader_standby(), StateModel::online_offline()});
+  });
+  module.def("check_spec", [](nb::handle spec) { Reader().read<PlacementSpec>(spec); });
+  module.def("partition_of",
+             [](const nb::args& given) { return partition_of(read_bytes(given[0]), Reader().read<int>(given[1])); });
+  module.def("plan_placement",
+             [](nb::handle request) { return to_python(plan_placement(Reader().read<PlanRequest>(request))); });
+}
+
+}  // namespace witan::python

@@ -1,0 +1,82 @@
+"""Barriers, elections and counters."""
+
+from dataclasses import dataclass
+from typing import Any
+
+from witan import errors
+from witan._codec import Data, Duration, decode
+from witan._handle import Handle, checked, operation
+from witan._modes import Mode
+from witan.holdings import Holding
+from witan.streams import Stream
+
+
+class Barrier(Handle[Mode]):
+    """Lets programs wait while others hold it. It also opens when its holders die."""
+
+    @operation
+    async def hold(self, timeout: Duration | None = None) -> Holding[Mode]:
+        """Keeps the barrier shut until the release of the result."""
+        return Holding(self, await self._result(self._inner.close(timeout)))
+
+    @operation
+    async def wait(self, timeout: Duration | None = None) -> None:
+        """Waits until the barrier is open."""
+        await self._result(self._inner.wait(timeout))
+
+
+class Round(Holding[Mode]):
+    """This program's part in a round of a double barrier. A release without leave() fails the others."""
+
+    @operation
+    async def leave(self, timeout: Duration | None = None) -> None:
+        """Waits until all participants have finished. Raises RefusedError if one is gone instead."""
+        await self._result(self._inner.leave(timeout))
+
+
+@dataclass(frozen=True)
+class Leader:
+    """The leader of an election, as observers see it."""
+
+    value: bytes
+    fencing_token: int
+
+
+class Leadership(Holding[Mode]):
+    """The lead of an election. Its release resigns."""
+
+    @operation
+    async def proclaim(self, value: Data) -> None:
+        """Replaces the value that observers see."""
+        await self._result(self._inner.proclaim(value))
+
+
+class Election(Handle[Mode]):
+    """Chooses one leader: the first to campaign."""
+
+    @operation
+    async def campaign(self, value: Data = b"", timeout: Duration | None = None) -> Leadership[Mode]:
+        """Waits for the lead. `value` tells observers how to reach this program."""
+        return Leadership(self, await self._result(self._inner.campaign(value, timeout)))
+
+    def observe(self) -> Stream[Leader | None, Mode]:
+        """Yields the present leader and later ones; None while there is none."""
+
+        def events_of(raw: Any) -> list[Leader | None]:
+            return [None if isinstance(raw, errors.NotFoundError) else decode(Leader, checked(raw))]
+
+        return Stream(self, lambda _: self._inner.observe(), events_of)
+
+
+class Counter(Handle[Mode]):
+    """A number of 64 bits that programs share. It begins at 0."""
+
+    @operation
+    async def add(self, amount: int = 1) -> int:
+        """Returns the value after this increment, which counts exactly once."""
+        return int(await self._result(self._inner.add(amount)))
+
+    @operation
+    async def value(self) -> int:
+        """Reads the value."""
+        return int(await self._result(self._inner.value()))

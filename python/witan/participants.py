@@ -1,0 +1,122 @@
+"""Participant: a program that serves the partitions of a placement."""
+
+import contextlib
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, field
+from typing import Any, Generic, Literal
+
+from witan._codec import Data, Duration, decode, text
+from witan._handle import Handle, inner_of
+from witan._handlers import Handlers, Returns, body_of, result_of
+from witan._modes import Mode
+from witan.holdings import Holding, Stop
+from witan.messages import Messenger, Request
+from witan.placement_records import Holder
+from witan.runners import Runner
+from witan.tasks import Task, TaskQueue
+
+
+class Role(Holding[Mode]):
+    """A replica in a state. release() makes the replica step down, but close() and `with` only end this object."""
+
+    _ends_with_close = False
+
+    def __init__(self, owner: Handle[Mode] | Mode, native: Any) -> None:
+        super().__init__(owner, native)
+        self.partition: int = native.partition()
+        self.state = text(native.state())
+
+
+@dataclass(frozen=True)
+class Transition(Generic[Mode]):
+    """One step of a replica from `source` to `target`. `stop` is set when it times out or has become pointless.
+
+    The fields from `origin` on are set on the way up, if the participant has a storage.
+    """
+
+    partition: int
+    role: Role[Mode]
+    stop: Stop[Mode] = field(repr=False)
+    source: str
+    target: str
+    reason: Literal["assigned", "dropped", "stopped", "lost", "reset"]
+    origin: Literal["none", "own", "copy", "new-partition", "new-epoch"]
+    epoch: int
+    held_epoch: int
+    online_holders: list[Holder]
+    ticket: str
+
+
+_NO_DATA = (0, 0, 0, (), b"")
+CallHandler = Callable[[Request[Mode], Role[Mode]], Returns[Data | None]]
+TaskHandler = Callable[[Task[Mode], Role[Mode]], Returns[Data | None]]
+
+
+class Participant(Handle[Mode]):
+    """Takes part while the Runner of transitions() runs."""
+
+    def transitions(
+        self, *, storage: str | None = None
+    ) -> Callable[[Callable[[Transition[Mode]], object]], Runner[Mode]]:
+        """A decorator that makes a Runner of the handler of transitions. The Runner's stop hands the replicas over.
+
+        An exception puts the replica into the state "error". `storage` identifies the data of replicas that keep some.
+        """
+
+        def decorate(handler: Callable[[Transition[Mode]], object]) -> Runner[Mode]:
+            async def change(native: Any) -> None:
+                role = Role(self, native.take_role())
+                step = (native.source(), native.target(), native.reason())
+                data = _NO_DATA if storage is None else native.data()
+                fields = (role.partition, role, Stop(self._mode, native.stop_token()), *step, *data)
+                await result_of(handler(decode(Transition, fields)))
+
+            def start(handlers: Handlers) -> Any:
+                if storage is None:
+                    return self._inner.run(None, handlers.serve(handler, change))
+                return self._inner.run_with_data(None, handlers.serve(handler, change), (storage,))
+
+            return Runner(self, start)
+
+        return decorate
+
+    def enter(self, partition: int, state: str = "") -> Role[Mode]:
+        """Returns the role for one request; use `with`, because the next transition waits for its end.
+
+        Raises NotLeaderError unless the replica is in `state` or a higher one. The default is the highest.
+        """
+        return Role(self, self._inner.enter(partition, state))
+
+    def handler(self, messenger: Messenger[Mode], method: str) -> Callable[[CallHandler[Mode]], CallHandler[Mode]]:
+        """A decorator for the function that answers the calls of routers. The messenger needs the same id."""
+        mode = self._mode
+
+        def register(function: CallHandler[Mode]) -> CallHandler[Mode]:
+            async def answer(request: Any, native: Any) -> Data:
+                keys, call = request
+                with contextlib.closing(Role(mode, native)) as role:
+                    return await body_of(function(Request(mode, call, keys), role))
+
+            with Handlers(mode) as handlers:
+                self._inner.handle(inner_of(messenger), method, handlers.serve(function, answer, may_refuse=True))
+            return function
+
+        return register
+
+    def worker(
+        self, queue: TaskQueue[Mode], *, capacity: int = 1, tags: Sequence[str] = (), grace: Duration = 0
+    ) -> Callable[[TaskHandler[Mode]], Runner[Mode]]:
+        """As TaskQueue.worker(), but a task with a partition_task_id() runs at the primary of its partition."""
+
+        def decorate(handler: TaskHandler[Mode]) -> Runner[Mode]:
+            async def attempt(native_task: Any, native_role: Any) -> Data:
+                with contextlib.closing(Role(self._mode, native_role)) as role:
+                    return await Task(self._mode, native_task)._run(handler, role)
+
+            def start(handlers: Handlers) -> Any:
+                options = (capacity, tags, "", grace, None)
+                return self._inner.work(inner_of(queue), None, handlers.serve(handler, attempt), options)
+
+            return Runner(self, start)
+
+        return decorate

@@ -1,0 +1,91 @@
+"""The service registry: servers register their instances, and callers pick a healthy one."""
+
+import weakref
+from collections.abc import Sequence
+from dataclasses import dataclass, field
+from typing import Literal
+
+from witan._codec import Data, Duration, decode, encode
+from witan._handle import Handle, checked, operation
+from witan._modes import Mode
+from witan.streams import Stream
+
+Health = Literal["passing", "warning", "critical"]
+Balance = Literal["round-robin", "random-of-two"]
+NO_VIEW = (0, ())
+
+
+@dataclass(frozen=True)
+class Instance:
+    """One instance of a service. `node` is named after the address by default, and `id` is "<service>-<port>"."""
+
+    address: str
+    port: int
+    zone: str = ""
+    tags: Sequence[str] = field(default=(), hash=False)
+    meta: dict[str, str] = field(default_factory=dict, hash=False)
+    node: str = ""
+    id: str = ""
+    health: Health = "passing"
+
+    @property
+    def endpoint(self) -> str:
+        """Such as "10.0.0.5:8080" or "[::1]:8080"."""
+        return f"[{self.address}]:{self.port}" if ":" in self.address else f"{self.address}:{self.port}"
+
+
+@dataclass(frozen=True)
+class Probe:
+    """A health check that the cluster runs. A `target` that is empty or a path follows the instance's endpoint."""
+
+    kind: Literal["none", "http", "tcp", "grpc"]
+    target: str = ""
+    interval: Duration = 10
+    timeout: Duration = 10
+    tls: bool = False
+
+
+class Registration(Handle[Mode]):
+    """Keeps an instance registered, again after each lost lease."""
+
+    @operation
+    async def set_health(self, health: Health, note: str = "") -> None:
+        """Waits until the cluster has the health. After an outage the attempts go on in the background."""
+        self._inner.set_health(encode(Health, health), note)
+        await self._result(self._inner.confirm())
+
+
+class Service(Handle[Mode]):
+    """The last known instances of a service, also while no server answers."""
+
+    def pick(self, key: Data | None = None) -> Instance:
+        """Returns an instance that is not critical, the same for the same key. Raises NotFoundError without one.
+
+        The result counts as load for "random-of-two" as long as it exists.
+        """
+        pick = self._inner.pick(key)
+        instance = decode(Instance, pick.instance())
+        weakref.finalize(instance, id, pick).atexit = False  # keeps `pick`
+        return instance
+
+    def report_failure(self, instance: Instance) -> None:
+        """Leaves the instance out for the quarantine, unless all others are left out, too."""
+        self._inner.report_failure(encode(Instance, instance))
+
+    @property
+    def instances(self) -> list[Instance]:
+        """All instances, also the critical ones."""
+        return decode(list[Instance], self._inner.view()[1])
+
+    @property
+    def age(self) -> float:
+        """The instances have all changes that are older than this many seconds."""
+        return float(self._inner.age())
+
+    def views(self) -> Stream[list[Instance], Mode]:
+        """Yields the instances, now and after changes."""
+        return Stream(
+            self,
+            lambda last: self._inner.next((last[0], ()) if last else NO_VIEW, None),
+            lambda raw: [decode(list[Instance], checked(raw)[1])],
+        )

@@ -1,0 +1,159 @@
+"""Session: a lease, and the recipes that need one."""
+
+import os
+from collections.abc import Callable, Sequence
+from typing import TypeVar
+
+from witan import _native
+from witan._codec import Data, Duration, encode
+from witan._handle import Handle, operation
+from witan._handlers import Handlers, log
+from witan._modes import Blocking, Mode
+from witan.config import Config, ParsedValues
+from witan.coordination import Barrier, Counter, Election, Round
+from witan.holdings import Holding
+from witan.messages import Messenger
+from witan.participants import Participant
+from witan.placement import Planner
+from witan.placement_records import PlanRequest
+from witan.registry import Instance, Probe, Registration
+from witan.tasks import TaskQueue
+
+T = TypeVar("T")
+File = str | os.PathLike[str] | None
+
+
+def paths_of(*files: File) -> list[bytes]:
+    return [b"" if file is None else os.fsencode(file) for file in files]
+
+
+class Session(Handle[Mode]):
+    """A lease that is renewed without the GIL. If it is lost, so is all that it holds, and a new lease is taken.
+
+    Nothing else may be stored below the name of a recipe. A timeout of 0 waits only for the answer of a server.
+    """
+
+    @property
+    def remaining(self) -> float:
+        """The seconds for which the lease is certainly valid; 0 while there is none."""
+        return float(self._inner.remaining())
+
+    @operation
+    async def lock(self, name: str, timeout: Duration | None = None) -> Holding[Mode]:
+        """Waits for the lock, which is fair and not reentrant. The attempts of one session exclude each other, too."""
+        return Holding(self, await self._result(_native.Mutex.make(self._inner, name).lock(timeout)))
+
+    @operation
+    async def read_lock(self, name: str, timeout: Duration | None = None) -> Holding[Mode]:
+        """Waits until all earlier attempts of write_lock() have ended. The name must not be one of lock()."""
+        return Holding(self, await self._result(_native.SharedMutex.make(self._inner, name).lock_shared(timeout)))
+
+    @operation
+    async def write_lock(self, name: str, timeout: Duration | None = None) -> Holding[Mode]:
+        """Waits until all earlier attempts of read_lock() and write_lock() have ended."""
+        return Holding(self, await self._result(_native.SharedMutex.make(self._inner, name).lock(timeout)))
+
+    @operation
+    async def semaphore(self, name: str, permits: int, timeout: Duration | None = None) -> Holding[Mode]:
+        """Waits for one of the permits, whose number all programs must agree on."""
+        return Holding(self, await self._result(_native.Semaphore.make(self._inner, name, permits).acquire(timeout)))
+
+    @operation
+    async def double_barrier(self, name: str, count: int, timeout: Duration | None = None) -> Round[Mode]:
+        """Waits until `count` participants have arrived."""
+        return Round(self, await self._result(_native.DoubleBarrier.make(self._inner, name, count).enter(timeout)))
+
+    def barrier(self, name: str) -> Barrier[Mode]:
+        """Names a barrier."""
+        return Barrier(self, _native.Barrier.make(self._inner, name))
+
+    def election(self, name: str) -> Election[Mode]:
+        """Names an election."""
+        return Election(self, _native.Election.make(self._inner, name))
+
+    def counter(self, key: str) -> Counter[Mode]:
+        """Names a counter. Keep the object, which combines increments."""
+        return Counter(self, _native.Counter.make(self._inner, key))
+
+    def queue(self, name: str) -> TaskQueue[Mode]:
+        """Names a queue whose workers use this session."""
+        return TaskQueue(self, _native.TaskQueue.make(self._inner, name))
+
+    def messenger(
+        self,
+        group: str,
+        *,
+        id: str = "",
+        listen: str = "127.0.0.1:0",
+        advertise: str = "",
+        data: Data = b"",
+        concurrency: int = 8,
+        queue_bytes: int = 16 << 20,
+        cacert: File = None,
+        cert: File = None,
+        key: File = None,
+        crl: File = None,
+    ) -> Messenger[Mode]:
+        """Follows a group. Of each method, `concurrency` calls run at once, and `queue_bytes` wait.
+
+        Without the files for TLS, everyone who reaches the port can call.
+        """
+        options = (id, listen, advertise, data, concurrency, queue_bytes, paths_of(cacert, cert, key, crl))
+        return Messenger(self, _native.Messenger.make(self._inner, group, options))
+
+    @operation
+    async def config(
+        self,
+        name: str,
+        parser: Callable[[bytes], T],
+        *,
+        fallback: Data | None = None,
+        cache_file: File = None,
+        program: str = "",
+        parse_timeout: Duration = 10,
+        timeout: Duration | None = 30,
+    ) -> Config[T, Mode]:
+        """Follows a configuration, and waits for a version: from the servers, the cache file, or the fallback.
+
+        The parser runs on a thread, and also gets versions that are never activated. It rejects one by an exception.
+        After an OSError it is asked again.
+        """
+        values = ParsedValues(parser)
+        changes = _native.Channel.make()
+        options = (*paths_of(cache_file), fallback, program, parse_timeout)
+        with Handlers(Blocking()) as handlers:
+            parse = handlers.serve(parser, values.parse, may_refuse=True)
+            start = _native.ConfigStart.make(self._inner, name).follow(parse, options, changes)
+            config = Config(self, await self._result(start), values, changes)
+        return await config._ready(config._inner.wait_ready(timeout))
+
+    @operation
+    async def register(self, service: str, instance: Instance, probe: Probe | None = None) -> Registration[Mode]:
+        """Waits until the cluster has the instance. With a probe, it is critical until the first success."""
+        records = encode(Instance, instance), encode(Probe, probe or Probe("none"))
+        registration = Registration(self, _native.Registration.make(self._inner, service, *records))
+        return await registration._ready(registration._inner.confirm())
+
+    def participant(
+        self,
+        placement: str,
+        *,
+        id: str,
+        zone: str = "",
+        address: str = "",
+        weight: int = 1,
+        capacity: int = 0,
+        tags: Sequence[str] = (),
+        hand_over: Duration = 10,
+        controls: bool = True,
+        planner: Planner | None = None,
+    ) -> Participant[Mode]:
+        """Names a participant, whose id stays the same when the program restarts.
+
+        At its stop, it waits `hand_over` for its successors. With `controls`, it may become the controller.
+        """
+        with Handlers(self._mode) as handlers, Handlers(Blocking()) as notices:
+            control = ("", handlers.decoding(planner, PlanRequest), None)
+            on_notice = notices.decoding(log.info, str)
+            options = (id, zone, address, weight, capacity, tags, hand_over, controls, control, on_notice)
+            return Participant(self, _native.Participant.make(self._inner, placement, options))
