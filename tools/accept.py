@@ -6,6 +6,7 @@ import subprocess
 
 import debian13
 import project
+import python_package
 import stages
 import suites
 from project import ROOT, Failed, say
@@ -21,7 +22,7 @@ MARKS = {
     "moving": "accept and moving",
     "soak": "soak",
 }
-PARTS = ("code", "access", *MARKS, "debian13")
+PARTS = ("code", "access", *MARKS, "python", "debian13")
 
 # The part `access` repeats the tests with these words in their names or in the names of their files.
 ACCESS_WORDS = ("access", "acl", "audit", "auth", "login", "rights", "security", "switching_on", "token")
@@ -66,6 +67,9 @@ def command(options: argparse.Namespace) -> None:
         project.build("release", "witan_installable")
         if part == "access":
             run_access_tests(options.name, tally)
+            continue
+        if part == "python":
+            suites.run_pytest("python", tally, name=options.name, variables=python_package.install())
             continue
         if part == "upgrade":
             for commit in [options.name] if options.name in RELEASES else RELEASES:

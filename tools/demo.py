@@ -4,9 +4,11 @@ import argparse
 import collections
 import contextlib
 import json
+import os
 import signal
 import socket
 import subprocess
+import sys
 import tempfile
 import time
 from collections.abc import Callable, Sequence
@@ -14,6 +16,7 @@ from pathlib import Path
 from typing import Any
 
 import project
+import python_package
 from project import ROOT, Failed
 
 ORDERS = 60
@@ -171,11 +174,18 @@ def stay(witan: Path, shop: Path) -> None:
             signal.pause()
 
 
-def command(options: argparse.Namespace) -> None:
+def compiled_shop() -> Path:
     project.build("release", "witan", "witan_shared", tests=False)
     library = project.build_dir("release") / "src/client/library"
-    shop = project.build_dir("release") / "shop"
+    shop: Path = project.build_dir("release") / "shop"
     compiler = ["g++", "-std=c++20", f"-I{ROOT / 'include'}", str(ROOT / "examples" / "shop.cc"), "-o", str(shop)]
     if subprocess.run([*compiler, f"-L{library}", "-lwitan", f"-Wl,-rpath,{library}"], check=False).returncode != 0:
         raise Failed("examples/shop.cc was not compiled; the reason is above")
+    return shop
+
+
+def command(options: argparse.Namespace) -> None:
+    if options.python:
+        os.environ.update(python_package.install(), PATH=f"{Path(sys.executable).parent}:{os.environ['PATH']}")
+    shop = ROOT / "examples" / "shop.py" if options.python else compiled_shop()
     (stay if options.stay else play)(project.witan(), shop)

@@ -13,6 +13,7 @@ import fuzz
 import install
 import lint
 import project
+import python_package
 import sim
 import stages
 import tidy
@@ -25,7 +26,7 @@ examples:
   ./dev cluster 3                 three members on this machine, until Ctrl-C
   ./dev demo                      an application on three members, whose leaders are killed
   ./dev install ~/witan           the server, the command line, completions and the C++ client library
-  ./dev package                   the same as Debian packages, in build/packages
+  ./dev package                   the same as Debian packages, and the Python wheel, in build/packages
   ./dev test                      all tests that must pass before a commit
   ./dev test raft                 the unit tests of the module raft
   ./dev test Lease                every test whose name contains "Lease"
@@ -99,6 +100,8 @@ def bench(options, extra):
         project.build("release", options.name)
         command = [str(project.build_dir("release") / "bench" / options.name), *extra]
     environment = os.environ | {"WITAN_BIN": str(project.witan())}
+    if options.name == "python":
+        environment |= python_package.install()
     sys.exit(subprocess.run(command, cwd=ROOT, env=environment).returncode)
 
 
@@ -127,9 +130,10 @@ def parser():
     made.add_argument("preset", nargs="?", default="release", choices=PRESETS)
     made = command("demo", demo.command, "run an example application on three members, and kill the leaders")
     made.add_argument("--stay", action="store_true", help="kill nothing, and run until Ctrl-C, to show the console")
+    made.add_argument("--python", action="store_true", help="run examples/shop.py in place of examples/shop.cc")
     made = command("install", install.install, "build release and install the program and the library in a directory")
     made.add_argument("directory", help="such as /usr/local, or ~/witan")
-    made = command("package", install.package, "build release and replace the Debian packages in build/packages")
+    made = command("package", install.package, "build release and replace the packages and the wheel in build/packages")
     made.add_argument("--version", help="version of the packages (default: from the project's version and the commit)")
     made = command("test", stages.command, "build and run unit tests, a short simulation and short black-box tests")
     made.add_argument("name", nargs="?", help="a module of src/, to run its unit tests; or a part of test names")

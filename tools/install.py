@@ -8,6 +8,7 @@ import tempfile
 from pathlib import Path
 
 import project
+import python_package
 from project import ROOT, Failed, say
 
 UMASK = 0o022  # other users must be able to read the installed folders
@@ -53,3 +54,4 @@ def package(options: argparse.Namespace) -> None:
         folder.mkdir()
         for made in sorted(Path(staging).glob("*.deb")):
             say(f"built {shutil.move(made, folder)}")
+    say(f"built {python_package.portable_wheel(folder)}")

@@ -10,7 +10,6 @@ import os
 import re
 import shutil
 import subprocess
-import sys
 import tempfile
 from collections.abc import Sequence
 from concurrent.futures import ThreadPoolExecutor
@@ -18,6 +17,8 @@ from pathlib import Path
 
 import lint_cache
 import project
+import python_package
+import virtual_environments
 from project import ROOT, Failed, say
 
 EXEMPT = "tools/lint_exempt.txt"
@@ -27,6 +28,7 @@ BIOME_VERSION = "2.4.10"
 # Earlier versions also match every declaration of the system headers, which more than doubles the time.
 CLANG_TIDY = "clang-tidy-22"
 UNITS = "build/lint-units"
+NATIVE_MODULE = "python/native/"  # has a build of its own
 # The arguments for the path-sensitive analyser. Even the shallow mode takes longer than all other checks together. The
 # deep mode takes half a minute for a source and minutes for a test.
 NO_ANALYSIS = ["--checks=-clang-analyzer-*"]
@@ -47,23 +49,12 @@ def sources(*suffixes: str, under: Sequence[str] = ()) -> list[str]:
 
 
 def passes(command: Sequence[str | Path]) -> bool:
-    """Runs a command, and prints its output if the command fails."""
-    done = subprocess.run(command, cwd=ROOT, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
-    if done.returncode != 0:
-        print(done.stdout + done.stderr, flush=True)
-    return done.returncode == 0
+    return project.passes(command, ROOT)
 
 
 def python_tool(name: str) -> Path:
-    """The path of ruff or mypy. Installs both from PyPI at the first use, because Debian 12 has no ruff."""
-    installed = VENV / REQUIREMENTS.name
-    if not installed.exists() or installed.read_text() != REQUIREMENTS.read_text():
-        say(f"installing ruff and mypy in {VENV}")
-        created = passes([sys.executable, "-m", "venv", "--clear", VENV])
-        if not created or not passes([VENV / "bin" / "pip", "install", "--no-compile", "-r", REQUIREMENTS]):
-            raise Failed("ruff and mypy could not be installed from PyPI; the reason is above")
-        installed.write_text(REQUIREMENTS.read_text())
-    return VENV / "bin" / name
+    """The path of ruff or mypy."""
+    return virtual_environments.with_packages(VENV, REQUIREMENTS) / name
 
 
 def biome() -> Path:
@@ -103,7 +94,7 @@ def included_by(files: list[str]) -> set[str]:
     unread = list(files)
     while unread:
         included = re.findall(r'^#include "(.+)"', (ROOT / unread.pop()).read_text(), re.MULTILINE)
-        names = {f"{folder}/{name}" for name in included for folder in ("src", "include")}
+        names = {f"{folder}/{name}" for name in included for folder in ("src", "include")} | set(included)
         unread += (new := [name for name in names - found if (ROOT / name).exists()])
         found.update(new)
     return found
@@ -127,7 +118,7 @@ def units_of(files: list[str], targets: dict[str, str]) -> list[list[str]]:
     included = included_by([name for name in files if name.endswith(".cc")])
     units: dict[tuple[str, bool], list[str]] = {}
     for name in files:
-        if name.startswith("src/") and name.endswith(".cc"):
+        if name.startswith(("src/", NATIVE_MODULE)) and name.endswith(".cc"):
             target = targets.get(str(ROOT / name), os.path.dirname(name))
             units.setdefault((target, name.endswith("_test.cc")), []).append(name)
         elif name not in included:
@@ -141,6 +132,8 @@ def write_units(units: list[list[str]], built: Path, folder: Path) -> list[Path]
     folder.mkdir(parents=True, exist_ok=True)
     paths = [ROOT / unit[0] for unit in units]
     for index, unit in enumerate(units):
+        if unit[0].startswith(NATIVE_MODULE):
+            commands[str(paths[index])] = python_package.compile_command(paths[index])
         if len(unit) == 1:
             continue
         # The analyser follows the functions of an included source only below a file whose name begins like this.
@@ -198,7 +191,7 @@ def clang_tidy(files: list[str], analysis: Sequence[str]) -> bool:
 
 
 def is_test(name: str) -> bool:
-    return name.startswith("tests/") or Path(name).name.startswith("test_")
+    return name.startswith(("tests/", "python/tests/")) or Path(name).name.startswith("test_")
 
 
 def run(paths: Sequence[str] = (), analysis: Sequence[str] = SHALLOW_ANALYSIS) -> dict[str, bool]:
@@ -210,7 +203,7 @@ def run(paths: Sequence[str] = (), analysis: Sequence[str] = SHALLOW_ANALYSIS) -
     results = {"exemptions": not missing}
     if cpp := sources(".cc", ".h", under=paths):
         results["format"] = passes(["clang-format-19", "--dry-run", "--Werror", *cpp])
-    if python := [name for name in sources(".py", under=paths) if name not in exempt]:
+    if python := [name for name in sources(".py", ".pyi", under=paths) if name not in exempt]:
         results["ruff"] = passes([python_tool("ruff"), "check", *python])
     if typed := [name for name in python if not is_test(name)]:
         results["mypy"] = passes([python_tool("mypy"), *typed])

@@ -3,6 +3,7 @@
 import os
 import subprocess
 import sys
+from collections.abc import Sequence
 from pathlib import Path
 
 import progress
@@ -17,6 +18,14 @@ class Failed(Exception):
 
 def say(text):
     print(f"dev: {text}", flush=True)
+
+
+def passes(command: Sequence[str | Path], folder: Path = ROOT) -> bool:
+    """Runs a command, and prints its output if the command fails."""
+    done = subprocess.run(command, cwd=folder, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+    if done.returncode != 0:
+        print(done.stdout + done.stderr, flush=True)
+    return done.returncode == 0
 
 
 def build_dir(preset):

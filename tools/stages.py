@@ -17,6 +17,7 @@ from typing import NamedTuple, NoReturn
 import fuzz
 import lint
 import project
+import python_package
 import sim
 import suites
 from project import ROOT, Failed, say
@@ -44,6 +45,11 @@ def run_long_tests(name: str | None, tally: Tally) -> None:
         suites.run_pytest("tools", tally, name=name, marked="long")
         marked = "long and not accept" + ("" if name else " and not soak")
         suites.run_pytest("tests", tally, name=name, marked=marked, at_once=1 if name else 3)
+
+
+def run_python_tests(name: str | None, tally: Tally) -> None:
+    if name in (None, "python"):
+        suites.run_pytest("python", tally, marked="not accept", at_once=3, variables=python_package.install())
 
 
 def run_fuzzer(preset: str, name: str) -> subprocess.CompletedProcess[str]:
@@ -147,6 +153,7 @@ QUICK_FUZZERS = Stage("fuzzers, quick build", partial(run_fuzzers, "asan-quick")
 # (docs/reference/benchmarks.md).
 IN_CI = (
     Stage("long tests", run_long_tests),
+    Stage("the Python package", run_python_tests),
     QUICK_LINT,
     Stage("preparation", await_preparation),
     QUICK_ASAN,

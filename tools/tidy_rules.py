@@ -69,7 +69,7 @@ def check_modules(tree):
     for source in tree.cpp:
         module = module_of(source.path)
         for line, quote, header in source.includes:
-            if quote != '"':
+            if quote != '"' or (header.startswith("python/") and source.path.startswith("python/")):
                 continue
             target = module_of("include/" + header) or module_of("src/" + header)
             if target is None:
@@ -293,7 +293,7 @@ def names_of_tests(tree):
     for path, text in tree.files.items():
         if path.endswith(".cc"):
             names.update(f"{suite}.{name}" for suite, name in _TEST.findall(text))
-        elif re.fullmatch(r"(tests|tools)/(\w+/)?test_\w+\.py", path):
+        elif re.fullmatch(r"(tests|tools|python)/(\w+/)?test_\w+\.py", path):
             file = PurePosixPath(path).name
             tests = _PYTHON_TEST.findall(text)
             names.update([file, *tests, *(f"{file}::{test}" for test in tests)])

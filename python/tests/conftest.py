@@ -1,0 +1,45 @@
+import subprocess
+import sys
+import textwrap
+
+import pytest
+
+
+@pytest.fixture
+def client(witan_client):
+    return witan_client
+
+
+@pytest.fixture
+def session(client):
+    """Its TTL is longer than any test, so that only a release frees a lock."""
+    return client.session(ttl=600)
+
+
+@pytest.fixture
+def script(witan_server, tmp_path):
+    """Starts a Python program that has `client` and `session`."""
+    started = []
+
+    def start(text):
+        file = tmp_path / f"script{len(started)}.py"
+        file.write_text(
+            "import asyncio, ctypes, multiprocessing, os, sys, threading, time, witan\n"
+            f"ENDPOINT = {witan_server.endpoint!r}\n"
+            "client = witan.Client(ENDPOINT)\nsession = client.session(ttl=600)\n" + textwrap.dedent(text)
+        )
+        started.append(
+            subprocess.Popen(
+                [sys.executable, "-u", "-X", "dev", file],
+                stdin=subprocess.PIPE,
+                stdout=subprocess.PIPE,
+                stderr=subprocess.PIPE,
+                text=True,
+            )
+        )
+        return started[-1]
+
+    yield start
+    for process in started:
+        process.kill()
+        process.wait()

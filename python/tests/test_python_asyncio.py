@@ -1,0 +1,124 @@
+"""AsyncClient, and cancellation at any moment."""
+
+import asyncio
+import gc
+import os
+import random
+
+import pytest
+
+import witan
+from waiting import eventually
+
+
+@pytest.fixture
+def own(witan_server):
+    made = witan.AsyncClient(witan_server.endpoint)
+    yield made
+    made.close()
+
+
+def test_a_cancelled_await_leaves_no_lock_and_no_waiter(client, own):
+    session, rng, outcomes = own.session(600), random.Random(1), []
+    attempts = (
+        lambda: session.lock("/x/l"),
+        lambda: session.semaphore("/x/s", 1),
+        session.election("/x/e").campaign,
+        lambda: session.write_lock("/x/w"),
+        lambda: session.double_barrier("/x/d", 2),
+    )
+
+    async def hold(attempt):
+        async with attempt():
+            await asyncio.sleep(600)
+
+    async def cancel_many():
+        for _ in range(300):
+            tasks = [asyncio.create_task(hold(rng.choice(attempts))) for _ in range(3)]
+            await asyncio.sleep(rng.random() * 0.004)
+            for task in tasks:
+                task.cancel()
+            outcomes.extend(await asyncio.gather(*tasks, return_exceptions=True))
+
+    asyncio.run(cancel_many())
+    assert all(isinstance(outcome, asyncio.CancelledError) for outcome in outcomes)
+    eventually(lambda: client.list("/x/") == [])
+
+
+def test_a_lock_that_was_granted_during_the_cancellation_is_released(client, own):
+    session = own.session(600)
+
+    async def cancel_late():
+        attempt = asyncio.create_task(session.lock("/l"))
+        await asyncio.sleep(0)
+        eventually(lambda: client.list("/l/"))  # blocks the loop
+        if not attempt.cancel():
+            attempt.result().release()
+        await session.lock("/l", 30)
+
+    asyncio.run(cancel_late())
+    eventually(lambda: client.list("/l/") == [])
+
+
+def test_handlers_and_streams_share_the_loop(own):
+    async def run():
+        session, together = own.session(), asyncio.Barrier(3)
+        queue, node = session.queue("/q"), session.messenger("/m", id="a")
+        config = await session.config("/c", bytes.decode, fallback="x")
+
+        @node.handler("meet")
+        async def meet(request):
+            await together.wait()
+            return config.value
+
+        @queue.worker(capacity=3)
+        async def worker(task):
+            await task.completion().put(f"/done/{task.id}", (await node.call("meet")).body).commit()
+
+        await node.start()
+        async with node, worker, own.watch("/done/") as changes:
+            with pytest.raises(TimeoutError):
+                await asyncio.wait_for(changes.next(), 0.01)
+            await asyncio.gather(*(queue.submit() for _ in range(3)))
+            return [(await anext(changes)).entry.value for _ in range(3)]
+
+    assert asyncio.run(run()) == [b"x"] * 3
+
+
+def test_a_participant_steps_down_when_its_loop_ends(own):
+    steps = []
+
+    async def run():
+        await own.placement("/p").ensure(witan.PlacementSpec(1))
+        me = own.session().participant("/p", id="a", hand_over=0.1)
+        running = asyncio.create_task(me.transitions()(lambda step: steps.append(step.target)).run())
+        await own.router("/p").find("k")
+        return running
+
+    assert asyncio.run(run()).cancelled() and steps == ["replica", "primary", "replica", "offline"]
+
+
+def test_a_worker_ends_with_its_loop_and_spends_no_attempt(client, own):
+    entered, queue = asyncio.Event(), client.queue("/q")
+
+    @own.queue("/q").worker(grace=600)
+    async def worker(task):
+        entered.set()
+        await asyncio.sleep(600)
+
+    async def run():
+        await worker.__aenter__()
+        await entered.wait()
+
+    queue.submit(id="a", max_attempts=1)
+    asyncio.run(run())
+    eventually(lambda: queue.list().workers == [])
+    assert queue.get("a").state == "waiting"
+
+
+def test_loops_leave_no_descriptors(own):
+    before = len(os.listdir("/proc/self/fd"))
+    for _ in range(100):
+        asyncio.run(own.get("/k"))
+    gc.collect()
+    assert len(os.listdir("/proc/self/fd")) < before + 20

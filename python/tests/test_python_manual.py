@@ -1,0 +1,119 @@
+"""The manual, the types and the shop, with the package of the build and with those that users install."""
+
+import ast
+import dataclasses
+import inspect
+import os
+import re
+import subprocess
+import sys
+
+import pytest
+
+import demo
+import harness
+import lint
+import python_package
+import witan
+from library_package import run
+
+EXAMPLES = "\n".join(
+    re.findall(r"```python\n(.*?)```", (harness.REPOSITORY / "docs/learn/python.md").read_text(), re.S)
+)
+TYPES = """
+from typing import assert_type
+async def types(own: witan.AsyncClient) -> None:
+    assert_type(client.get("k"), witan.Entry | None)
+    assert_type(await own.get("k"), witan.Entry | None)
+    assert_type(await own.session().lock("l"), witan.Holding[witan.Async])
+    assert_type(session.config("c", bytes.decode).value, str)
+    assert_type(await own.watch("k").next(), witan.Change)
+    client.put("k", 1)  # type: ignore[arg-type]
+"""
+# Runs in a network namespace, because the server takes its default ports.
+SERVE_AND_RUN = """
+venv/bin/witan serve --data-dir data 2> server.log &
+until venv/bin/witan status > /dev/null 2>&1; do kill -0 $!; sleep 0.2; done
+venv/bin/python -m pytest -q test_examples.py
+"""
+ISOLATED = ("unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "sh", "-ec")
+CLEAN = {"PATH": "/usr/sbin:/usr/bin"}
+
+
+def test_the_examples_run(witan_server, tmp_path):
+    (tmp_path / "test_examples.py").write_text(EXAMPLES.replace("127.0.0.1:2379", witan_server.endpoint))
+    assert "1 passed" in run(sys.executable, "-m", "pytest", cwd=tmp_path)
+
+
+def test_types_follow_the_mode_and_the_stub_fits_its_module(tmp_path):
+    (tmp_path / "examples.py").write_text(EXAMPLES + TYPES)
+    assert "Success" in run(lint.python_tool("mypy"), "--strict", "examples.py", cwd=tmp_path)
+    for node in ast.parse((harness.REPOSITORY / "python/witan/_native.pyi").read_text()).body[1:-1]:
+        public = {name for name in dir(getattr(witan._native, node.name)) if not name.startswith("_")}
+        assert public == {method.name for method in node.body if isinstance(method, ast.FunctionDef)}
+
+
+def test_each_public_name_has_a_docstring():
+    classes = [one for one in map(vars(witan).get, witan.__all__) if inspect.isclass(one)]
+    methods = [getattr(one, name) for one in classes for name in vars(one) if not name.startswith("_")]
+    assert [one for one in classes + methods if callable(one) and not inspect.getdoc(one)] == []
+
+
+def test_records_have_the_fields_of_their_structs_in_the_same_order():
+    """Only the position connects the two."""
+    headers = "".join(file.read_text() for file in (harness.REPOSITORY / "include/witan").iterdir())
+    reshaped = {"GroupView", "TaskListing", "TaskSchedule"}
+    compared = 0
+    for name, body in re.findall(
+        r"^struct (?:WITAN_API )?(\w+) \{\n(.*?)^\};", re.sub("//.*", "", headers), re.S | re.M
+    ):
+        if dataclasses.is_dataclass(record := getattr(witan, name, None)) and name not in reshaped:
+            fields = re.findall(r"^  (?!static|using|enum|friend| )[^(=\n]+ (\w+)(?:\{\}| = .*)?;", body, re.M)
+            assert [field.name.replace("sender", "from") for field in dataclasses.fields(record)] == fields
+            compared += 1
+    assert compared > 30
+
+
+def test_the_shop_fills_every_order_once(monkeypatch, capsys):
+    monkeypatch.setenv("PATH", os.path.dirname(sys.executable), prepend=":")
+    demo.play(harness.witan_binary(), harness.REPOSITORY / "examples/shop.py")
+    assert "exactly one receipt" in capsys.readouterr().out
+
+
+@pytest.mark.accept
+def test_the_wheel_serves_on_a_system_with_only_python(tmp_path):
+    system = python_package.BUILD / "system"
+    if not (system / "usr/bin/python3").exists():
+        run(
+            "debootstrap",
+            "--variant=minbase",
+            "--include=python3-venv,python3-pytest",
+            "bookworm",
+            system,
+            timeout=1500,
+        )
+    assert not list(system.glob("usr/lib/*/libprotobuf*")) and not (system / "usr/bin/cc").exists()
+    python_package.portable_wheel(tmp_path)
+    (tmp_path / "test_examples.py").write_text(EXAMPLES)
+    (tmp_path / "run").write_text(
+        "cd /mnt; python3 -m venv --system-site-packages venv\nvenv/bin/pip install --no-index *.whl" + SERVE_AND_RUN
+    )
+    tmp_path.chmod(0o777)
+    enter = (
+        f"ip link set lo up; mount --bind {tmp_path} mnt; mount -t proc proc proc; mount --rbind /dev dev; "
+        "chroot --userspec=nobody:nogroup . sh -e /mnt/run"
+    )
+    assert "1 passed" in run(*ISOLATED, enter, cwd=system, env=CLEAN)
+
+
+@pytest.mark.accept
+@pytest.mark.timeout(3600)
+def test_pip_builds_the_package_from_a_git_url(tmp_path, monkeypatch):
+    """pip clones the last commit, and then builds that clone as it builds any folder."""
+    monkeypatch.delenv("PYTHONPATH")
+    run(sys.executable, "-m", "venv", "--system-site-packages", tmp_path / "venv")
+    subprocess.run([tmp_path / "venv/bin/pip", "install", f"git+file://{harness.REPOSITORY}"], check=True)
+    (tmp_path / "test_examples.py").write_text(EXAMPLES)
+    assert "1 passed" in run(
+        *ISOLATED, "ip link set lo up; mount -t proc proc /proc" + SERVE_AND_RUN, cwd=tmp_path, env=CLEAN
+    )

@@ -1,0 +1,57 @@
+"""Builds the package of python/ against the release build: for its tests, and as a wheel with all libraries."""
+
+import os
+import shutil
+import sys
+from pathlib import Path
+
+import project
+import virtual_environments
+from project import ROOT, Failed, passes, say
+
+BUILD = ROOT / "build" / "python"
+SITE = BUILD / "site"  # the installed package, for PYTHONPATH
+
+
+def tools() -> Path:
+    return virtual_environments.with_packages(BUILD / "tools", ROOT / "tools" / "wheel_requirements.txt")
+
+
+def compile_command(source: Path) -> dict[str, str]:
+    """An entry of compile_commands.json, for clang-tidy."""
+    version = f"python{sys.version_info.major}.{sys.version_info.minor}"
+    nanobind = tools().parent / "lib" / version / "site-packages/nanobind/include"
+    command = f"clang++-19 -std=c++20 -I{ROOT} -isystem /usr/include/{version} -isystem {nanobind} -xc++ -c {source}"
+    return {"directory": str(ROOT), "file": str(source), "command": command}
+
+
+def plain_wheel() -> Path:
+    """Returns a wheel that needs the libraries of this system."""
+    project.build("release", "witan", "witan_shared", tests=False)
+    say("building the Python package")
+    folder = BUILD / "plain"
+    shutil.rmtree(folder, ignore_errors=True)
+    defined = {"WITAN_BUILT": project.build_dir("release"), "CMAKE_CXX_COMPILER": os.environ.get("CXX", "clang++-19"),
+               "CMAKE_CXX_COMPILER_LAUNCHER": ROOT / "cmake" / "compile.sh"}
+    settings = [f"build-dir={BUILD / 'cmake'}", *(f"cmake.define.{name}={value}" for name, value in defined.items())]
+    flags = [f"--config-settings={setting}" for setting in settings]
+    if not passes([tools() / "pip", "wheel", "--no-build-isolation", "--no-deps", "--wheel-dir", folder, *flags, ROOT]):
+        raise Failed("the Python package was not built; the reason is above")
+    return next(folder.glob("*.whl"))
+
+
+def install() -> dict[str, str]:
+    """Returns the variables with which Python finds the package."""
+    wheel = plain_wheel()
+    shutil.rmtree(SITE, ignore_errors=True)
+    if not passes([tools() / "pip", "install", "--no-index", "--target", SITE, wheel]):
+        raise Failed("the Python package was not installed; the reason is above")
+    return {"PYTHONPATH": str(SITE)}
+
+
+def portable_wheel(folder: Path) -> Path:
+    """Writes a wheel that needs only the C and C++ runtime."""
+    path = f"PATH={tools()}:{os.environ['PATH']}"  # for patchelf
+    if not passes(["env", path, "auditwheel", "repair", "--wheel-dir", folder, plain_wheel()]):
+        raise Failed("the libraries were not added to the wheel; the reason is above")
+    return next(folder.glob("*.whl"))
