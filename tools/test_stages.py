@@ -7,6 +7,7 @@ import pytest
 import dev
 import lint
 import project
+import python_package
 import sim
 import stages
 import suites
@@ -29,6 +30,7 @@ def work_of(monkeypatch, tmp_path):
     monkeypatch.setattr(stages, "PREPARATION_LOCK", tmp_path / "lock")
     monkeypatch.setattr(project, "build", lambda _, target, *__: target == "extras" and note(target))
     monkeypatch.setattr(lint, "run", lambda analysis: note(analysis[-1], {"format": True}))
+    monkeypatch.setattr(python_package, "install", dict)
     monkeypatch.setattr(sim, "test", lambda *_: note("worlds"))
     monkeypatch.setattr(sim, "test_bugs", lambda _: note("bugs"))
     passed = subprocess.CompletedProcess([], 0, "")
@@ -50,7 +52,7 @@ def test_ci_and_accept_together_run_all_checks(work_of):
     assert in_ci | beyond == work_of("test", "--all") | set(lint.NO_ANALYSIS) | quick
     assert {work.replace("-quick", "") for work in quick} < beyond
     assert (in_ci & beyond, work_of("test")) == (set(), set())
-    assert {"asan-quick trunk", "tests: long and not accept and not soak"} < in_ci
+    assert {"asan-quick trunk", "tests: long and not accept and not soak", "python: not accept"} < in_ci
     assert {"asan-quick core/raft client/library/0", "tsan client/library/0"} < in_ci
     assert {"asan simulation/sim", "gcc None", "worlds", "bugs", "extras", lint.SHALLOW_ANALYSIS[-1]} < beyond
 
