@@ -3,6 +3,7 @@
 import contextlib
 import os
 import shutil
+import subprocess
 
 # These settings must be made before grpc is loaded, because tests start child processes while grpc's threads run.
 os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "0"
@@ -133,3 +134,18 @@ def stack():
     """Ends what a test has started."""
     with contextlib.ExitStack() as exits:
         yield exits
+
+
+@pytest.fixture
+def small_disk(tmp_path):
+    """Mounts a small file system. remount(megabytes) changes its size."""
+    path = tmp_path / "disk"
+    path.mkdir()
+
+    def mount(megabytes, *more):
+        subprocess.run(["mount", "-t", "tmpfs", "-o", ",".join([f"size={megabytes}m", *more]), "tmpfs", path],
+                       check=True)
+
+    mount(200)
+    yield path, lambda megabytes: mount(megabytes, "remount")
+    subprocess.run(["umount", "-l", path], check=True)

@@ -4,7 +4,6 @@ import concurrent.futures
 import contextlib
 import json
 import random
-import resource
 import shutil
 import threading
 import time
@@ -26,9 +25,9 @@ def member(tmp_path):
         yield cluster[0]
 
 
-def archiver(directory, endpoints, *flags, before=()):
+def archiver(directory, endpoints, *flags):
     words = ["archive", str(directory), "--endpoints", endpoints, "--interval", "100ms", *flags]
-    return harness.RunningProcess([*before, harness.require_witan(), *words], interactive=False)
+    return harness.RunningProcess([harness.require_witan(), *words], interactive=False)
 
 
 def dry_run(directory, *flags):
@@ -88,15 +87,17 @@ def test_wrong_keys_damage_and_foreign_directories_change_nothing(member, tmp_pa
     assert not data.exists() and files == sorted(archive.iterdir())
 
 
-def test_a_full_disk_delays_the_archive_without_a_loss(member, tmp_path):
-    archive = tmp_path / "archive"
-    with archiver(archive, member.endpoint, before=["env", "--ignore-signal=XFSZ"]) as running:
+def test_a_full_disk_delays_the_archive_without_a_loss(member, small_disk):
+    disk, resize = small_disk
+    resize(1)
+    archive = disk / "archive"
+    with archiver(archive, member.endpoint) as running:
         wait_for(running, "full backup")
-        resource.prlimit(running.process.pid, resource.RLIMIT_FSIZE, (64, resource.RLIM_INFINITY))
-        revision = put(member, "k")
+        with client.Client(member.endpoint) as etcd:
+            revision = etcd.put(b"k", random.Random(1).randbytes(1 << 20)).header.revision
         assert "entries.part" in wait_for(running, "falls behind")
         assert dry_run(archive)["revision"] < revision
-        resource.prlimit(running.process.pid, resource.RLIMIT_FSIZE, (resource.RLIM_INFINITY,) * 2)
+        resize(10)
         wait_for(running, "caught up")
     assert dry_run(archive)["revision"] == revision
 

@@ -297,21 +297,6 @@ def test_missing_log_file_is_damage(one):
     _must_refuse(server, str(server.data_dir))
 
 
-@pytest.fixture
-def small_disk(tmp_path):
-    """Mounts a small file system. remount(megabytes) changes its size."""
-    path = tmp_path / "disk"
-    path.mkdir()
-
-    def mount(megabytes, *more):
-        subprocess.run(["mount", "-t", "tmpfs", "-o", ",".join([f"size={megabytes}m", *more]), "tmpfs", path],
-                       check=True)
-
-    mount(200)
-    yield path, lambda megabytes: mount(megabytes, "remount")
-    subprocess.run(["umount", "-l", path], check=True)
-
-
 def test_full_disk(one, small_disk):
     """The server ends with an error. After the disk has space again, all acknowledged writes are there."""
     path, remount = small_disk
