@@ -7,8 +7,10 @@ from pathlib import Path
 
 import project
 import virtual_environments
+import wheel_licenses
 from project import ROOT, Failed, passes, say
 
+PYTHON = f"python{sys.version_info.major}.{sys.version_info.minor}"
 BUILD = ROOT / "build" / "python"
 SITE = BUILD / "site"  # the installed package, for PYTHONPATH
 
@@ -17,11 +19,14 @@ def tools() -> Path:
     return virtual_environments.with_packages(BUILD / "tools", ROOT / "tools" / "wheel_requirements.txt")
 
 
+def site_of_tools() -> Path:
+    return tools().parent / "lib" / PYTHON / "site-packages"
+
+
 def compile_command(source: Path) -> dict[str, str]:
     """An entry of compile_commands.json, for clang-tidy."""
-    version = f"python{sys.version_info.major}.{sys.version_info.minor}"
-    nanobind = tools().parent / "lib" / version / "site-packages/nanobind/include"
-    command = f"clang++-19 -std=c++20 -I{ROOT} -isystem /usr/include/{version} -isystem {nanobind} -xc++ -c {source}"
+    nanobind = site_of_tools() / "nanobind/include"
+    command = f"clang++-19 -std=c++20 -I{ROOT} -isystem /usr/include/{PYTHON} -isystem {nanobind} -xc++ -c {source}"
     return {"directory": str(ROOT), "file": str(source), "command": command}
 
 
@@ -51,7 +56,10 @@ def install() -> dict[str, str]:
 
 def portable_wheel(folder: Path) -> Path:
     """Writes a wheel that needs only the C and C++ runtime."""
+    wheel = plain_wheel()
+    programs = (project.witan(), project.build_dir("release") / "src/client/library/libwitan.so")
+    wheel_licenses.add(wheel, programs, {"nanobind": next(site_of_tools().glob("nanobind-*/licenses/LICENSE"))})
     path = f"PATH={tools()}:{os.environ['PATH']}"  # for patchelf
-    if not passes(["env", path, "auditwheel", "repair", "--wheel-dir", folder, plain_wheel()]):
+    if not passes(["env", path, "auditwheel", "repair", "--wheel-dir", folder, wheel]):
         raise Failed("the libraries were not added to the wheel; the reason is above")
     return next(folder.glob("*.whl"))

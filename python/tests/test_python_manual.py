@@ -7,6 +7,7 @@ import os
 import re
 import subprocess
 import sys
+import zipfile
 
 import pytest
 
@@ -93,7 +94,9 @@ def test_the_wheel_serves_on_a_system_with_only_python(tmp_path):
             timeout=1500,
         )
     assert not list(system.glob("usr/lib/*/libprotobuf*")) and not (system / "usr/bin/cc").exists()
-    python_package.portable_wheel(tmp_path)
+    with zipfile.ZipFile(python_package.portable_wheel(tmp_path)) as wheel:
+        [record] = [wheel.read(name).decode() for name in wheel.namelist() if name.endswith("/RECORD")]
+    assert all(f"/licenses/{name}" in record for name in ("libssl", "libprotobuf", "nanobind", "node-react"))
     (tmp_path / "test_examples.py").write_text(EXAMPLES)
     (tmp_path / "run").write_text(
         "cd /mnt; python3 -m venv --system-site-packages venv\nvenv/bin/pip install --no-index *.whl" + SERVE_AND_RUN
