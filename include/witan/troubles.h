@@ -14,7 +14,7 @@ namespace witan {
 // Calls `on_trouble` while the client or any object of the client fails again and again:
 //   Invalid      the password or a certificate is rejected
 //   Refused      a right is missing
-//   Exhausted    a session gets no lease, because of a quota or a limit
+//   Exhausted    a session gets no lease because of a quota or a limit, or a quota has refused writes for 10 s
 //   Io           the cache file of a Config cannot be written
 //   Unavailable  no member has served a request for 10 s, or TLS keeps a lease from being renewed
 // A refusal is reported when it has recurred for 2 s, and at once if it hits the renewal of a lease. Refusals and

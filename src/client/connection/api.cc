@@ -292,6 +292,7 @@ void Api::on_result(Call call, RpcResult result) {
   if (needs_login(call, error)) return log_in_again(std::move(call), std::move(error));
   const bool lacks_right = Login::is_denial(error) && !is_optional_probe(call.path, call.request);
   if (result.rejected || Login::is_refusal(error) || lacks_right) troubles_.on_refusal(error);
+  if (is_full_quota(error)) troubles_.on_full_quota(error);
   on_error(std::move(call), std::move(error));
 }
 

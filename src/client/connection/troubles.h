@@ -12,6 +12,11 @@
 
 namespace witan::client {
 
+// Other limits have the same code, so only etcd's text identifies a quota.
+inline bool is_full_quota(const Error& error) {
+  return error.code == Code::Exhausted && error.message.contains("database space exceeded");
+}
+
 // A single failure is not reported, because its caller gets the error, or the next attempt succeeds.
 class Troubles {
  public:
@@ -19,6 +24,8 @@ class Troubles {
   static constexpr Duration kLastingRefusal = seconds(2);
   // Longer than an election, and than the default timeout of a call.
   static constexpr Duration kLastingOutage = seconds(10);
+  // Longer than kLastingRefusal, so that a recipe with a remedy of its own reports first.
+  static constexpr Duration kLastingFullQuota = seconds(10);
   // The time between two reports of one kind. Failures that are further apart do not belong together.
   static constexpr Duration kReportInterval = seconds(60);
 
@@ -33,6 +40,8 @@ class Troubles {
   void on_refusal(const Error& error) { extend(refusals_, kLastingRefusal, error); }
   // The same for the renewal of a lease. Reported at once, because no caller gets the error and the lease soon ends.
   void on_refused_renewal(const Error& error) { extend(refusals_, Duration::zero(), error); }
+  // A quota has refused a write.
+  void on_full_quota(const Error& error) { extend(refusals_, kLastingFullQuota, error); }
   // An attempt reached no member that works.
   void on_outage(const Error& error) { extend(outage_, kLastingOutage, {Code::Unavailable, error.message}); }
   // A member has served a request. Refusals still count, because rights differ from key to key.

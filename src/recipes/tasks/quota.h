@@ -1,14 +1,12 @@
 // Errors of a full memory quota, with the remedy for a task queue.
 #pragma once
 
+#include "client/connection/troubles.h"
 #include "foundation/base/result.h"
 
 namespace witan::tasks {
 
-// Other limits have the same code, so only etcd's text identifies the quota.
-inline bool is_full_quota(const Error& error) {
-  return error.code == Code::Exhausted && error.message.contains("database space exceeded");
-}
+using client::is_full_quota;
 
 // Returns other errors unchanged.
 inline Error with_quota_advice(Error error) {
