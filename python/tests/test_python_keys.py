@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 import access
+import commands
 import harness
 import witan
 from certificates import Authority
@@ -61,6 +62,24 @@ def test_close_ends_the_waits_of_other_threads_and_all_leases(client, session, w
         other.close()
         assert events.result(30) == [] and isinstance(lock.exception(30), witan.ClosedError)
         eventually(lambda: len(client.list("/l/")) == 1 and not client.get("/leased"))
+
+
+def test_a_close_between_two_subscriptions_ends_the_stream(client):
+    views = client.join_group("/g").views()
+    views.next(30)
+    subscribe = views._subscribe
+    views._subscribe = lambda last: views.close() or subscribe(last)
+    with pytest.raises(witan.ClosedError):
+        views.next(5)
+
+
+def test_a_full_quota_that_delays_a_join_is_logged(client, witan_server, caplog):
+    commands.witan("quota", "set", "/app/", "--keys", "1", endpoints=witan_server.endpoint)
+    client.put("/app/k", "")
+    group = client.join_group("/app/group")
+    eventually(lambda: "witan quota list" in caplog.text, 60)
+    commands.witan("quota", "remove", "/app/", endpoints=witan_server.endpoint)
+    eventually(lambda: group.view.index == 0, 60)
 
 
 def test_tls_and_users(tmp_path, caplog):

@@ -27,6 +27,7 @@ class Stream(Handle[Mode], Generic[T, Mode]):
         super().__init__(owner, subscribe(None))
         self._subscribe, self._events_of = subscribe, events_of
         self._last: Any = None
+        self._is_closed = False
         self._events: collections.deque[T] = collections.deque()
 
     @operation
@@ -35,6 +36,7 @@ class Stream(Handle[Mode], Generic[T, Mode]):
         return await self._next(timeout)
 
     def close(self) -> None:
+        self._is_closed = True
         if (channel := self._object) is not None:
             super().close()
             channel.close()
@@ -53,8 +55,14 @@ class Stream(Handle[Mode], Generic[T, Mode]):
             if news:
                 self._add(news[0])
             elif self._object is not None:
-                self._object = self._subscribe(self._last)
+                self._subscribe_again()
         return self._events.popleft()
+
+    def _subscribe_again(self) -> None:
+        """Another thread or a signal handler may close the stream meanwhile."""
+        self._object = self._subscribe(self._last)
+        if self._is_closed:
+            self.close()
 
     def _add(self, value: Any) -> None:
         self._last = value
