@@ -1,6 +1,7 @@
 """AsyncClient, and cancellation at any moment."""
 
 import asyncio
+import contextlib
 import gc
 import os
 import random
@@ -101,14 +102,21 @@ def test_a_participant_steps_down_when_its_loop_ends(own):
 def test_a_worker_ends_with_its_loop_and_spends_no_attempt(client, own):
     entered, queue = asyncio.Event(), client.queue("/q")
 
-    @own.queue("/q").worker(grace=600)
+    @own.queue("/q").worker(grace=2)
     async def worker(task):
         entered.set()
-        await asyncio.sleep(600)
+        await task.stop.wait()
+
+    async def end_slowly():
+        """Leaves the queue the time to hand out the cancelled task again."""
+        with contextlib.suppress(asyncio.CancelledError):
+            await asyncio.sleep(600)
+        await asyncio.sleep(1)
 
     async def run():
         await worker.__aenter__()
         await entered.wait()
+        return asyncio.create_task(end_slowly())
 
     queue.submit(id="a", max_attempts=1)
     asyncio.run(run())

@@ -1,6 +1,8 @@
 """Runner: a worker, a participant or a controller."""
 
+import asyncio
 from collections.abc import Callable
+from typing import Self
 
 from witan import _native, errors
 from witan._codec import Duration
@@ -22,6 +24,7 @@ class Runner(Handle[Mode]):
         super().__init__(owner, start)
         self._outcome: _native.Channel | None = None
         self._stops = False
+        self._guard: asyncio.Task[None] | None = None  # during `async with`
 
     @operation
     async def run(self) -> None:
@@ -51,6 +54,21 @@ class Runner(Handle[Mode]):
         self.stop()
         super().close()
 
+    async def __aenter__(self) -> Self:
+        await super().__aenter__()
+        self._guard = asyncio.create_task(self._finish_with_loop())
+        return self
+
+    async def _finish_with_loop(self) -> None:
+        """asyncio.run() cancels its tasks only once. Without this one, a handler that starts later would never end."""
+        try:
+            await asyncio.Event().wait()
+        except asyncio.CancelledError:
+            if self._guard is not None:
+                self._guard = None
+                await self._finish_quietly()
+            raise
+
     async def _begin(self) -> None:
         if self._outcome is not None:
             raise errors.RefusedError("a Runner runs only once; make a new one")
@@ -71,6 +89,9 @@ class Runner(Handle[Mode]):
 
     async def _finish(self) -> None:
         self.stop()
+        if self._guard is not None:
+            self._guard.cancel()
+            self._guard = None
         if not await self._has_ended(_QUIET_STOP_S):
             log.warning("waiting for the running handlers; Ctrl-C ends the wait")
             await self._has_ended(None)
