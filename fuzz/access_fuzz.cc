@@ -75,14 +75,15 @@ void apply_part(Store& store, std::string_view part) {
   const Blob bytes = auth::encode(*change);
   const Reason reason =
       store.apply(store.applied_index() + 1, {.body = AccessChange{bytes}}, true).reply.failure.reason;
-  CHECK(reason == Reason::None || reason == Reason::QuotaExceeded, "a valid change is refused");
+  const bool is_valid = store.level() >= kFeatureOfLogins || !auth::uses_logins(*change);
+  CHECK(is_valid == (reason == Reason::None || reason == Reason::QuotaExceeded), "a change is misjudged");
 }
 
-void run(std::string_view input) {
+void run(std::string_view input, uint32_t feature_level) {
   constexpr size_t kMaxBytes = 8192;  // each change copies all tables
   input = input.substr(0, kMaxBytes);
   Store store;
-  store.apply(1, {.header = {.feature_level = kFeatureOfAccess}}, false);
+  store.apply(1, {.header = {.feature_level = feature_level}}, false);
   while (!input.empty()) {
     const std::string_view part = input.substr(1, static_cast<unsigned char>(input[0]));
     input.remove_prefix(1 + part.size());
@@ -101,6 +102,8 @@ void run(std::string_view input) {
 }  // namespace witan::store
 
 extern "C" int LLVMFuzzerTestOneInput(const uint8_t* data, size_t size) {
-  witan::store::run({reinterpret_cast<const char*>(data), size});
+  for (const uint32_t level : {witan::store::kFeatureOfAccess, witan::store::kFeatureOfLogins}) {
+    witan::store::run({reinterpret_cast<const char*>(data), size}, level);
+  }
   return 0;
 }
