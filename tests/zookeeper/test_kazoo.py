@@ -137,6 +137,7 @@ def _judge(outcomes, allowed):
 
 
 @pytest.mark.long
+@pytest.mark.soak
 def test_kazoos_own_tests(tmp_path, capsys):
     if _missing():
         pytest.skip(f"not installed: {', '.join(_missing())}; run ./dev packages")
