@@ -25,12 +25,30 @@ if(PROJECT_IS_TOP_LEVEL)
   add_custom_target(extras)
 endif()
 
+# Makes the precompiled header of TARGET depend on the installed versions of the headers after it (watch_headers.sh).
+function(witan_watch_headers TARGET)
+  set(stamp "${PROJECT_BINARY_DIR}/precompiled/${TARGET}.h")
+  list(TRANSFORM ARGN REPLACE "(.+)" "#include \\1\n" OUTPUT_VARIABLE includes)
+  string(JOIN "" includes ${includes})
+  file(CONFIGURE OUTPUT "${stamp}.cc" CONTENT "@includes@" @ONLY)
+  set(folders "$<TARGET_PROPERTY:${TARGET},INCLUDE_DIRECTORIES>")
+  add_custom_target(${TARGET}_inputs
+    COMMAND "${PROJECT_SOURCE_DIR}/cmake/watch_headers.sh" "${stamp}" "${CMAKE_CXX_COMPILER}"
+            ${CMAKE_CXX23_STANDARD_COMPILE_OPTION} "$<$<BOOL:${folders}>:-I$<JOIN:${folders},;-I>>" "${stamp}.cc"
+    BYPRODUCTS "${stamp}"
+    COMMENT "Checking the system's headers"
+    COMMAND_EXPAND_LISTS VERBATIM)
+  add_dependencies(${TARGET} ${TARGET}_inputs)
+  target_precompile_headers(${TARGET} PRIVATE "${stamp}")
+endfunction()
+
 # Parses the most used library headers once, to save time. Each file still includes all headers that it uses.
 function(witan_precompile NAME)
   add_library(${NAME} OBJECT "${PROJECT_SOURCE_DIR}/cmake/precompiled.cc")
   target_compile_options(${NAME} PRIVATE ${WITAN_WARNINGS}) # -Wpedantic changes a macro: flags must be equal
   target_precompile_headers(${NAME} PRIVATE "${PROJECT_SOURCE_DIR}/cmake/precompiled.h" ${ARGN})
   target_link_libraries(${NAME} PRIVATE fmt::fmt)
+  witan_watch_headers(${NAME} "\"${PROJECT_SOURCE_DIR}/cmake/precompiled.h\"" ${ARGN})
 endfunction()
 
 witan_precompile(witan_precompiled)
