@@ -11,7 +11,7 @@ import harness
 
 FILES = harness.REPOSITORY / "tests/released"
 LEVELS = json.loads((FILES / "levels.json").read_text())  # the feature level of each released commit
-NEWEST_LEVEL = 10
+NEWEST_LEVEL = 11
 
 
 def program(release):

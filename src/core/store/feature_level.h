@@ -32,7 +32,13 @@ inline constexpr uint32_t kFeatureOfQuotas = 8;  // quotas of prefixes
 // The commands Revert and BackupNote, the past of access lists, and backups in the container of etcd.
 inline constexpr uint32_t kFeatureOfRecovery = 9;
 inline constexpr uint32_t kFeatureOfLogins = 10;  // Consul's auth methods, binding rules and templated policies
-inline constexpr uint32_t kFeatureLevel = 10;     // the highest level that this program supports
+// A restored cluster logs a jump of its revision, and records the revisions that it has skipped (core B5).
+inline constexpr uint32_t kFeatureOfRestores = 11;
+// Limits on the memory of a prefix, and writes that repair a prefix at its quota (core S8).
+inline constexpr uint32_t kFeatureOfTenants = 11;
+// An undo handles the parents of znodes within the rights of its caller (core U1).
+inline constexpr uint32_t kFeatureOfParentUndo = 11;
+inline constexpr uint32_t kFeatureLevel = 11;  // the highest level that this program supports
 
 // A mark is the entry that states a level: the command Nothing with that level in its header. So a program without
 // marks accepts the mark of a level that it supports, and stops at a higher one. The first mark of a log states the
