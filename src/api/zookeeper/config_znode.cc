@@ -1,7 +1,6 @@
 #include "api/zookeeper/config_znode.h"
 
 #include <algorithm>
-#include <iterator>
 #include <utility>
 #include <vector>
 
@@ -64,8 +63,8 @@ std::string config_text(std::span<const MemberInfo> members, uint64_t version) {
   std::string out;
   for (const MemberInfo* member : sorted) {
     // One address for each member, because ZooKeeper's clients parse several only if they are configured to.
-    fmt::format_to(std::back_inserter(out), "server.{}={}:{}:{}", member->number, address_of(member->peer_urls.front()),
-                   member->election_port, member->is_learner ? "observer" : "participant");
+    out += fmt::format("server.{}={}:{}:{}", member->number, address_of(member->peer_urls.front()),
+                       member->election_port, member->is_learner ? "observer" : "participant");
     if (!member->zookeeper.empty()) out += ";" + member->zookeeper;
     out += '\n';
   }

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <array>
 #include <initializer_list>
-#include <iterator>
 #include <utility>
 
 #include <absl/strings/escaping.h>
@@ -91,7 +90,7 @@ std::string joined(std::initializer_list<std::string_view> parts) { return fmt::
 
 std::string hex_of(const Md5& digest) {
   std::string out;
-  for (const unsigned char byte : digest) fmt::format_to(std::back_inserter(out), "{:02x}", byte);
+  for (const unsigned char byte : digest) out += fmt::format("{:02x}", byte);
   return out;
 }
 

@@ -2,7 +2,6 @@
 
 #include <algorithm>
 #include <chrono>
-#include <iterator>
 #include <map>
 
 #include <fmt/format.h>
@@ -44,7 +43,7 @@ using Text = fmt::memory_buffer;
 
 template <class... Args>
 void put(Text& out, fmt::format_string<Args...> format, Args&&... args) {
-  fmt::format_to(std::back_inserter(out), format, std::forward<Args>(args)...);
+  out += fmt::format(format, std::forward<Args>(args)...);
 }
 
 std::string hex(int64_t id) { return fmt::format("0x{:x}", static_cast<uint64_t>(id)); }

@@ -10,7 +10,7 @@ std::string entries_text(const std::vector<Entry>& entries) {
   std::string out;
   for (const Entry& entry : entries) {
     if (!out.empty()) out += ' ';
-    fmt::format_to(std::back_inserter(out), "{}/{}", entry.term, entry.index);
+    out += fmt::format("{}/{}", entry.term, entry.index);
     if (entry.kind == EntryKind::Membership) out += 'm';
     if (entry.kind == EntryKind::Empty) out += 'e';
   }
@@ -61,7 +61,7 @@ std::string describe(const Configuration& configuration) {
   std::string out;
   for (const Member& member : configuration.members) {
     if (!out.empty()) out += ' ';
-    fmt::format_to(std::back_inserter(out), "{}:", member.id);
+    out += fmt::format("{}:", member.id);
     if (configuration.joint) {
       out += kLetters[static_cast<size_t>(member.outgoing)];
       out += '>';

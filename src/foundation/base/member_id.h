@@ -19,6 +19,9 @@ template <>
 struct fmt::formatter<witan::MemberId> : fmt::formatter<uint64_t> {
   template <class Context>
   auto format(witan::MemberId id, Context& context) const {
-    return fmt::format_to(context.out(), "{:x}", id.value);
+    // Not fmt::format_to, which would compile the formatters of all types in every unit (cmake/precompiled.h).
+    auto out = context.out();
+    for (const char digit : fmt::format("{:x}", id.value)) *out++ = digit;
+    return out;
   }
 };

@@ -51,8 +51,8 @@ std::string_view type_name(MetricKind kind) {
 // Writes one line: name{labels} value
 void write_line(std::string& out, std::string_view name, std::string_view labels, double value) {
   out += name;
-  if (!labels.empty()) fmt::format_to(std::back_inserter(out), "{{{}}}", labels);
-  fmt::format_to(std::back_inserter(out), " {}\n", value);
+  if (!labels.empty()) out += fmt::format("{{{}}}", labels);
+  out += fmt::format(" {}\n", value);
 }
 
 void write_histogram(std::string& out, std::string_view name, std::string_view labels,
@@ -61,10 +61,9 @@ void write_histogram(std::string& out, std::string_view name, std::string_view l
   uint64_t count = 0;
   for (size_t i = 0; i < DurationHistogram::kBuckets; ++i) {
     count += histogram.counts[i];
-    fmt::format_to(std::back_inserter(out), "{}_bucket{{{}{}le=\"{}\"}} {}\n", name, labels, comma,
-                   DurationHistogram::bound(i), count);
+    out += fmt::format("{}_bucket{{{}{}le=\"{}\"}} {}\n", name, labels, comma, DurationHistogram::bound(i), count);
   }
-  fmt::format_to(std::back_inserter(out), "{}_bucket{{{}{}le=\"+Inf\"}} {}\n", name, labels, comma, histogram.count());
+  out += fmt::format("{}_bucket{{{}{}le=\"+Inf\"}} {}\n", name, labels, comma, histogram.count());
   write_line(out, fmt::format("{}_sum", name), labels, in_seconds(histogram.total));
   write_line(out, fmt::format("{}_count", name), labels, static_cast<double>(histogram.count()));
 }
@@ -153,8 +152,7 @@ DurationHistogram MetricPage::merged(std::string_view name) const {
 std::string MetricPage::text() const {
   std::string out;
   for (const auto& [name, family] : families_) {
-    fmt::format_to(std::back_inserter(out), "# HELP {} {}\n# TYPE {} {}\n", name, family.metric.help, name,
-                   type_name(family.metric.kind));
+    out += fmt::format("# HELP {} {}\n# TYPE {} {}\n", name, family.metric.help, name, type_name(family.metric.kind));
     for (const auto& [labels, series] : family.series) {
       if (series.histogram) {
         write_histogram(out, name, labels, *series.histogram);
