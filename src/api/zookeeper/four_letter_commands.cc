@@ -43,7 +43,7 @@ using Text = fmt::memory_buffer;
 
 template <class... Args>
 void put(Text& out, fmt::format_string<Args...> format, Args&&... args) {
-  out += fmt::format(format, std::forward<Args>(args)...);
+  out.append(fmt::format(format, std::forward<Args>(args)...));
 }
 
 std::string hex(int64_t id) { return fmt::format("0x{:x}", static_cast<uint64_t>(id)); }
