@@ -184,7 +184,7 @@ class WITAN_API Client {
 
   // Calls `on_changes` with all changes of keys that start with `prefix`, from the revision `start` on; 0: from now on.
   // Delivers each change once, in order, over any number of reconnects. An error is the last call: OutOfRange if the
-  // history from the next revision on was compacted, so that the keys must be listed again.
+  // history from the next revision on was compacted or the cluster was restored, so the keys must be listed again.
   //
   // "From now on" includes every later write of this Client.
   // The first call has no changes. It tells that a server has accepted the watch, and the revision after which the

@@ -85,7 +85,7 @@ class BaseClient(Handle[Mode]):
     def watch(self, prefix: Data, start: int = 0) -> Stream[Change, Mode]:
         """Yields each change of the keys with the prefix once, in order, from the revision `start` on; 0: from now on.
 
-        The stream raises OutOfRangeError if the history that it needs was compacted.
+        The stream raises OutOfRangeError if the history that it needs was compacted, or if the cluster was restored.
         """
         return Stream(
             self,

@@ -40,7 +40,7 @@ class ExhaustedError(Error):
 
 
 class OutOfRangeError(Error):
-    """The revision was compacted."""
+    """The revision was compacted, or a restore has taken it back."""
 
 
 class TimeoutError(Error, builtins.TimeoutError):

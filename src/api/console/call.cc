@@ -52,6 +52,7 @@ Error error_of(const store::Failure& failure) {
     case NoSpace: return {Code::Exhausted, "the memory quota is reached: delete keys, or raise memory-quota"};
     case PrefixIsFull: return {Code::Exhausted, "the quota of a prefix is reached: the page Load shows the quotas"};
     case QuotaExceeded: return {Code::Exhausted, "a quota of ZooKeeper is reached"};
+    case WritesAreHeld: return {Code::Unavailable, std::string(store::kWritesAreHeld)};
     case CorruptCluster: return {Code::Unavailable, "the alarm CORRUPT stops all writes: restore a backup"};
     default:
       return {Code::Invalid, fmt::format("the store refuses the request ({})", static_cast<int>(failure.reason))};

@@ -66,6 +66,7 @@ void write_status(wire::JsonWriter& out, const node::Status& status) {
   out.field("applied", status.applied_index).field("revision", status.revision.value);
   out.field("size", status.bytes_allocated).field("in_use", status.bytes_in_use).field("quota", status.quota_bytes);
   out.key("errors").open('[');
+  if (status.holds_writes) out.value(store::kWritesAreHeld);
   if (status.is_stalled()) out.value(health::kDiskHangs);
   for (const store::AlarmChange& alarm : status.alarms) {
     const bool is_full = alarm.kind == store::AlarmKind::NoSpace;

@@ -240,6 +240,7 @@ bool Queries::has_news(const Query& query, store::Revision index) const {
   if (query.route.index != nullptr) return query.route.index(query.request, view) != index;
   // An index above that of a current view comes from before a restore. The lower index makes the client start again.
   if (index == store::Revision(0) || index > view.revision()) return true;
+  if (live_.was_skipped(index) && !planted(Bug::QuerySleepsThroughRestore)) return true;
   if (const store::VersionRef entry = view.find(query.scope.entry)) return entry->mod_revision > index;
   return view.changed_after(query.scope.topics, index);
 }

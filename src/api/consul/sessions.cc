@@ -127,7 +127,8 @@ Result<Reply> session_info(const Request& request, const View& view) {
 
 Result<Reply> renew_session(const Request& request, Draft& draft) {
   const std::string key = session_key(request.argument);
-  if (!draft.view().session(request.argument) || (draft.get(key).lease != store::LeaseId(0) && !draft.renew(key))) {
+  const bool exists = draft.view().session(request.argument) && !draft.view().membership().holds_writes;
+  if (!exists || (draft.get(key).lease != store::LeaseId(0) && !draft.renew(key))) {
     return fail(Code::NotFound, fmt::format("Session id '{}' not found", request.argument));
   }
   return session_info(request, draft.view());

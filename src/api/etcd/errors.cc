@@ -97,6 +97,8 @@ constexpr ErrorRow kTable[] = {
     {Error::UserLeases, ResourceExhausted, "witan: this user has too many leases (--user-leases); revoke some first"},
     {Error::UserWatchers, ResourceExhausted,
      "witan: this user has too many watchers (--user-watchers); cancel some first"},
+    {Error::WritesAreHeld, Unavailable,
+     "witan: writes are held after a restore, until its leases and sessions have ended; try again later"},
     {Error::AccessEnabled, Unavailable,
      "witan: access control was switched on; open the stream again with credentials"},
     // The task queues of released libraries recognize a full quota by the first three words.
@@ -128,6 +130,7 @@ Status status_of(const store::Failure& failure) {
     case LeaseNotFound: return status_of(Error::LeaseNotFound);
     case LeaseExists: return status_of(Error::LeaseExists);
     case LeaseTtlTooLarge: return status_of(Error::LeaseTtlTooLarge);
+    case WritesAreHeld: return status_of(Error::WritesAreHeld);
     case KeyNotFound: return status_of(Error::KeyNotFound);
     case RevisionCompacted: return status_of(Error::Compacted);
     case RevisionInFuture: return status_of(Error::FutureRevision);

@@ -97,6 +97,7 @@ enum class Error : uint8_t {
   UserRate,
   UserLeases,
   UserWatchers,
+  WritesAreHeld,
   AccessEnabled,
   PrefixIsFull,
 };

@@ -93,6 +93,8 @@ constexpr Expected kExpected[] = {
     {Error::UserRate, 8, "witan: this user sends too many requests (--user-request-rate); try again later"},
     {Error::UserLeases, 8, "witan: this user has too many leases (--user-leases); revoke some first"},
     {Error::UserWatchers, 8, "witan: this user has too many watchers (--user-watchers); cancel some first"},
+    {Error::WritesAreHeld, 14,
+     "witan: writes are held after a restore, until its leases and sessions have ended; try again later"},
     {Error::AccessEnabled, 14, "witan: access control was switched on; open the stream again with credentials"},
     {Error::PrefixIsFull, 8,
      "witan: database space exceeded for a prefix with a quota; delete keys, or see `witan quota list`"},
@@ -121,6 +123,7 @@ TEST(Errors, FailuresOfApplyMapToEtcdsErrors) {
       {Reason::RevisionCompacted, Error::Compacted},
       {Reason::RevisionInFuture, Error::FutureRevision},
       {Reason::NoSpace, Error::NoSpace},
+      {Reason::WritesAreHeld, Error::WritesAreHeld},
       {Reason::CorruptCluster, Error::Corrupt},
       {Reason::PermissionDenied, Error::PermissionDenied},
   };

@@ -42,6 +42,7 @@ void reply_status(Service& service, CallKey call, const node::Status& status) {
   response.set_storageversion(kStorageVersion);
   response.mutable_downgradeinfo()->set_enabled(false);
   if (status.leader == kNoMember) response.add_errors(std::string(text_of(Error::NoLeader)));
+  if (status.holds_writes) response.add_errors(std::string(store::kWritesAreHeld));
   if (status.is_stalled()) response.add_errors(std::string(health::kDiskHangs));
   for (const store::AlarmChange& alarm : status.alarms) {
     response.add_errors(

@@ -57,6 +57,7 @@ ErrorCode error_of(store::Reason reason) {
     case Reason::KeyNotFound:
     case Reason::RevisionCompacted:
     case Reason::RevisionInFuture:
+    case Reason::WritesAreHeld:  // no session is attached during the hold
     case Reason::CorruptCluster: return ErrorCode::SystemError;
   }
   return ErrorCode::SystemError;

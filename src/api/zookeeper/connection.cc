@@ -6,6 +6,7 @@
 
 #include "core/serving/access/trial_rounds.h"
 #include "core/store/feature_level.h"
+#include "foundation/base/planted.h"
 
 namespace witan::api::zookeeper {
 namespace {
@@ -202,7 +203,11 @@ void Connection::on_connect(std::string_view packet) {
                       static_cast<uint64_t>(request->session_id));
     return refuse_session();
   }
+  saw_lost_state_ = !is_new_session_ && !planted(Bug::SessionOutlivesRestore) &&
+                    context_.client.view().skipped.contains(store::Revision(request->last_zxid_seen));
   if (const auto* local = std::get_if<Session>(&step)) {
+    // An answer would raise the client's zxid, and so hide the restore from the next member.
+    if (saw_lost_state_) return refuse_session();
     ++context_.local_sessions;
     return open(*local);
   }
@@ -219,10 +224,23 @@ void Connection::on_session_outcome(const node::Outcome& outcome) {
   if (const auto* closed = std::get_if<CloseConnection>(&result)) return close(closed->reason);
   const auto* session = std::get_if<Session>(&result);
   if (session == nullptr) return refuse_session();
+  if (saw_lost_state_) return expire(*session);
   // The loop has the tables of the moment at which the session was opened (core F1).
   if (is_new_session_) has_secret_password_ = context_.access.enabled();
   open(*session);
   context_.owner.session_opened(id_, session->id);
+}
+
+// The attach has proved that the session belongs to this client. The answer waits for the end of the session, so that
+// no ephemeral znode is in the way of the client's next session (core L4e).
+void Connection::expire(const Session& session) {
+  context_.log.info("ending session {:#x} of {}, because a restore has taken back a state that the client saw",
+                    static_cast<uint64_t>(session.id.value), socket_->peer().remote);
+  const store::LeaseRevoke revoke{.id = session.id, .kind = store::LeaseKind::ZooKeeper};
+  // After a failure the session expires by its timeout.
+  context_.client.propose(node::Caller::member(), revoke, guard_.wrap([this](const node::Outcome& /*outcome*/) {
+    if (!gone_) refuse_session();
+  }));
 }
 
 void Connection::open(const Session& session) {

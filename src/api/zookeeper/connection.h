@@ -79,6 +79,8 @@ class Connection final : private env::ConnectionHandler, private MemoryHolder {
   void on_word(std::string_view word);
   void on_connect(std::string_view packet);
   void on_session_outcome(const node::Outcome& outcome);
+  // Ends a session that was just attached, and then tells its client.
+  void expire(const Session& session);
   void open(const Session& session);
   void refuse_session();
   void announce_login();
@@ -120,6 +122,7 @@ class Connection final : private env::ConnectionHandler, private MemoryHolder {
   bool paused_ = false;          // reading is paused
   bool with_read_only_ = false;  // the client's connect request had the read-only byte
   bool is_new_session_ = false;
+  bool saw_lost_state_ = false;  // the zxid of the connect request is a skipped revision (core B5)
   bool has_announced_login_ = false;
   bool has_secret_password_ = false;  // see has_secret_password()
   env::TimerId timer_ = 0;

@@ -44,6 +44,8 @@ constexpr KnownError kKnownErrors[] = {
     {"etcdserver: rpc not supported for learner", Code::Unavailable},
     {"etcdserver: too many requests", Code::Exhausted},
     {"etcdserver: lease already exists", Code::Exists},
+    {"witan: writes are held after a restore, until its leases and sessions have ended; try again later",
+     Code::Unavailable},
     {"raft proposal dropped", Code::Unavailable},
 };
 
@@ -345,12 +347,20 @@ void Api::saw(const ResponseHeader& header) {
 }
 
 void Api::check_for_restore(Duration timeout) {
-  range(no_key(), timeout, [this, before = revision_, restores = restores_](const Result<RangeResponse>& response) {
-    if (!response || restores != restores_ || response->header.revision >= before) return;
-    ++restores_;
-    revision_ = response->header.revision;
-    last_put_ = 0;
-  });
+  check_for_restore(revision_, no_key(), timeout, [](const Result<>&) {});
+}
+
+void Api::check_for_restore(Revision seen, const RangeRequest& read, Duration timeout, Done<void> done) {
+  range(read, timeout,
+        [this, seen, restores = restores_, done = std::move(done)](const Result<RangeResponse>& response) mutable {
+          if (!response) return done(response.error());
+          if (restores == restores_ && response->header.revision < seen) {
+            ++restores_;
+            revision_ = response->header.revision;
+            last_put_ = 0;
+          }
+          done(Result<>());
+        });
 }
 
 void Api::close_sessions() {

@@ -110,6 +110,9 @@ class Api {
   // Finds out by a linearizable read whether the cluster's revision has fallen below revision(). etcd keeps its cluster
   // id in a restore.
   void check_for_restore(Duration timeout);
+  // The same for `seen`, a revision that the cluster had before this call. `read` is any request that the caller may
+  // make.
+  void check_for_restore(Revision seen, const RangeRequest& read, Duration timeout, Done<void> done);
 
   // Closes all sessions of this Api, which releases all that they hold.
   void close_sessions();

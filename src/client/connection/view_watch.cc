@@ -46,13 +46,14 @@ void ViewWatch::resume() {
   if (watch_ != nullptr || ended_) return;
   Watch::Handlers handlers;
   handlers.on_batch = [this](WatchBatch batch) { on_batch(std::move(batch)); };
-  handlers.on_end = [this](const WatchEnd& ended) { end_with(ended.error); };
+  handlers.on_end = [this](const WatchEnd& ended) { ended.restored ? end_restored() : end_with(ended.error); };
   const WatchOptions options{.key = options_.key,
                              .range_end = options_.range_end,
                              .start = delivered_ + 1,
                              .own_stream = options_.own_stream,
                              .in_parts = options_.in_parts,
-                             .prefixes = options_.prefixes};
+                             .prefixes = options_.prefixes,
+                             .restores = restores_};
   watch_ = std::make_unique<Watch>(api_, options, std::move(handlers));
 }
 
@@ -103,7 +104,7 @@ void ViewWatch::deliver(std::vector<Event> events) {
 }
 
 // ---- Checks -------------------------------------------------------------------------------------
-// A watch cannot detect a restore to an older state, because the watch only waits for changes above its revision. A
+// A watch detects a restore only on a new connection, and a proxy may keep the connection through a restore. A
 // failed read also moves the Api away from a member that is cut off.
 
 void ViewWatch::check() {

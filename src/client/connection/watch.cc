@@ -19,7 +19,18 @@ Watch::Watch(Api& api, WatchOptions options, Handlers handlers)
     : api_(api), options_(std::move(options)), handlers_(std::move(handlers)), next_(options_.start),
       own_stream_(options_.own_stream ? std::make_unique<WatchStream>(api) : nullptr),
       stream_(own_stream_ != nullptr ? *own_stream_ : api.watch_stream()), id_(stream_.add(*this)) {
-  if (next_ == 0) start_ = api_.start_before_writes([this] { next_ = api_.revision() + 1; });
+  if (next_ == 0) {
+    start_ = api_.start_before_writes([this] { start_now(); });
+  } else if (!options_.restores) {
+    options_.restores = api_.restores();
+  }
+  seen_ = std::min(next_ - 1, api_.revision());
+}
+
+void Watch::start_now() {
+  seen_ = api_.revision();
+  next_ = seen_ + 1;
+  options_.restores = api_.restores();
 }
 
 Watch::~Watch() {
@@ -96,11 +107,36 @@ void Watch::on_created(const ResponseHeader& header) {
   answers_ = Answers::NotAsked;
   api_.saw(header);
   // The header of a lagging member may have a lower revision than this client has already seen.
-  if (next_ == 0) next_ = api_.revision() + 1;
+  if (next_ == 0) start_now();
+  if (was_restored()) return end_restored();
+  if (header.revision < seen_) check_for_restore();
+  seen_ = std::max(seen_, header.revision);
   api_.cancel_start(std::exchange(start_, 0));
   // A write of this client may have overtaken the request (WatchTest.WriteThatOvertakesTheWatchIsDelivered).
   if (from_now_ && header.revision >= next_) return create_again();
   if (auto on_start = std::exchange(handlers_.on_start, nullptr)) on_start(next_ - 1);
+}
+
+// A restore of etcd keeps the cluster's id, and so does a cluster that has lost its data. Only a linearizable read
+// tells such a cluster from a member that lags.
+void Watch::check_for_restore() {
+  auto done = [this, request = requests_](const Result<>& checked) {
+    if (request != requests_) return;
+    if (was_restored()) return end_restored();
+    if (!checked && is_passing(checked.error())) check_later_.start(kStatusTimeout, [this] { check_for_restore(); });
+  };
+  api_.check_for_restore(seen_, {.key = options_.key, .count_only = true}, kStatusTimeout, guard_.wrap(done));
+}
+
+bool Watch::was_restored() const {
+  return options_.restores != api_.restores() && !planted(Bug::WatchSleepsThroughRestore);
+}
+
+void Watch::end_restored() {
+  end({.error =
+           {Code::OutOfRange,
+            "the cluster was restored or replaced, so earlier changes may have been taken back: read the keys again"},
+       .restored = true});
 }
 
 void Watch::on_canceled(const WatchResponse& response) {
@@ -129,6 +165,7 @@ void Watch::create_again() { stream_.remove(std::exchange(id_, stream_.add(*this
 void Watch::deliver(Revision revision) {
   if (revision < next_) return;
   next_ = revision + 1;
+  seen_ = std::max(seen_, revision);
   // The callback may destroy the watch, which owns the handlers.
   const auto alive = guard_.watch();
   auto on_batch = std::move(handlers_.on_batch);
@@ -148,6 +185,9 @@ void Watch::deliver(Revision revision) {
 }
 
 void Watch::end(WatchEnd end) {
+  stream_.remove(id_);
+  ++requests_;  // outdates the calls in progress
+  check_later_.cancel();
   api_.cancel_start(std::exchange(start_, 0));
   auto on_end = std::move(handlers_.on_end);
   on_end(std::move(end));

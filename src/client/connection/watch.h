@@ -3,6 +3,7 @@
 
 #include <cstdint>
 #include <memory>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -14,6 +15,7 @@
 #include "foundation/base/guard.h"
 #include "foundation/base/result.h"
 #include "foundation/base/time.h"
+#include "foundation/env/timer.h"
 
 namespace witan::client {
 
@@ -27,6 +29,7 @@ struct WatchOptions {
   // A batch that the server sends in fragments is delivered in these parts, because joining them takes linear time.
   bool in_parts = false;
   std::vector<std::string> prefixes{};  // as in WatchCreateRequest
+  std::optional<uint64_t> restores{};   // Api::restores() when `start` was learned; none: the present number
 };
 
 // Changes of one or more whole revisions.
@@ -38,8 +41,9 @@ struct WatchBatch {
 
 // The end of a watch that was not cancelled by its owner.
 struct WatchEnd {
-  Error error;                    // OutOfRange: the history was compacted; otherwise the server refused the watch
+  Error error;                    // OutOfRange: the history was compacted or restored; otherwise a refusal
   Revision compact_revision = 0;  // if compacted: the first revision that a new watch can start from
+  bool restored = false;          // the cluster has returned to an older state, or was replaced
 };
 
 // Delivers each event once. After a lost connection the watch resumes after the last delivered revision. A lagging
@@ -76,6 +80,8 @@ class Watch final : private WatchStream::Watcher {
   // The knowledge about the answers of the present member to requests for progress.
   enum class Answers : uint8_t { NoMember, NotAsked, Asking, Ordered, Early };
 
+  // Fixes the first revision of a watch "from now".
+  void start_now();
   // Sets answers_ by the version of the member.
   void read_version();
   WatchCreateRequest request() override;
@@ -83,6 +89,10 @@ class Watch final : private WatchStream::Watcher {
   void on_progress(Revision revision) override;
   void on_refused(Error error) override { end({.error = std::move(error)}); }
   void on_created(const ResponseHeader& header);
+  // Ends the watch if the cluster is below a revision that the watch has seen.
+  void check_for_restore();
+  bool was_restored() const;
+  void end_restored();
   void on_canceled(const WatchResponse& response);
   void end_compacted(Revision compacted);
   void create_again();
@@ -93,6 +103,7 @@ class Watch final : private WatchStream::Watcher {
   WatchOptions options_;
   Handlers handlers_;
   Revision next_ = 0;       // lowest revision that was not delivered; 0: not known yet
+  Revision seen_ = 0;       // a revision that the cluster had; unlike next_, it is never in the future
   Api::StartId start_ = 0;  // sets next_ before the Api's next write
   bool from_now_ = false;   // the request on the present stream has no revision
   Revision compacted_ = 0;  // a revision at which the history was compacted, and whose changes all exist
@@ -104,6 +115,7 @@ class Watch final : private WatchStream::Watcher {
   const std::unique_ptr<WatchStream> own_stream_;  // null: the watch uses the stream of the Api
   WatchStream& stream_;
   WatchStream::WatchId id_ = 0;
+  env::Timer check_later_{api_.loop()};
   Guard guard_;
 };
 

@@ -61,6 +61,22 @@ TEST_F(WatchTest, DeliversChangesFromNowOn) {
   EXPECT_EQ(seen(), "a1 a12 a- ");
 }
 
+TEST_F(WatchTest, EndsWhenTheClusterReturnsToAnOlderState) {
+  // The second restore keeps the id of the cluster, as a restore of etcd does.
+  for (int attempt = 0; attempt < 2; ++attempt) {
+    reached_ = 0;
+    end_.reset();
+    watch();
+    etcd_.put("a", "1");
+    etcd_.put("a", "2");
+    EXPECT_EQ(seen(), "a1 a2 ");
+    etcd_.restore(reached_ - 1, 4711);
+    EXPECT_EQ(seen(), "");
+    ASSERT_TRUE(end_ && end_->restored) << attempt;
+    EXPECT_EQ(end_->error.code, Code::OutOfRange);
+  }
+}
+
 TEST_F(WatchTest, ResumesAfterEveryLossOfTheConnection) {
   etcd_.put("a", "0");
   watch(2);

@@ -95,6 +95,7 @@ class ChangeSubscription final : public Subscription {
 
   void on_batch(client::WatchBatch batch) {
     options_.start = batch.revision + 1;
+    options_.restores = api_.restores();
     if (batch.events.empty()) return;
     Changes changes{.revision = batch.revision};
     size_t size = 0;

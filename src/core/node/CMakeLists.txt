@@ -11,7 +11,7 @@ witan_module(
           consensus/leadership_transfer.cc consensus/log_end_query.cc consensus/log_writer.cc consensus/member_levels.cc
           consensus/membership_server.cc consensus/proposal_appender.cc consensus/proposal_sender.cc
           consensus/raft_driver.cc consensus/record_publisher.cc consensus/snapshot_transfer.cc
-          state/access_trial.cc
+          state/access_trial.cc state/restore_steps.cc
           state/client_queries.cc state/client_snapshots.cc state/digest_checker.cc state/digests.cc
           state/known_members.cc state/lease_deadlines.cc state/lease_ends.cc state/lessor.cc state/level_raiser.cc
           state/measure.cc state/pending_proposals.cc state/proposer.cc state/read_executor.cc state/read_queue.cc
@@ -28,7 +28,7 @@ witan_module(
           consensus/raft_driver.h consensus/record_publisher.h consensus/snapshot_port.h consensus/snapshot_transfer.h
           ports/asker.h ports/client_port.h ports/consensus_port.h ports/member_calls.h ports/proposal.h
           ports/query_port.h ports/remote.h ports/state_port.h
-          state/access_trial.h
+          state/access_trial.h state/restore_steps.h
           state/client_queries.h state/client_snapshots.h state/digest_checker.h state/digests.h state/known_members.h
           state/lease_deadlines.h state/lease_ends.h state/lessor.h state/level_raiser.h state/long_work.h
           state/pending_proposals.h state/proposer.h state/read_executor.h state/read_queue.h state/replay_check.h

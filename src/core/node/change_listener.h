@@ -7,6 +7,7 @@
 #include <span>
 #include <vector>
 
+#include "core/store/restore_record.h"
 #include "core/store/types.h"
 #include "foundation/base/member_id.h"
 #include "foundation/base/time.h"
@@ -28,6 +29,8 @@ struct View {
   store::Revision members_since;
   Instant leader_since{};      // the last time at which this member found a leader, also the same one again
   uint32_t feature_level = 0;  // that this member has applied (core C5); 0: not known yet
+  bool holds_writes = false;   // after a restore (core B6)
+  store::SkippedRevisions skipped{};
 };
 
 // A session has ended or was attached to another connection, on any member (core L5e).

@@ -208,7 +208,10 @@ Result<Identity> create_member_from_backup(const Options& options, const DiskCon
   CHECK(backup.checksum.size() >= 8, "the backup has no checksum");
   identity->cluster_id = make_cluster_id(
       {identity->cluster_id, get_fixed64(backup.checksum.data()), static_cast<uint64_t>(backup.revision_bump)}, "");
-  TRY(backup.store->begin_cluster(identity->cluster_id, backup.revision_bump));
+  if (backup.plan.holds_writes()) {
+    identity->cluster_id = make_cluster_id({identity->cluster_id, static_cast<uint64_t>(backup.plan.hold_ms)}, "");
+  }
+  TRY(backup.store->begin_cluster(identity->cluster_id, backup.revision_bump, backup.plan));
   const auto no_check = [](const store::Store&) { return Result<>(); };
   TRY(initialize_with_state(options, context, *identity, std::move(backup.store), no_check));
   return identity;

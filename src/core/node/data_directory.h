@@ -65,11 +65,13 @@ struct Backup {
   int64_t revision_bump = 0;  // Store::begin_cluster()
   // A single member then accepts the name of each start, because the dialects have different defaults.
   bool takes_any_name = false;
+  store::RestorePlan plan{};
 };
 // Initializes a vacant directory for one member of a new cluster whose state comes from a backup. Members that use the
-// same file, initial cluster, token and bump form one cluster, because the cluster id is computed from all of these. So
-// the cluster refuses members of the old cluster, and members that were started without the backup or with another
-// backup. All or nothing, like create_cluster_from_state(). Errors: Invalid (the options, the bump), Exists, Io.
+// same file, initial cluster, token, bump and hold form one cluster, because the cluster id is computed from all of
+// these. So the cluster refuses members of the old cluster, and members that were started without the backup or with
+// another backup. All or nothing, like create_cluster_from_state(). Errors: Invalid (the options, the bump), Exists,
+// Io.
 Result<Identity> create_member_from_backup(const Options& options, const DiskContext& context, Backup backup);
 
 // Keeps the entries after `snapshot`, the newest snapshot, when a member starts. Returns false and drops all entries if

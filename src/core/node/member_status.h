@@ -34,7 +34,8 @@ struct Status {
   int64_t counted_bytes = 0;    // towards the quota (core S3)
   int64_t quota_bytes = 0;      // 0: none
   std::vector<store::AlarmChange> alarms;
-  Duration disk_wait{};  // the age of the unfinished write of the log
+  bool holds_writes = false;  // after a restore (core B6)
+  Duration disk_wait{};       // the age of the unfinished write of the log
 
   bool is_stalled() const { return disk_wait >= kStallLimit; }
 };

@@ -167,7 +167,8 @@ Result<std::unique_ptr<store::Store>> read_committed_state(const std::string& da
 }
 
 Result<Identity> create_cluster_from_survivor(const std::string& data_dir, const DiskContext& context,
-                                              Survivor survivor, int64_t revision_bump) {
+                                              Survivor survivor, int64_t revision_bump,
+                                              const store::RestorePlan& plan) {
   const raft::Member* const self = survivor.configuration.find(survivor.identity.member);
   if (self == nullptr) {
     return fail(Code::Refused, fmt::format("member {} is not in the newest list of members that it has: it was "
@@ -178,7 +179,7 @@ Result<Identity> create_cluster_from_survivor(const std::string& data_dir, const
   identity.cluster_id = Rng(context.seed).fork("cluster").next();
   identity.initial_configuration.clear();
   identity.known_members.clear();
-  TRY(survivor.store->begin_cluster(identity.cluster_id, revision_bump));
+  TRY(survivor.store->begin_cluster(identity.cluster_id, revision_bump, plan));
   raft::Configuration configuration = single_member(survivor.configuration, *self, survivor.store->largest_stamp());
   // The snapshot gets the index after the last entry. A start prefers a snapshot that is newer than the log, and clears
   // the log.

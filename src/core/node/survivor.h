@@ -37,8 +37,10 @@ Result<std::unique_ptr<store::Store>> read_committed_state(const std::string& da
 // Makes the member the only voter of a new cluster with a new id, on the state that was read. The other members are
 // recorded as removed, and both clusters refuse connections of each other. After an error the directory is unchanged.
 // After a crash during the call, a start refuses the directory, and repeating the call completes the recovery.
-// `revision_bump`: see Store::begin_cluster(). Errors: Refused (the member was removed), Invalid (the bump), Io.
+// `revision_bump`, `plan`: see Store::begin_cluster(). Errors: Refused (the member was removed), Invalid (the bump),
+// Io.
 Result<Identity> create_cluster_from_survivor(const std::string& data_dir, const DiskContext& context,
-                                              Survivor survivor, int64_t revision_bump);
+                                              Survivor survivor, int64_t revision_bump,
+                                              const store::RestorePlan& plan = {});
 
 }  // namespace witan::node

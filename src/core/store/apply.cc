@@ -8,6 +8,7 @@
 
 #include "core/store/authorize.h"
 #include "core/store/batch_writer.h"
+#include "core/store/restore_step.h"
 #include "core/store/revert.h"
 #include "core/store/scan.h"
 #include "core/store/state.h"
@@ -36,17 +37,24 @@ class Applier {
 
   Applied apply(const Body& body) {
     Applied out;
-    out.reply.failure = permit_.allows(header_, body)
-                            ? std::visit([&](const auto& b) { return run(b, out.reply); }, body)
-                            : Failure{.reason = Reason::PermissionDenied};
+    out.reply.failure = {.reason = refusal_of(body)};
+    if (!out.reply.failure) out.reply.failure = std::visit([&](const auto& b) { return run(b, out.reply); }, body);
     CHECK(!out.reply.failure || !writer_.changed(), "a failed command has changed the state");
     out.changes = writer_.commit();
     out.late = std::move(reads_.late);
     out.reply.revision = state_.revision;
+    // A cluster that has served without the level for its jump must not lose its history to a late jump (core B7).
+    if (state_.level() < kFeatureOfRestores && out.changes && header_.origin.member != kNoMember) {
+      state_.restore.plan.jump_above = Revision(0);
+    }
     return out;
   }
 
  private:
+  Reason refusal_of(const Body& body) const {
+    if (!permit_.allows(header_, body)) return Reason::PermissionDenied;
+    return state_.restore.plan.holds_writes() ? refusal_during_hold(body) : Reason::None;
+  }
   // Under a CORRUPT alarm most commands fail, as in etcd. Range, LeaseCheckpoint, AlarmChange and SettingsChange are
   // still executed.
   Failure refuse_corrupt() const {
@@ -303,6 +311,31 @@ class Applier {
     return {};
   }
 
+  // Runs under all alarms, because the cluster accepts no delete before these steps.
+  Failure run(const RestoreStep& step, Reply&) {
+    if (state_.level() < kFeatureOfRestores) return {.reason = Reason::BadArguments};
+    switch (step.kind) {
+      case RestoreStep::Kind::Jump: jump_revision(state_, step.above); break;
+      case RestoreStep::Kind::Raise: raise_revision(state_, step.above); break;
+      case RestoreStep::Kind::EndLeases: end_restored_leases(step.sessions); break;
+    }
+    return {};
+  }
+
+  // No lease is granted during the hold, so all leases are restored ones. One entry does about as much work as the end
+  // of one large lease (core L4a).
+  void end_restored_leases(std::string_view sessions) {
+    if (!state_.restore.plan.holds_writes()) return;
+    for (int64_t work = 0; state_.leases.rows().size() > 0;) {
+      if (work >= state_.settings.lease_keys_at_once) return;
+      const LeaseId id = state_.leases.rows().begin()->first;
+      work += 1 + std::ssize(state_.leases.keys(id, static_cast<size_t>(state_.settings.lease_keys_at_once)));
+      delete_owned(id, state_.leases.find(id)->kind);
+    }
+    if (!sessions.empty()) writer_.delete_range({sessions, auth::end_of_prefix(sessions)}, nullptr);
+    state_.restore.plan.hold_ms = 0;
+  }
+
   State& state_;
   const Header& header_;
   TxnReads reads_;
@@ -315,12 +348,14 @@ class Applier {
 Applied Store::apply(uint64_t index, const Command& command, bool want_reply, size_t slice) {
   advance(index);
   state_->largest_stamp = std::max(state_->largest_stamp, command.header.stamp);
-  if (const auto marked = marked_level(command)) {
-    if (state_->level() < kFeatureOfRecovery) state_->znode_history_since = state_->revision;
-    assume_first_level(*marked);
-    state_->marked_level = std::max(state_->marked_level, *marked);
-  }
+  if (const auto marked = marked_level(command)) raise_level(*marked);
   return Applier(*state_, command.header, want_reply, slice).apply(command.body);
+}
+
+void Store::raise_level(uint32_t level) {
+  if (state_->level() < kFeatureOfRecovery) state_->znode_history_since = state_->revision;
+  assume_first_level(level);
+  state_->marked_level = std::max(state_->marked_level, level);
 }
 
 Failure Store::foresee_denial(const Command& command, WallTime now) const {

@@ -74,6 +74,11 @@ struct CommandFormat : MessageFormat {
     v.field(2, m.new_history);
     v.field(3, m.covered_ms);
   }
+  static void fields(auto& v, Is<RestoreStep> auto& m) {
+    v.field(1, m.kind, RestoreStep::Kind::EndLeases);
+    v.field(2, m.above);
+    v.field(3, m.sessions);
+  }
   static void fields(auto&, Is<Nothing> auto&) {}
   static void fields(auto& v, Is<KeyRangeView> auto& m) {
     v.field(1, m.begin);
@@ -255,6 +260,7 @@ uint32_t feature_level_of(const Command& command) {
     return kFeatureOfRecovery;
   }
   if (std::holds_alternative<QuotaChange>(command.body)) return kFeatureOfQuotas;
+  if (std::holds_alternative<RestoreStep>(command.body)) return kFeatureOfRestores;
   if (!command.header.remote.empty()) return kFeatureOfHolders;
   const Body& body = command.body;
   const auto* const grant = std::get_if<LeaseGrant>(&body);

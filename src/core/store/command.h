@@ -12,6 +12,7 @@
 
 #include "core/auth/rights.h"
 #include "core/store/recovery_commands.h"
+#include "core/store/restore_record.h"
 #include "core/store/types.h"
 #include "foundation/base/blob.h"
 #include "foundation/base/member_id.h"
@@ -234,7 +235,7 @@ struct Nothing {};
 
 using Body = std::variant<Nothing, Put, DeleteRange, Range, Txn, Compact, LeaseGrant, LeaseRevoke, LeaseCheckpoint,
                           AlarmChange, SettingsChange, ZnodeTxn, ZnodeReads, SessionOpen, SessionAttach, LeaseCleanup,
-                          AccessChange, QuotaChange, Revert, BackupNote>;
+                          AccessChange, QuotaChange, Revert, BackupNote, RestoreStep>;
 
 // ---- The header (core C1) -----------------------------------------------------------------------
 
@@ -302,7 +303,8 @@ enum class Reason : uint8_t {
   SessionExpired,
   SessionMoved,  // the session was attached to another connection
   QuotaExceeded,
-  PrefixIsFull,  // core S8
+  PrefixIsFull,   // core S8
+  WritesAreHeld,  // core B6
 };
 
 // The reason why a command failed. Converts to false if it did not fail, like std::error_code.

@@ -43,8 +43,8 @@ bool Store::compact_step(size_t budget) {
       continue;
     }
     run.change = 0;
-    if (run.at < run.target) state.history.drop_first();
-    ++run.at;
+    run.at = batch.revision + 1;
+    if (run.at <= run.target) state.history.drop_first();
   }
   if (run.target >= state.history.first()) state.history.forget_before();
   state.trimmed = run.target;

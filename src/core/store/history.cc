@@ -72,12 +72,26 @@ void History::append(ChangeBatchPtr batch, WallTime stamp, int64_t znode_bytes) 
   const int64_t before = slots_.empty() ? dropped_bytes_ : slots_.back().bytes_so_far;
   const int64_t bytes = history_bytes_of(*batch) + znode_bytes;
   slots_.push_back({std::move(batch), stamp, before + bytes});
+  ++last_;
+}
+
+void History::skip_to(Revision revision, WallTime stamp) {
+  CHECK(revision > last_, "revision {} after {}", revision.value, last_.value);
+  auto batch = std::make_shared<ChangeBatch>();
+  batch->revision = revision;
+  last_ = revision - 1;
+  append(std::move(batch), stamp);
+}
+
+size_t History::search(Revision revision) const {
+  const auto revision_of = [](const Slot& slot) { return slot.batch->revision; };
+  return static_cast<size_t>(std::ranges::lower_bound(slots_, revision, {}, revision_of) - slots_.begin());
 }
 
 void History::drop_first() {
   dropped_bytes_ = slots_.front().bytes_so_far;
+  first_ = slots_.front().batch->revision + 1;
   slots_.pop_front();
-  ++first_;
 }
 
 void History::forget_before() {
@@ -98,19 +112,19 @@ int64_t History::bytes_after(Revision revision) const {
 }
 
 Revision History::as_of(WallTime stamp, Revision low) const {
-  const auto begin = slots_.begin() + std::clamp<ptrdiff_t>(low - first_, 0, static_cast<ptrdiff_t>(slots_.size()));
+  const auto begin = slots_.begin() + static_cast<ptrdiff_t>(place_of(std::clamp(low, first_, last_ + 1)));
   const auto after =
       std::upper_bound(begin, slots_.end(), stamp, [](WallTime t, const Slot& slot) { return t < slot.stamp; });
-  return std::max(low, first_ + (after - slots_.begin()) - 1);
+  return std::max(low, last_before(static_cast<size_t>(after - slots_.begin())));
 }
 
 Revision History::to_fit(int64_t bytes, Revision low) const {
   if (bytes_after(low) <= bytes) return low;
   const int64_t spare = slots_.back().bytes_so_far - bytes;  // bytes_so_far that the dropped part must reach
-  const auto begin = slots_.begin() + std::clamp<ptrdiff_t>(low - first_, 0, static_cast<ptrdiff_t>(slots_.size()));
+  const auto begin = slots_.begin() + static_cast<ptrdiff_t>(place_of(std::clamp(low, first_, last_ + 1)));
   const auto found =
       std::lower_bound(begin, slots_.end(), spare, [](const Slot& slot, int64_t b) { return slot.bytes_so_far < b; });
-  return std::min(last(), first_ + (found - slots_.begin()));
+  return found == slots_.end() ? last() : found->batch->revision;
 }
 
 HistorySlice History::slice(Revision from, Revision compacted, std::span<const KeyRange> ranges, size_t max_changes,
@@ -122,7 +136,7 @@ HistorySlice History::slice(Revision from, Revision compacted, std::span<const K
   size_t bytes = 0;
   Revision begin = std::max(from, first_);
   if (planted(Bug::WatchEventDroppedAtCompaction)) begin = std::max(begin, compacted + 1);
-  for (Revision r = begin; r <= last(); ++r) {
+  for (Revision r = begin; r <= last(); r = next(r)) {
     const ChangeBatchPtr& batch = at(r).batch;
     if (r > from && (changes >= max_changes || bytes >= max_bytes)) {
       out.through = r - 1;

@@ -15,7 +15,8 @@ size_t batch_bytes_of(const ChangeBatch& batch);
 // from sizes alone, so the number is equal on all members.
 int64_t history_bytes_of(const ChangeBatch& batch);
 
-// One batch for each revision from first() on. Revision 1, the empty store, has none.
+// One batch for each revision from first() on. Revision 1, the empty store, has none. The revisions that a jump has
+// skipped share the empty batch of the revision after them, so a loop over revisions must use next() or previous().
 class History {
  public:
   struct Slot {
@@ -26,14 +27,22 @@ class History {
 
   // The oldest revision in the history; last() + 1 if the history is empty.
   Revision first() const { return first_; }
-  Revision last() const { return first_ + static_cast<int64_t>(slots_.size()) - 1; }
+  Revision last() const { return last_; }
   // Requires first() <= revision <= last().
-  const Slot& at(Revision revision) const { return slots_[static_cast<size_t>(revision - first_)]; }
+  const Slot& at(Revision revision) const { return slots_[place_of(revision)]; }
+  // The first revision of the next batch, and the last one of the batch before. Same requirement as at().
+  Revision next(Revision revision) const { return at(revision).batch->revision + 1; }
+  Revision previous(Revision revision) const { return last_before(place_of(revision)); }
 
   // Requires batch->revision == last() + 1. `znode_bytes` is ZnodeHistory::bytes_at().
   void append(ChangeBatchPtr batch, WallTime stamp, int64_t znode_bytes = 0);
   // Sets the next revision of an empty history, for a store that is loaded from a snapshot.
-  void start_at(Revision next) { first_ = next; }
+  void start_at(Revision next) {
+    first_ = next;
+    last_ = next - 1;
+  }
+  // Appends one empty batch for all revisions up to `revision`. Requires revision > last().
+  void skip_to(Revision revision, WallTime stamp);
 
   void drop_first();
   // Removes the previous values from the first batch, because they are compacted.
@@ -52,8 +61,17 @@ class History {
                      size_t max_bytes) const;
 
  private:
+  // The position in slots_ of the batch of `revision`. Requires first() <= revision <= last() + 1.
+  size_t place_of(Revision revision) const {
+    const bool has_gaps = static_cast<size_t>(last_ + 1 - first_) != slots_.size();
+    return has_gaps ? search(revision) : static_cast<size_t>(revision - first_);
+  }
+  size_t search(Revision revision) const;
+  Revision last_before(size_t place) const { return place == 0 ? first_ - 1 : slots_[place - 1].batch->revision; }
+
   std::deque<Slot> slots_;
   Revision first_{2};
+  Revision last_{1};
   int64_t dropped_bytes_ = 0;
 };
 

@@ -89,6 +89,11 @@ class LeaseTable {
   const Rows& rows() const { return rows_; }
   uint64_t allocated() const { return allocated_; }
   void restore_allocated(uint64_t allocated) { allocated_ = allocated; }
+  // Leaves the next `count` ids unused, unless the ids would run out.
+  void skip_ids(uint64_t count) {
+    constexpr uint64_t kMaxAllocated = uint64_t{1} << 59;  // half of the limit in snapshot_decoder.cc
+    if (allocated_ + count < kMaxAllocated) allocated_ += count;
+  }
   int64_t memory_bytes() const;
   // The number of sessions, without ending ones, and the number of keys that sessions own, including ending ones.
   size_t sessions() const { return sessions_; }

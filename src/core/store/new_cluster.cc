@@ -7,13 +7,13 @@
 #include "core/store/state.h"
 #include "core/store/store.h"
 #include "foundation/base/check.h"
+#include "foundation/base/planted.h"
 
 namespace witan::store {
 namespace {
 
 // Half of the limit in snapshot_decoder.cc, so that the new cluster can raise the revision further.
 constexpr int64_t kMaxRevision = int64_t{1} << 61;
-constexpr uint64_t kMaxAllocated = uint64_t{1} << 59;  // half of the limit in snapshot_decoder.cc, too
 
 void append_empty_batch(State& state, Revision revision) {
   auto batch = std::make_shared<ChangeBatch>();
@@ -24,7 +24,8 @@ void append_empty_batch(State& state, Revision revision) {
 
 }  // namespace
 
-Result<> Store::begin_cluster(uint64_t cluster_id, int64_t revision_bump) {
+Result<> Store::begin_cluster(uint64_t cluster_id, int64_t revision_bump, const RestorePlan& plan) {
+  CHECK(revision_bump > 0 || !plan.owes_jump(), "a jump extends the revisions that a bump has skipped");
   State& state = *state_;
   if (revision_bump < 0 || revision_bump > kMaxRevision - state.revision.value) {
     return fail(Code::Invalid, fmt::format("the revision {} cannot be raised by {}: the highest revision is {}",
@@ -38,9 +39,18 @@ Result<> Store::begin_cluster(uint64_t cluster_id, int64_t revision_bump) {
   // The old cluster may have granted more leases after this state was saved, and their clients may still be connected.
   // No new lease may get the id of such a lease.
   constexpr uint64_t kClusters = uint64_t{1} << 16;
-  const uint64_t allocated = state.leases.allocated() + ((1 + cluster_id % kClusters) << 32);
-  if (allocated < kMaxAllocated) state.leases.restore_allocated(allocated);
-  if (revision_bump > 0) restart_history_at(state.revision + revision_bump);
+  state.leases.skip_ids((1 + cluster_id % kClusters) << 32);
+  if (revision_bump > 0) {
+    state.restore.skipped.add({.after = state.revision, .before = state.revision + revision_bump});
+    restart_history_at(state.revision + revision_bump);
+  }
+  state.restore.plan = plan;
+  if (planted(Bug::RestoreWithoutJump)) state.restore.plan.jump_above = Revision(0);
+  // Older programs would ignore the hold, so they must not open this state.
+  if (plan.holds_writes()) {
+    raise_level(level());
+    raise_level(kFeatureOfRestores);
+  }
   return {};
 }
 

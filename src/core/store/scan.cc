@@ -60,7 +60,7 @@ std::optional<int64_t> count_at(const State& state, const KeyRangeView& range, R
   // Reverts the changes of later revisions: created keys did not exist at `at`, deleted keys did.
   size_t changes = 0;
   if (pending != nullptr) count -= growth(*pending, range);
-  for (Revision r = state.revision; r > at; r = r - 1) {
+  for (Revision r = state.revision; r > at; r = state.history.previous(r)) {
     const ChangeBatch& batch = *state.history.at(r).batch;
     changes += batch.changes.size() + 1;
     if (changes > max_changes) return std::nullopt;

@@ -1,5 +1,6 @@
 #include <algorithm>
 #include <optional>
+#include <utility>
 
 #include <fmt/format.h>
 
@@ -227,10 +228,16 @@ bool SnapshotDecoder::Progress::read_position(std::string_view body) {
       case 13: state->znode_history_since = Revision(r.sint()); break;
       case 14: state->backups.history = r.uint(); break;
       case 15: state->backups.covered = WallTime{r.sint()}; break;
+      case 30: state->restore.plan.jump_above = Revision(r.sint()); break;
+      case 31: state->restore.plan.hold_ms = r.sint(); break;
+      case 32: state->restore.skipped.add({.before = Revision(r.sint())}); break;
+      case 33: state->restore.skipped.spans.front().after = Revision(r.sint()); break;
       default: break;
     }
   }
   positioned = true;
+  const int64_t longest_hold_ms = marked_level >= kFeatureOfRestores ? LeaseTable::kMaxTtlMs : 0;
+  if (state->restore.plan.hold_ms < 0 || state->restore.plan.hold_ms > longest_hold_ms) return false;
   constexpr Revision kMaxRevision(kMaxCounted);
   constexpr uint64_t kMaxAllocated = uint64_t{1} << 60;  // lease ids must not overflow either
   if (!r.ok() || allocated > kMaxAllocated || state->revision < Revision(1) || state->revision > kMaxRevision ||
@@ -459,7 +466,12 @@ bool SnapshotDecoder::Progress::read_batch(std::string_view body) {
   }
   const bool in_order =
       state->history.last() < state->history.first() || batch_stamp >= state->history.at(state->history.last()).stamp;
-  return r.ok() && in_order && batch->revision == state->history.last() + 1 && batch->revision <= state->revision;
+  if (!r.ok() || !in_order || batch->revision <= state->history.last() || batch->revision > state->revision)
+    return false;
+  if (batch->revision == state->history.last() + 1) return true;
+  // Only the empty batch of a jump may follow a gap.
+  state->history.skip_to(std::exchange(batch, nullptr)->revision, batch_stamp);
+  return batch_changes == 0 && state->level() >= kFeatureOfRestores;
 }
 
 bool SnapshotDecoder::Progress::close_batch() {

@@ -1,6 +1,7 @@
 #include <algorithm>
 #include <array>
 #include <optional>
+#include <ranges>
 #include <utility>
 
 #include "core/store/snapshot.h"
@@ -29,6 +30,16 @@ void write_znode_fields(FieldWriter& w, std::string_view path, const ZnodeRow& r
   w.sint(3, row.acl_version);
   w.uint(4, static_cast<uint64_t>(row.kind));
   w.sint(5, row.ttl_ms);
+}
+
+// Written at every level, because older programs skip unknown fields. Zeros take no bytes.
+void write_restore(FieldWriter& w, const RestoreRecord& restore) {
+  w.sint(30, restore.plan.jump_above.value);
+  w.sint(31, restore.plan.hold_ms);
+  for (const SkippedRevisions::Span& span : restore.skipped.spans | std::views::reverse) {
+    w.sint(32, span.before.value);
+    w.sint(33, span.after.value);
+  }
 }
 
 constexpr uint32_t kValueTag = 8 << 3 | static_cast<uint32_t>(WireType::Bytes);
@@ -82,6 +93,7 @@ struct SnapshotEncoder::Progress {
       if (state.level() >= kFeatureOfEnding) w.sint(10, state.settings.lease_keys_at_once);
       w.uint(11, state.marked_level);
       if (state.marked_level != 0) w.uint(12, state.first_level);
+      write_restore(w, state.restore);
       if (state.level() < kFeatureOfRecovery) return;
       w.sint(13, state.znode_history_since.value);
       w.uint(14, state.backups.history);
@@ -258,7 +270,7 @@ struct SnapshotEncoder::Progress {
     }
     if (next_change >= changes.size()) {
       next_change = 0;
-      ++next_batch;
+      next_batch = slot.batch->revision + 1;
     }
     return true;
   }

@@ -38,6 +38,7 @@ struct State {
   Revision compacted{-1};  // logical; not in the digest (core S7)
   WallTime largest_stamp;
   BackupRecord backups;
+  RestoreRecord restore;
   DigestSum digest;  // of the tables below; Store::digest() adds the fields above
   Index index;
   History history;

@@ -30,6 +30,8 @@ void Store::assume_first_level(uint32_t level) {
 
 const BackupRecord& Store::backups() const { return state_->backups; }
 
+const RestoreRecord& Store::restore() const { return state_->restore; }
+
 Usage Store::usage() const {
   const State& s = *state_;
   Usage usage;
@@ -66,6 +68,7 @@ Digest Store::digest() const {
   if (s.backups.history != 0 || s.backups.covered.ms != 0) {
     settings.number(uint64_t{4}).number(s.backups.history).number(s.backups.covered.ms);
   }
+  if (s.restore.plan.holds_writes()) settings.number(uint64_t{30}).number(s.restore.plan.hold_ms);
   sum.add(settings.value());
   return sum.value();
 }

@@ -46,7 +46,7 @@ using OrFailure = std::expected<T, Failure>;
 
 struct Applied {
   Reply reply;
-  ChangeBatchPtr changes;              // null if the revision did not change
+  ChangeBatchPtr changes;              // null if the revision did not change, or has only jumped
   std::shared_ptr<LateRanges> late{};  // null if the reply is complete
 };
 
@@ -129,6 +129,7 @@ class Store {
   std::vector<AlarmChange> alarms() const;         // active alarms, sorted by member and kind
   const std::vector<PrefixQuota>& quotas() const;  // sorted by prefix
   const BackupRecord& backups() const;
+  const RestoreRecord& restore() const;
   Usage usage() const;
   Digest digest() const;
 
@@ -223,11 +224,14 @@ class Store {
   // get ids that the old cluster never used. A `revision_bump` above 0 raises the revision by this number and compacts
   // there. So a watch from any revision of the old cluster fails as compacted, even if that revision is newer than this
   // state. Requires that there are no readers. Error: Invalid (the revision would be too high); the store is unchanged.
-  Result<> begin_cluster(uint64_t cluster_id, int64_t revision_bump);
+  // A `plan` with a jump requires a bump. A plan that holds writes raises the feature level to kFeatureOfRestores.
+  Result<> begin_cluster(uint64_t cluster_id, int64_t revision_bump, const RestorePlan& plan = {});
 
  private:
   // Deletes the history, and continues with an empty revision at `revision`.
   void restart_history_at(Revision revision);
+  // Has the effect of a mark (core C5a).
+  void raise_level(uint32_t level);
   friend class Past;
   friend class SnapshotEncoder;
   friend class SnapshotDecoder;

@@ -121,6 +121,16 @@ constexpr std::array kBugs = {
             "A proxy keeps its intentions after a member has refused its token."},
     BugInfo{Bug::RoleLinkedByName, "role-linked-by-name",
             "A local token of a secondary keeps the name of a deleted role, and gains the next role of that name."},
+    BugInfo{Bug::RestoreHoldsNoWrites, "restore-holds-no-writes",
+            "A restored cluster grants locks before the holders in the old cluster must have noticed the restore."},
+    BugInfo{Bug::RestoreWithoutJump, "restore-without-jump",
+            "A second restore of the same backup begins at the same revision as the first restore."},
+    BugInfo{Bug::SessionOutlivesRestore, "session-outlives-restore",
+            "A ZooKeeper client keeps its session although a restore has taken back a state that the client saw."},
+    BugInfo{Bug::QuerySleepsThroughRestore, "query-sleeps-through-restore",
+            "A blocking query waits although a restore has taken back the state of its index."},
+    BugInfo{Bug::WatchSleepsThroughRestore, "watch-sleeps-through-restore",
+            "A watch of the library resumes at its old revision in a cluster whose revision went back."},
 };
 
 }  // namespace

@@ -71,6 +71,11 @@ enum class Bug : uint8_t {
   AgentTakesRefusalForOutage,
   ProxyTakesRefusalForOutage,
   RoleLinkedByName,
+  RestoreHoldsNoWrites,
+  RestoreWithoutJump,
+  SessionOutlivesRestore,
+  QuerySleepsThroughRestore,
+  WatchSleepsThroughRestore,
 };
 
 struct BugInfo {

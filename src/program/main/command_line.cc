@@ -19,6 +19,7 @@
 #include "program/server/version.h"
 #include "program/settings/agent_config.h"
 #include "program/settings/etcd/urls.h"
+#include "program/settings/values.h"
 #include "program/settings/zoo_file.h"
 #include "program/settings/zoo_own_host.h"
 #include "program/settings/zoo_script_properties.h"
@@ -310,6 +311,27 @@ CLI::Option* add_bump(CLI::App& command, int64_t& bump) {
       ->check(CLI::Range(int64_t{1}, int64_t{1} << 60));
 }
 
+void add_session_flags(CLI::App& command, SessionFlags& flags) {
+  CLI::Option* const end_sessions =
+      command.add_flag("--end-sessions", flags.end_sessions,
+                       "for clients that still run: raise the revision, refuse all leases and sessions, and hold "
+                       "writes until their owners must have noticed");
+  const auto read_hold = [&flags](const std::string& text) {
+    // The upper limit catches a wrong unit, because no command shortens a hold.
+    const Duration hold = config::parse_duration(text).value_or(Duration::zero());
+    if (hold < milliseconds(1) || hold > seconds(3600)) {
+      throw CLI::ValidationError("--hold-writes", "expected a time between 1ms and 1h, such as 30s");
+    }
+    flags.hold_writes = hold;
+  };
+  command
+      .add_option_function<std::string>(
+          "--hold-writes", read_hold,
+          "how long --end-sessions holds writes (default: the longest TTL in the data, at least 1m and at most 5m)")
+      ->type_name("TIME")
+      ->needs(end_sessions);
+}
+
 // The arguments of `witan restore`.
 struct RestoreArguments {
   Restore options;
@@ -336,6 +358,7 @@ CLI::App* declare_restore(CLI::App& app, RestoreArguments& arguments) {
   restore->add_flag("--json", arguments.options.json, "print the report as JSON");
   restore->add_flag("--dry-run", arguments.dry_run, "check the whole file and print a report; write nothing");
   add_bump(*restore, arguments.options.revision_bump);
+  add_session_flags(*restore, arguments.options.sessions);
   restore->add_option("--config", arguments.member.config_path, "a TOML file with settings of witan serve")
       ->type_name("FILE");
   declare_settings(*restore, arguments.member, affects_new_directory);
@@ -429,6 +452,7 @@ CLI::App* declare_recover(CLI::App& app, RecoverArguments& arguments) {
   recover->add_flag("--json", arguments.options.json, "with --dry-run: print the state as JSON");
   recover->add_flag("--yes", arguments.options.yes, "do not ask for confirmation");
   add_bump(*recover, arguments.options.revision_bump);
+  add_session_flags(*recover, arguments.options.sessions);
   recover->add_option("--config", arguments.member.config_path, "a TOML file with settings of witan serve")
       ->type_name("FILE");
   declare_settings(*recover, arguments.member, [](const config::Setting& setting) {

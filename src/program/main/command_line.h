@@ -11,6 +11,7 @@
 #include "program/cli/client_command.h"
 #include "program/main/cert_command.h"
 #include "program/main/move_arguments.h"
+#include "program/main/old_clients.h"
 #include "program/settings/config.h"
 #include "program/settings/sources.h"
 #include "services/undo/messages.h"
@@ -44,6 +45,7 @@ struct Restore {
   bool json = false;
   bool has_name = false;  // as in ImportEtcd
   int64_t revision_bump = 0;
+  SessionFlags sessions{};
   std::optional<config::Config> target;  // the new member; none: only check the file
 };
 
@@ -52,6 +54,7 @@ struct Recover {
   std::string data_dir;     // data directory of a stopped member
   uint32_t written_at = 0;  // as in Config
   int64_t revision_bump = 0;
+  SessionFlags sessions{};
   bool dry_run = false;  // only print the member's state
   bool json = false;     // print the state as JSON; only with dry_run
   bool yes = false;      // do not ask for confirmation

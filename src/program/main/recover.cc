@@ -11,7 +11,7 @@
 #include "core/node/survivor.h"
 #include "foundation/base/json.h"
 #include "foundation/base/printable.h"
-#include "program/main/restore.h"
+#include "program/main/old_clients.h"
 
 namespace witan::server {
 namespace {
@@ -87,12 +87,14 @@ Result<> recover(const Recover& options, const node::DiskContext& context, Funct
     return {};
   }
   write(kRisk);
+  const OldClientPlan plan = plan_for_old_clients(*survivor.store, options.revision_bump, options.sessions, {});
+  write(plan.text());
   if (!options.yes) {
     TRY(confirm());
   }
   const std::string name = printable(survivor.identity.name);
-  const auto identity =
-      TRY(node::create_cluster_from_survivor(options.data_dir, context, std::move(survivor), options.revision_bump));
+  const auto identity = TRY(node::create_cluster_from_survivor(options.data_dir, context, std::move(survivor),
+                                                               plan.revision_bump, plan.steps));
   write(
       fmt::format("{} is the only member of the new cluster {:x}: start it as before, then add others with "
                   "witan member add\n",

@@ -18,11 +18,12 @@ std::string names(const config::Config& target) {
   return text;
 }
 
-std::string describe(const std::string& path, const store::Store& store) {
+std::string describe(const Restore& options, const store::Store& store) {
   const store::Usage usage = store.usage();
-  std::string text = fmt::format("read {}: revision {}, {} keys, {} leases and sessions\n", path, store.revision(),
-                                 usage.keys, usage.leases);
-  if (usage.leases > 0) text += "a restored lease or session has its full time again, counted from the first start\n";
+  std::string text = fmt::format("read {}: revision {}, {} keys, {} leases and sessions\n", options.file,
+                                 store.revision(), usage.keys, usage.leases);
+  if (usage.leases > 0 && !options.sessions.end_sessions)
+    text += "a restored lease or session has its full time again, counted from the first start\n";
   for (const store::AlarmChange& alarm : store.alarms()) {
     text += fmt::format("the alarm {} of member {} was active; it is not restored\n",
                         alarm.kind == store::AlarmKind::Corrupt ? "CORRUPT" : "NOSPACE", alarm.member);
@@ -62,23 +63,26 @@ Result<std::string> restore(const Restore& options, const node::DiskContext& con
   node::Backup backup =
       TRY(is_archive ? read_archive(options, context.disk, report) : read_backup_file(options, context.disk));
 
-  text += describe(options.file, *backup.store);
+  text += describe(options, *backup.store);
   cli::write_contents(report.json, *backup.store);
   if (!options.target)
     return finish(is_archive ? "the digests are equal; nothing was written\n"
                              : "the file is whole; nothing was written\n");
 
   const config::Config& target = *options.target;
-  if (options.revision_bump != 0) backup.revision_bump = options.revision_bump;
+  const OldClientPlan plan =
+      plan_for_old_clients(*backup.store, options.revision_bump, options.sessions, report.archive_ends);
+  backup.revision_bump = plan.revision_bump;
+  backup.plan = plan.steps;
   backup.takes_any_name = !options.has_name;
-  const bool is_bumped = backup.revision_bump != 0;
   const store::Revision revision = backup.store->revision() + backup.revision_bump;
   const auto identity = TRY(node::create_member_from_backup(node_options(target), context, std::move(backup)));
   report.json.field("data_dir", target.data_dir).field("cluster_id", fmt::format("{:x}", identity.cluster_id));
-  report.json.field("new_revision", revision.value);
+  report.json.field("new_revision", revision.value).field("jumps_at_start", plan.steps.owes_jump());
+  report.json.field("hold_writes_ms", plan.steps.hold_ms).field("client_warnings", plan.warnings);
   text += fmt::format("wrote {}: member {} of the new cluster {:x} ({}), at revision {}\n", target.data_dir,
                       target.name, identity.cluster_id, names(target), revision);
-  if (!is_bumped) text += kBumpAdvice;
+  text += plan.text();
   if (target.founding) text += "start this server, and then the other servers with empty data directories\n";
   if (target.initial_cluster.size() > 1) {
     text += fmt::format("restore the same {} with the same list of members on every other member before it starts\n",

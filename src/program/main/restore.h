@@ -2,18 +2,12 @@
 #pragma once
 
 #include <string>
-#include <string_view>
 
 #include "core/node/data_directory.h"
 #include "foundation/base/result.h"
 #include "program/main/command_line.h"
 
 namespace witan::server {
-
-// Advice for the report if the revision was not raised; complete lines.
-inline constexpr std::string_view kBumpAdvice =
-    "clients that have seen a newer revision may miss changes or get errors: restart them, or restore with "
-    "--bump-revision 1000000000\n";
 
 // Checks the whole file. If there is a target, then creates its data directory as a member of the new cluster,
 // completely or not at all. Returns the report in complete lines. Memory: twice the state. Errors name the file or

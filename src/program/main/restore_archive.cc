@@ -14,15 +14,6 @@ namespace witan::server {
 
 namespace {
 
-// The old cluster may have run on after the end of the archive. The result is round, so that copies of one archive
-// which end at different moments give the same cluster.
-int64_t revision_above(const cli::Histories& histories) {
-  constexpr int64_t kDistance = 1'000'000'000;
-  int64_t highest = 0;
-  for (const auto& [history, files] : histories) highest = std::max(highest, archive::newest_of(files).end.revision);
-  return (highest / kDistance + 2) * kDistance;
-}
-
 std::vector<std::string> revived_credentials(const auth::Tables& restored, const auth::Tables& newest) {
   std::vector<std::string> out;
   if (newest.settings.enabled && !restored.settings.enabled) out.emplace_back("access control is off again");
@@ -62,6 +53,7 @@ Result<node::Backup> read_archive(const Restore& options, env::Disk& disk, Resto
   for (const auto& [history, files] : histories) {
     const std::string lines = cli::describe_windows(history, archive::windows_of(files), report.json);
     if (!options.target) report.text += lines;
+    report.archive_ends.emplace_back(archive::newest_of(files).end.revision);
   }
   report.json.close(']');
   const bool checks_latest = !options.target && options.history.empty() && options.to.is_empty();
@@ -73,7 +65,6 @@ Result<node::Backup> read_archive(const Restore& options, env::Disk& disk, Resto
   node::Backup backup{.store = TRY(replayer.restore(target)), .checksum = {}};
   const store::Store& store = *backup.store;
   put_fixed64(backup.checksum, files.front().history + store.applied_index());
-  backup.revision_bump = revision_above(histories) - store.revision().value;
 
   std::vector<std::string> warnings = replayer.damage();
   if (const auth::TablesPtr newest = options.to.is_empty() ? store.access() : newest_tables(replayer, files)) {

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 #include "core/node/data_directory.h"
 #include "foundation/wire/json.h"
 #include "program/main/command_line.h"
@@ -10,8 +11,9 @@ namespace witan::server {
 
 // The report of `witan restore` in both forms.
 struct RestoreReport {
-  std::string text;       // complete lines
-  wire::JsonWriter json;  // an open object
+  std::string text;                           // complete lines
+  wire::JsonWriter json;                      // an open object
+  std::vector<store::Revision> archive_ends;  // the last revision of each history
 };
 
 // A dry run without a choice reads the history that ends last. Errors say what to do.

@@ -42,6 +42,7 @@ Result<bool> was_applied(const node::Outcome& outcome, bool despite_quota) {
   if (reason == store::Reason::CorruptCluster) {
     return fail(Code::Refused, "raft apply failed: the cluster has the alarm CORRUPT; see `witan status`");
   }
+  if (reason == store::Reason::WritesAreHeld) return fail(Code::Unavailable, std::string(store::kWritesAreHeld));
   const auto* const txn = std::get_if<store::TxnResult>(&done->reply.result);
   return reason == store::Reason::None && (txn == nullptr || txn->succeeded);
 }

@@ -200,6 +200,10 @@ void LiveView::rescan_slice() {
 
 void LiveView::on_view(const node::View& view) {
   leader_lost_ = view.leader == kNoMember ? std::optional(leader_lost_.value_or(loop_.now())) : std::nullopt;
+  // No client could renew a check while writes were held. A new view starts the times of all checks again.
+  const bool hold_has_ended = held_writes_ && !view.holds_writes;
+  held_writes_ = view.holds_writes;
+  if (hold_has_ended && !loading_) load(view_->catalog().settings());
   update_seal();
   read_members();
 }
@@ -208,7 +212,7 @@ void LiveView::read_members() {
   if (stopped_) return;
   client_.settled_members(guard_.wrap([this](node::Answer<std::vector<node::MemberInfo>> infos) {
     if (!infos) return;
-    Membership membership{.cluster_id = client_.cluster_id()};
+    Membership membership{.cluster_id = client_.cluster_id(), .holds_writes = client_.view().holds_writes};
     for (const node::MemberInfo& info : *infos) {
       if (info.name.empty()) continue;
       const std::string url = info.peer_urls.empty() ? "" : info.peer_urls.front();

@@ -46,6 +46,8 @@ class LiveView final : private node::ChangeListener {
 
   // The reference is valid until the end of the turn.
   const View& view() const { return *view_; }
+  // True if a restore has taken back the state of this revision (core B5).
+  bool was_skipped(store::Revision revision) const { return client_.view().skipped.contains(revision); }
   bool is_leader() const { return client_.view().is_leader; }
   // The time for which this member has known no leader; zero if it knows one.
   Duration leaderless() const { return leader_lost_ ? loop_.now() - *leader_lost_ : Duration::zero(); }
@@ -87,6 +89,7 @@ class LiveView final : private node::ChangeListener {
 
   env::Loop& loop_;
   node::StateClient& client_;
+  bool held_writes_ = false;  // at the last on_view()
   const Options& options_;
   std::vector<ViewObserver*> observers_;
   std::unique_ptr<View> view_;

@@ -31,6 +31,7 @@ struct Membership {
   uint64_t cluster_id = 0;
   std::vector<registry::Member> members;  // by name; without members that have never started
   std::string leader;                     // the name; empty: none is known
+  bool holds_writes = false;              // after a restore, whose sessions count as ended (core B6)
 };
 
 class View {

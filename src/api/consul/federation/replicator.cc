@@ -49,7 +49,10 @@ class ReplicaWait final : public Wait {
  private:
   std::string tables_version() const {
     const auth::Tables& tables = context_.gate.access().judge().tables();
-    return fmt::format("{:x}-{}{}", context_.member->cluster_id(), tables.revision, reads_logins_ ? "-logins" : "");
+    // Two restores of one backup have the same cluster id, and may count up to the same revision of the tables.
+    const auto last_jump = static_cast<uint64_t>(context_.member->view().skipped.spans.front().before.value);
+    return fmt::format("{:x}-{}{}", context_.member->cluster_id() ^ last_jump, tables.revision,
+                       reads_logins_ ? "-logins" : "");
   }
   bool keys_differ() const { return changed_since(context_.live.view(), prefix_range(topic_of(kMesh)), keys_version_); }
 

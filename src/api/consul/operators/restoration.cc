@@ -42,7 +42,7 @@ void delay_taken_lock(Draft& draft, const Entry& entry) {
 }
 
 // A lock never passes from one session to another, and a lock-delay stays in force.
-void restore_entry(Draft& draft, const std::string& key, const ArchiveRecord& record) {
+void restore_entry(Draft& draft, const std::string& key, const ArchiveRecord& record, store::Revision least_index) {
   const Entry entry = read_entry(draft, key);
   if (has_living_owner(RecordKind::Entry, entry.cell)) return;
   const Attributes& present = entry.attributes;
@@ -58,7 +58,8 @@ void restore_entry(Draft& draft, const std::string& key, const ArchiveRecord& re
     }
   }
   wanted.lock_index = std::max(wanted.lock_index, present.lock_index);
-  if (entry.cell && entry.cell.value.view() == record.value && present == wanted) return;
+  const bool is_equal = entry.cell && entry.cell.value.view() == record.value && present == wanted;
+  if (is_equal && entry.cell.modified >= least_index.value) return;
   draft.put(key, record.value);
   wanted == Attributes() ? draft.erase(below(kAttributes, key)) : draft.put(below(kAttributes, key), encode(wanted));
 }
@@ -133,7 +134,7 @@ Result<> Restoration::plan_writes(Draft& draft) {
                       draft.leases().grants.size() + draft.leases().renewals.size() >= kRestoreLeases;
     if (full && planned_.record > at_.record) return {};
     if (record.kind == RecordKind::Entry) {
-      restore_entry(draft, key, record);
+      restore_entry(draft, key, record, least_index_);
     } else if (record.kind == RecordKind::Session) {
       write_session(draft, record);
     } else if (record.kind > RecordKind::Entry) {

@@ -17,7 +17,9 @@ inline constexpr std::string_view kRestoreMark = "/witan/restore";
 class Restoration {
  public:
   // `records` are those of an ArchiveReader, which must outlive this object.
-  explicit Restoration(std::span<const ArchiveRecord> records) : records_(records) {}
+  // An entry whose index is below `least_index` is written even if it equals its record.
+  Restoration(std::span<const ArchiveRecord> records, store::Revision least_index)
+      : records_(records), least_index_(least_index) {}
 
   // Fills the draft of the next transaction. May run again after a conflict.
   Result<> plan(Draft& draft);
@@ -44,6 +46,7 @@ class Restoration {
   const ArchiveRecord* find(ArchiveRecord::Kind kind, std::string_view key) const;
 
   const std::span<const ArchiveRecord> records_;
+  const store::Revision least_index_;
   std::string mark_;
   std::string kv_root_;
   Position at_;

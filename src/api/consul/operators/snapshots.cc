@@ -1,8 +1,11 @@
 // /v1/snapshot
+#include <algorithm>
+#include <cstdint>
 #include <deque>
 #include <memory>
 #include <optional>
 #include <utility>
+#include <variant>
 
 #include "api/consul/acl/gate.h"
 #include "api/consul/check_sealer.h"
@@ -199,6 +202,23 @@ void continue_restore(Context& context, const std::shared_ptr<RestoreJob>& job, 
       std::move(done));
 }
 
+// Clients remember the indexes of the cluster that made the snapshot. If this cluster is behind that cluster, its
+// revision rises first, so that no index of a restored entry goes back (core B5).
+void begin_restore(Context& context, const std::shared_ptr<RestoreJob>& job, Respond respond) {
+  const store::Revision saved(static_cast<int64_t>(std::min<uint64_t>(job->reader.meta().index, INT64_MAX)));
+  const bool raises =
+      saved > context.live.view().revision() && context.member->view().feature_level >= store::kFeatureOfRestores;
+  job->restoration.emplace(job->reader.records(), raises ? saved : store::Revision(0));
+  if (!raises) return continue_restore(context, job, std::move(respond));
+  auto raised = [&context, job, respond = std::move(respond)](const node::Outcome& outcome) mutable {
+    if (std::holds_alternative<node::Done>(outcome)) return continue_restore(context, job, std::move(respond));
+    respond(fail(Code::Unavailable, "nothing was restored: No cluster leader"));
+  };
+  context.member->propose(node::Caller::of(auth::kMemberSubject, job->author.requester),
+                          store::RestoreStep{.kind = store::RestoreStep::Kind::Raise, .above = saved},
+                          context.guard.wrap(std::move(raised)));
+}
+
 }  // namespace
 
 void save_snapshot(const Request& request, Context& context, Respond respond) {
@@ -222,8 +242,11 @@ void restore_snapshot(const Request& request, Context& context, Respond respond)
     if (verified) verified = find_secrets(context, *job);
     if (!verified) return respond(fail(verified.error().code, "nothing was restored: " + verified.error().message));
     job->author = std::move(author);
-    job->restoration.emplace(job->reader.records());
-    continue_restore(context, std::move(job), std::move(respond));
+    // A member that lags would take a snapshot of its own cluster for a newer one.
+    context.live.sync(context.guard.wrap(
+        [&context, job = std::move(job), respond = std::move(respond)](const Result<>& synced) mutable {
+          synced ? begin_restore(context, std::move(job), std::move(respond)) : respond(synced.error());
+        }));
   };
   run_snapshot_job(context, std::make_unique<RestoreJob>(context.live.view().options(), request.body), std::move(done));
 }

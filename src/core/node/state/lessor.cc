@@ -202,7 +202,8 @@ void Lessor::lead(raft::Term term, const store::Store& store) {
   term_ = term;
   std::vector<LeaseDeadlines::GrantedLease> known;
   std::optional<store::LeaseId> after;
-  for (;;) {
+  // Core B6: a lease without a deadline can neither be renewed nor expire.
+  while (!store.restore().plan.holds_writes()) {
     const std::vector<store::LeaseInfo> some = store.leases(after, 1000);
     if (some.empty()) break;
     for (const store::LeaseInfo& lease : some)

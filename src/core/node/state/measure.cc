@@ -56,6 +56,8 @@ constexpr Metric kSessions{"witan_sessions", Gauge, "Sessions of ZooKeeper clien
 constexpr Metric kTerm{"witan_raft_term", Gauge, "The current raft term."};
 constexpr Metric kLevel{"witan_feature_level", Gauge, "The feature level of the cluster."};
 constexpr Metric kAccessTrial{"witan_access_trial", Gauge, "1 during a trial of access control, which denies nothing."};
+constexpr Metric kHoldLeft{"witan_restore_hold_seconds", Gauge,
+                           "The time for which writes are still held after a restore."};
 constexpr Metric kMaxLevel{"witan_max_feature_level", Gauge, "The highest feature level that this member accepts."};
 constexpr Metric kVoters{"witan_members", Gauge, "Members of the cluster by their role."};
 constexpr Metric kAlarms{"witan_alarms", Gauge, "Active alarms of all members."};
@@ -125,6 +127,7 @@ void StateMachine::measure(env::MetricPage& page) const {
   add(kTerm, status.term);
   add(kLevel, store_->level());
   add(kAccessTrial, trial_.is_running() ? 1 : 0);
+  add(kHoldLeft, std::chrono::ceil<seconds>(restore_steps_.hold_left(*store_).value_or(Duration())).count());
   add(kMaxLevel, options_.max_feature_level);
   add(kAlarms, status.alarms.size());
   add(kAccessEnabled, store_->access()->settings.enabled ? 1 : 0);

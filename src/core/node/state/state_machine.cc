@@ -139,6 +139,7 @@ store::ChangeBatchPtr StateMachine::apply_command(const raft::Entry& entry) {
   const MemberId origin = command->header.origin.member;
   if (origin != kNoMember && origin != options_.self) proposer_.turns().note_sender(applying_since_, "other members");
   const uint32_t level = store_->level();
+  const store::Revision revision = store_->revision();
   const bool slices = mine && proposer_.allows_late_reply(command->header.origin);
   store::Applied applied = store_->apply(entry.index.value, *command, mine, slices ? options_.read_slice : SIZE_MAX);
   if (store::marked_level(*command)) on_mark(level);
@@ -150,6 +151,7 @@ store::ChangeBatchPtr StateMachine::apply_command(const raft::Entry& entry) {
     trial_.on_access();
     subscribers_.deliver_to_all(store_->access());
   }
+  if (const auto* const step = std::get_if<store::RestoreStep>(&command->body)) on_restore_step(*step, revision);
   if (std::holds_alternative<store::Txn>(command->body)) ++counters_.txns;
   update_leases(*command, applied.reply, entry.term);
   if (std::holds_alternative<store::Compact>(command->body)) {
@@ -173,6 +175,15 @@ void StateMachine::on_mark(uint32_t level_before) {
     if (level_raiser_.leading()) upkeep_.propose_settings(*store_);
   }
   level_raiser_.marked();
+  report_ready();
+}
+
+void StateMachine::on_restore_step(const store::RestoreStep& step, store::Revision before) {
+  restore_steps_.applied(step, *store_);
+  // The view comes first, so that a loop knows the skipped revisions when its own revision passes them.
+  announce_view();
+  const bool has_jumped = step.kind != store::RestoreStep::Kind::EndLeases && store_->revision() > before;
+  if (has_jumped) subscribers_.skip_changes(before, store_->revision());
   report_ready();
 }
 
@@ -239,6 +250,11 @@ void StateMachine::submit(ClientId client, Instant sent, std::vector<Submission>
   arrival_ = {sent, loop_.now()};
   for (Submission& submission : submissions) {
     if (auto* proposal = std::get_if<ProposalRequest>(&submission)) {
+      if (restore_steps_.awaits_jump(*store_)) {
+        const NotApplied why{Refusal::NoLeader, "the first leader after the restore has not raised the revision yet"};
+        subscribers_.deliver(client, ProposalReply{std::move(proposal->done), why});
+        continue;
+      }
       if (proposal->sender.is_user) users_.add(arrival_.received, proposal->sender.name, proposal->command.size());
       admission_.admit(client, arrival_, std::move(*proposal));
     } else if (auto* read = std::get_if<ReadRequest>(&submission)) {
@@ -299,6 +315,7 @@ void StateMachine::check_limits() {
   if (replacing()) return;
   if (raft_status_.ready_to_serve) {
     upkeep_.check_quota(*store_);
+    if (!stopped_) restore_steps_.run(*store_);
     if (!stopped_) lease_ends_.propose_cleanup(*store_);
   }
   maybe_snapshot();
@@ -344,12 +361,14 @@ void StateMachine::on_raft_status(const raft::Status& raft_status) {
     digest_checker_.stop_leading();
     upkeep_.stop_leading();
     level_raiser_.stop_leading();
+    restore_steps_.stop_leading();
   }
   if (raft_status.ready_to_serve && (!before.ready_to_serve || before.term != raft_status.term)) {
     lease_ends_.allow_next_cleanup();
     begin_leading();
   }
   if (raft_status.leader != kNoMember) {
+    restore_steps_.leader_known(*store_);
     reads_.leader_known();
     check_ready();
   }
@@ -365,6 +384,8 @@ void StateMachine::begin_leading() {
     leases_.lead(term, *store_);
     upkeep_.lead(*store_);
     level_raiser_.lead(term);
+    restore_steps_.lead();
+    restore_steps_.run(*store_);
     report_ready();
   });
 }
@@ -391,7 +412,7 @@ void StateMachine::check_ready() {
 // A leader completes a rise of the level first, so that its first clients can use all features.
 void StateMachine::report_ready() {
   const bool rising = raft_status_.role == raft::Role::Leader && (!level_raiser_.leading() || level_raiser_.busy());
-  if (!ready_ || !caught_up_ || rising) return;
+  if (!ready_ || !caught_up_ || rising || restore_steps_.awaits_jump(*store_)) return;
   if (store_->level() > options_.max_feature_level) {
     logger_.warn("the feature level is {} and never falls: --max-feature-level {} only prevents a further rise",
                  store_->level(), options_.max_feature_level);
@@ -436,7 +457,8 @@ Status StateMachine::status() const {
                 .bytes_allocated = std::max(usage.memory_bytes, usage.data_bytes + usage.history_bytes),
                 .counted_bytes = used_bytes(usage),
                 .quota_bytes = std::max<int64_t>(quota, 0),
-                .alarms = store_->alarms()};
+                .alarms = store_->alarms(),
+                .holds_writes = store_->restore().plan.holds_writes()};
 }
 
 // ---- Stopping -----------------------------------------------------------------------------------

@@ -39,6 +39,7 @@
 #include "core/node/state/read_queue.h"
 #include "core/node/state/replay_check.h"
 #include "core/node/state/request_times.h"
+#include "core/node/state/restore_steps.h"
 #include "core/node/state/snapshot_trigger.h"
 #include "core/node/state/snapshots.h"
 #include "core/node/state/state_counters.h"
@@ -132,6 +133,8 @@ class StateMachine final : public StatePort, public RequestPort {
     View view = members_.view(raft_status_);
     view.leader_since = proposer_.leader_since();
     view.feature_level = store_->level();
+    view.holds_writes = store_->restore().plan.holds_writes();
+    view.skipped = store_->restore().skipped;
     return view;
   }
   Status status() const;
@@ -144,6 +147,8 @@ class StateMachine final : public StatePort, public RequestPort {
   void update_leases(const store::Command& command, const store::Reply& reply, raft::Term term);
   void free_compacted();
   void on_mark(uint32_t level_before);
+  // `before` is the revision before the step.
+  void on_restore_step(const store::RestoreStep& step, store::Revision before);
   void check_replay(const store::Digest& digest);
   void wake_consensus();
 
@@ -218,6 +223,7 @@ class StateMachine final : public StatePort, public RequestPort {
   DigestChecker digest_checker_;
   Upkeep upkeep_;
   LevelRaiser level_raiser_{options_.max_feature_level, logger_};
+  RestoreSteps restore_steps_{loop_, options_.election, leader_proposer(), logger_};
   SnapshotTrigger snapshot_trigger_;
   bool compacting_ = false;  // the data that compactions have hidden is being freed
 

@@ -102,8 +102,14 @@ Result<std::string> export_to_etcd(const Client& client, const Arguments& argume
   const std::string path = arguments.text("FILE");
   const auto part = TRY(os::PartFile::create(path));
   const std::unique_ptr<store::Store> store = TRY(data_to_export(client, arguments, progress)).store;
-  const std::vector<std::string> losses =
-      TRY(migrate::etcd::export_snapshot(*store, part->file(), progress.callback()));
+  // The file has a record for each revision of its history, so the history must begin after the last skipped revision.
+  const store::Revision raised = store->restore().skipped.spans.front().before;
+  const bool has_gap = raised > store::Revision(0) && raised > store->compacted();
+  if (has_gap && store->apply(store->applied_index() + 1, {.body = store::Compact{raised}}, false).reply.failure) {
+    return fail(Code::Refused, "the data has the alarm CORRUPT: restore a backup first");
+  }
+  std::vector<std::string> losses = TRY(migrate::etcd::export_snapshot(*store, part->file(), progress.callback()));
+  if (has_gap) losses.push_back(fmt::format("the history before the restore at revision {} is left out", raised));
   TRY(part->publish());
   if (json) {
     wire::JsonWriter out;

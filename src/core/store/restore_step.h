@@ -1,0 +1,17 @@
+// The rules of apply in a cluster that was restored (core B5 to B7). Internal to this module.
+#pragma once
+
+#include "core/store/command.h"
+#include "core/store/restore_record.h"
+#include "core/store/state.h"
+
+namespace witan::store {
+
+// Returns the reason why `body` fails while writes are held, or Reason::None.
+Reason refusal_during_hold(const Body& body);
+
+// Apply the kinds of RestoreStep with the same names. Neither makes a change batch, because no key changes.
+void jump_revision(State& state, Revision above);
+void raise_revision(State& state, Revision above);
+
+}  // namespace witan::store
