@@ -38,7 +38,7 @@ RECIPES = {
 }
 RECIPE_SHORT = (1, 15, 0)
 RECIPE_LONG = (16, 85, 20)
-KINDS = ("--library", "--consul", "--access", "--datacenters", *RECIPES)
+KINDS = ("--library", "--consul", "--access", "--datacenters", "--restores", *RECIPES)
 MOST = 10_000_000  # maximum number of seeds in one run
 TWICE = 20  # every 20th world runs twice, and the results are compared
 # Deliberate bugs that random worlds must find, and the highest seed at which they must have found them. It is several
@@ -103,7 +103,7 @@ FOUND_WITH_CONSUL_WITHIN = {
     "session-lasts-one-ttl": 50,
 }
 
-# The same for the recipes and for two datacenters, with the kind of their worlds.
+# The same for the recipes, two datacenters and restores, with the kind of their worlds.
 FOUND_WITH_RECIPE_WITHIN = {
     "unknown-call-repeated": (200, ["--messages"]),
     "broadcast-gap-hidden": (200, ["--messages"]),
@@ -118,6 +118,11 @@ FOUND_WITH_RECIPE_WITHIN = {
     "agent-takes-refusal-for-outage": (50, ["--datacenters"]),
     "proxy-takes-refusal-for-outage": (50, ["--datacenters"]),
     "role-linked-by-name": (50, ["--datacenters"]),
+    "restore-holds-no-writes": (50, ["--restores"]),
+    "restore-without-jump": (50, ["--restores"]),
+    "session-outlives-restore": (50, ["--restores"]),
+    "query-sleeps-through-restore": (50, ["--restores"]),
+    "watch-sleeps-through-restore": (50, ["--restores"]),
 }
 
 
@@ -266,6 +271,7 @@ def add_arguments(command):
     kind.add_argument("--consul", action="store_true", help="worlds whose clients use Consul's HTTP API")
     kind.add_argument("--access", action="store_true", help="worlds in which the rights of the clients change")
     kind.add_argument("--datacenters", action="store_true", help="worlds with two datacenters, agents and proxies")
+    kind.add_argument("--restores", action="store_true", help="worlds whose cluster is restored under living clients")
     for flag, recipe in RECIPES.items():
         kind.add_argument(flag, action="store_true", help=f"worlds whose clients use the library's {recipe}")
     command.add_argument("--trace", action="store_true", help="with one seed: also print the log lines of the members")
@@ -282,6 +288,7 @@ def test(tally, jobs, worlds, library, consul, recipes):
     test_seeds(tally, jobs, consul, "simulator with Consul's clients", ["--consul"])
     test_seeds(tally, jobs, recipes, "simulator with access control", ["--access"])
     test_seeds(tally, jobs, recipes, "simulator with two datacenters", ["--datacenters"])
+    test_seeds(tally, jobs, recipes, "simulator with restores", ["--restores"])
     for flag, recipe in RECIPES.items():
         test_seeds(tally, jobs, recipes, f"simulator with {recipe}", [flag])
 

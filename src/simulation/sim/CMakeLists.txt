@@ -17,7 +17,7 @@ witan_module(
         scenarios/greedy_clients_test.cc scenarios/spares_test.cc
   DEPS foundation/base foundation/env foundation/env/testing foundation/os core/raft core/store foundation/wire core/wal
        core/peer core/node foundation/proto client/connection api/etcd api/zookeeper api/consul simulation/verify
-  PARTS access datacenters
+  PARTS access datacenters restores
         ../../recipes/configuration/sim ../../recipes/messaging/sim ../../recipes/mirror/sim ../../recipes/placement/sim
         ../../recipes/tasks/sim)
 

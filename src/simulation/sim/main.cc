@@ -14,6 +14,7 @@
 #include "foundation/base/json.h"
 #include "foundation/base/planted.h"
 #include "simulation/sim/datacenters/world.h"
+#include "simulation/sim/restores/world.h"
 #include "simulation/sim/world.h"
 
 // Options for jemalloc: there is only one thread, and a world reuses the memory that the previous world freed.
@@ -36,6 +37,7 @@ constexpr const char* kUsage =
     "  --messages, --tasks, --config, --placement  run worlds whose clients use that recipe of the library\n"
     "  --mirror   runs worlds with competing mirrors of one prefix\n"
     "  --datacenters  runs worlds with two linked datacenters, agents and proxies, whose rights change\n"
+    "  --restores  runs worlds whose cluster is restored or recovered while its clients keep running\n"
     "  --twice N  runs every Nth world twice and compares the events of both runs\n"
     "  --trace    prints the log lines of all members\n"
     "  --json     prints one line of JSON per world\n"
@@ -61,6 +63,7 @@ constexpr Kind kKinds[] = {
     {" --placement", [](uint64_t seed) { return draw_recipe_plan(seed, Recipe::Placement); }},
     {" --mirror", [](uint64_t seed) { return draw_recipe_plan(seed, Recipe::Mirror); }},
     {" --datacenters", datacenters::draw_plan},
+    {" --restores", restores::draw_plan},
 };
 
 struct Options {
@@ -179,7 +182,9 @@ int run(int argc, char** argv) {
     fmt::print(stderr, "in the world of seed {}; `./dev sim{} {}` repeats it\n", current_seed, current_kind,
                current_seed);
   });
-  const auto run_world = options->draw == datacenters::draw_plan ? run_seed<datacenters::World> : run_seed<World>;
+  auto run_world = run_seed<World>;
+  if (options->draw == datacenters::draw_plan) run_world = run_seed<datacenters::World>;
+  if (options->draw == restores::draw_plan) run_world = run_seed<restores::World>;
   bool good = true;
   for (uint64_t i = 0; i < options->count; ++i) {
     good = run_world(options->first + i, *options) && good;

@@ -7,8 +7,11 @@
 
 #include "api/consul/link/internal_port.h"
 #include "api/consul/server.h"
+#include "core/node/data_directory.h"
 #include "core/serving/access/setup.h"
+#include "core/store/snapshot.h"
 #include "foundation/base/check.h"
+#include "foundation/base/digest.h"
 #include "simulation/sim/access/short_tokens.h"
 #include "simulation/sim/cluster_key.h"
 
@@ -272,6 +275,22 @@ void Member::replace(std::vector<node::Options::Initial> cluster) {
   if (!cluster.empty()) options_.initial_cluster = std::move(cluster);
   id_ = 0;
   start();
+}
+
+void Member::restore(const std::string& backup, int64_t revision_bump, const store::RestorePlan& plan, uint64_t seed) {
+  kill();
+  disk_.wipe();
+  store::SnapshotDecoder decoder;
+  const Result<> fed = decoder.feed(backup);
+  auto state = decoder.finish();
+  CHECK(fed && state, "a backup is unreadable: {}", state.error().message);
+  const auto digest = sha1(backup);
+  node::Backup contents{.store = std::move(*state),
+                        .checksum = std::string(digest.begin(), digest.end()),
+                        .revision_bump = revision_bump,
+                        .plan = plan};
+  const auto created = node::create_member_from_backup(options_, {.disk = disk_, .seed = seed}, std::move(contents));
+  CHECK(created.has_value(), "a backup cannot be restored: {}", created.error().message);
 }
 
 // ---- End ----------------------------------------------------------------------------------------

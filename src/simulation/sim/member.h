@@ -52,6 +52,8 @@ class Member {
   // Ends the process, erases the disk and starts a new member at the same address, which joins the running cluster.
   // `cluster`: the members that the new one asks first; empty: those that the former one was configured with.
   void replace(std::vector<node::Options::Initial> cluster = {});
+  // Ends the process, and replaces its data as `witan restore` does. `backup` is a snapshot of a store.
+  void restore(const std::string& backup, int64_t revision_bump, const store::RestorePlan& plan, uint64_t seed);
   // Ends the process at once, like kill -9. Written data stays.
   void kill();
   // Cuts the power of the machine: a part of the unsynced data is lost, and connections are not closed.

@@ -2,10 +2,7 @@
 
 #include <utility>
 
-#include "core/node/data_directory.h"
-#include "core/store/snapshot.h"
 #include "foundation/base/check.h"
-#include "foundation/base/digest.h"
 
 namespace witan::sim::datacenters {
 namespace {
@@ -135,19 +132,7 @@ void Deployment::start_hosts() {
 
 void Deployment::restore_primary(const std::string& backup, int64_t revision_bump) {
   Site& primary = site(Datacenter::Primary);
-  const auto digest = sha1(backup);
-  const std::string checksum(digest.begin(), digest.end());
-  for (Member& member : primary.members) {
-    member.kill();
-    member.disk().wipe();
-    store::SnapshotDecoder decoder;
-    const Result<> fed = decoder.feed(backup);
-    auto store = decoder.finish();
-    CHECK(fed && store, "a backup is unreadable: {}", store.error().message);
-    const auto created = node::create_member_from_backup(member.options(), {.disk = member.disk(), .seed = rng.next()},
-                                                         {std::move(*store), checksum, revision_bump});
-    CHECK(created.has_value(), "a backup cannot be restored: {}", created.error().message);
-  }
+  for (Member& member : primary.members) member.restore(backup, revision_bump, {}, rng.next());
   primary.recorder.on_restore();
 }
 
