@@ -12,7 +12,7 @@ witan_module(
           quota.h readers.h scan.h sliced_sort.h snapshot.h snapshot_layout.h state.h store.h table.h testing/tester.h
           txn.h types.h version_chain.h znode_events.h znode_table.h testing/tree.h znode_txn.h znodes.h feature_level.h
           former_acls.h history_builder.h lease_holder.h prefix_quotas.h late_ranges.h past.h recovery_commands.h
-          revert.h znode_history.h
+          revert.h stamp_lead.h znode_history.h
   TESTS access_test.cc acl_test.cc builder_test.cc command_test.cc directory_test.cc history_test.cc index_test.cc
         types_test.cc lease_end_test.cc lease_holder_test.cc
         testing/model.cc new_cluster_test.cc quota_test.cc random_test.cc session_test.cc snapshot_test.cc store_test.cc

@@ -284,8 +284,7 @@ class Applier {
 
   Failure run(const Revert& revert, Reply& reply) {
     if (state_.level() < kFeatureOfRecovery) return {.reason = Reason::BadArguments};
-    const Failure failure =
-        std::ranges::all_of(revert.keys, &RevertedKey::deletes) ? refuse_corrupt() : refuse_growth();
+    const Failure failure = passes_nospace(state_, revert) ? refuse_corrupt() : refuse_growth();
     if (failure) return failure;
     OrFailure<RevertResult> result = apply_revert(state_, revert, writer_);
     if (!result) return result.error();

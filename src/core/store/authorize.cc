@@ -137,9 +137,20 @@ bool Permit::allows(const DeleteRange& erase) const {
 
 bool Permit::allows(const RevertedKey& item) const {
   if (!allows(Verb::Write, one_key(item.key))) return false;
-  if (rights() == nullptr || item.deletes || !is_znode(item.key)) return true;
+  if (rights() == nullptr || (item.deletes && !item.sets_acl) || !is_znode(item.key)) return true;
+  const auto is_allowed = [&](const RevertedParent& parent) {
+    return parent.acl.empty() || allows_parent_acl(item.key.substr(0, parent.length));
+  };
+  if (state_.level() >= kFeatureOfParentUndo && !std::ranges::all_of(item.parents, is_allowed)) return false;
   const Blob present = state_.znode_rows.acl_of(item.key);
   return present.view() == item.acl || acl_allows(rights(), principals_, perm::kAdmin, present);
+}
+
+bool Permit::allows_parent_acl(std::string_view path) const {
+  if (rights() == nullptr || may_write_znode(state_, *rights(), path)) return true;
+  const std::string begin = std::string(path) + '/';
+  const std::string end = auth::end_of_prefix(begin);
+  return rights()->allows(Resource::Key, Verb::Write, auth::Names{begin, end}) || overlook(Verb::Write, one_key(path));
 }
 
 // Checks both branches, because the choice of the branch reveals the state.

@@ -30,7 +30,10 @@ class Permit {
   // The right to read the range, and the permission of the znodes in it that were deleted at `since` or later.
   bool allows_past(const KeyRangeView& range, Revision since) const;
   // The right to write the key, and the permission to change its access list if that differs.
+  // From level 11 on, also allows_parent_acl() for each parent that has an access list in `item`.
   bool allows(const RevertedKey& item) const;
+  // An access list on a parent binds all writers below it. So it needs the right to write the path, or all keys below.
+  bool allows_parent_acl(std::string_view path) const;
   // The right on all keys of a lease.
   bool allows_keys_of(auth::Verb verb, LeaseId lease) const;
   // True if the caller owns the lease, or may write its keys.

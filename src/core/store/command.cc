@@ -67,8 +67,12 @@ struct CommandFormat : MessageFormat {
     v.field(11, m.parents);
     v.field(12, m.companion);
     v.field(13, m.companion_value);
+    v.field(14, m.sets_acl);
   }
-  static void fields(auto& v, Is<Revert> auto& m) { v.field(1, m.keys); }
+  static void fields(auto& v, Is<Revert> auto& m) {
+    v.field(1, m.keys);
+    v.field(2, m.memory_ceiling);
+  }
   static void fields(auto& v, Is<BackupNote> auto& m) {
     v.field(1, m.history);
     v.field(2, m.new_history);
@@ -250,6 +254,10 @@ uint32_t feature_level_of(const Command& command) {
   if (const auto* const access = std::get_if<AccessChange>(&command.body)) {
     const std::optional<auth::Change> change = auth::decode_change(access->change);
     if (change && uses_logins(*change)) return kFeatureOfLogins;
+  }
+  if (const auto* const revert = std::get_if<Revert>(&command.body)) {
+    const bool sets_acl = std::ranges::any_of(revert->keys, &RevertedKey::sets_acl);
+    if (sets_acl || revert->memory_ceiling != 0) return kFeatureOfParentUndo;
   }
   if (std::holds_alternative<Revert>(command.body) || std::holds_alternative<BackupNote>(command.body)) {
     return kFeatureOfRecovery;

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include "core/store/authorize.h"
 #include "core/store/path.h"
+#include "core/store/revert.h"
 #include "core/store/state.h"
 
 namespace witan::store {
@@ -16,11 +17,16 @@ const VersionChain* chain_in(const Index& index, std::string_view key) {
 
 }  // namespace
 
-Past::Past(const Store& store, const Permit* permit) : store_(store), state_(*store.state_), permit_(permit) {}
+Past::Past(const Store& store, const Permit* permit, StampLead lead)
+    : store_(store), state_(*store.state_), permit_(permit), lead_(lead) {}
 
 Revision Past::revision() const { return state_.revision; }
 Revision Past::oldest() const { return std::max(state_.compacted, Revision(1)); }
 uint32_t Past::level() const { return state_.level(); }
+const BackupRecord& Past::backups() const { return state_.backups; }
+int64_t Past::memory() const { return present_memory(state_); }
+int64_t Past::memory_quota() const { return state_.settings.memory_quota_bytes; }
+StampLead Past::stamp_lead(WallTime now) const { return lead_.with(state_.largest_stamp, now); }
 
 WallTime Past::time_of(Revision revision) const {
   return revision < state_.history.first() ? WallTime{} : state_.history.at(revision).stamp;
@@ -58,6 +64,32 @@ std::vector<std::string_view> Past::keys(const KeyRangeView& range, size_t limit
     out.push_back(cursor.key().view());
   }
   return out;
+}
+
+std::vector<std::string_view> Past::parents(const KeyRangeView& range, size_t limit) const {
+  std::vector<std::string_view> out;
+  if (range.contains("/")) out.emplace_back("/");
+  const auto& rows = state_.directories.rows();
+  auto row = rows.upper_bound(range.begin);
+  if (rows.find(range.begin) != nullptr) --row;
+  for (; out.size() < limit && row != rows.end() && range.contains(row->first); ++row) {
+    if (row->first.view() != "/") out.push_back(row->first.view());
+  }
+  return out;
+}
+
+bool Past::was_parent(std::string_view path, Revision at) const {
+  constexpr size_t kExaminedKeys = 16'384;
+  if (path == "/") return true;
+  if (!is_znode(path)) return false;
+  if (at == revision()) return state_.directories.of(path).children > 0;
+  const std::string below = std::string(path) + '/';
+  Index::Cursor cursor = state_.index.lower_bound(below);
+  for (size_t i = 0; i < kExaminedKeys && !cursor.done() && cursor.key().view().starts_with(below); ++i) {
+    if (cursor.chain().at(at) != nullptr && is_znode(cursor.key())) return true;
+    cursor.next();
+  }
+  return false;
 }
 
 const Version* Past::version(std::string_view key, Revision at) const {
@@ -102,6 +134,10 @@ bool Past::may_read(const KeyRangeView& range, Revision since) const {
 }
 
 bool Past::may_write(const RevertedKey& item) const { return permit_ == nullptr || permit_->allows(item); }
+
+bool Past::may_set_parent_acl(std::string_view path) const {
+  return permit_ == nullptr || permit_->allows_parent_acl(path);
+}
 
 bool Past::may_do_everything() const {
   return permit_ == nullptr || permit_->rights() == nullptr || permit_->rights()->is_root();

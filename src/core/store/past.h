@@ -8,6 +8,7 @@
 #include <string_view>
 #include <vector>
 #include "core/store/recovery_commands.h"
+#include "core/store/stamp_lead.h"
 #include "core/store/types.h"
 
 namespace witan::store {
@@ -33,12 +34,17 @@ struct KeyLife {
 // between oldest() and revision(). Only the functions that begin with `may` judge the caller.
 class Past {
  public:
-  // Without a permit, the caller has all rights.
-  explicit Past(const Store& store, const Permit* permit = nullptr);
+  // Without a permit, the caller has all rights. `lead` is the one that the member has observed so far.
+  explicit Past(const Store& store, const Permit* permit = nullptr, StampLead lead = {});
 
   Revision revision() const;
   Revision oldest() const;
   uint32_t level() const;
+  const BackupRecord& backups() const;
+  // The memory of the data without its history, and the quota; a quota of at most 0 is none.
+  int64_t memory() const;
+  int64_t memory_quota() const;
+  StampLead stamp_lead(WallTime now) const;
   // 0 for revision 1 and for imported revisions.
   WallTime time_of(Revision revision) const;
   // The last revision at or before `time`; nullopt if that revision is compacted.
@@ -52,6 +58,10 @@ class Past {
 
   // The first `limit` keys in the range that exist or have a past.
   std::vector<std::string_view> keys(const KeyRangeView& range, size_t limit) const;
+  // The first `limit` paths in the range that have a directory now, and the root.
+  std::vector<std::string_view> parents(const KeyRangeView& range, size_t limit) const;
+  // True for the root, and for a znode that had a descendant. For the past, only the first 16,384 keys are examined.
+  bool was_parent(std::string_view path, Revision at) const;
   // Null if the key did not exist.
   const Version* version(std::string_view key, Revision at) const;
   // The lives of a key as they were known at the revision `at`, oldest first. May include compacted lives.
@@ -69,12 +79,14 @@ class Past {
 
   bool may_read(const KeyRangeView& range, Revision since) const;
   bool may_write(const RevertedKey& item) const;
+  bool may_set_parent_acl(std::string_view path) const;
   bool may_do_everything() const;
 
  private:
   const Store& store_;
   const State& state_;
   const Permit* const permit_;
+  const StampLead lead_;
 };
 
 }  // namespace witan::store

@@ -20,7 +20,7 @@ struct RevertedKey {
   // The key is skipped unless it has this mod revision (0: absent) and this version of its access list.
   Revision expected;
   int64_t expected_acl = 0;
-  bool deletes = false;  // of the fields below, only `companion` is used then
+  bool deletes = false;  // of the fields below, only the companion and `sets_acl` are used then
   std::string_view value{};
   bool null_value = false;
   std::string_view acl{};
@@ -31,6 +31,8 @@ struct RevertedKey {
   // A key of the members that is written together with `key`, or deleted if its value is empty. No right is checked.
   std::string_view companion{};
   std::string_view companion_value{};
+  // With `deletes`, from level 11 on: the znode that the children of `key` imply gets `acl`. The key may be absent.
+  bool sets_acl = false;
 };
 
 // Gives keys an earlier content, without a lease, in one new revision (core U1). The keys ascend. Only members make
@@ -39,6 +41,9 @@ struct Revert {
   static constexpr int64_t kMaxSequence = int64_t{1} << 40;  // leaves room below the limit of a snapshot
 
   std::vector<RevertedKey> keys;
+  // From level 11 on: the data may grow to these bytes, even above the memory quota, because it was so large before the
+  // first command of the undo.
+  int64_t memory_ceiling = 0;
 };
 
 struct RevertResult {

@@ -6,6 +6,7 @@
 #include <string_view>
 #include <utility>
 #include <vector>
+#include "core/store/accounting.h"
 #include "core/store/acl.h"
 #include "core/store/path.h"
 
@@ -64,6 +65,10 @@ void revert_znode(const State& state, const RevertedKey& item, BatchWriter& writ
 
 void revert_key(const State& state, const RevertedKey& item, BatchWriter& writer) {
   if (item.deletes) {
+    const bool sets_acl = item.sets_acl && state.level() >= kFeatureOfParentUndo && is_znode(item.key);
+    if (sets_acl && state.znodes().exists(item.key)) {
+      revert_row(state, item.key, {.acl = item.acl.empty() ? Blob() : Blob(item.acl)}, writer);
+    }
     writer.delete_range({.begin = item.key, .single = true}, nullptr);
   } else if (is_znode(item.key)) {
     revert_znode(state, item, writer);
@@ -78,7 +83,33 @@ void revert_key(const State& state, const RevertedKey& item, BatchWriter& writer
   }
 }
 
+// Counts only keys and values. New directories count from the next command on.
+int64_t growth_of(const State& state, const RevertedKey& item) {
+  const int64_t key_bytes = kKeyBytes + kBlobBytes + std::ssize(item.key);
+  const int64_t value_bytes = item.null_value ? 0 : kBlobBytes + std::ssize(item.value);
+  const Version* const present = state.index.latest(item.key);
+  const int64_t before = present == nullptr ? 0 : key_bytes + bytes_of(*present);
+  return (item.deletes ? 0 : key_bytes + kVersionBytes + value_bytes) - before;
+}
+
 }  // namespace
+
+int64_t present_memory(const State& state) {
+  constexpr int64_t kBytesOfRow = 120;  // core S3
+  const size_t rows = state.leases.rows().size() + state.directories.rows().size();
+  return state.data_bytes + kBytesOfRow * static_cast<int64_t>(rows);
+}
+
+bool passes_nospace(const State& state, const Revert& revert) {
+  if (state.level() < kFeatureOfTenants) return std::ranges::all_of(revert.keys, &RevertedKey::deletes);
+  if (!state.alarms.active(AlarmKind::NoSpace)) return true;
+  int64_t growth = 0;
+  for (const RevertedKey& item : revert.keys) {
+    if (is_as_expected(state, item)) growth += growth_of(state, item);
+  }
+  return growth <= 0 ||
+         present_memory(state) + growth <= std::max(state.settings.memory_quota_bytes, revert.memory_ceiling);
+}
 
 OrFailure<RevertResult> apply_revert(const State& state, const Revert& revert, BatchWriter& writer) {
   RevertResult result;

@@ -57,10 +57,10 @@ class Asker {
   bool may_list(const store::Store& store, store::LeaseId lease) const {
     return test(store, [&](const store::Permit& permit) { return permit.allows_keys_of(auth::Verb::Read, lease); });
   }
-  void read_past(const store::Store& store, PastReader& reader) const {
+  void read_past(const store::Store& store, store::StampLead lead, PastReader& reader) const {
     const std::string_view subject = subject_;
     const store::Permit permit = store.permit({&subject, 1}, now_);
-    reader(store::Past(store, &permit));
+    reader(store::Past(store, &permit, lead));
   }
   bool is_root(const store::Store& store) const {
     return test(store, [](const store::Permit& permit) { return permit.rights()->is_root(); });

@@ -143,7 +143,7 @@ void ClientQueries::read_past(ClientId client, const Asker& asker, PastReader re
                 [this, client, asker, reader = std::move(reader)](auto waiting) mutable {
                   const auto reply = state_.subscribers().reply_to(client, std::move(waiting));
                   auto step = [this, asker, reply, reader = std::move(reader)]() mutable {
-                    asker.read_past(state_.store(), reader);
+                    asker.read_past(state_.store(), state_.stamp_lead(), reader);
                     reply(state_.store().revision());
                     return true;
                   };

@@ -60,6 +60,10 @@ constexpr Metric kMaxLevel{"witan_max_feature_level", Gauge, "The highest featur
 constexpr Metric kVoters{"witan_members", Gauge, "Members of the cluster by their role."};
 constexpr Metric kAlarms{"witan_alarms", Gauge, "Active alarms of all members."};
 constexpr Metric kAccessEnabled{"witan_access_enabled", Gauge, "1 while access control is on."};
+constexpr Metric kBackupKnown{"witan_backup_known", Gauge,
+                              "1 if the cluster has had a backup since its founding, restore or recovery; 0 if not."};
+constexpr Metric kBackupAge{"witan_backup_age_seconds", Gauge,
+                            "Age of the newest backup or archived state. Absent before the first backup."};
 constexpr Metric kClock{"witan_clock_seconds", Gauge,
                         "This member's clock at the time of this request, in seconds since the Unix epoch."};
 
@@ -90,6 +94,11 @@ void StateCounters::add_changes(const store::ChangeBatch& batch, Instant now) {
     ++(change.after ? puts : deletes);
     written.add(now, env::prefix_of(change.key), change.key.size() + (change.after ? change.after->value.size() : 0));
   }
+}
+
+BackupAge::Readings StateMachine::backup_readings() const {
+  return {
+      .covered = store_->backups().covered, .stamp = store_->largest_stamp(), .wall = loop_.wall(), .now = loop_.now()};
 }
 
 void StateMachine::measure(env::MetricPage& page) const {
@@ -130,11 +139,9 @@ void StateMachine::measure(env::MetricPage& page) const {
   add(kAccessEnabled, store_->access()->settings.enabled ? 1 : 0);
   page.add(kClock, static_cast<double>(loop_.wall().ms) / 1000);
   for (const store::PrefixQuota& quota : store_->quotas()) measure_quota(page, quota);
-  constexpr env::Metric kBackupAge{"witan_backup_age_seconds", env::MetricKind::Gauge,
-                                   "Age of the newest backup or archived state. Absent before the first backup."};
-  if (const WallTime covered = store_->backups().covered; covered.ms != 0) {
-    page.add(kBackupAge, static_cast<double>(std::max<int64_t>(loop_.wall().ms - covered.ms, 0)) / 1000);
-  }
+  const bool has_backup = store_->backups().covered.ms != 0;
+  add(kBackupKnown, has_backup);
+  if (has_backup) page.add(kBackupAge, static_cast<double>(backup_age_.age_ms(backup_readings())) / 1000);
   times_.measure(page);
   proposer_.turns().measure(loop_.now(), page);
   long_work_.reservations().measure(page);

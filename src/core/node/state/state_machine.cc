@@ -151,6 +151,9 @@ store::ChangeBatchPtr StateMachine::apply_command(const raft::Entry& entry) {
     subscribers_.deliver_to_all(store_->access());
   }
   if (std::holds_alternative<store::Txn>(command->body)) ++counters_.txns;
+  if (const auto* note = std::get_if<store::BackupNote>(&command->body); note != nullptr && !applied.reply.failure) {
+    backup_age_.on_note({note->covered_ms}, !caught_up_, backup_readings());
+  }
   update_leases(*command, applied.reply, entry.term);
   if (std::holds_alternative<store::Compact>(command->body)) {
     upkeep_.compacted();
@@ -272,6 +275,8 @@ void StateMachine::tick() {
   tick_timer_ = loop_.call_at(loop_.now() + interval, [this] { tick(); });
   if (stopped_ || halted_) return;
   replay_check_->record(*store_, applied_term_);
+  backup_age_.observe(backup_readings());
+  stamp_lead_ = stamp_lead_.with(store_->largest_stamp(), loop_.wall());
   report_ready();
   level_raiser_.run();
   proposer_.expire(loop_.now());

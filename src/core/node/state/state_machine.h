@@ -25,6 +25,7 @@
 #include "core/node/ports/remote.h"
 #include "core/node/ports/state_port.h"
 #include "core/node/state/access_trial.h"
+#include "core/node/state/backup_age.h"
 #include "core/node/state/client_queries.h"
 #include "core/node/state/client_snapshots.h"
 #include "core/node/state/digest_checker.h"
@@ -47,6 +48,7 @@
 #include "core/node/state/upkeep.h"
 #include "core/node/state/write_admission.h"
 #include "core/store/feature_level.h"
+#include "core/store/stamp_lead.h"
 #include "core/store/store.h"
 #include "foundation/base/log.h"
 #include "foundation/env/loop.h"
@@ -120,6 +122,7 @@ class StateMachine final : public StatePort, public RequestPort {
   Subscribers& subscribers() { return subscribers_; }
   ReadQueue& reads() { return reads_; }
   RequestTimes& times() { return times_; }
+  const store::StampLead& stamp_lead() const { return stamp_lead_; }
   const Arrival& arrival() const { return arrival_; }
   Lessor& leases() { return leases_; }
   AccessTrial& trial() { return trial_; }
@@ -169,6 +172,7 @@ class StateMachine final : public StatePort, public RequestPort {
   // Periodic work, and what the parts need from consensus.
   void tick();
   void check_limits();
+  BackupAge::Readings backup_readings() const;
   ProposeAsLeader leader_proposer();
   Upkeep::Actions upkeep_actions();
   DigestChecker::Actions digest_actions();
@@ -224,6 +228,8 @@ class StateMachine final : public StatePort, public RequestPort {
   env::TimerId tick_timer_ = 0;
   Instant next_comparison_;  // of the members' digests
   StateCounters counters_;
+  BackupAge backup_age_;
+  store::StampLead stamp_lead_;  // since the start of the process
   Task ready_;
   bool caught_up_ = false;  // with a leader, at least once
   Function<void(Error)> fatal_;
