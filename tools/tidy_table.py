@@ -108,7 +108,9 @@ MODULES = {
         (*headers("core/store", "history_builder", "path", "store"), "api/etcd/snapshot_container.h"), ("protobuf",)
     ),
     "program/archive": Module(
-        (BASE, ENV, AUTH, "foundation/proto"), headers("core/store", "snapshot", "store"), ("protobuf", "zstd")
+        (BASE, ENV, AUTH, "foundation/proto"),
+        headers("core/store", "snapshot", "stamp_lead", "store"),
+        ("protobuf", "zstd"),
     ),
     CLI: Module((ANYTHING,), libraries=("protobuf", "posix")),
     SETTINGS: Module((ANYTHING,), libraries=("toml++", "re2", "yaml")),

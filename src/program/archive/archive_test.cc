@@ -11,6 +11,7 @@
 #include "program/archive/archiver.h"
 #include "program/archive/full_backup.h"
 #include "program/archive/replay.h"
+#include "program/archive/retention.h"
 #include "program/archive/testing/test_cluster.h"
 
 namespace witan::archive {
@@ -168,6 +169,83 @@ TEST_F(Archive, RetentionKeepsTheFilesBeforeADamagedFullBackup) {
   EXPECT_GT(delete_before(folder, newest.history, cluster.now).value(), 0U);
   EXPECT_EQ(windows_of(files()).at(0).first, newest.end);
   expect_state(Target::newest(files()), archiver->end().index);
+}
+
+TEST_F(Archive, LostFilesStopTheReportsUntilANewFullBackup) {
+  for (const std::string_view loss : {"entries", "full", "cut"}) {
+    run(3, 1);
+    const FileName file = files(loss == "entries" ? FileName::Kind::Entries : FileName::Kind::Full).back();
+    bytes(file).clear();
+    ASSERT_TRUE(loss == "cut" || disk.remove(folder.path_of(file.text())));
+    const WallTime covered = cluster.backups().covered;
+    put(30);
+    ASSERT_TRUE(archiver->follow());
+    EXPECT_EQ(cluster.backups().covered.ms, covered.ms) << loss;
+    run(1);
+    EXPECT_GT(cluster.backups().covered.ms, covered.ms);
+    expect_state(Target::newest(files()), archiver->end().index);
+  }
+}
+
+TEST_F(Archive, AnAgeThatAClockStepMadeAmbiguousIsRefused) {
+  const auto ago = [&](int64_t ms) { return Target{Time, cluster.now.ms - ms, ms}; };
+  run(2);
+  EXPECT_EQ(refusal(ago(3000)), "");
+  cluster.now.ms += 50'000;
+  run(1);
+  cluster.now.ms -= 50'000;
+  run(3);
+  EXPECT_THAT(refusal(ago(3000)), HasSubstr("ambiguous"));
+  const WallTime disturbed = cluster.now;
+  run(3, 20);
+  EXPECT_THAT(refusal(ago(cluster.now.ms - disturbed.ms)), HasSubstr("ambiguous"));
+  EXPECT_EQ(refusal(ago(3000)), "");
+}
+
+TEST(ArchiveRetention, VerificationFindsNoDamageAtAnyStepOfADeletion) {
+  for (int moment = 0; moment < 18; ++moment) {
+    for (const uint64_t removals : {1, 3, 100}) {
+      ArchiveWorld world;
+      const auto add_full = [&] {
+        world.cluster.now.ms += 100'000;
+        world.run(3, 1);
+      };
+      add_full();
+      add_full();
+      int steps = 0;
+      Replayer checker(world.folder, world.files(), [&](std::string_view, uint64_t, uint64_t) {
+        ++steps;
+        if (steps != moment + 1) return;
+        if (moment % 2 == 0) add_full();
+        world.disk.fail_at(world.disk.operations() + removals, true, "the retention has come this far");
+        (void)delete_before(world.folder, world.archiver->history(), world.cluster.now);
+      });
+      ASSERT_TRUE(checker.verify());
+      EXPECT_THAT(checker.damage(), ::testing::IsEmpty()) << moment << " " << removals;
+    }
+  }
+}
+
+FileName full_at(int64_t second) {
+  return {.end = {.index = static_cast<uint64_t>(second), .revision = 1, .stamp = {second * 1000}}};
+}
+
+TEST(ArchiveRetention, BackupsAgeByTheMonotonicClockWhateverTheirStamps) {
+  Retention retention(seconds(100));
+  const Instant start;
+  retention.reset({full_at(10), full_at(900'000)}, start, {50'000});
+  retention.add(full_at(900'001), start + seconds(10));
+  EXPECT_FALSE(retention.take_due(start + seconds(59), true));
+  EXPECT_EQ(retention.take_due(start + seconds(60), false).value().ms, 10'000);
+  EXPECT_FALSE(retention.take_due(start + seconds(99), false));
+  EXPECT_EQ(retention.take_due(start + seconds(110), false).value().ms, 900'001'000);
+}
+
+TEST(ArchiveRetention, DowntimeCountsOnlyOnAFullDisk) {
+  Retention retention(seconds(100));
+  retention.reset({full_at(10), full_at(20)}, {}, {900'000'000});
+  EXPECT_FALSE(retention.take_due({}, false));
+  EXPECT_EQ(retention.take_due({}, true).value().ms, 20'000);
 }
 
 TEST(ArchiveHistories, AnEmptyOrRewoundClusterLeavesTheOldFilesAlone) {

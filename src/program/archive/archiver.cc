@@ -93,7 +93,9 @@ Result<> Archiver::resume(const FileEnd& position) {
 
   const bool has_full = full != nullptr && end && is_whole(files, *full);
   end_ = end.value_or(position);
-  full_ = has_full ? std::optional(full->end) : std::nullopt;
+  first_index_ = last == nullptr ? position.name.end.index : last->end.index;
+  full_.reset();
+  if (has_full) set_full(*full);
   const std::vector<Window> windows = windows_of(files);
   const bool is_covered = end && !windows.empty() && windows.back().last.index >= this->end().index;
   chain_start_ = is_covered ? 0 : this->end().index;
@@ -115,6 +117,24 @@ bool Archiver::is_whole(const Files& files, const FileName& full) const {
     return false;
   }
   return true;
+}
+
+void Archiver::set_full(const FileName& full) {
+  full_ = full;
+  full_bytes_ = size_of(folder_, full).value_or(0);
+}
+
+Result<> Archiver::check_files() {
+  if (!is_complete()) return {};
+  const Files files = TRY(list_histories(folder_))[history()];
+  const Files rest = continuation_of(files, *full_);
+  const bool has_entries = (rest.empty() ? *full_ : rest.back()).end.index >= end().index;
+  const Result<uint64_t> bytes = size_of(folder_, *full_);
+  if (has_entries && bytes && *bytes == full_bytes_) return {};
+  options_.report("damage", fmt::format("files in {} were removed or cut; a new full backup follows", folder_.path));
+  full_.reset();
+  chain_start_ = end().index;  // a full backup that is under way may end before the missing files
+  return {};
 }
 
 // A cluster whose disks were all set back keeps the number of its history. So the copy begins with the last entry of
@@ -158,6 +178,8 @@ Result<> Archiver::record_gap(FileEnd position) {
 
 Result<> Archiver::note_progress() {
   if (!is_complete() || std::abs(now_.ms - noted_.ms) < kNoteEvery_ms) return {};
+  TRY(check_files());
+  if (!is_complete()) return {};
   TRY(cluster_.note({.history = history(), .covered_ms = now_.ms}));
   noted_ = now_;
   return {};
@@ -166,7 +188,7 @@ Result<> Archiver::note_progress() {
 bool Archiver::wants_full() const {
   const int64_t pause_ms = kFirstRetry_ms << std::min(full_failures_, kMostRetryDoublings);
   if (history() == 0 || (full_failures_ > 0 && std::abs(now_.ms - full_failed_.ms) < pause_ms)) return false;
-  return !full_ || !is_complete() || end().stamp.ms - full_->stamp.ms >= options_.full_every / milliseconds(1);
+  return !full_ || !is_complete() || end().stamp.ms - full_->end.stamp.ms >= options_.full_every / milliseconds(1);
 }
 
 void Archiver::on_full(const Result<FileName>& full) {
@@ -176,7 +198,7 @@ void Archiver::on_full(const Result<FileName>& full) {
     return;
   }
   full_failures_ = 0;
-  if (full->history == history()) full_ = full->end;
+  if (full->history == history()) set_full(*full);
   options_.report("full", "wrote and verified a full backup of " + text_of(full->end));
 }
 

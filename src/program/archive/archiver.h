@@ -31,15 +31,22 @@ class Archiver {
   Result<> check_keys() const;
   // Writes all new entries into one file. After an error, the next call continues at the same place.
   Result<> follow();
+  // Checks that the newest full backup and the files after it are still in the folder. If not, the archive is
+  // incomplete until the next full backup. follow() does this before each report to the cluster (core B8).
+  Result<> check_files();
 
   bool wants_full() const;
   void on_full(const Result<FileName>& full);
 
-  // The remaining functions require that follow() has succeeded once.
+  // 0 until follow() has reached the cluster.
   uint64_t history() const { return end_.name.history; }
+  // The remaining functions require that history() is not 0.
+  // The index at which this archiver began to add entries to the history.
+  uint64_t first_index() const { return first_index_; }
+  WallTime cluster_clock() const { return now_; }
   const Point& end() const { return end_.name.end; }
   // True if a full backup precedes the entries up to end().
-  bool is_complete() const { return full_ && full_->index >= chain_start_; }
+  bool is_complete() const { return full_ && full_->end.index >= chain_start_; }
 
  private:
   enum class Copied : uint8_t { All, LogIsCut, LogDiffers };
@@ -52,6 +59,7 @@ class Archiver {
   Result<> resume(const FileEnd& position);
   // Reads a full backup and the files that continue it. Reports the first damage.
   bool is_whole(const Files& files, const FileName& full) const;
+  void set_full(const FileName& full);
   Result<Copied> copy_entries(FileEnd position);
   Result<> record_gap(FileEnd position);
   // Tells the cluster how recent the archive is.
@@ -63,9 +71,11 @@ class Archiver {
   Rng rng_;
 
   FileEnd end_;
-  uint64_t chain_start_ = 0;   // the archive has all entries from here to end_
-  std::optional<Point> full_;  // the newest one
-  WallTime now_;               // of the last read_position()
+  uint64_t first_index_ = 0;
+  uint64_t chain_start_ = 0;      // the archive has all entries from here to end_
+  std::optional<FileName> full_;  // the newest one
+  uint64_t full_bytes_ = 0;       // the size of its file
+  WallTime now_;                  // of the last read_position()
   WallTime noted_;
   WallTime full_failed_;
   int full_failures_ = 0;  // in a row

@@ -56,6 +56,11 @@ Result<std::map<uint64_t, Files>> list_histories(const Folder& folder) {
   return histories;
 }
 
+Result<uint64_t> size_of(const Folder& folder, const FileName& file) {
+  const auto opened = TRY(folder.disk.open(folder.path_of(file.text()), env::OpenMode::Read));
+  return opened->size();
+}
+
 const FileName& newest_of(const Files& files) {
   return *std::ranges::max_element(files, {}, [](const FileName& file) { return file.end.index; });
 }

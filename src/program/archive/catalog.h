@@ -56,6 +56,8 @@ struct FileName {
 using Files = std::vector<FileName>;
 // Errors: those of Disk::list().
 Result<std::map<uint64_t, Files>> list_histories(const Folder& folder);
+// Errors: NotFound, Io.
+Result<uint64_t> size_of(const Folder& folder, const FileName& file);
 
 // The highest end. Requires a file.
 const FileName& newest_of(const Files& files);

@@ -1,8 +1,10 @@
 #include "program/archive/full_backup.h"
 
 #include <fmt/format.h>
+#include <algorithm>
 #include <string>
 #include <string_view>
+#include <utility>
 #include "core/store/snapshot.h"
 #include "program/archive/blocks.h"
 
@@ -47,6 +49,9 @@ Result<size_t> delete_before(const Folder& folder, uint64_t history, WallTime ol
   std::erase_if(files, [&](const FileName& file) { return file.end.index >= base.end.index; });
   if (files.empty()) return 0;
   TRY(load_full(folder, base));
+  // The full backups go first, so that a reader never finds a full backup whose entries are deleted.
+  std::ranges::sort(files, {},
+                    [](const FileName& file) { return std::pair(file.kind != FileName::Kind::Full, file.after); });
   for (const FileName& file : files) TRY(folder.disk.remove(folder.path_of(file.text())));
   return files.size();
 }

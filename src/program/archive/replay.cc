@@ -4,6 +4,7 @@
 #include <algorithm>
 #include <cstddef>
 #include <span>
+#include "core/store/stamp_lead.h"
 #include "foundation/proto/etcd/archive.pb.h"
 #include "program/archive/blocks.h"
 #include "program/archive/full_backup.h"
@@ -24,6 +25,18 @@ int64_t measure_of(const Point& point, Target target) {
 // Further entries may have the same stamp.
 bool may_precede(const Point& point, Target target) {
   return target.kind == Target::Kind::Time ? point.stamp.ms <= target.value : measure_of(point, target) < target.value;
+}
+
+// Returns the clock of the member when the archiver began to copy a file of entries; nullopt if the file is unreadable.
+std::optional<WallTime> copy_time_of(const Folder& folder, const FileName& file) {
+  std::optional<WallTime> time;
+  (void)read_blocks(folder, file, [&](std::string_view block) -> Result<> {
+    witanpb::LogPage page;
+    const bool is_valid = page.ParseFromArray(block.data(), static_cast<int>(block.size()));
+    if (is_valid) time = WallTime{std::max<int64_t>(page.asked_ms(), 0)};
+    return fail(Code::Refused, "only the first block is needed");
+  });
+  return time;
 }
 
 struct EntryReplay {
@@ -82,8 +95,30 @@ Files Replayer::path_to(Target target) const {
   return measure_of(path.back().end, target) >= target.value ? path : Files();
 }
 
+// A file that was copied before the target, but has a later stamp, proves that the stamps would select too old a state.
+// Such files follow the target, behind those of the time in which the clock itself was wrong. The search doubles its
+// steps, because an archive can have 100,000 files.
+Result<> Replayer::check_age(Target target) const {
+  if (!target.age_ms || files_.empty()) return {};
+  const store::StampLead present =
+      store::StampLead().with(newest_of(files_).end.stamp, {target.value + *target.age_ms});
+  TRY(present.check_age({target.value}, *target.age_ms));
+  Files later = files_;
+  std::erase_if(later, [&](const FileName& file) {
+    return file.kind != FileName::Kind::Entries || may_precede(file.end, target);
+  });
+  for (size_t count = 1; count <= later.size(); count *= 2) {
+    const FileName& file = later[count - 1];
+    const std::optional<WallTime> copied = copy_time_of(folder_, file);
+    if (!copied || copied->ms > target.value) continue;
+    TRY(store::StampLead().with(file.end.stamp, *copied).check_age({target.value}, *target.age_ms));
+  }
+  return {};
+}
+
 // Only the end of a file has a digest. So a first replay checks the whole last file, and a second one stops within it.
 Result<std::unique_ptr<store::Store>> Replayer::restore(Target target) {
+  TRY(check_age(target));
   for (Files path = path_to(target); !path.empty(); path = path_to(target)) {
     uint64_t found = 0;
     std::unique_ptr<store::Store> store = TRY(replay(path, target, UINT64_MAX, found));
@@ -122,6 +157,11 @@ Result<std::unique_ptr<store::Store>> Replayer::replay(const Files& path, Target
 
 Result<> Replayer::set_aside(const FileName& file, const Error& error) {
   if (error.code != Code::Corrupt && error.code != Code::NotFound) return error;
+  if (error.code == Code::NotFound && file.end.index >= retained_from_) TRY(list_again(file.history));
+  if (error.code == Code::NotFound && file.end.index < retained_from_) {
+    std::erase_if(files_, [this](const FileName& other) { return other.end.index < retained_from_; });
+    return {};
+  }
   damage_.push_back(error.message);
   std::erase(files_, file);
   return {};
@@ -145,9 +185,21 @@ Error Replayer::unreachable(Target target) const {
   return {Code::OutOfRange, text};
 }
 
+// A listing is not atomic. But the retention deletes a full backup before its entries, so the listing has all entries
+// after a full backup that still exists afterwards.
+Result<Files> Replayer::list_again(uint64_t history) {
+  Files files = TRY(list_histories(folder_))[history];
+  const auto oldest = std::ranges::find_if(files, [this](const FileName& file) {
+    return file.kind == FileName::Kind::Full && size_of(folder_, file).has_value();
+  });
+  if (oldest != files.end()) retained_from_ = oldest->end.index;
+  return files;
+}
+
 void Replayer::find_missing_files() {
   uint64_t reached = 0;
   for (const FileName& file : files_) {
+    if (file.end.index < retained_from_) continue;
     if (file.kind != FileName::Kind::Full && reached != 0 && file.after > reached) {
       damage_.push_back(fmt::format("the files with the entries {} to {} of the history {:016x} are missing",
                                     reached + 1, file.after, file.history));
@@ -157,11 +209,32 @@ void Replayer::find_missing_files() {
 }
 
 Result<> Replayer::verify() {
-  find_missing_files();
+  constexpr int kAttempts = 5;
+  for (int attempt = 0; !files_.empty(); ++attempt) {
+    if (attempt == kAttempts) {
+      return fail(Code::Unavailable, "the archiver deletes the files faster than they are read: raise its --keep");
+    }
+    // A listing can miss a file that is added meanwhile, and show the next file. A second listing has both.
+    const FileName newest = newest_of(files_);
+    files_ = TRY(list_again(newest.history));
+    std::erase_if(files_, [&](const FileName& file) { return file.end.index > newest.end.index; });
+    find_missing_files();
+    TRY(replay_all());
+    if (!windows().empty() || !damage_.empty() || retained_from_ == 0) break;
+    // The retention has replaced all listed full backups.
+    retained_from_ = 0;
+    files_ = TRY(list_again(newest.history));
+  }
+  if (windows().empty()) damage_.emplace_back("there is no whole full backup");
+  return {};
+}
+
+Result<> Replayer::replay_all() {
   Files fulls;
   const Files all = files_;
   for (size_t i = 0; i < all.size(); ++i) {
     progress_("reading the files", i, all.size());
+    if (files_.empty() || all[i].after < files_.front().after) continue;  // set_aside() has dropped the file
     const Result<FileEnd> read = read_blocks(folder_, all[i], nullptr);
     if (!read) TRY(set_aside(all[i], read.error()));
     if (read && all[i].kind == FileName::Kind::Full) fulls.push_back(all[i]);
@@ -174,7 +247,6 @@ Result<> Replayer::verify() {
     uint64_t unused = 0;
     TRY(replay(path, Target(), UINT64_MAX, unused));
   }
-  if (windows().empty()) damage_.emplace_back("there is no whole full backup");
   return {};
 }
 

@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -22,6 +23,7 @@ struct Target {
 
   Kind kind = Kind::Index;
   int64_t value = 0;
+  std::optional<int64_t> age_ms{};  // set if the time was given as an age, and so refers to a clock and not to stamps
 
   // The end of the newest file, also if that file is useless, so that no restore silently gives an older state.
   static Target newest(const Files& files) { return {Kind::Index, static_cast<int64_t>(newest_of(files).end.index)}; }
@@ -37,9 +39,11 @@ class Replayer {
       : folder_(folder), files_(std::move(files)), progress_(std::move(progress)) {}
 
   // Compares the digest after each file. Avoids a damaged file if other files lead to the target.
-  // Errors: OutOfRange, with the damage and the nearest possible targets; Refused and Io, as in read_blocks().
+  // Errors: OutOfRange, with the damage and the nearest possible targets, or for an ambiguous age; Refused and Io, as
+  // in read_blocks().
   Result<std::unique_ptr<store::Store>> restore(Target target);
-  // Reads and replays all files, and adds all faults to damage(). Errors: Refused, Io.
+  // Reads and replays all files, and adds all faults to damage(). Files that the retention deletes meanwhile are no
+  // fault. Errors: Refused; Io; Unavailable, if the retention always deletes all files before they are read.
   Result<> verify();
 
   // Without the files that were found to be damaged.
@@ -54,10 +58,18 @@ class Replayer {
   // Drops a damaged or missing file from files_. Returns any other error.
   Result<> set_aside(const FileName& file, const Error& error);
   Error unreachable(Target target) const;
+  // Rejects an age if the stamps around the target were ahead of the clocks (core B8).
+  Result<> check_age(Target target) const;
+
+  // Lists the folder again, and sets retained_from_.
+  Result<Files> list_again(uint64_t history);
   void find_missing_files();
+  // Reads each of files_, and replays from each full backup to the next one.
+  Result<> replay_all();
 
   const Folder& folder_;
   Files files_;
+  uint64_t retained_from_ = 0;  // the index of the oldest full backup; the retention may delete the files before it
   const OnProgress progress_;
   std::vector<std::string> damage_;
 };

@@ -7,17 +7,20 @@
 #include <functional>
 #include <future>
 #include <memory>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
 #include "foundation/base/printable.h"
 #include "foundation/os/boot_time.h"
 #include "foundation/os/disk.h"
+#include "foundation/os/loop.h"
 #include "foundation/os/machine.h"
 #include "foundation/proto/etcd/archive.pb.h"
 #include "foundation/wire/json_object.h"
 #include "program/archive/archiver.h"
 #include "program/archive/full_backup.h"
+#include "program/archive/retention.h"
 #include "program/cli/actions.h"
 #include "program/cli/cluster/backup_file.h"
 #include "program/cli/key_text.h"
@@ -65,7 +68,8 @@ class ArchivedCluster final : public archive::Cluster {
   std::atomic<bool> is_stopping_ = false;
 };
 
-// Calls an Archiver at its interval, and takes the full backups on a second thread.
+// Calls an Archiver at its interval, and runs the full backups and the retention on a second thread. These two
+// take turns, because each needs the memory of a state.
 class ArchiveRun {
  public:
   ArchiveRun(const Client& client, const ClientCommand& command, const Arguments& arguments,
@@ -74,14 +78,17 @@ class ArchiveRun {
         archiver_(folder, cluster_,
                   {.full_every = arguments.duration("--full-every", archive::Archiver::Options().full_every),
                    .seed = os::random_seed(),
-                   .report = std::bind_front(&ArchiveRun::report, this)}) {}
+                   .report = std::bind_front(&ArchiveRun::report, this)}),
+        retention_(arguments.duration("--keep", std::chrono::days(3))) {}
 
   Result<> run() {
     TRY(archiver_.check_keys());
     Result<> result = follow_until_end();
     cluster_.stop_download();
     if (full_.valid()) full_.wait();
+    if (deletion_.valid()) deletion_.wait();
     if (!result) return result;
+    TRY(archiver_.check_files());
     if (!archiver_.is_complete()) return fail(Code::Io, "the full backup is not complete yet: run the command again");
     report("end", "the archive ends at " + text_of(archiver_.end()));
     return {};
@@ -94,7 +101,7 @@ class ArchiveRun {
     for (bool is_last = false;;) {
       const Instant begun = os::boot_now();
       const Result<> collected = collect_full();
-      const Result<> followed = archiver_.follow();
+      const Result<> followed = follow();
       Result<> result = followed ? collected : followed;
       // Only the first errors can show a wrong argument. Later, the archiver outlasts every outage.
       const bool is_mistake = !result && archiver_.history() == 0 &&
@@ -102,22 +109,53 @@ class ArchiveRun {
       if (!result && (is_once || is_mistake)) return result;
       show_trouble(result);
       if (is_last || (is_once && !full_.valid() && !archiver_.wants_full())) return {};
-      if (followed && !full_.valid() && archiver_.wants_full()) start_full();
+      if (followed && !is_busy() && archiver_.wants_full()) start_full();
       const Duration pause =
           archiver_.is_complete() || !followed ? interval : std::min<Duration>(interval, milliseconds(250));
       is_last = wait_for_end_signal(signals_, std::max(pause - (os::boot_now() - begun), Duration::zero())) != 0;
     }
   }
 
-  // The retention comes first, because it may free the space for the backup.
+  // Copies the new entries, and starts the retention. An outage of the cluster deletes nothing, because no newer files
+  // take the place of the old ones.
+  Result<> follow() {
+    Result<> followed = archiver_.follow();
+    const bool has_disk_error = !followed && followed.error().code == Code::Io;
+    if (archiver_.history() == 0 || (!followed && !has_disk_error) || is_busy()) return followed;
+    const std::optional<WallTime> oldest = TRY(due_for_deletion(has_disk_error || full_lacks_space_));
+    if (!oldest) return followed;
+    deletion_ = std::async(std::launch::async, &ArchiveRun::delete_old_files, this, archiver_.history(), *oldest);
+    if (followed) return {};
+    deletion_.wait();
+    return archiver_.follow();
+  }
+
+  Result<std::optional<WallTime>> due_for_deletion(bool needs_space) {
+    if (retained_history_ != archiver_.history()) {
+      archive::Files files = TRY(archive::list_histories(folder_))[archiver_.history()];
+      // The files of this run would hide the downtime.
+      std::erase_if(files, [this](const archive::FileName& file) {
+        return file.kind != archive::FileName::Kind::Full && file.end.index > archiver_.first_index();
+      });
+      retention_.reset(files, os::boot_now(), std::min(os::Loop("clock").wall(), archiver_.cluster_clock()));
+      retained_history_ = archiver_.history();
+    }
+    return retention_.take_due(os::boot_now(), needs_space);
+  }
+
+  void delete_old_files(uint64_t history, WallTime oldest) const {
+    const Result<size_t> deleted = archive::delete_before(folder_, history, oldest);
+    if (!deleted) print_error("witan: the old files stay: " + deleted.error().message);
+    if (deleted && *deleted > 0)
+      report("retention", fmt::format("deleted {} beyond --keep", counted(*deleted, "file")));
+  }
+
+  bool is_busy() const {
+    return full_.valid() || (deletion_.valid() && deletion_.wait_for(seconds(0)) != std::future_status::ready);
+  }
+
   void start_full() {
-    const Duration keep = arguments_.duration("--keep", std::chrono::days(3));
-    const WallTime oldest{archiver_.end().stamp.ms - keep / milliseconds(1)};
-    full_ = std::async(std::launch::async, [this, oldest, history = archiver_.history()] {
-      const Result<size_t> deleted = archive::delete_before(folder_, history, oldest);
-      if (!deleted) print_error("witan: the old files stay: " + deleted.error().message);
-      if (deleted && *deleted > 0)
-        report("retention", fmt::format("deleted {} beyond --keep", counted(*deleted, "file")));
+    full_ = std::async(std::launch::async, [this, history = archiver_.history()] {
       return archive::take_full(folder_, cluster_, history);
     });
   }
@@ -126,6 +164,8 @@ class ArchiveRun {
     if (!full_.valid() || full_.wait_for(seconds(0)) != std::future_status::ready) return {};
     const Result<archive::FileName> full = full_.get();
     archiver_.on_full(full);
+    full_lacks_space_ = !full && full.error().code == Code::Io;
+    if (full && full->history == retained_history_) retention_.add(*full, os::boot_now());
     return full ? Result<>() : fail(full.error().code, "the full backup has failed: " + full.error().message);
   }
 
@@ -149,7 +189,11 @@ class ArchiveRun {
   SignalQueue signals_;
   ArchivedCluster cluster_;
   archive::Archiver archiver_;
+  archive::Retention retention_;
+  uint64_t retained_history_ = 0;  // retention_ has the full backups of this history
   std::future<Result<archive::FileName>> full_;
+  bool full_lacks_space_ = false;  // the disk has refused the last full backup
+  std::future<void> deletion_;
   std::string trouble_;
 };
 

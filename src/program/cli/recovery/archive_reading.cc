@@ -35,7 +35,7 @@ archive::Target target_of(const undo::Moment& moment, const archive::Files& file
   using Kind = archive::Target::Kind;
   if (moment.revision) return {Kind::Revision, moment.revision->value};
   if (moment.time_ms) return {Kind::Time, *moment.time_ms};
-  if (moment.ago_ms) return {Kind::Time, os::Loop("clock").wall().ms - *moment.ago_ms};
+  if (moment.ago_ms) return {Kind::Time, os::Loop("clock").wall().ms - *moment.ago_ms, moment.ago_ms};
   return archive::Target::newest(files);
 }
 

@@ -11,7 +11,7 @@ namespace witan::cli {
 inline constexpr std::string_view kMomentHelp = "REVISION|TIME|AGE";
 
 // Accepts a revision, a time of RFC 3339, a local time such as "2030-01-02 15:04", and an age such as "10m".
-// Error: Invalid, which names `flag`.
+// Error: Invalid, which names `flag` or the unknown time zone.
 Result<undo::Moment> parse_moment(std::string_view flag, const std::string& text);
 
 // Explains the error of a server that lacks the service of a call.
