@@ -209,7 +209,7 @@ def test_an_interrupted_undo_is_repeated_and_a_compacted_one_uses_a_backup(tmp_p
             assert run("get", "--prefix", "/a/") == wanted
 
 
-def test_an_undo_near_the_memory_quota_does_not_drop_its_own_source(tmp_path):
+def test_an_undo_near_the_memory_quota_does_not_drop_its_own_source(tmp_path, monkeypatch):
     with consul_server.cluster(1, tmp_path, "--memory-quota=16MiB") as cluster, \
             client.Client(cluster.endpoints) as etcd:
         run = runner(cluster[0])
@@ -218,6 +218,7 @@ def test_an_undo_near_the_memory_quota_does_not_drop_its_own_source(tmp_path):
         before = delete(run, "/a/")
         assert "done: 1 key created" in run("undo", "/a/1", "--single", "--to", before, "--yes")
         assert "--everything" in run("undo", "", "--to", before, "--yes", code=2)
+        monkeypatch.chdir("/proc")  # the undo cannot save its own backup here
         assert "witan backup FILE" in run("undo", "", "--everything", "--to", before, "--yes", code=1)
         run("backup", tmp_path / "b.db")
         run("undo", "/a/", "--from", tmp_path / "b.db", "--to", before, "--yes")

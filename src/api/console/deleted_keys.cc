@@ -30,6 +30,10 @@ void write_restored(wire::JsonWriter& out, const undo::UndoPage& page) {
         step.effect == undo::Effect::Newer ? "written again since then" : undo::reason_of(step.effect);
     out.open('{').field("key", base64_of(step.key)).field("reason", reason).close('}');
   }
+  for (const undo::ParentNote& note : page.parents) {
+    if (note.kind == undo::ParentNote::Kind::AclReturns) continue;
+    out.open('{').field("key", base64_of(note.path)).field("reason", undo::reason_of(note.kind)).close('}');
+  }
   out.close(']');
   if (page.next) out.field("next", base64_of(page.next->key));
 }

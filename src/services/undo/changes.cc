@@ -62,10 +62,14 @@ Result<Location> locate(const store::Past& past, const Moment& moment, WallTime 
   }
   std::optional<Revision> found = moment.revision.value_or(past.oldest());
   if (moment.time_ms) found = past.revision_at({std::max<int64_t>(*moment.time_ms, 0)});
-  if (moment.ago_ms) found = past.revision_at({now.ms - std::min(std::max<int64_t>(*moment.ago_ms, 0), now.ms)});
+  if (moment.ago_ms) {
+    const WallTime target{now.ms - std::min(std::max<int64_t>(*moment.ago_ms, 0), now.ms)};
+    found = past.revision_at(target);
+    if (found != past.revision()) TRY(past.stamp_lead(now).check_age(target, *moment.ago_ms));
+  }
   if (!found) return before_history(past);
   TRY(check_in_history(past, *found));
-  return Location{*found, past.time_of(*found).ms, past.revision()};
+  return Location{*found, past.time_of(*found).ms, past.revision(), past.backups().history, past.memory()};
 }
 
 Result<ChangesPage> list_changes(const store::Past& past, const ChangesRequest& request) {

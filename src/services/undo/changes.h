@@ -17,6 +17,7 @@ inline Error denied() { return {Code::Refused, "permission denied"}; }
 
 // Error: OutOfRange, with the revisions that the history has.
 Result<> check_in_history(const store::Past& past, Revision revision);
+// Error: OutOfRange, also for an age that a step of the clock has made ambiguous.
 Result<Location> locate(const store::Past& past, const Moment& moment, WallTime now);
 
 // Errors of both: denied(); OutOfRange.

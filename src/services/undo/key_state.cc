@@ -57,6 +57,13 @@ std::optional<KeyState> state_at(const store::Past& past, std::string_view key, 
   return state;
 }
 
+std::optional<std::string> implied_acl_at(const store::Past& past, std::string_view path, Revision at) {
+  if (past.version(path, at) != nullptr) return std::nullopt;
+  std::string acl = past.traits(path, at).acl;
+  if (acl.empty() && !past.was_parent(path, at)) return std::nullopt;
+  return acl;
+}
+
 bool have_same_content(const std::optional<KeyState>& a, const std::optional<KeyState>& b) {
   if (!a || !b) return !a && !b;
   return a->value.is_null() == b->value.is_null() && a->value.view() == b->value.view() && a->acl == b->acl &&
@@ -76,6 +83,8 @@ void CounterReader::complete(KeyState& state, Revision at) {
     const auto known = std::ranges::find(given, length, &Parent::length);
     Parent parent = known != given.end() ? *known : Parent{.length = static_cast<uint32_t>(length), .acl = {}};
     if (parent.acl.empty()) parent.acl = past_.traits(path, at).acl;
+    const store::Version* const version = past_.version(path, at);
+    if (version != nullptr && version->value.size() > 0) parent.has_data = true;
     parent.sequence = std::max(parent.sequence, highest_sequence_of_parent(path));
     state.parents.push_back(std::move(parent));
   }

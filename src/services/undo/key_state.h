@@ -20,6 +20,9 @@ std::string attributes_key(std::string_view key);
 // Nullopt if the key did not exist. Leaves `sequence` and `parents` to CounterReader.
 std::optional<KeyState> state_at(const store::Past& past, std::string_view key, Revision at);
 
+// The access list of a znode that had no key, but children. Nullopt for other paths.
+std::optional<std::string> implied_acl_at(const store::Past& past, std::string_view path, Revision at);
+
 // Compares all that an undo takes back.
 bool have_same_content(const std::optional<KeyState>& a, const std::optional<KeyState>& b);
 

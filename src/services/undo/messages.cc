@@ -20,6 +20,8 @@ struct HistoryFormat : MessageFormat {
     v.field(1, m.revision);
     v.field(2, m.time_ms);
     v.field(3, m.current);
+    v.field(4, m.history);
+    v.field(5, m.memory);
   }
   static void fields(auto& v, Is<ChangesRequest> auto& m) {
     v.field(1, m.prefix);
@@ -45,6 +47,11 @@ struct HistoryFormat : MessageFormat {
     v.field(1, m.length);
     v.field(2, m.acl);
     v.field(3, m.sequence, store::Revert::kMaxSequence);
+    v.field(4, m.has_data);
+  }
+  static void fields(auto& v, Is<ParentNote> auto& m) {
+    v.field(1, m.path);
+    v.field(2, m.kind, ParentNote::Kind::DataMissing);
   }
   static void fields(auto& v, Is<KeyState> auto& m) {
     v.field(1, m.key);
@@ -62,6 +69,7 @@ struct HistoryFormat : MessageFormat {
   static void fields(auto& v, Is<BackupPage> auto& m) {
     v.field(1, m.keys);
     v.field(2, m.end);
+    v.field(3, m.implied);
   }
   static void fields(auto& v, Is<RecipeMemo> auto& m) {
     v.field(1, m.name);
@@ -82,6 +90,8 @@ struct HistoryFormat : MessageFormat {
     v.field(7, m.keys);
     v.field(8, m.are_deferred);
     v.field(9, m.only_deleted);
+    v.field(10, m.selection, Selection::Remaining);
+    v.field(11, m.memory_before);
   }
   static void fields(auto& v, Is<Step> auto& m) {
     v.field(1, m.key);
@@ -92,6 +102,7 @@ struct HistoryFormat : MessageFormat {
   static void fields(auto& v, Is<UndoPage> auto& m) {
     v.field(1, m.steps);
     v.field(2, m.next);
+    v.field(3, m.parents);
   }
 
   using MessageFormat::valid;
@@ -114,14 +125,24 @@ constexpr std::array<EffectText, kEffects> kEffectTexts = {{
     {"recipe",
      "part of a queue, configuration or placement, which only `witan undo` of its whole deletion brings back"},
     {"members", "kept by the members; `consul snapshot restore` brings back the catalog"},
-    {"unknown_acl", "deleted before the cluster recorded ACLs; name a backup with --from"},
+    {"unknown_acl",
+     "deleted before the cluster recorded ACLs; name a backup with --from. The ACL of a parent without a key needs "
+     "feature level 11"},
     {"denied", "the rights of the caller do not allow the write"},
+}};
+constexpr std::array<EffectText, 3> kParentTexts = {{
+    {"acl", "this parent gets its earlier ACL"},
+    {"denied", "the rights of the caller do not allow the earlier ACL of this parent, so the parent is open to all"},
+    {"data",
+     "this parent is not part of the undo, and lacks its earlier data; `witan undo --single` restores that key"},
 }};
 
 }  // namespace
 
 std::string_view name_of(Effect effect) { return kEffectTexts.at(static_cast<size_t>(effect)).name; }
 std::string_view reason_of(Effect effect) { return kEffectTexts.at(static_cast<size_t>(effect)).reason; }
+std::string_view name_of(ParentNote::Kind kind) { return kParentTexts.at(static_cast<size_t>(kind)).name; }
+std::string_view reason_of(ParentNote::Kind kind) { return kParentTexts.at(static_cast<size_t>(kind)).reason; }
 
 // The key counts twice, because the key of its attributes contains the key.
 size_t KeyState::bytes() const {

@@ -30,6 +30,9 @@ struct Location {
   Revision revision;
   int64_t time_ms = 0;  // of that revision; 0: unknown
   Revision current;
+  // Earlier releases do not send these two.
+  std::optional<uint64_t> history{};  // see store::BackupRecord
+  int64_t memory = 0;                 // of the present data, in bytes
 };
 
 // ---- Changes
@@ -76,7 +79,20 @@ struct Parent {
   uint32_t length = 0;
   std::string acl;
   int64_t sequence = 0;
+  bool has_data = false;
 };
+
+// Reports an ancestor of a written key, if the steps do not cover that ancestor.
+struct ParentNote {
+  enum class Kind : uint8_t { AclReturns, AclDenied, DataMissing };
+
+  std::string path;
+  Kind kind = Kind::AclReturns;
+
+  friend auto operator<=>(const ParentNote&, const ParentNote&) = default;
+};
+std::string_view name_of(ParentNote::Kind kind);
+std::string_view reason_of(ParentNote::Kind kind);
 
 // A key at one revision, with all that the three APIs store.
 struct KeyState {
@@ -99,7 +115,8 @@ struct KeyState {
 // All keys of a backup from the cursor of a request up to `end`, ascending.
 struct BackupPage {
   std::vector<KeyState> keys;
-  std::string end;  // empty: the end of the prefix
+  std::string end;                  // empty: the end of the prefix
+  std::vector<KeyState> implied{};  // the znodes without a key in the same range: only their paths and access lists
 };
 
 // The result of the scan of a recipe, so that the next page need not repeat the scan.
@@ -114,6 +131,9 @@ struct Cursor {
   RecipeMemo recipe{};
 };
 
+// Selects steps of a page. Shrinking: the writes that free space. Remaining: all other steps.
+enum class Selection : uint8_t { All, Shrinking, Remaining };
+
 struct UndoRequest {
   std::string prefix;
   Revision to;    // ignored with `backup`
@@ -124,6 +144,8 @@ struct UndoRequest {
   std::vector<std::string> keys{};  // if any: only these keys, ascending
   bool are_deferred = false;        // `keys` are those of steps with a turn, so the rules for recipes were applied
   bool only_deleted = false;        // only the keys that are absent at `seen`, and none of a recipe
+  Selection selection = Selection::All;
+  int64_t memory_before = 0;  // Location::memory at the preview
 };
 
 struct Step {
@@ -138,6 +160,7 @@ struct Step {
 struct UndoPage {
   std::vector<Step> steps;
   std::optional<Cursor> next;
+  std::vector<ParentNote> parents{};  // several pages can have the same note
 };
 
 // Both exist for the requests and answers above. Error: Invalid.

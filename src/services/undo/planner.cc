@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 #include <algorithm>
+#include <iterator>
 #include <memory>
 #include <optional>
 #include <string_view>
@@ -12,6 +13,7 @@
 #include "services/discovery/rows.h"
 #include "services/undo/changes.h"
 #include "services/undo/key_state.h"
+#include "services/undo/parents.h"
 #include "services/undo/recipes.h"
 
 namespace witan::undo {
@@ -31,7 +33,8 @@ store::RevertedKey item_of(const PlannedWrite& write) {
                           .ttl_ms = state.ttl_ms,
                           .sequence = state.sequence,
                           .companion = write.companion,
-                          .companion_value = write.companion_value};
+                          .companion_value = write.companion_value,
+                          .sets_acl = write.sets_acl};
   for (const Parent& parent : state.parents) item.parents.push_back({parent.length, parent.acl, parent.sequence});
   return item;
 }
@@ -63,16 +66,37 @@ Result<> check_request(const store::Past& past, const UndoRequest& request) {
 // The writes of an undo must not push out the history that its later pages need.
 Result<> check_room(const store::Past& past, const UndoRequest& request, const Plan& plan) {
   constexpr size_t kMargin = 3;  // the index and the history of a small key need more memory than its command
-  if (!plan.page.next || plan.writes.empty()) return {};
+  const bool is_last = !plan.page.next && request.selection == Selection::All;
+  if (is_last || plan.writes.empty()) return {};
   size_t bytes = 0;
   for (const PlannedWrite& write : plan.writes) {
     const store::Version* const replaced = past.version(write.state.key, past.revision());
     bytes += kMargin * write.state.bytes() + (replaced == nullptr ? 0 : replaced->value.size());
   }
   if (past.keeps(request.to, static_cast<int64_t>(bytes))) return {};
-  return fail(Code::Refused,
-              "memory is short, so further writes would drop the history that the undo reads: run `witan backup FILE` "
-              "now, and add --from FILE");
+  return short_of_memory();
+}
+
+// The client states the size before the undo, because members keep nothing between pages. Only root is trusted. Other
+// callers get at most a twentieth above the quota, which covers the writes that were under way when the alarm came.
+int64_t memory_ceiling_of(const store::Past& past, const UndoRequest& request) {
+  const int64_t quota = std::min(past.memory_quota(), INT64_MAX / 2);
+  if (past.level() < store::kFeatureOfTenants || quota <= 0 || request.memory_before <= quota) return 0;
+  const int64_t trusted = past.may_do_everything() ? INT64_MAX / 2 : quota + quota / 20;
+  return std::min(request.memory_before, trusted) + quota / 1000;  // for the sessions that are opened meanwhile
+}
+
+// The keys and the parents of a page that begins with `range`, and the first one of the next page, ascending.
+std::vector<std::string_view> keys_and_parents(const store::Past& past, const store::KeyRangeView& range) {
+  std::vector<std::string_view> all;
+  std::ranges::set_union(past.keys(range, kPageKeys + 1), past.parents(range, kPageKeys + 1), std::back_inserter(all));
+  all.resize(std::min(all.size(), kPageKeys + 1));
+  return all;
+}
+
+const KeyState* find_state(const std::vector<KeyState>& states, std::string_view key) {
+  const auto found = std::ranges::lower_bound(states, key, {}, &KeyState::key);
+  return found != states.end() && found->key == key ? &*found : nullptr;
 }
 
 class PagePlanner {
@@ -88,6 +112,7 @@ class PagePlanner {
     size_t bytes = 0;
     for (size_t i = 0; i < keys.size(); ++i) {
       std::optional<Decision> decision = i < kPageKeys ? decide(keys[i]) : std::nullopt;
+      if (decision && !is_selected(*decision)) decision.reset();
       if (decision) bytes += decision->write ? decision->write->state.bytes() : keys[i].size();
       if (i == kPageKeys || (bytes > kPageBytes && !plan_.page.steps.empty())) {
         next = keys[i];
@@ -103,14 +128,22 @@ class PagePlanner {
   struct Decision {
     Step step;
     std::optional<PlannedWrite> write{};
+    bool shrinks = false;
+    std::vector<ParentNote> notes{};
   };
+
+  bool is_selected(const Decision& decision) const {
+    return request_.selection == Selection::All || decision.shrinks == (request_.selection == Selection::Shrinking);
+  }
+
+  Revision previewed() const { return std::max(request_.seen, past_.oldest()); }
 
   // The keys of the page and the first key of the next page, ascending.
   std::vector<std::string_view> candidates() const {
     const bool ends_early = request_.backup && !request_.backup->end.empty();
     const std::string end = ends_early ? request_.backup->end : auth::end_of_prefix(request_.prefix);
     std::vector<std::string_view> keys(request_.keys.begin(), request_.keys.end());
-    if (keys.empty()) keys = past_.keys({begin_, end}, kPageKeys + 1);
+    if (keys.empty()) keys = keys_and_parents(past_, {begin_, end});
     if (request_.backup && request_.keys.empty()) {
       for (const KeyState& state : request_.backup->keys) keys.push_back(state.key);
     }
@@ -136,9 +169,38 @@ class PagePlanner {
 
   std::optional<KeyState> wanted_state(std::string_view key, Revision at) const {
     if (!request_.backup) return state_at(past_, key, at);
-    const std::vector<KeyState>& saved = request_.backup->keys;
-    const auto found = std::ranges::lower_bound(saved, key, {}, &KeyState::key);
-    return found != saved.end() && found->key == key ? std::optional(*found) : std::nullopt;
+    const KeyState* const saved = find_state(request_.backup->keys, key);
+    return saved != nullptr ? std::optional(*saved) : std::nullopt;
+  }
+
+  // The access list that a parent without a key had at the target, if the parent had another one in the preview. A
+  // parent that is absent now returns with its children.
+  std::optional<std::string> wanted_implied_acl(std::string_view path) const {
+    if (request_.only_deleted) return std::nullopt;
+    if (past_.version(path, past_.revision()) == nullptr && !past_.was_parent(path, past_.revision()))
+      return std::nullopt;
+    const std::string shown = past_.traits(path, previewed()).acl;
+    if (!request_.backup) {
+      return past_.traits(path, request_.to).acl == shown ? std::nullopt : implied_acl_at(past_, path, request_.to);
+    }
+    const KeyState* const saved = find_state(request_.backup->implied, path);
+    return saved != nullptr && saved->acl != shown ? std::optional(saved->acl) : std::nullopt;
+  }
+
+  // For a path that has no key, neither at the target nor in the preview.
+  std::optional<Decision> decide_implied(std::string_view path) {
+    const std::optional<std::string> acl = wanted_implied_acl(path);
+    if (!acl) return std::nullopt;
+    const auto only_listed = [path](Effect effect) { return Decision{{std::string(path), effect}}; };
+    if (path.starts_with(kMemberKeys)) return only_listed(Effect::Members);
+    const std::string present = past_.traits(path, past_.revision()).acl;
+    if (present == *acl) return only_listed(Effect::Change);
+    if (past_.last_change(path) > request_.seen || present != past_.traits(path, previewed()).acl)
+      return only_listed(Effect::Newer);
+    if (past_.level() < store::kFeatureOfParentUndo) return only_listed(Effect::UnknownAcl);
+    PlannedWrite write = write_of(path, std::nullopt, past_.revision());
+    if (!past_.may_write(item_of(write))) return only_listed(Effect::Denied);
+    return Decision{{std::string(path), Effect::Change}, std::move(write)};
   }
 
   // The life of a key that ended with the whole recipe, unless the key was created again or the request excludes it.
@@ -162,7 +224,8 @@ class PagePlanner {
     const Revision target = request_.backup ? past_.revision() : request_.to;
     const Revision at = life ? life->deleted - 1 : target;
     std::optional<KeyState> wanted = wanted_state(key, at);
-    const std::optional<KeyState> shown = state_at(past_, key, std::max(request_.seen, past_.oldest()));
+    const std::optional<KeyState> shown = state_at(past_, key, previewed());
+    if (!wanted && !shown) return decide_implied(key);
     if (have_same_content(wanted, shown) || (request_.only_deleted && shown)) return std::nullopt;
 
     const auto left_out = [key](Effect why) { return Decision{{std::string(key), why}}; };
@@ -172,10 +235,14 @@ class PagePlanner {
 
     Decision decision{{std::string(key), shown ? Effect::Change : Effect::Create}};
     if (!wanted) decision.step.effect = Effect::Delete;
+    decision.shrinks =
+        shown && (!wanted || wanted->value.size() + wanted->acl.size() < shown->value.size() + shown->acl.size());
     if (has_changed_since_preview(key, shown)) {
-      return have_same_content(wanted, state_at(past_, key, past_.revision())) ? decision : left_out(Effect::Newer);
+      if (!have_same_content(wanted, state_at(past_, key, past_.revision()))) decision.step.effect = Effect::Newer;
+      return decision;
     }
     PlannedWrite write = write_of(key, std::move(wanted), at);
+    decision.notes = settle_parents(past_, request_, write.state);
     if (!past_.may_write(item_of(write))) return left_out(Effect::Denied);
     if (recipe && life && recipe->is_record) {
       decision.step.turn = life->last->create_revision;
@@ -200,10 +267,10 @@ class PagePlanner {
     if (wanted) {
       write.state = std::move(*wanted);
       counters_.complete(write.state, at);
-      std::erase_if(write.state.parents, [&](const Parent& parent) {
-        const std::string_view path = key.substr(0, parent.length);
-        return parent.sequence <= past_.sequence(path) && (parent.acl.empty() || past_.version(path, now) != nullptr);
-      });
+    } else if (past_.level() >= store::kFeatureOfParentUndo) {
+      const std::optional<std::string> acl = wanted_implied_acl(key);
+      write.sets_acl = acl.has_value();
+      write.state.acl = acl.value_or("");
     }
     const discovery::Attributes attributes{.flags = write.state.flags, .lock_index = write.state.lock_index};
     if (attributes != discovery::Attributes()) write.companion_value = discovery::encode(attributes);
@@ -214,6 +281,10 @@ class PagePlanner {
   }
 
   void add(Decision decision) {
+    std::vector<ParentNote>& notes = plan_.page.parents;
+    for (ParentNote& note : decision.notes) {
+      if (notes.size() < kMostParentNotes && std::ranges::count(notes, note) == 0) notes.push_back(std::move(note));
+    }
     if (decision.write) {
       decision.write->step = plan_.page.steps.size();
       plan_.writes.push_back(std::move(*decision.write));
@@ -233,6 +304,7 @@ class PagePlanner {
 
 store::Revert Plan::command() const {
   store::Revert revert;
+  revert.memory_ceiling = memory_ceiling;
   revert.keys.reserve(writes.size());
   for (const PlannedWrite& write : writes) revert.keys.push_back(item_of(write));
   return revert;
@@ -242,17 +314,24 @@ void Plan::on_applied(const store::RevertResult& result) {
   for (const uint32_t position : result.skipped) page.steps[writes.at(position).step].effect = Effect::Newer;
 }
 
+Error short_of_memory() {
+  return {Code::Refused,
+          "memory is short, so further writes would drop the history that the undo reads: run `witan backup FILE` "
+          "now, and add --from FILE"};
+}
+
 Result<Plan> plan_page(const store::Past& past, const UndoRequest& request) {
   TRY(check_request(past, request));
   Plan plan = TRY(PagePlanner(past, request).run());
   if (request.applies && !request.backup) TRY(check_room(past, request, plan));
+  plan.memory_ceiling = memory_ceiling_of(past, request);
   return plan;
 }
 
 BackupPage read_backup_page(const store::Past& backup, const UndoRequest& request) {
   const std::string end = auth::end_of_prefix(request.prefix);
   const std::vector<std::string_view> keys =
-      backup.keys({std::max(request.prefix, request.cursor.key), end}, kPageKeys + 1);
+      keys_and_parents(backup, {std::max(request.prefix, request.cursor.key), end});
   CounterReader counters(backup);
   BackupPage page;
   size_t bytes = 0;
@@ -263,11 +342,14 @@ BackupPage read_backup_page(const store::Past& backup, const UndoRequest& reques
       if (!state->obstacle && recipe_of(backup, keys[i])) state->obstacle = Effect::Recipe;
       bytes += state->bytes();
     }
-    if (i == kPageKeys || (bytes > kPageBytes && !page.keys.empty())) {
+    std::optional<std::string> acl = state ? std::nullopt : implied_acl_at(backup, keys[i], request.to);
+    if (acl) bytes += keys[i].size() + acl->size();
+    if (i == kPageKeys || (bytes > kPageBytes && i > 0)) {
       page.end = keys[i];
       break;
     }
     if (state) page.keys.push_back(std::move(*state));
+    if (acl) page.implied.push_back({.key = std::string(keys[i]), .value = {}, .acl = std::move(*acl)});
   }
   return page;
 }

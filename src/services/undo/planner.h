@@ -15,17 +15,19 @@ inline constexpr size_t kPageKeys = 512;
 
 struct PlannedWrite {
   size_t step = 0;  // its position in the page
-  KeyState state;   // of a deletion only the key
+  KeyState state;   // of a deletion only the key, and the access list for `sets_acl`
   bool deletes = false;
   Revision expected;
   int64_t expected_acl = 0;
   std::string companion{};  // as in store::RevertedKey
   std::string companion_value{};
+  bool sets_acl = false;
 };
 
 struct Plan {
   UndoPage page;
   std::vector<PlannedWrite> writes;
+  int64_t memory_ceiling = 0;  // as in store::Revert
 
   // The views refer to this object.
   store::Revert command() const;
@@ -33,8 +35,11 @@ struct Plan {
   void on_applied(const store::RevertResult& result);
 };
 
+// The error of a page whose writes would make the leader compact the target of the undo.
+Error short_of_memory();
+
 // A repeated request reports the keys that have their wanted content already as written.
-// Errors: denied(); Refused, for a feature level that is too low or for too little memory; OutOfRange; Invalid.
+// Errors: denied(); short_of_memory(); Refused, for a feature level that is too low; OutOfRange; Invalid.
 Result<Plan> plan_page(const store::Past& past, const UndoRequest& request);
 
 // Reads the page of a backup for `request`, whose `to` is a revision in the history of that backup.

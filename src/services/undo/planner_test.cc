@@ -10,10 +10,12 @@
 #include <string_view>
 #include <utility>
 #include "core/store/acl.h"
+#include "core/store/authorize.h"
 #include "core/store/feature_level.h"
 #include "core/store/testing/tester.h"
 #include "foundation/base/rng.h"
 #include "services/undo/changes.h"
+#include "services/undo/page_order.h"
 
 namespace witan::undo {
 
@@ -65,6 +67,27 @@ struct UndoWorld : store::Tester {
   }
   std::string undo(const std::string& prefix, int64_t to) { return run(request(prefix, to)); }
 
+  // Sends the pages in the order of `witan undo`. Returns the number of steps; nullopt if a quota stops the undo.
+  std::optional<size_t> run_within_quotas(const UndoRequest& first) {
+    UndoRequest preview = first;
+    EXPECT_TRUE(
+        send_in_key_order(preview, [&](const UndoRequest& next) { return plan_page(past(), next).value().page; }));
+    size_t steps = 0;
+    const Result<> sent =
+        send_within_quotas(first, preview.cursor.key, [&](const UndoRequest& next) -> Result<UndoPage> {
+          const Plan plan = plan_page(past(), decode<UndoRequest>(encode(next).view()).value()).value();
+          const Blob command = store::encode({.body = plan.command()});
+          const store::Reply reply = apply(store::decode(command.view()).value().body).reply;
+          if (reply.failure) return fail(Code::Exhausted, "full");
+          steps += plan.page.steps.size();
+          return plan.page;
+        });
+    return sent ? std::optional(steps) : std::nullopt;
+  }
+  void fill(std::string_view folder, int count) {
+    for (int i = 0; i < count; ++i) put(fmt::format("{}{}", folder, i));
+  }
+
   // All that an undo must bring back.
   std::string contents() const {
     std::string text;
@@ -74,6 +97,10 @@ struct UndoWorld : store::Tester {
       text += fmt::format("{}={} {} {} {}\n", key.view(), version->value.is_null() ? "null" : version->value.view(),
                           traits.acl, static_cast<int>(traits.kind), traits.ttl_ms);
     }
+    for (const std::string_view path : past().parents({}, SIZE_MAX)) {
+      const std::string acl = past().traits(path, store.revision()).acl;
+      if (!acl.empty() && past().version(path, store.revision()) == nullptr) text += fmt::format("{} {}\n", path, acl);
+    }
     return text;
   }
 
@@ -82,7 +109,7 @@ struct UndoWorld : store::Tester {
 
 class Undo : public ::testing::Test, public UndoWorld {};
 
-constexpr std::string_view kRecord = R"({"format":1})";
+constexpr std::string_view kRecord = R"({"format":1,"state":"waiting","partitions":1})";
 
 TEST_F(Undo, NewerChangesStay) {
   for (const char* const key : {"a", "b", "c"}) put(key, "old");
@@ -207,6 +234,129 @@ TEST_F(Undo, AFullQuotaAndACompactedTargetChangeNothing) {
   compact_all(4);
   EXPECT_TRUE(undo("/a/", 3).contains("compacted up to revision 4"));
   EXPECT_EQ(now(), 4);
+}
+
+TEST(UndoAtAQuota, KeysReplaceOthersInAFullPrefix) {
+  for (const char* const wrong : {"/a/v0/", "/a/v2/"}) {
+    UndoWorld world;
+    world.fill("/a/v1/", 1100);
+    world.must(store::QuotaChange{.prefix = "/a/", .max_keys = 1100});
+    const std::string wanted = world.contents();
+    const int64_t before = world.now();
+    world.erase_all("/a/");
+    world.fill(wrong, 1100);
+    EXPECT_EQ(world.run_within_quotas(world.request("/a/", before)), 2200U);
+    EXPECT_TRUE(world.contents() == wanted);
+  }
+}
+
+TEST_F(Undo, AnOuterParentKeepsItsAclIfAllChildrenMustGoFirst) {
+  fill("/a/v1/", 300);
+  const int64_t before = now();
+  erase_all("/a/");
+  fill("/a/v2/", 300);
+  znode({store::SetZnodeAcl{.path = "/a", .acl = acl_for("a:b")}});
+  must(store::QuotaChange{.prefix = "/a/", .max_keys = 300});
+  EXPECT_EQ(run_within_quotas(request("/a/", before)), 600U);
+  EXPECT_EQ(past().traits("/a", store.revision()).acl, acl_for("a:b"));
+}
+
+TEST_F(Undo, ASmallUndoThatDoesNotFitDeletesNothing) {
+  fill("/a/v1/", 3);
+  erase_all("/a/");
+  put("/a/v2");
+  must(store::QuotaChange{.prefix = "/a/", .max_keys = 2});
+  EXPECT_FALSE(run_within_quotas(request("/a/", 4)));
+  EXPECT_EQ(list(), "/a/v2=v");
+}
+
+TEST(UndoAtAQuota, NospaceAdmitsAResultThatFitsOrIsNoLarger) {
+  struct Case {
+    uint32_t level;
+    int wrong_keys;
+    int64_t quota_percent;  // of the wanted data
+    bool succeeds;
+  };
+  for (const Case& one : {Case{11, 0, 100, true}, {11, 600, 50, true}, {11, 500, 50, false}, {10, 0, 100, false}}) {
+    UndoWorld world(one.level);
+    world.fill("/a/v1/", 600);
+    world.must(store::SettingsChange{.memory_quota_bytes = world.past().memory() * one.quota_percent / 100});
+    world.erase_all("/a/");
+    world.fill("/a/v2/", one.wrong_keys);
+    world.must(store::AlarmChange{.member = MemberId(1), .kind = store::AlarmKind::NoSpace, .active = true});
+    UndoRequest request = world.request("/a/", 601);
+    request.memory_before = world.past().memory();
+    EXPECT_EQ(world.run_within_quotas(request).has_value(), one.succeeds) << one.level << " " << one.wrong_keys;
+  }
+}
+
+TEST_F(Undo, APageThatWouldDropItsOwnHistoryIsRefused) {
+  fill("/a/", 600);
+  must(store::SettingsChange{.memory_quota_bytes = 2 * past().memory()});
+  erase_all("/a/");
+  UndoRequest writing = request("/a/", 601);
+  writing.applies = true;
+  EXPECT_EQ(run(writing), short_of_memory().message);
+}
+
+TEST(UndoAfterUpgrade, TheAclOfAParentWithoutAKeyIsListedAndThenReturns) {
+  UndoWorld world(store::kFeatureOfParentUndo - 1);
+  world.put("/a/k");
+  world.znode({store::SetZnodeAcl{.path = "/a", .acl = acl_for("a:b")}});
+  const std::string wanted = world.contents();
+  world.znode({store::SetZnodeAcl{.path = "/a", .acl = ""}});
+  world.znode({store::SetZnodeAcl{.path = "/", .acl = acl_for("a:b")}});
+  EXPECT_EQ(world.undo("/", 3), "unknown_acl /; unknown_acl /a; ");
+  world.raise(store::kFeatureOfParentUndo);
+  world.before_write = [&] { world.znode({store::SetZnodeAcl{.path = "/", .acl = acl_for("c:d")}}); };
+  EXPECT_EQ(world.undo("/", 3), "newer /; change /a; ");
+  EXPECT_EQ(world.undo("/", 3), "change /; ");
+  EXPECT_EQ(world.contents(), wanted);
+}
+
+TEST_F(Undo, AParentGetsNoAclBeyondTheRightsOfTheCaller) {
+  znode({store::CreateZnode{.path = "/team", .acl = acl_for("a:b")}});
+  put("/team/a/x");
+  erase_all("/");
+  auth::Change change = auth::Change::of(*store.access());
+  change.put.settings = {.enabled = true, .secret = "secret"};
+  change.put.users = {{"ann", "", {"a"}, 2, 2}};
+  change.put.roles = {{.name = "a", .grants = {{"/team/a/", "/team/a0", auth::Grant::Type::ReadWrite}}}};
+  must(store::AccessChange{auth::encode(change)});
+  const std::string_view ann = "user:2:ann";
+  const store::Permit permit = store.permit({&ann, 1}, {stamp});
+
+  const Plan of_root = plan_page(past(), request("/team/a/", 3)).value();
+  EXPECT_EQ(of_root.page.parents.at(0), (ParentNote{"/team", ParentNote::Kind::AclReturns}));
+  EXPECT_FALSE(permit.allows(of_root.command().keys.at(0)));
+  const Plan of_ann = plan_page(store::Past(store, &permit), request("/team/a/", 3)).value();
+  EXPECT_EQ(of_ann.page.parents.at(0), (ParentNote{"/team", ParentNote::Kind::AclDenied}));
+  must(of_ann.command());
+  EXPECT_EQ(list(), "/team/a/x=v");
+  EXPECT_EQ(past().traits("/team", store.revision()).acl, "");
+}
+
+TEST_F(Undo, ValuesThatOnlyResembleRecordsMakeNoRecipe) {
+  put("/x/state/workers/w", R"({"format":1,"capacity":2})");
+  put("/x/state/tasks/t", R"({"format":"pdf","state":"new"})");
+  put("/x/state/schedules/s", R"({"format":1})");
+  const int64_t before = put("/x/data/k");
+  remove("/x/data/k");
+  EXPECT_EQ(undo("/x/", before), "create /x/data/k; ");
+}
+
+TEST_F(Undo, AnAgeIsRefusedWhereStampsWereAheadOfTheClock) {
+  put("a");
+  stamp = 1'200'000;
+  put("b");
+  EXPECT_TRUE(locate(past(), {.ago_ms = 3000}, {20'000}).error().message.contains("ambiguous"));
+  EXPECT_TRUE(locate(past(), {.time_ms = stamp}, {20'000}));
+  const store::StampLead observed = past().stamp_lead({20'000});
+  stamp = 1'300'000;
+  put("c");
+  const store::Past later(store, nullptr, observed);
+  EXPECT_FALSE(locate(later, {.ago_ms = 200'000}, {stamp}));
+  EXPECT_EQ(locate(later, {.ago_ms = 3000}, {stamp}).value().revision, Revision(3));
 }
 
 void change_at_random(UndoWorld& world, Rng& rng) {

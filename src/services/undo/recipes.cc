@@ -17,22 +17,24 @@ struct RecipePart {
   RecipeKind kind;
   std::string_view path;
   RecipeRole role = RecipeRole::Data;
+  std::string_view field{};  // each record has this field of JSON
 
   bool is_folder() const { return path.ends_with('/'); }
 };
 
 constexpr std::string_view kHolders = "/control/holders/";
+constexpr std::string_view kWorkers = "/state/workers/";
 constexpr RecipePart kRecipeParts[] = {
-    {RecipeKind::Queue, "/state/tasks/", RecipeRole::Record},
-    {RecipeKind::Queue, "/state/schedules/", RecipeRole::Record},
-    {RecipeKind::Queue, "/state/workers/", RecipeRole::Record},
+    {RecipeKind::Queue, "/state/tasks/", RecipeRole::Record, R"("state")"},
+    {RecipeKind::Queue, "/state/schedules/", RecipeRole::Record, R"("when")"},
+    {RecipeKind::Queue, kWorkers, RecipeRole::Record, R"("capacity")"},
     {RecipeKind::Queue, "/data/"},
     {RecipeKind::Queue, "/results/"},
     {RecipeKind::Queue, "/pins/"},
     {RecipeKind::Queue, "/limit"},
-    {RecipeKind::Configuration, "/state/history", RecipeRole::Record},
+    {RecipeKind::Configuration, "/state/history", RecipeRole::Record, R"("last")"},
     {RecipeKind::Configuration, "/versions/"},
-    {RecipeKind::Placement, "/view/definition", RecipeRole::Record},
+    {RecipeKind::Placement, "/view/definition", RecipeRole::Record, R"("partitions")"},
     {RecipeKind::Placement, kHolders},
     {RecipeKind::Placement, "/control/owners/"},
     {RecipeKind::Placement, "/control/members/"},
@@ -49,18 +51,28 @@ std::vector<std::string_view> keys_of_part(const store::Past& past, std::string_
   return past.keys({begin, part.is_folder() ? auth::end_of_prefix(begin) : "", !part.is_folder()}, limit);
 }
 
-// All records are objects of JSON with the field "format".
+// A record is an object of JSON with a number in "format", and with the field of its part. A lease owns the record of
+// a worker. The text is searched and not parsed, because this test runs for each key of a recipe.
+bool is_record(const store::Version& version, const RecipePart& part) {
+  constexpr std::string_view kFormatField = R"("format")";
+  if (part.path == kWorkers && version.lease == store::LeaseId(0)) return false;
+  const std::string_view text = version.value.view();
+  const size_t field = text.find(kFormatField);
+  if (field == std::string_view::npos || !text.contains(part.field)) return false;
+  const size_t value = text.find_first_not_of(": \t\r\n", field + kFormatField.size());
+  return value != std::string_view::npos && text[value] >= '1' && text[value] <= '9';
+}
+
 bool has_record(const store::Past& past, std::string_view name, RecipeKind kind) {
   constexpr size_t kSampledKeys = 4;
-  const auto is_record = [&](std::string_view key) {
-    const Revision last = past.last_change(key);
-    const store::Version* version = past.version(key, last);
-    if (version == nullptr) version = past.version(key, last - 1);
-    return version == nullptr || version->value.view().contains(R"("format")");  // null: the value is compacted
-  };
   return std::ranges::any_of(kRecipeParts, [&](const RecipePart& part) {
-    return part.kind == kind && part.role == RecipeRole::Record &&
-           std::ranges::any_of(keys_of_part(past, name, part, kSampledKeys), is_record);
+    if (part.kind != kind || part.role != RecipeRole::Record) return false;
+    return std::ranges::any_of(keys_of_part(past, name, part, kSampledKeys), [&](std::string_view key) {
+      const Revision last = past.last_change(key);
+      const store::Version* version = past.version(key, last);
+      if (version == nullptr) version = past.version(key, last - 1);
+      return version == nullptr || is_record(*version, part);  // null: the value is compacted
+    });
   });
 }
 

@@ -6,12 +6,15 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <string_view>
 #include <utility>
 #include <vector>
 #include "foundation/os/disk.h"
+#include "foundation/os/files/part_file.h"
 #include "foundation/os/loop.h"
+#include "foundation/os/memory.h"
 #include "foundation/wire/json_object.h"
 #include "program/cli/actions.h"
 #include "program/cli/cluster/backup_file.h"
@@ -20,6 +23,7 @@
 #include "program/cli/recovery/moment.h"
 #include "program/cli/terminal.h"
 #include "services/undo/changes.h"
+#include "services/undo/page_order.h"
 #include "services/undo/planner.h"
 
 namespace witan::cli {
@@ -50,6 +54,18 @@ class UndoTally {
     }
   }
 
+  void add(const undo::ParentNote& note, bool is_shown) {
+    if (note.kind == undo::ParentNote::Kind::AclDenied) has_denied_parent_ = true;
+    if (!is_shown) return;
+    if (listed_ == Listed::Json) {
+      wire::JsonWriter out;
+      out.open('{').field("parent", undo::name_of(note.kind)).raw(json_field("key", note.path));
+      lines_ += out.close('}').take() + '\n';
+    } else {
+      lines_ += fmt::format("parent\t{}\t{}\n", one_line_of(note.path), undo::reason_of(note.kind));
+    }
+  }
+
   void print_lines(Progress& progress) {
     if (lines_.empty()) return;
     if (::isatty(STDOUT_FILENO) == 1) progress.clear();
@@ -62,7 +78,8 @@ class UndoTally {
   }
   // Leases, locks and the like are left out by design, but these keys were meant to change.
   bool is_incomplete() const {
-    return count(undo::Effect::Newer) + count(undo::Effect::UnknownAcl) + count(undo::Effect::Denied) > 0;
+    return has_denied_parent_ ||
+           count(undo::Effect::Newer) + count(undo::Effect::UnknownAcl) + count(undo::Effect::Denied) > 0;
   }
 
   std::string text(std::string_view head) const {
@@ -77,16 +94,18 @@ class UndoTally {
     return out;
   }
 
-  std::string json(const undo::UndoRequest& request) const {
+  std::string json(const undo::UndoRequest& request, bool is_foreign) const {
     wire::JsonObject out;
     out.field("applied", request.applies).field("to", request.to.value).field("before", request.seen.value);
     for (size_t i = 0; i < undo::kEffects; ++i) out.field(undo::name_of(static_cast<undo::Effect>(i)), counts_.at(i));
+    if (is_foreign) out.field("other_cluster", true);
     return out.line();
   }
 
  private:
   const Listed listed_;
   std::array<size_t, undo::kEffects> counts_{};
+  bool has_denied_parent_ = false;
   std::string lines_;
 };
 
@@ -105,7 +124,10 @@ class UndoRun {
     request_.prefix = arguments_.text("PREFIX");
     if (arguments_.has("--single")) request_.keys = {request_.prefix};
     request_.to = target.revision;
-    request_.seen = has_backup ? TRY(locate_in_cluster(client_, {})).current : target.current;
+    const undo::Location cluster = has_backup ? TRY(locate_in_cluster(client_, {})) : target;
+    request_.seen = cluster.current;
+    request_.memory_before = cluster.memory;
+    is_foreign_ = has_backup && has_other_origin(cluster);
     const std::string time =
         target.time_ms == 0 ? "" : fmt::format(" ({})", archive::exact_time_text({target.time_ms}));
     return fmt::format("revision {}{}{}", target.revision, time, has_backup ? " of the backup" : "");
@@ -113,7 +135,9 @@ class UndoRun {
 
   Result<> preview(UndoTally& tally) {
     progress_.show("comparing the keys");
-    Result<> done = run_pages(request_, tally);
+    undo::UndoRequest request = request_;
+    Result<> done = undo::send_in_key_order(request, sender(tally));
+    last_page_ = request.cursor.key;
     progress_.clear();
     expected_ = tally.writes();
     return done;
@@ -121,13 +145,18 @@ class UndoRun {
 
   Result<> apply(UndoTally& tally) {
     request_.applies = true;
-    Result<> done = run_pages(request_, tally);
+    Result<> done = undo::send_within_quotas(request_, last_page_, sender(tally));
     if (done) done = run_turns(tally);
+    if (done && !rescue_file_.empty()) (void)os::Disk().remove(rescue_file_);
     progress_.clear();
     return done;
   }
 
   const undo::UndoRequest& request() const { return request_; }
+  // True if the backup is known not to be an earlier state of this cluster.
+  bool is_foreign() const { return is_foreign_; }
+  // The backup that apply() has taken; empty if there is none.
+  const std::string& rescue_file() const { return rescue_file_; }
 
  private:
   Result<undo::Location> open_backup(undo::Moment moment) {
@@ -147,22 +176,75 @@ class UndoRun {
     return undo::locate(store::Past(*backup_), moment, os::Loop("clock").wall());
   }
 
-  Result<> run_pages(undo::UndoRequest request, UndoTally& tally) {
-    for (;;) {
-      if (backup_ != nullptr) request.backup = undo::read_backup_page(store::Past(*backup_), request);
-      undo::UndoPage page = TRY(call_history<undo::UndoPage>(client_, "Undo", request));
-      for (undo::Step& step : page.steps) {
-        if (request.applies && step.turn.value != 0) {
-          turns_[{step.turn, step.as_of}].push_back(std::move(step.key));
-        } else {
-          tally.add(step, !request.applies || step.effect == undo::Effect::Newer);
-        }
-      }
-      tally.print_lines(progress_);
-      if (request.applies) progress_.show("writing the keys", tally.writes(), expected_);
-      if (!page.next) return {};
-      request.cursor = std::move(*page.next);
+  // A backup from before the first archiver has no number of a history. Its last revision must then have the same time
+  // in the cluster, as far as the cluster remembers.
+  bool has_other_origin(const undo::Location& cluster) const {
+    const uint64_t history = backup_->backups().history;
+    if (history != 0 && cluster.history) return history != *cluster.history;
+    const store::Revision last = backup_->revision();
+    if (last > cluster.current) return true;
+    const Result<undo::Location> same = locate_in_cluster(client_, {.revision = last});
+    return same && same->time_ms != store::Past(*backup_).time_of(last).ms;
+  }
+
+  // Saves the history in a backup before the leader compacts it, and continues from that backup. The backup is a file,
+  // so that an interrupted undo can be repeated.
+  Result<> rescue_history() {
+    const std::string path = fmt::format("witan-undo-{}-{}.db", request_.to, request_.seen);
+    const auto part = TRY(os::PartFile::create(path));
+    const Download download = TRY(download_snapshot(client_, part->file(), progress_));
+    // A state needs several times the bytes of its file, and this machine may also run a member.
+    constexpr uint64_t kMemoryPerByte = 16;
+    if (download.bytes > os::usable_memory() / kMemoryPerByte)
+      return fail(Code::Exhausted, "this machine has little memory");
+    std::unique_ptr<store::Store> state = TRY(read_backup(path, part->file(), &progress_)).store;
+    TRY(undo::check_in_history(store::Past(*state), request_.to));
+    TRY(part->publish());
+    backup_ = std::move(state);
+    rescue_file_ = path;
+    progress_.clear();
+    print_error(
+        fmt::format("witan: memory is short, so the history is kept in {0} until the undo is complete; after an "
+                    "interruption, add --from {0}",
+                    path));
+    return {};
+  }
+
+  Result<undo::UndoPage> call_undo(undo::UndoRequest request) {
+    if (backup_ != nullptr) request.backup = undo::read_backup_page(store::Past(*backup_), request);
+    Result<undo::UndoPage> page = call_history<undo::UndoPage>(client_, "Undo", request);
+    // A backup brings no recipe back.
+    if (page || page.error() != undo::short_of_memory() || backup_ != nullptr || has_recipes_) return page;
+    const Result<> rescued = rescue_history();
+    if (rescued) return call_undo(std::move(request));
+    return fail(Code::Refused,
+                fmt::format("{} (an automatic backup has failed: {})", page.error().message, rescued.error().message));
+  }
+
+  undo::SendPage sender(UndoTally& tally) {
+    return [this, &tally](const undo::UndoRequest& request) {
+      Result<undo::UndoPage> page = call_undo(request);
+      if (page) record(*page, tally);
+      return page;
+    };
+  }
+
+  // Counts and prints a page, and keeps its deferred steps for run_turns().
+  void record(const undo::UndoPage& page, UndoTally& tally) {
+    for (const undo::ParentNote& note : page.parents) {
+      const bool is_new = noted_parents_.insert(note).second;
+      tally.add(note, is_new);
     }
+    for (const undo::Step& step : page.steps) {
+      if (step.turn.value != 0) has_recipes_ = true;
+      if (request_.applies && step.turn.value != 0) {
+        turns_[{step.turn, step.as_of}].push_back(step.key);
+      } else {
+        tally.add(step, !request_.applies || step.effect == undo::Effect::Newer);
+      }
+    }
+    tally.print_lines(progress_);
+    if (request_.applies) progress_.show("writing the keys", tally.writes(), expected_);
   }
 
   // See undo::Step::turn.
@@ -172,7 +254,7 @@ class UndoRun {
       request.to = turn.second;
       request.keys = std::move(keys);
       request.are_deferred = true;
-      TRY(run_pages(std::move(request), tally));
+      TRY(undo::send_in_key_order(request, sender(tally)));
     }
     return {};
   }
@@ -182,7 +264,12 @@ class UndoRun {
   Progress progress_;
   std::unique_ptr<store::Store> backup_;
   undo::UndoRequest request_;
-  size_t expected_ = 0;  // writes
+  size_t expected_ = 0;       // writes
+  std::string last_page_;     // the cursor of the last page in the preview
+  bool has_recipes_ = false;  // that return
+  bool is_foreign_ = false;
+  std::string rescue_file_;
+  std::set<undo::ParentNote> noted_parents_;
   std::map<std::pair<store::Revision, store::Revision>, std::vector<std::string>> turns_;
 };
 
@@ -200,14 +287,15 @@ int apply_undo(const ClientCommand& command, const Arguments& arguments, UndoRun
   if (const Result<> applied = run.apply(tally); !applied) {
     fail_undo(command, arguments, applied.error());
     print_error(fmt::format(
-        "The undo has stopped after {}. Repeat the command with --to {} to complete it. It began at revision {}.",
-        counted(tally.writes(), "key"), request.to, request.seen));
+        "The undo has stopped after {}. Repeat the command with --to {}{} to complete it. It began at revision {}.",
+        counted(tally.writes(), "key"), request.to, run.rescue_file().empty() ? "" : " --from " + run.rescue_file(),
+        request.seen));
     return kError;
   }
   const std::string way_back =
       fmt::format("to take it back: witan undo {}{}{} --to {}\n", shell_word(request.prefix),
                   request.keys.empty() ? "" : " --single", request.prefix.empty() ? " --everything" : "", request.seen);
-  const int printed = print_now(command.json ? tally.json(request) : tally.text("done") + way_back);
+  const int printed = print_now(command.json ? tally.json(request, run.is_foreign()) : tally.text("done") + way_back);
   return tally.is_incomplete() ? kUnreadable : printed;
 }
 
@@ -229,11 +317,14 @@ int run_undo(const Client& client, const ClientCommand& command, const Arguments
   UndoTally preview(listed);
   if (const Result<> seen = run.preview(preview); !seen) return fail_undo(command, arguments, seen.error());
   if (!command.json) print_now(preview.text("plan for " + *target));
+  if (run.is_foreign()) {
+    print_error("witan: warning: the backup belongs to another cluster, or to this one before a restore or recovery");
+  }
 
   const bool may_ask = !command.json && ::isatty(STDIN_FILENO) == 1 && ::isatty(STDOUT_FILENO) == 1;
   if (preview.writes() == 0 || (!arguments.has("--yes") && !may_ask)) {
     const std::string text = preview.writes() == 0 ? "nothing to change\n" : "nothing was changed: add --yes\n";
-    const int printed = print_now(command.json ? preview.json(run.request()) : text);
+    const int printed = print_now(command.json ? preview.json(run.request(), run.is_foreign()) : text);
     return preview.is_incomplete() ? kUnreadable : printed;
   }
   if (!command.json && preview.writes() > 1) {
