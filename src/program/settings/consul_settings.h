@@ -65,7 +65,7 @@ struct AgentSettings {
   FileDefinitions definitions;
   std::map<std::string, std::string> places;  // of the last value of a setting, by the plain_key() of its path
   std::set<std::string> without_effect;       // names of keys and flags
-  std::vector<std::string> ignored_entries;   // a warning for each unusable entry of config_entries.bootstrap
+  std::vector<std::string> ignored_entries;   // a warning for each unusable value that is no error
 };
 
 // Merges a file or a flag into `settings`: lists are appended, other values replaced. Error: Invalid, with the place,

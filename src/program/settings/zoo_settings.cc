@@ -159,6 +159,9 @@ struct ZooKey {
   std::string_view same_as = {};
   Parsed<void> (*read)(ZooSettings& settings, std::string_view value) = nullptr;
   bool property = false;  // also accepted as a -D property
+  // An unknown value of this switch is false, as in Java, and causes a warning. A release has accepted any value, and
+  // false grants no access.
+  bool is_lenient = false;
 };
 
 constexpr ZooKey kKeys[] = {
@@ -194,7 +197,8 @@ constexpr ZooKey kKeys[] = {
     {.name = "DigestAuthenticationProvider.superDigest", .same_as = "zookeeper-super-digest", .property = true},
     {.name = "DigestAuthenticationProvider.enabled",
      .read = read_bool<&ZooKeeperConfig::digest_logins>,
-     .property = true},
+     .property = true,
+     .is_lenient = true},
     {.name = "DigestAuthenticationProvider.digestAlg",
      .read = read_text<&ZooSettings::digest_algorithm>,
      .property = true},
@@ -204,8 +208,14 @@ constexpr ZooKey kKeys[] = {
     {.name = "java.security.krb5.conf", .read = read_text<&ZooKeeperConfig::krb5_file>, .property = true},
     {.name = "java.security.krb5.realm", .read = read_text<&ZooSettings::default_realm>, .property = true},
     {.name = "security.auth_to_local", .read = read_text<&ZooSettings::name_rules>, .property = true},
-    {.name = "kerberos.removeHostFromPrincipal", .read = read_bool<&ZooSettings::removes_host>, .property = true},
-    {.name = "kerberos.removeRealmFromPrincipal", .read = read_bool<&ZooSettings::removes_realm>, .property = true},
+    {.name = "kerberos.removeHostFromPrincipal",
+     .read = read_bool<&ZooSettings::removes_host>,
+     .property = true,
+     .is_lenient = true},
+    {.name = "kerberos.removeRealmFromPrincipal",
+     .read = read_bool<&ZooSettings::removes_realm>,
+     .property = true,
+     .is_lenient = true},
     {.name = "sessionRequireClientSASLAuth", .read = read_bool<&ZooSettings::requires_sasl>, .property = true},
     {.name = "enforce.auth.enabled", .read = read_bool<&ZooSettings::enforces_schemes>, .property = true},
     {.name = "enforce.auth.schemes", .read = read_text<&ZooSettings::enforced_schemes>, .property = true},
@@ -223,6 +233,13 @@ Parsed<void> read_value(const ZooKey& key, ZooSettings& settings, std::string_vi
 }
 
 // ---- Settings whose names have a number ---------------------------------------------------------
+
+Parsed<void> read_or_switch_off(const ZooKey& key, ZooSettings& settings, const WrittenSetting& written) {
+  if (!key.is_lenient || parse_bool(written.value).has_value()) return read_value(key, settings, written.value);
+  settings.config.warnings.push_back(fmt::format("{}: {}: '{}' counts as false, as in ZooKeeper: write true or false",
+                                                 written.where, written.name, written.value));
+  return read_value(key, settings, "false");
+}
 
 Parsed<void> read_server(ZooSettings& settings, const WrittenSetting& written) {
   const Parsed<uint64_t> number = parse_number(written.name.substr(written.name.find('.') + 1), 0, INT32_MAX);
@@ -297,7 +314,7 @@ Result<> apply_zoo_setting(ZooSettings& settings, const WrittenSetting& written)
   if (written.name.starts_with("server.") && !written.is_property) {
     done = read_server(settings, written);
   } else if (key != std::end(kKeys) && (key->property || !written.is_property)) {
-    done = read_value(*key, settings, written.value);
+    done = read_or_switch_off(*key, settings, written);
   } else {
     warn_of_no_effect(settings, written);
   }

@@ -47,6 +47,12 @@ TEST(EtcdFlags, FlagsOverrideVariablesAndAFileReplacesBoth) {
   EXPECT_THAT(config.warnings, ElementsAre(HasSubstr("ETCD_DATA_DIR (beside a file), --name (beside a file)")));
 }
 
+TEST(EtcdFlags, UnusableSwitchThatSkipsAVerificationIsAWarning) {
+  const Config config = of_file("peer-transport-security: {skip-client-san-verification: maybe}").value();
+  EXPECT_EQ(config.tls.peers.compared_hosts, os::ComparedHosts::All);
+  EXPECT_THAT(config.warnings, ElementsAre(HasSubstr("expected true or false")));
+}
+
 TEST(EtcdFlags, EachUrlHasItsOwnTls) {
   const Config config =
       of("--listen-client-urls=https://:1,unix://name:2,unixs:///s --advertise-client-urls=http://0.0.0.0:1 "

@@ -160,6 +160,11 @@ Result<> sort_flag(const std::string& name, EtcdValue value, EtcdFlags& out) {
     out.ignored.emplace_back("enable-v2 (clients of /v2/keys get 404)");
     return {};
   }
+  // A release has accepted any value of this switch, and the verification stays on without the switch.
+  if (name == "peer-skip-client-san-verification" && !switch_text(value)) {
+    out.ignored.push_back(name + " (expected true or false)");
+    return {};
+  }
   if (!declared) {
     (declared_in(kFlagsWithoutEffect, name) ? out.ignored : out.unknown).push_back(name);
     return {};
