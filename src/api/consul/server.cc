@@ -72,7 +72,6 @@ class Server::Impl final : public HttpHandler {
               {.idle = seconds(120),
                .max_connections = options_.max_connections,
                .max_body = 4 * kMaxBody,
-               .max_input = std::min(HttpOptions().max_input, options_.memory.limit() / 2),
                .larger_body = max_body_of,
                .memory = options_.memory,
                .log = parts_.log}),
@@ -227,12 +226,20 @@ class Server::Impl final : public HttpHandler {
     if (route.write != nullptr) return write(key, route, std::move(request));
     if (route.read != nullptr) return read(key, route, std::move(request));
     Request rest{.argument = request.argument, .format = request.format, .credentials = request.credentials};
+    rest.clearance = request.clearance;
     auto finish = [this, key, &route, rest = std::move(rest)](Result<Reply> result) {
       conclude(key, route, rest, std::move(result));
     };
     if (route.call != nullptr) return route.call(request, context_, context_.guard.wrap(std::move(finish)));
     start_wait(
         key, [&](Respond respond) { return route.wait(request, context_, std::move(respond)); }, std::move(finish));
+  }
+  std::string subject_of(const wire::Http1Request& head, const env::PeerInfo& peer) override {
+    if (!gate_.enforces()) return {};
+    const auto routed = route(head, peer, options_);
+    if (!routed) return {};
+    const Result<Clearance> clearance = gate_.identify(routed->request.credentials);
+    return clearance && clearance->enforced() ? clearance->subject : std::string();
   }
   void on_input_ended(HttpKey key) override {
     end_wait(key);
@@ -252,13 +259,15 @@ class Server::Impl final : public HttpHandler {
     return response;
   }
 
-  void reply(HttpKey key, Result<Reply> reply, Format format = {}) {
-    encoder_.encode(std::move(reply), format, [this, key](const EncodedPtr& encoded) { send(http_, key, encoded); });
+  void reply(HttpKey key, Result<Reply> reply, Format format = {}, std::string_view sender = {}) {
+    encoder_.encode(
+        std::move(reply), format, [this, key](const EncodedPtr& encoded) { send(http_, key, encoded); }, nullptr,
+        sender);
   }
 
   void conclude(HttpKey key, const Route& route, const Request& request, Result<Reply> result) {
     gate_.audit(route, request.argument, request.credentials, result);
-    reply(key, std::move(result), request.format);
+    reply(key, std::move(result), request.format, request.clearance.subject);
   }
 
   void read(HttpKey key, const Route& route, Request request) {

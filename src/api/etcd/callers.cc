@@ -4,6 +4,7 @@
 #include <variant>
 
 #include "api/etcd/audit_target.h"
+#include "api/etcd/gateway/gateway.h"
 #include "api/etcd/handlers.h"
 
 namespace witan::api::etcd {
@@ -148,6 +149,12 @@ Status Callers::end(wire::StreamId stream, const Status& status) {
 bool Callers::has_invalid_token(wire::StreamId stream) const {
   const auto found = open_.find(stream.value);
   return found != open_.end() && found->second.invalid_token;
+}
+
+std::string Callers::subject_of_headers(const wire::Metadata& headers) {
+  const std::string_view token = token_of_call(metadata_of_headers(headers));
+  if (token.empty() || !access_.judge().identifies_callers()) return certified_;
+  return access_.subject_of_any_token(token).value_or("");
 }
 
 std::string_view Callers::subject(wire::StreamId stream) const {

@@ -37,6 +37,8 @@ class Callers {
   }
 
   std::string_view subject(wire::StreamId stream) const;
+  // The subject of an HTTP/1 request whose call has not begun; empty without valid credentials.
+  std::string subject_of_headers(const wire::Metadata& headers);
   // See Transport for these four.
   auth::TriedCaller tried_caller(wire::StreamId stream);
   void keep_login(const AccessControl::Login& login);

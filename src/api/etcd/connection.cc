@@ -147,7 +147,9 @@ void Connection::reserve_body() {
   const size_t expected = session_.expected_body();
   if (expected == 0 && (gateway_ == nullptr || !gateway_->is_behind())) return body_memory_.release();
   if (expected <= env::MemoryBudget::kSmall || !body_memory_.is_idle()) return;
-  body_memory_.request(service_.accounts().requests(), remote(), expected, [this](bool granted) {
+  const std::string subject = callers_.subject_of_headers(session_.headers_of_body());
+  const std::string_view sender = sender_of(subject, socket_->peer());
+  body_memory_.request(service_.accounts().requests(), sender, expected, [this](bool granted) {
     granted ? touched() : evict("no memory for a large request became free in time");
   });
 }
@@ -305,11 +307,12 @@ void Connection::on_message(wire::StreamId stream, std::string_view message) {
 // Each paused stream keeps its first window. These windows must not take the memory that their messages wait for.
 void Connection::on_large_message(wire::StreamId stream, size_t bytes) {
   const env::MemoryBudget& memory = service_.options().memory;
-  if (large_requests_.paused() > 0 && memory.used(env::MemoryUse::Buffers) > memory.limit() / 2) {
+  if (large_requests_.paused() > 0 && memory.used(env::MemoryUse::Buffers) > memory.capacity() / 2 &&
+      memory.is_short()) {
     return resume_large_message(stream, false);
   }
   session_.pause_reading(stream, true);
-  large_requests_.add(stream, bytes);
+  large_requests_.add(stream, sender_of(callers_.subject(stream), socket_->peer()), bytes);
 }
 
 void Connection::resume_large_message(wire::StreamId stream, bool has_memory) {

@@ -153,7 +153,7 @@ class Connection final : private env::ConnectionHandler, private wire::GrpcHandl
   std::unique_ptr<PageCalls> pages_;  // null until the first request for the console
   absl::flat_hash_map<int32_t, Call> calls_;
   LargeReads large_reads_;
-  LargeRequests large_requests_{service_.accounts().requests(), remote(),
+  LargeRequests large_requests_{service_.accounts().requests(),
                                 [this](wire::StreamId stream, bool granted) { resume_large_message(stream, granted); }};
   InputReservation body_memory_;
   MemoryAccount account_{service_.accounts(), *this, *socket_};

@@ -13,10 +13,11 @@ constexpr size_t kLargeBytesOfConnection = size_t{8} << 20;
 
 void LargeRequests::admit(size_t unanswered) {
   while (!waiting_.empty() && paused() == waiting_.size() && unanswered + reserved() < kLargeBytesOfConnection) {
-    const auto [stream, bytes] = *waiting_.begin();
+    const auto [stream, message] = *waiting_.begin();
     waiting_.erase(waiting_.begin());
     InputReservation& reservation = admitted_[stream];
-    reservation.request(queue_, remote_, bytes, [this, id = stream](bool granted) { resume_(id, granted); });
+    reservation.request(queue_, message.sender, message.bytes,
+                        [this, id = stream](bool granted) { resume_(id, granted); });
     if (!reservation.is_waiting()) resume_(stream, true);
   }
 }

@@ -3,6 +3,7 @@
 
 #include <cstddef>
 #include <map>
+#include <string>
 #include <string_view>
 #include <utility>
 
@@ -15,12 +16,14 @@ namespace witan::api::etcd {
 // continue, so that renewals do not wait behind large writes.
 class LargeRequests {
  public:
-  // `resume` is called when a stream may continue, or with false if its call must fail. `remote` outlives this object.
-  LargeRequests(env::MemoryQueue& queue, std::string_view remote, Function<void(wire::StreamId, bool)> resume)
-      : queue_(queue), remote_(remote), resume_(std::move(resume)) {}
+  // `resume` is called when a stream may continue, or with false if its call must fail.
+  LargeRequests(env::MemoryQueue& queue, Function<void(wire::StreamId, bool)> resume)
+      : queue_(queue), resume_(std::move(resume)) {}
 
   // A large message has begun on a stream that is now paused.
-  void add(wire::StreamId stream, size_t bytes) { waiting_[stream] = bytes; }
+  void add(wire::StreamId stream, std::string_view sender, size_t bytes) {
+    waiting_[stream] = {std::string(sender), bytes};
+  }
   // The message is complete, or its call has ended. Ignores other streams.
   void remove(wire::StreamId stream) {
     waiting_.erase(stream);
@@ -34,10 +37,14 @@ class LargeRequests {
   size_t reserved() const;
 
  private:
+  struct Message {
+    std::string sender;
+    size_t bytes = 0;
+  };
+
   env::MemoryQueue& queue_;
-  const std::string_view remote_;
   Function<void(wire::StreamId, bool)> resume_;
-  std::map<wire::StreamId, size_t> waiting_;             // the sizes of the messages
+  std::map<wire::StreamId, Message> waiting_;
   std::map<wire::StreamId, InputReservation> admitted_;  // at most one of them waits for memory
 };
 

@@ -158,7 +158,7 @@ size_t limit_ranges(store::Txn& txn, const env::MemoryBudget& memory) {
   list_ranges(txn, ranges);
   if (ranges.size() < 2) return SIZE_MAX;
   // The factor 2 allows for the spare capacity of a vector.
-  const size_t most = std::max<size_t>(1, memory.limit() / (2 * sizeof(store::KeyVersion)) / ranges.size());
+  const size_t most = std::max<size_t>(1, memory.capacity() / (2 * sizeof(store::KeyVersion)) / ranges.size());
   for (store::Range* range : ranges) {
     if (range->limit <= 0 || std::cmp_greater(range->limit, most)) range->limit = static_cast<int64_t>(most + 1);
   }

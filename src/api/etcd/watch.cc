@@ -53,7 +53,7 @@ bool may_read_all(const auth::Standing& caller, const store::KeyRange& range) {
 
 // The hub has a copy of the range.
 size_t memory_of_watcher(const store::KeyRange& range, std::span<const store::KeyRange> parts) {
-  constexpr size_t kNodes = 512;  // in the maps of the stream and of the hub
+  constexpr size_t kNodes = 640;  // in the maps of the stream and of the hub
   size_t bytes = kNodes + 2 * (range.begin.size() + range.end.size());
   for (const store::KeyRange& part : parts) bytes += sizeof(part) + part.begin.size() + part.end.size();
   return bytes;
@@ -283,12 +283,12 @@ bool WatchStream::lacks_memory(size_t events) const {
 
 bool WatchStream::reserve_memory(size_t bytes) {
   MemoryAccount* const account = service_.transport().account(call_);
-  return account == nullptr || account->resize_watches(account->watch_bytes() + bytes);
+  return account == nullptr || account->resize_watches({.own = account->watch_bytes() + bytes, .subject = subject()});
 }
 
 void WatchStream::release_memory(size_t bytes) {
   if (MemoryAccount* const account = service_.transport().account(call_))
-    account->resize_watches(account->watch_bytes() - bytes);
+    account->resize_watches({.own = account->watch_bytes() - bytes});
 }
 
 void WatchStream::go_live(Watcher& watcher, store::Revision first) {

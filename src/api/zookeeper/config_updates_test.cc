@@ -25,7 +25,7 @@ TEST(ConfigUpdates, NotifiesWatchersWhenTheMembersChange) {
   node::testing::TestLoop loop;
   node::testing::FakeClient client(loop);
   NotifiedConnections sink;
-  Watches watches(sink);
+  Watches watches(sink, {});
   ConfigUpdates config(client, watches, false);
   watches.add(5, store::kConfigZnode, kDataWatch);
 

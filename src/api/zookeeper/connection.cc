@@ -124,10 +124,10 @@ void Connection::renew_while_paused() {
 void Connection::reserve_packet() {
   if (stage_ == Stage::Closing) return packet_memory_.release();
   if (framer_.expected() <= env::MemoryBudget::kSmall || !packet_memory_.is_idle()) return;
-  packet_memory_.request(
-      context_.accounts.requests(), socket_->peer().remote, framer_.expected(), [this](bool granted) {
-        granted ? context_.owner.flush_later(id_) : close("no memory for a large request became free in time");
-      });
+  const std::string_view sender = sender_of(authentication_.identities().subject(), socket_->peer());
+  packet_memory_.request(context_.accounts.requests(), sender, framer_.expected(), [this](bool granted) {
+    granted ? context_.owner.flush_later(id_) : close("no memory for a large request became free in time");
+  });
 }
 
 MemoryHolder::Buffers Connection::buffers() const {

@@ -529,22 +529,26 @@ bool Requests::watch(std::string_view path, WatchKinds kinds) {
   if (path.size() > store::kMaxPathBytes) return true;  // no znode can have this path
   context_.watches.add(connection_, path, kinds);
   if (context_.watches.paths_of(connection_) <= context_.options.max_watched_paths && count_watches()) return true;
-  context_.log.info("closing the connection of {}: it watches too many paths", replies_.remote());
+  context_.log.info("closing the connection of {}: it watches too many paths (see --client-memory and --user-watchers)",
+                    replies_.remote());
   replies_.close("the client watches too many paths");
   return false;
 }
 
 bool Requests::count_watches() {
-  const size_t memory = context_.watches.memory_of(connection_);
-  if (memory > env::MemoryBudget::kSmall && memory > replies_.account().watch_bytes() && context_.access.enabled()) {
+  const size_t paths = context_.watches.paths_of(connection_);
+  const MemoryAccount::WatchMemory memory{.own = paths * Watches::kBytesOfWatcher,
+                                          .shared = context_.watches.memory_of(connection_),
+                                          .subject = authentication_.identities().subject()};
+  const bool has_grown = memory.own + memory.shared > replies_.account().watch_bytes();
+  if (memory.shared > env::MemoryBudget::kSmall && has_grown && context_.access.enabled()) {
     // A client may set a few watches before its login (core C7).
-    const auth::RightsPtr rights = context_.access.standing(authentication_.identities().subject()).rights;
+    const auth::RightsPtr rights = context_.access.standing(memory.subject).rights;
     if (!rights->allows_some(auth::Resource::Key, auth::Verb::Read, {})) return false;
   }
   const bool fits = replies_.account().resize_watches(memory);
   if (!fits) return false;
-  return !watchers_.counts() || watchers_.resize(context_.access.standing(authentication_.identities().subject()),
-                                                 context_.watches.paths_of(connection_));
+  return !watchers_.counts() || watchers_.resize(context_.access.standing(memory.subject), paths);
 }
 
 void Requests::handle(Number number, const AddWatchRequest& request) {

@@ -11,7 +11,7 @@ namespace witan::api::zookeeper {
 namespace {
 
 size_t memory_of_path(std::string_view path) {
-  constexpr size_t kTables = 128;  // the entry, and its places in the index and in the set of the connection
+  constexpr size_t kTables = 128;  // the entry, the first node of its watchers, and its place in the index
   return kTables + path.size();
 }
 
@@ -36,6 +36,7 @@ void Watches::add(uint32_t connection, std::string_view path, WatchKinds kinds) 
     }
     entries_[slot].path = path;
     index_.emplace(entries_[slot].path, slot);
+    set_path_bytes(path_bytes_ + memory_of_path(path));
   }
   WatchKinds& held = entries_[slot].watchers[connection];
   if (held == kNoWatch) {
@@ -94,7 +95,15 @@ void Watches::remove_from(Slot slot, uint32_t connection, WatchKinds kinds) {
   if (entry.watchers.empty()) erase_path(slot);
 }
 
+// The share changes in large units, so that most paths do not write the counts that all loops share.
+void Watches::set_path_bytes(size_t bytes) {
+  constexpr size_t kUnit = size_t{8} << 10;
+  path_bytes_ = bytes;
+  share_.resize(bytes / kUnit * kUnit);
+}
+
 void Watches::erase_path(Slot slot) {
+  set_path_bytes(path_bytes_ - memory_of_path(entries_[slot].path));
   index_.erase(entries_[slot].path);
   std::string().swap(entries_[slot].path);
   free_.push_back(slot);

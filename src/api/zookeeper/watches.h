@@ -18,6 +18,7 @@
 #include "core/store/types.h"
 #include "foundation/base/blob.h"
 #include "foundation/base/chain.h"
+#include "foundation/env/memory_budget.h"
 
 namespace witan::api::zookeeper {
 
@@ -65,7 +66,11 @@ inline constexpr WatchKinds kChildTable = kChildWatch | kPersistentWatch;
 
 class Watches {
  public:
-  explicit Watches(WatchSink& sink) : sink_(sink) {}
+  // The memory that a connection adds to a watched path: its place among the watchers, and a slot in its own set.
+  static constexpr size_t kBytesOfWatcher = 24;
+
+  // Counts each watched path once in `budget`. The connections count their kBytesOfWatcher.
+  Watches(WatchSink& sink, const env::MemoryBudget& budget) : sink_(sink), share_(budget, env::MemoryUse::Watches) {}
 
   void add(uint32_t connection, std::string_view path, WatchKinds kinds);
   WatchKinds at(uint32_t connection, std::string_view path) const;
@@ -78,7 +83,7 @@ class Watches {
   // ---- counts and listings
   bool watching(uint32_t connection) const { return connections_.contains(connection); }
   size_t paths_of(uint32_t connection) const;
-  // The memory of the watches of a connection, as if no other connection watched the same paths.
+  // The memory of the paths that a connection watches, which other connections may watch, too.
   size_t memory_of(uint32_t connection) const;
   std::vector<uint32_t> connections() const;  // connections with at least one watch, sorted
   // Paths on which the connection has a watch of one of `kinds`, sorted.
@@ -98,8 +103,11 @@ class Watches {
   void collect_above(std::string_view path);
   void remove_from(Slot slot, uint32_t connection, WatchKinds kinds);
   void erase_path(Slot slot);
+  void set_path_bytes(size_t bytes);
 
   WatchSink& sink_;
+  size_t path_bytes_ = 0;
+  env::MemoryShare share_;     // path_bytes_, rounded down
   std::deque<Entry> entries_;  // by slot; a deque, because index_ points into the entries
   std::vector<Slot> free_;
   absl::flat_hash_map<std::string_view, Slot> index_;  // by path

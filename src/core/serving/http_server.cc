@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <optional>
 #include <span>
+#include <string>
 #include <utility>
 
 #include "core/serving/input_reservation.h"
@@ -98,14 +99,16 @@ class HttpServer::Connection final : private env::ConnectionHandler, private Mem
     const bool is_receiving = !busy_ && !body_memory_.is_waiting();
     return {.input = input_ - std::min(input_, body_memory_.size()),
             .output = socket_->unsent(),
-            .awaited = is_receiving ? std::max(input_, body_memory_.size() / kCopiesOfBody) : 0};
+            .awaited = is_receiving ? std::max(input_, body_memory_.size() / kCopiesOfBody) : 0,
+            .is_shared_counted = unread_body_ != nullptr};
   }
   void evict(std::string_view reason) override { on_closed(reason); }
 
+  size_t max_input() const { return std::min(server_.options_.max_input, server_.options_.memory.capacity() / 2); }
   void count_input(size_t bytes) { server_.input_ += bytes - std::exchange(input_, bytes); }
 
   void next_request() {
-    if (input_ > wire::Http1Decoder::kMaxHeader && server_.input_ > server_.options_.max_input) return refuse(503);
+    if (input_ > wire::Http1Decoder::kMaxHeader && server_.input_ > max_input()) return refuse(503);
     wire::Http1Request request;
     switch (decoder_.next(request)) {
       case wire::Http1Decoder::Input::More: return input_ended_ ? leave() : read_more();
@@ -132,7 +135,8 @@ class HttpServer::Connection final : private env::ConnectionHandler, private Mem
     if (decoder_.body_expected() <= env::MemoryBudget::kSmall) return;
     close_in(env::MemoryQueue::kLongestWait + server_.options_.idle);  // a client that waits for memory is not idle
     const size_t bytes = kCopiesOfBody * decoder_.body_expected();
-    body_memory_.request(server_.accounts_.requests(), peer().remote, bytes, [this](bool granted) {
+    const std::string subject = server_.handler_.subject_of(decoder_.head(), peer());
+    body_memory_.request(server_.accounts_.requests(), sender_of(subject, peer()), bytes, [this](bool granted) {
       if (closing_) return;
       granted ? read_more() : refuse(503);
       account_.update();

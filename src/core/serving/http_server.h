@@ -47,6 +47,8 @@ class HttpHandler {
   // Serves a request, by one call of HttpServer::answer(), during this call or at any later time. `request` is valid
   // during this call. The next request of the connection is served after the answer.
   virtual void on_request(HttpKey key, const wire::Http1Request& request) = 0;
+  // Returns the user or token in whose turn a large body waits for memory; empty without valid credentials.
+  virtual std::string subject_of(const wire::Http1Request& /*head*/, const env::PeerInfo& /*peer*/) { return {}; }
   // The client closed its sending side before the answer. It may have left, so a long wait should end now.
   virtual void on_input_ended(HttpKey /*key*/) {}
   // The connection ended before the answer. Also called by ~HttpServer() and close_all().
@@ -63,7 +65,8 @@ struct HttpOptions {
   size_t max_connections = 100;      // further ones are closed at once
   Duration stop_grace = seconds(2);  // time for requests in progress when the server stops
   size_t max_body = wire::Http1Decoder::kMaxBody;
-  size_t max_input = size_t{256} << 20;  // bytes of all unanswered requests; above it, large requests are refused
+  // Bytes of all unanswered requests. Above this, or above half of `memory`, large requests are refused.
+  size_t max_input = size_t{256} << 20;
   wire::Http1Decoder::BodyLimit larger_body = nullptr;  // raises `max_body` for some requests
   env::MemoryBudget memory{};
   Logger log{};

@@ -3,25 +3,33 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <string_view>
 #include <utility>
 
 #include "foundation/base/guard.h"
 #include "foundation/base/log.h"
+#include "foundation/env/bytes_by_sender.h"
 #include "foundation/env/memory_queue.h"
 #include "foundation/env/network.h"
 #include "foundation/env/timer.h"
 
 namespace witan::api {
 
+// The name under which a client takes turns and holds memory: its user or token, or else its connection.
+inline std::string_view sender_of(std::string_view subject, const env::PeerInfo& peer) {
+  return subject.empty() ? peer.remote : subject;
+}
+
 // A connection, as its account sees it.
 class MemoryHolder {
  public:
   struct Buffers {
-    size_t input = 0;    // received and not served, without the requests that have a reservation
-    size_t output = 0;   // not taken by the client, with the bytes in the socket
-    size_t awaited = 0;  // the memory of requests whose rest the client may send now
+    size_t input = 0;                // received and not served, without the requests that have a reservation
+    size_t output = 0;               // not taken by the client, with the bytes in the socket
+    size_t awaited = 0;              // the memory of requests whose rest the client may send now
+    bool is_shared_counted = false;  // the owner of the shared output has a share of the budget
   };
 
   virtual ~MemoryHolder() = default;
@@ -32,11 +40,12 @@ class MemoryHolder {
 
 class MemoryAccount;
 
-// The accounts of one API on one loop. While the budget is short, closes the connections that keep memory and make no
-// progress, the largest first. Outlives its accounts.
+// The accounts of one API on one loop. While other clients need the memory, closes the connections that keep buffers
+// and make no progress, and the connections of the sender with the most watches. Outlives its accounts.
 class MemoryAccounts {
  public:
-  // A connection is stalled if its client has moved less than a tenth of its bytes in each of so many seconds.
+  // A connection is stalled if its client has moved less than a tenth of its bytes in so many seconds, and has not made
+  // up for them.
   static constexpr int kStalledSeconds = 3;
 
   MemoryAccounts(env::Loop& loop, const env::MemoryBudget& budget, Logger log)
@@ -50,18 +59,24 @@ class MemoryAccounts {
  private:
   friend class MemoryAccount;
 
+  using LargestFirst = std::multimap<size_t, MemoryAccount*, std::greater<>>;
+
   // Adds an account to holders_, and returns its number there.
   uint64_t add_holder(MemoryAccount& account);
   // Runs once in a second while there are holders.
   void review();
+  // These two close as many of the connections as the budget needs.
+  void evict_stalled(const LargestFirst& stalled);
+  void evict_watchers();
 
   env::Loop& loop_;
   const env::MemoryBudget budget_;
   const Logger log_;
   env::MemoryQueue requests_;
-  std::map<uint64_t, MemoryAccount*> holders_;  // the accounts that have had buffers since the last review
+  std::map<uint64_t, MemoryAccount*> holders_;  // the accounts with buffers or watches since the last review
   uint64_t last_holder_ = 0;
   uint64_t evictions_ = 0;
+  uint64_t overruns_ = 0;  // of the budget, at the last review
   env::Timer timer_;
 };
 
@@ -85,9 +100,15 @@ class MemoryAccount {
   // True if the connection must begin no further work until its buffers shrink.
   bool is_overdrawn() const { return buffers_.size() > env::MemoryBudget::kSmall && accounts_.budget_.is_full(); }
 
+  struct WatchMemory {
+    size_t own = 0;
+    size_t shared = 0;           // with other connections; counts for the sender, and the API adds it to the budget
+    std::string_view subject{};  // of the client; needed only for growth
+  };
   // Sets the memory of the connection's watches. Returns false, and changes nothing, if more does not fit.
-  bool resize_watches(size_t bytes);
-  size_t watch_bytes() const { return watches_.size(); }
+  bool resize_watches(const WatchMemory& memory);
+  // The own and the shared bytes.
+  size_t watch_bytes() const { return watch_bytes_; }
 
  private:
   friend class MemoryAccounts;
@@ -95,6 +116,8 @@ class MemoryAccount {
   // Ends one second of observation. Returns the bytes that wait for the client.
   size_t review();
   void evict(std::string_view reason);
+  bool may_grow_watches(const WatchMemory& memory) const;
+  env::BytesBySender::Slot slot_of(std::string_view subject) const;
 
   MemoryAccounts& accounts_;
   MemoryHolder& holder_;
@@ -102,6 +125,8 @@ class MemoryAccount {
   env::MemoryShare answers_;
   env::MemoryShare buffers_;  // without answers_ and shared_
   env::MemoryShare watches_;
+  size_t watch_bytes_ = 0;
+  env::BytesBySender::Slot watcher_{};  // the sender for which watch_bytes_ counts
   size_t shared_ = 0;
   size_t old_answers_ = 0;  // answers_ at the last review
   uint64_t number_ = 0;     // in MemoryAccounts::holders_; 0: none

@@ -1,8 +1,14 @@
 #include "foundation/env/memory_budget.h"
 
 #include <algorithm>
+#include <atomic>
 #include <cstddef>
+#include <memory>
 #include <utility>
+
+#include "foundation/base/check.h"
+#include "foundation/env/bytes_by_sender.h"
+#include "foundation/env/memory_turns.h"
 
 namespace witan::env {
 
@@ -15,9 +21,32 @@ constexpr size_t kModerateAnswer = size_t{1} << 20;
 
 }  // namespace
 
-// Two loops may find the same room. The last eighth of the limit allows for that, and for small requests and answers.
+struct MemoryBudget::CountsWithSenders : Counts {
+  MemoryTurns answers;
+  MemoryTurns requests;
+  BytesBySender watches;
+};
+
+MemoryBudget::MemoryBudget(size_t limit) : limit_(limit), counts_(std::make_shared<CountsWithSenders>()) {}
+
+MemoryTurns& MemoryBudget::turns(MemoryUse use) const {
+  CHECK(use == MemoryUse::Answers || use == MemoryUse::Requests);
+  auto& counts = static_cast<CountsWithSenders&>(*counts_);
+  return use == MemoryUse::Answers ? counts.answers : counts.requests;
+}
+
+BytesBySender& MemoryBudget::watches_by_sender() const { return static_cast<CountsWithSenders&>(*counts_).watches; }
+
+// Half of the state's memory is never lent, so that the usual growth of the state takes nothing back from clients.
+// If the state grows further while clients use the loan, large writes find no room until the loan is returned.
+void MemoryBudget::on_state_size(size_t bytes) const {
+  const size_t most = counts_->state_limit;
+  counts_->loan.store(most - std::clamp(bytes, most / 2, most), std::memory_order_relaxed);
+}
+
+// Two loops may find the same room. The last eighth allows for that, and for small requests and answers.
 bool MemoryBudget::has_room(MemoryUse use, size_t bytes) const {
-  const bool fits = used() + bytes <= limit_ - limit_ / 8;
+  const bool fits = used() + bytes <= capacity() / 8 * 7;
   const size_t of_use = used(use);
   switch (use) {
     case MemoryUse::Answers: {
@@ -25,7 +54,7 @@ bool MemoryBudget::has_room(MemoryUse use, size_t bytes) const {
       return fits && (of_use + bytes <= most || of_use <= most / 4 || bytes <= kModerateAnswer);
     }
     case MemoryUse::Requests: return fits && of_use + bytes <= limit_ / 2;
-    case MemoryUse::Watches: return of_use + bytes <= limit_ / 4;  // a watch cannot wait for the other uses
+    case MemoryUse::Watches: return of_use + bytes <= capacity() / 2;  // a watch cannot wait for the other uses
     case MemoryUse::Buffers: break;
   }
   return fits;
@@ -33,7 +62,7 @@ bool MemoryBudget::has_room(MemoryUse use, size_t bytes) const {
 
 // Below this mark, the largest reservation fits beside the watches.
 size_t MemoryBudget::shortage(size_t uncounted) const {
-  const size_t mark = used(MemoryUse::Watches) + limit_ / 4;
+  const size_t mark = std::min(used(MemoryUse::Watches) + capacity() / 4, capacity() / 8 * 5);
   return std::max(used() + uncounted, mark) - mark;
 }
 
@@ -43,7 +72,9 @@ bool MemoryShare::resize(size_t bytes) {
   const size_t change = bytes - before;  // wraps around for a smaller size
   budget_.count_of(use_).fetch_add(change, std::memory_order_relaxed);
   budget_.counts_->total.fetch_add(change, std::memory_order_relaxed);
-  return bytes < before || bytes <= MemoryBudget::kSmall || !budget_.is_full();
+  if (bytes < before || bytes <= MemoryBudget::kSmall || !budget_.is_full()) return true;
+  budget_.counts_->overruns.fetch_add(1, std::memory_order_relaxed);
+  return false;
 }
 
 void MemoryShare::take(MemoryShare& other) {

@@ -10,6 +10,9 @@
 
 namespace witan::env {
 
+class BytesBySender;
+class MemoryTurns;
+
 enum class MemoryUse : uint8_t {
   Answers,   // results that are being collected or encoded, and answers in their first second
   Requests,  // large requests that are being received, and writes without an outcome
@@ -19,20 +22,32 @@ enum class MemoryUse : uint8_t {
 
 // Copies refer to the same counts, and may be used on different loops. The limit is not divided among the loops,
 // because one answer may need most of the limit.
+//
+// The limit is the memory that clients have beside a full state. While the state is smaller, the budget borrows a part
+// of the state's memory. The limit and this loan are the capacity. Work in progress is bounded by the limit alone,
+// because more work at once would not be finished sooner.
 class MemoryBudget {
  public:
   // A request or an answer up to this size needs no reservation, so that large ones stop no other request. This is also
   // the low-water mark of a socket, below which a connection does not learn that its output was sent.
   static constexpr size_t kSmall = size_t{64} << 10;
 
-  MemoryBudget() = default;
-  explicit MemoryBudget(size_t limit) : limit_(limit) {}
+  MemoryBudget() : MemoryBudget(size_t{512} << 20) {}
+  explicit MemoryBudget(size_t limit);
+
+  // Allows a loan from the `bytes` that the state may use. Call it before other loops use the budget.
+  void borrow_from_state(size_t bytes) const { counts_->state_limit = bytes; }
+  // Adjusts the loan to the present memory of the state.
+  void on_state_size(size_t bytes) const;
 
   size_t limit() const { return limit_; }
+  size_t capacity() const { return limit_ + counts_->loan.load(std::memory_order_relaxed); }
   // Limits data that is built in one step and copied a few times before it is counted.
-  size_t step_limit() const { return limit_ / 8; }
+  size_t step_limit() const { return capacity() / 8; }
   // Larger work begins with this much, and is refused if the rest is missing later.
-  size_t largest_reservation() const { return limit_ / 4; }
+  size_t largest_reservation(MemoryUse use = MemoryUse::Answers) const {
+    return (use == MemoryUse::Requests ? limit_ : capacity()) / 4;
+  }
 
   size_t used() const { return counts_->total.load(std::memory_order_relaxed); }
   size_t used(MemoryUse use) const { return count_of(use).load(std::memory_order_relaxed); }
@@ -41,11 +56,19 @@ class MemoryBudget {
   // False if a connection with many unanswered requests must add no more. Room remains for the large requests of
   // others.
   bool welcomes_requests() const { return has_room(MemoryUse::Requests, limit_ / 8); }
+  // True if the largest reservation would have to wait, if `uncounted` more are in use.
+  bool is_short(size_t uncounted = 0) const { return !has_room(MemoryUse::Buffers, largest_reservation() + uncounted); }
   // The bytes that must be freed so that no reservation waits for long, if `uncounted` more are in use.
   size_t shortage(size_t uncounted) const;
-  bool is_full() const { return used() > limit_; }
-  // True if memory without a reservation has exceeded the limit by far. Connections that grow are then closed.
-  bool overflows() const { return used() > limit_ + limit_ / 8; }
+  bool is_full() const { return used() > capacity(); }
+  // True if memory without a reservation has exceeded the capacity by far. Connections that grow are then closed.
+  bool overflows() const { return used() > capacity() + limit_ / 8; }
+  // The number of times that a share has outgrown the budget.
+  uint64_t overruns() const { return counts_->overruns.load(std::memory_order_relaxed); }
+
+  // The order of the work that waits for Answers or for Requests.
+  MemoryTurns& turns(MemoryUse use) const;
+  BytesBySender& watches_by_sender() const;
 
  private:
   friend class MemoryShare;
@@ -53,11 +76,15 @@ class MemoryBudget {
   struct Counts {
     std::atomic<size_t> total{0};
     std::array<std::atomic<size_t>, 4> by_use{};
+    std::atomic<size_t> loan{0};
+    std::atomic<uint64_t> overruns{0};
+    size_t state_limit = 0;
   };
+  struct CountsWithSenders;
   std::atomic<size_t>& count_of(MemoryUse use) const { return counts_->by_use[static_cast<size_t>(use)]; }
 
-  size_t limit_ = size_t{512} << 20;
-  std::shared_ptr<Counts> counts_ = std::make_shared<Counts>();
+  size_t limit_;
+  std::shared_ptr<Counts> counts_;  // points to CountsWithSenders
 };
 
 // Bytes of a budget, which the destructor returns. One loop at a time uses a share.

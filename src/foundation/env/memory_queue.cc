@@ -7,6 +7,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include <fmt/format.h>
 
@@ -15,49 +16,91 @@ namespace witan::env {
 namespace {
 
 constexpr Duration kMemoryPollInterval = milliseconds(5);
-constexpr Duration kDropInterval = milliseconds(250);  // drop_stale() visits all work
+constexpr Duration kTurnPollInterval = milliseconds(1);  // there is room, but another queue has the turn
+constexpr Duration kDropInterval = milliseconds(250);    // drop_stale() visits all work
 
 }  // namespace
 
+MemoryQueue::~MemoryQueue() {
+  while (!queue_.empty()) turns_.cancel(take(queue_.begin()).ticket);
+}
+
+size_t MemoryQueue::bytes_of(const Work& work) const { return std::min(work.bytes, budget_.largest_reservation(use_)); }
+
 void MemoryQueue::add(std::string_view sender, Work work) {
-  work.bytes = std::min(work.bytes, budget_.largest_reservation());
-  if (queue_.empty() && budget_.has_room(use_, work.bytes)) return start(std::move(work));
-  if (queue_.empty()) timer_.start(kMemoryPollInterval, [this] { poll(); });
-  const size_t cost = std::max<size_t>(work.bytes, 1);
-  queue_.push(sender, cost, {std::move(work), loop_.now()});
+  const size_t bytes = bytes_of(work);
+  if (turns_.is_idle() && budget_.has_room(use_, bytes)) return start(std::move(work));
+  if (queue_.empty()) timer_.start(kTurnPollInterval, [this] { poll(); });
+  const MemoryTurns::Ticket ticket = turns_.issue(BytesBySender::slot_of(sender), std::max<size_t>(bytes, 1));
+  queue_.emplace(ticket.finish, Waiting{std::move(work), loop_.now(), std::string(sender), ticket});
+  bytes_ += ticket.bytes;
+  announce();
 }
 
 void MemoryQueue::start(Work work) {
   auto reservation = std::make_shared<MemoryShare>(budget_, use_);
-  reservation->resize(work.bytes);
+  reservation->resize(bytes_of(work));
   work.start(std::move(reservation));
 }
 
+MemoryQueue::Waiting MemoryQueue::take(Queue::iterator place) {
+  Waiting waiting = std::move(place->second);
+  queue_.erase(place);
+  bytes_ -= waiting.ticket.bytes;
+  announce();
+  return waiting;
+}
+
+void MemoryQueue::announce() {
+  if (announcement_ == nullptr) announcement_ = turns_.take_announcement();
+  if (announcement_ == nullptr) return;
+  if (!queue_.empty()) announcement_->first_finish = queue_.begin()->first;
+  announcement_->bytes = bytes_;
+  if (queue_.empty()) std::exchange(announcement_, nullptr)->is_taken = false;
+}
+
+// Work may pass the earlier tickets of other queues only if all work of those queues fits, too. So a busy loop delays
+// no other loop while there is enough memory.
 void MemoryQueue::poll() {
   const Instant now = loop_.now();
   if (now >= next_drop_) drop_stale();
-  while (!queue_.empty() && budget_.has_room(use_, queue_.front().work.bytes)) {
-    slowed_.add(now, queue_.front_sender(), now - queue_.front().since);
-    start(queue_.pop().work);
+  while (!queue_.empty()) {
+    const Waiting& first = queue_.begin()->second;
+    const size_t bytes = bytes_of(first.work);
+    if (!budget_.has_room(use_, bytes)) return timer_.start(kMemoryPollInterval, [this] { poll(); });
+    if (!budget_.has_room(use_, bytes + turns_.bytes_before(first.ticket))) {
+      return timer_.start(kTurnPollInterval, [this] { poll(); });
+    }
+    Waiting next = take(queue_.begin());
+    turns_.serve(next.ticket);
+    slowed_.add(now, next.sender, now - next.since);
+    start(std::move(next.work));
   }
-  if (!queue_.empty()) timer_.start(kMemoryPollInterval, [this] { poll(); });
 }
 
+// The callbacks run after the walk, because a callback may add work.
 void MemoryQueue::drop_stale() {
   const Instant now = loop_.now();
   next_drop_ = now + kDropInterval;
   const auto is_late = [now](const Waiting& waiting) { return now - waiting.since >= kLongestWait; };
-  const auto is_stale = [&](Waiting& waiting) {
-    return is_late(waiting) || (waiting.work.is_wanted && !waiting.work.is_wanted());
-  };
-  for (Waiting& waiting : queue_.take_if(is_stale)) {
+  std::vector<Waiting> stale;
+  for (auto next = queue_.begin(); next != queue_.end();) {
+    const auto place = next++;
+    Work& work = place->second.work;
+    if (is_late(place->second) || (work.is_wanted && !work.is_wanted())) stale.push_back(take(place));
+  }
+  for (Waiting& waiting : stale) {
+    turns_.cancel(waiting.ticket);
     waiting.work.start(is_late(waiting) ? fail(Code::Exhausted, "no memory became free in time")
                                         : fail(Code::Unavailable, "the answer is no longer needed"));
   }
 }
 
 void MemoryQueue::cancel_all() {
-  for (Waiting& waiting : queue_.take_if([](const Waiting&) { return true; })) {
+  std::vector<Waiting> all;
+  while (!queue_.empty()) all.push_back(take(queue_.begin()));
+  for (Waiting& waiting : all) {
+    turns_.cancel(waiting.ticket);
     waiting.work.start(fail(Code::Unavailable, "the work was cancelled"));
   }
 }
@@ -85,7 +128,7 @@ void measure_budget(MetricPage& page, const MemoryBudget& budget) {
   page.add(kUsed, static_cast<double>(budget.used(MemoryUse::Requests)), R"(use="requests")");
   page.add(kUsed, static_cast<double>(budget.used(MemoryUse::Watches)), R"(use="watches")");
   page.add(kUsed, static_cast<double>(budget.used(MemoryUse::Buffers)), R"(use="buffers")");
-  page.add(kLimit, static_cast<double>(budget.limit()));
+  page.add(kLimit, static_cast<double>(budget.capacity()));
 }
 
 }  // namespace witan::env

@@ -3,20 +3,23 @@
 
 #include <cstddef>
 #include <cstdint>
+#include <map>
+#include <string>
 #include <string_view>
 #include <utility>
 
 #include "foundation/base/result.h"
 #include "foundation/env/activity.h"
-#include "foundation/env/fair_queue.h"
 #include "foundation/env/loop.h"
 #include "foundation/env/memory_budget.h"
+#include "foundation/env/memory_turns.h"
 #include "foundation/env/metrics.h"
 #include "foundation/env/timer.h"
 
 namespace witan::env {
 
-// Belongs to one loop. The destructor drops the waiting work.
+// Belongs to one loop. All queues of a budget that have the same use share their turns. The destructor drops the
+// waiting work.
 class MemoryQueue {
  public:
   static constexpr Duration kLongestWait = seconds(30);
@@ -29,9 +32,12 @@ class MemoryQueue {
   };
 
   MemoryQueue(Loop& loop, MemoryBudget budget, MemoryUse use)
-      : loop_(loop), budget_(std::move(budget)), use_(use), timer_(loop) {}
+      : loop_(loop), budget_(std::move(budget)), use_(use), turns_(budget_.turns(use)), timer_(loop) {}
+  ~MemoryQueue();
+  MemoryQueue(const MemoryQueue&) = delete;
+  MemoryQueue& operator=(const MemoryQueue&) = delete;
 
-  // Starts the work within this call if there is room and no other work waits.
+  // Starts the work within this call if there is room and no work waits in any queue.
   void add(std::string_view sender, Work work);
   void cancel_all();
 
@@ -42,9 +48,19 @@ class MemoryQueue {
   struct Waiting {
     Work work;
     Instant since;
+    std::string sender;
+    MemoryTurns::Ticket ticket;
   };
 
+  using Queue = std::multimap<uint64_t, Waiting>;  // by the finish of the ticket
+
+  // The size of the reservation, which depends on the present capacity.
+  size_t bytes_of(const Work& work) const;
   void start(Work work);
+  // Removes work from the queue. The caller ends its ticket.
+  Waiting take(Queue::iterator place);
+  // Shows the state of this queue to the other queues.
+  void announce();
   // Starts the work that fits. Runs again soon while work waits, because other loops return memory without a notice.
   void poll();
   // Ends the work that is not wanted, or has waited for too long.
@@ -53,7 +69,10 @@ class MemoryQueue {
   Loop& loop_;
   const MemoryBudget budget_;
   const MemoryUse use_;
-  FairQueue<Waiting> queue_;
+  MemoryTurns& turns_;
+  MemoryTurns::Announcement* announcement_ = nullptr;  // null while the queue is empty
+  Queue queue_;
+  size_t bytes_ = 0;  // of the tickets in queue_
   SlowedSenders slowed_;
   Timer timer_;
   Instant next_drop_;

@@ -49,5 +49,6 @@ size_t GrpcServerConnection::memory() const { return session_->memory(); }
 size_t GrpcServerConnection::input_memory() const { return session_->input_memory(); }
 
 size_t GrpcServerConnection::expected_body() const { return session_->expected_body(); }
+Metadata GrpcServerConnection::headers_of_body() const { return session_->headers_of_body(); }
 
 }  // namespace witan::wire

@@ -187,6 +187,8 @@ class GrpcServerConnection {
   size_t input_memory() const;
   // The largest size that an incomplete HTTP/1 body can reach; 0 while only a few bytes of a body have arrived.
   size_t expected_body() const;
+  // The headers before that body, which are valid until the next bytes arrive. Requires expected_body() > 0.
+  Metadata headers_of_body() const;
 
  private:
   class Session;

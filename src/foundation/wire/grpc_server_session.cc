@@ -211,6 +211,11 @@ size_t GrpcServerConnection::Session::memory() const { return queued_ + output_.
 
 size_t GrpcServerConnection::Session::expected_body() const { return http1_ == nullptr ? 0 : http1_->expected_body(); }
 
+Metadata GrpcServerConnection::Session::headers_of_body() const {
+  const HttpHeaders& headers = http1_->expected_head().headers;
+  return Metadata(headers.begin(), headers.end());
+}
+
 size_t GrpcServerConnection::Session::input_memory() const {
   return unfinished_ + preface_.size() + (http1_ == nullptr ? 0 : http1_->buffered());
 }

@@ -53,6 +53,7 @@ class GrpcServerConnection::Session {
   size_t memory() const;
   size_t input_memory() const;
   size_t expected_body() const;
+  Metadata headers_of_body() const;
 
  private:
   friend struct Callbacks;  // nghttp2's callbacks

@@ -123,6 +123,8 @@ uint64_t Http1Decoder::body_limit() const { return impl_->body_limit; }
 size_t Http1Decoder::waiting() const { return impl_->bytes.size(); }
 size_t Http1Decoder::body_received() const { return impl_->parser ? impl_->parser->get().body().size() : 0; }
 
+const Http1Request& Http1Decoder::head() const { return impl_->request; }
+
 uint64_t Http1Decoder::body_expected() const {
   if (!impl_->parser || !impl_->parser->is_header_done()) return 0;
   return impl_->parser->content_length().value_or(impl_->body_limit);

@@ -59,6 +59,8 @@ class Http1Decoder {
   // The bytes of the body of an incomplete request so far, and at most at its end.
   size_t body_received() const;
   uint64_t body_expected() const;
+  // That request without its body. Requires body_expected() > 0.
+  const Http1Request& head() const;
 
  private:
   struct Impl;

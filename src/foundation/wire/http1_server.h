@@ -51,6 +51,7 @@ class Http1Server {
   size_t expected_body() const {
     return decoder_.body_received() < Http1Decoder::kMaxHeader ? 0 : decoder_.body_expected();
   }
+  const Http1Request& expected_head() const { return decoder_.head(); }
 
  private:
   enum class Body : uint8_t { Whole, Chunks, UntilClose };  // of the current response

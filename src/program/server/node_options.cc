@@ -77,8 +77,10 @@ node::Options node_options(const config::Config& config) {
   out.memory_quota = static_cast<int64_t>(config.memory_quota.value_or(os::usable_memory() / 2));
   if (const uint64_t memory = os::usable_memory(); memory != 0) {
     out.client_memory = env::MemoryBudget(budget_of(memory));
+    out.client_memory.borrow_from_state(memory / 2);
     out.max_tail_bytes = std::min<size_t>(out.max_tail_bytes, memory / 64);
   }
+  if (config.client_memory != 0) out.client_memory = env::MemoryBudget(config.client_memory);
   if (config.zookeeper.listen) {
     out.zookeeper = config.zookeeper.advertise->text();
     out.enforce_znode_quotas = config.zookeeper.enforce_quota;

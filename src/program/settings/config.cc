@@ -491,6 +491,10 @@ constexpr Setting kSettings[] = {
      "maximum memory for data; writes that add data above it are refused; 0: no limit (default: half of the memory of "
      "the machine or of its control group)",
      [](Config& c, std::string_view t) { return store_parsed(parse_bytes(t), c.memory_quota); }},
+    {"client-memory", "SIZE",
+     "memory for the answers, requests and watches of all clients; at least 16MiB (default: an eighth to a half of the "
+     "memory, depending on the size of the data)",
+     [](Config& c, std::string_view t) { return set_bytes(c.client_memory, t, uint64_t{16} << 20); }},
     {"max-request-bytes", "SIZE", "maximum size of a request (default 1.5MiB)", set_max_request_bytes},
     {"max-txn-ops", "COUNT", "maximum number of compares, or of operations in a branch, of a transaction (default 128)",
      [](Config& c, std::string_view t) {

@@ -179,6 +179,7 @@ struct Config {
   uint32_t max_feature_level = store::kFeatureLevel;
   uint32_t written_at = 0;               // the feature level of the release that --written-by names
   std::optional<uint64_t> memory_quota;  // none: half of the memory available to this process; 0: no quota
+  uint64_t client_memory = 0;            // 0: depends on the available memory and on the size of the data
   uint64_t max_request_bytes = 1536 * 1024;
   Duration slow_request = milliseconds(300);  // 0: none is logged
   bool console = true;

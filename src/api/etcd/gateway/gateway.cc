@@ -50,7 +50,9 @@ std::optional<wire::PlainAnswer> refusal_of(const wire::PlainRequest& request) {
   return error_answer({GrpcStatus::InvalidArgument, "invalid grpc-timeout: write a number and a unit, such as 5S"});
 }
 
-wire::Metadata metadata_of(const wire::Metadata& headers) {
+}  // namespace
+
+wire::Metadata metadata_of_headers(const wire::Metadata& headers) {
   constexpr std::string_view kPrefix = "grpc-metadata-";
   wire::Metadata metadata;
   for (const auto& [name, value] : headers) {
@@ -59,8 +61,6 @@ wire::Metadata metadata_of(const wire::Metadata& headers) {
   }
   return metadata;
 }
-
-}  // namespace
 
 Gateway::~Gateway() {
   for (const auto& [stream, call] : calls_) parts_.loop.cancel(call.deadline);
@@ -89,7 +89,7 @@ void Gateway::on_call(const wire::PlainRequest& request) {
       parts_.on_output();
     });
   }
-  parts_.calls.on_call({stream, method, {}, metadata_of(request.headers), Instant::never(), call.tag});
+  parts_.calls.on_call({stream, method, {}, metadata_of_headers(request.headers), Instant::never(), call.tag});
 }
 
 void Gateway::on_body(StreamId stream, std::string_view bytes) {

@@ -22,6 +22,9 @@
 
 namespace witan::api::etcd {
 
+// Returns the metadata of a call, as views into the headers of its HTTP request.
+wire::Metadata metadata_of_headers(const wire::Metadata& headers);
+
 // The size of the largest JSON of a request: base64 needs a third more than the bytes, and names need some more.
 constexpr size_t max_json_request(size_t max_message) { return max_message + max_message / 2; }
 
