@@ -26,6 +26,7 @@ witan_module(
           consensus/leadership_transfer.h consensus/log_end_query.h consensus/log_writer.h consensus/member_levels.h
           consensus/membership_server.h consensus/proposal_appender.h consensus/proposal_sender.h
           consensus/raft_driver.h consensus/record_publisher.h consensus/snapshot_port.h consensus/snapshot_transfer.h
+          consensus/log_hold.h
           ports/asker.h ports/client_port.h ports/consensus_port.h ports/member_calls.h ports/proposal.h
           ports/query_port.h ports/remote.h ports/state_port.h
           state/access_trial.h

@@ -2,6 +2,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
+#include <memory>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -11,6 +12,7 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
+#include "core/node/consensus/log_hold.h"
 #include "core/node/testing/cluster.h"
 
 namespace witan::node::sharing_test {
@@ -91,6 +93,76 @@ TEST_F(Sharing, LargeWritesContinueAfterACompactionCloseToTheQuota) {
     ASSERT_TRUE(settle());
     EXPECT_TRUE(testing::is_done(large)) << has_reader;
   }
+}
+
+// An open backup of 3 MiB, on a member with a quota of 8 MiB.
+struct SlowBackup : ::testing::Test {
+  SlowBackup() {
+    cluster.start();
+    cluster.loop().run_for(seconds(5));
+    for (int i = 0; i < 24; ++i) cluster.put(cluster[0], fmt::format("k{}", i), value);
+    cluster[0].client().snapshot(Caller::member(), [this](auto opened) { stream = std::move(*opened); });
+    EXPECT_TRUE(cluster.run_until([this] { return stream != nullptr; }));
+  }
+
+  // Reads the rest with a pause after each piece of 128 KiB. Returns the error, or "complete".
+  std::string read_rest(Duration pause) {
+    while (true) {
+      std::optional<Answer<Blob>> piece;
+      stream->next(value.size(), [&piece](Answer<Blob> answer) { piece = std::move(answer); });
+      EXPECT_TRUE(cluster.run_until([&piece] { return piece.has_value(); }));
+      if (!piece->has_value()) return piece->error().message;
+      if ((*piece)->empty()) return "complete";
+      cluster.loop().run_for(pause);
+    }
+  }
+  // Overwrites a key until a write fails. The member's own writes do not wait, but those of `remote` do.
+  bool overwrite(int times, std::string_view remote) {
+    Caller caller = Caller::of({});
+    caller.remote = remote;
+    for (int i = 0; i < times; ++i) {
+      std::optional<Outcome> outcome;
+      cluster[0].client().propose(caller, store::Put{.key = "k0", .value = value},
+                                  [&outcome](Outcome result) { outcome = std::move(result); });
+      EXPECT_TRUE(cluster.run_until([&outcome] { return outcome.has_value(); }));
+      if (!testing::is_done(outcome) || std::get<Done>(*outcome).reply.failure) return false;
+      cluster.loop().run_for(milliseconds(50));
+    }
+    return true;
+  }
+
+  const std::string value = std::string(size_t{128} << 10, 'v');
+  testing::Cluster cluster{1, [](Options& options) { options.memory_quota = int64_t{8} << 20; }};
+  std::unique_ptr<SnapshotStream> stream;
+};
+
+TEST_F(SlowBackup, IsCancelledBeforeAWriteTimesOut) {
+  EXPECT_TRUE(overwrite(60, "writer"));
+  EXPECT_TRUE(read_rest({}).contains("writes needed its memory"));
+}
+
+TEST_F(SlowBackup, IsCancelledIfItTricklesAboveTheQuota) {
+  EXPECT_TRUE(overwrite(45, ""));
+  EXPECT_TRUE(read_rest(seconds(1)).contains("writes needed its memory"));
+}
+
+TEST_F(SlowBackup, FinishesAboveTheQuotaIfItBecomesFastJustBeforeItsDeadline) {
+  EXPECT_TRUE(overwrite(45, ""));
+  cluster.loop().run_for(milliseconds(2500));
+  EXPECT_EQ(read_rest(milliseconds(10)), "complete");
+}
+
+TEST_F(SlowBackup, FinishesAndDelaysNoWriteWhileItsHistoryFitsTheQuota) {
+  EXPECT_TRUE(overwrite(38, "writer"));
+  EXPECT_EQ(read_rest(seconds(5)), "complete");
+}
+
+TEST(LogHoldTest, EndsOnlyAfterManyCutsAndALongTime) {
+  LogHold busy;
+  for (int i = 0; i < 100; ++i) EXPECT_TRUE(busy.delay_cut(Instant() + seconds(i)));
+  EXPECT_FALSE(busy.delay_cut(Instant() + LogHold::kLeastTime));
+  LogHold quiet;
+  for (int hour = 0; hour < 9; ++hour) EXPECT_EQ(quiet.delay_cut(Instant() + seconds(3600 * hour)), hour < 8);
 }
 
 }  // namespace

@@ -186,7 +186,7 @@ void Consensus::applied(raft::Index index, WallTime stamp) {
 }
 
 void Consensus::compact(raft::Index index) {
-  if (const auto needed = snapshots_.needed_after()) index = std::min(index, *needed);
+  if (const auto needed = snapshots_.needed_after(loop_.now())) index = std::min(index, *needed);
   driver_.feed(raft::Compact{index});
   log_.compact(index);
 }

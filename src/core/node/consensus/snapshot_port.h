@@ -20,8 +20,8 @@ class SnapshotPort {
   virtual std::unique_ptr<peer::SnapshotSink> receive(MemberId from, raft::Term term, raft::SnapshotMeta meta,
                                                       uint64_t size) = 0;
   // The lowest index from which a member that is receiving a snapshot will continue. Entries after this index should
-  // stay in the log.
-  virtual std::optional<raft::Index> needed_after() const = 0;
+  // stay in the log. Called once for each cut of the log; see LogHold.
+  virtual std::optional<raft::Index> needed_after(Instant now) = 0;
 };
 
 }  // namespace witan::node

@@ -59,7 +59,7 @@ void SnapshotTransfer::send(MemberId to, raft::Term term, std::shared_ptr<wal::S
                             Function<void(bool delivered)> done) {
   const raft::SnapshotMeta meta = chunks->meta();
   logger_.info("sending the snapshot at entry {} to member {:x}, {} bytes", meta.index, to.value, chunks->size());
-  const auto sending = sending_.emplace(meta.index, to);
+  const auto sending = sending_.emplace(meta.index, LogHold());
   peers_->send_snapshot(to, term, meta, std::make_unique<Source>(std::move(chunks), worker_),
                         [this, sending, to, done = std::move(done)](bool delivered) mutable {
                           sending_.erase(sending);
@@ -68,9 +68,18 @@ void SnapshotTransfer::send(MemberId to, raft::Term term, std::shared_ptr<wal::S
                         });
 }
 
-std::optional<raft::Index> SnapshotTransfer::needed_after() const {
-  if (sending_.empty()) return std::nullopt;
-  return sending_.begin()->first;
+std::optional<raft::Index> SnapshotTransfer::needed_after(Instant now) {
+  std::optional<raft::Index> lowest;
+  for (auto& [index, hold] : sending_) {
+    const bool is_held = hold.delay_cut(now);
+    if (is_held && !lowest) lowest = index;
+    if (!is_held)
+      logger_.warn(
+          "the log no longer waits for the slow transfer of the snapshot at entry {}: check the network and the disk "
+          "of its receiver",
+          index);
+  }
+  return lowest;
 }
 
 // ---- Receiving ----------------------------------------------------------------------------------

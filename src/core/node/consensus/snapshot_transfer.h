@@ -7,6 +7,7 @@
 #include <memory>
 #include <optional>
 
+#include "core/node/consensus/log_hold.h"
 #include "core/node/consensus/snapshot_port.h"
 #include "core/peer/peer.h"
 #include "core/wal/snapshot_files.h"
@@ -34,7 +35,7 @@ class SnapshotTransfer final : public SnapshotPort {
   void send_newest(MemberId to, raft::Term term, Function<void(bool delivered)> done) override;
   std::unique_ptr<peer::SnapshotSink> receive(MemberId from, raft::Term term, raft::SnapshotMeta meta,
                                               uint64_t size) override;
-  std::optional<raft::Index> needed_after() const override;
+  std::optional<raft::Index> needed_after(Instant now) override;
 
  private:
   class Source;
@@ -48,7 +49,7 @@ class SnapshotTransfer final : public SnapshotPort {
   Logger logger_;
   Consensus* consensus_ = nullptr;
   peer::Peers* peers_ = nullptr;
-  std::multimap<raft::Index, MemberId> sending_;  // index of the snapshot -> receiver
+  std::multimap<raft::Index, LogHold> sending_;  // by the index of the snapshot
   bool receiving_ = false;
   bool stopped_ = false;
 };

@@ -38,7 +38,7 @@ struct ClientSnapshotsTest : LongWorkTest {
   }
 
   std::unique_ptr<store::Store> store = std::make_unique<store::Store>();
-  ClientSnapshots snapshots{work, subscribers};
+  ClientSnapshots snapshots{loop, work, subscribers, Logger()};
 };
 
 TEST_F(LongWorkTest, FirstSliceRunsAtOnceAndTheOthersInLaterTurns) {
@@ -97,6 +97,18 @@ TEST_F(ClientSnapshotsTest, ReadFailsAfterTheStoreWasReplaced) {
   const Answer<Blob> piece = read(opened.id);
   ASSERT_FALSE(piece);
   EXPECT_EQ(piece.error().refusal, Refusal::LeaderChanged);
+}
+
+TEST_F(ClientSnapshotsTest, OnlyASnapshotThatIsNotReadExpires) {
+  for (uint64_t i = 1; i <= 100; ++i) put(i, fmt::format("key{}", i));
+  const OpenedSnapshot slow = open();
+  const OpenedSnapshot forgotten = open();
+  for (int i = 0; i < 3; ++i) {
+    loop.run_for(ClientSnapshots::kLongestPause / 2);
+    snapshots.expire(*store);
+    EXPECT_TRUE(read(slow.id));
+  }
+  EXPECT_FALSE(read(forgotten.id));
 }
 
 TEST_F(ClientSnapshotsTest, ClosedSnapshotIsDropped) {

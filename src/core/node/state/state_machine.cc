@@ -20,7 +20,8 @@ StateMachine::StateMachine(StateMachineOptions options, std::unique_ptr<store::S
       applied_(applied.index), applied_term_(applied.term), applied_terms_(raft::TermSpans::of(applied)),
       members_(options_.self, applied.configuration, store_->revision()), rebuild_(rebuild_sources()),
       subscribers_(loop, options_.max_backlog_bytes), long_work_(loop, subscribers_, options_.memory),
-      client_snapshots_(long_work_, subscribers_), reads_(loop, options_.request_timeout, milliseconds(20)),
+      client_snapshots_(loop, long_work_, subscribers_, logger),
+      reads_(loop, options_.request_timeout, milliseconds(20)),
       leases_(loop, options_.election, options_.session_allowance, reads_, logger.named("lease")),
       lease_ends_(loop, options_.request_timeout, subscribers_, leader_proposer()),
       proposer_({options_.self, options_.incarnation, options_.request_timeout, options_.max_pending, options_.memory},
@@ -281,6 +282,8 @@ void StateMachine::tick() {
   wake_consensus();
   // The connection to the leader may have been restored without another event.
   proposer_.send_held();
+  options_.memory.on_state_size(static_cast<size_t>(store_->usage().memory_bytes));
+  client_snapshots_.expire(*store_);
   // A reader may have held back the last compaction.
   if (!replacing() && store_->usage().compacted_bytes > 0) free_compacted();
   check_limits();
@@ -294,7 +297,7 @@ void StateMachine::tick() {
 
 // Called after entries were applied, and by tick().
 void StateMachine::check_limits() {
-  proposer_.turns().set_closed(awaits_compaction(*store_));
+  proposer_.turns().set_closed(awaits_compaction(*store_) && !client_snapshots_.pins_within_quota(*store_));
   proposer_.send();
   if (replacing()) return;
   if (raft_status_.ready_to_serve) {
