@@ -101,7 +101,9 @@ Instant Raft::Core::next_deadline() const {
     const Instant next = std::min({lead->heartbeat_at, lead->check_at, lead->ask_all_at});
     return lead->transfer ? std::min(next, lead->transfer->deadline) : next;
   }
-  if (!can_campaign()) return Instant::never();
+  // A learner has a deadline only to forget a silent leader.
+  const bool awaits_leader = !broken_ && configuration().is_learner(options_.id) && status().leader != kNoMember;
+  if (!can_campaign() && !awaits_leader) return Instant::never();
   if (const auto* pre = std::get_if<PreCandidateRole>(&role_)) return pre->deadline;
   if (const auto* candidate = std::get_if<CandidateRole>(&role_)) return candidate->deadline;
   return std::get<FollowerRole>(role_).deadline;
@@ -123,8 +125,9 @@ Status Raft::Core::status() const {
 
 void Raft::Core::on(const Wake&) {
   if (leader() == nullptr) {
-    if (now_ >= next_deadline()) start_pre_vote();
-    return;
+    if (now_ < next_deadline()) return;
+    // A learner forgets a silent leader, so that its clients and probes notice the outage as those of a voter do.
+    return can_campaign() ? start_pre_vote() : become_follower(term_, kNoMember);
   }
   check_quorum();
   if (leader() == nullptr) return;

@@ -456,6 +456,18 @@ TEST(Section4_2_1_CatchingUp, LearnersDoNotCountForCommits) {
   EXPECT_EQ(one.raft.commit_index(), Index(1));
 }
 
+TEST(Section4_2_1_CatchingUp, LearnerForgetsASilentLeaderAndDoesNotCampaign) {
+  SingleNode one(Initial{.snapshot = {.configuration = members({2, 3}, {1})}}, {});
+  one.receive(2, append_of(1, 0, 0, 0, {1}));
+  one.sent.clear();
+  one.wake();
+  EXPECT_EQ(one.raft.status().leader, kNoMember);
+  EXPECT_THAT(one.take_sent_texts(), IsEmpty());
+  EXPECT_EQ(one.raft.next_deadline(), Instant::never());
+  one.receive(2, Heartbeat{.term = Term(1), .commit = Index(1), .round = 0});
+  EXPECT_EQ(one.raft.status().leader, MemberId(2));
+}
+
 TEST(Section4_2_2_RemovingTheLeader, LeaderLeadsUntilItsRemovalIsCommitted) {
   SingleNode one({1, 2, 3});
   one.lead_with(2);
