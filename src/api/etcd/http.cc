@@ -83,7 +83,7 @@ void check_status(std::shared_ptr<HealthCheck> work, Check check) {
   service.client().status([work = std::move(work), check](const node::Status& status) mutable {
     std::optional<std::string> error;
     if (check == Check::NotLearner) {
-      if (status.is_learner) error = "not supported for learner";
+      if (work->service.client().view().is_plain_learner()) error = "not supported for learner";
     } else if (check == Check::Disk) {
       if (status.is_stalled()) error = health::kDiskHangs;
     } else if (std::ranges::any_of(status.alarms, [](const auto& a) { return a.kind == store::AlarmKind::Corrupt; })) {

@@ -47,7 +47,7 @@ bool accept(Service& service, CallKey call, std::string_view message, Request& r
 void kv_range(Service& service, CallKey call, std::string_view message) {
   RangeRequest request;
   if (!decode(message, request)) return service.fail(call, Error::Unmarshal);
-  if (service.client().view().is_learner && !request.serializable) {
+  if (service.client().view().is_plain_learner() && !request.serializable) {
     return service.fail(call, Error::NotSupportedForLearner);
   }
   if (const auto error = check(request)) return service.fail(call, *error);

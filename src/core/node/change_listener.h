@@ -28,6 +28,10 @@ struct View {
   store::Revision members_since;
   Instant leader_since{};      // the last time at which this member found a leader, also the same one again
   uint32_t feature_level = 0;  // that this member has applied (core C5); 0: not known yet
+  bool is_spare = false;       // implies is_learner
+
+  // True for a learner that refuses most calls of etcd's API. A spare serves clients like a follower (core M12).
+  bool is_plain_learner() const { return is_learner && !is_spare; }
 };
 
 // A session has ended or was attached to another connection, on any member (core L5e).

@@ -35,6 +35,8 @@ struct MemberInfo {
   std::string zookeeper;       // "host:port" for ZooKeeper clients; empty: none
   uint16_t election_port = 0;  // from a reconfig, only shown to clients; 0: none
   bool is_spare = false;       // not sent to other members
+  // The voters whose place this member has taken as a spare (core M12). Not sent to other members.
+  std::vector<MemberId> predecessors = {};
 };
 
 struct AddMember {

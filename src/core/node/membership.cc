@@ -16,6 +16,7 @@ namespace {
 constexpr uint32_t kLastNumber = 254;  // the number is the first byte of session ids
 constexpr size_t kMostRemoved = 4096;
 constexpr size_t kMostJoinedLearners = 8;  // each costs the leader as much as a follower
+constexpr size_t kMostPredecessors = 16;
 
 uint64_t first_eight_bytes(const std::array<unsigned char, 20>& digest) {
   uint64_t v = 0;
@@ -249,6 +250,16 @@ std::expected<void, MemberFailure> join(PlannedChange& planned, const JoiningMem
   return {};
 }
 
+// Records in `spare` the voter that the spare replaces. The predecessors of that voter are inherited, because their
+// place stays taken when one spare replaces another.
+void note_predecessor(raft::Member& spare, const raft::Member& voter) {
+  MemberRecord record = record_of(spare);
+  record.predecessors = record_of(voter).predecessors;
+  record.predecessors.push_back(voter.id);
+  if (record.predecessors.size() > kMostPredecessors) record.predecessors.erase(record.predecessors.begin());
+  spare.info = encode(record);
+}
+
 Planned plan_replace(const raft::Configuration& now, const ReplaceMembers& replace, const ChangeContext& context) {
   if (replace.expected_version && *replace.expected_version != now.version) {
     return std::unexpected(MemberFailure::VersionMismatch);
@@ -269,6 +280,12 @@ Planned plan_replace(const raft::Configuration& now, const ReplaceMembers& repla
     if (replace.needs_ready_joiners && !is_ready(context, planned.subject) && !planted(Bug::LaggingSparePromoted)) {
       return std::unexpected(MemberFailure::LearnerNotReady);
     }
+  }
+  const auto left = std::ranges::find_if(now.members, [&](const raft::Member& member) {
+    return now.is_voter(member.id) && planned.target.find(member.id) == nullptr;
+  });
+  if (left != now.members.end() && is_spare(now, planned.subject) && planned.target.is_voter(planned.subject)) {
+    note_predecessor(*find(planned.target, planned.subject), *left);
   }
   if (!enough_started(planned.target)) return std::unexpected(MemberFailure::NotEnoughStarted);
   // Members that are far behind cannot acknowledge the change before they have caught up, so they are not counted.
@@ -293,6 +310,7 @@ Blob encode(const MemberRecord& record) {
   w.uint(10, record.wishes.replace_after_ms);
   w.bytes(11, record.wishes.zone);
   w.uint(12, record.wishes.leader_priority);
+  for (const MemberId id : record.predecessors) w.uint(13, id.value);
   return Blob(out);
 }
 
@@ -313,6 +331,9 @@ Result<MemberRecord> decode_member(std::string_view bytes) {
       case 10: record.wishes.replace_after_ms = static_cast<uint32_t>(r.uint()); break;
       case 11: record.wishes.zone = r.bytes(); break;
       case 12: record.wishes.leader_priority = static_cast<uint32_t>(r.uint()); break;
+      case 13:
+        if (const MemberId id(r.uint()); id != kNoMember) record.predecessors.push_back(id);
+        break;
       default: break;
     }
   }
@@ -324,6 +345,10 @@ MemberRecord record_of(const raft::Member& member) {
   auto record = decode_member(member.info.view());
   CHECK(record.has_value(), "member {:x}: {}", member.id.value, record.error().message);
   return std::move(*record);
+}
+
+bool is_spare(const raft::Configuration& configuration, MemberId id) {
+  return configuration.is_learner(id) && record_of(*configuration.find(id)).wishes.vote == MemberWishes::Vote::AsSpare;
 }
 
 std::string unlisted_url(const MemberRecord& present, const MemberRecord& published) {
@@ -387,16 +412,16 @@ std::vector<MemberInfo> list_members(const raft::Configuration& configuration) {
   std::vector<MemberInfo> out;
   for (const raft::Member& member : configuration.members) {
     MemberRecord record = record_of(member);
-    out.push_back(MemberInfo{
-        .id = member.id,
-        .name = std::move(record.name),
-        .peer_urls = std::move(record.peer_urls),
-        .client_urls = std::move(record.client_urls),
-        .is_learner = configuration.is_learner(member.id),
-        .number = record.number,
-        .zookeeper = std::move(record.zookeeper),
-        .election_port = record.election_port,
-        .is_spare = configuration.is_learner(member.id) && record.wishes.vote == MemberWishes::Vote::AsSpare});
+    out.push_back(MemberInfo{.id = member.id,
+                             .name = std::move(record.name),
+                             .peer_urls = std::move(record.peer_urls),
+                             .client_urls = std::move(record.client_urls),
+                             .is_learner = configuration.is_learner(member.id),
+                             .number = record.number,
+                             .zookeeper = std::move(record.zookeeper),
+                             .election_port = record.election_port,
+                             .is_spare = is_spare(configuration, member.id),
+                             .predecessors = std::move(record.predecessors)});
   }
   return out;
 }

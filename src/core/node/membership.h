@@ -27,6 +27,7 @@ struct MemberRecord {
   uint16_t election_port = 0;
   std::string moved_to = {};  // the peer URL that the member last published, unless peer_urls had it then (core M1e)
   MemberWishes wishes = {};
+  std::vector<MemberId> predecessors = {};  // as in MemberInfo, the oldest first
 
   friend bool operator==(const MemberRecord&, const MemberRecord&) = default;
 };
@@ -34,6 +35,8 @@ struct MemberRecord {
 Blob encode(const MemberRecord& record);
 Result<MemberRecord> decode_member(std::string_view bytes);
 MemberRecord record_of(const raft::Member& member);  // CHECKs that member.info can be decoded
+// True if `id` is a learner that waits to replace a voter.
+bool is_spare(const raft::Configuration& configuration, MemberId id);
 // Returns the value for `present.moved_to` after the member has published `published`.
 std::string unlisted_url(const MemberRecord& present, const MemberRecord& published);
 

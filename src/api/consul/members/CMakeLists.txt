@@ -1,3 +1,3 @@
-witan_part(SOURCES changes.cc contacts.cc leader.cc member_monitor.cc routes.cc server_report.cc
-           HEADERS changes.h contacts.h failure.h leader.h member_monitor.h member_setup.h server_report.h TESTS
-                   member_monitor_test.cc)
+witan_part(SOURCES changes.cc contacts.cc departures.cc leader.cc member_monitor.cc routes.cc server_report.cc
+           HEADERS changes.h contacts.h departures.h failure.h leader.h member_monitor.h member_setup.h server_report.h
+           TESTS member_monitor_test.cc)

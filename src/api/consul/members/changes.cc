@@ -9,6 +9,7 @@
 
 #include "api/consul/members/leader.h"
 #include "api/consul/members/member_monitor.h"
+#include "api/consul/members/server_report.h"
 #include "foundation/base/json.h"
 
 namespace witan::api::consul {
@@ -37,6 +38,13 @@ Function<void(Result<>)> then_ask_again(std::string progress, Respond respond) {
   };
 }
 
+// True if a spare has the place of the former member with this id, which is hexadecimal.
+bool was_replaced(const std::vector<Contact>& contacts, std::string_view former) {
+  const auto is_former = [former](MemberId id) { return fmt::format("{:x}", id.value) == former; };
+  return std::ranges::any_of(
+      contacts, [&](const Contact& one) { return std::ranges::any_of(one.member.predecessors, is_former); });
+}
+
 // Does one step for each request. The new member always gets a new id, because it has none of the old votes (core M1b).
 void admit(const Request& request, Context& context, const std::vector<Contact>& contacts, Respond respond) {
   const std::string name(request.target.get("name"));
@@ -63,7 +71,7 @@ void admit(const Request& request, Context& context, const std::vector<Contact>&
   }
   for (const Contact& contact : contacts) {
     const std::string listed = listed_address(contact.member);
-    if (contact.member.is_learner) {
+    if (contact.member.is_learner && !contact.member.is_spare) {
       return respond(fail(Code::Refused, fmt::format("the server at {0} is joining; if it does not run, remove it with "
                                                      "`consul operator raft remove-peer -address={0}`",
                                                      listed)));
@@ -76,8 +84,12 @@ void admit(const Request& request, Context& context, const std::vector<Contact>&
     }
   }
   context.log.info("adding the server {} at {} as a learner", name, address);
-  monitor.change(node::AddMember{.peer_urls = {address}, .learner = true}, then_empty_reply(std::move(respond)),
-                 request.author);
+  const bool as_spare = was_replaced(contacts, request.target.get("former"));
+  auto added = [as_spare, respond = std::move(respond)](const Result<>& result) mutable {
+    if (!result) return respond(result.error());
+    respond(as_spare ? text_reply(200, std::string(kJoinAsSpare)) : empty_reply());
+  };
+  monitor.change(node::AddMember{.peer_urls = {address}, .learner = true}, std::move(added), request.author);
 }
 
 // ---- Removing

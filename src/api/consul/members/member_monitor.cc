@@ -65,7 +65,7 @@ std::string listed_address(const node::MemberInfo& member) {
 
 MemberMonitor::MemberMonitor(Context& context, MemberSetup setup)
     : context_(context), member_(*context.member), setup_(std::move(setup)), contacts_(member_.member_id()),
-      timer_(context.loop) {
+      departures_(context), timer_(context.loop) {
   context_.live.add(*this);
 }
 
@@ -121,6 +121,11 @@ void MemberMonitor::on_key(std::string_view key) {
   wake();
 }
 
+void MemberMonitor::on_membership() {
+  departures_.on_membership();
+  wake();
+}
+
 void MemberMonitor::wake() {
   if (!std::exchange(ticking_, true)) timer_.start(Duration::zero(), [this] { tick(); });
 }
@@ -130,11 +135,14 @@ void MemberMonitor::tick() {
     const View& view = context_.live.view();
     std::erase_if(failure_checks_, [&](const std::string& key) { return !view.catalog().check_at(key); });
     if (view.ready()) {
+      for (const std::string& key : failure_checks_) departures_.on_failure_check(view.catalog().check_at(key)->node);
+      departures_.tick();
       correct_checks();
       if (setup_.address) maintain_own_record();
       if (setup_.address && setup_.peers != nullptr) invite_silent_members();
     }
-    ticking_ = members_.size() != 1 || !failure_checks_.empty() || (setup_.address && !address_is_listed_);
+    ticking_ = members_.size() != 1 || !failure_checks_.empty() || departures_.has_work() ||
+               (setup_.address && !address_is_listed_);
     if (ticking_) timer_.start(kMemberMonitorTick, [this] { tick(); });
   });
 }
@@ -157,7 +165,7 @@ MemberMonitor::Corrections MemberMonitor::corrections(const View& view) const {
   }
   for (const std::string& key : failure_checks_) {
     const registry::CheckPtr check = view.catalog().check_at(key);
-    if (!check) continue;
+    if (!check || departures_.is_pending(check->node)) continue;
     const bool back_or_removed = !contacts.empty() && all_named(check->node, std::mem_fn(&Contact::healthy));
     if (back_or_removed || absl::EqualsIgnoreCase(check->node, view.options().name)) out.ended.push_back(key);
   }

@@ -1,6 +1,6 @@
 // MemberMonitor: the work of a member's registry on the membership. Once a second, the leader writes and deletes the
 // checks of failed members (failure.h), and a server with MemberSetup::address maintains its own record. No member is
-// removed here.
+// removed here, but the node of a removed server is deleted (departures.h).
 #pragma once
 
 #include <list>
@@ -12,6 +12,7 @@
 #include "api/consul/context.h"
 #include "api/consul/member_client.h"
 #include "api/consul/members/contacts.h"
+#include "api/consul/members/departures.h"
 #include "api/consul/members/member_setup.h"
 #include "foundation/env/timer.h"
 
@@ -46,7 +47,7 @@ class MemberMonitor final : private ViewObserver {
   };
 
   void on_key(std::string_view key) override;
-  void on_membership() override { wake(); }
+  void on_membership() override;
 
   void wake();
   void tick();
@@ -60,6 +61,7 @@ class MemberMonitor final : private ViewObserver {
   node::Client& member_;
   const MemberSetup setup_;
   Contacts contacts_;
+  Departures departures_;
   std::vector<node::MemberInfo> members_;  // of the last observation
   std::set<std::string> failure_checks_;   // keys; may include deleted ones
   bool ticking_ = false;                   // false while a single member has nothing to do

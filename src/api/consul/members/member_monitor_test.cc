@@ -28,10 +28,20 @@ struct LeaderOfThree : testing::TestMember {
     ++view.term;
     client.set_view(view);
   }
+  void set_leading(bool leads) {
+    node::View view = client.view();
+    view.is_leader = leads;
+    view.leader = MemberId(leads ? 7 : 8);
+    client.set_view(view);
+  }
+  void remove_n3() { client.set_members({client.members_now[0], client.members_now[1]}); }
+  bool has_node(std::string_view name) { return server.live_view().view().catalog().node(name) != nullptr; }
   bool n3_has_failed() { return has_failed(server.live_view().view(), "n3"); }
-  Result<Reply> join(std::string name, std::string address) {
+  Result<Reply> join(std::string name, std::string address, std::string former = "0") {
     Result<Reply> result = fail(Code::Timeout, "no reply");
-    join_server({.target = {.parameters = {{"name", std::move(name)}, {"address", std::move(address)}}}},
+    join_server({.target = {.parameters = {{"name", std::move(name)},
+                                           {"address", std::move(address)},
+                                           {"former", std::move(former)}}}},
                 server.context(), [&](Result<Reply> reply) { result = std::move(reply); });
     loop.run();
     return result;
@@ -115,6 +125,55 @@ TEST(MemberChanges, EmptyServerReplacesOnlyASilentMember) {
     EXPECT_TRUE(leader.client.members_now.back().is_learner);
     EXPECT_NE(leader.client.members_now.back().id, MemberId(9));
     EXPECT_FALSE(leader.join("n4", "127.0.0.4:1")) << "one server joins at a time";
+  }
+}
+
+TEST(Departures, RemovedServerLosesItsServicesAndSessionsOnlyUnderConsulAgent) {
+  for (const bool own_node : {true, false}) {
+    LeaderOfThree leader(own_node);
+    leader.put("/witan/services/web/n3/web", "{}");
+    const std::string session = leader.session(R"({"Node":"n3"})");
+    leader.remove_n3();
+    leader.loop.run_for(seconds(2));
+    EXPECT_EQ(leader.has_node("n3"), !own_node);
+    EXPECT_EQ(leader.server.live_view().view().session(session) != nullptr, !own_node);
+    leader.put("/witan/services/web/n3/web", "{}");
+    leader.loop.run_for(seconds(5));
+    EXPECT_TRUE(leader.has_node("n3")) << "a later node of the same name stays";
+  }
+}
+
+TEST(Departures, NextLeaderEndsTheSessionsOfARemovedServer) {
+  LeaderOfThree member;
+  const std::string session = member.session(R"({"Node":"n3"})");
+  member.set_leading(false);
+  member.remove_n3();
+  member.loop.run_for(seconds(5));
+  EXPECT_TRUE(member.server.live_view().view().session(session));
+  member.set_leading(true);
+  member.loop.run_for(seconds(2));
+  EXPECT_FALSE(member.server.live_view().view().session(session));
+}
+
+TEST(Departures, CheckOfASilentServerShowsARemovalFromBeforeTheRestart) {
+  LeaderOfThree leader;
+  leader.put("/witan/services/web/external/web", "{}");
+  leader.put("/witan/services/web/old/web", "{}");
+  leader.put("/witan/checks/old/_server_health",
+             R"({"id":"_server_health","service_id":"consul","status":"critical"})");
+  leader.loop.run_for(seconds(2));
+  EXPECT_FALSE(leader.has_node("old"));
+  EXPECT_TRUE(leader.has_node("external"));
+}
+
+TEST(MemberChanges, OnlyAReplacedServerJoinsAsASpareAndASpareBlocksNoJoin) {
+  for (const std::string former : {"ab", "cd", "0"}) {
+    LeaderOfThree leader;
+    leader.client.members_now[1].predecessors = {MemberId(0xab)};
+    leader.client.members_now[2].is_learner = leader.client.members_now[2].is_spare = true;
+    const Result<Reply> reply = leader.join("n4", "127.0.0.4:1", former);
+    ASSERT_TRUE(reply);
+    EXPECT_EQ(reply->head, former == "ab" ? "spare" : "");
   }
 }
 

@@ -53,9 +53,9 @@ std::string report_request(std::string_view from) {
   return member_request("GET", fmt::format("{}?from={}", kServerReportPath, wire::url_encode(from)));
 }
 
-std::string join_request(const Founder& server) {
-  return member_request("PUT", fmt::format("{}?name={}&address={}", kJoinPath, wire::url_encode(server.name),
-                                           wire::url_encode(server.address)));
+std::string join_request(const Founder& server, uint64_t former) {
+  return member_request("PUT", fmt::format("{}?name={}&address={}&former={:x}", kJoinPath,
+                                           wire::url_encode(server.name), wire::url_encode(server.address), former));
 }
 
 }  // namespace witan::api::consul

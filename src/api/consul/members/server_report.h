@@ -16,6 +16,9 @@ inline constexpr std::string_view kServerReportPath = "/v1/internal/server/repor
 // PUT, with the parameters `name` and `address`. After status 200 the cluster has a new learner with this address. Any
 // other answer says why the caller must ask again.
 inline constexpr std::string_view kJoinPath = "/v1/internal/server/join";
+// The body of that status 200 if a spare has replaced the member in the parameter `former`. The caller must then
+// become a spare, so that the number of voters stays the same.
+inline constexpr std::string_view kJoinAsSpare = "spare";
 // The limit of each list in a report, and of the addresses that a server asks.
 inline constexpr size_t kMostServers = 254;
 
@@ -35,8 +38,8 @@ std::string encode_report(const ServerReport& report);
 // Error: Invalid, also for a bad address or a list above kMostServers.
 Result<ServerReport> decode_report(std::string_view json);
 
-// Both return the bytes for MemberClient::call().
+// Both return the bytes for MemberClient::call(). `former` is the removed member whose data the server has, or 0.
 std::string report_request(std::string_view from);
-std::string join_request(const Founder& server);
+std::string join_request(const Founder& server, uint64_t former);
 
 }  // namespace witan::api::consul

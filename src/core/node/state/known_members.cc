@@ -16,9 +16,10 @@ KnownMembers::KnownMembers(MemberId self, const raft::Configuration& applied, st
 
 bool KnownMembers::on_appended(const raft::Configuration& configuration) {
   const bool was_learner = newest_.is_learner(self_);
+  const bool was_spare = is_spare(newest_, self_);
   newest_ = configuration;
   if (const raft::Member* const me = newest_.find(self_)) number_ = record_of(*me).number;
-  return newest_.is_learner(self_) != was_learner;
+  return newest_.is_learner(self_) != was_learner || is_spare(newest_, self_) != was_spare;
 }
 
 bool KnownMembers::on_applied(raft::Configuration configuration, store::Revision revision) {
@@ -52,7 +53,8 @@ View KnownMembers::view(const raft::Status& raft_status) const {
               .number = number_,
               .members_version = settled_.version,
               .members_changed = settled_.changed,
-              .members_since = settled_since_};
+              .members_since = settled_since_,
+              .is_spare = is_spare(newest_, self_)};
 }
 
 }  // namespace witan::node

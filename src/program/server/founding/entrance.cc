@@ -10,6 +10,7 @@
 #include "core/node/calls.h"
 #include "core/node/data_directory.h"
 #include "core/node/membership.h"
+#include "foundation/env/replace_file.h"
 #include "foundation/os/signals.h"
 #include "program/server/founding/bootstrap_server.h"
 
@@ -63,6 +64,25 @@ std::vector<Founder> first_members_of(const node::Identity& identity) {
   return out;
 }
 
+// An empty file in the data directory of a server that has come back after its replacement. The server is a spare at
+// each later start, although its settings are those of a voter.
+std::string spare_mark_in(const std::string& directory) { return directory + "/replaced"; }
+
+Result<bool> has_spare_mark(env::Disk& disk, const std::string& directory) {
+  const auto file = disk.open(spare_mark_in(directory), env::OpenMode::Read);
+  if (!file && file.error().code != Code::NotFound) return file.error();
+  return file.has_value();
+}
+
+// Deletes the identity of a removed member. The mark is written first, because only the old identity shows the
+// replacement after a crash.
+Result<> forget_former_member(env::Disk& disk, const std::string& directory, bool as_spare) {
+  const bool is_marked = TRY(has_spare_mark(disk, directory));
+  if (as_spare) TRY(env::replace_file(disk, directory, spare_mark_in(directory), ""));
+  if (!as_spare && is_marked) TRY(disk.remove(spare_mark_in(directory)));
+  return disk.remove(directory + "/identity");
+}
+
 }  // namespace
 
 Entrance::Entrance(const config::Config& config, Parts parts)
@@ -95,7 +115,7 @@ Result<std::optional<node::Options>> Entrance::enter(node::Options options) {
     if (verdict->step == Verdict::Step::Join) {
       log_.info("joining the cluster of {} as a learner", fmt::join(verdict->members, ", "));
       // The old data is kept until now, so that a server that has left never founds a cluster.
-      if (identity) TRY(disk.remove(options.data_dir + "/identity"));
+      if (identity) TRY(forget_former_member(disk, options.data_dir, verdict->as_spare));
       TRY(erase_candidacy(disk, options.data_dir));
       return std::optional(joining_at(verdict->members, std::move(options)));
     }
@@ -116,6 +136,7 @@ Result<Knowledge> Entrance::recall(const std::optional<node::Identity>& removed)
                   .seeds = seeds()};
   if (removed) {
     known.former_cluster = removed->cluster_id;
+    known.former_member = removed->member.value;
     for (const Founder& member : first_members_of(*removed)) {
       if (member.name != config_.name) known.seeds.insert(member.address);
     }
@@ -188,6 +209,12 @@ Result<node::Options> Entrance::settle(node::Options options) {
   // A cluster that has grown from a single server keeps the token of that server.
   if (token_ == kSingleToken || identity.initial_configuration.empty()) options.token.reset();
   options.peer_port_optional = config_.founding->expect == 1;
+  const bool was_replaced = TRY(has_spare_mark(disk, options.data_dir));
+  if (was_replaced) {
+    log_.info("this server has joined as a spare, because a spare has taken its former place");
+    options.wishes.vote = node::MemberWishes::Vote::AsSpare;
+    options.wishes.replace_after_ms = static_cast<uint32_t>(config_.replace_after / milliseconds(1));
+  }
   return options;
 }
 

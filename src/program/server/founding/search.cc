@@ -98,8 +98,9 @@ Result<> Search::propose(const std::vector<Founder>& founders) {
 
 void Search::ask_to_join(Verdict verdict) {
   const std::string member = verdict.members[join_attempts_++ % verdict.members.size()];
-  call(member, api::consul::join_request(known_.own.self), kJoinTimeout,
+  call(member, api::consul::join_request(known_.own.self, known_.former_member), kJoinTimeout,
        [this, member, verdict = std::move(verdict)](const Result<std::string>& admitted) mutable {
+         verdict.as_spare = admitted && *admitted == api::consul::kJoinAsSpare;
          if (admitted) return done_(std::move(verdict));
          // All members give the answer of the leader, so the log omits the address of the member.
          const std::string& message = admitted.error().message;

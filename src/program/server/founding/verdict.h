@@ -24,6 +24,7 @@ struct Knowledge {
   std::set<std::string> had_data;  // addresses that have reported a cluster, and have not reported an empty disk since
   std::vector<std::string> promised;  // see Candidacy
   uint64_t former_cluster = 0;        // has removed the member whose data is still in the directory; 0: none
+  uint64_t former_member = 0;         // the id of that member
 };
 
 struct Verdict {
@@ -31,6 +32,7 @@ struct Verdict {
   std::string reason;                // Wait: for the log
   std::vector<Founder> founders;     // Found: the first members. Wait: the list to propose; empty: no new proposal
   std::vector<std::string> members;  // Join: the members that have answered
+  bool as_spare = false;             // Join, after the admission: a spare has replaced the former member
 };
 
 Verdict judge(const Knowledge& known, const Round& round);
