@@ -7,6 +7,21 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} does not answer"}
+      - alert: WitanMembersNotScraped
+        expr: >-
+          max by (job) (sum by (job, instance) (witan_members{job=~"witan.*"})) > count by (job) (up)
+          or absent(up{job=~"witan.*"})
+        for: 15m
+        labels: {severity: warning}
+        annotations: {summary: "Prometheus does not scrape all members, so their state is unknown"}
+      # A dead member has its own alert, so only links to members that Prometheus reaches count.
+      - alert: WitanPeerUnreachable
+        expr: >-
+          witan_peer_connected{job=~"witan.*"} == 0
+          and on (job, member) label_replace(etcd_server_id, "member", "$1", "server_id", "0*(.+)")
+        for: 2m
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.instance }} does not reach the running member {{ $labels.member }}"}
       - alert: WitanNoLeader
         expr: etcd_server_has_leader{job=~"witan.*"} == 0
         for: 1m
@@ -82,8 +97,15 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "the disk of {{ $labels.instance }} is more than 90 % full"}
+      - alert: WitanNoBackup
+        expr: count by (job) (witan_members{job=~"witan.*"}) unless on (job) witan_backup_age_seconds
+        for: 1h
+        labels: {severity: warning}
+        annotations: {summary: "{{ $labels.job }} has no backup since its founding or restore"}
+      # The highest age counts, so that one member with a wrong clock cannot hide an old backup. A member without a
+      # leader is left out, because it receives no notes of new backups.
       - alert: WitanBackupOld
-        expr: min by (job) (witan_backup_age_seconds{job=~"witan.*"}) > 25 * 3600
+        expr: max by (job) (witan_backup_age_seconds{job=~"witan.*"} unless etcd_server_has_leader == 0) > 25 * 3600
         for: 10m
         labels: {severity: warning}
         annotations: {summary: "the newest backup of {{ $labels.job }} is older than a day"}

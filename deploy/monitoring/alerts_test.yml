@@ -14,6 +14,32 @@ tests:
             exp_annotations: {summary: "n1 does not answer"}
   - interval: 1m
     input_series:
+      - series: 'up{job="witan", instance="n1"}'
+        values: 1x30
+      - series: 'witan_members{job="witan", instance="n1", role="voter"}'
+        values: 3x30
+    alert_rule_test:
+      - eval_time: 28m
+        alertname: WitanMembersNotScraped
+        exp_alerts:
+          - exp_labels: {severity: warning, job: witan}
+            exp_annotations: {summary: "Prometheus does not scrape all members, so their state is unknown"}
+  - interval: 1m
+    input_series:
+      - series: 'witan_peer_connected{job="witan", instance="n1", member="b"}'
+        values: 0x30
+      - series: 'witan_peer_connected{job="witan", instance="n1", member="dead"}'
+        values: 0x30
+      - series: 'etcd_server_id{job="witan", instance="n2", server_id="b"}'
+        values: 1x30
+    alert_rule_test:
+      - eval_time: 28m
+        alertname: WitanPeerUnreachable
+        exp_alerts:
+          - exp_labels: {severity: warning, job: witan, instance: n1, member: b}
+            exp_annotations: {summary: "n1 does not reach the running member b"}
+  - interval: 1m
+    input_series:
       - series: 'etcd_server_has_leader{job="witan", instance="n1"}'
         values: 0x30
     alert_rule_test:
@@ -166,8 +192,28 @@ tests:
             exp_annotations: {summary: "the disk of n1 is more than 90 % full"}
   - interval: 1m
     input_series:
+      - series: 'witan_members{job="witan", instance="n1", role="voter"}'
+        values: 3x65
+      - series: 'witan_members{job="witan2", instance="n1", role="voter"}'
+        values: 3x65
+      - series: 'witan_backup_age_seconds{job="witan2", instance="n1"}'
+        values: 5x65
+    alert_rule_test:
+      - eval_time: 62m
+        alertname: WitanNoBackup
+        exp_alerts:
+          - exp_labels: {severity: warning, job: witan}
+            exp_annotations: {summary: "witan has no backup since its founding or restore"}
+  - interval: 1m
+    input_series:
       - series: 'witan_backup_age_seconds{job="witan", instance="n1"}'
         values: 100000x30
+      - series: 'witan_backup_age_seconds{job="witan", instance="clock-behind"}'
+        values: 0x30
+      - series: 'witan_backup_age_seconds{job="witan2", instance="cut-off"}'
+        values: 100000x30
+      - series: 'etcd_server_has_leader{job="witan2", instance="cut-off"}'
+        values: 0x30
     alert_rule_test:
       - eval_time: 28m
         alertname: WitanBackupOld
@@ -270,6 +316,14 @@ tests:
     input_series:
       - series: 'up{job="witan", instance="n1"}'
         values: 1x30
+      - series: 'up{job="witan", instance="n2"}'
+        values: 1x30
+      - series: 'up{job="witan", instance="n3"}'
+        values: 1x30
+      - series: 'witan_peer_connected{job="witan", instance="n1", member="b"}'
+        values: 1x30
+      - series: 'etcd_server_id{job="witan", instance="n2", server_id="b"}'
+        values: 1x30
       - series: 'etcd_server_has_leader{job="witan", instance="n1"}'
         values: 1x30
       - series: 'witan_alarms{job="witan", instance="n1"}'
@@ -326,5 +380,7 @@ tests:
         values: 1x30
       - series: 'witan_mirror_lag_seconds{job="witan", instance="n1"}'
         values: 0x30
+      - series: 'witan_backup_age_seconds{job="witan", instance="n1"}'
+        values: 5x30
     promql_expr_test:
       - {expr: "count_over_time(ALERTS[28m])", eval_time: 28m, exp_samples: []}
