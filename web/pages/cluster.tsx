@@ -11,6 +11,7 @@ interface Member {
   name: string;
   address: string;
   role: string;
+  zone?: string;
   error?: string;
   // The other fields are valid if the member has reported its version.
   witan_version?: string;
@@ -24,15 +25,24 @@ interface Member {
   clock_difference_ms: number | null;
 }
 
+const VERDICTS = {
+  healthy: ["good", "Healthy"],
+  degraded: ["warn", "Degraded"],
+  "not serving": ["bad", "Not serving"],
+  unknown: ["warn", "Unknown"],
+} as const;
+
 interface Status {
-  healthy: boolean;
-  serving: boolean;
+  verdict: keyof typeof VERDICTS;
   cluster_id: string;
   leader: string | null;
   members: Member[];
   complaints: string[];
   warnings?: string[];
   advice?: string[];
+  backup_known?: boolean;
+  backup_age_s?: number;
+  links_unreported?: string[];
   voters?: number;
   failures_survived?: number;
 }
@@ -75,11 +85,7 @@ const Lines = ({ label, lines = [] }: { label: string; lines?: string[] }): JSX.
   );
 
 function Verdict({ status, revision }: Cluster): JSX.Element {
-  const [tone, word] = status.healthy
-    ? ["good", "Healthy"]
-    : status.serving
-      ? ["warn", "Degraded"]
-      : ["bad", "Not serving"];
+  const [tone, word] = VERDICTS[status.verdict];
   return (
     <section className={`notice verdict ${tone}`}>
       <h2 aria-live="polite">{word}</h2>
@@ -90,9 +96,12 @@ function Verdict({ status, revision }: Cluster): JSX.Element {
           Cluster {status.cluster_id}, revision {number(revision)}
         </span>
       </p>
+      {status.backup_known === false && <p>There is no backup yet.</p>}
+      {status.backup_age_s !== undefined && <p>The newest backup is {duration(1000 * status.backup_age_s)} old.</p>}
       <Lines label="Problems" lines={status.complaints} />
       <Lines label="What to do" lines={status.advice} />
       <Lines label="Warnings" lines={status.warnings} />
+      <Lines label="Members whose release does not report its links" lines={status.links_unreported} />
     </section>
   );
 }
@@ -103,6 +112,7 @@ const MemberRow = ({ member, isSelf }: { member: Member; isSelf: boolean }): JSX
   <tr>
     <th scope="row">
       {visible(member.name) || member.id} {isSelf && <span className="dim">(this one)</span>}
+      {member.zone !== undefined && <span className="dim"> in zone {visible(member.zone)}</span>}
     </th>
     <td>
       <Badge tone={ROLE_TONES[member.role] ?? "plain"}>{member.role}</Badge>

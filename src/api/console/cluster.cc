@@ -105,6 +105,12 @@ void Cluster::take(const node::MemberInfo& member, const Result<Blob>& answer, W
 
 void Cluster::finish() {
   std::vector<Report> reports = std::exchange(reports_, {});
+  // A release without reports confirms no read, so the read of this member decides for that member, too.
+  const auto own =
+      std::ranges::find(reports, context_.client.member_id(), [](const Report& one) { return one.status.id; });
+  for (Report& report : reports) {
+    if (own != reports.end() && outdated_.contains(report.status.id)) report.status.refusal = own->status.refusal;
+  }
   std::ranges::sort(reports, {}, [](const Report& report) { return health::name_of(report.status); });
   for (Done& done : std::exchange(waiting_, {})) done(reports);
 }

@@ -13,6 +13,7 @@
 #include "api/etcd/reads_many.h"
 #include "foundation/base/utf8.h"
 #include "foundation/wire/http1.h"
+#include "services/status/cluster_status.h"
 
 namespace witan::api::etcd {
 namespace {
@@ -43,6 +44,12 @@ wire::GrpcServerOptions session_options(const Options& options) {
 Status above_max_answer(const Chain& message) {
   return {wire::GrpcStatus::ResourceExhausted,
           fmt::format("grpc: trying to send message larger than max ({} vs. {})", message.size(), kMaxAnswer)};
+}
+
+// True for the calls by which `witan status` finds the other members, which a learner serves, too.
+bool is_inquiry(const wire::GrpcCall& call) {
+  return (call.path == "/etcdserverpb.Cluster/MemberList" || call.path == "/etcdserverpb.Auth/Authenticate") &&
+         wire::find_metadata(call.metadata, health::kInquiryHeader).has_value();
 }
 
 }  // namespace
@@ -213,7 +220,9 @@ std::optional<Status> Connection::refusal(const wire::GrpcCall& call, const Meth
       renewal_streams_ > 0 && unanswered_ > kMaxUnansweredBytes && !service_.options().memory.welcomes_requests();
   if ((floods || account_.is_overdrawn()) && method->open != lease_keep_alive) return status_of(Error::TooManyRequests);
   const node::View view = service_.client().view();
-  if (view.is_learner && !method->for_learners) return status_of(Error::NotSupportedForLearner);
+  if (view.is_plain_learner() && !method->for_learners && !is_inquiry(call)) {
+    return status_of(Error::NotSupportedForLearner);
+  }
   const auto version = wire::find_metadata(call.metadata, "client-api-version");
   if (version && !is_utf8(*version)) return status_of(Error::InvalidClientVersion);
   if (require_leader && view.leader == kNoMember) return status_of(Error::NoLeader);

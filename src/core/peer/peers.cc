@@ -321,7 +321,15 @@ bool Peers::is_down(MemberId to) const {
   return core_->count_accepted(is_from) == 0;
 }
 
-void Peers::measure(env::MetricPage& page) const { core_->context.measure(page); }
+void Peers::measure(env::MetricPage& page) const {
+  constexpr env::Metric kConnected{"witan_peer_connected", env::MetricKind::Gauge,
+                                   "1 while the connections of this member to another member are open."};
+  core_->context.measure(page);
+  for (const auto& [id, peer] : core_->peers) {
+    const bool is_open = peer.control->connected_since() && peer.bulk->connected_since();
+    page.add(kConnected, is_open ? 1 : 0, fmt::format(R"(member="{:x}")", id.value));
+  }
+}
 
 void Peers::on_hello(Function<void(const Hello&)> callback) { core_->context.on_hello = std::move(callback); }
 

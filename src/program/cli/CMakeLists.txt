@@ -5,7 +5,11 @@ witan_module(
           key_listener.cc services.cc signal_queue.cc status.cc subcommand.cc terminal.cc consul_flags.cc
   HEADERS actions.h client_command.h consul_actions.h consul_command.h consul_contender.h ending.h key_text.h program.h
           send_requests.h signal_queue.h status.h terminal.h key_listener.h subcommand.h consul_flags.h until_signal.h
-  TESTS key_text_test.cc program_test.cc signal_queue_test.cc status_test.cc
+          query_cluster.h testing/faulty_cluster.h
+  TESTS key_text_test.cc program_test.cc signal_queue_test.cc status_test.cc testing/faulty_cluster.cc
+        verdicts_test.cc
+  ALONE testing/faulty_cluster.cc verdicts_test.cc
+  TEST_DEPS foundation/env/testing core/node api/etcd
   DEPS foundation/base foundation/env foundation/wire foundation/proto services/status services/registry foundation/os
        client/library foundation/http program/settings
   LIBS absl::strings absl::time

@@ -1,19 +1,27 @@
-// query_cluster(): collects the state of a cluster for `witan status`.
+#include "program/cli/query_cluster.h"
+
 #include <algorithm>
+#include <iterator>
+#include <tuple>
 #include <utility>
 
 #include <fmt/format.h>
 
 #include "foundation/proto/etcd/rpc.pb.h"
-#include "program/cli/send_requests.h"
 #include "program/cli/status.h"
+#include "services/status/links.h"
 #include "services/status/member_metrics.h"
 
 namespace witan::cli {
 namespace {
 
-// Timeout of one round of requests; there are at most two rounds, and one for a login.
+// Timeout of one round of requests.
 constexpr Duration kRoundTimeout = seconds(2);
+// The endpoints list the members, and those members may have a newer list.
+constexpr int kMostRounds = 4;
+// A member tries to connect at least every two seconds.
+constexpr Duration kLinkPatience = seconds(3);
+constexpr Duration kLinkPoll = milliseconds(250);
 
 // The decoded reply of one endpoint.
 struct Answer {
@@ -23,25 +31,29 @@ struct Answer {
 };
 
 // Positions in status_requests() and in the answers to them.
-enum RequestIndex : uint8_t { kStatus, kMembers, kMetrics, kRead };
+enum RequestIndex : uint8_t { kStatus, kMembers, kMetrics, kRead, kConfirmedMembers };
 
-std::vector<Request> status_requests(const std::string& token) {
+std::vector<Request> status_requests(const ClusterQuery& query) {
   // A linearizable read is answered only if a majority of the voters confirms it. The count of an empty range needs no
   // right.
   etcdserverpb::RangeRequest read;
   read.set_key("health");
   read.set_range_end("health");
   read.set_count_only(true);
-  return {{.path = "/etcdserverpb.Maintenance/Status", .message = {}, .token = token},
-          {.path = "/etcdserverpb.Cluster/MemberList", .message = {}, .token = token},
+  // A plain learner refuses that read, but a majority must also confirm a linearizable list of the members.
+  etcdserverpb::MemberListRequest confirmed;
+  confirmed.set_linearizable(true);
+  return {query.call("/etcdserverpb.Maintenance/Status"),
+          query.call("/etcdserverpb.Cluster/MemberList"),
           {.path = "/metrics", .message = {}, .http = true},
-          {.path = "/etcdserverpb.KV/Range", .message = read.SerializeAsString(), .token = token}};
+          query.call("/etcdserverpb.KV/Range", read.SerializeAsString()),
+          query.call("/etcdserverpb.Cluster/MemberList", confirmed.SerializeAsString())};
 }
 
 // Returns the error of the linearizable read; empty after success. PermissionDenied counts as success, because the
 // member has then confirmed the read, too.
-std::string read_error(const Reply& reply) {
-  const wire::GrpcAnswer& read = reply.answers[kRead];
+std::string read_error(const Reply& reply, RequestIndex index) {
+  const wire::GrpcAnswer& read = reply.answers[index];
   if (!read.closed) return reply.error;
   const wire::GrpcStatus status = read.status();
   if (status == wire::GrpcStatus::Ok || status == wire::GrpcStatus::PermissionDenied) return {};
@@ -75,7 +87,7 @@ Answer decode_reply(const env::Address& address, const Reply& reply) {
     if (lacks_user) status.error = "it needs a user: use --user, --token, or the certificate of a user";
     return out;
   }
-  // A learner refuses MemberList; other members answer it.
+  // A learner of etcd or of an earlier release refuses MemberList.
   std::string ignored;
   if (parse(reply.answers[kMembers], list, ignored)) out.members.assign(list.members().begin(), list.members().end());
   out.cluster_id = response.header().cluster_id();
@@ -92,15 +104,16 @@ Answer decode_reply(const env::Address& address, const Reply& reply) {
   status.quota = response.dbsizequota();
   if (const wire::GrpcAnswer& metrics = reply.answers[kMetrics]; metrics.closed) {
     health::read_metrics({metrics.body, reply.sent, reply.received[kMetrics]}, status);
+  } else {
+    status.metrics_error = reply.error;
   }
-  status.refusal = read_error(reply);
+  status.refusal = read_error(reply, status.learner ? kConfirmedMembers : kRead);
   status.errors.assign(response.errors().begin(), response.errors().end());
   return out;
 }
 
-std::vector<Answer> query(const std::vector<env::Address>& addresses, const os::TlsClient& tls,
-                          const std::string& token) {
-  const std::vector<Reply> replies = send_requests(addresses, status_requests(token), kRoundTimeout, tls);
+std::vector<Answer> query_round(const ClusterQuery& query, const std::vector<env::Address>& addresses) {
+  const std::vector<Reply> replies = query.sender.send(addresses, status_requests(query), kRoundTimeout);
   std::vector<Answer> out;
   for (size_t i = 0; i < replies.size(); ++i) out.push_back(decode_reply(addresses[i], replies[i]));
   return out;
@@ -116,6 +129,15 @@ bool listens_at(const etcdserverpb::Member& member, std::string_view address) {
 // Whether the queried endpoint belongs to `member`. An endpoint that did not answer is recognized by its address.
 bool belongs_to(const Answer& answer, const etcdserverpb::Member& member) {
   return answer.status.id == MemberId(member.id()) || listens_at(member, answer.status.address);
+}
+
+// The newest list of the members of the cluster, because a member that is cut off may have missed changes. Requires an
+// answer of that cluster with a list.
+std::vector<etcdserverpb::Member> newest_members(const std::vector<Answer>& answers, uint64_t cluster_id) {
+  const auto rank = [cluster_id](const Answer& one) {
+    return std::tuple(one.cluster_id == cluster_id && !one.members.empty(), one.status.serves(), one.status.committed);
+  };
+  return std::ranges::max_element(answers, {}, rank)->members;
 }
 
 // The addresses of the members that were not queried yet.
@@ -172,8 +194,10 @@ Result<std::string> token_for_status(const std::vector<env::Address>& endpoints,
   const size_t colon = user.find(':');
   login.set_name(std::string(user.substr(0, colon)));
   login.set_password(std::string(user.substr(colon + 1)));
-  const Request request{.path = "/etcdserverpb.Auth/Authenticate", .message = login.SerializeAsString()};
-  for (const Reply& reply : send_requests(endpoints, {request}, kRoundTimeout, tls)) {
+  SystemSender sender(tls);
+  const Request request =
+      ClusterQuery{sender, endpoints}.call("/etcdserverpb.Auth/Authenticate", login.SerializeAsString());
+  for (const Reply& reply : sender.send(endpoints, {request}, kRoundTimeout)) {
     if (reply.answers.empty() || !reply.answers.front().closed) continue;
     const wire::GrpcAnswer& answer = reply.answers.front();
     if (answer.status() == wire::GrpcStatus::InvalidArgument) return fail(Code::Invalid, answer.message());
@@ -186,13 +210,44 @@ Result<std::string> token_for_status(const std::vector<env::Address>& endpoints,
 
 ClusterStatus query_cluster(const std::vector<env::Address>& endpoints, const os::TlsClient& tls,
                             const std::string& token) {
-  std::vector<Answer> answers = query(endpoints, tls, token);
+  SystemSender sender(tls);
+  return ClusterQuery{sender, endpoints, token}.settled();
+}
+
+Request ClusterQuery::call(std::string path, std::string message) const {
+  Request request{.path = std::move(path), .message = std::move(message)};
+  request.headers.emplace_back(health::kInquiryHeader, "true");
+  if (!token.empty()) request.headers.emplace_back("token", token);
+  return request;
+}
+
+ClusterStatus ClusterQuery::settled() const {
+  const ClusterStatus first = once();
+  // Earlier releases report only the number of their answered pings, so a working link shows in a later answer.
+  const bool needs_pongs = health::problems_of(first).empty() && !health::members_with_unreported_links(first).empty();
+  ClusterStatus cluster = first;
+  for (const Instant end = sender.now() + kLinkPatience;; cluster = once()) {
+    // A link is not blamed for its pings if another problem ends the wait early.
+    if (needs_pongs && health::problems_of(cluster).empty()) health::require_new_pongs(first, cluster);
+    const size_t broken = health::broken_links(health::answering_members(cluster)).size();
+    const bool lacks_only_links = broken > 0 && health::problems_of(cluster).size() == broken;
+    if (!lacks_only_links || sender.now() >= end) return cluster;
+    sender.pause(kLinkPoll);
+  }
+}
+
+ClusterStatus ClusterQuery::once() const {
+  std::vector<Answer> answers = query_round(*this, endpoints);
   const auto with_members = std::ranges::find_if(answers, [](const Answer& answer) { return !answer.members.empty(); });
   if (with_members == answers.end()) return status_of_endpoints(std::move(answers));
   ClusterStatus out;
   out.id = with_members->cluster_id;
-  const std::vector<etcdserverpb::Member> members = with_members->members;
-  for (Answer& answer : query(missing_addresses(members, answers), tls, token)) answers.push_back(std::move(answer));
+  for (int round = 1; round < kMostRounds; ++round) {
+    const std::vector<env::Address> missing = missing_addresses(newest_members(answers, out.id), answers);
+    if (missing.empty()) break;
+    std::ranges::move(query_round(*this, missing), std::back_inserter(answers));
+  }
+  const std::vector<etcdserverpb::Member> members = newest_members(answers, out.id);
   // Members that were started with different lists of members can have the same id in different clusters.
   for (Answer& answer : answers) {
     if (!answer.status.answers() || answer.cluster_id == out.id) continue;
@@ -201,7 +256,9 @@ ClusterStatus query_cluster(const std::vector<env::Address>& endpoints, const os
   }
   for (const etcdserverpb::Member& member : members) out.members.push_back(status_of(member, answers));
   std::ranges::sort(out.members, {}, &MemberStatus::name);
-  // Endpoints that belong to no member of the cluster: mistyped, or of another cluster.
+  // Endpoints that belong to no member of the cluster: mistyped, or of another cluster. The later answers are left
+  // out, because an outdated list may have led to a former member.
+  answers.resize(endpoints.size());
   for (const Answer& answer : answers) {
     const bool known =
         std::ranges::any_of(members, [&](const etcdserverpb::Member& member) { return belongs_to(answer, member); });

@@ -5,6 +5,7 @@
 
 #include <fmt/format.h>
 
+#include "foundation/os/boot_time.h"
 #include "foundation/os/loop.h"
 #include "foundation/os/network.h"
 
@@ -26,10 +27,8 @@ class ServerConnection final : private env::ConnectionHandler {
       if (request.http) {
         streams_.push_back(client_.start(request.path, {{":method", "GET"}, {"content-type", "text/plain"}}));
         client_.half_close(streams_.back());
-      } else if (request.token.empty()) {
-        streams_.push_back(client_.call(request.path, request.message));
       } else {
-        streams_.push_back(client_.call(request.path, request.message, {{"token", request.token}}));
+        streams_.push_back(client_.call(request.path, request.message, request.headers));
       }
     }
     socket_->start(*this);
@@ -87,29 +86,46 @@ class ServerConnection final : private env::ConnectionHandler {
 
 }  // namespace
 
-std::vector<Reply> send_requests(const std::vector<env::Address>& servers, const std::vector<Request>& requests,
-                                 Duration timeout, const os::TlsClient& tls) {
+std::vector<Reply> send_requests(RequestLoop on, const std::vector<env::Address>& servers,
+                                 const std::vector<Request>& requests, Duration timeout) {
   if (servers.empty()) return {};
-  os::Network network;
-  os::Loop loop("requests");
+  env::Loop& loop = on.loop;
   size_t running = servers.size();
   std::vector<std::unique_ptr<ServerConnection>> connections;
   for (size_t i = 0; i < servers.size(); ++i) {
     connections.push_back(std::make_unique<ServerConnection>(loop, requests, [&] {
-      if (--running == 0) loop.stop();
+      if (--running == 0) on.stop();
     }));
   }
   loop.post([&] {
     for (size_t i = 0; i < servers.size(); ++i) {
-      tls.connect(network, loop, servers[i], timeout,
-                  [connection = connections[i].get()](auto connected) { connection->start(std::move(connected)); });
+      on.connect(servers[i],
+                 [connection = connections[i].get()](auto connected) { connection->start(std::move(connected)); });
     }
-    loop.call_at(loop.now() + timeout, [&] { loop.stop(); });
+    loop.call_at(loop.now() + timeout, [&] { on.stop(); });
   });
-  loop.run();
+  on.run();
   std::vector<Reply> replies;
   for (const auto& connection : connections) replies.push_back(connection->take(timeout));
   return replies;
+}
+
+std::vector<Reply> SystemSender::send(const std::vector<env::Address>& servers, const std::vector<Request>& requests,
+                                      Duration timeout) {
+  os::Network network;
+  os::Loop loop("requests");
+  const auto connect = [&](const env::Address& server, RequestLoop::Connected done) {
+    tls_.connect(network, loop, server, timeout, std::move(done));
+  };
+  return send_requests({loop, connect, [&] { loop.run(); }, [&] { loop.stop(); }}, servers, requests, timeout);
+}
+
+Instant SystemSender::now() const { return os::boot_now(); }
+
+void SystemSender::pause(Duration span) {
+  os::Loop loop("pause");
+  loop.post([&] { loop.call_at(loop.now() + span, [&] { loop.stop(); }); });
+  loop.run();
 }
 
 }  // namespace witan::cli

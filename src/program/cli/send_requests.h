@@ -1,21 +1,25 @@
-// send_requests(): sends a few requests to several servers of the etcd API and waits for the answers.
+// RequestSender: sends a few requests to several servers of the etcd API and waits for the answers.
 #pragma once
 
+#include <memory>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "foundation/base/time.h"
 #include "foundation/env/address.h"
+#include "foundation/env/loop.h"
+#include "foundation/env/network.h"
 #include "foundation/os/tls_client.h"
 #include "foundation/wire/grpc_client.h"
 
 namespace witan::cli {
 
 struct Request {
-  std::string path;     // "/etcdserverpb.Maintenance/Status"
-  std::string message;  // the encoded protobuf message
-  bool http = false;    // a plain HTTP GET instead of a gRPC call
-  std::string token{};  // of a gRPC call; empty: none
+  std::string path;                               // "/etcdserverpb.Maintenance/Status"
+  std::string message;                            // the encoded protobuf message
+  bool http = false;                              // a plain HTTP GET instead of a gRPC call
+  wire::GrpcClientConnection::Headers headers{};  // of a gRPC call
 };
 
 // The answers of one server. Times are those of this machine's clock.
@@ -26,8 +30,42 @@ struct Reply {
   std::vector<WallTime> received;         // when each answer was complete
 };
 
-// Sends all requests to all servers at the same time and returns one reply per server. Blocks for at most `timeout`.
-std::vector<Reply> send_requests(const std::vector<env::Address>& servers, const std::vector<Request>& requests,
-                                 Duration timeout, const os::TlsClient& tls = {});
+// The network and the clock of a command that blocks. Tests implement the interface on virtual time.
+class RequestSender {
+ public:
+  virtual ~RequestSender() = default;
+  // Sends all requests to all servers at the same time and returns one reply per server. Blocks for at most `timeout`.
+  virtual std::vector<Reply> send(const std::vector<env::Address>& servers, const std::vector<Request>& requests,
+                                  Duration timeout) = 0;
+  virtual Instant now() const = 0;
+  virtual void pause(Duration span) = 0;
+};
+
+class SystemSender final : public RequestSender {
+ public:
+  explicit SystemSender(os::TlsClient tls) : tls_(std::move(tls)) {}
+
+  std::vector<Reply> send(const std::vector<env::Address>& servers, const std::vector<Request>& requests,
+                          Duration timeout) override;
+  Instant now() const override;
+  void pause(Duration span) override;
+
+ private:
+  os::TlsClient tls_;
+};
+
+// A loop for one call of send_requests(). The loop must run no task after that call.
+struct RequestLoop {
+  using Connected = Function<void(Result<std::unique_ptr<env::Connection>>)>;
+
+  env::Loop& loop;
+  Function<void(const env::Address&, Connected)> connect;
+  Task run;  // returns after `stop` was called
+  Task stop;
+};
+
+// Implements RequestSender::send().
+std::vector<Reply> send_requests(RequestLoop on, const std::vector<env::Address>& servers,
+                                 const std::vector<Request>& requests, Duration timeout);
 
 }  // namespace witan::cli

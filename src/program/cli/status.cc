@@ -1,12 +1,15 @@
 #include "program/cli/status.h"
 
 #include <algorithm>
+#include <map>
 #include <optional>
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include "foundation/base/printable.h"
 #include "foundation/wire/json.h"
+#include "services/status/links.h"
 
 namespace witan::cli {
 namespace {
@@ -28,6 +31,26 @@ void add_program(const MemberStatus& member, std::vector<std::string>& row) {
     row.insert(row.end(), {member.witan_version, member.commit,
                            fmt::format("{}/{}", member.feature_level, member.max_feature_level)});
   }
+}
+
+// The lines between the table and the verdict. The zones are no column, because scripts read the columns by position.
+std::string notes_on(const ClusterStatus& cluster) {
+  std::map<std::string, std::vector<std::string>> zones;
+  for (const MemberStatus& member : cluster.members) zones[cluster.zone_of(member)].push_back(name_of(member));
+  zones.erase("");
+  std::string out;
+  for (const auto& [zone, names] : zones)
+    out += printable(fmt::format("zone {}: {}", zone, fmt::join(names, ", "))) + '\n';
+  if (const auto names = health::members_with_unreported_links(cluster); !names.empty()) {
+    out += printable(fmt::format("not checked, because not reported: the links of {}", fmt::join(names, ", "))) + '\n';
+  }
+  if (const std::optional<int64_t> age = cluster.backup_age_s()) {
+    out +=
+        fmt::format("the newest backup is {} old\n", wire::duration_text(seconds(std::min<int64_t>(*age, INT32_MAX))));
+  } else if (!cluster.backup_known().value_or(true)) {
+    out += "there is no backup yet since the founding or restore: run `witan archive` or `witan backup`\n";
+  }
+  return out;
 }
 
 }  // namespace
@@ -70,15 +93,12 @@ std::string text_of(const ClusterStatus& cluster) {
     for (std::string& cell : row) cell = printable(cell);
     rows.push_back(std::move(row));
   }
-  out += table(rows) + "\n";
-  if (const std::optional<int64_t> age = cluster.backup_age_s()) {
-    out +=
-        fmt::format("the newest backup is {} old\n", wire::duration_text(seconds(std::min<int64_t>(*age, INT32_MAX))));
-  }
+  out += table(rows) + "\n" + notes_on(cluster);
   switch (condition_of(cluster)) {
     case Condition::Healthy: out += "healthy\n"; break;
     case Condition::NotServing: out += "NOT SERVING\n"; break;
     case Condition::Degraded: out += "DEGRADED: the cluster serves its clients, but\n"; break;
+    case Condition::Unknown: out += "UNKNOWN: only a part of the cluster could be seen\n"; break;
   }
   for (const std::string& problem : problems_of(cluster)) out += fmt::format("  {}\n", printable(problem));
   for (const std::string& step : advice_for(cluster)) out += fmt::format("to do: {}\n", printable(step));

@@ -18,7 +18,7 @@ using health::MemberStatus;
 // The state and the problems as text, in complete lines.
 std::string text_of(const ClusterStatus& cluster);
 
-// Queries the endpoints, and then all other members that they report. Blocks for a few seconds at most.
+// Runs ClusterQuery::settled() on the real network.
 ClusterStatus query_cluster(const std::vector<env::Address>& endpoints, const os::TlsClient& tls = {},
                             const std::string& token = {});
 

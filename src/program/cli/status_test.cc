@@ -3,6 +3,8 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "services/status/member_metrics.h"
+
 namespace witan::cli {
 namespace {
 
@@ -40,6 +42,7 @@ TEST(StatusTest, AClusterWithoutProblemsIsHealthy) {
             "n1      h:1      follower  10      3.0 MiB  1000 B  none   +0 ms  3.7.1    0.2.0  1234abc  4/5\n"
             "n2      h:2      leader    0       3.0 MiB  1000 B  none   +0 ms  3.7.1    -      -        -\n"
             "n3      h:3      follower  0       3.0 MiB  1000 B  none   +0 ms  3.7.1    -      -        -\n\n"
+            "not checked, because not reported: the links of n1, n2, n3\n"
             "healthy\n");
 }
 
@@ -71,6 +74,15 @@ TEST(StatusTest, ExitCodesTellADegradedClusterFromOneThatDoesNotServe) {
   cluster.members[0].errors = {"memberID:1 alarm:NOSPACE"};
   EXPECT_EQ(condition_of(cluster), Condition::NotServing) << "writes are refused";
   EXPECT_EQ(condition_of(ClusterStatus()), Condition::NotServing);
+}
+
+TEST(StatusTest, MissingBackupIsNamedBeforeTheVerdict) {
+  ClusterStatus cluster = three();
+  health::read_metrics({.text = "\nwitan_backup_known 0\n"}, cluster.members[0]);
+  EXPECT_THAT(text_of(cluster), ::testing::ContainsRegex("there is no backup yet.*\nhealthy\n$"));
+  EXPECT_THAT(json_of(cluster), HasSubstr(R"("backup_known":false)"));
+  health::read_metrics({.text = "\nwitan_backup_age_seconds 3\n"}, cluster.members[1]);
+  EXPECT_THAT(json_of(cluster), HasSubstr(R"("backup_age_s":3,"backup_known":true)"));
 }
 
 TEST(StatusTest, LeaderIsTheOneWithTheHighestTerm) {

@@ -50,7 +50,8 @@ constexpr std::string_view kExamples = R"(Examples:
   witan recover --data-dir /var/lib/witan --dry-run
       after the majority is lost: shows the state of this stopped member; without --dry-run makes it a new cluster
   witan status --endpoints n1.example.net:2379,n2.example.net:2379
-      shows the state of this cluster; the exit code is 0 if it is healthy, 3 if it serves with a problem
+      shows the state of this cluster; the exit code is 0 if it is healthy, 3 if it serves with a problem,
+      1 if it does not serve, and 4 if only a part of it could be seen
   witan put greeting hello
       writes a key, as `etcdctl put greeting hello` does; get, delete and watch use keys, too
   witan lock /locks/backup -- echo "only one machine does this now"

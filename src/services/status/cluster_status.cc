@@ -2,6 +2,8 @@
 
 #include <algorithm>
 #include <cmath>
+#include <iterator>
+#include <map>
 #include <set>
 
 #include <fmt/format.h>
@@ -9,6 +11,7 @@
 
 #include "foundation/base/json.h"
 #include "foundation/wire/json_object.h"
+#include "services/status/links.h"
 
 namespace witan::health {
 namespace {
@@ -21,21 +24,40 @@ constexpr int64_t kCertificateNotice_s = 30 * kDay_s;
 constexpr double kSlowSyncsTolerated = 0.5;
 // Besides two snapshots, a member needs room for a few segments of its log.
 constexpr int64_t kLeastFreeBytes = int64_t{256} << 20;
+// A refused write leaves the usage of a prefix below its limit, so the warning cannot wait for 100 %.
+constexpr int64_t kFullPrefixPercent = 90;
 
 std::string hex(uint64_t id) { return fmt::format("{:x}", id); }
 
-bool votes(const MemberStatus& member) { return member.listed && !member.learner; }
-
 bool disk_hangs(const MemberStatus& member) { return std::ranges::count(member.errors, kDiskHangs) > 0; }
+
+// The voters that answer and store their entries.
+MemberGroup present_voters(const ClusterStatus& cluster) {
+  MemberGroup group = answering_members(cluster);
+  std::erase_if(group, [&](const MemberStatus* one) { return !one->votes() || cluster.is_stalled(*one); });
+  return group;
+}
+
+// The number of voters that must return before there is a quorum; 0 or less if none.
+int missing_voters(const ClusterStatus& cluster) {
+  return cluster.quorum() - static_cast<int>(present_voters(cluster).size());
+}
+
+// The member with the newest state among the members whose `part` is not empty; null if there is none.
+const MemberStatus* newest_with(const ClusterStatus& cluster, auto part) {
+  MemberGroup group = answering_members(cluster);
+  std::erase_if(group, [part](const MemberStatus* one) { return (one->*part).empty(); });
+  return group.empty() ? nullptr : std::ranges::max(group, {}, &MemberStatus::applied);
+}
 
 // Reads may still work then, because they need no disk.
 bool stalls_stop_writes(const ClusterStatus& cluster) {
   const auto stalled =
-      std::ranges::count_if(cluster.members, [&](const auto& one) { return votes(one) && cluster.is_stalled(one); });
-  return stalled > 0 && cluster.failures_survived() < 0;
+      std::ranges::count_if(cluster.members, [&](const auto& one) { return one.votes() && cluster.is_stalled(one); });
+  return stalled > 0 && missing_voters(cluster) > 0;
 }
 
-bool has_alarm(const ClusterStatus& cluster, std::string_view kind) {
+bool has_error(const ClusterStatus& cluster, std::string_view kind) {
   return std::ranges::any_of(cluster.members, [&](const MemberStatus& member) {
     return std::ranges::any_of(member.errors, [&](const std::string& error) { return error.contains(kind); });
   });
@@ -55,7 +77,7 @@ std::string error_text(const ClusterStatus& cluster, const std::string& error) {
 std::string member_json(const ClusterStatus& cluster, const MemberStatus& member) {
   wire::JsonObject out;
   out.field("id", hex(member.id.value)).field("name", member.name).field("address", member.address);
-  out.field("reachable", member.answers()).field("role", role_of(member));
+  out.field("reachable", member.answers()).field("role", role_of(member)).optional("zone", cluster.zone_of(member));
   if (!member.answers()) return out.field("error", member.error).text();
   out.field("version", member.version).field("leader", hex(member.leader.value)).field("term", member.term);
   out.field("committed_index", member.committed).field("applied_index", member.applied);
@@ -93,7 +115,7 @@ void add_member_problems(const ClusterStatus& cluster, std::vector<std::string>&
       out.push_back(fmt::format("{} stores none of the writes that wait for it: check its disk and network", name));
     } else if (member.leader == kNoMember) {
       out.push_back(fmt::format("{} has no leader", name));
-    } else if (!member.serves() && !member.learner) {
+    } else if (!member.serves() && !member.refusal.ends_with("not supported for learner")) {
       out.push_back(fmt::format("{} does not answer reads: {}", name, member.refusal));
     }
     const std::optional<int64_t> clock = cluster.clock_ms(member);
@@ -102,10 +124,71 @@ void add_member_problems(const ClusterStatus& cluster, std::vector<std::string>&
     }
     if (member.certificate_left_s.value_or(0) < 0) out.push_back(fmt::format("a certificate of {} has expired", name));
     for (const std::string& error : member.errors) {
-      if (member.leader != kNoMember && error != kDiskHangs) errors.insert(error_text(cluster, error));
+      if (error != "etcdserver: no leader" && error != kDiskHangs) errors.insert(error_text(cluster, error));
     }
   }
   out.insert(out.end(), errors.begin(), errors.end());
+}
+
+// The problems that were observed.
+std::vector<std::string> faults_of(const ClusterStatus& cluster) {
+  std::vector<std::string> out;
+  add_member_problems(cluster, out);
+  std::ranges::copy(broken_links(answering_members(cluster)), std::back_inserter(out));
+  if (cluster.id == 0) {
+    out.emplace_back("no endpoint answers: is a server running there? Use --endpoints to name others");
+  }
+  return out;
+}
+
+// The parts of the cluster that could not be observed. Each part may hide a fault.
+std::vector<std::string> blind_spots_of(const ClusterStatus& cluster) {
+  std::vector<std::string> out;
+  if (cluster.id != 0 && cluster.voters() == 0) {
+    out.emplace_back("the voters are unknown, because no answer lists the members: ask at the address of a voter");
+  }
+  for (const MemberStatus* member : answering_members(cluster)) {
+    if (member->metrics_error.empty()) continue;
+    out.push_back(fmt::format("the links and the clock of {} are unknown, because its metrics have not arrived: {}",
+                              name_of(*member), member->metrics_error));
+  }
+  return out;
+}
+
+// A cluster in a single zone is not meant to survive the loss of a zone, and gets no warning.
+void add_zone_warnings(const ClusterStatus& cluster, std::vector<std::string>& out) {
+  std::map<std::string, int> voters;  // by zone
+  for (const MemberStatus& member : cluster.members) voters[cluster.zone_of(member)] += member.votes() ? 1 : 0;
+  voters.erase("");
+  if (voters.size() < 2) return;
+  for (const auto& [zone, count] : voters) {
+    if (cluster.voters() - count >= cluster.quorum()) continue;
+    out.push_back(
+        fmt::format("the zone {} holds {} of {} voters, so no majority survives its loss: spread the voters "
+                    "over three zones",
+                    zone, count, cluster.voters()));
+  }
+}
+
+void add_prefix_warnings(const ClusterStatus& cluster, std::vector<std::string>& out) {
+  const MemberStatus* const source = newest_with(cluster, &MemberStatus::prefixes);
+  if (source == nullptr) return;
+  for (const PrefixUsage& usage : source->prefixes) {
+    if (100 * usage.used < kFullPrefixPercent * usage.limit) continue;
+    out.push_back(fmt::format("the prefix {} is {}: it uses {} of its quota --{} {}; see `witan quota list`",
+                              usage.prefix, usage.used < usage.limit ? "nearly full" : "full", usage.used,
+                              usage.resource, usage.limit));
+  }
+}
+
+std::string_view word_for(Condition condition) {
+  switch (condition) {
+    case Condition::Healthy: return "healthy";
+    case Condition::NotServing: return "not serving";
+    case Condition::Degraded: return "degraded";
+    case Condition::Unknown: break;
+  }
+  return "unknown";
 }
 
 bool is_on_trial(const ClusterStatus& cluster) {
@@ -172,7 +255,7 @@ std::optional<int64_t> ClusterStatus::clock_ms(const MemberStatus& member) const
   return *member.clock_ms - clocks[clocks.size() / 2];
 }
 
-int ClusterStatus::voters() const { return static_cast<int>(std::ranges::count_if(members, votes)); }
+int ClusterStatus::voters() const { return static_cast<int>(std::ranges::count_if(members, &MemberStatus::votes)); }
 
 bool ClusterStatus::is_stalled(const MemberStatus& member) const {
   const MemberStatus* const judge = leader();
@@ -188,17 +271,35 @@ std::optional<int64_t> ClusterStatus::backup_age_s() const {
   return least;
 }
 
+std::optional<bool> ClusterStatus::backup_known() const {
+  if (backup_age_s()) return true;
+  std::optional<bool> known;
+  for (const MemberStatus* member : answering_members(*this)) {
+    if (member->backup_known) known = known.value_or(false) || *member->backup_known;
+  }
+  return known;
+}
+
+std::string ClusterStatus::zone_of(const MemberStatus& member) const {
+  const MemberStatus* const source = newest_with(*this, &MemberStatus::zones);
+  return member.listed && source != nullptr && source->zones.contains(member.id) ? source->zones.at(member.id) : "";
+}
+
+bool ClusterStatus::serves_reads() const { return std::ranges::any_of(members, &MemberStatus::serves); }
+
+// The leader may be the next voter that fails, so only voters that reach each other count.
 int ClusterStatus::failures_survived() const {
-  const auto present = std::ranges::count_if(
-      members, [this](const auto& one) { return votes(one) && one.answers() && !is_stalled(one); });
-  return static_cast<int>(present) - (voters() / 2 + 1);
+  if (missing_voters(*this) > 0) return -missing_voters(*this);
+  MemberGroup present = present_voters(*this);
+  if (!serves_reads()) return largest_linked_part(present) - quorum();
+  // There is a quorum now, and a voter that serves no reads is cut off from that quorum.
+  std::erase_if(present, [](const MemberStatus* one) { return !one->serves(); });
+  return std::max(largest_linked_part(present) - quorum(), 0);
 }
 
 std::vector<std::string> problems_of(const ClusterStatus& cluster) {
-  std::vector<std::string> out;
-  add_member_problems(cluster, out);
-  if (cluster.id == 0)
-    out.emplace_back("no endpoint answers: is a server running there? Use --endpoints to name others");
+  std::vector<std::string> out = faults_of(cluster);
+  std::ranges::copy(blind_spots_of(cluster), std::back_inserter(out));
   return out;
 }
 
@@ -222,65 +323,78 @@ std::vector<std::string> warnings_of(const ClusterStatus& cluster) {
         "a certificate of {} expires in {}", name_of(member),
         left_s < 2 * kDay_s ? fmt::format("{} minutes", left_s / 60) : fmt::format("{} days", left_s / kDay_s)));
   }
+  add_zone_warnings(cluster, out);
+  add_prefix_warnings(cluster, out);
   add_access_warnings(cluster, out);
   return out;
 }
 
 std::vector<std::string> advice_for(const ClusterStatus& cluster) {
   std::vector<std::string> out;
-  const bool serves = std::ranges::any_of(cluster.members, &MemberStatus::serves);
   if (stalls_stop_writes(cluster)) {
     out.emplace_back(
         "repair the disks, or start the members that are down; stop no member, because no quorum stores writes");
-  } else if (!serves && cluster.voters() > 0 && cluster.failures_survived() < 0) {
+  } else if (!cluster.serves_reads() && cluster.voters() > 0 && missing_voters(cluster) > 0) {
     std::vector<std::string> silent;
     for (const MemberStatus& member : cluster.members) {
-      if (votes(member) && !member.answers()) silent.push_back(name_of(member));
+      if (member.votes() && !member.answers()) silent.push_back(name_of(member));
     }
     out.push_back(fmt::format("start or reconnect {} of these members: {}. No data is lost then",
-                              -cluster.failures_survived(), fmt::join(silent, ", ")));
+                              missing_voters(cluster), fmt::join(silent, ", ")));
     out.emplace_back("only if they are lost for good, stop a remaining member and run `witan recover` on its data");
   }
-  if (has_alarm(cluster, " alarm:NOSPACE")) {
+  if (!broken_links(answering_members(cluster)).empty()) {
+    out.emplace_back("check the firewalls and peer addresses; the log of a member says why its connections fail");
+  }
+  if (has_error(cluster, " alarm:NOSPACE")) {
     out.emplace_back("delete keys, or raise memory-quota on all members; the alarm NOSPACE then clears by itself");
   }
-  if (has_alarm(cluster, " alarm:CORRUPT")) out.emplace_back("restore a backup with `witan restore`");
+  if (has_error(cluster, " alarm:CORRUPT")) out.emplace_back("restore a backup with `witan restore`");
   return out;
 }
 
 std::string obstacle_to_stop(const ClusterStatus& cluster, const MemberStatus& member, uint64_t stored) {
-  if (!votes(member)) return {};
-  int working = 0;
+  if (!member.votes()) return {};
+  MemberGroup working;
   std::vector<std::string> failing;
   for (const MemberStatus& other : cluster.members) {
-    if (!votes(other) || other.id == member.id) continue;
-    const bool works = other.serves() && !cluster.is_stalled(other) && other.durable.value_or(other.applied) >= stored;
-    works ? void(++working) : failing.push_back(name_of(other));
+    if (!other.votes() || other.id == member.id) continue;
+    const bool stores = !cluster.is_stalled(other) && other.durable.value_or(other.applied) >= stored;
+    const bool works = other.serves() && other.metrics_error.empty() && stores;
+    works ? working.push_back(&other) : failing.push_back(name_of(other));
   }
-  const int quorum = cluster.voters() / 2 + 1;
-  if (working >= quorum) return {};
-  const std::string count =
-      fmt::format("the quorum is {} of {} voters, and {} would be left", quorum, cluster.voters(), working);
-  return failing.empty() ? count : fmt::format("{}; not working: {}", count, fmt::join(failing, ", "));
+  if (std::ssize(working) < cluster.quorum()) {
+    const std::string count = fmt::format("the quorum is {} of {} voters, and {} would be left", cluster.quorum(),
+                                          cluster.voters(), working.size());
+    return failing.empty() ? count : fmt::format("{}; not working: {}", count, fmt::join(failing, ", "));
+  }
+  // The stored entry proves the links of the present leader. An election needs the links between the others.
+  const bool leader_stays = std::ranges::count(working, cluster.leader()) > 0;
+  if (leader_stays || largest_linked_part(working) >= cluster.quorum()) return {};
+  return fmt::format("the other voters may be unable to elect a leader: {}", fmt::join(broken_links(working), "; "));
 }
 
 Condition condition_of(const ClusterStatus& cluster) {
-  if (problems_of(cluster).empty()) return Condition::Healthy;
-  const bool serves = std::ranges::any_of(cluster.members, &MemberStatus::serves);
-  return serves && !stalls_stop_writes(cluster) && !has_alarm(cluster, " alarm:") ? Condition::Degraded
-                                                                                  : Condition::NotServing;
+  if (faults_of(cluster).empty()) return blind_spots_of(cluster).empty() ? Condition::Healthy : Condition::Unknown;
+  const bool refuses_writes =
+      stalls_stop_writes(cluster) || has_error(cluster, " alarm:") || has_error(cluster, kWritesHeld);
+  return cluster.serves_reads() && !refuses_writes ? Condition::Degraded : Condition::NotServing;
 }
 
 std::string json_of(const ClusterStatus& cluster) {
   const std::vector<std::string> problems = problems_of(cluster);
   const MemberStatus* const leader = cluster.leader();
   wire::JsonObject out;
-  out.field("healthy", problems.empty()).field("serving", condition_of(cluster) != Condition::NotServing);
+  const Condition condition = condition_of(cluster);
+  out.field("healthy", problems.empty()).field("serving", condition != Condition::NotServing && cluster.serves_reads());
+  out.field("verdict", word_for(condition));
   out.field("cluster_id", hex(cluster.id)).raw("leader", leader == nullptr ? "null" : json_string(name_of(*leader)));
   out.list("members", cluster.members, [&](const MemberStatus& member) { return member_json(cluster, member); });
   out.field("complaints", problems).optional("warnings", warnings_of(cluster)).optional("advice", advice_for(cluster));
   out.optional("access_trial", is_on_trial(cluster));
   if (const std::optional<int64_t> age = cluster.backup_age_s()) out.field("backup_age_s", *age);
+  if (const std::optional<bool> known = cluster.backup_known()) out.field("backup_known", *known);
+  out.optional("links_unreported", members_with_unreported_links(cluster));
   if (cluster.voters() > 0)
     out.field("voters", cluster.voters()).field("failures_survived", cluster.failures_survived());
   return out.line();

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -14,6 +15,24 @@ namespace witan::health {
 
 // Among the errors of a member whose log accepts no writes.
 inline constexpr std::string_view kDiskHangs = "the disk of the log hangs";
+// A part of an error of a member that accepts no writes of clients yet.
+inline constexpr std::string_view kWritesHeld = "writes are held after a restore";
+// A gRPC header with any value. A learner serves MemberList and Authenticate if the call has this header.
+inline constexpr std::string_view kInquiryHeader = "witan-inquiry";
+
+// The connections that one member has opened to another member.
+struct Link {
+  std::optional<bool> works;     // nullopt: the member does not report the state
+  std::optional<int64_t> pongs;  // answered pings since the start of the member
+};
+
+// One limit of the quota of a prefix.
+struct PrefixUsage {
+  std::string prefix;    // printable
+  std::string resource;  // "bytes", "keys" or "memory"
+  int64_t used = 0;
+  int64_t limit = 0;
+};
 
 // State reported by one member. The members after `error` are only valid if `error` is empty.
 struct MemberStatus {
@@ -52,7 +71,13 @@ struct MemberStatus {
   std::optional<int64_t> disk_free = {};  // bytes
   std::optional<int64_t> backup_age_s = {};
   std::vector<MemberId> stalled_followers = {};  // they acknowledge none of the entries of this leader
+  std::optional<bool> backup_known = {};
+  std::map<MemberId, Link> links = {};
+  std::map<MemberId, std::string> zones = {};  // of all members that have a zone
+  std::vector<PrefixUsage> prefixes = {};
+  std::string metrics_error = {};  // the reason if the request for the metrics got no answer
 
+  bool votes() const { return listed && !learner; }
   bool answers() const { return error.empty(); }
   bool serves() const { return answers() && refusal.empty(); }
 };
@@ -73,7 +98,15 @@ struct ClusterStatus {
   bool is_stalled(const MemberStatus& member) const;
   // Nullopt if no backup is known.
   std::optional<int64_t> backup_age_s() const;
-  // The voters that may still fail before the quorum is lost; negative if it is lost. Requires voters() > 0.
+  // False if the cluster has had no backup since its founding or restore. Nullopt: the members do not report it.
+  std::optional<bool> backup_known() const;
+  // Empty if the member has no zone, or if no member reports zones.
+  std::string zone_of(const MemberStatus& member) const;
+  int quorum() const { return voters() / 2 + 1; }
+  // True if a quorum has confirmed the read of a member.
+  bool serves_reads() const;
+  // The voters that may still fail, whichever they are, before the quorum is lost; negative if it is lost. Requires
+  // voters() > 0.
   int failures_survived() const;
 };
 
@@ -84,16 +117,17 @@ std::string_view role_of(const MemberStatus& member);
 // "+3 ms", "-12.5 s"
 std::string clock_text(int64_t ms);
 
-// Problems of the cluster, one sentence each; empty if the cluster is healthy.
+// Problems of the cluster and the parts that could not be seen, one sentence each; empty if the cluster is healthy.
 std::vector<std::string> problems_of(const ClusterStatus& cluster);
 // Risks, which do not change the condition: a certificate that expires within 30 days, a slow or nearly full disk, an
-// even number of voters, an unprotected peer port, and a trial of access control.
+// even number of voters, a zone with too many voters, a nearly full prefix, an unprotected peer port, and a trial of
+// access control.
 std::vector<std::string> warnings_of(const ClusterStatus& cluster);
 // The next steps for an operator after a lost quorum or an alarm.
 std::vector<std::string> advice_for(const ClusterStatus& cluster);
 
-// Returns the reason why `member` must keep running; empty if a quorum of other voters serves reads, and has the entry
-// `stored` on its disks.
+// Returns the reason why `member` must keep running; empty if a quorum of other voters serves reads, has the entry
+// `stored` on its disks, and has a leader or can elect one.
 std::string obstacle_to_stop(const ClusterStatus& cluster, const MemberStatus& member, uint64_t stored);
 
 // State of a cluster. The values are the exit codes of `witan status`; code 2 means wrong usage.
@@ -101,6 +135,7 @@ enum class Condition : uint8_t {
   Healthy = 0,
   NotServing = 1,  // no member answers a read that a majority must confirm, or an alarm stops writes
   Degraded = 3,    // the cluster serves its clients, but has a problem
+  Unknown = 4,     // no problem was seen, but a part of the cluster could not be seen
 };
 Condition condition_of(const ClusterStatus& cluster);
 

@@ -1,11 +1,15 @@
 #include "services/status/cluster_status.h"
 
+#include <algorithm>
+#include <bit>
 #include <string>
 #include <vector>
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "foundation/base/rng.h"
+#include "services/status/links.h"
 #include "services/status/member_metrics.h"
 
 namespace witan::health {
@@ -79,6 +83,97 @@ TEST(Verdict, TrialOfAccessControlIsOneWarning) {
   for (MemberStatus& member : cluster.members) read_metrics({.text = "\nwitan_access_trial 1\n"}, member);
   EXPECT_THAT(warnings_of(cluster), ElementsAre(HasSubstr("witan auth trial report")));
   EXPECT_THAT(json_of(cluster), HasSubstr(R"("access_trial":true)"));
+  EXPECT_EQ(condition_of(cluster), Condition::Healthy);
+}
+
+TEST(Verdict, PartialViewIsUnknown) {
+  ClusterStatus cluster = with_clocks({0, 0, 0});
+  cluster.members[1].metrics_error = "no answer within 2 s";
+  EXPECT_EQ(condition_of(cluster), Condition::Unknown);
+  EXPECT_THAT(obstacle_to_stop(cluster, cluster.members[0], 0), HasSubstr("not working: n2"));
+  cluster.members = {{.id = MemberId(4),
+                      .learner = true,
+                      .leader = MemberId(1),
+                      .refusal = "etcdserver: rpc not supported for learner",
+                      .listed = false}};
+  EXPECT_THAT(json_of(cluster), HasSubstr(R"("healthy":false,"serving":false,"verdict":"unknown")"));
+  cluster.members.clear();
+  EXPECT_EQ(condition_of(cluster), Condition::Unknown);
+}
+
+TEST(Verdict, EachErrorOfAMemberIsAProblem) {
+  ClusterStatus cluster = with_clocks({0, 0, 0});
+  cluster.members[1].errors = {"a text of a later release"};
+  EXPECT_EQ(condition_of(cluster), Condition::Degraded);
+  cluster.members[1].errors = {"witan: writes are held after a restore for 9 s"};
+  EXPECT_EQ(condition_of(cluster), Condition::NotServing);
+  cluster.members[1].leader = kNoMember;
+  cluster.members[1].errors.emplace_back("etcdserver: no leader");
+  EXPECT_THAT(problems_of(cluster), ElementsAre("n2 has no leader", HasSubstr("held after a restore for 9 s")));
+}
+
+TEST(Verdict, EarlierReleasesAreHealthyAndProveTheirLinksByPings) {
+  const auto with_pongs = [](const std::string& count) {
+    ClusterStatus cluster = with_clocks({0, 0, 0});
+    read_metrics({.text = "\netcd_network_peer_round_trip_time_seconds_count{To=\"3\"} " + count}, cluster.members[1]);
+    for (MemberStatus& member : cluster.members) member.feature_level = 10;
+    return cluster;
+  };
+  EXPECT_EQ(condition_of(with_pongs("5")), Condition::Healthy);
+  EXPECT_THAT(json_of(with_pongs("5")), HasSubstr(R"("links_unreported":["n1","n2","n3"])"));
+  for (const std::string count : {"5", "6"}) {
+    ClusterStatus later = with_pongs(count);
+    require_new_pongs(with_pongs("5"), later);
+    EXPECT_EQ(obstacle_to_stop(later, later.members[0], 0).empty(), count == "6");
+  }
+}
+
+TEST(Verdict, LargestLinkedPartEqualsThatOfBruteForce) {
+  Rng rng(1);
+  for (int round = 0; round < 200; ++round) {
+    ClusterStatus cluster = with_clocks({0, 0, 0, 0, 0, 0, 0});
+    std::vector<unsigned> broken;  // the bits of both ends
+    for (uint64_t count = rng.below(15); count > 0; --count) {
+      const uint64_t from = rng.below(7);
+      const uint64_t to = (from + 1 + rng.below(6)) % 7;
+      cluster.members[from].links[MemberId(to + 1)].works = false;
+      broken.push_back(1U << from | 1U << to);
+    }
+    int largest = 0;
+    for (unsigned part = 0; part < 128; ++part) {
+      const bool is_linked = std::ranges::none_of(broken, [part](unsigned ends) { return (part & ends) == ends; });
+      if (is_linked) largest = std::max(largest, std::popcount(part));
+    }
+    EXPECT_EQ(largest_linked_part(answering_members(cluster)), largest);
+  }
+}
+
+TEST(Verdict, OneOfSeveralZonesWithAMajorityIsAWarningAlsoIfItsMemberIsDown) {
+  const auto warnings_with = [](const std::string& second, const std::string& third) {
+    ClusterStatus cluster = with_clocks({0, 0, 0});
+    cluster.members[0].zones = {{MemberId(1), "a"}, {MemberId(2), second}, {MemberId(3), third}};
+    cluster.members[2].error = "refused";
+    return warnings_of(cluster);
+  };
+  EXPECT_THAT(warnings_with("b", "b"), ElementsAre(HasSubstr("the zone b holds 2 of 3 voters")));
+  EXPECT_THAT(warnings_with("b", "c"), IsEmpty());
+  EXPECT_THAT(warnings_with("a", "a"), IsEmpty());
+}
+
+TEST(Verdict, FullPrefixIsNamedWithAllItsCharacters) {
+  constexpr std::string_view kPage = R"(
+witan_prefix_quota_used{prefix="/a\",resource=\"} 1/",resource="memory"} 950
+witan_prefix_quota_used{prefix="/b/",resource="keys"} 2
+witan_prefix_quota_used{prefix="/b/",resource="bytes"} 89
+witan_prefix_quota_limit{prefix="/a\",resource=\"} 1/",resource="memory"} 1000
+witan_prefix_quota_limit{prefix="/b/",resource="keys"} 2
+witan_prefix_quota_limit{prefix="/b/",resource="bytes"} 100
+)";
+  ClusterStatus cluster = with_clocks({0});
+  read_metrics({.text = kPage}, cluster.members[0]);
+  EXPECT_THAT(warnings_of(cluster),
+              ElementsAre(HasSubstr(R"(/a",resource="} 1/ is nearly full: it uses 950 of its quota --memory 1000)"),
+                          HasSubstr("/b/ is full")));
   EXPECT_EQ(condition_of(cluster), Condition::Healthy);
 }
 

@@ -2,10 +2,12 @@
 
 #include <algorithm>
 #include <charconv>
+#include <map>
 #include <optional>
+#include <string>
+#include <vector>
 
 #include <fmt/format.h>
-#include <vector>
 
 namespace witan::health {
 namespace {
@@ -41,13 +43,55 @@ std::optional<int64_t> clock_difference_ms(const MetricsAnswer& answer) {
   return clock_ms - std::max(answer.asked.ms, std::min(clock_ms, answer.received.ms));
 }
 
+// One line of a metric with labels: name{labels} value
+struct Sample {
+  std::string_view labels;
+  double value = 0;
+
+  // Returns the value of a label without its escapes; empty if there is no such label. The labels are read in order,
+  // because a value may contain the name of another label.
+  std::string label(std::string_view name) const {
+    for (size_t at = 0; at < labels.size(); at += 2) {  // skips the closing quote and the comma
+      const size_t equals = labels.find("=\"", at);
+      if (equals == std::string_view::npos) break;
+      const bool is_wanted = labels.substr(at, equals - at) == name;
+      std::string text;
+      for (at = equals + 2; at < labels.size() && labels[at] != '"'; ++at) {
+        const bool is_escape = labels[at] == '\\' && at + 1 < labels.size();
+        if (is_escape) ++at;
+        text += is_escape && labels[at] == 'n' ? '\n' : labels[at];
+      }
+      if (is_wanted) return text;
+    }
+    return {};
+  }
+
+  // kNoMember if the label is no hexadecimal id.
+  MemberId member(std::string_view name = "member") const {
+    const std::string digits = label(name);
+    MemberId id = kNoMember;
+    std::from_chars(digits.data(), digits.data() + digits.size(), id.value, 16);
+    return id;
+  }
+};
+
+std::vector<Sample> samples_of(std::string_view page, std::string_view name) {
+  const std::string begin = fmt::format("\n{}{{", name);
+  std::vector<Sample> samples;
+  for (size_t at = page.find(begin); at != std::string_view::npos; at = page.find(begin, at + 1)) {
+    const std::string_view line = between(page.substr(at), begin, '\n');
+    const size_t end = line.rfind("} ");
+    if (end == std::string_view::npos) continue;
+    if (const auto value = number_in(line.substr(end + 2))) samples.push_back({line.substr(0, end), *value});
+  }
+  return samples;
+}
+
 std::optional<int64_t> certificate_left_s(const MetricsAnswer& answer) {
-  constexpr std::string_view kBegin = "\nwitan_certificate_expiry_seconds{";
-  const std::string_view page = answer.text;
   std::optional<int64_t> least;
-  for (size_t at = page.find(kBegin); at != std::string_view::npos; at = page.find(kBegin, at + 1)) {
-    const double end_s = number_in(between(page.substr(at), "} ", '\n')).value_or(0);
-    if (end_s > 0) least = std::min(least.value_or(INT64_MAX), static_cast<int64_t>(end_s) - answer.asked.ms / 1000);
+  for (const Sample& end : samples_of(answer.text, "witan_certificate_expiry_seconds")) {
+    const int64_t left_s = static_cast<int64_t>(end.value) - answer.asked.ms / 1000;
+    if (end.value > 0) least = std::min(least.value_or(INT64_MAX), left_s);
   }
   return least;
 }
@@ -58,15 +102,34 @@ std::optional<int64_t> whole_metric(std::string_view page, std::string_view name
 }
 
 std::vector<MemberId> stalled_followers(std::string_view page) {
-  constexpr std::string_view kBegin = "\nwitan_follower_wait_seconds{member=\"";
   constexpr double kStallSeconds = 5;  // as node::kStallLimit
   std::vector<MemberId> stalled;
-  for (size_t at = page.find(kBegin); at != std::string_view::npos; at = page.find(kBegin, at + 1)) {
-    if (number_in(between(page.substr(at), "} ", '\n')).value_or(0) < kStallSeconds) continue;
-    const std::string_view digits = between(page.substr(at), kBegin, '"');
-    std::from_chars(digits.data(), digits.data() + digits.size(), stalled.emplace_back().value, 16);
+  for (const Sample& wait : samples_of(page, "witan_follower_wait_seconds")) {
+    if (wait.value >= kStallSeconds) stalled.push_back(wait.member());
   }
   return stalled;
+}
+
+std::map<MemberId, Link> links_in(std::string_view page) {
+  std::map<MemberId, Link> links;
+  for (const Sample& open : samples_of(page, "witan_peer_connected")) links[open.member()].works = open.value == 1;
+  for (const Sample& pongs : samples_of(page, "etcd_network_peer_round_trip_time_seconds_count")) {
+    links[pongs.member("To")].pongs = static_cast<int64_t>(pongs.value);
+  }
+  return links;
+}
+
+std::vector<PrefixUsage> prefixes_in(std::string_view page) {
+  std::map<std::string_view, double> used;  // by labels
+  for (const Sample& sample : samples_of(page, "witan_prefix_quota_used")) used[sample.labels] = sample.value;
+  std::vector<PrefixUsage> prefixes;
+  for (const Sample& limit : samples_of(page, "witan_prefix_quota_limit")) {
+    prefixes.push_back({.prefix = limit.label("prefix"),
+                        .resource = limit.label("resource"),
+                        .used = static_cast<int64_t>(used[limit.labels]),
+                        .limit = static_cast<int64_t>(limit.value)});
+  }
+  return prefixes;
 }
 
 // A port on loopback is a risk only under access control, because otherwise the client ports are just as open.
@@ -96,6 +159,10 @@ void read_metrics(const MetricsAnswer& answer, MemberStatus& status) {
   status.disk_free = whole_metric(answer.text, "witan_disk_free_bytes");
   status.backup_age_s = whole_metric(answer.text, "witan_backup_age_seconds");
   status.stalled_followers = stalled_followers(answer.text);
+  if (const auto known = metric(answer.text, "witan_backup_known")) status.backup_known = *known == 1;
+  status.links = links_in(answer.text);
+  status.prefixes = prefixes_in(answer.text);
+  for (const Sample& one : samples_of(answer.text, "witan_member_zone")) status.zones[one.member()] = one.label("zone");
 }
 
 }  // namespace witan::health

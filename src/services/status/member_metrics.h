@@ -15,8 +15,8 @@ struct MetricsAnswer {
   WallTime received;
 };
 
-// Sets the clock, the program, the certificate and the disk of `status`. Fields without a metric keep their values,
-// as with etcd and earlier releases.
+// Sets the clock, the program, the certificate, the disk, the links, the zones and the quotas of `status`. Fields
+// without a metric keep their values, as with etcd and earlier releases.
 void read_metrics(const MetricsAnswer& answer, MemberStatus& status);
 
 }  // namespace witan::health

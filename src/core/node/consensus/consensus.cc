@@ -175,6 +175,12 @@ void Consensus::measure(env::MetricPage& page) const {
                fmt::format(R"(member="{:x}")", member.id.value));
     }
   }
+  // Each member reports all zones, so that the zone of a dead member is known, too.
+  constexpr env::Metric kZone{"witan_member_zone", Gauge, "1 for each member that has a zone, by member and zone."};
+  for (const raft::Member& member : configuration().members) {
+    const std::string zone = env::label_value(record_of(member).wishes.zone);
+    if (!zone.empty()) page.add(kZone, 1, fmt::format(R"(member="{:x}",zone="{}")", member.id.value, zone));
+  }
 }
 
 void Consensus::applied(raft::Index index, WallTime stamp) {
