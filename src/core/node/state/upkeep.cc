@@ -86,6 +86,7 @@ void Upkeep::ask_time() {
   next_time_ = loop_.now() + seconds(1);
   actions_.ask_time([this](WallTime time) {
     if (!leading_) return;
+    note_step(time);
     time_ = time;
     time_at_ = loop_.now();
   });
@@ -94,6 +95,17 @@ void Upkeep::ask_time() {
 WallTime Upkeep::time() const {
   if (time_ == WallTime{}) return time_;
   return WallTime{time_.ms + std::chrono::duration_cast<milliseconds>(loop_.now() - time_at_).count()};
+}
+
+// A step of the clocks would make all history look old at once, and nothing could be undone. After one span of
+// auto_compaction, the history from before the step is really old.
+void Upkeep::note_step(WallTime reading) {
+  constexpr int64_t kLeastStepMs = 60'000;  // far more than the delay of a reading
+  if (loop_.now() >= step_counts_at_) stepped_ms_ = 0;
+  const int64_t step_ms = reading.ms - time().ms;
+  if (time_ == WallTime{} || step_ms < kLeastStepMs) return;
+  stepped_ms_ += step_ms;
+  step_counts_at_ = loop_.now() + options_.auto_compaction;
 }
 
 // Deletes containers whose children were all deleted, and expired TTL znodes. The condition is checked again when the
@@ -116,7 +128,7 @@ void Upkeep::compact_history(const store::Store& store) {
   next_history_check_ = loop_.now() + seconds(1);
   store::Revision target = store.revision_to_fit(history_limit(store));
   if (options_.auto_compaction > Duration::zero()) {
-    const WallTime now = time();
+    const WallTime now{time().ms - stepped_ms_};
     const auto span_ms = std::chrono::duration_cast<milliseconds>(options_.auto_compaction).count();
     // Compacts in steps of a twentieth of the span, because compacting every second would write more than it frees.
     const store::Revision aged = store.revision_as_of(WallTime{now.ms - span_ms});

@@ -60,6 +60,8 @@ class Upkeep {
   void propose(const store::Body& body);
   void ask_time();
   WallTime time() const;
+  // Compares a new reading of the time with time(), and notes a large step forwards.
+  void note_step(WallTime reading);
   void delete_idle_znodes(const store::Store& store);
   void compact_history(const store::Store& store);
 
@@ -73,6 +75,9 @@ class Upkeep {
   WallTime time_;
   Instant time_at_;
   Instant next_time_;
+  // Until step_counts_at_, the age of history leaves out these steps of the time.
+  int64_t stepped_ms_ = 0;
+  Instant step_counts_at_;
   Instant next_history_check_;
   Instant next_idle_scan_;
   std::string idle_after_;  // where the running scan continues; empty: no scan is running

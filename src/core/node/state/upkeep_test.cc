@@ -123,6 +123,8 @@ TEST_F(UpkeepTest, HistoryIsCompactedByTheTimeOfTheClusterAndNotByThisMembersClo
   clock.ms += 200'000;
   put("key", 10, clock);
   pass(seconds(2));
+  EXPECT_EQ(apply_proposals(), 0u) << "a step of the time deletes no young history";
+  pass(seconds(100));
   pass(seconds(2));
   EXPECT_EQ(apply_proposals(), 1u) << "a compaction on its way is not proposed again";
   EXPECT_GT(store.compacted(), store::Revision(1));
