@@ -325,6 +325,7 @@ class Queue::Attempt {
   // Puts the key again, which wakes the next waiter.
   void announce() {
     TxnRequest request;
+    request.use_reserve = true;
     request.compare = {Compare::create_revision(key_, CompareResult::Equal, created_)};
     request.success = {{PutRequest{.key = key_, .value = value_, .lease = lease_}}};
     api().txn(request, kRequestTimeout, then([this](const Result<TxnResponse>& response) {

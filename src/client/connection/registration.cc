@@ -186,7 +186,9 @@ void Registration::Writer::write(const KeyValue& fence, const KeyValue& instance
   TxnRequest request;
   request.compare = {Compare::mod_revision(fence_key(), CompareResult::Equal, fence.mod_revision),
                      Compare::mod_revision(key_of(service_), CompareResult::Equal, instance.mod_revision)};
-  request.success = closed_ ? deletions(fence, instance) : additions(is_own(fence) && instance.lease == lease_);
+  const bool registered = is_own(fence) && instance.lease == lease_;
+  request.success = closed_ ? deletions(fence, instance) : additions(registered);
+  request.use_reserve = closed_ || registered;  // a full quota must not hide a new status or the end of the instance
   const LeaseId used_before = std::exchange(last_used_, lease_);
   send(
       request, [this, version = wanted_](const TxnResponse&) { finish(version, {}); },

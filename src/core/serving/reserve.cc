@@ -51,7 +51,8 @@ void propose_with_reserve(node::Client& client, const ReserveUser& user, const s
                      done = std::move(done)](node::Outcome outcome) mutable {
     if (!lacks_space(outcome)) return done(std::move(outcome));
     client.status([&client, user, encoded, done = std::move(done)](const node::Status& status) mutable {
-      if (status.counted_bytes - status.quota_bytes >= reserve_of(status.quota_bytes)) return done(no_space());
+      const int64_t quota = status.quota_bytes;  // a prefix can be full in a cluster without a quota
+      if (quota > 0 && status.counted_bytes - quota >= reserve_of(quota)) return done(no_space());
       propose_despite_quota(client, user, encoded, std::move(done));
     });
   };

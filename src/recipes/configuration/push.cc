@@ -66,11 +66,13 @@ void Push::start() {
 
 void Push::take_lease() {
   session_.emplace(api_, client::SessionOptions{.ttl = request_.ttl});
+  if (request_.restore) session_->use_reserve();  // a rollback must work at a full quota
   // The session repeats a refused grant for ever, so a second grant fetches the reason, such as a full quota.
   setup_timer_.start(kProbeDelay, [this] {
-    api_.grant({.ttl = 1}, request_.request_timeout, guard_.wrap([this](const auto& probe) {
-      if (!probe && !may_pass(probe.error()) && lease_ == 0) end(probe.error());
-    }));
+    api_.grant({.ttl = 1, .use_reserve = session_->uses_reserve()}, request_.request_timeout,
+               guard_.wrap([this](const auto& probe) {
+                 if (!probe && !may_pass(probe.error()) && lease_ == 0) end(probe.error());
+               }));
   });
   session_->with_lease(request_.request_timeout, [this](const Result<client::LeaseId>& lease) {
     if (ending_) return;
@@ -272,7 +274,8 @@ void Push::activate(History history) {
 
 client::TxnRequest Push::if_unchanged() const {
   return {.compare = {Compare::mod_revision(keys_.history(), CompareResult::Equal, history_key_.mod_revision),
-                      Compare::mod_revision(keys_.offer(), CompareResult::Equal, offer_key_.mod_revision)}};
+                      Compare::mod_revision(keys_.offer(), CompareResult::Equal, offer_key_.mod_revision)},
+          .use_reserve = session_->uses_reserve()};
 }
 
 // The view covers all compared keys, so a change of the view follows each failed compare.

@@ -105,6 +105,7 @@ void Reporter::Writer::send(std::optional<std::string> value) {
     request.success = {{client::DeleteRangeRequest{.key = key()}}};
   } else if (value) {
     request.success = {{client::PutRequest{.key = key(), .value = *value, .lease = lease_}}};
+    request.use_reserve = stored_.mod_revision != 0;  // a rollback at a full quota waits for this answer
   }
   auto done = [this, lease = lease_, value = std::move(value)](const Result<client::TxnResponse>& response) {
     if (lease == lease_) response ? on_response(*response, value) : on_error(response.error(), value.has_value());

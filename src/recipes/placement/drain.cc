@@ -130,7 +130,8 @@ void Drainer::write(Revision definition, Revision over) {
   const client::TxnRequest request{
       .compare = {Compare::create_revision(keys_.definition(), client::CompareResult::Equal, definition),
                   Compare::mod_revision(keys_.drain(id_), client::CompareResult::Equal, over)},
-      .success = {{client::PutRequest{.key = keys_.drain(id_), .value = encode(drain_)}}}};
+      .success = {{client::PutRequest{.key = keys_.drain(id_), .value = encode(drain_)}}},
+      .use_reserve = true};
   api_.txn(request, kDrainTimeout, guard_.wrap([this](const Result<client::TxnResponse>& response) {
     response ? read() : on_error(response.error());
   }));

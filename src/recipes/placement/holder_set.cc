@@ -150,7 +150,8 @@ void HolderSet::commit(client::Api& api, Change change, const PartitionRecords& 
       .compare = {Compare::create_revision(records.slots.front().key, kEqual, token_),
                   Compare::mod_revision(key, kEqual, records.holders.modified),
                   Compare::mod_revision(query_.keys.definition(), kEqual, records.definition_modified)},
-      .success = {{client::PutRequest{.key = key, .value = encode(*next)}}}};
+      .success = {{client::PutRequest{.key = key, .value = encode(*next)}}},
+      .use_reserve = true};
   if (change.admitted) {
     const std::string order = query_.keys.order(change.admitted->replica, query_.partition);
     request.compare.push_back(Compare::mod_revision(order, kEqual, change.admitted->order));

@@ -26,6 +26,7 @@ std::optional<client::TxnRequest> loss_acceptance(const Board& board, const Keys
   }
   next.remove_all();
   request.success.push_back({client::PutRequest{.key = keys.holders(partition), .value = encode(next)}});
+  request.use_reserve = true;
   return request;
 }
 

@@ -22,6 +22,7 @@ Participant::Participant(client::Session& session, Keys keys, ParticipantOptions
       listener_(session.listen({.on_lost = [this](LeaseId) { lose("its lease has ended"); }})), batcher_(api_),
       timer_(api_.loop()), hand_over_(api_.loop()), reconcile_(api_.loop(), [this] { reconcile(); }),
       definition_watch_(api_, keys_, [this](const Result<Definition>& definition) { on_definition(definition); }) {
+  batcher_.use_reserve();  // for the hand-over of a participant that leaves
   ledger_.on_change = [this](PartitionId partition) {
     for (Replicas* each : all_replicas()) each->wake(partition);
   };
@@ -133,8 +134,10 @@ void Participant::on_entered(const Result<client::Place>& place) {
   if (!place) {
     ticket_ = 0;
     phase_ = Phase::Out;
-    // A full quota is an error for a new participant. A participant that has run waits until there is room again.
+    // A full quota is an error for a new participant. A participant that has run only takes its place back, so its
+    // session may use the reserve.
     if (place_.lease == 0 || place.error().code != Code::Exhausted) return abort(place.error());
+    session_.use_reserve();
     return timer_.start(api_.pause(backoff_), [this] { enter(); });
   }
   if (stop_ != Stop::None) return;

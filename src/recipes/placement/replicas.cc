@@ -35,6 +35,7 @@ Replicas::Replicas(client::Session& session, const Keys& keys, Registration regi
       reconcile_(session.api().loop(), [this] { reconcile(); }),
       orders_(follow(keys.orders(incarnation_), &Replicas::on_order)),
       reports_(follow(keys.reports(incarnation_), &Replicas::on_report)) {
+  batcher_.use_reserve();  // a full quota must not prevent a failover
   for (client::Cache* cache : {&orders_, &reports_})
     cache->on_refusal([this](const Error& error) { on_progress_(error); });
 }

@@ -85,7 +85,8 @@ Result<size_t> send_resets(Engine& engine, const client::TxnRequest& all, size_t
   };
   if (begin == end) return size_t{0};
   if (end - begin <= kResetsOfTransaction) {
-    if (TRY(run_placement_txn(engine, {part(all.compare), part(all.success), {}})).succeeded) return end - begin;
+    const client::TxnRequest request{.compare = part(all.compare), .success = part(all.success), .use_reserve = true};
+    if (TRY(run_placement_txn(engine, request)).succeeded) return end - begin;
     if (end - begin == 1) return size_t{0};
   }
   const size_t middle = begin + (end - begin) / 2;
