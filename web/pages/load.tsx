@@ -25,6 +25,9 @@ interface Quota {
   keys: number;
   max_bytes: number;
   max_keys: number;
+  memory?: number;
+  history?: number;
+  max_memory?: number;
 }
 type List = "clients" | "reads" | "writes" | "users" | "slowed";
 interface Loads {
@@ -129,8 +132,9 @@ function Slowed(loads: Loads): JSX.Element {
   );
 }
 
-function Usage(props: { used: number; limit: number; format: (amount: number) => string }): JSX.Element {
+function Usage(props: { used: number | undefined; limit: number; format: (amount: number) => string }): JSX.Element {
   const { used, limit, format } = props;
+  if (used === undefined) return <td />;
   if (limit < 0) return <td className="n">{format(used)}</td>;
   const text = `${format(used)} of ${format(limit)}`;
   return <td className="n">{used >= 0.9 * limit ? <Badge tone="warn">{text}</Badge> : text}</td>;
@@ -139,12 +143,14 @@ function Usage(props: { used: number; limit: number; format: (amount: number) =>
 function Quotas({ quotas }: Loads): JSX.Element {
   if (quotas.length === 0) return <p className="dim">No prefix has a quota. The command witan quota sets one.</p>;
   return (
-    <Table className="short" columns={["Prefix", "#Keys", "#Size"]}>
+    <Table className="short" columns={["Prefix", "#Keys", "#Size", "#Memory", "#History"]}>
       {quotas.map((quota) => (
         <tr key={quota.name}>
           <td className="code">{show(atob(quota.name))}</td>
           <Usage used={quota.keys} limit={quota.max_keys} format={number} />
           <Usage used={quota.bytes} limit={quota.max_bytes} format={size} />
+          <Usage used={quota.memory} limit={quota.max_memory ?? -1} format={size} />
+          <Usage used={quota.history} limit={-1} format={size} />
         </tr>
       ))}
     </Table>

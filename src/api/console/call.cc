@@ -50,7 +50,8 @@ Error error_of(const store::Failure& failure) {
     case KeyNotFound: return {Code::NotFound, "the key does not exist"};
     case LeaseNotFound: return {Code::NotFound, "the lease or session has ended already"};
     case NoSpace: return {Code::Exhausted, "the memory quota is reached: delete keys, or raise memory-quota"};
-    case PrefixIsFull: return {Code::Exhausted, "the quota of a prefix is reached: the page Load shows the quotas"};
+    case PrefixIsFull:
+      return {Code::Exhausted, failure.explain("the quota of a prefix is reached: the page Load shows the quotas")};
     case QuotaExceeded: return {Code::Exhausted, "a quota of ZooKeeper is reached"};
     case CorruptCluster: return {Code::Unavailable, "the alarm CORRUPT stops all writes: restore a backup"};
     default:

@@ -47,6 +47,9 @@ void finish_with_quotas(const CallPtr& call) {
     call->out.key("quotas").open('[');
     for (const store::PrefixQuota& quota : quotas) {
       call->out.open('{').field("name", base64_of(quota.prefix)).field("bytes", quota.bytes).field("keys", quota.keys);
+      if (quota.max_memory >= 0) {
+        call->out.field("memory", quota.memory).field("history", quota.history).field("max_memory", quota.max_memory);
+      }
       call->out.field("max_bytes", quota.max_bytes).field("max_keys", quota.max_keys).close('}');
     }
     call->out.close(']');

@@ -8,6 +8,7 @@
 #include "core/store/lease_holder.h"
 #include "foundation/base/json.h"
 #include "foundation/base/planted.h"
+#include "services/discovery/committer.h"
 #include "services/discovery/entries.h"
 #include "services/discovery/registration.h"
 
@@ -88,6 +89,11 @@ Result<Reply> create_session(const Request& request, Draft& draft) {
   if (!request.holder_address.empty()) {
     session.subject = request.clearance.subject.substr(0, store::LeaseHolder::kMaxSubject);
     session.address = request.holder_address.substr(0, store::LeaseHolder::kMaxAddress);
+    // A session without a TTL has no lease that the store could count.
+    const uint32_t limit = draft.author().max_leases;
+    if (limit != 0 && draft.view().sessions_of(session.subject) >= limit) {
+      return fail(Code::Exhausted, std::string(discovery::kTooManySessions));
+    }
   }
   do {
     const uint64_t high = draft.rng().next();

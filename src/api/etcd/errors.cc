@@ -132,7 +132,7 @@ Status status_of(const store::Failure& failure) {
     case RevisionCompacted: return status_of(Error::Compacted);
     case RevisionInFuture: return status_of(Error::FutureRevision);
     case NoSpace: return status_of(Error::NoSpace);
-    case PrefixIsFull: return status_of(Error::PrefixIsFull);
+    case PrefixIsFull: return {ResourceExhausted, failure.explain(text_of(Error::PrefixIsFull))};
     case CorruptCluster: return status_of(Error::Corrupt);
     case PermissionDenied: return status_of(Error::PermissionDenied);
     case QuotaExceeded: return status_of(Error::UserLeases);

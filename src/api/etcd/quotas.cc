@@ -27,7 +27,8 @@ std::optional<Status> error_of_quota_change(const node::Outcome& outcome) {
     case store::Reason::KeyNotFound: return Status{GrpcStatus::NotFound, "this prefix has no quota"};
     case store::Reason::BadArguments:
       return Status{GrpcStatus::InvalidArgument,
-                    fmt::format("a quota needs a prefix of 1 to {} bytes outside /witan/, and limits from 0 on",
+                    fmt::format("a quota needs a prefix of 1 to {} bytes outside /witan/, and limits from 0 on; "
+                                "the registry below /witan/ takes only --memory, and not for the members' own keys",
                                 PrefixQuota::kMaxPrefixBytes)};
     case store::Reason::QuotaExceeded:
       return Status{GrpcStatus::FailedPrecondition,
@@ -49,6 +50,11 @@ void reply_with_quotas(Service& service, CallKey call, const std::vector<store::
     shown.set_max_keys(quota.max_keys);
     shown.set_bytes(quota.bytes);
     shown.set_keys(quota.keys);
+    if (quota.max_memory < 0) continue;
+    shown.set_limits_memory(true);
+    shown.set_max_memory(quota.max_memory);
+    shown.set_memory(quota.memory);
+    shown.set_history(quota.history);
   }
   service.reply(call, response);
 }
@@ -58,8 +64,11 @@ void reply_with_quotas(Service& service, CallKey call, const std::vector<store::
 void quotas_set(Service& service, CallKey call, std::string_view message) {
   witanpb::Quota request;
   if (!service.parse(call, message, request)) return;
-  const store::QuotaChange change{
-      .prefix = request.prefix(), .max_bytes = request.max_bytes(), .max_keys = request.max_keys()};
+  const store::QuotaChange change{.prefix = request.limits_memory() ? request.prefix_with_memory() : request.prefix(),
+                                  .max_bytes = request.max_bytes(),
+                                  .max_keys = request.max_keys(),
+                                  .limits_memory = request.limits_memory(),
+                                  .max_memory = request.max_memory()};
   service.client().propose(service.writer(call), change, [&service, call](const node::Outcome& outcome) {
     if (const std::optional<Status> error = error_of_quota_change(outcome)) return service.fail(call, *error);
     reply_with_header(service, call);

@@ -3,7 +3,9 @@
 // docs/internals/decisions/0004-memory-of-a-key.md has the budget.
 #pragma once
 
+#include <cstddef>
 #include <cstdint>
+#include <string_view>
 
 #include "core/store/types.h"
 
@@ -25,5 +27,34 @@ inline int64_t bytes_of(const Version& version) { return kVersionBytes + bytes_o
 inline int64_t bytes_of_row(const Blob& key, const Version& version) {
   return kKeyBytes + bytes_of(key) + bytes_of(version);
 }
+
+// ---- Charges for the memory of a prefix (core S8). They are rules of apply, so a change needs a new feature level.
+// The charge of an item covers the item while it exists, and also the history that its deletion leaves. So a delete
+// needs no room.
+
+inline constexpr int64_t kFormerZnodeBytes = 104 + kBlobBytes;  // the record, its share of the index, its path's buffer
+inline constexpr int64_t kFormerAclBytes = 32 + 2 * kBlobBytes;
+inline constexpr int64_t kLeaseCharge = 512;  // the row, the longest holder, and the deadline on the leader
+
+inline int64_t charge_of_event(std::string_view path) {
+  return kZnodeEventBytes + kBlobBytes + static_cast<int64_t>(path.size());
+}
+// The key with its version, and the revision that deletes the key.
+inline int64_t charge_of_key(std::string_view key, size_t value_bytes) {
+  const int64_t row = kKeyBytes + kVersionBytes + 2 * kBlobBytes + static_cast<int64_t>(key.size() + value_bytes);
+  return row + kBatchBytes + kChangeBytes + 2 * kStepBytes + charge_of_event(key);
+}
+// A deleted znode leaves its path and its access list twice: for an undo, and to protect its past values. A change of
+// the list leaves both once, with a revision and an event.
+inline int64_t charge_of_row(std::string_view path, size_t acl_bytes) {
+  return kFormerZnodeBytes + kFormerAclBytes + kBatchBytes + 2 * static_cast<int64_t>(path.size() + acl_bytes);
+}
+// A deleted directory leaves its sequence number and an event, which are larger than its row.
+inline int64_t charge_of_directory(std::string_view path) {
+  if (path == "/" || path == "/witan") return 0;  // also parents of keys that do not count for "/" or for "/witan/"
+  return kFormerZnodeBytes + static_cast<int64_t>(path.size()) + charge_of_event(path);
+}
+// The history that the creation of any of these items leaves.
+inline int64_t charge_of_creation(std::string_view path) { return kBatchBytes + kChangeBytes + charge_of_event(path); }
 
 }  // namespace witan::store

@@ -41,6 +41,7 @@ class Applier {
                             : Failure{.reason = Reason::PermissionDenied};
     CHECK(!out.reply.failure || !writer_.changed(), "a failed command has changed the state");
     out.changes = writer_.commit();
+    state_.prefix_quotas.settle();
     out.late = std::move(reads_.late);
     out.reply.revision = state_.revision;
     return out;
@@ -95,8 +96,8 @@ class Applier {
     Failure failure = refuse_growth();
     if (!failure) failure = check_lease(state_, put);
     if (!failure) failure = check_put(state_, put);
+    if (!failure) failure = state_.prefix_quotas.refusal(put);
     if (failure) return failure;
-    if (!state_.prefix_quotas.admits(put)) return {.reason = Reason::PrefixIsFull};
     VersionRef previous = writer_.put(put);
     if (reads_.wanted) reply.result = PutResult{put.want_previous ? std::move(previous) : VersionRef()};
     return {};
@@ -126,8 +127,8 @@ class Applier {
     if (failure) return failure;
     const TxnRun run(state_, txn);
     failure = run.check();
+    if (!failure) failure = run.check_quotas();
     if (failure) return failure;
-    if (!run.fits_quotas()) return {.reason = Reason::PrefixIsFull};
     TxnResult result = run.run(writer_, reads_);
     if (reads_.wanted) reply.result = std::move(result);
     return {};
@@ -152,6 +153,8 @@ class Applier {
     const uint32_t owner = permit_.standing().owner;
     if (grant.max_owned != 0 && state_.leases.owned_by(owner) >= grant.max_owned)
       return {.reason = Reason::QuotaExceeded};
+    failure = state_.prefix_quotas.refusal(grant.kind, grant.despite_quota);
+    if (failure) return failure;
     const LeaseId id = grant.id == LeaseId(0) ? state_.leases.allocate() : grant.id;
     const int64_t least = grant.kind == LeaseKind::Etcd ? state_.settings.min_lease_ttl_ms : 1;
     const int64_t ttl_ms = std::max(grant.ttl_ms, least);
@@ -206,7 +209,8 @@ class Applier {
 
   // From level 3 on allowed under a NOSPACE alarm, because a ZooKeeper client needs a session to delete znodes.
   Failure run(const SessionOpen& open, Reply& reply) {
-    const Failure failure = state_.level() >= kFeatureOfEnding ? refuse_corrupt() : refuse_growth();
+    Failure failure = state_.level() >= kFeatureOfEnding ? refuse_corrupt() : refuse_growth();
+    if (!failure) failure = state_.prefix_quotas.refusal(LeaseKind::ZooKeeper, false);
     if (failure) return failure;
     const LeaseId id = state_.leases.allocate_session(open.member_number, open.salt);
     const int64_t ttl_ms = std::clamp<int64_t>(open.ttl_ms, 1, LeaseTable::kMaxTtlMs);
@@ -317,9 +321,11 @@ Applied Store::apply(uint64_t index, const Command& command, bool want_reply, si
   state_->largest_stamp = std::max(state_->largest_stamp, command.header.stamp);
   if (const auto marked = marked_level(command)) {
     if (state_->level() < kFeatureOfRecovery) state_->znode_history_since = state_->revision;
+    if (state_->level() < kFeatureOfTenants && *marked >= kFeatureOfTenants) state_->prefix_quotas.record_excess();
     assume_first_level(*marked);
     state_->marked_level = std::max(state_->marked_level, *marked);
   }
+  if (std::holds_alternative<Revert>(command.body)) state_->prefix_quotas.note_undo();
   return Applier(*state_, command.header, want_reply, slice).apply(command.body);
 }
 

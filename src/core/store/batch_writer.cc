@@ -42,7 +42,9 @@ void BatchWriter::write_znode(std::string_view path, Blob value, std::optional<L
     const LeaseId owns = owner ? *owner : before != nullptr ? before->lease : LeaseId(0);
     batch();
     if (!existed && owns != LeaseId(0)) state_.leases.attach(owns, Blob(path));
-    state_.hidden.set(path, VersionRef(next_version(before, existed && before == nullptr, std::move(value), owns)));
+    VersionRef after(next_version(before, existed && before == nullptr, std::move(value), owns));
+    state_.prefix_quotas.charge_key(path, before, after.get());
+    state_.hidden.set(path, std::move(after));
     state_.quotas.limits_changed(path, state_.hidden.latest(path), state_.index);
     return add_event(existed ? ZnodeEvent::Type::Changed : ZnodeEvent::Type::Created, path, false);
   }
@@ -61,15 +63,39 @@ void BatchWriter::delete_znode(std::string_view path) {
   }
   add_event(ZnodeEvent::Type::Deleted, path, false);
   if (const LeaseId owner = state_.hidden.latest(path)->lease; owner != LeaseId(0)) state_.leases.detach(owner, path);
+  state_.prefix_quotas.charge_key(path, state_.hidden.latest(path), nullptr);
   state_.hidden.erase(path, at_);
   state_.quotas.limits_changed(path, nullptr, state_.index);
-  state_.znode_rows.drop(path);
+  store_row(path, std::nullopt);
 }
 
 void BatchWriter::write_znode_row(std::string_view path, ZnodeRow row) {
   batch();
   remember_row(path, row);
-  state_.znode_rows.set(path, std::move(row));
+  store_row(path, std::move(row));
+}
+
+void BatchWriter::store_row(std::string_view path, std::optional<ZnodeRow> row) {
+  const bool is_charged = state_.prefix_quotas.limits_memory();
+  const int64_t before = is_charged ? state_.znode_rows.charge_of(path) : 0;
+  row ? state_.znode_rows.set(path, *std::move(row)) : state_.znode_rows.drop(path);
+  if (is_charged) state_.prefix_quotas.charge_metadata(path, before, state_.znode_rows.charge_of(path));
+}
+
+void BatchWriter::raise_sequence(std::string_view path, int64_t sequence) {
+  if (sequence > 0 && !state_.directories.has_row(path)) {
+    state_.prefix_quotas.charge_metadata(path, 0, charge_of_directory(path));
+  }
+  state_.directories.raise_sequence(path, sequence, at_);
+}
+
+void BatchWriter::charge_new_directories(std::string_view key) {
+  if (!state_.prefix_quotas.limits_memory() || !is_znode(key)) return;
+  for (std::string_view path = key; path != "/";) {
+    path = parent_of(path);
+    if (state_.directories.has_row(path)) return;
+    state_.prefix_quotas.charge_metadata(path, 0, charge_of_directory(path));
+  }
 }
 
 void BatchWriter::announce_acl(std::string_view path) {
@@ -108,6 +134,7 @@ void BatchWriter::add_event(ZnodeEvent::Type type, std::string_view path, bool f
 void BatchWriter::update_directories(const Blob& key, bool created, bool again) {
   // The root exists with and without its key.
   if (key.view() == "/") return add_event(ZnodeEvent::Type::Changed, key, !again);
+  if (created) charge_new_directories(key);
   const auto effect = created ? state_.directories.key_created(key, at_) : state_.directories.key_deleted(key, at_);
   if (!effect) return;
   const bool follows = effect->itself && effect->implied.empty() && !again;
@@ -123,9 +150,13 @@ void BatchWriter::update_directories(const Blob& key, bool created, bool again) 
     row.kind = ZnodeKind::Ordinary;
     row.ttl_ms = 0;
     remember_row(key, row);
-    return state_.znode_rows.set(key, std::move(row));
+    // A delete needs no room, so a row that stays is not charged again.
+    return row.is_plain() ? store_row(key, std::nullopt) : state_.znode_rows.set(key, std::move(row));
   }
-  for (const auto& [path, sequence] : effect->counters) remember_row(path, {}, sequence);
+  for (const auto& [path, sequence] : effect->counters) {
+    remember_row(path, {}, sequence);
+    state_.prefix_quotas.charge_metadata(path, charge_of_directory(path), 0);
+  }
   retire_row(key);
   for (const std::string_view parent : effect->implied) {
     add_event(ZnodeEvent::Type::Deleted, parent, false);
@@ -146,7 +177,7 @@ void BatchWriter::retire_row(std::string_view path) {
     Blob acl = state_.znode_rows.acl_of(path);
     if (!allows(acl, {}, perm::kRead)) state_.former_acls.add(path, {std::move(acl), at_});
   }
-  state_.znode_rows.drop(path);
+  store_row(path, std::nullopt);
 }
 
 int64_t BatchWriter::delete_range(const KeyRangeView& range, std::vector<KeyVersion>* previous) {
@@ -179,6 +210,7 @@ void BatchWriter::change(Index::Place& place, VersionRef after) {
   move_lease(key, before.get(), after.get());
   state_.quotas.changed(key, before.get(), after.get());
   state_.prefix_quotas.changed(key, before.get(), after.get());
+  state_.prefix_quotas.charge_key(key, before.get(), after.get());
   if (static_cast<bool>(before) != static_cast<bool>(after)) {
     state_.index.add_live(place, after ? 1 : -1);
     update_directories(key, static_cast<bool>(after), again);

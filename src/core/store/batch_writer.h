@@ -41,9 +41,7 @@ class BatchWriter {
   // Adds the new access list of a znode to the batch, for the view of the registry.
   void announce_acl(std::string_view path);
   // See Directories::raise_sequence(). Requires changed().
-  void raise_sequence(std::string_view path, int64_t sequence) {
-    state_.directories.raise_sequence(path, sequence, at_);
-  }
+  void raise_sequence(std::string_view path, int64_t sequence);
 
   // Ends the batch and returns it; null without changes. The revision rises after any change, even if the operations
   // cancel each other out.
@@ -55,7 +53,11 @@ class BatchWriter {
   Version* next_version(const Version* before, bool was_implied, Blob value, LeaseId owner) const;
   ChangeBatch& batch();
   void update_directories(const Blob& key, bool created, bool again);
+  // Charges the directories that the creation of `key` is about to add.
+  void charge_new_directories(std::string_view key);
   void retire_row(std::string_view path);
+  // Replaces or drops (nullopt) the row of a znode, and charges the change.
+  void store_row(std::string_view path, std::optional<ZnodeRow> row);
   // Adds the present row of a znode to the history, unless the row equals `next` and no counter is dropped.
   void remember_row(std::string_view path, const ZnodeRow& next, int64_t dropped_sequence = 0);
   void add_event(ZnodeEvent::Type type, std::string_view path, bool follows);

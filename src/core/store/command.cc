@@ -47,6 +47,8 @@ struct CommandFormat : MessageFormat {
     v.field(1, m.prefix);
     v.field(2, m.max_bytes);
     v.field(3, m.max_keys);
+    v.field(4, m.limits_memory);
+    v.field(5, m.max_memory);
   }
   static void fields(auto& v, Is<RevertedParent> auto& m) {
     v.field(1, m.length);
@@ -120,6 +122,7 @@ struct CommandFormat : MessageFormat {
     v.field(2, m.success);
     v.field(3, m.failure);
     v.field(4, m.despite_quota);
+    v.field(5, m.despite_prefixes);
   }
   static void fields(auto& v, Is<Compact> auto& m) { v.field(1, m.revision); }
 
@@ -254,7 +257,12 @@ uint32_t feature_level_of(const Command& command) {
   if (std::holds_alternative<Revert>(command.body) || std::holds_alternative<BackupNote>(command.body)) {
     return kFeatureOfRecovery;
   }
-  if (std::holds_alternative<QuotaChange>(command.body)) return kFeatureOfQuotas;
+  if (const auto* const quota = std::get_if<QuotaChange>(&command.body)) {
+    return quota->limits_memory || quota->max_memory != 0 ? kFeatureOfTenants : kFeatureOfQuotas;
+  }
+  if (const auto* const txn = std::get_if<Txn>(&command.body); txn != nullptr && txn->despite_prefixes) {
+    return kFeatureOfTenants;
+  }
   if (!command.header.remote.empty()) return kFeatureOfHolders;
   const Body& body = command.body;
   const auto* const grant = std::get_if<LeaseGrant>(&body);
@@ -285,6 +293,10 @@ Blob encode(const Command& command) {
   write_fixed_part(out.mutable_data(), command.header,
                    std::max(command.header.feature_level, feature_level_of(command)));
   return out;
+}
+
+std::string Failure::explain(std::string_view message) const {
+  return detail.empty() ? std::string(message) : fmt::format("{} ({})", message, detail.view());
 }
 
 void set_stamp(Blob& command, WallTime stamp) {

@@ -76,6 +76,8 @@ struct Txn {
   std::vector<Operation> failure;
   // Executed under a NOSPACE alarm, too (core S3). The proposer bounds the growth. Ignored in a nested transaction.
   bool despite_quota = false;
+  // No quota of a prefix refuses the transaction (core S8). Only members set this mark, and they bound the growth.
+  bool despite_prefixes = false;
 };
 
 struct Operation {
@@ -222,13 +224,6 @@ struct AccessChange {
   std::string_view change;  // an encoded auth::Change
 };
 
-// Replaces the limits of a prefix (core S8). Failures: BadArguments, QuotaExceeded (too many prefixes), KeyNotFound.
-struct QuotaChange {
-  std::string_view prefix;
-  int64_t max_bytes = -1;  // -1: no limit. Without any limit, the quota is removed.
-  int64_t max_keys = -1;
-};
-
 // Does nothing but append an entry to the log (for barriers and tests).
 struct Nothing {};
 
@@ -310,7 +305,10 @@ struct Failure {
   Reason reason = Reason::None;
   uint32_t operation = 0;  // index of the failed operation of the transaction, depth first
   Revision compacted;      // with RevisionCompacted
+  Blob detail{};           // with PrefixIsFull: the prefix and its limit, for the message
 
+  // Returns `message`, followed by the detail.
+  std::string explain(std::string_view message) const;
   explicit operator bool() const { return reason != Reason::None; }
 };
 

@@ -58,6 +58,7 @@ std::optional<std::string_view> derive(State& state, ReadRows rows) {
     state.znode_rows.set(path, std::move(row));
   }
   state.quotas.rebuild(state.hidden, state.index);
+  state.prefix_quotas.recount();
   return std::nullopt;
 }
 

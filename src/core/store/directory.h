@@ -50,6 +50,7 @@ class Directories {
 
   bool znode_exists(std::string_view path) const;
   Directory of(std::string_view path) const;
+  bool has_row(std::string_view path) const { return rows_.find(path) != nullptr; }
 
   Rows& rows() { return rows_; }
   const Rows& rows() const { return rows_; }

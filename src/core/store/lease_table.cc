@@ -53,6 +53,7 @@ LeaseId LeaseTable::allocate_session(uint32_t member_number, uint32_t salt) {
 void LeaseTable::insert(LeaseId id, LeaseRow row) {
   row.holder = share(row.holder);
   rows_.insert(id, row);
+  ++counts_[static_cast<size_t>(row.kind)];
   if (counts_for_owner(row)) ++owned_[row.owner];
   if (row.ending) {
     ending_.insert(id);
@@ -72,6 +73,7 @@ void LeaseTable::erase(LeaseId id) {
     --sessions_;
   }
   digest_.remove(digest_of_row(id, row));
+  --counts_[static_cast<size_t>(row.kind)];
   unshare(row.holder);
   rows_.erase(id);
 }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <map>
 #include <memory>
 #include <optional>
@@ -79,6 +80,8 @@ class LeaseTable {
   }
   // The number of leases with this owner, without ZooKeeper's sessions; 0 for the owner 0.
   size_t owned_by(uint32_t owner) const;
+  // The number of leases of a kind, including ending ones.
+  int64_t count(LeaseKind kind) const { return counts_[static_cast<size_t>(kind)]; }
   class KeyWalk;
 
   // info() and list() omit ending leases.
@@ -115,6 +118,7 @@ class LeaseTable {
   std::set<LeaseId> ending_;
   std::map<uint32_t, size_t> owned_;              // see owned_by()
   absl::btree_map<LeaseHolder, size_t> holders_;  // with the number of their leases
+  std::array<int64_t, 3> counts_{};               // by kind
   int64_t holder_bytes_ = 0;
   size_t attached_ = 0;
   size_t sessions_ = 0;

@@ -56,6 +56,7 @@ void Store::restart_history_at(Revision revision) {
   state.history.start_at(revision);
   append_empty_batch(state, revision);
   state.compacted = state.trimmed = revision;
+  state.prefix_quotas.settle();
 }
 
 }  // namespace witan::store

@@ -27,12 +27,6 @@ bool is_as_expected(const State& state, const RevertedKey& item) {
   return !is_znode(item.key) || state.znode_rows.of(item.key).acl_version == item.expected_acl;
 }
 
-void count_for_quotas(const State& state, const RevertedKey& item, PrefixQuotas::Plan& plan) {
-  const Version* const present = state.index.latest(item.key);
-  plan.change(item.key, present == nullptr ? std::nullopt : std::optional(present->value.size()),
-              item.deletes ? std::nullopt : std::optional(item.value.size()));
-}
-
 // The version of the access list rises if the list of an existing znode changes.
 void revert_row(const State& state, std::string_view path, ZnodeRow row, BatchWriter& writer) {
   const ZnodeRow present = state.znode_rows.of(path);
@@ -94,9 +88,9 @@ OrFailure<RevertResult> apply_revert(const State& state, const Revert& revert, B
       continue;
     }
     accepted.push_back(&item);
-    if (!state.prefix_quotas.empty()) count_for_quotas(state, item, quotas);
+    if (!state.prefix_quotas.empty()) quotas.revert(item);
   }
-  if (!quotas.fits(false)) return std::unexpected(Failure{.reason = Reason::PrefixIsFull});
+  if (const Failure full = quotas.refusal(QuotaRoom::Repair)) return std::unexpected(full);
   // Deletions come last, so that an implied parent does not vanish with its access list and counter in between.
   std::ranges::sort(accepted, {}, [](const RevertedKey* item) { return std::pair(item->deletes, item->key); });
   for (const RevertedKey* item : accepted) revert_key(state, *item, writer);

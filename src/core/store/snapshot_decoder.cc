@@ -281,15 +281,28 @@ bool SnapshotDecoder::Progress::read_access(std::string_view body) {
 bool SnapshotDecoder::Progress::read_quota(std::string_view body) {
   FieldReader r(body);
   QuotaChange quota{.max_bytes = 0, .max_keys = 0};
+  PrefixQuotas::Saved saved;
+  Revision charged_at;
   while (r.next()) {
-    if (r.field() == 1) quota.prefix = r.bytes();
-    if (r.field() == 2) quota.max_bytes = r.sint();
-    if (r.field() == 3) quota.max_keys = r.sint();
+    switch (r.field()) {
+      case 1: quota.prefix = r.bytes(); break;
+      case 2: quota.max_bytes = r.sint(); break;
+      case 3: quota.max_keys = r.sint(); break;
+      case 4: quota.limits_memory = r.uint() != 0; break;
+      case 5: quota.max_memory = r.sint(); break;
+      case 6: saved.excess.bytes = r.sint(); break;
+      case 7: saved.excess.keys = r.sint(); break;
+      case 8: saved.excess.memory = r.sint(); break;
+      case 9: charged_at = Revision(r.sint()); break;
+      case 10: saved.history.push_back({charged_at, r.sint()}); break;
+      case 11: saved.before_undo.bytes = r.sint(); break;
+      case 12: saved.before_undo.keys = r.sint(); break;
+      case 13: saved.before_undo.memory = r.sint(); break;
+      default: break;
+    }
   }
-  PrefixQuotas& quotas = state->prefix_quotas;
-  const bool is_in_order = quotas.empty() || quotas.rows().back().prefix < quota.prefix;
-  if (!r.ok() || !is_in_order || state->level() < kFeatureOfQuotas) return false;
-  return quotas.apply(quota) == Reason::None;
+  if (!r.ok() || state->level() < kFeatureOfQuotas) return false;
+  return state->prefix_quotas.restore(quota, std::move(saved));
 }
 
 bool SnapshotDecoder::Progress::read_former_acl(std::string_view body) {

@@ -59,13 +59,29 @@ struct SnapshotEncoder::Progress {
     if (const Blob& tables = s.access.encoded(); !tables.is_null()) {
       record(head, RecordType::Access, [&](FieldWriter& w) { w.bytes(1, tables); });
     }
-    for (const PrefixQuota& quota : s.prefix_quotas.rows()) {
-      record(head, RecordType::Quota, [&](FieldWriter& w) {
-        w.bytes(1, quota.prefix);
-        w.sint(2, quota.max_bytes);
-        w.sint(3, quota.max_keys);
-      });
-    }
+    for (size_t row = 0; row < s.prefix_quotas.rows().size(); ++row) write_quota(row);
+  }
+
+  // The fields from 4 on are 0, and so absent, below kFeatureOfTenants.
+  void write_quota(size_t row) {
+    const PrefixQuota& quota = state.prefix_quotas.rows()[row];
+    record(head, RecordType::Quota, [&](FieldWriter& w) {
+      w.bytes(1, quota.prefix);
+      w.sint(2, quota.max_bytes);
+      w.sint(3, quota.max_keys);
+      w.uint(4, quota.max_memory >= 0 ? 1 : 0);
+      w.sint(5, std::max<int64_t>(quota.max_memory, 0));
+      w.sint(6, quota.excess.bytes);
+      w.sint(7, quota.excess.keys);
+      w.sint(8, quota.excess.memory);
+      for (const PrefixQuotas::HistoryCharge& charge : state.prefix_quotas.history_of(row)) {
+        w.sint(9, charge.last.value);
+        w.sint(10, charge.bytes);
+      }
+      w.sint(11, quota.before_undo.bytes);
+      w.sint(12, quota.before_undo.keys);
+      w.sint(13, quota.before_undo.memory);
+    });
   }
 
   void write_position() {

@@ -47,7 +47,7 @@ struct State {
   HiddenTable hidden{digest};
   ZnodeTable znode_rows{digest};
   Quotas quotas;  // derived from the tables
-  PrefixQuotas prefix_quotas{index, digest};
+  PrefixQuotas prefix_quotas{*this, digest};
   LeaseTable leases{digest};
   AlarmTable alarms{digest};
   AccessTable access{digest};

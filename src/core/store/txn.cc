@@ -129,15 +129,15 @@ Failure TxnRun::check() const {
   });
 }
 
-bool TxnRun::fits_quotas() const {
-  if (state_.prefix_quotas.empty()) return true;
+Failure TxnRun::check_quotas() const {
+  if (state_.prefix_quotas.empty() || (txn_.despite_prefixes && state_.level() >= kFeatureOfTenants)) return {};
   std::vector<const Operation*> selected;
   At at;
   check_each(txn_, at, [&](const Operation& operation) {
     selected.push_back(&operation);
     return Failure{};
   });
-  return state_.prefix_quotas.admits(selected, txn_.despite_quota);
+  return state_.prefix_quotas.refusal(selected, txn_.despite_quota);
 }
 
 TxnResult TxnRun::run(BatchWriter& writer, TxnReads& reads) const {

@@ -50,8 +50,8 @@ class TxnRun {
 
   // Reason None if the selected branches can run.
   Failure check() const;
-  // False if the selected branches would exceed the quota of a prefix.
-  bool fits_quotas() const;
+  // PrefixIsFull if the selected branches would exceed the quota of a prefix.
+  Failure check_quotas() const;
   // Applies the transaction.
   TxnResult run(BatchWriter& writer, TxnReads& reads) const;
 

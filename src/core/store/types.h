@@ -11,6 +11,7 @@
 
 #include <absl/container/inlined_vector.h>
 
+#include "core/store/quota_limits.h"
 #include "foundation/base/blob.h"
 #include "foundation/base/strong.h"
 #include "foundation/base/time.h"
@@ -148,18 +149,6 @@ struct ChangeBatch {
   std::unique_ptr<std::vector<ZnodeEvent>> znode_events;
 };
 using ChangeBatchPtr = std::shared_ptr<const ChangeBatch>;
-
-// The limits of the keys with a prefix, and their usage (core S8). Bytes are those of the keys and their values.
-struct PrefixQuota {
-  static constexpr size_t kMaxPrefixBytes = 1024;
-  static constexpr size_t kMaxQuotas = 1024;  // each has its own metrics
-
-  std::string prefix;
-  int64_t max_bytes = -1;  // -1: no limit
-  int64_t max_keys = -1;
-  int64_t bytes = 0;
-  int64_t keys = 0;
-};
 
 // The memory of the results of a read and of their encoding, in bytes. Large values do not count, because they are
 // shared.

@@ -40,11 +40,10 @@ int64_t ZnodeHistory::highest_sequence(std::string_view path) const {
 }
 
 int64_t ZnodeHistory::bytes_at(Revision revision) const {
-  constexpr int64_t kRecordBytes = 104 + kBlobBytes;  // the record, its share of numbers_, and the buffer of its path
   if (newest() < revision) return 0;
   int64_t bytes = 0;
   for (const FormerZnode& record : std::ranges::equal_range(records_, revision, {}, &FormerZnode::until)) {
-    bytes += kRecordBytes + static_cast<int64_t>(record.path.size() + record.row.acl.size());
+    bytes += kFormerZnodeBytes + static_cast<int64_t>(record.path.size() + record.row.acl.size());
   }
   return bytes;
 }

@@ -60,6 +60,11 @@ std::vector<std::pair<Blob, Blob>> ZnodeTable::acls_in(const KeyRangeView& range
   return out;
 }
 
+int64_t ZnodeTable::charge_of(std::string_view path) const {
+  const ZnodeRow* const row = rows_.find(path);
+  return row == nullptr ? 0 : charge_of_row(path, row->acl.size());
+}
+
 void ZnodeTable::set(std::string_view path, ZnodeRow row) {
   drop(path);
   if (row == row_without(path)) return;

@@ -41,6 +41,8 @@ class ZnodeTable {
   static ZnodeRow of(std::string_view path, const ZnodeRow* row);
   // The access list only; null if everybody may do everything.
   Blob acl_of(std::string_view path) const;
+  // The charge of the stored row for the memory of a prefix; 0 without a row.
+  int64_t charge_of(std::string_view path) const;
   // The paths in `range` that have an access list, with the list.
   std::vector<std::pair<Blob, Blob>> acls_in(const KeyRangeView& range) const;
   // Stores the row, or deletes it if it contains only defaults. Equal access lists share one buffer.

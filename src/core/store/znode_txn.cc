@@ -104,20 +104,25 @@ bool ZnodeTxnRun::fits(std::string_view path, int64_t znodes, int64_t bytes) {
 }
 
 void ZnodeTxnRun::count_change(std::string_view path, const PlannedZnode& before, std::optional<size_t> after) {
-  if (state_.prefix_quotas.empty() || is_hidden(path)) return;
-  prefixes_.change(path, before.has_key ? std::optional<size_t>(before.bytes) : std::nullopt, after);
+  if (state_.prefix_quotas.empty()) return;
+  const std::optional<size_t> size = before.has_key ? std::optional<size_t>(before.bytes) : std::nullopt;
+  is_hidden(path) ? prefixes_.change_hidden(path, size, after) : prefixes_.change(path, size, after);
+  if (!after) prefixes_.note_delete();
 }
 
 Failure ZnodeTxnRun::plan() {
   paths_.resize(txn_.operations.size());
-  Failure full;  // a later operation may free enough
+  std::optional<uint32_t> first_full;  // a later operation may free enough
   for (size_t i = 0; i < txn_.operations.size(); ++i) {
     const Reason reason =
         std::visit([&](const auto& operation) { return plan_one(operation, paths_[i]); }, txn_.operations[i].what);
     if (reason != Reason::None) return {.reason = reason, .operation = static_cast<uint32_t>(i)};
-    if (!full && !prefixes_.fits(false)) full = {.reason = Reason::PrefixIsFull, .operation = static_cast<uint32_t>(i)};
+    if (!first_full && !prefixes_.fits(false)) first_full = static_cast<uint32_t>(i);
   }
-  return prefixes_.fits(false) ? Failure{} : full;
+  if (!first_full) return {};
+  Failure full = prefixes_.refusal(QuotaRoom::Limit);
+  if (full) full.operation = *first_full;
+  return full;
 }
 
 Reason ZnodeTxnRun::plan_one(const CreateZnode& create, std::string& path) {
@@ -137,6 +142,7 @@ Reason ZnodeTxnRun::plan_one(const CreateZnode& create, std::string& path) {
   if (create.ephemeral && header_.session == LeaseId(0)) return Reason::BadArguments;
   if (!fits(path, 1, static_cast<int64_t>(create.value.size()))) return Reason::QuotaExceeded;
   count_change(path, {}, create.value.size());
+  if (!create.acl.empty() || create.kind != ZnodeKind::Ordinary) prefixes_.write_row(path, create.acl);
   ++parent.children;
   ++parent.children_ever;
   save(parent_path, std::move(parent));
@@ -205,6 +211,7 @@ Reason ZnodeTxnRun::plan_one(const SetZnodeAcl& set, std::string& /*path*/) {
   if (!znode.exists) return Reason::ZnodeNotFound;
   if (!allowed(znode, perm::kAdmin)) return Reason::PermissionDenied;
   if (!matches(set.expected, znode.acl_version)) return Reason::VersionMismatch;
+  prefixes_.write_row(set.path, set.acl);
   ++znode.acl_version;
   znode.acl = set.acl.empty() ? Blob() : Blob(set.acl);
   save(set.path, std::move(znode));

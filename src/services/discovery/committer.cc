@@ -6,6 +6,8 @@
 
 #include <fmt/format.h>
 
+#include "core/store/feature_level.h"
+
 namespace witan::discovery {
 namespace {
 
@@ -33,11 +35,12 @@ Result<bool> was_applied(const node::Outcome& outcome, bool despite_quota) {
   if (reason == store::Reason::NoSpace) return fail(Code::Refused, std::string(kQuotaExceeded));
   if (reason == store::Reason::PrefixIsFull) {
     return fail(Code::Refused,
-                "raft apply failed: the quota of a prefix is exceeded; delete keys, or see `witan quota list`");
+                done->reply.failure.explain(
+                    "raft apply failed: the quota of a prefix is exceeded; delete keys, or see `witan quota list`"));
   }
   if (reason == store::Reason::PermissionDenied) return fail(Code::Refused, std::string(kDenied));
   if (reason == store::Reason::QuotaExceeded) {
-    return fail(Code::Exhausted, "this token has too many sessions and leases; destroy some first");
+    return fail(Code::Exhausted, std::string(kTooManySessions));
   }
   if (reason == store::Reason::CorruptCluster) {
     return fail(Code::Refused, "raft apply failed: the cluster has the alarm CORRUPT; see `witan status`");
@@ -58,7 +61,10 @@ struct Committer::Work {
   bool at_quota = false;
   bool was_denied = false;  // an earlier attempt, at apply
 
-  bool despite_quota() const { return at_quota && draft->keeps_health(); }
+  bool despite_quota() const { return at_quota && draft->urgency() > Urgency::Ordinary; }
+  bool despite_prefixes() const {
+    return draft->ignores_prefixes() || (at_quota && draft->urgency() == Urgency::Release);
+  }
 };
 
 void Committer::run(Plan plan, Function<void(Result<>)> done) {
@@ -129,6 +135,7 @@ void Committer::commit(WorkPtr work) {
     return work->done(fail(Code::OutOfRange, "the request reads or changes too many keys; split it"));
   }
   txn.despite_quota = work->despite_quota();
+  txn.despite_prefixes = work->despite_prefixes() && client_.view().feature_level >= store::kFeatureOfTenants;
   propose(std::move(work), std::move(txn), [this](WorkPtr committed, store::Revision revision) {
     committed->draft->set_revision(revision);
     for (const Lease lease : committed->draft->leases().revocations) revoke(lease);
@@ -143,9 +150,10 @@ void Committer::propose(WorkPtr work, const store::Body& body, Function<void(Wor
   node::Caller caller = node::Caller::of(author.subject, author.requester);
   if (client_.judge().enabled()) caller.needs = author.needs;
   auto on_outcome = [this, work = std::move(work), applied = std::move(applied)](const node::Outcome& outcome) mutable {
-    const bool is_full =
-        failed_with(outcome, store::Reason::NoSpace) || failed_with(outcome, store::Reason::PrefixIsFull);
-    if (is_full && work->draft->keeps_health() && !work->at_quota) {
+    const bool prefix_is_full = failed_with(outcome, store::Reason::PrefixIsFull);
+    const bool is_full = prefix_is_full || failed_with(outcome, store::Reason::NoSpace);
+    const Urgency needed = prefix_is_full ? Urgency::HandOver : Urgency::Health;
+    if (is_full && work->draft->urgency() >= needed && !work->at_quota) {
       work->at_quota = true;
       return sync(std::move(work));
     }
@@ -155,7 +163,7 @@ void Committer::propose(WorkPtr work, const store::Body& body, Function<void(Wor
     }
     const Result<bool> result = was_applied(outcome, work->despite_quota());
     // The lease of a dropped session could last for two days, and counts towards the limit of its user.
-    if (std::holds_alternative<node::NotApplied>(outcome)) {
+    if (is_full || std::holds_alternative<node::NotApplied>(outcome)) {
       for (const Lease lease : std::exchange(work->granted, {})) revoke(lease);
     }
     if (!result) return work->done(result.error());

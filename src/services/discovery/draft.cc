@@ -53,7 +53,7 @@ std::vector<std::string> Draft::written(std::string_view prefix) const {
 void Draft::add_put(Write::Kind kind, std::string_view key, Blob value, store::LeaseId lease) {
   const Cell before = own(key).value_or(cell_of(view_.find(key)));
   cells_[std::string(key)] = {value, before ? before.created : kPendingRevision, kPendingRevision, lease};
-  has_other_put_ |= !in_health_write_;
+  least_urgency_ = std::min(least_urgency_, current_urgency_);
   writes_.push_back({kind, {std::string(key), {}}, std::move(value), lease});
 }
 
@@ -72,7 +72,7 @@ void Draft::update(std::string_view key, std::optional<std::string_view> value) 
 }
 
 void Draft::put_if_different(std::string_view key, std::string_view value) {
-  has_other_put_ |= !in_health_write_;
+  least_urgency_ = std::min(least_urgency_, current_urgency_);
   writes_.push_back({Write::Kind::PutIfDifferent, {std::string(key), {}}, Blob(value)});
 }
 

@@ -2,6 +2,7 @@
 // store::Txn, which commits only if all keys that were read are unchanged. So Consul's rules need no code in the store.
 #pragma once
 
+#include <algorithm>
 #include <cstdint>
 #include <limits>
 #include <memory>
@@ -39,6 +40,16 @@ Cell cell_of(const store::VersionRef& version);
 struct Lease {
   store::LeaseId id;
   store::LeaseKind kind;
+};
+
+// The quotas that a put may exceed (core S3, S8). Each kind may also do what the kinds before it may.
+enum class Urgency : uint8_t {
+  Ordinary,
+  HandOver,  // takes a free lock; may use the reserve of a prefix
+  Health,    // keeps health true; also passes the memory quota of the cluster
+  // Frees a lock or fails a check; passes all quotas. A loop of such writes ends, because the opposite write is
+  // limited.
+  Release,
 };
 
 class Draft {
@@ -92,11 +103,16 @@ class Draft {
   // bounds the growth: a repetition of the write must need no further memory.
   void keep_health() { keeps_health_ = true; }
   // Marks only the writes that `write` adds. The quota refuses the draft if the draft has any other put.
-  void keep_health(const auto& write) {
-    const bool outer = std::exchange(in_health_write_, true);
+  void keep_health(const auto& write) { write_as(Urgency::Health, write); }
+  // The same for any urgency. A draft is as urgent as its least urgent put.
+  void write_as(Urgency urgency, const auto& write) {
+    const Urgency outer = std::exchange(current_urgency_, urgency);
     write();
-    in_health_write_ = outer;
+    current_urgency_ = outer;
   }
+  // Exempts the draft from the quotas of prefixes, because the caller has judged the result of all its drafts together.
+  void ignore_prefixes() { ignores_prefixes_ = true; }
+  bool ignores_prefixes() const { return ignores_prefixes_; }
   // True if the quota has refused an earlier attempt.
   bool at_quota() const { return at_quota_; }
 
@@ -108,7 +124,8 @@ class Draft {
   void note(std::string line) { notes_.push_back(std::move(line)); }
 
   // ---- The commit
-  bool keeps_health() const { return keeps_health_ || !has_other_put_; }
+  Urgency urgency() const { return std::max(least_urgency_, keeps_health_ ? Urgency::Health : Urgency::Ordinary); }
+  bool keeps_health() const { return urgency() >= Urgency::Health; }
   const std::vector<std::string>& notes() const { return notes_; }
   bool has_writes() const { return !writes_.empty(); }
   // Contains views into this draft.
@@ -138,8 +155,9 @@ class Draft {
   Author author_;
   bool awaits_secret_ = false;
   bool keeps_health_ = false;
-  bool in_health_write_ = false;
-  bool has_other_put_ = false;  // was added outside of keep_health()
+  bool ignores_prefixes_ = false;
+  Urgency current_urgency_ = Urgency::Ordinary;  // of the next put
+  Urgency least_urgency_ = Urgency::Release;     // of the puts so far
   std::vector<std::string> notes_;
   registry::Catalog::Map<int64_t> read_;  // key -> its mod revision, or 0
   std::vector<store::KeyRange> listed_;

@@ -20,6 +20,10 @@ void write_entry(Draft& draft, const Entry& entry, Content content, Attributes a
 
 Attributes unlocked(const Attributes& attributes) { return {attributes.flags, attributes.lock_index}; }
 
+bool grows_little(const Entry& entry, Content content) {
+  return content.value.size() <= std::max(entry.cell.value.size(), kMaxGrowthAtQuota);
+}
+
 }  // namespace
 
 Entry make_entry(std::string key, const Cell& cell, const Cell& attributes) {
@@ -54,7 +58,10 @@ Result<Acquired> acquire(Draft& draft, const Entry& entry, std::string_view sess
   const Attributes& before = entry.attributes;
   if (!before.session.empty() && before.session != holder->id) return Acquired::HeldByOther;
   const uint64_t lock_index = before.lock_index + (before.session.empty() ? 1 : 0);
-  write_entry(draft, entry, content, {.lock_index = lock_index, .session = holder->id, .release = holder->release});
+  const bool is_successor = before.lock_index > 0 && before.session.empty() && grows_little(entry, content);
+  draft.write_as(is_successor ? Urgency::HandOver : Urgency::Ordinary, [&] {
+    write_entry(draft, entry, content, {.lock_index = lock_index, .session = holder->id, .release = holder->release});
+  });
   return Acquired::Yes;
 }
 
@@ -62,14 +69,15 @@ Result<bool> release(Draft& draft, const Entry& entry, std::string_view session,
   if (session.empty()) return fail(Code::Refused, "missing session");
   // The lock of an ended session stays visible until the Reaper breaks it.
   if (entry.attributes.session != session || !draft.get(session_key(session))) return false;
-  const auto write = [&] { write_entry(draft, entry, content, unlocked(entry.attributes)); };
-  content.value.size() <= std::max(entry.cell.value.size(), kMaxGrowthAtQuota) ? draft.keep_health(write) : write();
+  const Urgency if_growing = grows_little(entry, content) ? Urgency::Health : Urgency::Ordinary;
+  draft.write_as(content.value.size() <= entry.cell.value.size() ? Urgency::Release : if_growing,
+                 [&] { write_entry(draft, entry, content, unlocked(entry.attributes)); });
   return true;
 }
 
 void break_lock(Draft& draft, const Entry& entry) {
   const Release& release = entry.attributes.release;
-  draft.keep_health([&] {
+  draft.write_as(Urgency::Release, [&] {
     if (release.lock_delay > Duration::zero()) {
       draft.put(below(kLockDelays, entry.key), wire::duration_text(release.lock_delay));
     }

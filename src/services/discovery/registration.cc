@@ -52,6 +52,11 @@ std::vector<std::string> written_services(const Draft& draft, std::string_view n
   return keys;
 }
 
+// No quota may hide the failure of a check.
+Urgency urgency_of_status(registry::Status before, registry::Status after) {
+  return after == registry::Status::Critical && before != after ? Urgency::Release : Urgency::Health;
+}
+
 // A heartbeat exists while a TTL check is not critical. Its lease is the timer of the check.
 void keep_heartbeat(Draft& draft, const registry::Check& check) {
   const std::string key = heartbeat_key(check);
@@ -169,7 +174,7 @@ Result<> put_check(Draft& draft, const registry::Check& check) {
   if (!differs_only_in_result(*before, next)) return put_check_record(draft, next);
   next.output = affordable_output(draft, *before, std::move(next.output));
   Result<> written;
-  draft.keep_health([&] { written = put_check_record(draft, next); });
+  draft.write_as(urgency_of_status(before->status, next.status), [&] { written = put_check_record(draft, next); });
   return written;
 }
 
@@ -266,7 +271,7 @@ void report(Draft& draft, registry::Check check, registry::Status status, std::s
     // The value is unchanged if a seal leaves no room for the output.
     const std::string value = draft.view().seal().value_of(check);
     if (draft.get(check.source.key).value.view() != value)
-      draft.keep_health([&] { draft.update(check.source.key, value); });
+      draft.write_as(urgency_of_status(before, check.status), [&] { draft.update(check.source.key, value); });
     if (check.status == registry::Status::Critical) end_sessions_of_check(draft, check.source.key);
   }
   keep_heartbeat(draft, check);

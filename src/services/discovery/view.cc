@@ -72,6 +72,9 @@ void View::index(std::string_view key, const store::Version& version, bool prese
     const SessionPtr session = decode_session(source_of(key, version), version.value);
     if (!session) return;
     for (const std::string& check : session->checks()) depend_on(registry::check_key(session->node, check));
+    size_t& count = session_counts_[session->subject];
+    count = present ? count + 1 : count - 1;
+    if (count == 0) session_counts_.erase(session->subject);
     sessions_.erase(session->source.key);
     if (present) sessions_.insert_or_assign(std::string(key), session);
   }
@@ -137,6 +140,11 @@ std::ranges::subrange<View::Keys::Iterator> View::keys_in(const store::KeyRange&
 SessionPtr View::session(std::string_view id) const {
   const auto it = sessions_.find(session_key(id));
   return it == sessions_.end() ? nullptr : it->second;
+}
+
+size_t View::sessions_of(std::string_view subject) const {
+  const auto it = session_counts_.find(subject);
+  return it == session_counts_.end() ? 0 : it->second;
 }
 
 std::vector<SessionPtr> View::sessions() const {

@@ -82,6 +82,8 @@ class View {
 
   SessionPtr session(std::string_view id) const;  // null: none
   std::vector<SessionPtr> sessions() const;
+  // The number of sessions that this subject has created.
+  size_t sessions_of(std::string_view subject) const;
   Sessions::Cursor session_cursor() const { return sessions_.below(""); }
   // The keys of the sessions that name a check, or of the attributes that name a session. `key` need not exist.
   std::vector<std::string> dependents(std::string_view key) const;
@@ -98,6 +100,7 @@ class View {
   Keys keys_;
   Acls acls_;
   Sessions sessions_;                                         // by key
+  registry::Catalog::Map<size_t> session_counts_;             // by subject; never 0
   std::set<std::pair<std::string, std::string>> dependents_;  // (key, key of a dependent)
 
   store::Revision revision_;

@@ -17,7 +17,8 @@ Result<UndoPage> page_after(Plan plan, const node::Outcome& outcome) {
     case store::Reason::None: break;
     case store::Reason::PermissionDenied: return denied();
     case store::Reason::NoSpace: return fail(Code::Exhausted, "the data has reached the memory quota");
-    case store::Reason::PrefixIsFull: return fail(Code::Exhausted, "a prefix is full: see `witan quota list`");
+    case store::Reason::PrefixIsFull:
+      return fail(Code::Exhausted, done->reply.failure.explain("a prefix is full: see `witan quota list`"));
     case store::Reason::CorruptCluster: return fail(Code::Refused, "the alarm CORRUPT stops all writes");
     default: return fail(Code::Invalid, "the page of the backup is malformed");
   }

@@ -3,6 +3,7 @@
 
 #include <algorithm>
 #include <memory>
+#include <optional>
 #include <set>
 #include <utility>
 
@@ -265,18 +266,42 @@ Result<std::string> plan_publication(const Request& request, Draft& draft, Gate&
   return denied.empty() ? "" : wire::JsonWriter().open('{').field("denied", denied).close('}').take();
 }
 
+// Writes only the failures of the stored checks in a publication, which pass every quota.
+Result<> plan_failures(const Request& request, Draft& draft) {
+  if (!owns_node(draft, request)) return {};
+  draft.author() = request.author;
+  const wire::JsonDocument document(request.body);
+  for (const auto& [key, value] : document.root()["put"].text_map()) {
+    const Result<registry::Check> check = own_record(registry::decode_check({key}, value), request);
+    if (!check || check->status != registry::Status::Critical) continue;
+    std::optional<registry::Check> stored = find_check(draft, check->node, check->id);
+    if (!stored || stored->origin != kOriginAgent || stored->status == registry::Status::Critical) continue;
+    stored->status = check->status;
+    stored->output = check->output;
+    TRY(put_check(draft, *stored));
+  }
+  return {};
+}
+
 void agent_publish(const Request& request, Context& context, Respond respond) {
   const auto answer = std::make_shared<std::string>();
-  auto plan = [&context, request, answer](Draft& draft) -> Result<> {
-    *answer = TRY(plan_publication(request, draft, context.gate));
+  const auto shared = std::make_shared<const Request>(request);
+  auto plan = [&context, shared, answer](Draft& draft) -> Result<> {
+    *answer = TRY(plan_publication(*shared, draft, context.gate));
     return {};
   };
-  context.committer.run(std::move(plan), [answer, respond = std::move(respond)](const Result<>& committed) mutable {
-    if (committed && answer->empty()) return respond(empty_reply());
-    if (committed) return respond(Reply{.head = std::move(*answer), .has_denials = true});
-    if (committed.error().code == Code::Exists) return respond(text_reply(kAgentRefused, committed.error().message));
-    respond(committed.error());
-  });
+  context.committer.run(
+      std::move(plan), [&context, shared, answer, respond = std::move(respond)](const Result<>& committed) mutable {
+        if (committed && answer->empty()) return respond(empty_reply());
+        if (committed) return respond(Reply{.head = std::move(*answer), .has_denials = true});
+        if (committed.error().code == Code::Exists)
+          return respond(text_reply(kAgentRefused, committed.error().message));
+        if (committed.error().code != Code::Refused) return respond(committed.error());
+        // A quota may have refused another record, and a failed instance must not stay healthy because of that record.
+        context.committer.run(
+            [shared](Draft& draft) { return plan_failures(*shared, draft); },
+            [error = committed.error(), respond = std::move(respond)](const Result<>&) mutable { respond(error); });
+      });
 }
 
 Result<Reply> agent_leave(const Request& request, Draft& draft) {

@@ -3,11 +3,13 @@
 #include <memory>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "api/consul/acl/gate.h"
 #include "api/consul/check_sealer.h"
 #include "api/consul/operators/endpoints.h"
 #include "api/consul/operators/restoration.h"
+#include "api/consul/operators/restore_growth.h"
 #include "api/consul/operators/secrets.h"
 #include "api/consul/queries.h"
 #include "core/store/feature_level.h"
@@ -115,11 +117,12 @@ void save_view(Context& context, Respond respond) {
 
 struct RestoreJob {
   RestoreJob(const Options& options, const std::string& archive) : share(options.memory), reader(archive) {}
-  Result<bool> step() { return reader.step(); }
+  Result<bool> step() { return growth ? growth->step() : reader.step(); }
   size_t memory() const { return reader.memory(); }
 
   env::MemoryShare share;
   ArchiveReader reader;
+  std::optional<RestoreGrowth> growth;  // while the complete archive is compared with the quotas
   std::optional<Restoration> restoration;
   Author author;
   const ArchiveRecord* authority = nullptr;  // null once it is restored
@@ -194,9 +197,34 @@ void continue_restore(Context& context, const std::shared_ptr<RestoreJob>& job, 
   context.committer.run(
       [job](Draft& draft) {
         draft.author() = job->author;
+        draft.ignore_prefixes();
         return job->restoration->plan(draft);
       },
       std::move(done));
+}
+
+void restore_within_quotas(Context& context, std::unique_ptr<RestoreJob> job, Respond respond) {
+  auto done = [&context, respond = std::move(respond)](std::unique_ptr<RestoreJob> judged,
+                                                       const Result<>& fits) mutable {
+    if (!fits) return respond(fail(fits.error().code, "nothing was restored: " + fits.error().message));
+    judged->growth.reset();
+    continue_restore(context, std::move(judged), std::move(respond));
+  };
+  auto judge = [&context, job = std::move(job),
+                done = std::move(done)](std::vector<store::PrefixQuota> quotas) mutable {
+    job->growth.emplace(job->reader.records(), context.live.view(), std::move(quotas));
+    run_snapshot_job(context, std::move(job), std::move(done));
+  };
+  context.member->quotas(context.guard.wrap(std::move(judge)));
+}
+
+// The view and the quotas must be current, because no commit checks the verdict.
+void start_restore(Context& context, std::unique_ptr<RestoreJob> job, Respond respond) {
+  context.live.sync(context.guard.wrap(
+      [&context, job = std::move(job), respond = std::move(respond)](const Result<>& synced) mutable {
+        if (!synced) return respond(synced.error());
+        restore_within_quotas(context, std::move(job), std::move(respond));
+      }));
 }
 
 }  // namespace
@@ -223,7 +251,7 @@ void restore_snapshot(const Request& request, Context& context, Respond respond)
     if (!verified) return respond(fail(verified.error().code, "nothing was restored: " + verified.error().message));
     job->author = std::move(author);
     job->restoration.emplace(job->reader.records());
-    continue_restore(context, std::move(job), std::move(respond));
+    start_restore(context, std::move(job), std::move(respond));
   };
   run_snapshot_job(context, std::make_unique<RestoreJob>(context.live.view().options(), request.body), std::move(done));
 }

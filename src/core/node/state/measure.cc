@@ -66,8 +66,8 @@ constexpr Metric kClock{"witan_clock_seconds", Gauge,
 constexpr Duration kSlow = milliseconds(100);
 
 void measure_quota(env::MetricPage& page, const store::PrefixQuota& quota) {
-  constexpr Metric kUsed{"witan_prefix_quota_used", Gauge, "Bytes or keys of a prefix that has a quota."};
-  constexpr Metric kLimit{"witan_prefix_quota_limit", Gauge, "Bytes or keys that the quota of a prefix allows."};
+  constexpr Metric kUsed{"witan_prefix_quota_used", Gauge, "Bytes, keys, memory or history of a prefix with a quota."};
+  constexpr Metric kLimit{"witan_prefix_quota_limit", Gauge, "Bytes, keys or memory that the quota of a prefix allows."};
   const auto add = [&](std::string_view resource, int64_t used, int64_t limit) {
     const std::string labels =
         fmt::format(R"(prefix="{}",resource="{}")", env::label_value(printable(quota.prefix)), resource);
@@ -76,6 +76,9 @@ void measure_quota(env::MetricPage& page, const store::PrefixQuota& quota) {
   };
   add("bytes", quota.bytes, quota.max_bytes);
   add("keys", quota.keys, quota.max_keys);
+  if (quota.max_memory < 0) return;
+  add("memory", quota.memory, quota.max_memory);
+  add("history", quota.history, -1);
 }
 
 }  // namespace

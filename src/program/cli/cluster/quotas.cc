@@ -28,13 +28,18 @@ std::string quota_json(const witanpb::Quota& quota) {
   out.field("bytes", quota.bytes()).field("keys", quota.keys());
   if (quota.max_bytes() != kUnlimited) out.field("max_bytes", quota.max_bytes());
   if (quota.max_keys() != kUnlimited) out.field("max_keys", quota.max_keys());
+  if (quota.limits_memory()) {
+    out.field("memory", quota.memory()).field("history", quota.history()).field("max_memory", quota.max_memory());
+  }
   return out.close('}').take() + '\n';
 }
 
 std::vector<std::string> quota_cells(const witanpb::Quota& quota) {
   const auto limit = [](int64_t number) { return number == kUnlimited ? "-" : std::to_string(number); };
-  return {one_line_of(quota.prefix()), std::to_string(quota.bytes()), limit(quota.max_bytes()),
-          std::to_string(quota.keys()), limit(quota.max_keys())};
+  const auto memory = [&](int64_t number) { return quota.limits_memory() ? std::to_string(number) : "-"; };
+  return {one_line_of(quota.prefix()),  std::to_string(quota.bytes()), limit(quota.max_bytes()),
+          std::to_string(quota.keys()), limit(quota.max_keys()),       memory(quota.memory()),
+          memory(quota.max_memory()),   memory(quota.history())};
 }
 
 // Prints all quotas, or only the quota of the argument PREFIX.
@@ -44,7 +49,8 @@ int list_quotas(const Client& client, const ClientCommand& command, const Argume
   const auto list = parse_response<witanpb::QuotaList>(*answer);
   if (!list) return fail_without_advice("list the quotas", list.error());
   std::string json;
-  std::vector<std::vector<std::string>> lines = {{"PREFIX", "BYTES", "MAX BYTES", "KEYS", "MAX KEYS"}};
+  std::vector<std::vector<std::string>> lines = {
+      {"PREFIX", "BYTES", "MAX BYTES", "KEYS", "MAX KEYS", "MEMORY", "MAX MEMORY", "HISTORY"}};
   for (const witanpb::Quota& quota : list->quotas()) {
     if (arguments.has("PREFIX") && arguments.text("PREFIX") != quota.prefix()) continue;
     json += quota_json(quota);
@@ -53,10 +59,16 @@ int list_quotas(const Client& client, const ClientCommand& command, const Argume
   return print_now(command.json ? json : table(lines));
 }
 
-// Without --bytes and --keys, removes the quota.
+// Without any limit, removes the quota.
 int change_quota(const Client& client, const ClientCommand& command, const Arguments& arguments) {
   witanpb::Quota quota;
-  quota.set_prefix(arguments.text("PREFIX"));
+  if (arguments.has("--memory")) {
+    quota.set_prefix_with_memory(arguments.text("PREFIX"));
+    quota.set_limits_memory(true);
+    quota.set_max_memory(arguments.number("--memory", 0));
+  } else {
+    quota.set_prefix(arguments.text("PREFIX"));
+  }
   quota.set_max_bytes(arguments.number("--bytes", kUnlimited));
   quota.set_max_keys(arguments.number("--keys", kUnlimited));
   const auto changed =
@@ -68,11 +80,17 @@ int change_quota(const Client& client, const ClientCommand& command, const Argum
   } else {
     fail_with(command, "change the quota", error);
   }
+  if (error.code == Code::Invalid && quota.limits_memory()) {
+    print_error(
+        "witan: a member that is too old for --memory gives this answer, too; `witan status` shows the versions");
+  }
   return error.code == Code::NotFound ? kMissing : kError;
 }
 
 int set_quota(const Client& client, const ClientCommand& command, const Arguments& arguments) {
-  if (!arguments.has("--bytes") && !arguments.has("--keys")) return fail_usage("a quota needs --bytes, --keys or both");
+  if (!arguments.has("--bytes") && !arguments.has("--keys") && !arguments.has("--memory")) {
+    return fail_usage("a quota needs --memory, or --bytes, --keys or both");
+  }
   const int code = change_quota(client, command, arguments);
   return code == kDone ? list_quotas(client, command, arguments) : code;
 }
@@ -92,6 +110,10 @@ constexpr std::string_view kQuotaHelp = R"(Examples:
       refuses the writes of all APIs that would take the keys below /shop/ above a limit
   witan quota set /shop/ --keys 200000
       replaces that quota, so the bytes have no limit any more
+  witan quota set /shop/ --memory 256MiB
+      limits all that the members store for /shop/, with access lists and history
+  witan quota set /witan/services/web/ --memory 16MiB
+      limits the instances of one service
   witan quota list
       prints the usage and the limits of each prefix
   witan quota remove /shop/
@@ -104,12 +126,14 @@ CommandFamily quota_commands() {
   const Parameter prefix{.name = "PREFIX", .kind = Kind::Name, .help = "the beginning of the keys", .required = true};
   const Parameter bytes{"--bytes", Kind::Bytes, "the limit for the keys and their values, without history", "SIZE"};
   const Parameter keys{"--keys", Kind::Number, "the limit for the number of keys", "N"};
+  const Parameter memory{"--memory", Kind::Bytes, "the limit for keys, values, metadata and history", "SIZE"};
   constexpr auto kNone = Subcommand::Program::None;
-  return {"quota",
-          "Limit the bytes and the keys of a prefix.",
-          {{"set", "Set or replace the quota of a prefix.", kQuotaHelp, {prefix, bytes, keys}, kNone, set_quota},
-           {"list", "Print the quotas with their usage.", kQuotaHelp, {}, kNone, list_quotas},
-           {"remove", "Remove the quota of a prefix.", kQuotaHelp, {prefix}, kNone, remove_quota}}};
+  return {
+      "quota",
+      "Limit the bytes, the keys and the memory of a prefix.",
+      {{"set", "Set or replace the quota of a prefix.", kQuotaHelp, {prefix, bytes, keys, memory}, kNone, set_quota},
+       {"list", "Print the quotas with their usage.", kQuotaHelp, {}, kNone, list_quotas},
+       {"remove", "Remove the quota of a prefix.", kQuotaHelp, {prefix}, kNone, remove_quota}}};
 }
 
 }  // namespace witan::cli
