@@ -6,11 +6,13 @@
 #include <optional>
 #include <utility>
 #include <variant>
+#include <vector>
 
 #include "api/consul/acl/gate.h"
 #include "api/consul/check_sealer.h"
 #include "api/consul/operators/endpoints.h"
 #include "api/consul/operators/restoration.h"
+#include "api/consul/operators/restore_growth.h"
 #include "api/consul/operators/secrets.h"
 #include "api/consul/queries.h"
 #include "core/store/feature_level.h"
@@ -118,11 +120,12 @@ void save_view(Context& context, Respond respond) {
 
 struct RestoreJob {
   RestoreJob(const Options& options, const std::string& archive) : share(options.memory), reader(archive) {}
-  Result<bool> step() { return reader.step(); }
+  Result<bool> step() { return growth ? growth->step() : reader.step(); }
   size_t memory() const { return reader.memory(); }
 
   env::MemoryShare share;
   ArchiveReader reader;
+  std::optional<RestoreGrowth> growth;  // while the complete archive is compared with the quotas
   std::optional<Restoration> restoration;
   Author author;
   const ArchiveRecord* authority = nullptr;  // null once it is restored
@@ -197,6 +200,7 @@ void continue_restore(Context& context, const std::shared_ptr<RestoreJob>& job, 
   context.committer.run(
       [job](Draft& draft) {
         draft.author() = job->author;
+        draft.ignore_prefixes();
         return job->restoration->plan(draft);
       },
       std::move(done));
@@ -204,7 +208,7 @@ void continue_restore(Context& context, const std::shared_ptr<RestoreJob>& job, 
 
 // Clients remember the indexes of the cluster that made the snapshot. If this cluster is behind that cluster, its
 // revision rises first, so that no index of a restored entry goes back (core B5).
-void begin_restore(Context& context, const std::shared_ptr<RestoreJob>& job, Respond respond) {
+void raise_and_restore(Context& context, const std::shared_ptr<RestoreJob>& job, Respond respond) {
   const store::Revision saved(static_cast<int64_t>(std::min<uint64_t>(job->reader.meta().index, INT64_MAX)));
   const bool raises =
       saved > context.live.view().revision() && context.member->view().feature_level >= store::kFeatureOfRestores;
@@ -217,6 +221,31 @@ void begin_restore(Context& context, const std::shared_ptr<RestoreJob>& job, Res
   context.member->propose(node::Caller::of(auth::kMemberSubject, job->author.requester),
                           store::RestoreStep{.kind = store::RestoreStep::Kind::Raise, .above = saved},
                           context.guard.wrap(std::move(raised)));
+}
+
+void restore_within_quotas(Context& context, std::unique_ptr<RestoreJob> job, Respond respond) {
+  auto done = [&context, respond = std::move(respond)](std::unique_ptr<RestoreJob> judged,
+                                                       const Result<>& fits) mutable {
+    if (!fits) return respond(fail(fits.error().code, "nothing was restored: " + fits.error().message));
+    judged->growth.reset();
+    raise_and_restore(context, std::move(judged), std::move(respond));
+  };
+  auto judge = [&context, job = std::move(job),
+                done = std::move(done)](std::vector<store::PrefixQuota> quotas) mutable {
+    job->growth.emplace(job->reader.records(), context.live.view(), std::move(quotas));
+    run_snapshot_job(context, std::move(job), std::move(done));
+  };
+  context.member->quotas(context.guard.wrap(std::move(judge)));
+}
+
+// The view and the quotas must be current, because no commit checks the verdict. A member that lags would also take a
+// snapshot of its own cluster for a newer one.
+void start_restore(Context& context, std::unique_ptr<RestoreJob> job, Respond respond) {
+  context.live.sync(context.guard.wrap(
+      [&context, job = std::move(job), respond = std::move(respond)](const Result<>& synced) mutable {
+        if (!synced) return respond(synced.error());
+        restore_within_quotas(context, std::move(job), std::move(respond));
+      }));
 }
 
 }  // namespace
@@ -242,11 +271,7 @@ void restore_snapshot(const Request& request, Context& context, Respond respond)
     if (verified) verified = find_secrets(context, *job);
     if (!verified) return respond(fail(verified.error().code, "nothing was restored: " + verified.error().message));
     job->author = std::move(author);
-    // A member that lags would take a snapshot of its own cluster for a newer one.
-    context.live.sync(context.guard.wrap(
-        [&context, job = std::move(job), respond = std::move(respond)](const Result<>& synced) mutable {
-          synced ? begin_restore(context, std::move(job), std::move(respond)) : respond(synced.error());
-        }));
+    start_restore(context, std::move(job), std::move(respond));
   };
   run_snapshot_job(context, std::make_unique<RestoreJob>(context.live.view().options(), request.body), std::move(done));
 }
