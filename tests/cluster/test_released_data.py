@@ -8,6 +8,7 @@ import pytest
 import access
 import client
 import consul_server
+import harness
 import random_commands
 import released_state as state
 import releases
@@ -47,7 +48,7 @@ def check_registry_behaves(member, part):
 
 
 @each_release
-@pytest.mark.parametrize("kind", ["stopped", "killed", "backup"])
+@pytest.mark.parametrize("kind", ["killed", *harness.in_long_run("stopped", "backup")])
 def test_released_data_opens_whole(member, release, kind):
     recorded = releases.recorded(release)
     releases.unpack(f"{release}-{kind}", member.directory)

@@ -1,13 +1,10 @@
-"""The users, tokens, mesh, queries and recipes' keys that release d5b3b0e has stored open whole, and still work.
+"""The users, tokens, mesh, queries and recipes' keys that the releases have stored open whole, and still work.
 
 Each thing exists twice: the part "snap" is in a snapshot, and the part "log" only in the log. The recorded dump has
 what commands and routes showed, so formats may migrate. Passwords and tokens are made up.
 """
 
-import contextlib
 import json
-import subprocess
-import uuid
 
 import pytest
 
@@ -16,40 +13,8 @@ import harness
 import released_state as state
 import releases
 import zk_client as zk
+from released_installation import PARTS, Installation
 from waiting import eventually
-
-RECORDED = json.loads((releases.FILES / "d5b3b0e-features.json").read_text())
-
-
-class Installation(contextlib.ExitStack):
-    """The commands and routes of a member. The programs of start() end with the context."""
-
-    def __init__(self, member):
-        super().__init__()
-        self.member = member
-
-    def argv(self, words, user="root:fixture"):
-        credentials = ["--user", user] if user else []
-        return [harness.require_witan(), *words.split(), "--endpoints", self.member.endpoint, *credentials]
-
-    def is_refused(self, words, user):
-        return access.run(*self.argv(words, user)).returncode == 1
-
-    def output(self, words, **caller):
-        done = access.run(*self.argv(words, **caller), "--timeout=30s")
-        assert done.returncode == 0, done
-        return done.stdout
-
-    def rows(self, words):
-        return [json.loads(line) for line in self.output(f"{words} --json").splitlines()]
-
-    def start(self, words, program):
-        process = self.enter_context(subprocess.Popen([*self.argv(words), "--", program]))
-        self.callback(process.kill)
-
-    def consul(self, path, owner="root", method="GET"):
-        headers = {"X-Consul-Token": str(uuid.uuid5(uuid.NAMESPACE_OID, f"fixture {owner}"))} if owner else {}
-        return self.member.call(method, f"/v1/{path}", headers=headers)
 
 
 def check_rights(installation, part):
@@ -90,7 +55,7 @@ def check_configuration(installation, part):
     assert installation.output(f"config get /{part}/config") == "größe = 1\n"
 
 
-def check_placement(installation, part):
+def check_placement(installation, part, last_token):
     def preferred_primary():
         (status,) = installation.rows(f"placement show /{part}/placement")
         if not status["settled"] or sum(each["replicas"] for each in status["participants"]) != 8:
@@ -101,23 +66,20 @@ def check_placement(installation, part):
     for name in "ab":
         installation.start(f"placement join /{part}/placement --id {name} --zone {name}", "true")
     (primary,) = eventually(preferred_primary)
-    assert primary["fencing_token"] > RECORDED["fencing"][part]
+    assert primary["fencing_token"] > last_token
 
 
-@pytest.mark.parametrize("kind", ["killed", "backup"])
-def test_released_features_open_whole(tmp_path, kind):
+@pytest.mark.parametrize("kind", [*harness.in_long_run("killed"), "backup"])
+@pytest.mark.parametrize("release", [*harness.in_long_run("d5b3b0e"), "edab25c"])
+def test_released_features_open_whole(tmp_path, release, kind):
+    recorded = json.loads((releases.FILES / f"{release}-features.json").read_text())
     with releases.members(1, tmp_path, *state.FLAGS) as (member,), Installation(member) as installation:
-        releases.unpack(f"d5b3b0e-features-{kind}", member.directory)
+        releases.unpack(f"{release}-features-{kind}", member.directory)
         if kind == "backup":
             restore = ("restore", member.directory / "backup.db", "--data-dir", member.data_dir)
             assert access.run(harness.require_witan(), *restore).returncode == 0
-        for _ in range(2):  # the second start reads what this program has written
-            member.kill()
-            member.run(None, "--snapshot-entries=20").wait_ready()
-            for request, expected in RECORDED["dump"].items():
-                is_command = " " in request
-                shown = installation.rows(request) if is_command else installation.consul(request).json
-                assert state.without_new_fields(shown, expected) == expected, request
-        for part in ("snap", "log"):
-            for check in (check_rights, check_mesh, check_tasks, check_configuration, check_placement):
+        installation.check_opens_with(recorded["dump"])
+        for part in PARTS:
+            for check in (check_rights, check_mesh, check_tasks, check_configuration):
                 check(installation, part)
+            check_placement(installation, part, recorded["fencing"][part])

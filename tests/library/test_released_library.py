@@ -12,9 +12,14 @@ import released_library
 from library_package import run
 
 RELEASED = library_package.TESTS / "released"
+WITH_RECIPES = ("d5b3b0e", "edab25c")  # the releases that have a folder of headers, and recorded symbols and keys
 
 
-@pytest.mark.parametrize("headers, standard", [("released", "c++20"), ("new", "c++20"), ("new", "c++23")])
+@pytest.mark.parametrize("headers, standard", [
+    ("released", "c++20"),
+    pytest.param("new", "c++20", marks=pytest.mark.long),
+    pytest.param("new", "c++23", marks=pytest.mark.long),
+])
 def test_released_program_passes(make_consul, tmp_path, headers, standard):
     prefix, program = tmp_path / "prefix", tmp_path / "program"
     library_package.install(prefix)
@@ -27,30 +32,33 @@ def test_released_program_passes(make_consul, tmp_path, headers, standard):
     assert printed.split()[1:] == ["checks", "passed"]
 
 
-@pytest.mark.parametrize("headers", ["released", "new"])
+@pytest.mark.parametrize("headers", [*harness.in_long_run(*WITH_RECIPES), "new"])
 def test_released_recipes_pass_and_keep_their_keys(make_cluster, tmp_path, headers):
     prefix, program = tmp_path / "prefix", tmp_path / "program"
     library_package.install(prefix)
-    if headers == "released":
+    if headers != "new":
         shutil.rmtree(prefix / "include")
-        shutil.copytree(RELEASED / "d5b3b0e" / "include", prefix / "include")
+        shutil.copytree(RELEASED / headers / "include", prefix / "include")
     library_package.compile_program(prefix, RELEASED / "released_recipes.cc", program)
     server = make_cluster()[0]
     run(program, server.endpoint)
-    recorded = json.loads((RELEASED / "d5b3b0e-library.json").read_text())
-    assert set(recorded["symbols"]) - released_library.symbols(prefix) == set()
-    assert set(recorded["keys"]) - released_library.key_forms(server) == set()
+    symbols, keys = released_library.symbols(prefix), released_library.key_forms(server)
+    for release in WITH_RECIPES:
+        recorded = json.loads((RELEASED / f"{release}-library.json").read_text())
+        assert set(recorded["symbols"]) - symbols == set(), release
+        assert set(recorded["keys"]) - keys == set(), release
 
 
 @pytest.mark.long
 def test_released_classes_keep_their_layout():
-    released = released_library.layouts(RELEASED / "d5b3b0e" / "include")
     present = released_library.layouts(harness.REPOSITORY / "include")
-    assert "witan::PlacementSpec" in released
-    assert {name: present.get(name) for name in released} == released
+    for release in WITH_RECIPES:
+        released = released_library.layouts(RELEASED / release / "include")
+        assert "witan::PlacementSpec" in released
+        assert {name: present.get(name) for name in released} == released, release
 
 
-@pytest.mark.parametrize("version, found", [("0.1", 1), ("0.2", 1), ("0.1.0", 1), ("0.999", 0)])
+@pytest.mark.parametrize("version, found", [("0.1", 1), ("0.2", 1), ("0.3", 1), ("0.1.0", 1), ("0.999", 0)])
 def test_find_package_accepts_released_versions(tmp_path, version, found):
     library_package.install(tmp_path / "prefix")
     (tmp_path / "CMakeLists.txt").write_text(f"""

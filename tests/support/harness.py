@@ -49,8 +49,13 @@ def pause(process):
 
 
 def some_for_ci(seeds, most=3):
-    """Parameters for a test with random seeds: `./dev test --all` runs the first ones, and `./dev test NAME` all."""
+    """Seeds for a test with the mark `long`: CI runs the first ones, and `./dev accept soak` the others."""
     return [seed if number < most else pytest.param(seed, marks=pytest.mark.soak) for number, seed in enumerate(seeds)]
+
+
+def in_long_run(*values):
+    """Further parameters of a test, which only `./dev test --ci` and `--all` run."""
+    return [pytest.param(value, marks=pytest.mark.long) for value in values]
 
 
 class Port:

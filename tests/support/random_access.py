@@ -19,8 +19,8 @@ def message(*fields):
 
 
 class Access:
-    def __init__(self, rng):
-        self.rng = rng
+    def __init__(self, rng, level):
+        self.rng, self.level = rng, level
         self.revision = 1  # of the tables
 
     def some_names(self):
@@ -29,16 +29,23 @@ class Access:
     def change(self):
         """A command of the member itself that replaces one record of each table."""
         rng, name, created = self.rng, self.rng.choice(NAMES), self.revision + 1
-        settings = message(rng.randrange(4) > 0, rng.randrange(2), 0, b"secret")
+        is_trial = self.level >= 7 and rng.randrange(6) == 0
+        settings = message(not is_trial and rng.randrange(4) > 0, rng.randrange(2), 0, b"secret", b"", is_trial)
         user = message(name, b"", self.some_names() or [b"root"], created, created)
         grants = [message(*keys, rng.randrange(3)) for keys in sorted(rng.sample(RANGES, 3))]
         role = message(rng.choice([*NAMES, b"anonymous"]), b"", b"", grants, message(self.some_names()))
         rules = [message(resource, rng.choice(NAMES), rng.randrange(2), rng.randrange(4)) for resource in range(1, 5)]
         policy = message(name, name, b"", b"", rules)
         expires_ms = rng.choice([0, 0, 4000])
-        token = message(name, name, b"", self.some_names(), message(self.some_names()), 0, 0, expires_ms, created)
-        tables = message(self.revision, settings, [user], [role], [policy], [token])
-        removed = [self.some_names() if rng.randrange(8) == 0 else [] for _ in range(4)]
+        has_logins = self.level >= 10
+        templates = [message(b"builtin/node", message(name), rng.sample(rules, 1))] if has_logins else []
+        roles, links = self.some_names(), message(self.some_names(), [], [], templates)
+        token = message(name, name, b"", roles, links, 0, 0, expires_ms, created, 0, name if has_logins else b"")
+        records = [user, role, policy, token]
+        if has_logins:  # an auth method and its binding rule
+            records += [message(name, b"", b"{}", created, created), message(name, name, b"{}", created, created)]
+        tables = message(self.revision, settings, *records)
+        removed = [self.some_names() if rng.randrange(8) == 0 else [] for _ in records]
         self.revision += 1
         return {"access_change": {"change": message(tables, *removed)}}
 
@@ -47,6 +54,8 @@ class Access:
         rng, name = self.rng, self.rng.choice(NAMES)
         subjects = rng.choice([[], [b"user:0:" + name], [b"user:%d:%s" % (self.revision, name)], [b"token:" + name]])
         command = command | {"origin_member": 1, "principals": command.get("principals", [])[:1] + subjects}
+        if self.level >= 7:
+            command["remote"] = b"127.0.0.1:%d" % rng.randint(1, 3)
         if command.keys() & {"txn", "lease_grant"} and rng.randrange(3) == 0:
             command["needs"] = [{"resource": rng.randint(1, 4), "verb": rng.randrange(3), "name": rng.choice(NAMES)}]
         return command

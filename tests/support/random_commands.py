@@ -17,7 +17,7 @@ class Commands:
     def __init__(self, seed, level):
         self.rng, self.level = random.Random(seed), level
         self.generations = {}  # of the sessions; wrong after a failed attach, which then causes further failures
-        self.access = random_access.Access(self.rng)
+        self.access = random_access.Access(self.rng, level)
 
     def rarely(self, one_in=8):
         return self.rng.randrange(one_in) == 0
@@ -99,15 +99,63 @@ class Commands:
             {"lease_cleanup": {"id": LARGE_LEASE}} if self.level >= 3 else {"compact": {"revision": 10**6}},
         ])
 
+    def reverted_key(self, key, expected):
+        """A key of an undo, which is skipped unless it has the mod revision `expected`; 0 means absent."""
+        rng = self.rng
+        lengths = [at for at in range(2, len(key)) if key[at:].startswith(b"/")]
+        parents = [{"length": length, "acl": rng.choice(ACLS), "sequence": rng.randrange(99)} for length in lengths]
+        item = {"key": key, "expected": expected, "expected_acl": int(self.rarely()), "deletes": self.rarely(4)}
+        item |= {"value": b"undone%d" % expected, "null_value": self.rarely(), "acl": rng.choice(ACLS)}
+        if self.rarely():
+            item |= {"companion": b"companion", "companion_value": rng.choice([b"", b"c"])}
+        kind = rng.choice([{}, {}, {"kind": 1}, {"kind": 2, "ttl_ms": 20}])
+        return item | kind | {"sequence": rng.randrange(99), "parents": parents}
+
+    def some_paths(self):
+        return sorted(self.rng.sample(PATHS[1:-2], self.rng.randint(1, 3)))
+
+    def quota_change(self):
+        limits = {"max_bytes": self.rng.randint(-1, 200), "max_keys": self.rng.randint(-1, 9)}
+        return {"quota_change": {"prefix": self.rng.choice(PATHS[1:]), **limits}}
+
+    def reverts_of_present_keys(self):
+        """Writes keys into an empty state and undoes the writes, under changing quotas and rights.
+
+        An undo must name the mod revision of its keys. So each step takes exactly one revision: its command also
+        creates a marker key, and a second command creates the marker if the first command was refused.
+        """
+
+        def unless_present(marker):
+            absent = {"range": {"begin": marker, "single": True}}  # the default comparison is "version = 0"
+            return {"txn": {"compares": [absent], "success": [{"put": {"key": marker}}]}}
+
+        for revision in range(2, 300, 2):
+            if self.rarely(5):
+                yield self.access.change() if self.rarely(2) else self.quota_change()
+            paths, written, undone = self.some_paths(), b"/written%d" % revision, b"/reverted%d" % revision
+            writes = [{"put": {"key": path, "value": b"v"}} for path in paths]
+            if self.rarely(4):  # resets the versions of the access lists, which an undo must name, too
+                writes = [{"delete_range": {"range": {"begin": b"/a", "end": b"/f"}}}]
+            yield {"txn": {"success": [*writes, {"put": {"key": written}}]}}
+            yield unless_present(written)
+            keys = [{"key": undone}, *(self.reverted_key(path, revision) for path in paths)]
+            revert = {"revert": {"keys": sorted(keys, key=lambda item: item["key"])}}
+            yield self.access.with_caller(revert) if self.rarely(3) else revert
+            yield unless_present(undone)
+
     def with_newer_fields(self, command):
-        """Adds the fields of the levels 5 and 6 to some commands, and replaces a few by changes of rights or quotas."""
+        """Adds the fields of the levels from 5 on to some commands, and replaces a few by commands of those levels."""
         if self.level < 6:
             return command
         if self.rarely(30):
             return self.access.change()
         if self.level >= 8 and self.rarely(100):
-            limits = {"max_bytes": self.rng.randint(-1, 200), "max_keys": self.rng.randint(-1, 9)}
-            return {"quota_change": {"prefix": self.rng.choice(PATHS[1:]), **limits}}
+            return self.quota_change()
+        if self.level >= 9 and self.rarely(100):
+            histories = {"history": self.rng.randrange(3), "new_history": self.rng.randrange(3)}
+            return {"backup_note": {**histories, "covered_ms": self.rng.randrange(9000)}}
+        if self.level >= 9 and self.rarely(15):
+            command = {"revert": {"keys": [self.reverted_key(path, 0) for path in self.some_paths()]}}
         if "txn" in command:
             command["txn"]["despite_quota"] = self.rarely(2)
         if "lease_grant" in command:
@@ -133,7 +181,10 @@ class Commands:
 
     def encoded(self, rounds=4):
         quota = [{"create": {"path": QUOTA + name}} for name in (b"", b"/zookeeper_limits", b"/zookeeper_stats")]
-        commands = [{"znode_txn": {"operations": quota}}, *(c for _ in range(rounds) for c in self.round())]
+        commands = list(self.reverts_of_present_keys()) if self.level >= 9 else []
+        commands.append({"znode_txn": {"operations": quota}})
+        for _ in range(rounds):
+            commands += self.round()
         if self.level >= 5:
             commands.insert(0, {"nothing": {}})  # the mark of the level
         header = {"format": 1, "feature_level": self.level, "origin_member": 0, "origin_incarnation": 0}

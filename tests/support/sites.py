@@ -1,4 +1,4 @@
-"""Two network namespaces, joined by a link that a test can cut. Needs root."""
+"""Network namespaces: one alone, or two that are joined by a link that a test can cut. Needs root."""
 
 import contextlib
 import ctypes
@@ -50,6 +50,15 @@ class Site:
 
     def heal(self):
         self.run(f"ip address add {self.address}/24 dev link0")
+
+
+@contextlib.contextmanager
+def alone():
+    """Gives the sockets and the processes that this thread creates a loopback of their own."""
+    with contextlib.ExitStack() as stack, Site("127.0.0.1") as site:
+        stack.callback(os.close, site.namespace)
+        site.run("ip link set lo up")
+        yield
 
 
 @contextlib.contextmanager
