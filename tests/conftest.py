@@ -15,7 +15,7 @@ import harness
 import real_consul
 import zookeeper_server
 
-pytest_plugins = ["temporary_files"]
+pytest_plugins = ["progress_lines", "temporary_files"]
 
 # Tests that fail because of a known bug of the server, with the reason. Add a test only together with an open issue.
 # Remove a test when it is reported as XPASS, because it passes again.

@@ -60,13 +60,16 @@ def configure(preset, tests=True):
         print(line, file=sys.stderr)
 
 
-def build(preset, *targets, tests=True):
-    """Builds `targets` of `preset` (default: all targets) and shows the progress. With `tests`, warnings fail."""
+def build(preset, *targets, tests=True, shares_output=False):
+    """Builds `targets` of `preset` (default: all targets) and shows the progress. With `tests`, warnings fail.
+
+    With `shares_output`, the progress comes in whole lines also on a terminal, because other work prints meanwhile.
+    """
     configure(preset, tests)
     say(f"building {preset}" + (f": {' '.join(targets)}" if targets else ""))
     command = ["env", f"WITAN_WERROR={'1' if tests else ''}", "ninja", "-C", str(build_dir(preset)), "-j", JOBS,
                *targets]
-    run = progress.on_terminal if sys.stdout.isatty() else progress.in_log
+    run = progress.on_terminal if sys.stdout.isatty() and not shares_output else progress.in_log
     if run(command, ROOT) != 0:
         raise Failed(f"building {preset} failed")
 

@@ -11,8 +11,10 @@ import re
 import shutil
 import subprocess
 import xml.etree.ElementTree as ElementTree
+from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass, field
 
+import progress
 import project
 import sim
 import skips
@@ -28,6 +30,10 @@ SANITIZER_ENVIRONMENT = {
 }
 # The summary repeats the start of each failure's message, because only the end of a long output may be kept.
 REASON_CHARACTERS = 300
+SHORT_MARKS = "not long and not accept"
+# Black-box tests mostly wait for elections and leases, so more files than cores run at a time.
+FILES_AT_ONCE = 4
+LOWEST_PRIORITY = 19
 
 
 @dataclass
@@ -58,6 +64,11 @@ class Tally:
             self.passed += 1
         else:
             self.failures.append(name)
+
+    def merge(self, other):
+        self.passed += other.passed
+        self.skipped += other.skipped
+        self.failures += other.failures
 
     def total(self):
         return self.passed + self.skipped + len(self.failures)
@@ -111,10 +122,10 @@ def run_unit_tests(preset, chosen, tally):
     if chosen.gtest_filter:
         environment["GTEST_FILTER"] = chosen.gtest_filter
     outcome = results / "ctest.junit"
-    subprocess.run(
+    progress.of_ctest(
         ["ctest", "--test-dir", str(project.build_dir(preset)), "-j", project.JOBS, "--output-on-failure",
          "--output-junit", str(outcome), "-R", "^(" + "|".join(map(re.escape, chosen.tests)) + ")$"],
-        env=environment, stdin=subprocess.DEVNULL,
+        ROOT, environment,
     )
     count_binaries(preset, outcome, results, tally)
 
@@ -142,7 +153,7 @@ def run_pytest(folder, tally, *, name=None, marked=None, preset="release", at_on
     # Background jobs of a shell ignore SIGINT, and programs inherit that. Tests send SIGINT to programs.
     command = ["/usr/bin/env", "--default-signal=INT"]
     command += ["/usr/bin/python3", "-m", "pytest", folder, "--junitxml", str(results), "--timeout=1800"]
-    command += ["-p", "no:cacheprovider", "-ra", "--tb=short", "-q" if folder == "tools" else "-v"]
+    command += ["-p", "no:cacheprovider", "-ra", "--tb=short", "-q"]
     if name:
         command += ["-k", name]
     if marked:
@@ -190,11 +201,48 @@ def run_short(options, tally):
         run_preset("release", name, tally)
         return
     run_pytest("tools", tally, name=name, marked="not long")
-    if run_preset("release", name, tally, "witan_installable"):
-        if not name:
-            sim.test(tally, int(project.JOBS), sim.SHORT, sim.LIBRARY_SHORT, sim.CONSUL_SHORT, sim.RECIPE_SHORT)
-        # Several files at a time, because these tests mostly wait for elections and leases.
-        run_pytest("tests", tally, name=name, marked="not long and not accept", at_once=1 if name else 4)
+    if not name:
+        run_overlapped(tally)
+    elif run_preset("release", name, tally, "witan_installable"):
+        run_pytest("tests", tally, name=name, marked=SHORT_MARKS)
+
+
+def builds_release(tally, *targets, **options):
+    """Returns False and counts a failure if the build fails."""
+    try:
+        project.build("release", *targets, **options)
+    except Failed as failure:
+        say(str(failure))
+        tally.failures.append("building release")
+        return False
+    return True
+
+
+def run_overlapped(tally):
+    """Runs the black-box tests, the unit tests and the short simulation, so that no core is idle while tests wait.
+
+    The build of the unit tests and the simulation depend on no clock. So they run in the background at the lowest
+    priority, where they take only the time that the other tests leave.
+    """
+    if not builds_release(tally, "witan_installable"):
+        return
+    background_tally = Tally()  # a Tally is not safe for two threads
+
+    def simulate():
+        if built.result():
+            sim.test(background_tally, int(project.JOBS), sim.SHORT, sim.LIBRARY_SHORT, sim.CONSUL_SHORT,
+                     sim.RECIPE_SHORT)
+
+    # On Linux, nice() affects only the calling thread, and the threads and processes that this thread starts.
+    background = ThreadPoolExecutor(1, initializer=os.nice, initargs=(LOWEST_PRIORITY,))
+    built = background.submit(builds_release, background_tally, shares_output=True)
+    simulated = background.submit(simulate)
+    background.shutdown(wait=False)  # unlike a `with` block, this lets Ctrl-C end the run before the last world
+    run_pytest("tests", tally, marked=SHORT_MARKS, at_once=FILES_AT_ONCE)
+    if built.result():
+        run_unit_tests("release", UnitTests(listed_unit_tests("release")), tally)
+    simulated.result()
+    tally.merge(background_tally)
 
 
 def digest_of_sources():

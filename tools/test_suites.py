@@ -1,7 +1,14 @@
 """./dev test counts test cases, not binaries, and counts a crashed binary as a failure."""
 
+import os
+import subprocess
+import threading
 from types import SimpleNamespace
 
+import pytest
+
+import project
+import sim
 import suites
 from suites import Tally
 
@@ -92,3 +99,34 @@ def test_all_reuses_short_tests_that_passed_on_the_same_files(tmp_path, monkeypa
     digest = "b"
     suites.run_short_once(everything, kept)
     assert len(runs) == 5, "tests run again after a change"
+
+
+@pytest.mark.parametrize("compiles", [True, False])
+def test_unit_tests_are_built_at_low_priority_while_black_box_tests_run(monkeypatch, compiles):
+    both_run, priorities = threading.Barrier(2, timeout=60), {}
+
+    def note(name, tally):
+        priorities[name] = int(subprocess.check_output(["nice"]))
+        tally.add(name, name != "worlds")
+
+    def build(_, *targets, **__):
+        if targets:
+            return
+        both_run.wait()
+        note("build", Tally())
+        if not compiles:
+            raise project.Failed("an error")
+
+    def run_pytest(_, tally, **__):
+        both_run.wait()
+        note("black box", tally)
+
+    monkeypatch.setattr(project, "build", build)
+    monkeypatch.setattr(sim, "test", lambda tally, *_: note("worlds", tally))
+    monkeypatch.setattr(suites, "run_pytest", run_pytest)
+    monkeypatch.setattr(suites, "listed_unit_tests", lambda _: TESTS)
+    monkeypatch.setattr(suites, "run_unit_tests", lambda _, __, tally: note("unit", tally))
+    tally, usual = Tally(), os.nice(0)
+    suites.run_overlapped(tally)
+    assert priorities == {"black box": usual, "build": 19} | ({"unit": usual, "worlds": 19} if compiles else {})
+    assert (tally.passed, tally.failures) == ((2, ["worlds"]) if compiles else (1, ["building release"]))
