@@ -214,6 +214,7 @@ set-agent-token odd x
 """
 
 
+@pytest.mark.long
 def test_acl_commands_print_what_consuls_print(real_consul_program, tmp_path):
     secret = "12345678-1234-4234-8234-123456789012"
 

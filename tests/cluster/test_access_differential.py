@@ -89,7 +89,7 @@ def etcd_answer(caller, method, fields):
     return access.outcome(ask), answers
 
 
-@pytest.mark.parametrize("seed", harness.some_for_ci(range(20), 2))
+@pytest.mark.parametrize("seed", [0, *harness.in_long_run(*range(1, 20))])
 def test_users_get_etcds_answers(make_cluster, seed):
     rng, outcomes, history = random.Random(seed), set(), []
     with contextlib.ExitStack() as stack:
@@ -191,6 +191,7 @@ def replace_rights(agent, rules):
     manage("PUT", "acl/token/00000000-0000-0000-0000-000000000002", {"Policies": links[-1:]})
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("key, session", [(key, session) for key in ("read", "write") for session in ("read", "write")])
 def test_locks_need_the_same_rights_as_in_consul(agents, key, session):
     def transcript(agent):
@@ -209,7 +210,8 @@ def test_locks_need_the_same_rights_as_in_consul(agents, key, session):
     assert ours == theirs
 
 
-@pytest.mark.parametrize("seed", harness.some_for_ci(range(40), 4))
+@pytest.mark.long
+@pytest.mark.parametrize("seed", range(40))
 def test_tokens_get_consuls_answers(agents, seed):
     rng, statuses = random.Random(seed), set()
     rules = [random_rules(rng) for _ in range(7)]

@@ -108,7 +108,7 @@ def test_binary_prefix_stays_text(server):
     assert listed(server)[0]["prefix_base64"] == "/yIb"
 
 
-@pytest.mark.parametrize("limit", ["--bytes=100KiB", "--keys=400"])
+@pytest.mark.parametrize("limit", ["--bytes=100KiB", pytest.param("--keys=400", marks=pytest.mark.long)])
 def test_backlog_that_fills_its_prefix_is_worked_off(server, limit):
     quota(server, "set", "/q/", limit)
     with contextlib.closing(Queue(server.endpoint, "/q")) as queue:

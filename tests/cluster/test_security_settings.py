@@ -228,7 +228,7 @@ POLICIES = {
 }
 
 
-@pytest.mark.parametrize("is_witan", [True, False], ids=["witan", "original"])
+@each_program
 def test_policies_mean_what_they_mean_in_consul(is_witan, authority, consul):
     def rights_of(rules):
         token = consul.token_with(rules)

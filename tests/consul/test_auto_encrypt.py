@@ -127,7 +127,7 @@ def test_an_agent_may_only_verify_its_servers(stack, tmp_path, common):
     assert agent.start().wait_ready().ask("PUT", "kv/k", "1")
 
 
-@pytest.mark.parametrize("is_witan", [True, False], ids=["witan", "original"])
+@pytest.mark.parametrize("is_witan", [True, pytest.param(False, marks=pytest.mark.long)], ids=["witan", "original"])
 def test_a_server_with_these_files_and_a_node_id_describes_itself_as_consul_does(request, stack, tmp_path, common,
                                                                                  is_witan):
     program = None if is_witan else request.getfixturevalue("real_consul_program")

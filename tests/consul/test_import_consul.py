@@ -31,6 +31,7 @@ def sides(stack, tmp_path, real_consul_program):
     return old, start_server(stack, tmp_path, "new")
 
 
+@pytest.mark.long
 def test_clients_go_on_with_their_tokens_and_a_repetition_follows_changes(sides):
     old, new = sides
     policy = old.ask("PUT", "acl/policy", {"Name": "app", "Rules": 'key_prefix "app/" { policy = "write" }'})
@@ -78,6 +79,7 @@ def test_clients_go_on_with_their_tokens_and_a_repetition_follows_changes(sides)
     assert "global-management" in run_import(old, new, code=1, token=secret)
 
 
+@pytest.mark.long
 def test_what_cannot_be_carried_is_listed_and_an_unsafe_target_is_refused(sides, stack, tmp_path):
     old, new = sides
     legacy = old.ask("PUT", "acl/create", {"Rules": 'key "" { policy = "read" }'})["ID"]
@@ -91,6 +93,7 @@ def test_what_cannot_be_carried_is_listed_and_an_unsafe_target_is_refused(sides,
     assert "to everybody" in run_import(old, start_server(stack, tmp_path, "open", acl={}), code=1)
 
 
+@pytest.mark.long
 def test_reserved_and_swapped_names_give_nobody_further_rights(sides):
     old, new = sides
     a, b = (old.ask("PUT", "acl/policy", {"Name": name, "Rules": f'key "{name}" {{ policy = "read" }}'})

@@ -123,6 +123,7 @@ def test_config_write_reads_hcl_and_json_with_any_line_ends(make_consul, tmp_pat
     assert consul(server, "config list", "-kind=service-intentions") == ""
 
 
+@pytest.mark.long
 def test_consuls_commands_and_answers_agree_with_ours(make_consul, real_consul_program, tmp_path):
     def transcript(server):
         def command(*words):

@@ -274,6 +274,7 @@ def test_mistakes_end_the_proxy_with_their_reason(scene, servers):
     proxy.says("No path to datacenter")
 
 
+@pytest.mark.long
 def test_consuls_proxy_and_ours_talk_to_each_other_through_a_rotation(scene, servers, real_consul_program):
     def theirs(*flags):
         address = f"-http-addr={servers[0].consul_listen}"
@@ -303,7 +304,7 @@ def test_traefik_reaches_a_service_through_the_mesh(scene, servers, tmp_path):
             super().__init__(*arguments, directory=tmp_path)
 
     shop = scene.enter_context(http.server.ThreadingHTTPServer(("127.0.0.1", 0), Files))
-    threading.Thread(target=shop.serve_forever, daemon=True).start()
+    threading.Thread(target=shop.serve_forever, args=(0.02,), daemon=True).start()
     scene.callback(shop.shutdown)
     tags = ["traefik.enable=true", "traefik.http.routers.shop.rule=PathPrefix(`/`)"]
     scene.register(servers[0], "shop", shop.server_port, Tags=tags)

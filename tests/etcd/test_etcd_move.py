@@ -65,7 +65,7 @@ def contents(etcd, first):
     return last, keys, events, sorted((one.ID, one.grantedTTL, sorted(one.keys)) for one in leases), users, roles
 
 
-@pytest.mark.parametrize("seed", harness.some_for_ci(range(12), 2))
+@pytest.mark.parametrize("seed", [0, 1, *harness.in_long_run(*range(2, 12))])
 def test_data_moves_to_three_members_and_back(new_cluster, tmp_path, seed):
     rng, first = random.Random(seed), 1
     old = new_cluster("old", harness.EtcdServer).start()[0]

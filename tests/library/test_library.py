@@ -66,7 +66,7 @@ def build(installed, name, source="user.cc", **options):
     return program
 
 
-@pytest.mark.parametrize("standard", ["c++20", "c++23"])
+@pytest.mark.parametrize("standard", ["c++20", pytest.param("c++23", marks=pytest.mark.long)])
 @pytest.mark.parametrize("compiler", ["g++", pytest.param("clang++-19", marks=pytest.mark.long)])
 def test_program_builds_with_pkg_config(installed, subject, compiler, standard):
     if shutil.which(compiler) is None:
@@ -83,15 +83,19 @@ def test_program_starts_a_server_for_its_tests(installed):
     assert "set WITAN_BIN to its path" in missing.stderr
 
 
+@pytest.fixture(scope="module")
+def parts(installed):
+    return build(installed, "parts", source=library_package.PROGRAMS / "parts.cc")
+
+
 @pytest.mark.parametrize("size", [1, 3])
-def test_all_parts_continue_after_the_death_of_the_leader(installed, make_cluster, size):
+def test_all_parts_continue_after_the_death_of_the_leader(parts, make_cluster, size):
     """tests/library/programs/parts.cc checks what the parts promise, also at the moment of the death."""
-    program = build(installed, "parts", source=library_package.PROGRAMS / "parts.cc")
     cluster = make_cluster(size)
     members = cluster_clients.Members(cluster)
     leader = members.leader()
     members.close()
-    with harness.RunningProcess([program, cluster.endpoints]) as running:
+    with harness.RunningProcess([parts, cluster.endpoints]) as running:
 
         def pass_a_round():
             running.send("\n")

@@ -16,10 +16,12 @@ def programs():
     """Each program with its output, which is the next block without a language on the page."""
     for page in PAGES:
         blocks = BLOCK.findall(page.read_text())
+        marks = []  # the short tests have the first program of each page
         for number, (language, source) in enumerate(blocks):
             if language == "cpp":
                 printed = next(text for language, text in blocks[number:] if not language)
-                yield pytest.param(source, printed, id=f"{page.stem}-{number}")
+                yield pytest.param(source, printed, id=f"{page.stem}-{number}", marks=marks)
+                marks = [pytest.mark.long]
 
 
 @pytest.fixture(scope="module")

@@ -8,6 +8,7 @@ import pytest
 import harness
 import library_package
 
+EXAMPLES = harness.REPOSITORY / "examples"
 TIMEOUT_S = 30  # for lines that come after the end of a lease
 
 
@@ -16,8 +17,9 @@ def programs(tmp_path_factory):
     """The directory of the built programs."""
     directory = tmp_path_factory.mktemp("library-examples")
     library_package.install(directory / "prefix")
-    library_package.build_project(directory / "prefix", harness.REPOSITORY / "examples", directory / "build")
-    return directory / "build"
+    for name in ("configuration", "scheduler", "worker"):
+        library_package.compile_program(directory / "prefix", EXAMPLES / f"{name}.cc", directory / name)
+    return directory
 
 
 @pytest.fixture
@@ -42,6 +44,14 @@ def rest(program):
 
 def jobs(lines):
     return [int(re.fullmatch(r"\w runs job (\d+)", line)[1]) for line in lines]
+
+
+@pytest.mark.long
+def test_all_examples_build_with_cmake(tmp_path, make_cluster):
+    library_package.install(tmp_path / "prefix")
+    library_package.build_project(tmp_path / "prefix", EXAMPLES, tmp_path / "build")
+    with harness.RunningProcess([tmp_path / "build/configuration", make_cluster().endpoints]) as program:
+        assert program.line() == "10 jobs per second"
 
 
 def test_scheduler_continues_when_its_leader_is_killed(start, subject):

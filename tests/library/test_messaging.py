@@ -85,7 +85,7 @@ def has_ended(pid_file):
         return True
 
 
-@pytest.fixture(params=["subject", "reference"])
+@pytest.fixture(params=["subject", pytest.param("reference", marks=pytest.mark.long)])
 def group(request):
     """A group on witan, and one on Debian's etcd."""
     made = Group(request.getfixturevalue(request.param).endpoints, f"/groups/{request.node.originalname}")

@@ -13,7 +13,7 @@ import consul_server
 import harness
 import library_package
 import zookeeper_server
-from curator_programs import JARS, JAVAC, QUICK_START
+from curator_programs import JARS, JAVAC, QUICK_START, QUICK_TOOL
 from library_package import PROGRAMS, TESTS, run
 from waiting import eventually
 
@@ -64,7 +64,7 @@ def leased(server, key, value):
 # Each writer returns a context manager that keeps the instance registered.
 def by_curator(case):
     jars = ":".join(map(str, JARS))
-    run(JAVAC, *(f"-J{flag}" for flag in QUICK_START), "-d", case.directory, "-cp", jars,
+    run(JAVAC, *QUICK_TOOL, "-proc:none", "-d", case.directory, "-cp", jars,
         TESTS / "zookeeper/curator/Register.java")
     return running(zookeeper_server.JAVA, *QUICK_START, "-cp", f"{case.directory}:{jars}", "Register",
                    case.server.zookeeper_listen, case.name, case.port)

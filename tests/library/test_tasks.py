@@ -13,7 +13,7 @@ from task_queues import LIMIT_S, Queue
 from waiting import eventually
 
 
-@pytest.fixture(params=["subject", "reference"])
+@pytest.fixture(params=["subject", pytest.param("reference", marks=pytest.mark.long)])
 def queue(request):
     queue = Queue(request.getfixturevalue(request.param).endpoints, "/" + request.node.originalname)
     yield queue

@@ -32,7 +32,7 @@ class SecureEtcd(TlsEtcd):
     def argv(self):
         argv = super().argv()
         return argv + ["--cert-file", str(self.certificate), "--key-file", str(self.key), "--client-cert-auth",
-                       "--trusted-ca-file", str(self.certificate)]
+                       "--trusted-ca-file", str(self.certificate), "--bcrypt-cost=4"]
 
     @property
     def flags(self):

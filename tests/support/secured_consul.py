@@ -97,7 +97,7 @@ class KeyServer(http.server.ThreadingHTTPServer):
         self.socket = context.wrap_socket(self.socket, server_side=True)
         self.keys, self.awake, self.url = keys, threading.Event(), f"https://127.0.0.1:{self.server_port}"
         self.awake.set()
-        threading.Thread(target=self.serve_forever, daemon=True).start()
+        threading.Thread(target=self.serve_forever, args=(0.02,), daemon=True).start()
         for step in (self.server_close, self.shutdown, self.awake.set):
             stack.callback(step)
 

@@ -5,10 +5,12 @@ If WITAN_TEST_SUBJECT is set to anything but witan, Debian's ZooKeeper is the se
 
 import dataclasses
 import pathlib
+import tempfile
 import time
 
 import pytest
 
+import built_once
 import harness
 import zk_client as zk
 
@@ -81,7 +83,7 @@ class RealZooKeeper(harness.Server):
         config.write_text("\n".join(self._configuration()) + "\n")
         return [
             JAVA, *([] if o.heap_mb is None else [f"-Xmx{o.heap_mb}m"]),
-            *([] if o.durable else [*QUICK_START, "-Dzookeeper.forceSync=no"]),
+            *([] if o.durable else [*QUICK_START, self._class_archive_flag(), "-Dzookeeper.forceSync=no"]),
             "-Dfile.encoding=UTF-8", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn",
             f"-Dzookeeper.extendedTypesEnabled={str(o.extended_types).lower()}",
             f"-Dznode.container.checkIntervalMs={o.container_check_ms}",
@@ -89,6 +91,11 @@ class RealZooKeeper(harness.Server):
             f"-Dzookeeper.DigestAuthenticationProvider.superDigest={SUPER_DIGEST}",
             *o.extra, "-cp", f"{JAR}:{LOGGER}", "org.apache.zookeeper.server.quorum.QuorumPeerMain", str(config),
         ]
+
+    def _class_archive_flag(self):
+        """An archive of loaded classes halves the time of a start. Java ignores an archive that does not fit."""
+        folder = built_once.folder(_archive_classes, [JAVA, JAR, LOGGER], QUICK_START)
+        return f"-XX:SharedArchiveFile={folder / 'classes.jsa'}"
 
     def _configuration(self):
         o = self.options
@@ -122,6 +129,20 @@ class RealZooKeeper(harness.Server):
     def dispose(self):
         super().dispose()
         self.election_port.release()
+
+
+def _archive_classes(folder):
+    """Lets a ZooKeeper serve one write, and store the classes that it has loaded."""
+
+    class Archiving(RealZooKeeper):
+        def _class_archive_flag(self):
+            return f"-XX:ArchiveClassesAtExit={folder / 'classes.jsa'}"
+
+    with tempfile.TemporaryDirectory() as tmp, harness.Cluster("zookeeper", 1, tmp, Options(), Archiving) as (server,):
+        with zk.connect(server.zookeeper_endpoint) as connection:
+            connection.value(zk.create("/node"))
+        server.process.terminate()
+        server.wait_exit(120)  # Java writes the archive at its exit
 
 
 class WitanZooKeeper(harness.WitanServer):

@@ -12,7 +12,7 @@ import pytest
 
 import harness
 import zookeeper_server
-from curator_programs import JARS, JAVAC, QUICK_START
+from curator_programs import JARS, JAVAC, QUICK_START, QUICK_TOOL
 
 SOURCES = sorted((harness.REPOSITORY / "tests/zookeeper/curator").glob("*.java"))
 HOLD_S = 12
@@ -29,7 +29,7 @@ def program(tmp_path_factory):
     classes = tmp_path_factory.mktemp("curator")
     jars = ":".join(map(str, JARS))
     compiled = subprocess.run(
-        [str(JAVAC), "-J-XX:+UseSerialGC", "-Xlint:all,-try,-path,-classfile", "-Werror", "-d", str(classes),
+        [str(JAVAC), *QUICK_TOOL, "-proc:none", "-Xlint:all,-try,-path,-classfile", "-Werror", "-d", str(classes),
          "-cp", jars, *map(str, SOURCES)], capture_output=True, text=True, timeout=120)
     assert compiled.returncode == 0, compiled.stdout + compiled.stderr
     return [zookeeper_server.JAVA, *QUICK_START, "-Xmx256m", "-Dorg.slf4j.simpleLogger.defaultLogLevel=error",
@@ -109,6 +109,7 @@ def test_curator_recipes(program, make, tmp_path, kind):
     assert sum(line.startswith("ok ") for line in lines) >= 45
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("kind", kinds())
 def test_curator_recipes_while_the_leader_is_killed(program, make, tmp_path, kind):
     """No session is lost, no lock has two holders, and the caches equal the tree."""

@@ -239,6 +239,14 @@ def fill(server, seed, names=("a", "b", "c", "d")):
     return found, life
 
 
+@pytest.fixture(scope="module")
+def filled(tmp_path_factory):
+    """A killed ZooKeeper and the results of fill(), for the tests that leave its files unchanged."""
+    options = zookeeper_server.Options(extra=SMALL)
+    with zookeeper_server.Cluster("zookeeper", 1, tmp_path_factory.mktemp("filled"), options) as (server,):
+        yield server, *fill(server, seed=22)
+
+
 def snapshots(server):
     return sorted((server.data_dir / "version-2").glob("snapshot.*"), key=lambda p: int(p.name.split(".")[1], 16))
 
@@ -254,7 +262,7 @@ def check_whole(server, found, life):
 # ------------------------------------------------------------------ reading
 
 
-@pytest.mark.parametrize("packing", ["", "gz", "snappy"])
+@pytest.mark.parametrize("packing", ["", *harness.in_long_run("gz", "snappy")])
 def test_imported_data_equals_the_served_data(start, packing):
     server = start(*([f"-Dzookeeper.snapshot.compression.method={packing}"] if packing else []))
     found, life = fill(server, seed=len(packing))
@@ -265,6 +273,7 @@ def test_imported_data_equals_the_served_data(start, packing):
     assert int(imported["digests"]["provenZxid"], 16) == int(imported["lastZxid"], 16)
 
 
+@pytest.mark.long
 def test_each_snapshot_with_its_logs_gives_the_same_tree(start):
     """The snapshots are fuzzy, because clients write at the same time. The first snapshot is empty, so the logs are
     replayed from the first transaction on."""
@@ -286,6 +295,7 @@ def test_each_snapshot_with_its_logs_gives_the_same_tree(start):
     assert done.returncode == 1 and "has no snapshot" in done.stderr and not done.stdout
 
 
+@pytest.mark.long
 @pytest.mark.parametrize("encoding", ["US-ASCII", "UTF-8"])
 def test_digest_depends_on_the_servers_encoding(start, encoding):
     server = start(f"-Dfile.encoding={encoding}")
@@ -294,6 +304,7 @@ def test_digest_depends_on_the_servers_encoding(start, encoding):
     assert int(imported["digests"]["provenZxid"], 16) == int(imported["lastZxid"], 16)
 
 
+@pytest.mark.long
 def test_without_digests(start):
     server = start("-Dzookeeper.digest.enabled=false")
     found, life = fill(server, seed=11)
@@ -301,11 +312,13 @@ def test_without_digests(start):
     assert imported["digests"] == {"snapshotCompared": False, "transactionsCompared": 0, "provenZxid": "0x0"}
 
 
+@pytest.mark.long
 def test_close_session_without_its_paths(start):
     server = start("-Dzookeeper.closeSessionTxn.enabled=false")
     check_whole(server, *fill(server, seed=12))
 
 
+@pytest.mark.long
 def test_log_that_zookeeper_itself_cannot_read(start):
     """ZooKeeper 3.8.0 logs a check outside a multi, and can never start with that log again (ZOOKEEPER-2623)."""
     originals.require_zookeeper_38()
@@ -326,9 +339,8 @@ def test_log_that_zookeeper_itself_cannot_read(start):
         server.start().wait_ready(15)
 
 
-def test_text_report(start):
-    server = start()
-    found, _ = fill(server, seed=14)
+def test_text_report(filled):
+    server, found, _ = filled
     done = run_import(server.data_dir, "--dry-run")
     assert done.returncode == 0, done.stderr
     assert f"read {snapshots(server)[-1]}: " in done.stdout
@@ -364,9 +376,8 @@ def test_witan_serves_the_same_data_after_the_import(start, take_over):
     life.disconnect()
 
 
-def test_sessions_continue_with_their_nodes(start, take_over):
-    server = start()
-    found, life = fill(server, seed=22)
+def test_sessions_continue_with_their_nodes(filled, take_over):
+    server, found, life = filled
     owned = {c.session: sorted(p for p, (_, stat, *_) in found.items() if stat.ephemeral_owner == c.session)
              for c in life.clients}
     assert all(owned.values())
@@ -385,6 +396,7 @@ def test_sessions_continue_with_their_nodes(start, take_over):
         other.call(zk.close_session())
 
 
+@pytest.mark.long
 def test_unclaimed_session_expires(start, take_over):
     server = start()
     connection = zk.connect(server.zookeeper_endpoint, timeout_ms=4000)
@@ -432,6 +444,7 @@ def test_connected_client_continues_after_the_import(start, take_over):
         library.close()
 
 
+@pytest.mark.long
 def test_containers_and_ttl_nodes_expire_after_the_import(start, take_over):
     server = start()
     with connect(server) as connection:
@@ -452,6 +465,7 @@ def test_containers_and_ttl_nodes_expire_after_the_import(start, take_over):
         assert connection.error(zk.exists("/long")) == zk.OK
 
 
+@pytest.mark.long
 def test_import_from_a_member_of_three(make_zookeeper, take_over):
     """The data has zxids of several epochs, a configuration, and logs written as leader and as follower."""
     ensemble = make_zookeeper(3, kind="zookeeper", extra=SMALL)
@@ -478,9 +492,8 @@ def test_import_from_a_member_of_three(make_zookeeper, take_over):
     life.disconnect()
 
 
-def test_members_join_the_imported_cluster(start, take_over):
-    server = start()
-    found, life = fill(server, seed=23)
+def test_members_join_the_imported_cluster(filled, take_over):
+    server, found, life = filled
     cluster = take_over(server)
     life.reconnect(cluster[0])
     joiner = cluster.new_member("n2")
@@ -496,9 +509,8 @@ def test_members_join_the_imported_cluster(start, take_over):
 # ------------------------------------------------------------------ refusals
 
 
-def test_damaged_directory_is_refused(start, tmp_path):
-    server = start()
-    fill(server, seed=13)
+def test_damaged_directory_is_refused(filled, tmp_path):
+    server, _, _ = filled
     copy = tmp_path / "copy"
     untouched = tmp_path / "witan"
     log = max((server.data_dir / "version-2").glob("log.*"), key=lambda p: int(p.suffix[1:], 16)).name

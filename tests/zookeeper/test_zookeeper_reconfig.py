@@ -140,6 +140,7 @@ def run_story(cluster):
     return story.told
 
 
+@pytest.mark.long
 def test_members_join_change_and_leave_as_in_zookeeper(make_zookeeper):
     ours = run_story(make_zookeeper(3, **ENABLED[zookeeper_server.subject_kind()]))
     theirs = run_story(make_zookeeper(3, kind="zookeeper", **ENABLED["zookeeper"]))
