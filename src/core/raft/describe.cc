@@ -1,5 +1,4 @@
 // Texts for logs, tests and golden files.
-#include <iterator>
 
 #include "core/raft/core.h"
 
@@ -85,20 +84,19 @@ std::string Raft::Core::describe() const {
   const Status now = status();
   std::string out = fmt::format("{}{} term={} leader={} vote={}\n", role_name(now.role),
                                 now.ready_to_serve ? " (ready)" : "", now.term, now.leader, vote_);
-  auto at = std::back_inserter(out);
-  fmt::format_to(at, "log {}..{} in memory from {} term={} stable={} commit={} applied={}\n", log_.base() + 1,
-                 log_.last(), log_.evicted() + 1, log_.last_term(), log_.stable(), log_.commit(), log_.applied());
-  fmt::format_to(at, "members {}{}\n", raft::describe(configuration()),
-                 configuration_committed() ? "" : " (uncommitted)");
+  out += fmt::format("log {}..{} in memory from {} term={} stable={} commit={} applied={}\n", log_.base() + 1,
+                     log_.last(), log_.evicted() + 1, log_.last_term(), log_.stable(), log_.commit(), log_.applied());
+  out +=
+      fmt::format("members {}{}\n", raft::describe(configuration()), configuration_committed() ? "" : " (uncommitted)");
   const LeaderRole* lead = leader();
   if (lead == nullptr) return out;
   for (const Peer& peer : lead->peers) {
-    fmt::format_to(at, "peer {} match={} next={} {}{}{}\n", peer.id, peer.match, peer.next, flow_text(peer),
-                   peer.fetching ? " fetching" : "", peer.served_until ? " removed" : "");
+    out += fmt::format("peer {} match={} next={} {}{}{}\n", peer.id, peer.match, peer.next, flow_text(peer),
+                       peer.fetching ? " fetching" : "", peer.served_until ? " removed" : "");
   }
-  if (lead->transfer) fmt::format_to(at, "transfer to {}\n", lead->transfer->to);
+  if (lead->transfer) out += fmt::format("transfer to {}\n", lead->transfer->to);
   if (!lead->parked.empty() || !lead->reads.empty()) {
-    fmt::format_to(at, "reads parked={} waiting={} round={}\n", lead->parked.size(), lead->reads.size(), lead->round);
+    out += fmt::format("reads parked={} waiting={} round={}\n", lead->parked.size(), lead->reads.size(), lead->round);
   }
   return out;
 }

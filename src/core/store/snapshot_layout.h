@@ -13,8 +13,8 @@ namespace witan::store {
 
 inline constexpr std::string_view kSnapshotMagic = "WITANSTO";
 // Format 1 has no Znode and Hidden records, format 2 no ending leases, format 3 no level in its digest, format 4 no
-// Access and FormerAcl records and no owners of leases, format 5 no Quota records, format 6 no FormerZnode records. The
-// decoder reads all of them.
+// Access and FormerAcl records and no owners of leases, format 5 no Quota records, format 6 no FormerZnode records,
+// format 7 no limits of memory and no skipped revisions. The decoder reads all of them.
 inline constexpr uint32_t kSnapshotFormat = 8;
 // A state is written in the format that the oldest program of its feature level reads.
 constexpr uint32_t snapshot_format_at(uint32_t level) {

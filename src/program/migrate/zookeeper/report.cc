@@ -2,7 +2,6 @@
 
 #include <array>
 #include <cstddef>
-#include <iterator>
 
 #include <fmt/format.h>
 
@@ -120,23 +119,22 @@ std::string describe(const Imported& imported) {
   const Totals totals = total(imported);
   std::string text = fmt::format("read {}: {} nodes, {} sessions, zxid {}\n", report.snapshot, report.snapshot_znodes,
                                  report.snapshot_sessions, hex(report.snapshot_zxid));
-  const auto out = std::back_inserter(text);
   for (const LogRead& log : report.logs) {
-    fmt::format_to(out, "read {}: {} transactions replayed, {} were in the snapshot", log.path, log.transactions,
-                   log.skipped);
+    text += fmt::format("read {}: {} transactions replayed, {} were in the snapshot", log.path, log.transactions,
+                        log.skipped);
     text += log.last_zxid == 0 ? "\n" : fmt::format(", up to zxid {}\n", hex(log.last_zxid));
   }
-  for (const auto& [type, count] : report.transactions) fmt::format_to(out, "  {:<24} {}\n", type, count);
+  for (const auto& [type, count] : report.transactions) text += fmt::format("  {:<24} {}\n", type, count);
   const auto of = [&](Kind kind) { return totals.by_kind[static_cast<size_t>(kind)]; };
-  fmt::format_to(out, "nodes: {} ({} ephemeral, {} container, {} TTL), {} bytes of data, {} lists of ACLs\n",
-                 imported.znodes.size(), of(Kind::Ephemeral), of(Kind::Container), of(Kind::Ttl), totals.bytes,
-                 imported.acls.size());
-  fmt::format_to(out, "sessions: {}\nlast zxid: {}\n", imported.sessions.size(), hex(imported.last_zxid));
+  text += fmt::format("nodes: {} ({} ephemeral, {} container, {} TTL), {} bytes of data, {} lists of ACLs\n",
+                      imported.znodes.size(), of(Kind::Ephemeral), of(Kind::Container), of(Kind::Ttl), totals.bytes,
+                      imported.acls.size());
+  text += fmt::format("sessions: {}\nlast zxid: {}\n", imported.sessions.size(), hex(imported.last_zxid));
   if (report.dead_ephemerals > 0) {
-    fmt::format_to(out, "left out: {} ephemeral nodes whose sessions had ended\n", report.dead_ephemerals);
+    text += fmt::format("left out: {} ephemeral nodes whose sessions had ended\n", report.dead_ephemerals);
   }
-  fmt::format_to(out, "digest check: {}\n", describe_digests(report));
-  for (const std::string& note : report.notes) fmt::format_to(out, "note: {}\n", printable(note));
+  text += fmt::format("digest check: {}\n", describe_digests(report));
+  for (const std::string& note : report.notes) text += fmt::format("note: {}\n", printable(note));
   return text;
 }
 
