@@ -67,7 +67,8 @@ constexpr Duration kSlow = milliseconds(100);
 
 void measure_quota(env::MetricPage& page, const store::PrefixQuota& quota) {
   constexpr Metric kUsed{"witan_prefix_quota_used", Gauge, "Bytes, keys, memory or history of a prefix with a quota."};
-  constexpr Metric kLimit{"witan_prefix_quota_limit", Gauge, "Bytes, keys or memory that the quota of a prefix allows."};
+  constexpr Metric kLimit{"witan_prefix_quota_limit", Gauge,
+                          "Bytes, keys or memory that the quota of a prefix allows."};
   const auto add = [&](std::string_view resource, int64_t used, int64_t limit) {
     const std::string labels =
         fmt::format(R"(prefix="{}",resource="{}")", env::label_value(printable(quota.prefix)), resource);
