@@ -33,7 +33,7 @@ struct Answer {
 // Positions in status_requests() and in the answers to them.
 enum RequestIndex : uint8_t { kStatus, kMembers, kMetrics, kRead, kConfirmedMembers };
 
-std::vector<Request> status_requests(const ClusterQuery& query) {
+std::vector<ServerRequest> status_requests(const ClusterQuery& query) {
   // A linearizable read is answered only if a majority of the voters confirms it. The count of an empty range needs no
   // right.
   etcdserverpb::RangeRequest read;
@@ -52,7 +52,7 @@ std::vector<Request> status_requests(const ClusterQuery& query) {
 
 // Returns the error of the linearizable read; empty after success. PermissionDenied counts as success, because the
 // member has then confirmed the read, too.
-std::string read_error(const Reply& reply, RequestIndex index) {
+std::string read_error(const ServerReply& reply, RequestIndex index) {
   const wire::GrpcAnswer& read = reply.answers[index];
   if (!read.closed) return reply.error;
   const wire::GrpcStatus status = read.status();
@@ -71,7 +71,7 @@ bool parse(const wire::GrpcAnswer& answer, Message& message, std::string& error)
   return false;
 }
 
-Answer decode_reply(const env::Address& address, const Reply& reply) {
+Answer decode_reply(const env::Address& address, const ServerReply& reply) {
   Answer out;
   MemberStatus& status = out.status;
   status.address = address.text();
@@ -113,7 +113,7 @@ Answer decode_reply(const env::Address& address, const Reply& reply) {
 }
 
 std::vector<Answer> query_round(const ClusterQuery& query, const std::vector<env::Address>& addresses) {
-  const std::vector<Reply> replies = query.sender.send(addresses, status_requests(query), kRoundTimeout);
+  const std::vector<ServerReply> replies = query.sender.send(addresses, status_requests(query), kRoundTimeout);
   std::vector<Answer> out;
   for (size_t i = 0; i < replies.size(); ++i) out.push_back(decode_reply(addresses[i], replies[i]));
   return out;
@@ -195,9 +195,9 @@ Result<std::string> token_for_status(const std::vector<env::Address>& endpoints,
   login.set_name(std::string(user.substr(0, colon)));
   login.set_password(std::string(user.substr(colon + 1)));
   SystemSender sender(tls);
-  const Request request =
+  const ServerRequest request =
       ClusterQuery{sender, endpoints}.call("/etcdserverpb.Auth/Authenticate", login.SerializeAsString());
-  for (const Reply& reply : sender.send(endpoints, {request}, kRoundTimeout)) {
+  for (const ServerReply& reply : sender.send(endpoints, {request}, kRoundTimeout)) {
     if (reply.answers.empty() || !reply.answers.front().closed) continue;
     const wire::GrpcAnswer& answer = reply.answers.front();
     if (answer.status() == wire::GrpcStatus::InvalidArgument) return fail(Code::Invalid, answer.message());
@@ -214,8 +214,8 @@ ClusterStatus query_cluster(const std::vector<env::Address>& endpoints, const os
   return ClusterQuery{sender, endpoints, token}.settled();
 }
 
-Request ClusterQuery::call(std::string path, std::string message) const {
-  Request request{.path = std::move(path), .message = std::move(message)};
+ServerRequest ClusterQuery::call(std::string path, std::string message) const {
+  ServerRequest request{.path = std::move(path), .message = std::move(message)};
   request.headers.emplace_back(health::kInquiryHeader, "true");
   if (!token.empty()) request.headers.emplace_back("token", token);
   return request;

@@ -19,7 +19,7 @@ struct ClusterQuery {
   // As once(), but gives the members of a working cluster the time to connect to each other, as after a restart.
   health::ClusterStatus settled() const;
   // A gRPC call with the token.
-  Request call(std::string path, std::string message = {}) const;
+  ServerRequest call(std::string path, std::string message = {}) const;
 };
 
 }  // namespace witan::cli

@@ -15,7 +15,7 @@ namespace {
 // Sends the requests to one server and collects the answers.
 class ServerConnection final : private env::ConnectionHandler {
  public:
-  ServerConnection(env::Loop& loop, const std::vector<Request>& requests, Function<void()> on_end)
+  ServerConnection(env::Loop& loop, const std::vector<ServerRequest>& requests, Function<void()> on_end)
       : loop_(loop), requests_(requests), on_end_(std::move(on_end)) {}
 
   void start(Result<std::unique_ptr<env::Connection>> connected) {
@@ -23,7 +23,7 @@ class ServerConnection final : private env::ConnectionHandler {
     socket_ = std::move(*connected);
     reply_.sent = loop_.wall();
     reply_.received.resize(requests_.size());
-    for (const Request& request : requests_) {
+    for (const ServerRequest& request : requests_) {
       if (request.http) {
         streams_.push_back(client_.start(request.path, {{":method", "GET"}, {"content-type", "text/plain"}}));
         client_.half_close(streams_.back());
@@ -36,7 +36,7 @@ class ServerConnection final : private env::ConnectionHandler {
   }
 
   // Returns the reply. Called after the loop has stopped: all servers have answered, or the timeout has passed.
-  Reply take(Duration timeout) {
+  ServerReply take(Duration timeout) {
     if (!done_) reply_.error = fmt::format("no answer within {} s", timeout / seconds(1));
     for (const wire::StreamId stream : streams_) reply_.answers.push_back(client_.answer(stream));
     return std::move(reply_);
@@ -75,19 +75,19 @@ class ServerConnection final : private env::ConnectionHandler {
   }
 
   env::Loop& loop_;
-  const std::vector<Request>& requests_;
+  const std::vector<ServerRequest>& requests_;
   Function<void()> on_end_;
   wire::GrpcClientConnection client_;
   std::unique_ptr<env::Connection> socket_;
   std::vector<wire::StreamId> streams_;
-  Reply reply_;
+  ServerReply reply_;
   bool done_ = false;
 };
 
 }  // namespace
 
-std::vector<Reply> send_requests(RequestLoop on, const std::vector<env::Address>& servers,
-                                 const std::vector<Request>& requests, Duration timeout) {
+std::vector<ServerReply> send_requests(RequestLoop on, const std::vector<env::Address>& servers,
+                                       const std::vector<ServerRequest>& requests, Duration timeout) {
   if (servers.empty()) return {};
   env::Loop& loop = on.loop;
   size_t running = servers.size();
@@ -105,13 +105,13 @@ std::vector<Reply> send_requests(RequestLoop on, const std::vector<env::Address>
     loop.call_at(loop.now() + timeout, [&] { on.stop(); });
   });
   on.run();
-  std::vector<Reply> replies;
+  std::vector<ServerReply> replies;
   for (const auto& connection : connections) replies.push_back(connection->take(timeout));
   return replies;
 }
 
-std::vector<Reply> SystemSender::send(const std::vector<env::Address>& servers, const std::vector<Request>& requests,
-                                      Duration timeout) {
+std::vector<ServerReply> SystemSender::send(const std::vector<env::Address>& servers,
+                                            const std::vector<ServerRequest>& requests, Duration timeout) {
   os::Network network;
   os::Loop loop("requests");
   const auto connect = [&](const env::Address& server, RequestLoop::Connected done) {

@@ -15,7 +15,7 @@
 
 namespace witan::cli {
 
-struct Request {
+struct ServerRequest {
   std::string path;                               // "/etcdserverpb.Maintenance/Status"
   std::string message;                            // the encoded protobuf message
   bool http = false;                              // a plain HTTP GET instead of a gRPC call
@@ -23,7 +23,7 @@ struct Request {
 };
 
 // The answers of one server. Times are those of this machine's clock.
-struct Reply {
+struct ServerReply {
   std::string error;                      // the reason if an answer is missing or incomplete; empty after success
   std::vector<wire::GrpcAnswer> answers;  // one for each request, complete if `closed`; none without a connection
   WallTime sent;                          // when the requests were sent
@@ -35,8 +35,8 @@ class RequestSender {
  public:
   virtual ~RequestSender() = default;
   // Sends all requests to all servers at the same time and returns one reply per server. Blocks for at most `timeout`.
-  virtual std::vector<Reply> send(const std::vector<env::Address>& servers, const std::vector<Request>& requests,
-                                  Duration timeout) = 0;
+  virtual std::vector<ServerReply> send(const std::vector<env::Address>& servers,
+                                        const std::vector<ServerRequest>& requests, Duration timeout) = 0;
   virtual Instant now() const = 0;
   virtual void pause(Duration span) = 0;
 };
@@ -45,8 +45,8 @@ class SystemSender final : public RequestSender {
  public:
   explicit SystemSender(os::TlsClient tls) : tls_(std::move(tls)) {}
 
-  std::vector<Reply> send(const std::vector<env::Address>& servers, const std::vector<Request>& requests,
-                          Duration timeout) override;
+  std::vector<ServerReply> send(const std::vector<env::Address>& servers, const std::vector<ServerRequest>& requests,
+                                Duration timeout) override;
   Instant now() const override;
   void pause(Duration span) override;
 
@@ -65,7 +65,7 @@ struct RequestLoop {
 };
 
 // Implements RequestSender::send().
-std::vector<Reply> send_requests(RequestLoop on, const std::vector<env::Address>& servers,
-                                 const std::vector<Request>& requests, Duration timeout);
+std::vector<ServerReply> send_requests(RequestLoop on, const std::vector<env::Address>& servers,
+                                       const std::vector<ServerRequest>& requests, Duration timeout);
 
 }  // namespace witan::cli

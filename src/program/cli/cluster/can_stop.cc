@@ -52,7 +52,8 @@ Result<bool> log_probe(const ClusterQuery& query, const ClusterStatus& cluster, 
   const MemberStatus* const voter =
       std::ranges::count(voters, cluster.leader()) > 0 ? cluster.leader() : voters.front();
   const env::Address address = TRY(parse_client_url(voter->address));
-  const Reply reply = query.sender.send({address}, {query.call("/etcdserverpb.Lease/LeaseRevoke")}, timeout).front();
+  const ServerReply reply =
+      query.sender.send({address}, {query.call("/etcdserverpb.Lease/LeaseRevoke")}, timeout).front();
   if (reply.answers.empty() || !reply.answers.front().closed) return false;
   using enum wire::GrpcStatus;
   const wire::GrpcStatus status = reply.answers.front().status();

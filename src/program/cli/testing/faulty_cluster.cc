@@ -141,8 +141,8 @@ void FaultyCluster::remove(MachineId machine) {
   CHECK(is_removed, "the leader has not removed {}", name_of(machine));
 }
 
-std::vector<Reply> FaultyCluster::send(const std::vector<env::Address>& servers, const std::vector<Request>& requests,
-                                       Duration timeout) {
+std::vector<ServerReply> FaultyCluster::send(const std::vector<env::Address>& servers,
+                                             const std::vector<ServerRequest>& requests, Duration timeout) {
   TestProcess& process = loop_.make<TestProcess>(loop_.scheduler);
   bool is_stopped = false;
   const auto connect = [&](const env::Address& server, RequestLoop::Connected done) {

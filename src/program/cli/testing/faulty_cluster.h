@@ -42,8 +42,8 @@ class FaultyCluster final : public RequestSender {
   // Removes a member through the leader.
   void remove(MachineId machine);
 
-  std::vector<Reply> send(const std::vector<env::Address>& servers, const std::vector<Request>& requests,
-                          Duration timeout) override;
+  std::vector<ServerReply> send(const std::vector<env::Address>& servers, const std::vector<ServerRequest>& requests,
+                                Duration timeout) override;
   Instant now() const override { return loop_.now(); }
   void pause(Duration span) override { loop_.run_for(span); }
 
