@@ -1,6 +1,7 @@
 """Limits on the memory of a prefix, and repairs at a full prefix, with real clients."""
 
 import json
+import uuid
 
 import pytest
 
@@ -10,7 +11,7 @@ import harness
 import zk_client as zk
 from client import Client
 from client_agents import Agent
-from commands import witan
+from commands import run_witan, witan
 from metrics_page import ask
 from placements import Placement
 from waiting import eventually
@@ -156,6 +157,24 @@ def test_consul_restore_is_judged_by_its_result(server):
     assert server.get("/v1/kv/a/?keys").json == ["a/8", "a/9"]
     server.put("/v1/snapshot", small)
     assert server.get("/v1/kv/a/?keys").json == ["a/1", "a/2"]
+
+
+def test_consul_snapshot_repairs_a_cluster_at_its_memory_quota(tmp_path):
+    with consul_server.cluster(1, tmp_path, "--memory-quota", "2MiB") as (server,):
+        server.put("/v1/kv/setting", "right")
+        small = server.get("/v1/snapshot").body
+        server.put("/v1/kv/setting", "wrong")
+        first_refusal(lambda number: server.call("PUT", f"/v1/kv/flood/{number}", "x" * 100_000))
+        large = server.get("/v1/snapshot").body
+        server.put("/v1/snapshot", small)
+        assert server.get("/v1/kv/?keys").json == ["setting"]
+        assert server.get("/v1/kv/setting?raw").text == "right"
+
+        # With other data at the quota, the large snapshot is growth.
+        eventually(lambda: server.call("PUT", "/v1/kv/setting", "new").status == 200)
+        eventually(lambda: run_witan("put", uuid.uuid4().hex, "x" * 100_000, endpoints=server.endpoint).returncode)
+        assert "quota" in server.call("PUT", "/v1/snapshot", large).text
+        assert server.get("/v1/kv/?keys").json == ["setting"]
 
 
 def test_rollback_reaches_a_follower_far_above_the_quota(server, tmp_path):

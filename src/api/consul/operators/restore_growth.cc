@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "core/store/accounting.h"
+
 namespace witan::api::consul {
 namespace {
 
@@ -21,7 +23,6 @@ RestoreGrowth::RestoreGrowth(std::span<const ArchiveRecord> records, const View&
 
 Result<bool> RestoreGrowth::step() {
   constexpr size_t kKeysAtOnce = 128;  // each key is compared with up to 1,024 prefixes
-  if (quotas_.empty()) return true;
   for (size_t done = 0; done < kKeysAtOnce; ++done) {
     if (!records_.empty()) {
       count_record(records_.front());
@@ -39,6 +40,8 @@ Result<bool> RestoreGrowth::step() {
 }
 
 void RestoreGrowth::count(std::string_view key, size_t value_bytes, int64_t sign) {
+  constexpr int64_t kEmptyRow = store::kKeyBytes + store::kVersionBytes + 2 * store::kBlobBytes;
+  added_bytes_ += sign * (kEmptyRow + static_cast<int64_t>(key.size() + value_bytes));
   for (size_t i = 0; i < quotas_.size(); ++i) quotas_[i].count_key(key, value_bytes, sign, growth_[i]);
 }
 

@@ -1,4 +1,4 @@
-// RestoreGrowth: judges the result of a restore by the quotas of prefixes before anything is changed (core S8).
+// RestoreGrowth: judges the result of a restore by the quotas before anything is changed (core S3, S8).
 //
 // A restore writes first and deletes last, so the states between its transactions can exceed a quota that its result
 // fits. These transactions therefore ignore the quotas, and this class compares the archive with the present keys.
@@ -24,6 +24,8 @@ class RestoreGrowth {
 
   // Does a bounded amount of work, and returns true at the end. Error: Refused, if a prefix would grow beyond a limit.
   Result<bool> step();
+  // After the last step: the bytes that the restore adds towards the cluster's memory quota. Negative if it frees some.
+  int64_t added_bytes() const { return added_bytes_; }
 
  private:
   // Counts a key that the restore adds (`sign` 1), or replaces or deletes (-1).
@@ -37,6 +39,7 @@ class RestoreGrowth {
   const std::string kv_root_;
   const std::vector<store::PrefixQuota> quotas_;
   std::vector<store::QuotaGrowth> growth_;  // for each quota
+  int64_t added_bytes_ = 0;
   ArchiveRecord::Kind kind_ = ArchiveRecord::Kind::Node;
   View::Keys::Cursor present_;  // the keys of kind_ that are not counted yet
 };

@@ -126,6 +126,7 @@ struct RestoreJob {
   env::MemoryShare share;
   ArchiveReader reader;
   std::optional<RestoreGrowth> growth;  // while the complete archive is compared with the quotas
+  bool is_repair = false;  // the result fits the cluster's memory quota, or is no larger than the present data
   std::optional<Restoration> restoration;
   Author author;
   const ArchiveRecord* authority = nullptr;  // null once it is restored
@@ -154,6 +155,7 @@ void restore_authority(Context& context, const std::shared_ptr<RestoreJob>& job,
     const std::string& secret = context.gate.access().judge().tables().settings.sealing_secret;
     const std::string signer =
         TRY(signer_from_snapshot(record->attributes, {secret, draft.view().options().mesh.secrets}));
+    if (job->is_repair) draft.keep_health();
     draft.put_if_different(mesh::kRootsKey, record->value);
     draft.put_if_different(mesh::kSignerKey, signer);
     return {};
@@ -201,6 +203,7 @@ void continue_restore(Context& context, const std::shared_ptr<RestoreJob>& job, 
       [job](Draft& draft) {
         draft.author() = job->author;
         draft.ignore_prefixes();
+        if (job->is_repair) draft.keep_health();  // passes the alarm NOSPACE
         return job->restoration->plan(draft);
       },
       std::move(done));
@@ -223,12 +226,21 @@ void raise_and_restore(Context& context, const std::shared_ptr<RestoreJob>& job,
                           context.guard.wrap(std::move(raised)));
 }
 
+// A restore that is no repair still runs, with ordinary writes, because a compaction of the history may make room.
+void compare_with_memory_quota(Context& context, const std::shared_ptr<RestoreJob>& job, Respond respond) {
+  context.member->status(
+      context.guard.wrap([&context, job, respond = std::move(respond)](const node::Status& status) mutable {
+        job->is_repair = job->growth->added_bytes() <= std::max<int64_t>(status.quota_bytes - status.counted_bytes, 0);
+        job->growth.reset();
+        raise_and_restore(context, job, std::move(respond));
+      }));
+}
+
 void restore_within_quotas(Context& context, std::unique_ptr<RestoreJob> job, Respond respond) {
   auto done = [&context, respond = std::move(respond)](std::unique_ptr<RestoreJob> judged,
                                                        const Result<>& fits) mutable {
     if (!fits) return respond(fail(fits.error().code, "nothing was restored: " + fits.error().message));
-    judged->growth.reset();
-    raise_and_restore(context, std::move(judged), std::move(respond));
+    compare_with_memory_quota(context, std::move(judged), std::move(respond));
   };
   auto judge = [&context, job = std::move(job),
                 done = std::move(done)](std::vector<store::PrefixQuota> quotas) mutable {
