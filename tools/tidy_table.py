@@ -89,7 +89,9 @@ MODULES = {
     "api/zookeeper": Module(
         API_USES, (*API_SEES, *headers("core/store", "znode_events", "path")), ("json", "gssapi", "re2")
     ),
-    "api/consul": Module((*API_USES, *CONSUL_SERVICES), (*API_SEES, *HTTP_ON_LOOP), ("re2",)),
+    "api/consul": Module(
+        (*API_USES, *CONSUL_SERVICES), (*API_SEES, *HTTP_ON_LOOP, "core/store/accounting.h"), ("re2",)
+    ),
     "api/agent": Module((*BELOW_API, *CONSUL_SERVICES, SERVING, "api/consul"), (*STATE_SEES, "core/store/store.h")),
     "api/console": Module((*BELOW_API, *CATALOG, SERVING, "services/status", MESH, UNDO), (*API_SEES, *HTTP_ON_LOOP)),
     CONNECTION: Module((BASE, ENV, WIRE, REGISTRY)),

@@ -177,6 +177,25 @@ def test_consul_snapshot_repairs_a_cluster_at_its_memory_quota(tmp_path):
         assert server.get("/v1/kv/?keys").json == ["setting"]
 
 
+def test_consul_snapshot_counts_the_leases_of_its_sessions(server):
+    def sessions():
+        return {session["ID"] for session in server.get("/v1/session/list").json}
+
+    def replace_sessions(count):
+        for session in sessions():
+            server.put(f"/v1/session/destroy/{session}")
+        for _ in range(count):
+            server.put("/v1/session/create", {"TTL": "1h"})
+        return server.get("/v1/snapshot").body
+
+    large, small, saved = replace_sessions(3), replace_sessions(2), sessions()
+    replace_sessions(2)
+    run(server, "quota", "set", "/witan/leases/", "--memory", "0")
+    assert "nothing was restored" in server.call("PUT", "/v1/snapshot", large).text
+    server.put("/v1/snapshot", small)
+    assert sessions() == saved
+
+
 def test_rollback_reaches_a_follower_far_above_the_quota(server, tmp_path):
     source, copy = tmp_path / "source", tmp_path / "copy"
     for letter in "ab":

@@ -46,7 +46,9 @@ def shows_secret(response):
 
 
 def assert_no_revision_has_a_secret(server):
-    for revision in range(1, stored(server).header.revision + 1):
+    # A restore skips a billion revisions. No test writes 200 revisions before that gap, or after it.
+    revisions = range(1, stored(server).header.revision + 1)
+    for revision in {*revisions[:200], *revisions[-200:]}:
         assert not shows_secret(stored(server, revision=revision)), revision
 
 

@@ -36,6 +36,15 @@ inline constexpr int64_t kFormerZnodeBytes = 104 + kBlobBytes;  // the record, i
 inline constexpr int64_t kFormerAclBytes = 32 + 2 * kBlobBytes;
 inline constexpr int64_t kLeaseCharge = 512;  // the row, the longest holder, and the deadline on the leader
 
+// Leases have no keys, so they count under these names, by LeaseKind.
+inline constexpr std::string_view kLeaseNames[] = {"/witan/leases/etcd", "/witan/leases/zookeeper",
+                                                   "/witan/leases/consul"};
+// True if the leases of a LeaseKind count for `quota`. They do not count for "/witan/", because the history of one
+// service would then refuse the sessions of all clients.
+inline bool counts_leases(const PrefixQuota& quota, size_t kind) {
+  return quota.prefix.starts_with("/witan/leases/") && kLeaseNames[kind].starts_with(quota.prefix);
+}
+
 inline int64_t charge_of_event(std::string_view path) {
   return kZnodeEventBytes + kBlobBytes + static_cast<int64_t>(path.size());
 }

@@ -15,14 +15,7 @@ namespace witan::store {
 
 namespace {
 
-// Leases have no keys, so they count under these names, by LeaseKind.
-constexpr std::string_view kLeaseNames[] = {"/witan/leases/etcd", "/witan/leases/zookeeper", "/witan/leases/consul"};
-
-// Leases do not count for "/witan/", because the history of one service would then refuse the sessions of all clients.
-bool counts_leases(const PrefixQuota& quota, size_t kind) {
-  return quota.prefix.starts_with("/witan/leases/") && kLeaseNames[kind].starts_with(quota.prefix);
-}
-
+// Covers the limits. The usage follows from the commands, and a member with another usage soon has other keys.
 Digest digest_of_quota(const PrefixQuota& quota) {
   RowHash hash(RowHash::Kind::PrefixQuota);
   hash.bytes(quota.prefix).number(quota.max_bytes).number(quota.max_keys);
@@ -155,7 +148,7 @@ void PrefixQuotas::note_undo() {
   if (state_.level() < kFeatureOfTenants) return;
   for (PrefixQuota& quota : rows_) {
     PrefixQuota::Excess present = excess_of(quota, {});
-    present.memory -= quota.history;
+    present.memory -= quota.history;  // raise_to() ignores a negative result
     quota.before_undo.raise_to(present);
   }
 }

@@ -31,8 +31,6 @@ bool has_living_owner(RecordKind kind, const Cell& cell) {
   return cell.lease != store::LeaseId(0) || (kind < RecordKind::Entry && has_living_origin(cell.value));
 }
 
-Duration lease_time_of(const Session& session) { return 2 * wire::parse_duration(session.ttl).value_or(Duration()); }
-
 // The holder does not know that it loses the lock, and may rely on the TTL of its session.
 void delay_taken_lock(Draft& draft, const Entry& entry) {
   const SessionPtr holder = draft.view().session(entry.attributes.session);
@@ -100,6 +98,8 @@ void delete_unsaved(Draft& draft, RecordKind kind, const std::string& key) {
 }
 
 }  // namespace
+
+Duration lease_time_of(const Session& session) { return 2 * wire::parse_duration(session.ttl).value_or(Duration()); }
 
 Result<> Restoration::plan(Draft& draft) {
   planned_ = at_;

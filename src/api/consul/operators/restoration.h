@@ -14,6 +14,9 @@ namespace witan::api::consul {
 // Exists from the first transaction of a restore to its last.
 inline constexpr std::string_view kRestoreMark = "/witan/restore";
 
+// Zero for a session without a lease.
+Duration lease_time_of(const Session& session);
+
 class Restoration {
  public:
   // `records` are those of an ArchiveReader, which must outlive this object.

@@ -4,6 +4,7 @@
 
 #include <fmt/format.h>
 
+#include "api/consul/operators/restoration.h"
 #include "core/store/accounting.h"
 
 namespace witan::api::consul {
@@ -50,20 +51,38 @@ void RestoreGrowth::count_record(const ArchiveRecord& record) {
   const std::string key = below(prefix_of(record.kind, kv_root_), record.key);
   const auto present = keys_.find(key);
   if (present != keys_.end() && outlasts_restore(record.kind, *present->second)) return;
+  if (record.kind == ArchiveRecord::Kind::Session && present == keys_.end()) {
+    if (lease_time_of(*discovery::decode_session({key}, record.value)) > Duration::zero()) ++granted_leases_;
+  } else if (present != keys_.end() && present->second->lease != store::LeaseId(0)) {
+    --revoked_leases_;  // this session stays, and count_present() counts all sessions
+  }
   count(key, record.value.size(), 1);
   if (!record.attributes.empty()) count(below(kAttributes, key), record.attributes.size(), 1);
 }
 
 void RestoreGrowth::count_present(const View::Keys::Item& item) {
   if (outlasts_restore(kind_, *item.second)) return;
+  if (item.second->lease != store::LeaseId(0)) ++revoked_leases_;
   count(item.first, item.second->value.size(), -1);
   const auto attributes = keys_.find(below(kAttributes, item.first));
   if (attributes != keys_.end()) count(attributes->first, attributes->second->value.size(), -1);
 }
 
+// A grant cannot ignore a quota. So the new leases must also fit into the reserve while the old leases still exist.
+bool RestoreGrowth::leases_fit(const store::PrefixQuota& quota) const {
+  if (!store::counts_leases(quota, static_cast<size_t>(store::LeaseKind::Consul))) return true;
+  const auto fit = [&](int64_t leases, store::QuotaRoom room) {
+    return quota.exceeded_by({.present = leases * store::kLeaseCharge}, room) == store::QuotaResource::None;
+  };
+  return fit(granted_leases_ - revoked_leases_, store::QuotaRoom::Repair) &&
+         fit(granted_leases_, store::QuotaRoom::Reserve);
+}
+
 Result<bool> RestoreGrowth::verdict() const {
   for (size_t i = 0; i < quotas_.size(); ++i) {
-    const store::QuotaResource full = quotas_[i].exceeded_by(growth_[i], store::QuotaRoom::Repair);
+    const store::QuotaResource full = leases_fit(quotas_[i])
+                                          ? quotas_[i].exceeded_by(growth_[i], store::QuotaRoom::Repair)
+                                          : store::QuotaResource::Memory;
     if (full == store::QuotaResource::None) continue;
     return fail(Code::Refused,
                 fmt::format("the snapshot exceeds the quota of a prefix; raise it with `witan quota set` ({})",

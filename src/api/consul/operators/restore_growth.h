@@ -32,6 +32,7 @@ class RestoreGrowth {
   void count(std::string_view key, size_t value_bytes, int64_t sign);
   void count_record(const ArchiveRecord& record);
   void count_present(const View::Keys::Item& item);
+  bool leases_fit(const store::PrefixQuota& quota) const;
   Result<bool> verdict() const;
 
   std::span<const ArchiveRecord> records_;  // not counted yet
@@ -40,6 +41,8 @@ class RestoreGrowth {
   const std::vector<store::PrefixQuota> quotas_;
   std::vector<store::QuotaGrowth> growth_;  // for each quota
   int64_t added_bytes_ = 0;
+  int64_t granted_leases_ = 0;  // for the sessions that only the archive has
+  int64_t revoked_leases_ = 0;  // of the sessions that only the cluster has
   ArchiveRecord::Kind kind_ = ArchiveRecord::Kind::Node;
   View::Keys::Cursor present_;  // the keys of kind_ that are not counted yet
 };

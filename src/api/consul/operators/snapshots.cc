@@ -203,7 +203,7 @@ void continue_restore(Context& context, const std::shared_ptr<RestoreJob>& job, 
       [job](Draft& draft) {
         draft.author() = job->author;
         draft.ignore_prefixes();
-        if (job->is_repair) draft.keep_health();  // passes the alarm NOSPACE
+        if (job->is_repair) draft.keep_health();  // passes the alarm NOSPACE, and grants leases from the reserve
         return job->restoration->plan(draft);
       },
       std::move(done));
@@ -215,7 +215,9 @@ void raise_and_restore(Context& context, const std::shared_ptr<RestoreJob>& job,
   const store::Revision saved(static_cast<int64_t>(std::min<uint64_t>(job->reader.meta().index, INT64_MAX)));
   const bool raises =
       saved > context.live.view().revision() && context.member->view().feature_level >= store::kFeatureOfRestores;
-  job->restoration.emplace(job->reader.records(), raises ? saved : store::Revision(0));
+  // An attempt that stopped half-way has raised the revision, but not yet the indexes of all entries.
+  const bool was_raised = context.member->view().skipped.contains(saved);
+  job->restoration.emplace(job->reader.records(), raises || was_raised ? saved : store::Revision(0));
   if (!raises) return continue_restore(context, job, std::move(respond));
   auto raised = [&context, job, respond = std::move(respond)](const node::Outcome& outcome) mutable {
     if (std::holds_alternative<node::Done>(outcome)) return continue_restore(context, job, std::move(respond));
@@ -230,7 +232,8 @@ void raise_and_restore(Context& context, const std::shared_ptr<RestoreJob>& job,
 void compare_with_memory_quota(Context& context, const std::shared_ptr<RestoreJob>& job, Respond respond) {
   context.member->status(
       context.guard.wrap([&context, job, respond = std::move(respond)](const node::Status& status) mutable {
-        job->is_repair = job->growth->added_bytes() <= std::max<int64_t>(status.quota_bytes - status.counted_bytes, 0);
+        const int64_t room = std::max<int64_t>(status.quota_bytes - status.counted_bytes, 0);
+        job->is_repair = status.quota_bytes == 0 || job->growth->added_bytes() <= room;
         job->growth.reset();
         raise_and_restore(context, job, std::move(respond));
       }));
