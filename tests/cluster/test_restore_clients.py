@@ -10,6 +10,7 @@ import client
 import consul_server
 import harness
 import zk_client as zk
+from client_agents import Agent
 from commands import run_witan, witan
 from waiting import eventually, wait_for
 
@@ -78,6 +79,7 @@ def test_restore_of_an_older_state_serves_at_its_level(tmp_path):
         member = cluster[0]
         witan("archive", tmp_path / "archive", "--once", endpoints=member.endpoint)
         report = restore(member, tmp_path / "archive")
+        assert "second restore repeats fencing tokens" in report["client_warnings"][0]
         first = put(member, "/a")
         assert first == report["new_revision"] + 1
         assert put(consul_server.restart(member), "/a") == first + 1
@@ -144,6 +146,33 @@ def test_watch_command_ends_when_the_revision_goes_back(member, tmp_path):
         restore(member, tmp_path / "backup.db")
         wait_for(watch, "the cluster was restored")
         assert watch.wait() == 1
+
+
+@pytest.mark.parametrize("flags", ["--end-sessions --hold-writes=1s", *harness.in_long_run("")])
+def test_agent_publishes_again_and_mirror_keeps_its_copy(member, tmp_path, stack, flags):
+    def services():
+        return set(member.get("/v1/catalog/services").json) - {"consul"}
+
+    def copied():
+        return run_witan("get", "/m/key", endpoints=copy.endpoint).stdout.strip()
+
+    (copy,) = stack.enter_context(consul_server.cluster(1, tmp_path / "copy"))
+    argv = [harness.require_witan(), "mirror", "/m/", "--endpoints", member.endpoint, "--to", copy.endpoint]
+    mirror = stack.enter_context(harness.RunningProcess(argv, interactive=False))
+    agent = Agent("a1", tmp_path / "a1", member.endpoint)
+    stack.callback(agent.dispose)
+    agent.start().wait_ready().put("/v1/agent/service/register", {"Name": "early"})
+    put(member, "/m/key", "early")
+    eventually(lambda: services() == {"early"})
+    witan("backup", tmp_path / "backup.db", endpoints=member.endpoint)
+    agent.put("/v1/agent/service/deregister/early")
+    agent.put("/v1/agent/service/register", {"Name": "late"})
+    put(member, "/m/key", "late")
+    eventually(lambda: services() == {"late"} and copied() == "late")
+
+    restore(member, tmp_path / "backup.db", *flags.split())
+    eventually(lambda: services() == {"late"}, 60)
+    assert mirror.wait() == 1 and copied() == "late"
 
 
 def test_consul_snapshot_raises_the_indexes_of_a_new_cluster_and_keeps_its_history(member, tmp_path):

@@ -120,6 +120,8 @@ void Watch::on_created(const ResponseHeader& header) {
 // A restore of etcd keeps the cluster's id, and so does a cluster that has lost its data. Only a linearizable read
 // tells such a cluster from a member that lags.
 void Watch::check_for_restore() {
+  // Another caller may have noticed the restore since the last attempt. A second notice would end its new sessions.
+  if (was_restored()) return end_restored();
   auto done = [this, request = requests_](const Result<>& checked) {
     if (request != requests_) return;
     if (was_restored()) return end_restored();

@@ -138,6 +138,7 @@ bool PrefixQuotas::Plan::fits(bool despite_quota) const {
 }
 
 Failure PrefixQuotas::Plan::refusal(QuotaRoom room) const {
+  // In reverse order, so that the error names an inner prefix before the prefixes around it.
   for (auto entry = growth_.rbegin(); entry != growth_.rend(); ++entry) {
     const PrefixQuota& quota = quotas_.rows_[entry->first];
     const QuotaResource full = quota.exceeded_by(entry->second, room);

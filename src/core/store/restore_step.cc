@@ -53,7 +53,7 @@ Reason refusal_during_hold(const Body& body) {
 void jump_revision(State& state, Revision above) {
   skip_to(state, by_the_clock(state, std::max(above, state.revision)));
   // An earlier attempt at this restore may have issued any revision up to here. The compaction ends the watches of its
-  // clients, and the span of the restore grows for their sessions and queries.
+  // clients, and the span that Store::begin_cluster() has added grows for their sessions and queries.
   state.compacted = state.revision;
   state.former_acls.compact(state.revision);
   state.restore.skipped.spans.front().before = state.revision;
@@ -64,6 +64,7 @@ void jump_revision(State& state, Revision above) {
 void raise_revision(State& state, Revision above) {
   const Revision last = state.revision;
   if (above <= last) return;
+  // The clock is needed only to pass a cluster that has jumped. Other clusters keep short revisions.
   skip_to(state, above >= kFirstClockRevision ? by_the_clock(state, above) : far_above(above));
   state.restore.skipped.add({.after = last, .before = state.revision});
 }

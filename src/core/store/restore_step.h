@@ -11,6 +11,7 @@ namespace witan::store {
 Reason refusal_during_hold(const Body& body);
 
 // Apply the kinds of RestoreStep with the same names. Neither makes a change batch, because no key changes.
+// EndLeases deletes keys, so it is in apply.cc.
 void jump_revision(State& state, Revision above);
 void raise_revision(State& state, Revision above);
 

@@ -16,14 +16,15 @@ namespace {
 
 // The old cluster may have run on after the end of the archive. The new revision is round, so that copies of one
 // archive which end at different moments give the same cluster.
-int64_t bump_above_archive(const store::Store& restored, const std::vector<store::Revision>& archive_ends) {
-  const bool can_jump = restored.level() >= store::kFeatureOfRestores;
+int64_t bump_above_archive(const store::Store& restored, const std::vector<store::Revision>& archive_ends,
+                           bool can_jump) {
   int64_t highest = 0;
   for (const store::Revision end : archive_ends) {
     // The jump passes the revisions that came from the clock. A bump would put the cluster ahead of the clock, and the
     // jump of a second attempt would then be too short.
     if (end < store::kFirstClockRevision || !can_jump) highest = std::max(highest, end.value);
   }
+  // Rounding down and adding two steps leaves at least one whole step above the archive.
   return std::max<int64_t>((highest / store::kSafeBump + 2) * store::kSafeBump - restored.revision().value, 1);
 }
 
@@ -39,8 +40,16 @@ void plan_revision(const store::Store& restored, const SessionFlags& flags,
         "tokens can repeat. Use --end-sessions without --bump-revision",
         bumped, highest));
   } else if (flags.end_sessions || !archive_ends.empty()) {
-    plan.revision_bump = archive_ends.empty() ? 1 : bump_above_archive(restored, archive_ends);
+    // --end-sessions raises the level of the data itself.
+    const bool can_jump = flags.end_sessions || restored.level() >= store::kFeatureOfRestores;
+    // Even a bump of 1 records the span of skipped revisions that the jump then widens.
+    plan.revision_bump = archive_ends.empty() ? 1 : bump_above_archive(restored, archive_ends, can_jump);
     plan.steps.jump_above = highest;
+    if (can_jump) return;
+    plan.warnings.push_back(fmt::format(
+        "the data has feature level {}. The revision rises further only if all members run before the first write, and "
+        "reach level {}. Otherwise a second restore repeats fencing tokens. --end-sessions has no such condition",
+        restored.level(), store::kFeatureOfRestores));
   } else {
     plan.warnings.emplace_back(
         "clients that have seen a newer revision may miss changes or get errors: restart them, or restore with "
@@ -85,7 +94,7 @@ OldClientPlan plan_for_old_clients(const store::Store& restored, int64_t given_b
 
 std::string OldClientPlan::text() const {
   std::string out;
-  if (steps.owes_jump()) out += "the revision rises further at the first start, so that no fencing token repeats\n";
+  if (steps.owes_jump()) out += "the revision rises further at the first start, above the tokens of earlier restores\n";
   if (steps.holds_writes()) {
     out += fmt::format("the cluster will refuse writes for its first {}, and then end all leases and sessions\n",
                        wire::duration_text(milliseconds(steps.hold_ms)));

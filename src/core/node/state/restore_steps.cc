@@ -48,8 +48,9 @@ void RestoreSteps::applied(const store::RestoreStep& step, const store::Store& s
 
 bool RestoreSteps::awaits_jump(const store::Store& store) const {
   if (!store.restore().plan.owes_jump()) return false;
-  // The state of an older release needs a rise of its level first, which takes a few messages. If a member prevents the
-  // rise, the cluster serves without the jump, as that release did.
+  // The state of an older release needs a rise of its level first, which takes a few messages. A member that is absent
+  // or has --max-feature-level prevents the rise. The cluster then serves, as that release did, and its first write
+  // cancels the jump.
   return store.level() >= store::kFeatureOfRestores || time_with_leader() < 2 * election_;
 }
 

@@ -44,6 +44,7 @@ uint64_t committed_in(const ClusterStatus& cluster) {
 // entry was committed. Error: Refused, for the credentials.
 Result<bool> log_probe(const ClusterQuery& query, const ClusterStatus& cluster, Duration timeout) {
   const auto refusing = std::ranges::find_if(cluster.members, &MemberStatus::refuses_caller);
+  // Without the id of the cluster, no member has given its status.
   if (cluster.id == 0 && refusing != cluster.members.end()) return fail(Code::Refused, refusing->error);
   health::MemberGroup voters = health::answering_members(cluster);
   std::erase_if(voters, [](const MemberStatus* one) { return !one->votes() || !one->serves(); });
@@ -57,6 +58,7 @@ Result<bool> log_probe(const ClusterQuery& query, const ClusterStatus& cluster, 
   if (reply.answers.empty() || !reply.answers.front().closed) return false;
   using enum wire::GrpcStatus;
   const wire::GrpcStatus status = reply.answers.front().status();
+  // etcd's API answers a request without a user with InvalidArgument.
   if (status == PermissionDenied || status == Unauthenticated || status == InvalidArgument) {
     return fail(Code::Refused, reply.answers.front().message());
   }
@@ -71,6 +73,7 @@ Result<std::string> judge_after_probe(const ClusterQuery& query, const std::stri
     health::require_new_pongs(before, cluster);
     const MemberStatus member = TRY(member_in_status(cluster, name));
     std::string obstacle = health::obstacle_to_stop(cluster, member, stored);
+    // With fewer than three voters, waiting cannot help.
     if (obstacle.empty() || cluster.voters() < 3 || query.sender.now() >= end) return obstacle;
     query.sender.pause(kCanStopPoll);
   }
