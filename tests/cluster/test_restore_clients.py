@@ -175,6 +175,19 @@ def test_agent_publishes_again_and_mirror_keeps_its_copy(member, tmp_path, stack
     assert mirror.wait() == 1 and copied() == "late"
 
 
+def test_agent_reads_the_restored_data_during_the_hold(member, tmp_path, stack):
+    agent = Agent("a1", tmp_path / "a1", member.endpoint)
+    stack.callback(agent.dispose)
+    agent.start().wait_ready().put("/v1/kv/mode", "safe")
+    witan("backup", tmp_path / "backup.db", endpoints=member.endpoint)
+    agent.put("/v1/kv/mode", "broken")
+    restore(member, tmp_path / "backup.db", "--end-sessions")
+    eventually(lambda: "writes are held" in agent.log_tail())
+    assert agent.get("/v1/kv/mode?raw").text == "safe"
+    refusal = witan("put", "/key", "v", "--timeout=1s", endpoints=member.endpoint, code=1)
+    assert "writes are held" in refusal and "Is a server" not in refusal
+
+
 def test_consul_snapshot_raises_the_indexes_of_a_new_cluster_and_keeps_its_history(member, tmp_path):
     for value in range(20):
         member.put("/v1/kv/leader", str(value))

@@ -38,7 +38,7 @@ std::string advice_for(const Connection& connection, const Error& error) {
     return fmt::format("{}\n`witan auth check` explains the rights of a user, and `witan auth role grant` adds rights.",
                        log_in);
   }
-  if (error.message.contains("`witan quota list`")) return {};
+  if (error.message.contains("`witan quota list`") || error.message.contains("held after a restore")) return {};
   if (env::is_tls_rejection(error.message)) return "\n--cacert, --cert and --key name the files with certificates.";
   switch (error.code) {
     case Code::Unavailable:

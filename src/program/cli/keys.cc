@@ -144,7 +144,7 @@ int act(const Client& client, const ClientCommand& command, const WatchKeys& opt
   const auto ending = std::make_shared<Ending>();
   const auto on_changes = [ending, command, options, task](const Result<Changes>& changes) {
     if (!changes && changes.error().code == Code::OutOfRange) {
-      std::fprintf(stderr, "witan: %s\nRead the keys with `witan get`, and watch without --from.\n",
+      std::fprintf(stderr, "witan: %s\nRead the keys with `witan get`, and start a new watch without --from.\n",
                    printable(changes.error().message).c_str());
       return ending->end(kError);
     }

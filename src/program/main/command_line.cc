@@ -304,7 +304,7 @@ Invocation import_zookeeper(ImportArguments arguments, config::ConfigSources& so
 
 constexpr std::string_view kBumpHelp =
     "raise the revision by N and compact there, so that watches and caches of clients that have seen the old "
-    "cluster start again; 1000000000 is more than any cluster writes between two backups";
+    "cluster start again; 1000000000 is enough unless the cluster was restored after this backup was taken";
 
 CLI::Option* add_bump(CLI::App& command, int64_t& bump) {
   return command.add_option("--bump-revision", bump, std::string(kBumpHelp))

@@ -66,8 +66,8 @@ void plan_hold(const store::Store& restored, std::optional<Duration> given, OldC
   plan.steps.hold_ms = hold / milliseconds(1);
   if (longest <= hold) return;
   plan.warnings.push_back(
-      fmt::format("a restored lease or session lasts {}, so its owner may notice the restore only after writes have "
-                  "resumed. If it guards a lock, restart its owner, or raise --hold-writes",
+      fmt::format("a restored lease, session or TTL check lasts {}, so its owner may notice the restore only after "
+                  "writes have resumed. If it guards a lock, restart its owner, or raise --hold-writes",
                   wire::duration_text(longest)));
 }
 

@@ -146,7 +146,9 @@ void commit_report(Context& context, AgentReport report, Respond respond) {
   auto done = [answer, respond = std::move(respond)](const Result<>& committed) mutable {
     if (committed) return respond(json_reply(std::move(*answer)));
     if (committed.error().code == Code::Exists) return respond(text_reply(kAgentRefused, committed.error().message));
-    respond(committed.error());
+    // An agent takes Unavailable for a member without a leader, and would then forward no reads either.
+    const bool is_held = committed.error().message == store::kWritesAreHeld;
+    respond(is_held ? Error{Code::Refused, committed.error().message} : committed.error());
   };
   stale ? context.committer.run_stale(std::move(plan), std::move(done))
         : context.committer.run(std::move(plan), std::move(done));

@@ -275,8 +275,11 @@ class UndoRun {
 
 int fail_undo(const ClientCommand& command, const Arguments& arguments, const Error& error) {
   fail_reading(command, "undo", error);
-  if (error.message.contains("compacted") && !arguments.has("--from"))
+  if (error.message.contains("raise --memory")) {
+    print_error("For an undo, raise the limit: a compaction also removes the state that you want back.");
+  } else if (error.message.contains("compacted") && !arguments.has("--from")) {
     print_error("--from names a backup or an archive with older data.");
+  }
   if (error.message.contains("permission denied") && arguments.has("--from"))
     print_error("--from needs the role root.");
   return kError;
