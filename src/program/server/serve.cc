@@ -37,6 +37,7 @@
 #include "program/server/client_agent.h"
 #include "program/server/existing_data.h"
 #include "program/server/founding/entrance.h"
+#include "program/server/loan_returner.h"
 #include "program/server/member_access.h"
 #include "program/server/member_console.h"
 #include "program/server/member_links.h"
@@ -142,6 +143,7 @@ class MemberProcess {
   os::PooledLoop pooled_state_{pool_, state_loop_};
   const node::Options options_;
   const node::Environment environment_;
+  LoanReturner loan_returner_{pool_, loop_, options_.client_memory};
   founding::Entrance entrance_{
       config_, {loop_, environment_, internal_port_, networks_.clients(ClientPort::Consul), supervisor_}};
   std::unique_ptr<node::Node> node_;
@@ -498,6 +500,7 @@ Result<> MemberProcess::start() {
     });
   }
   TRY(node_->start());
+  loan_returner_.start();
   loop_.call_at(loop_.now() + kElectionsBeforeServing * config_.election, [this] {
     if (ready_ || stopping_) return;
     log_.warn("no leader is known yet; clients are served as far as possible without one");
