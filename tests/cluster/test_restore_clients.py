@@ -107,6 +107,10 @@ def test_end_sessions_refuses_all_owners_and_then_frees_their_locks(member, tmp_
     consul_server.restart(member)
     assert not resumes(member, keeper, 0)
     assert [member.call("PUT", f"/v1/session/renew/{session}").status for session in sessions] == [404, 404]
+    for session in sessions:  # neither request writes anything
+        assert "invalid session" in member.call("PUT", f"/v1/kv/{session}?acquire={session}").text
+        check = {"KV": {"Verb": "check-session", "Key": session, "Session": session}}
+        assert member.call("PUT", "/v1/txn", [check]).status == 409
     assert "writes are held" in member.call("PUT", "/v1/kv/new").text
     status = run_witan("status", endpoints=member.endpoint)
     assert status.returncode != 0 and "writes are held" in status.stdout

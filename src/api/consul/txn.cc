@@ -189,7 +189,8 @@ class TxnPlan {
       return refuse("failed index check for key {}, current modify index {} != {}", key, entry.cell.modified,
                     operation.index);
     }
-    const std::string holder = draft_.get(session_key(entry.attributes.session)) ? entry.attributes.session : "";
+    const bool lives = draft_.get(session_key(entry.attributes.session)) && !draft_.view().membership().holds_writes;
+    const std::string holder = lives ? entry.attributes.session : "";
     if (holder == operation.session) return {};
     return refuse("failed session check for key {}, current session {} != {}", key, json_string(holder),
                   json_string(operation.session));

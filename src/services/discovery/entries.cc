@@ -57,6 +57,10 @@ Result<Acquired> acquire(Draft& draft, const Entry& entry, std::string_view sess
   if (!holder || !draft.get(holder->source.key)) return fail(Code::Refused, "invalid session " + json_string(session));
   const Attributes& before = entry.attributes;
   if (!before.session.empty() && before.session != holder->id) return Acquired::HeldByOther;
+  // A repeated acquire writes nothing, so the store cannot refuse it. A restored holder may have a successor (core B6).
+  if (!before.session.empty() && draft.view().membership().holds_writes) {
+    return fail(Code::Refused, "invalid session " + json_string(session));
+  }
   const uint64_t lock_index = before.lock_index + (before.session.empty() ? 1 : 0);
   const bool is_successor = before.lock_index > 0 && before.session.empty() && grows_little(entry, content);
   draft.write_as(is_successor ? Urgency::HandOver : Urgency::Ordinary, [&] {

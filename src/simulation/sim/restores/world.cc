@@ -6,6 +6,7 @@
 #include <cstdint>
 #include <deque>
 #include <memory>
+#include <set>
 #include <string>
 #include <utility>
 #include <vector>
@@ -34,7 +35,8 @@ struct Group {
   Dialect dialect = Dialect::Etcd;
   std::unique_ptr<Follower> follower;
   std::array<std::unique_ptr<Locker>, 3> lockers;
-  std::array<int64_t, 3> tokens{};  // the last one of each locker
+  std::array<int64_t, 3> tokens{};                // the last one of each locker
+  std::set<std::pair<size_t, int64_t>> grants{};  // each token so far, after the index of its locker
   Instant last_grant;
 };
 
@@ -236,6 +238,9 @@ class World::Impl {
       if (token == 0) continue;
       if (all_count || group.lockers[i]->is_attached()) ++holders;
       if (token == group.tokens[i]) continue;
+      // If sessions continue, a client may find the lock that it held in the backup, with the token of that time.
+      const bool is_new = group.grants.emplace(i, token).second;
+      if (!is_new && !all_count) continue;
       if (const int64_t highest = std::ranges::max(group.tokens); token <= highest) {
         violate("tokens", fmt::format("a client of {} got the token {} after {}", group.name(), token, highest));
       }
