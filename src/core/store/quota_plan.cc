@@ -96,6 +96,8 @@ void PrefixQuotas::Plan::write_row(std::string_view path, std::string_view acl) 
   add_memory(name, charge - quotas_.state_.znode_rows.charge_of(path), charge + charge_of_creation(name));
 }
 
+// Counts all that the undo of one key writes. Only a limit of memory also counts the companion key, the metadata of the
+// znode, and the access lists that return to its implied parents. Keys share parents, so each parent counts once.
 void PrefixQuotas::Plan::revert(const RevertedKey& item) {
   const State& state = quotas_.state_;
   const auto replace = [&](std::string_view key, bool deletes, std::string_view value) {
