@@ -415,7 +415,8 @@ FOUR_LETTER_WORDS = ("ruok", "srvr", "stat", "conf", "cons", "envi", "mntr", "du
 
 
 def _shape(text):
-    """Removes parts that may differ from the lines of a response: numbers, addresses, version, metrics of mntr."""
+    """Removes parts that may differ from the lines of a response: numbers, days, paths, version, metrics of mntr."""
+    text = re.sub(r"(?m)(?<=expire at )\w{3} \w{3}|(?<=^/)test_.*", "#", text)
     text = re.sub(r"version[:=].*|0x[0-9a-f]+|[-\d][\d.]*", "#", text)
     return [re.split(r"[=\t]", line)[0] for line in text.splitlines()]
 
@@ -424,6 +425,8 @@ def _shape(text):
 def test_format_of_four_letter_words(both, word):
     said = []
     for _, c in both:
+        # Both servers get a line of each kind, because the sessions of earlier tests expire at different times.
+        c.value(zk.create(c.home + "/e", b"", zk.OPEN, zk.EPHEMERAL))
         c.value(zk.get_data(c.home, True))
         said.append(zk.four_letter_word(_endpoint(c), word))
     if word in ("ruok", "isro", "crst", "srst"):
