@@ -26,7 +26,7 @@ class WITAN_API Server {
   // `witan` that was installed with this library. Throws std::runtime_error, with the end of the server's log, if the
   // server does not start.
   Server();
-  // Kills the server and deletes its directory.
+  // Kills the server and deletes its directory. If the server has ended by itself, prints the end of its log to stderr.
   ~Server();
   Server(const Server&) = delete;
   Server& operator=(const Server&) = delete;

@@ -4,11 +4,13 @@
 #include <unistd.h>
 
 #include <chrono>
+#include <csignal>
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
 #include <future>
 #include <optional>
+#include <set>
 #include <stop_token>
 #include <string>
 #include <thread>
@@ -336,6 +338,9 @@ TEST_F(LibraryTest, MemberThatLostItsLeaseJoinsAgain) {
   EXPECT_EQ(lost->members, joined.members) << "the last view stays";
   server->resume();
   const GroupView again = find_view(group, [](const GroupView& view) { return view.self.has_value(); });
+  // The age tells a stuck watch from a server that does not answer.
+  ASSERT_TRUE(again.self) << "view " << again.number << " after " << joined.number << ", confirmed "
+                          << group.age() / 1ms << " ms ago";
   EXPECT_GT(again.members.at(*again.self).joined, joined.members.at(0).joined);
 }
 
@@ -365,6 +370,34 @@ TEST_F(LibraryTest, ServerKeepsItsDataOverARestart) {
   const Result<Entry> entry = reading.get();
   ASSERT_TRUE(entry) << entry.error().message;
   EXPECT_EQ(entry->value, "1");
+}
+
+// Returns the child processes of all threads.
+std::set<pid_t> children() {
+  std::set<pid_t> found;
+  for (const auto& entry : std::filesystem::directory_iterator("/proc")) {
+    const pid_t process = std::atoi(entry.path().filename().c_str());
+    siginfo_t notice{};
+    if (process > 0 && ::waitid(P_PID, static_cast<id_t>(process), &notice, WEXITED | WNOHANG | WNOWAIT) == 0) {
+      found.insert(process);
+    }
+  }
+  return found;
+}
+
+TEST_F(LibraryTest, ServerThatEndedByItselfPrintsItsLog) {
+  const std::set<pid_t> others = children();
+  testing::Server crashed;
+  for (const pid_t child : children()) {
+    if (others.contains(child)) continue;
+    ::kill(child, SIGKILL);
+    siginfo_t notice{};
+    ASSERT_EQ(::waitid(P_PID, static_cast<id_t>(child), &notice, WEXITED | WNOWAIT), 0);
+  }
+  ::testing::internal::CaptureStderr();
+  crashed.kill();
+  const std::string said = ::testing::internal::GetCapturedStderr();
+  EXPECT_TRUE(said.contains("with signal 9") && said.contains("member n1")) << said;
 }
 
 TEST_F(LibraryTest, LeaseEndsWhileTheServerIsCutOff) {

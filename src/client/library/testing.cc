@@ -317,9 +317,19 @@ class ServerProcess {
 
   // Requires mutex_.
   void end() {
+    report_own_end();
     ::kill(process_, SIGKILL);
     ::waitpid(std::exchange(process_, 0), nullptr, 0);
     call([this] { proxy_->set_running(false); });
+  }
+
+  // The log is removed with the directory, so a test would show a crash of the server only as a timeout.
+  void report_own_end() const {
+    siginfo_t notice{};
+    const int failed = ::waitid(P_PID, static_cast<id_t>(process_), &notice, WEXITED | WNOHANG | WNOWAIT);
+    if (failed != 0 || notice.si_pid == 0) return;
+    fmt::print(stderr, "witan: the test server ended by itself, with {} {}. The end of its log:\n{}\n",
+               notice.si_code == CLD_EXITED ? "status" : "signal", notice.si_status, end_of_log());
   }
 
   std::string end_of_log() const {
