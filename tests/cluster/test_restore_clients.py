@@ -208,3 +208,16 @@ def test_consul_snapshot_raises_the_indexes_of_a_new_cluster_and_keeps_its_histo
         witan("undo", "/consul/own", "--to", before, "--yes", endpoints=new.endpoint)
         assert new.get("/v1/kv/own?raw").text == "kept"
         assert "before the restore" in witan("export", "etcd", tmp_path / "etcd.db", endpoints=new.endpoint)
+
+
+def test_repeated_consul_restore_raises_the_indexes_that_the_first_attempt_did_not_reach(member, tmp_path):
+    for number in range(30):
+        member.put(f"/v1/kv/early/{number}", "x" * 100_000)
+    seen = put(member, "/consul/late", "same")
+    snapshot = member.get("/v1/snapshot").body
+    with consul_server.cluster(1, tmp_path / "new", "--memory-quota", "2MiB") as (new,):
+        assert put(new, "/consul/late", "same") < seen
+        assert "stopped half-way" in new.call("PUT", "/v1/snapshot", snapshot).text
+        new.options.extra = ()
+        consul_server.restart(new).put("/v1/snapshot", snapshot)
+        assert new.get("/v1/kv/late").json[0]["ModifyIndex"] > seen

@@ -10,6 +10,7 @@ import mixed_load
 import protos
 import releases
 import zk_client as zk
+from commands import witan
 from waiting import eventually
 
 pytestmark = [pytest.mark.accept, pytest.mark.released]
@@ -148,3 +149,12 @@ def test_console_counts_released_members_as_reachable(tmp_path, release):
         cluster[2].kill()
         eventually(lambda: status()["failures_survived"] == 0, 30)
         cluster[2].start().wait_ready()
+
+
+@pytest.mark.parametrize("release", ["edab25c"])
+def test_released_member_refuses_a_memory_limit_and_keeps_the_old_quota(tmp_path, release):
+    with released_cluster(release, tmp_path) as cluster:
+        old = cluster[0].endpoint
+        before = witan("quota", "set", "/a/", "--keys=5", endpoints=old)
+        assert "too old for --memory" in witan("quota", "set", "/a/", "--memory=1MiB", endpoints=old, code=1)
+        assert witan("quota", "list", endpoints=old) == before

@@ -78,6 +78,17 @@ TEST_F(RegistryTest, NewStatusKeepsTheResultOfTheProbe) {
   EXPECT_EQ(views(), Views{"80 warning;"});
 }
 
+TEST_F(RegistryTest, FullQuotaRefusesANewInstanceButNoNewStatus) {
+  etcd_.set_writes(FakeEtcd::Writes::ReserveOnly);
+  const auto self = add(session_, 80);
+  EXPECT_EQ(views(), Views{});
+  etcd_.set_writes(FakeEtcd::Writes::All);
+  EXPECT_EQ(views(), Views{"80 passing;"});
+  etcd_.set_writes(FakeEtcd::Writes::ReserveOnly);
+  self->set_status(Status::Critical, "");
+  EXPECT_EQ(views(), Views{"80 critical;"});
+}
+
 TEST_F(RegistryTest, InstanceReturnsWithItsStatusAfterALostLease) {
   const auto self = add(session_, 80);
   self->set_status(Status::Critical, "draining");

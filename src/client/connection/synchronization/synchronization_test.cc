@@ -630,4 +630,18 @@ TEST(SynchronizationRandomTest, RoundPassesOnlyIfAllFinishedAndItsParticipantsAg
   EXPECT_GT(refused, 40);
 }
 
+// The second waiter looks again only when the first one announces its permit, which is a write.
+TEST_F(SynchronizationTest, PermitsPassToAllWaitersAtAFullQuota) {
+  Program last(loop_, etcd_, 4);
+  const Claim& first_holder = enter(a_, permit(2));
+  const Claim& second_holder = enter(b_, permit(2));
+  const Claim& first_waiter = enter(c_, permit(2));
+  const Claim& second_waiter = enter(last, permit(2));
+  etcd_.set_writes(FakeEtcd::Writes::ReserveOnly);
+  release(second_holder);
+  EXPECT_TRUE(first_waiter.ok());
+  release(first_holder);
+  EXPECT_TRUE(second_waiter.ok());
+}
+
 }  // namespace witan::client::synchronization_test
