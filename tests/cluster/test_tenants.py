@@ -96,7 +96,8 @@ def test_each_kind_of_record_in_the_registry_can_be_limited(server):
 
 
 def test_sessions_without_a_ttl_count_for_their_token(tmp_path):
-    with access.secured(tmp_path, "--user-leases=2") as callers:
+    """The limit of leases does not count such sessions."""
+    with access.secured(tmp_path, "--user-sessions=2", "--user-leases=1") as callers:
         ann, bob = (callers.consul_token(name, 'session_prefix "" { policy = "write" }') for name in ("ann", "bob"))
         made = [caller.consul("PUT", "session/create") for caller in (ann, ann, ann, bob)]
         assert [each.status for each in made] == [200, 200, 429, 200]

@@ -50,6 +50,7 @@ struct Request {
   Clearance clearance;  // the Gate sets this field and the next
   Author author;
   std::string holder_address{};  // the client's, if a new session may store its holder (store::kFeatureOfHolders)
+  uint32_t max_sessions = 0;     // of the caller, for a new session; 0: no limit
 };
 
 // With this parameter of `witan import consul`, an update also creates its record, which so keeps its id.

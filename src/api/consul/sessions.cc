@@ -8,7 +8,6 @@
 #include "core/store/lease_holder.h"
 #include "foundation/base/json.h"
 #include "foundation/base/planted.h"
-#include "services/discovery/committer.h"
 #include "services/discovery/entries.h"
 #include "services/discovery/registration.h"
 
@@ -90,9 +89,8 @@ Result<Reply> create_session(const Request& request, Draft& draft) {
     session.subject = request.clearance.subject.substr(0, store::LeaseHolder::kMaxSubject);
     session.address = request.holder_address.substr(0, store::LeaseHolder::kMaxAddress);
     // A session without a TTL has no lease that the store could count.
-    const uint32_t limit = draft.author().max_leases;
-    if (limit != 0 && draft.view().sessions_of(session.subject) >= limit) {
-      return fail(Code::Exhausted, std::string(discovery::kTooManySessions));
+    if (request.max_sessions != 0 && draft.view().sessions_of(session.subject) >= request.max_sessions) {
+      return fail(Code::Exhausted, "this token has too many sessions (--user-sessions); destroy some first");
     }
   }
   do {

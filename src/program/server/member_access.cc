@@ -53,7 +53,8 @@ Result<> MemberAccess::open(const config::Config& config, const Logger& log) {
               .token_ttl = access.jwt ? access.jwt->ttl : access.token_ttl};
   options_.token_uses = std::make_shared<api::TokenUses>(options_.token_ttl);
   if (access.jwt) options_.jwt = TRY(of_flag("--auth-token", read_signer(*access.jwt)));
-  if (access.limits.requests_per_second != 0 || access.limits.watchers != 0 || access.limits.leases != 0) {
+  if (access.limits.requests_per_second != 0 || access.limits.watchers != 0 || access.limits.leases != 0 ||
+      access.limits.sessions != 0) {
     options_.limits = std::make_shared<api::UserLimits>(access.limits);
   }
   if (!access.audit_file.empty()) {

@@ -453,6 +453,8 @@ constexpr Setting kSettings[] = {
      [](Config& c, std::string_view t) { return set_user_limit(c.access.limits.watchers, t); }},
     {"user-leases", "COUNT", "leases of one user or token in the cluster; 0: no limit (default 0)",
      [](Config& c, std::string_view t) { return set_user_limit(c.access.limits.leases, t); }},
+    {"user-sessions", "COUNT", "Consul sessions of one user or token, with or without a TTL; 0: no limit (default 0)",
+     [](Config& c, std::string_view t) { return set_user_limit(c.access.limits.sessions, t); }},
     {"audit-log", "FILE", "file that gets a JSON line for each change, login and denied request (default: none)",
      [](Config& c, std::string_view t) { return set_filled_text(c.access.audit_file, t); }},
     {"reset-root-password-file", "FILE", "at the start, give the user root the password in this file (default: none)",

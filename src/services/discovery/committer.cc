@@ -40,7 +40,7 @@ Result<bool> was_applied(const node::Outcome& outcome, bool despite_quota) {
   }
   if (reason == store::Reason::PermissionDenied) return fail(Code::Refused, std::string(kDenied));
   if (reason == store::Reason::QuotaExceeded) {
-    return fail(Code::Exhausted, std::string(kTooManySessions));
+    return fail(Code::Exhausted, "this token has too many sessions and leases; destroy some first");
   }
   if (reason == store::Reason::CorruptCluster) {
     return fail(Code::Refused, "raft apply failed: the cluster has the alarm CORRUPT; see `witan status`");

@@ -5,7 +5,6 @@
 #pragma once
 
 #include <memory>
-#include <string_view>
 #include <utility>
 
 #include "foundation/base/guard.h"
@@ -14,8 +13,6 @@
 #include "services/discovery/live_view.h"
 
 namespace witan::discovery {
-
-inline constexpr std::string_view kTooManySessions = "this token has too many sessions and leases; destroy some first";
 
 // Fills a draft. An error discards the draft. A plan may run several times.
 using Plan = Function<Result<>(Draft&)>;

@@ -105,7 +105,9 @@ Result<> Gate::judge(const Route& route, Request& request) {
   request.author.needs = TRY(apply_guard(guard, request, clearance, live_.view()));
   request.author.limited = clearance.limited();
   request.author.subject = clearance.subject;
-  request.author.max_leases = route.path == "/v1/session/create" ? access_.max_leases(clearance.subject) : 0;
+  const bool creates_session = route.path == "/v1/session/create";
+  request.author.max_leases = creates_session ? access_.max_leases(clearance.subject) : 0;
+  request.max_sessions = creates_session ? access_.max_sessions(clearance.subject) : 0;
   return {};
 }
 

@@ -107,6 +107,9 @@ class AccessControl {
   uint32_t max_leases(std::string_view subject) const {
     return options_.limits == nullptr ? 0 : options_.limits->leases_of(standing(subject));
   }
+  uint32_t max_sessions(std::string_view subject) const {
+    return options_.limits == nullptr ? 0 : options_.limits->sessions_of(standing(subject));
+  }
 
   // ---- The audit log. APIs record all requests that change something, logins, and denied requests.
   bool audits() const { return options_.audit != nullptr; }

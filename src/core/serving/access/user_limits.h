@@ -22,13 +22,15 @@ class UserLimits {
   struct Limits {
     uint32_t requests_per_second = 0;  // the requests of one second may come at once
     uint32_t watchers = 0;
-    uint32_t leases = 0;  // in the whole cluster; the store counts them
+    uint32_t leases = 0;    // in the whole cluster; the store counts them
+    uint32_t sessions = 0;  // Consul's, with or without a TTL, in the whole cluster
   };
 
   explicit UserLimits(const Limits& limits) : limits_(limits), counts_(kSlots) {}
 
   static bool is_limited(const auth::Standing& who) { return who.owner != 0 && !who.rights->is_root(); }
   uint32_t leases_of(const auth::Standing& who) const { return is_limited(who) ? limits_.leases : 0; }
+  uint32_t sessions_of(const auth::Standing& who) const { return is_limited(who) ? limits_.sessions : 0; }
 
   // Counts a request, or returns false.
   bool admit(const auth::Standing& who, Instant now) {
