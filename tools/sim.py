@@ -83,7 +83,7 @@ FOUND_WITH_LEADER_CHURN_WITHIN = {
 
 # Bugs of the C++ client library, and the highest seed of worlds whose clients use the library.
 FOUND_WITH_LIBRARY_WITHIN = {
-    "fencing-left-out": 150,  # one world in 25 shows this bug
+    "fencing-left-out": 50,
     "deadline-from-answer": 2000,
     "lost-lease-held": 150,
     "unknown-write-repeated": 50,
