@@ -88,6 +88,7 @@ struct PeerFormat : MessageFormat {
     v.field(1, m.term);
     v.field(2, m.commit);
     v.field(3, m.round);
+    v.field(4, m.commit_term);
   }
   static void fields(auto& v, Is<raft::HeartbeatReply> auto& m) {
     v.field(1, m.term);

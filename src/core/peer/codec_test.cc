@@ -49,7 +49,7 @@ raft::Message random_message(Rng& rng, size_t kind) {
     }
     case 4: {
       raft::Heartbeat m;
-      draw(rng, m.term), draw(rng, m.commit), draw(rng, m.round);
+      draw(rng, m.term), draw(rng, m.commit), draw(rng, m.round), draw(rng, m.commit_term);
       return m;
     }
     case 5: {
@@ -86,7 +86,9 @@ std::string words(const raft::AppendRequest& m) {
 std::string words(const raft::AppendReply& m) {
   return fmt::format("{} {} {} {} {} {}", m.term, m.accepted, m.match, m.rejected, m.hint, m.hint_term);
 }
-std::string words(const raft::Heartbeat& m) { return fmt::format("{} {} {}", m.term, m.commit, m.round); }
+std::string words(const raft::Heartbeat& m) {
+  return fmt::format("{} {} {} {}", m.term, m.commit, m.round, m.commit_term);
+}
 std::string words(const raft::HeartbeatReply& m) { return fmt::format("{} {}", m.term, m.round); }
 std::string words(const raft::SnapshotReply& m) { return fmt::format("{} {} {}", m.term, m.accepted, m.index); }
 std::string words(const raft::TimeoutNow& m) { return fmt::format("{}", m.term); }

@@ -117,6 +117,7 @@ struct Raft::Core {
   void on(const Unreachable& event);
   enum class Audience : uint8_t { Everyone, Voters, PromptVoters };
   void heartbeat(Audience audience);
+  void send_heartbeat(Peer& peer, uint64_t round);
   void heartbeat_on_timer();
   void on_message(MemberId from, const HeartbeatReply& reply);
   void retry_lost_appends(Peer& peer);
@@ -132,6 +133,8 @@ struct Raft::Core {
   std::optional<Index> contradiction(const SnapshotMeta& snapshot) const;
   bool contradicts(Index index, Term term) const;
   void report_contradiction(Index index, MemberId leader);
+  // Describes this log if it lacks the entry that the heartbeat commits.
+  std::optional<std::string> lost_entries(const Heartbeat& heartbeat) const;
   void report_broken(std::string why);
 
   // ---- Membership changes (thesis chapter 4): membership.cc

@@ -282,7 +282,7 @@ TEST(Snapshots, KeepLaterEntriesThatMatch) {
   EXPECT_FALSE(output.persist->reset.has_value());
   EXPECT_EQ(one.raft.first_index(), Index(3));
   EXPECT_EQ(one.raft.last_index(), Index(3));
-  one.receive(2, Heartbeat{.term = Term(2), .commit = Index(3), .round = 0});
+  one.receive(2, Heartbeat{.term = Term(2), .commit = Index(3), .commit_term = Term(1)});
   ASSERT_EQ(one.committed.size(), 1U);
   EXPECT_EQ(one.committed.front().index, Index(3));
 }
@@ -521,7 +521,7 @@ TEST(TwoHistories, ContradictingAppendStopsTheMember) {
 // A restart would otherwise not know that the entry is committed, and the leader's entry would replace it.
 TEST(TwoHistories, CommitIndexIsWrittenBeforeTheMemberStops) {
   SingleNode one(on_disk(3, {1, 1, 2}), {});
-  one.receive(2, Heartbeat{.term = Term(3), .commit = Index(3), .round = 0});
+  one.receive(2, Heartbeat{.term = Term(3), .commit = Index(3), .commit_term = Term(2)});
   const Output output =
       one.receive(2, AppendRequest{.term = Term(3), .prev_index = Index(3), .prev_term = Term(3), .commit = Index(0)});
   ASSERT_TRUE(output.broken.has_value());
@@ -564,6 +564,22 @@ TEST(TwoHistories, MemberThatLostAcknowledgedEntriesStops) {
   const Output output = one.receive(2, Heartbeat{.term = Term(3), .commit = Index(3), .round = 2});
   ASSERT_TRUE(output.broken.has_value());
   EXPECT_THAT(output.broken->message, ::testing::HasSubstr("older copy"));
+}
+
+TEST(TwoHistories, MemberWhoseReplacedEntriesReturnedStops) {
+  SingleNode one(on_disk(3, {1, 2, 2}), {});
+  const Output output = one.receive(2, Heartbeat{.term = Term(3), .commit = Index(2), .commit_term = Term(3)});
+  ASSERT_TRUE(output.broken.has_value());
+  EXPECT_THAT(output.broken->message, ::testing::HasSubstr("another leader's entry"));
+  EXPECT_EQ(one.raft.commit_index(), Index(0));
+}
+
+TEST(TwoHistories, HeartbeatWithoutEntryTermCommitsOnlyALogThatReachesItsLeader) {
+  for (const uint64_t last_term : {2U, 3U}) {
+    SingleNode one(on_disk(3, {1, 2, last_term}), {});
+    one.receive(2, Heartbeat{.term = Term(3), .commit = Index(2)});
+    EXPECT_EQ(one.raft.commit_index(), Index(last_term == 3 ? 2 : 0));
+  }
 }
 
 TEST(UnknownWrites, CompletionsAreIgnored) {

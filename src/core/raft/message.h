@@ -47,6 +47,7 @@ struct Heartbeat {
   Term term;
   Index commit;
   uint64_t round = 0;  // never reused within a term; 0: only announces the commit index, without a reply
+  Term commit_term;    // the term of the leader's entry at `commit` (core M8); 0: compacted, or the leader is too old
 };
 
 struct HeartbeatReply {

@@ -121,10 +121,16 @@ void Raft::Core::send_entries(Peer& peer, std::vector<Entry> entries) {
 
 // Core M3: announces a new commit index at once, unless an append has just done so.
 void Raft::Core::send_commit(Peer& peer) {
+  if (std::min(log_.commit(), peer.match) > peer.sent_commit) send_heartbeat(peer, 0);
+}
+
+void Raft::Core::send_heartbeat(Peer& peer, uint64_t round) {
+  // The commit index is limited to entries that the peer is known to have, because this message may overtake the
+  // entries.
   const Index commit = std::min(log_.commit(), peer.match);
-  if (commit <= peer.sent_commit) return;
-  peer.sent_commit = commit;
-  send(peer.id, Heartbeat{.term = term_, .commit = commit, .round = 0});
+  peer.sent_commit = std::max(peer.sent_commit, commit);
+  const Term commit_term = log_.term_at(commit).value_or(Term(0));
+  send(peer.id, Heartbeat{.term = term_, .commit = commit, .round = round, .commit_term = commit_term});
 }
 
 // Every broadcast is a round of its own: a round that was partly lost is never sent again (etcd #20418).
@@ -136,11 +142,7 @@ void Raft::Core::heartbeat(Audience audience) {
     if (audience != Audience::PromptVoters) peer.prompt = false;
     if (audience == Audience::PromptVoters && !peer.prompt) continue;
     if (audience == Audience::Voters && !quorum_.contains(peer.id)) continue;
-    // The commit index is limited to entries that the peer is known to have, because this message may overtake the
-    // entries.
-    const Index commit = std::min(log_.commit(), peer.match);
-    peer.sent_commit = std::max(peer.sent_commit, commit);
-    send(peer.id, Heartbeat{.term = term_, .commit = commit, .round = lead->round});
+    send_heartbeat(peer, lead->round);
   }
 }
 
@@ -256,17 +258,28 @@ bool Raft::Core::follow(MemberId leader_id) {
   return true;
 }
 
+// A heartbeat's commit index never exceeds what this member has acknowledged in this term, after writing it to disk.
+// An older copy of the log is too short, or still has the entries of an earlier leader that this leader had replaced.
+std::optional<std::string> Raft::Core::lost_entries(const Heartbeat& beat) const {
+  if (beat.commit > log_.last()) return fmt::format("the log ends at {}", log_.last());
+  if (beat.commit <= log_.commit() || beat.commit_term == Term(0)) return std::nullopt;
+  if (log_.matches(beat.commit, beat.commit_term)) return std::nullopt;
+  return "the log has another leader's entry there";
+}
+
 void Raft::Core::on_message(MemberId from, const Heartbeat& beat) {
   if (!follow(from)) return;
-  // A heartbeat's commit index never exceeds what this member has acknowledged in this term, after writing it to disk.
-  if (beat.commit > log_.last()) {
+  if (const std::optional<std::string> loss = lost_entries(beat)) {
     return report_broken(fmt::format(
         "this member has lost entries that it had acknowledged: leader {:x} has acknowledgements up to entry {}, but "
-        "the log ends at {}. The data directory was replaced by an older copy, or the disk lost what was synced. "
+        "{}. The data directory was replaced by an older copy, or the disk lost what was synced. "
         "Remove the member from the cluster, empty the directory, and add it again",
-        from.value, beat.commit, log_.last()));
+        from.value, beat.commit, *loss));
   }
-  log_.commit_to(beat.commit);
+  // Without the entry's term, only an entry of the leader's own term proves that the logs agree (thesis 3.5). A member
+  // that lacks such an entry is still catching up, and learns the commit index from its appends.
+  const bool logs_agree = beat.commit_term != Term(0) || log_.term_at(log_.last()) == term_;
+  if (logs_agree) log_.commit_to(beat.commit);
   if (beat.round != 0) send(from, HeartbeatReply{.term = term_, .round = beat.round});
 }
 
