@@ -146,7 +146,7 @@ Result<EtcdValues> values_of_file(const std::string& path, const ConfigSources& 
     // A number in the file is in nanoseconds.
     const auto number =
         setting.flag.ends_with("watch-progress-notify-interval") ? decimal_of(setting.text) : std::nullopt;
-    set_etcd_value(values, setting.flag, {number ? *number + "ns" : setting.text, setting.where});
+    set_etcd_value(values, setting.flag, {number ? *number + "ns" : setting.text, setting.where, setting.has_capitals});
   }
   return values;
 }

@@ -64,6 +64,7 @@ class YamlReader {
   struct Field {
     size_t line = 0;
     const YamlNode* value = nullptr;
+    bool has_capitals = false;
   };
   using Fields = std::map<std::string, Field>;
 
@@ -94,8 +95,8 @@ class YamlReader {
       if (key.text == "<<") {
         merged.push_back(node.children[end - 1]);
       } else {
-        fields.emplace(absl::AsciiStrToLower(key.text),
-                       Field{key.line, node.children[end - 1].get()});  // etcd ignores the case
+        const std::string name = absl::AsciiStrToLower(key.text);  // etcd ignores the case
+        fields.emplace(name, Field{key.line, node.children[end - 1].get(), name != key.text});
       }
     }
     for (const auto& other : merged) TRY(add_fields(fields, *other));
@@ -115,6 +116,7 @@ class YamlReader {
     TRY(spend(*field.value));
     YamlSetting setting{flag_of_key(section, key), field.value->text,
                         fmt::format("{}, line {}: {}", path_, field.line, key)};
+    setting.has_capitals = field.has_capitals;
     for (const auto& item : field.value->children) {
       TRY(spend(*item));
       setting.is_nested |= field.value->kind == YamlNode::Kind::Mapping || item->kind != YamlNode::Kind::Scalar;
