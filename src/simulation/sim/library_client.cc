@@ -89,7 +89,7 @@ class LibraryClient final : public Workload {
     // Some programs hold a lock for longer than a lease lasts.
     const Duration longest = rng_.chance(1, 10) && !stopping_ ? seconds(6) : milliseconds(200);
     later(milliseconds(1), longest, [this, ticket, writes] {
-      if (!program_->holds(ticket)) return let_go(ticket);
+      // The lock may be lost by now, as after a pause between the check and the write. Fencing must stop that write.
       program_->write(ticket, [this, ticket, writes](bool) { act(ticket, writes - 1); });
     });
   }
