@@ -7,11 +7,16 @@ import subprocess
 # These settings must be made before grpc is loaded, because tests start child processes while grpc's threads run.
 os.environ["GRPC_ENABLE_FORK_SUPPORT"] = "0"
 os.environ.setdefault("GRPC_VERBOSITY", "ERROR")
+# No command of a test may reach the cluster of the developer's own context.
+os.environ["XDG_CONFIG_HOME"] = "/nonexistent"
+os.environ.pop("WITAN_CONTEXT", None)
+os.environ.pop("WITAN_ENDPOINTS", None)
 
 import pytest
 
 import consul_server
 import harness
+import machines
 import real_consul
 import zookeeper_server
 
@@ -137,3 +142,9 @@ def small_disk(tmp_path):
     mount(200)
     yield path, lambda megabytes: mount(megabytes, "remount")
     subprocess.run(["umount", "-l", path], check=True)
+
+
+@pytest.fixture
+def machine_network(tmp_path):
+    with machines.network_in(tmp_path) as network:
+        yield network

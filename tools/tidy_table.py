@@ -48,6 +48,7 @@ STATE_SEES = tuple(name for name in API_SEES if name != "core/node/client.h")
 CATALOG = (REGISTRY, "services/discovery")
 CONSUL_SERVICES = (*CATALOG, MESH, "services/checks", "services/dns")
 HTTP_ON_LOOP = headers(HTTP, "exchange", "browser_guard")  # the other headers of http block
+SERVER_REPORT = "core/node/founding/server_report.h"
 RAFT_TYPES = headers("core/raft", "types", "message")
 RECIPE_USES = (BASE, ENV, WIRE, CONNECTION)
 RECIPES = ("recipes/messaging", "recipes/tasks", "recipes/configuration")
@@ -66,7 +67,7 @@ MODULES = {
     "core/store": Module((BASE, AUTH), libraries=("protobuf", "zstd")),
     "core/wal": Module((BASE, ENV), RAFT_TYPES, ("zstd",)),
     "core/peer": Module((BASE, ENV, WIRE), RAFT_TYPES, ("protobuf",)),
-    "core/node": Module((BASE, ENV, AUTH, "core/raft", "core/store", "core/wal", "core/peer")),
+    "core/node": Module((BASE, ENV, WIRE, AUTH, "core/raft", "core/store", "core/wal", "core/peer")),
     SERVING: Module(BELOW_API, API_SEES),
     "services/status": Module((BASE, WIRE)),
     REGISTRY: Module((BASE, ENV, WIRE)),
@@ -90,7 +91,7 @@ MODULES = {
         API_USES, (*API_SEES, *headers("core/store", "znode_events", "path")), ("json", "gssapi", "re2")
     ),
     "api/consul": Module(
-        (*API_USES, *CONSUL_SERVICES), (*API_SEES, *HTTP_ON_LOOP, "core/store/accounting.h"), ("re2",)
+        (*API_USES, *CONSUL_SERVICES), (*API_SEES, *HTTP_ON_LOOP, "core/store/accounting.h", SERVER_REPORT), ("re2",)
     ),
     "api/agent": Module((*BELOW_API, *CONSUL_SERVICES, SERVING, "api/consul"), (*STATE_SEES, "core/store/store.h")),
     "api/console": Module((*BELOW_API, *CATALOG, SERVING, "services/status", MESH, UNDO), (*API_SEES, *HTTP_ON_LOOP)),
@@ -98,7 +99,7 @@ MODULES = {
     **dict.fromkeys((*RECIPES, "recipes/mirror"), Module(RECIPE_USES)),
     "recipes/placement": Module((*RECIPE_USES, "recipes/messaging")),
     LIBRARY: Module(
-        ("witan", BASE, ENV, OS, REGISTRY, CONNECTION, *RECIPES, "recipes/placement"), libraries=("posix",)
+        ("witan", BASE, ENV, OS, REGISTRY, CONNECTION, *RECIPES, "recipes/placement"), headers(WIRE, "json"), ("posix",)
     ),
     VERIFY: Module((BASE,)),
     SIM: Module((ANYTHING,), libraries=("protobuf",)),
@@ -122,7 +123,8 @@ MODULES = {
 # The folders of node's three loops, and the folder of the messages between them. A file in one of these may include,
 # of node, only its own folder and NODE_SHARED.
 NODE_FOLDERS = ("core/node/api/", "core/node/state/", "core/node/consensus/", "core/node/ports/")
-NODE_SHARED = ("core/node/ports/", *NODE_CLIENT, *headers("core/node", "calls", "membership", "observer"))
+NODE_SHARED = ("core/node/ports/", *NODE_CLIENT, SERVER_REPORT,
+               *headers("core/node", "calls", "membership", "observer"))
 # Exceptions from ANYTHING
 NEVER = {
     SIM: (OS, LIBRARY, CLI, SETTINGS, SERVER, MAIN),
@@ -174,6 +176,7 @@ LIBRARIES = {
     "fcntl.h": "posix",
     "ifaddrs.h": "posix",
     "netdb.h": "posix",
+    "resolv.h": "posix",
     "poll.h": "posix",
     "signal.h": "posix",
     "pthread.h": "posix",

@@ -7,6 +7,12 @@ groups:
         for: 2m
         labels: {severity: warning}
         annotations: {summary: "{{ $labels.instance }} does not answer"}
+      # The other critical alerts need a member that still reports.
+      - alert: WitanClusterDown
+        expr: max by (job) (up{job=~"witan.*"}) == 0
+        for: 2m
+        labels: {severity: critical}
+        annotations: {summary: "No member of {{ $labels.job }} answers"}
       - alert: WitanMembersNotScraped
         expr: >-
           max by (job) (sum by (job, instance) (witan_members{job=~"witan.*"})) > count by (job) (up)

@@ -12,6 +12,11 @@ tests:
         exp_alerts:
           - exp_labels: {severity: warning, job: witan, instance: n1}
             exp_annotations: {summary: "n1 does not answer"}
+      - eval_time: 3m
+        alertname: WitanClusterDown
+        exp_alerts:
+          - exp_labels: {severity: critical, job: witan}
+            exp_annotations: {summary: "No member of witan answers"}
   - interval: 1m
     input_series:
       - series: 'up{job="witan", instance="n1"}'

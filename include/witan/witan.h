@@ -7,6 +7,7 @@
 
 #include "witan/cache.h"
 #include "witan/client.h"
+#include "witan/context.h"
 #include "witan/counter.h"
 #include "witan/election.h"
 #include "witan/group.h"

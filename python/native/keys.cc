@@ -4,6 +4,7 @@
 #include <utility>
 #include "python/native/binding.h"
 #include "witan/cache.h"
+#include "witan/context.h"
 #include "witan/session.h"
 #include "witan/troubles.h"
 
@@ -30,6 +31,12 @@ Watch watch_keys(const Client& client, std::string prefix, Revision start, Callb
 }  // namespace
 
 void bind_keys(nb::module_& module) {
+  module.def("connect_with_context", [](const nb::args& given) {
+    const auto [context] = read_arguments<std::tuple<std::string>>({}, given, std::index_sequence<0>());
+    const Result<Client> client = connect_with_context(context);
+    if (!client) raise_error(client.error());
+    return make_handle<Client>(*client);
+  });
   Binding<Client>(module, "Client")
       .made_from<std::string, ClientOptions>()
       .later("get", &Client::get)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from typing import Any
+from typing import Any, Self
 
 from witan import _children, _native, errors
 from witan._codec import Data, Duration, decode, encode
@@ -45,7 +45,21 @@ class BaseClient(Handle[Mode]):
             raise errors.InvalidError("a password needs a user")
         addresses = endpoints if isinstance(endpoints, str) else ",".join(endpoints)
         options = (timeout, *paths_of(cacert, cert, key), user if password is None else user + ":" + password)
-        super().__init__(self._mode, _native.Client.make(addresses, options))
+        self._adopt(_native.Client.make(addresses, options))
+
+    @classmethod
+    def from_context(cls, context: File = None) -> Self:
+        """Connects with a context: a file, or a name of `witan context list`. None: WITAN_CONTEXT, or the selected one.
+
+        Raises NotFoundError without such a name or selection, and InvalidError for a damaged file.
+        """
+        inner = _native.connect_with_context(*paths_of(context))
+        client = cls.__new__(cls)
+        client._adopt(inner)
+        return client
+
+    def _adopt(self, inner: object) -> None:
+        super().__init__(self._mode, inner)
         self._registry: Any = None
         with Handlers(Blocking()) as handlers:
             self._troubles = self._inner.watch_troubles(handlers.decoding(log.warning, errors.Error))

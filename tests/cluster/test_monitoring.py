@@ -13,6 +13,7 @@ import client
 import consul_server
 import harness
 import library_package
+import machine_faults
 import zk_client as zk
 from commands import witan
 from waiting import eventually
@@ -20,30 +21,10 @@ from waiting import eventually
 FILES = harness.REPOSITORY / "deploy" / "monitoring"
 RULES = yaml.safe_load((FILES / "alerts.yml").read_text())["groups"][0]["rules"]
 
-# Delays each sync while the file SLOW_DISK exists, and puts the wall clock CLOCK_AHEAD seconds ahead.
-FAULTS = """
-#define _GNU_SOURCE
-#include <stdlib.h>
-#include <sys/syscall.h>
-#include <time.h>
-#include <unistd.h>
-int fdatasync(int file) {
-  if (getenv("SLOW_DISK") && access(getenv("SLOW_DISK"), F_OK) == 0) usleep(120000);
-  return syscall(SYS_fdatasync, file);
-}
-int clock_gettime(clockid_t clock, struct timespec* time) {
-  const int result = syscall(SYS_clock_gettime, clock, time);
-  if (clock == CLOCK_REALTIME && getenv("CLOCK_AHEAD")) time->tv_sec += atoi(getenv("CLOCK_AHEAD"));
-  return result;
-}
-"""
-
 
 @pytest.fixture(scope="module")
 def faults(tmp_path_factory):
-    library = tmp_path_factory.mktemp("faults") / "faults.so"
-    library_package.run("gcc", "-shared", "-fPIC", "-x", "c", "-", "-o", library, input=FAULTS)
-    return {"LD_PRELOAD": str(library)}
+    return {"LD_PRELOAD": machine_faults.library_in(tmp_path_factory.mktemp("faults"))}
 
 
 def verdicts(server):

@@ -25,5 +25,7 @@ def test_commands_of_the_page(terminal, page, members, commands):
     for name, contents in files.items():
         (terminal.directory / name).write_text(terminal.real(contents))
     for step in steps:
+        if step.section == "Run it on real machines":  # test_machines.py has the machines
+            continue
         step.command = step.command.replace("--end-sessions", "--end-sessions --hold-writes 100ms")
         terminal.run(step)

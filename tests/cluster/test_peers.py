@@ -137,7 +137,7 @@ def test_moved_member_is_found_and_the_log_says_how_to_update_its_record(make_cl
     move(moving, harness.Port())
     members.clients[moving].put(b"k", b"here again")
     told = retried(
-        lambda: re.search(rf"witan member update {member_id:x} --peer-urls=(\S+)", log_of(other)), 10, "no hint")
+        lambda: re.search(rf"witan member update {moving.name} --peer-urls=(\S+)", log_of(other)), 10, "no hint")
     assert told[1] == f"http://{moving.peer_port.address}"
     # The moved member may even become leader; then it must reach all others.
     members.clients[members.leader()].call("MoveLeader", targetID=member_id)
@@ -151,7 +151,13 @@ def test_a_refused_member_writes_little(make_cluster, members_of):
     wiped = members.followers()[0]
     wiped.kill()
     shutil.rmtree(wiped.data_dir)
+    others = [server for server in members.cluster.servers if server is not wiped]
+    for server in others:  # a member that answers would make the start fail
+        server.pause()
     wiped.start()
+    assert wiped.output.wait_for("recovered term", 20)
+    for server in others:
+        server.resume()
     assert wiped.output.wait_for("remove the member and add it again", 20)
     time.sleep(2)  # so that everybody has said it once
     before = {server: len(log_of(server)) for server in members.cluster.servers}

@@ -6,7 +6,7 @@ witan_module(
           server.h upstream.h wait.h testing/test_member.h
   TESTS committer_test.cc queries_test.cc reaper_test.cc testing/test_member.cc
   DEPS foundation/base foundation/env core/auth core/store foundation/wire services/registry services/mesh core/serving
-       services/discovery services/checks services/dns foundation/http
+       services/discovery services/checks services/dns foundation/http core/node
   TEST_DEPS foundation/env/testing
   TEST_LIBS witan_fake_client
   LIBS absl::strings absl::time witan::re2

@@ -18,7 +18,10 @@ witan_module(
           state/replay_check.cc state/request_times.cc state/snapshots.cc state/state_machine.cc
           state/state_machine_snapshots.cc
           state/state_rebuild.cc state/subscribers.cc state/upkeep.cc state/write_turns.cc state/write_admission.cc
-          state/log_reader.cc consensus/autopilot.cc consensus/follower_watch.cc
+          state/log_reader.cc consensus/autopilot.cc consensus/follower_watch.cc founding/candidacy.cc
+          founding/verdict.cc founding/search.cc founding/server_report.cc consensus/admissions.cc
+          consensus/pace_watch.cc consensus/pruning.cc consensus/member_finder.cc naming_log.cc
+          founding/peer_messenger.cc founding/first_start.cc founding/origin.cc founding/arrival.cc
   HEADERS bootstrap.h caller.h calls.h change_listener.h client.h data_directory.h first_level.h identity.h
           member_change.h member_status.h membership.h node.h observer.h outcome.h requester.h state_client.h survivor.h
           api/local_client.h
@@ -39,7 +42,10 @@ witan_module(
           state/state_rebuild.h state/subscribers.h state/upkeep.h
           testing/cluster.h testing/fake_client.h testing/test_client.h testing/test_raft.h ports/sender.h
           state/write_turns.h state/write_admission.h state/log_reader.h consensus/autopilot.h
-          consensus/follower_watch.h
+          consensus/follower_watch.h founding/candidacy.h founding/verdict.h founding/search.h
+          founding/server_report.h consensus/admissions.h consensus/pace_watch.h consensus/pruning.h
+          consensus/member_finder.h naming_log.h founding/peer_messenger.h founding/first_start.h founding/origin.h
+          founding/arrival.h
   TESTS access_test.cc calls_test.cc change_test.cc data_directory_test.cc feature_level_test.cc first_level_test.cc
         lease_end_test.cc membership_test.cc node_test.cc requester_test.cc session_test.cc survivor_test.cc
         consensus/change_requests_test.cc consensus/cluster_clock_test.cc consensus/leader_stats_test.cc
@@ -51,7 +57,8 @@ witan_module(
         state/state_rebuild_test.cc state/backup_age_test.cc
         state/subscribers_test.cc state/upkeep_test.cc
         testing/cluster.cc testing/test_raft.cc state/write_turns_test.cc sharing_test.cc
-  DEPS foundation/base foundation/env core/auth core/raft core/store core/wal core/peer
+  DEPS foundation/base foundation/env foundation/wire core/auth core/raft core/store core/wal core/peer
+  LIBS absl::strings
   TEST_DEPS foundation/env/testing
   TEST_LIBS witan_fake_client)
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include "core/node/calls.h"
@@ -178,6 +179,38 @@ class Joiner final : public Preparation, public peer::Handler {
 };
 
 }  // namespace
+
+std::vector<Options::Initial> first_members(const std::vector<founding::Founder>& founders) {
+  std::set<std::string> names;
+  for (const founding::Founder& founder : founders) names.insert(founder.name);
+  std::vector<Options::Initial> out;
+  out.reserve(founders.size());
+  for (const founding::Founder& founder : founders) {
+    out.push_back({.name = names.size() == founders.size() ? founder.name : founder.address,
+                   .peer_url = "http://" + founder.address,
+                   .directory_uuid = founder.directory_uuid});
+  }
+  return out;
+}
+
+std::vector<founding::Founder> first_members_of(const Identity& identity) {
+  std::vector<founding::Founder> out;
+  const auto add = [&](const std::vector<std::string>& urls, const std::string& name, const std::string& uuid) {
+    if (const auto address = env::parse_address(urls.empty() ? "" : urls.front())) {
+      out.push_back({address->text(), name, uuid});
+    }
+  };
+  if (const auto joined = decode_members(identity.known_members)) {
+    for (const MemberInfo& member : joined->members) add(member.peer_urls, member.name, "");
+  }
+  if (const auto founded = raft::decode_configuration(identity.initial_configuration)) {
+    for (const raft::Member& member : founded->members) {
+      const MemberRecord record = record_of(member);
+      add(record.peer_urls, record.name, record.directory_uuid);
+    }
+  }
+  return out;
+}
 
 std::string make_uuid(Rng& rng) {
   const uint64_t a = rng.next();

@@ -2,7 +2,9 @@
 #pragma once
 
 #include <memory>
+#include <vector>
 
+#include "core/node/founding/server_report.h"
 #include "core/node/identity.h"
 #include "core/node/node.h"
 
@@ -16,6 +18,10 @@ Result<Identity> make_initial_identity(const Options& options, const std::string
 // member with this member's peer URL (core M6, M6a). Fails after a few rounds.
 std::unique_ptr<Preparation> join_cluster(const Options& options, const Environment& environment,
                                           std::string directory_uuid, Function<void(Result<Identity>)> done);
+
+std::vector<Options::Initial> first_members(const std::vector<founding::Founder>& founders);
+// The members that the directory knew when it was created.
+std::vector<founding::Founder> first_members_of(const Identity& identity);
 
 // Returns a UUID of 128 random bits.
 std::string make_uuid(Rng& rng);

@@ -47,6 +47,27 @@ struct CallFormat : MessageFormat {
   static void fields(auto& v, Is<std::vector<LeaseName>> auto& leases) { v.field(1, leases); }
   static void fields(auto& v, Is<std::vector<int64_t>> auto& ttls) { v.field(1, ttls); }
 
+  static void fields(auto& v, Is<Inquirer> auto& m) {
+    v.field(1, m.cluster_id);
+    v.field(2, m.id);
+    v.field(3, m.address);
+  }
+  static void fields(auto& v, Is<Applicant> auto& m) {
+    v.field(1, m.name);
+    v.field(2, m.peer_url);
+    v.field(3, m.directory_uuid);
+    v.field(4, m.replace_after_ms);
+    v.field(5, m.was_removed);
+    v.field(6, m.cluster_id);
+  }
+  static void fields(auto& v, Is<Admitted> auto& m) {
+    v.field(1, m.id);
+    v.field(2, m.cluster);
+  }
+  static void fields(auto& v, Is<Pace> auto& m) {
+    v.field(1, m.processor_us);
+    v.field(2, m.disk_us);
+  }
   static void fields(auto& v, Is<Forwarded> auto& m) {
     v.field(1, m.commands);
     v.field(2, m.term);
@@ -216,6 +237,19 @@ Blob encode_members(const MembersAnswer& answer) { return CallCodec::encode(answ
 Result<MembersAnswer> decode_members(std::string_view bytes) {
   return read_reply<MembersAnswer>(bytes, "a list of members");
 }
+
+peer::Call whereabouts_call(const Inquirer& sender) {
+  return {static_cast<uint8_t>(CallKind::Whereabouts), peer::Priority::Control, CallCodec::encode(sender)};
+}
+Result<Inquirer> decode_inquirer(std::string_view bytes) { return read_request<Inquirer>(bytes, "an inquiry"); }
+
+Blob encode_applicant(const Applicant& applicant) { return CallCodec::encode(applicant); }
+Result<Applicant> decode_applicant(std::string_view bytes) { return read_request<Applicant>(bytes, "an application"); }
+Blob encode_admitted(const Admitted& admitted) { return CallCodec::encode(admitted); }
+Result<Admitted> decode_admitted(std::string_view bytes) { return read_reply<Admitted>(bytes, "an admission"); }
+
+Blob encode_pace(const Pace& pace) { return CallCodec::encode(pace); }
+Result<Pace> decode_pace(std::string_view bytes) { return read_reply<Pace>(bytes, "a pace"); }
 
 Blob encode_digest(const DigestAnswer& answer) {
   DigestFields fields{.version = answer.version};

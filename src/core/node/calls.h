@@ -23,7 +23,7 @@ enum class CallKind : uint8_t {
   LeaseTime = 4,
   ChangeMembers = 5,
   Publish = 6,     // a started member reports its name, client URLs and directory UUID to the leader
-  AskMembers = 7,  // a joining member may make only this call and Join
+  AskMembers = 7,  // a joining member may make only this call, Join, Whereabouts and Admit
   Digest = 8,      // the digest of the state at an entry (core S7)
   Rebuild = 9,     // the leader reports that the state of the called member differs from the majority's
   // The end of the leader's log. The log contains the proposals that the sender forwarded before this call up to this
@@ -33,6 +33,9 @@ enum class CallKind : uint8_t {
   TokenUses = 12,  // the login tokens in use at the sender. Reply: those of the called member
   Trial = 13,      // the findings of a trial of access control. Request: empty or "clear". Reply: an auth::TrialReport
   Join = 14,       // adds a learner. Request: its peer URL. Reply: as for ChangeMembers
+  Whereabouts = 15,
+  Admit = 16,
+  Pace = 17,
 };
 
 // A refusal has a code and a text. The refused call had no effect.
@@ -101,6 +104,41 @@ struct MembersAnswer {
 };
 Blob encode_members(const MembersAnswer& answer);
 Result<MembersAnswer> decode_members(std::string_view bytes);
+
+// Whereabouts. Request: the sender, whose ids are 0 if it has no data. Reply: a founding::ServerReport.
+struct Inquirer {
+  uint64_t cluster_id = 0;
+  MemberId id;
+  std::string address;
+};
+peer::Call whereabouts_call(const Inquirer& sender);
+Result<Inquirer> decode_inquirer(std::string_view bytes);
+
+// Admit (core M16). Request: a server without a member. Reply: its id and the members, or the reason to ask again.
+struct Applicant {
+  std::string name;
+  std::string peer_url;
+  std::string directory_uuid;
+  uint32_t replace_after_ms = 0;  // the silence after which a member of this name is given up
+  bool was_removed = false;       // the server has the data of a removed member
+  uint64_t cluster_id = 0;        // of the cluster that the server has chosen
+};
+struct Admitted {
+  MemberId id;
+  MembersAnswer cluster;
+};
+Blob encode_applicant(const Applicant& applicant);
+Result<Applicant> decode_applicant(std::string_view bytes);
+Blob encode_admitted(const Admitted& admitted);
+Result<Admitted> decode_admitted(std::string_view bytes);
+
+// Pace (core M14). Request: empty. Reply: the recent mean delays of the called member.
+struct Pace {
+  uint32_t processor_us = 0;  // of a timer
+  uint32_t disk_us = 0;       // of a write to the log
+};
+Blob encode_pace(const Pace& pace);
+Result<Pace> decode_pace(std::string_view bytes);
 
 // Digest. Request: an index, as in ReadIndex's reply. Reply: the digest at this index, if it is known. Rebuild: both
 // are empty.

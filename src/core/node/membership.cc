@@ -17,6 +17,7 @@ constexpr uint32_t kLastNumber = 254;  // the number is the first byte of sessio
 constexpr size_t kMostRemoved = 4096;
 constexpr size_t kMostJoinedLearners = 8;  // each costs the leader as much as a follower
 constexpr size_t kMostPredecessors = 16;
+constexpr size_t kMostBarred = 254;
 
 uint64_t first_eight_bytes(const std::array<unsigned char, 20>& digest) {
   uint64_t v = 0;
@@ -144,6 +145,38 @@ bool has_room_for_learner(const raft::Configuration& now, const AddMember& add, 
 
 using Planned = std::expected<PlannedChange, MemberFailure>;
 
+// Gives `record` a new id and a number.
+Planned with_new_member(const raft::Configuration& now, MemberRecord record, raft::Suffrage suffrage,
+                        const ChangeContext& context) {
+  PlannedChange planned{.target = now, .subject = fresh_id(now, record.peer_urls, context)};
+  const auto number = free_number(planned.target);
+  if (!number) return std::unexpected(MemberFailure::NumbersUsedUp);
+  planned.target.last_number = std::max(planned.target.last_number, *number);
+  record.number = *number;
+  planned.target.members.push_back({.id = planned.subject, .incoming = suffrage, .info = encode(record)});
+  std::ranges::sort(planned.target.members, {}, &raft::Member::id);
+  return planned;
+}
+
+// A name that stays in the cluster is not barred: its new member has replaced the old one.
+void bar_removed_names(const raft::Configuration& now, raft::Configuration& target) {
+  const std::vector<MemberInfo> staying = list_members(target);
+  for (const raft::Member& member : now.members) {
+    const MemberRecord record = record_of(member);
+    if (!record.has_cluster_file || std::ranges::count(staying, record.name, &MemberInfo::name) > 0) continue;
+    if (target.barred.size() >= kMostBarred) target.barred.erase(target.barred.begin());
+    target.barred.push_back(record.name);
+  }
+}
+
+Planned with_next_version(Planned planned, const ChangeContext& context) {
+  if (planned) {
+    ++planned->target.version;
+    planned->target.changed = context.now;
+  }
+  return planned;
+}
+
 Planned plan_add(const raft::Configuration& now, const AddMember& add, const ChangeContext& context) {
   auto urls = TRY(checked_urls(add.peer_urls));
   // A new voter counts for the quorum at once. If it cannot connect to this member, the quorum may be lost.
@@ -152,18 +185,8 @@ Planned plan_add(const raft::Configuration& now, const AddMember& add, const Cha
   if (add.learner && !has_room_for_learner(now, add, context)) {
     return std::unexpected(MemberFailure::TooManyLearners);
   }
-  const MemberId id = fresh_id(now, urls, context);
-  PlannedChange planned{.target = now, .subject = id};
-  const auto number = free_number(planned.target);
-  if (!number) return std::unexpected(MemberFailure::NumbersUsedUp);
-  planned.target.last_number = std::max(planned.target.last_number, *number);
-  MemberRecord record{.number = *number, .directory_uuid = {}, .name = {}, .peer_urls = urls, .client_urls = {}};
-  planned.target.members.push_back(
-      raft::Member{.id = id,
-                   .incoming = add.learner ? raft::Suffrage::Learner : raft::Suffrage::Voter,
-                   .outgoing = raft::Suffrage::None,
-                   .info = encode(record)});
-  std::ranges::sort(planned.target.members, {}, &raft::Member::id);
+  const raft::Suffrage suffrage = add.learner ? raft::Suffrage::Learner : raft::Suffrage::Voter;
+  PlannedChange planned = TRY(with_new_member(now, {.peer_urls = urls}, suffrage, context));
   if (!add.learner && now.members.size() > 1) {
     if (!enough_started(planned.target)) return std::unexpected(MemberFailure::NotEnoughStarted);
     // The new voter counts as soon as the change is in the log (thesis 4.1), although it has not started yet. With one
@@ -193,8 +216,10 @@ Planned plan_update(const raft::Configuration& now, const UpdateMember& update) 
   raft::Member* member = find(planned.target, id);
   if (member == nullptr) return std::unexpected(MemberFailure::NotFound);
   auto urls = TRY(checked_urls(update.peer_urls));
-  if (url_in_use(now, urls, id)) return std::unexpected(MemberFailure::PeerUrlExists);
   MemberRecord record = record_of(*member);
+  // Two members that have swapped their addresses are listed at the same address between their updates.
+  const bool runs_there = urls == std::vector{record.moved_to};
+  if (!runs_there && url_in_use(now, urls, id)) return std::unexpected(MemberFailure::PeerUrlExists);
   if (record.peer_urls != urls) record.election_port = 0;  // it belonged to the old address
   record.peer_urls = urls;
   member->info = encode(record);
@@ -219,8 +244,10 @@ std::expected<void, MemberFailure> join(PlannedChange& planned, const JoiningMem
   auto urls = TRY(checked_urls(joiner.peer_urls));
   const raft::Suffrage suffrage = joiner.learner ? raft::Suffrage::Learner : raft::Suffrage::Voter;
   if (raft::Member* const member = find_number(planned.target, joiner.number)) {
-    if (url_in_use(planned.target, urls, member->id)) return std::unexpected(MemberFailure::PeerUrlExists);
     MemberRecord record = record_of(*member);
+    if (urls != record.peer_urls && url_in_use(planned.target, urls, member->id)) {
+      return std::unexpected(MemberFailure::PeerUrlExists);
+    }
     std::vector<std::string> known = record.peer_urls;
     std::ranges::sort(known);
     if (!std::ranges::includes(known, urls)) record.peer_urls = urls;
@@ -311,6 +338,7 @@ Blob encode(const MemberRecord& record) {
   w.bytes(11, record.wishes.zone);
   w.uint(12, record.wishes.leader_priority);
   for (const MemberId id : record.predecessors) w.uint(13, id.value);
+  w.uint(14, record.has_cluster_file ? 1 : 0);
   return Blob(out);
 }
 
@@ -334,6 +362,7 @@ Result<MemberRecord> decode_member(std::string_view bytes) {
       case 13:
         if (const MemberId id(r.uint()); id != kNoMember) record.predecessors.push_back(id);
         break;
+      case 14: record.has_cluster_file = r.boolean(); break;
       default: break;
     }
   }
@@ -452,11 +481,14 @@ std::expected<PlannedChange, MemberFailure> plan_change(const raft::Configuratio
     Planned operator()(const ReplaceMembers& replace) const { return plan_replace(now, replace, context); }
   };
   Planned planned = std::visit(Visitor{now, context}, change);
-  if (planned) {
-    ++planned->target.version;
-    planned->target.changed = context.now;
-  }
-  return planned;
+  if (planned && context.bars_names) bar_removed_names(now, planned->target);
+  return with_next_version(std::move(planned), context);
+}
+
+std::expected<PlannedChange, MemberFailure> plan_newcomer(const raft::Configuration& now, MemberRecord newcomer,
+                                                          const ChangeContext& context) {
+  if (!has_room_for_learner(now, {.by_itself = true}, context)) return std::unexpected(MemberFailure::TooManyLearners);
+  return with_next_version(with_new_member(now, std::move(newcomer), raft::Suffrage::Learner, context), context);
 }
 
 }  // namespace witan::node

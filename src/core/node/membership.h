@@ -28,6 +28,7 @@ struct MemberRecord {
   std::string moved_to = {};  // the peer URL that the member last published, unless peer_urls had it then (core M1e)
   MemberWishes wishes = {};
   std::vector<MemberId> predecessors = {};  // as in MemberInfo, the oldest first
+  bool has_cluster_file = false;  // `peer_urls` then follow the member, and a removal bars its name (core M17)
 
   friend bool operator==(const MemberRecord&, const MemberRecord&) = default;
 };
@@ -69,7 +70,8 @@ struct ChangeContext {
   MemberId self;                         // the leader
   raft::Index last_index;
   size_t max_learners = 1;
-  bool reachable = true;  // whether added members could connect to this one
+  bool reachable = true;   // whether added members could connect to this one
+  bool bars_names = true;  // false for a removal by the list of wanted members, which that list may undo
 };
 struct PlannedChange {
   raft::Configuration target;
@@ -78,5 +80,9 @@ struct PlannedChange {
 // Returns the configuration after the change, or the reason why the change is rejected.
 std::expected<PlannedChange, MemberFailure> plan_change(const raft::Configuration& now, const MemberChange& change,
                                                         const ChangeContext& context);
+// Plans a learner with the name, the directory and the peer URL of `newcomer`. Another member may still be listed at
+// that URL, because an address is no identity. Errors: TooManyLearners, NumbersUsedUp.
+std::expected<PlannedChange, MemberFailure> plan_newcomer(const raft::Configuration& now, MemberRecord newcomer,
+                                                          const ChangeContext& context);
 
 }  // namespace witan::node

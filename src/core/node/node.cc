@@ -14,6 +14,7 @@
 #include "core/node/first_level.h"
 #include "core/node/identity.h"
 #include "core/node/membership.h"
+#include "core/node/naming_log.h"
 #include "core/node/ports/remote.h"
 #include "core/node/state/snapshots.h"
 #include "core/node/state/state_machine.h"
@@ -73,6 +74,8 @@ struct Node::Core {
   Options options;
   Environment environment;
   Logger logger;
+  NamingLog consensus_log{environment.log};
+  NamingLog state_log{environment.log};
   std::unique_ptr<env::DirectoryLock> lock;
   Identity identity;
   std::unique_ptr<LogWriter> log;
@@ -96,6 +99,7 @@ struct Node::Core {
   void make_snapshots(std::shared_ptr<wal::SnapshotFiles> files, uint64_t newest_bytes);
   void assemble(raft::Initial initial, std::unique_ptr<store::Store> store, raft::SnapshotMeta applied);
   StateMachineOptions state_options() const;
+  ConsensusOptions consensus_options();
   MemberRecord own_record() const;
   std::vector<peer::PeerRecord> known_peers() const;
 };
@@ -216,41 +220,64 @@ StateMachineOptions Node::Core::state_options() const {
   return out;
 }
 
+// Requires the state machine.
+ConsensusOptions Node::Core::consensus_options() {
+  ConsensusOptions out;
+  out.raft.id = identity.member;
+  out.raft.heartbeat = options.heartbeat;
+  out.raft.election = options.election;
+  out.raft.max_append_bytes = options.max_append_bytes;
+  out.raft.max_inflight_messages = options.max_inflight_messages;
+  out.raft.max_tail_bytes = options.max_tail_bytes;
+  out.membership.token = identity.token;
+  out.membership.cluster_id = identity.cluster_id;
+  out.known_peers = known_peers();
+  out.membership.reachable = !options.peer_listen.host.empty();
+  out.observer = environment.observer;
+  out.newest_stamp = state->store().largest_stamp();
+  out.levels = {.limit = options.max_feature_level, .first = state->store().first_level()};
+  out.raft.campaigns_in_order = options.campaigns_in_order;
+  out.leaves_when_slow = options.leaves_when_slow;
+  out.processor_time = environment.processor_time;
+  out.finder = {.own = {.self = {env::parse_address(options.peer_url).value_or(env::Address()).text(), options.name},
+                        .cluster_id = identity.cluster_id,
+                        .id = identity.member},
+                .seeds = options.seeds,
+                .names = environment.names,
+                .invites = options.has_cluster_file};
+  if (!identity.initial_configuration.empty()) out.finder.own.founders = first_members_of(identity);
+  out.on_configuration = [this](const raft::Configuration& configuration) {
+    std::vector<MemberInfo> members = list_members(configuration);
+    if (members.empty()) members = decode_members(identity.known_members).value_or(MembersAnswer()).members;
+    consensus_log.set_members(members);
+    environment.state_loop.post([this, members] { state_log.set_members(members); });
+  };
+  return out;
+}
+
 void Node::Core::assemble(raft::Initial initial, std::unique_ptr<store::Store> store, raft::SnapshotMeta applied) {
   StateMachineOptions for_state = state_options();
   const bool marked = store->level_is_marked() || first_mark(initial.entries).has_value();
   for_state.first_level_is_certain = marked || options.written_at == store->first_level();
   state = std::make_unique<StateMachine>(std::move(for_state), std::move(store), std::move(applied),
-                                         environment.state_loop, *snapshots, logger);
+                                         environment.state_loop, *snapshots, Logger(&state_log, "node"));
   const StateRemotes to_state{.state = {environment.loop, environment.state_loop, *state},
                               .outcomes = {environment.loop, environment.state_loop, state->outcomes()}};
-  ConsensusOptions consensus_options;
-  consensus_options.raft.id = identity.member;
-  consensus_options.raft.heartbeat = options.heartbeat;
-  consensus_options.raft.election = options.election;
-  consensus_options.raft.max_append_bytes = options.max_append_bytes;
-  consensus_options.raft.max_inflight_messages = options.max_inflight_messages;
-  consensus_options.raft.max_tail_bytes = options.max_tail_bytes;
-  consensus_options.membership.token = identity.token;
-  consensus_options.membership.cluster_id = identity.cluster_id;
-  consensus_options.known_peers = known_peers();
-  consensus_options.membership.reachable = !options.peer_listen.host.empty();
-  consensus_options.observer = environment.observer;
-  consensus_options.newest_stamp = state->store().largest_stamp();
-  consensus_options.levels = {.limit = options.max_feature_level, .first = state->store().first_level()};
-  consensus_options.written_at = marked ? 0 : options.written_at;
+  ConsensusOptions for_consensus = consensus_options();
+  for_consensus.written_at = marked ? 0 : options.written_at;
   Rng rng(environment.seed);
-  consensus = std::make_unique<Consensus>(std::move(consensus_options), std::move(initial), environment.loop, *log,
-                                          *transfer, to_state, rng.fork("raft"), logger);
+  consensus = std::make_unique<Consensus>(std::move(for_consensus), std::move(initial), environment.loop, *log,
+                                          *transfer, to_state, rng.fork("raft"), Logger(&consensus_log, "node"));
   to_consensus.emplace(environment.state_loop, environment.loop, *consensus);
   peer::Options peer_options;
+  peer_options.has_cluster_file = options.has_cluster_file;
   peer_options.self.cluster_id = identity.cluster_id;
   peer_options.self.feature_level = store::kFeatureLevel;
   peer_options.self.member = identity.member;
   peer_options.self.directory_uuid = identity.directory_uuid;
   if (auto address = env::parse_address(options.peer_url)) peer_options.self.reached_at = std::move(*address);
   peers = std::make_unique<peer::Peers>(std::move(peer_options), environment.loop, environment.network,
-                                        rng.fork("peer"), *consensus, logger.named("peer"));
+                                        rng.fork("peer"), *consensus, Logger(&consensus_log, "peer"));
   consensus->connect(*peers);
   state->connect(*to_consensus, *replay_check);
   transfer->connect(*consensus, *peers);
@@ -290,7 +317,8 @@ MemberRecord Node::Core::own_record() const {
                       .peer_urls = {options.peer_url},
                       .client_urls = options.client_urls,
                       .zookeeper = options.zookeeper,
-                      .wishes = options.wishes};
+                      .wishes = options.wishes,
+                      .has_cluster_file = options.has_cluster_file};
 }
 
 Node::Node(std::unique_ptr<Core> core) : core_(std::move(core)) {}
@@ -358,6 +386,8 @@ void Node::on_fatal(Function<void(Error)> fatal) {
 }
 
 void Node::on_removed(Function<void(Error)> removed) { core_->removed = std::move(removed); }
+
+void Node::set_wanted(std::set<std::string> names) { core_->consensus->set_wanted(std::move(names)); }
 
 void Node::stop(Task done) {
   core_->consensus->retire(core_->options.election * 2, [core = core_.get(), done = std::move(done)]() mutable {

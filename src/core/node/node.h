@@ -4,6 +4,7 @@
 #include <cstdint>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -19,6 +20,7 @@
 #include "foundation/env/disk.h"
 #include "foundation/env/loop.h"
 #include "foundation/env/metrics.h"
+#include "foundation/env/name_service.h"
 #include "foundation/env/network.h"
 
 namespace witan::node {
@@ -33,6 +35,9 @@ struct Options {
   std::string zookeeper;                 // "host:port", shown to ZooKeeper clients; empty: ZooKeeper is not served
 
   MemberWishes wishes;
+  std::set<std::string> seeds;    // "host:port" of the peer ports that know where the members are (core M1f)
+  bool has_cluster_file = false;  // as in MemberRecord
+  bool leaves_when_slow = true;   // core M14
 
   // Used only if the data directory is empty.
   struct Initial {
@@ -77,6 +82,7 @@ struct Options {
   size_t max_inflight_messages = 256;
   size_t max_tail_bytes = size_t{32} << 20;
   int64_t lease_keys_at_once = 0;  // store::Settings; 0: unchanged
+  bool campaigns_in_order = true;  // raft::Options; without the order, tests get more split votes
 };
 
 class Observer;
@@ -92,7 +98,9 @@ struct Environment {
   LogSink* log = nullptr;
   uint64_t seed = 0;  // for all random values: timeouts, identities
   Observer* observer = nullptr;
-  env::Metrics* metrics = nullptr;  // receives the member's metrics; null: none are collected
+  env::Metrics* metrics = nullptr;         // receives the member's metrics; null: none are collected
+  env::NameService* names = nullptr;       // null: the seeds have no names
+  Duration (*processor_time)() = nullptr;  // that the process has used; null: not known
 };
 
 // The work of Node::prepare() that waits for other members. The destructor abandons the work, and drops its callback.
@@ -139,6 +147,8 @@ class Node {
   // The same pair for the login tokens in use. `answer` gets the sender and its bytes.
   void on_token_uses(Function<Blob(MemberId, std::string_view)> answer);
   void send_token_uses(MemberId member, Blob uses, Duration timeout, Function<void(Result<Blob>)> done);
+  // Sets the only members that this member keeps and admits as leader (core M17). Call it on the environment's `loop`.
+  void set_wanted(std::set<std::string> names);
   // Transfers leadership, answers waiting requests, syncs the log, then calls `done`. Call it on the environment's
   // `loop`.
   void stop(Task done);

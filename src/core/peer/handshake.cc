@@ -27,7 +27,7 @@ std::optional<std::string> refuse_directory(const Hello& there, const PeerRecord
 }  // namespace
 
 std::optional<std::string> refuse_caller(const Hello& self, const Greeting& caller, const PeerRecord* record,
-                                         bool removed) {
+                                         bool removed, bool has_cluster_file) {
   const Hello& there = caller.hello;
   if (auto why = refuse_protocol(self, there)) return why;
   if (caller.purpose == Purpose::Join) {
@@ -35,6 +35,13 @@ std::optional<std::string> refuse_caller(const Hello& self, const Greeting& call
     return fmt::format("member {:x} asks to join but already belongs to cluster {:x}", there.member.value,
                        there.cluster_id);
   }
+  if (self.cluster_id == 0) return "the server there has no data, and is still founding or joining a cluster";
+  // With a cluster file, the commands that the later texts advise are not needed.
+  if (has_cluster_file && (there.cluster_id != self.cluster_id || there.target != self.member)) {
+    return fmt::format("member {} is not at this address, where member {} of {} cluster answers", there.target,
+                       self.member, there.cluster_id == self.cluster_id ? "its" : "another");
+  }
+  if (has_cluster_file && removed) return fmt::format("member {} was removed", there.member);
   if (there.cluster_id != self.cluster_id) {
     return fmt::format(
         "member {:x} belongs to cluster {:x} and member {:x} to cluster {:x}: members of a new cluster "

@@ -13,7 +13,7 @@ namespace witan::peer {
 // `record` is the caller's record in the membership, null if there is none; `removed` tells that the caller was
 // removed. An unknown member is accepted, because its membership may be newer than this one (core M1).
 std::optional<std::string> refuse_caller(const Hello& self, const Greeting& caller, const PeerRecord* record,
-                                         bool removed);
+                                         bool removed, bool has_cluster_file = false);
 
 // Returns the reason for the caller to close the connection after the answer, or nothing to accept it.
 std::optional<std::string> refuse_callee(const Greeting& said, const Hello& answer, const PeerRecord* record);

@@ -87,7 +87,8 @@ void Inbound::close(std::string_view why) {
 }
 
 std::optional<std::string> Inbound::reason_to_refuse() const {
-  return refuse_caller(context_.options.self, caller_, context_.find(from()), context_.removed.contains(from()));
+  return refuse_caller(context_.options.self, caller_, context_.find(from()), context_.removed.contains(from()),
+                       context_.options.has_cluster_file);
 }
 
 bool Inbound::is_unknown() const { return caller_.purpose != Purpose::Join && context_.find(from()) == nullptr; }

@@ -51,7 +51,8 @@ void Joiner::on_frame(const Frame& frame) {
 void Joiner::on_lost(std::string_view why) { fail_with(fmt::format("the connection closed: {}", why)); }
 
 void Joiner::fail_with(std::string message) {
-  finish(std::unexpected(CallError{.sent = sent_, .message = fmt::format("{}: {}", address_, message)}));
+  if (!message.contains(address_)) message.insert(0, address_ + ": ");
+  finish(std::unexpected(CallError{.sent = sent_, .message = std::move(message)}));
 }
 
 void Joiner::finish(CallResult result) {

@@ -1,4 +1,5 @@
 #include "core/peer/outbound.h"
+#include "foundation/env/name_service.h"
 
 #include <algorithm>
 #include <utility>
@@ -61,13 +62,19 @@ void Outbound::on_attempted(AttemptResult outcome) {
   connected_at_ = context_.loop.now();
   throttle_ = {};
   context_.log.info("connected to {}", name());
-  warn_about_address();
+  warn_about_address(outcome->hello);
   if (context_.on_hello) context_.on_hello(outcome->hello);
 }
 
-void Outbound::warn_about_address() const {
+void Outbound::warn_about_address(const Hello& hello) const {
+  if (context_.options.has_cluster_file) return;
   const PeerRecord& record = *context_.find(to_);
   if (record.addresses.empty() || std::ranges::find(record.addresses, address_) != record.addresses.end()) return;
+  const env::Address& listed = record.addresses.front();
+  if (hello.reached_at == listed && !env::is_ip_address(listed.host)) {
+    return context_.log.info("member {} is reached at {}, because DNS did not lead to it as {}", to_, address_.text(),
+                             listed.host);
+  }
   context_.log.warn(
       "member {0:x} is reached at {1}, but its address in the membership is {2}: the member list is outdated; "
       "correct it with witan member update {0:x} --peer-urls={3}",
@@ -136,8 +143,9 @@ void Outbound::try_new_address() {
 void Outbound::on_lost(std::string_view why) {
   context_.log.warn("lost {}: {}", name(), why);
   // The delay is reset only after a long connection, so that a member that closes each one at once is not tried too
-  // often.
-  if (context_.loop.now() - connected_at_ >= context_.options.max_retry) delay_ = context_.options.min_retry;
+  // often. The first attempts come at once, because their refusal starts the failover (core E1).
+  constexpr int kHaste = 16;
+  if (context_.loop.now() - connected_at_ >= context_.options.max_retry) delay_ = context_.options.min_retry / kHaste;
   disconnect();
   fail_calls("the connection broke");
   retry_later();

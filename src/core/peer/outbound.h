@@ -45,7 +45,7 @@ class Outbound final : public Disposable, private Link::Owner {
 
   void connect();
   void reconnect(size_t first_address);  // an index in Context::addresses_of()
-  void warn_about_address() const;
+  void warn_about_address(const Hello& hello) const;
   void on_attempted(AttemptResult outcome);
   void on_frame(const Frame& frame) override;
   void on_reply(std::string_view payload);

@@ -111,6 +111,7 @@ struct Options {
   size_t snapshot_piece_bytes = size_t{256} << 10;
   size_t snapshot_window_bytes = size_t{1} << 20;  // sent, but not acknowledged as written
   Duration snapshot_timeout = seconds(120);        // a snapshot without progress for this time is cancelled
+  bool has_cluster_file = false;                   // an outdated address in a record is corrected without an operator
 };
 
 class Peers {
@@ -129,6 +130,9 @@ class Peers {
   // unknown member is accepted, because its membership may be newer than this one: its raft messages and snapshots are
   // delivered, its calls are not (core M1). `self` may be in the list and is ignored.
   void set_members(std::vector<PeerRecord> members, const std::vector<MemberId>& removed = {});
+
+  // Tries a member without a connection at this address, too. The handshake shows whether the member is there.
+  void suggest_address(MemberId member, const env::Address& address);
 
   // Sends a raft message: at most once, in order per member and priority, dropped without a connection. Appends use
   // Bulk, all others Control. Replies to a member without an outgoing connection use the connection that the member has

@@ -255,6 +255,12 @@ void Peers::set_members(std::vector<PeerRecord> members, const std::vector<Membe
   Core::for_each(core.inbounds, [](auto& inbound) { inbound->recheck(); });
 }
 
+void Peers::suggest_address(MemberId member, const env::Address& address) {
+  if (core_->context.find(member) == nullptr || connected(member)) return;
+  core_->context.seen_addresses[member].announced = address;
+  core_->on_address_changed(member);
+}
+
 void Peers::send(raft::Envelope envelope) {
   Outbound* outbound = core_->find(envelope.to, priority_of(envelope.message));
   if (outbound != nullptr && (outbound->connected_since() || !is_reply(envelope.message))) {

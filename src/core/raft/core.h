@@ -75,6 +75,8 @@ struct Raft::Core {
   void answer_old_term(MemberId from, const Message& message);
   // Elections (thesis 3.4), with the pre-vote of thesis 9.6.
   Instant election_deadline();
+  // The time for which this member leaves the first campaign to other followers of `leader` (core E2).
+  Duration turn_after(MemberId leader) const;
   Instant deadline_within(Duration span);
   bool can_campaign() const;
   void start_pre_vote();

@@ -26,6 +26,15 @@ Instant Raft::Core::deadline_within(Duration span) {
 // Chosen at random each time, so that members that split a vote do not collide again (thesis 3.4).
 Instant Raft::Core::election_deadline() { return deadline_within(options_.election) + options_.election; }
 
+// The voters take turns in the order of their ids. The first turn begins a little late, so that the other voters have
+// noticed the loss, too. A turn has room for two round trips and two syncs within a datacenter.
+Duration Raft::Core::turn_after(MemberId leader_id) const {
+  const Duration notice = options_.election / 200;
+  const Duration turn = options_.election / 40;
+  const auto is_earlier = [&](MemberId id) { return id != leader_id && id < options_.id; };
+  return notice + std::ranges::count_if(quorum_.incoming(), is_earlier) * turn;
+}
+
 // Thesis 4.2.2: a member that is being removed campaigns until its removal is committed, because it may be the only one
 // whose log is complete enough to lead. Such a leader does not count itself.
 bool Raft::Core::can_campaign() const { return !broken_ && configurations_.has_voter(options_.id); }
@@ -116,7 +125,7 @@ void Raft::Core::lose_election() {
   if (replaces_down_leader()) follower()->deadline = deadline_within(options_.election);
 }
 
-// Core E1. The delay is random, so that one follower has its votes before the others try. If only this member has lost
+// Core E1. The delays differ, so that one follower has its votes before the others try. If only this member has lost
 // its leader, the others still hear the leader and refuse the pre-vote, and no term rises.
 void Raft::Core::on(const PeerDown& event) {
   FollowerRole* role = follower();
@@ -125,7 +134,9 @@ void Raft::Core::on(const PeerDown& event) {
   logger_.info("the process of leader {} has ended", event.peer);
   down_leader_ = DownLeader{.id = event.peer, .until = now_ + options_.election};
   role->last_contact = now_ - options_.election;
-  role->deadline = std::min(role->deadline, deadline_within(options_.election / 4));
+  const Instant turn =
+      options_.campaigns_in_order ? now_ + turn_after(event.peer) : deadline_within(options_.election / 4);
+  role->deadline = std::min(role->deadline, turn);
 }
 
 // Thesis 4.2.3: a member that hears from a leader does not help to replace it. A leader relies on check_quorum()
@@ -193,6 +204,9 @@ void Raft::Core::on_message(MemberId from, const VoteRequest& request) {
   // A member votes even if it is no voter in its own configuration, because the candidate may know a newer
   // configuration (thesis 4.2.2).
   const bool granted = free && log_.is_up_to_date(request.last_index, request.last_term);
+  // Core E2: on a slow network the turns overlap, and two pre-candidates would split the vote at every failover.
+  const bool is_rival = options_.campaigns_in_order && std::holds_alternative<PreCandidateRole>(role_);
+  if (request.pre && granted && is_rival && from < options_.id) lose_election();
   if (request.pre)
     return send(from, VoteReply{.term = granted ? request.term : term_, .pre = true, .granted = granted});
   if (!granted) return send(from, VoteReply{.term = term_, .pre = false, .granted = false});

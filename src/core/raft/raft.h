@@ -33,6 +33,7 @@ struct Options {
   size_t max_inflight_bytes = 8 << 20;      // window of each follower, in bytes
   size_t max_uncommitted_bytes = 64 << 20;  // above it proposals are refused with Exhausted
   size_t max_tail_bytes = 32 << 20;         // of applied, durable entries kept in memory for slow followers (core D4)
+  bool campaigns_in_order = false;  // the first campaign after the loss of a leader is not at a random time (core E2)
 };
 
 // The state that was recovered from disk.

@@ -254,7 +254,9 @@ bool Raft::Core::follow(MemberId leader_id) {
     return false;
   }
   if (follower() == nullptr) become_follower(term_, leader_id);
-  *follower() = FollowerRole{.leader = leader_id, .last_contact = now_, .deadline = election_deadline()};
+  const Instant deadline =
+      options_.campaigns_in_order ? now_ + options_.election + turn_after(leader_id) : election_deadline();
+  *follower() = FollowerRole{.leader = leader_id, .last_contact = now_, .deadline = deadline};
   return true;
 }
 

@@ -15,7 +15,8 @@ enum ConfigurationField : uint32_t {
   kLastNumber = 3,
   kRemoved = 4,
   kVersion = 5,
-  kChanged = 6
+  kChanged = 6,
+  kBarred = 7
 };
 enum MemberField : uint32_t { kId = 1, kIncoming = 2, kOutgoing = 3, kInfo = 4 };
 
@@ -90,6 +91,7 @@ std::string encode(const Configuration& configuration) {
   for (const MemberId id : configuration.removed) writer.uint_always(kRemoved, id.value);
   writer.uint(kVersion, configuration.version);
   writer.sint(kChanged, configuration.changed.ms);
+  for (const std::string& name : configuration.barred) writer.bytes_always(kBarred, name);
   return out;
 }
 
@@ -112,6 +114,7 @@ Result<Configuration> decode_configuration(std::string_view bytes) {
       case kRemoved: configuration.removed.push_back(MemberId(reader.uint())); break;
       case kVersion: configuration.version = reader.uint(); break;
       case kChanged: configuration.changed = WallTime{reader.sint()}; break;
+      case kBarred: configuration.barred.emplace_back(reader.bytes()); break;
       default: break;
     }
   }

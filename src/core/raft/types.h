@@ -51,9 +51,10 @@ struct Configuration {
   bool joint = false;           // thesis 4.3: quorums of both configurations are needed
   // The highest number that a member was given so far, and the ids of removed members (core M1).
   uint32_t last_number = 0;
-  std::vector<MemberId> removed;  // sorted
-  uint64_t version = 0;           // number of changes; increased by the proposer of each new configuration
-  WallTime changed;               // time of the last change, by the proposer's clock
+  std::vector<MemberId> removed;      // sorted
+  uint64_t version = 0;               // number of changes; increased by the proposer of each new configuration
+  WallTime changed;                   // time of the last change, by the proposer's clock
+  std::vector<std::string> barred{};  // names whose removal a list of wanted members does not undo (core M17)
 
   const Member* find(MemberId id) const;
   bool is_voter(MemberId id) const;    // in either half of a joint configuration

@@ -131,6 +131,10 @@ constexpr std::array kBugs = {
             "A blocking query waits although a restore has taken back the state of its index."},
     BugInfo{Bug::WatchSleepsThroughRestore, "watch-sleeps-through-restore",
             "A watch of the library resumes at its old revision in a cluster whose revision went back."},
+    BugInfo{Bug::FoundingIgnoresSurvivor, "founding-ignores-survivor",
+            "Empty founders found a cluster although a member of their former cluster answers."},
+    BugInfo{Bug::LiveMemberReplaced, "live-member-replaced",
+            "An empty server replaces the member of its name although that member answers."},
 };
 
 }  // namespace

@@ -76,6 +76,8 @@ enum class Bug : uint8_t {
   SessionOutlivesRestore,
   QuerySleepsThroughRestore,
   WatchSleepsThroughRestore,
+  FoundingIgnoresSurvivor,
+  LiveMemberReplaced,
 };
 
 struct BugInfo {

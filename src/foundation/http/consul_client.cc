@@ -2,12 +2,14 @@
 
 #include <cstdlib>
 #include <utility>
+#include <vector>
 
 #include <absl/strings/ascii.h>
 #include <absl/strings/escaping.h>
 #include <fmt/format.h>
 
 #include "foundation/http/blocking_exchange.h"
+#include "foundation/os/name_service.h"
 #include "foundation/os/network.h"
 #include "foundation/wire/json.h"
 #include "foundation/wire/url.h"
@@ -28,10 +30,12 @@ Result<bool> check_size(std::string_view /*piece*/, const wire::Http1Answer& ans
 // Only a request that was not sent goes to the next server, so that no write is applied twice.
 Result<wire::Http1Answer> send_to_any(const ConsulClient& client, wire::Http1Call call, Duration timeout) {
   std::string errors;
-  for (const env::Address& server : client.servers) {
+  std::vector<env::Address> servers = client.servers;
+  if (servers.size() == 1) servers.resize(os::attempts_for(servers.front()), client.servers.front());
+  for (const env::Address& server : servers) {
     call.url.authority = server.text();
     const Blob request(TRY(wire::encode_http1_call(call)));
-    const Duration connect_timeout = &server == &client.servers.back() ? client.timeout : kFailoverTimeout;
+    const Duration connect_timeout = &server == &servers.back() ? client.timeout : kFailoverTimeout;
     os::Network network;
     os::Loop loop("consul");
     const auto connect = [&](auto done) {
@@ -40,7 +44,7 @@ Result<wire::Http1Answer> send_to_any(const ConsulClient& client, wire::Http1Cal
     Result<wire::Http1Answer> answer =
         run_exchange(loop, {.request = request, .timeout = timeout, .has_enough = check_size}, client.stop, connect);
     if (answer) return answer;
-    errors += (errors.empty() ? "" : "; ") + answer.error().message;
+    if (errors != answer.error().message) errors += (errors.empty() ? "" : "; ") + answer.error().message;
     if (answer.error().code != Code::Unavailable) break;
   }
   return fail(Code::Unknown, errors);

@@ -1,6 +1,7 @@
 #include "foundation/os/authority.h"
 
 #include <fmt/format.h>
+#include <ctime>
 
 #include "foundation/base/x509.h"
 
@@ -54,6 +55,16 @@ Result<CertifiedKey> make_certificate(const CertificateRequest& request, const C
   const auto certificate = TRY(x509::sign(subject, signer.certificate.get(), (signer.key ? signer.key : key).get()));
   return CertifiedKey{x509::to_pem(PEM_write_bio_X509, certificate.get()),
                       x509::to_pem(PEM_write_bio_PrivateKey, key.get(), nullptr, nullptr, 0, nullptr, nullptr)};
+}
+
+Result<Validity> validity_of_authority(const CertifiedKey& authority) {
+  const Signer signer = TRY(signer_of(authority));
+  const auto wall_time_of = [](const ASN1_TIME* time) {
+    std::tm parts{};
+    return WallTime{ASN1_TIME_to_tm(time, &parts) == 1 ? int64_t{::timegm(&parts)} * 1000 : 0};
+  };
+  return Validity{wall_time_of(X509_get0_notBefore(signer.certificate.get())),
+                  wall_time_of(X509_get0_notAfter(signer.certificate.get()))};
 }
 
 Result<std::string> make_revocation_list(const CertifiedKey& authority, const std::string& old_list,

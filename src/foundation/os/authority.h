@@ -35,6 +35,13 @@ struct CertifiedKey {
 // Makes a key and its certificate, which `authority` signs; null: the new key signs. Error: Invalid, with the cause.
 Result<CertifiedKey> make_certificate(const CertificateRequest& request, const CertifiedKey* authority);
 
+struct Validity {
+  WallTime begin;
+  WallTime end;
+};
+// Error: Invalid, unless the texts are the certificate of an authority and its key.
+Result<Validity> validity_of_authority(const CertifiedKey& authority);
+
 // Returns a revocation list with the entries of `old_list`, which may be empty, and with `certificates`. Error:
 // Invalid, also for a certificate or a list of another authority.
 Result<std::string> make_revocation_list(const CertifiedKey& authority, const std::string& old_list,

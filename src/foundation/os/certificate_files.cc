@@ -180,6 +180,12 @@ Result<> use_private_key(SSL_CTX* context, const FileContents& contents) {
   return fail(Code::Invalid, fmt::format("the key does not belong to the certificate ({})", take_file_error()));
 }
 
+Result<> use_own_text(SSL_CTX* context, const std::string& certificate_and_key) {
+  const FileContents own = TRY(parse_pem(certificate_and_key, ""));
+  TRY(use_chain(context, own));
+  return use_private_key(context, own);
+}
+
 Result<> use_own_certificate(SSL_CTX* context, const CertificateFiles& files, TlsUse use) {
   const std::string content = use == TlsUse::Client ? "the client's certificate" : "the server's certificate";
   Result<FileContents> contents = parse_certificate_file(files.certificate, files.key_password);
@@ -205,12 +211,23 @@ std::vector<std::string> authority_files(const std::string& path) {
   return out;
 }
 
+Result<std::vector<std::string>> authorities_in_pem(const std::string& path) {
+  std::vector<std::string> out;
+  for (const std::string& file : authority_files(path)) {
+    const FileContents contents = TRY(parse_certificate_file(file, "", StoreRole::Trust));
+    for (const auto& one : contents.certificates) out.push_back(x509::to_pem(PEM_write_bio_X509, one.get()));
+  }
+  return out;
+}
+
 Result<> load_certificate_files(SSL_CTX* context, const CertificateFiles& files, TlsUse use) {
   if (!files.authorities.empty()) {
     TRY(use_authorities(context, files, use));
   } else if ((use == TlsUse::Client || files.trusts_system) && SSL_CTX_set_default_verify_paths(context) != 1) {
     return fail(Code::Invalid, "cannot use the system's certificates of authorities");
   }
+  if (!files.authorities_text.empty()) TRY(load_authority_text(context, files.authorities_text));
+  if (files.issue) return use_own_text(context, TRY(files.issue()));
   return files.certificate.empty() ? Result<>() : use_own_certificate(context, files, use);
 }
 
@@ -224,9 +241,7 @@ Result<> load_authority_text(SSL_CTX* context, const std::string& text) {
 
 Result<> load_certificate_texts(SSL_CTX* context, const CertificateTexts& texts) {
   TRY(load_authority_text(context, texts.authorities));
-  const FileContents own = TRY(parse_pem(texts.certificate + '\n' + texts.key, ""));
-  TRY(use_chain(context, own));
-  return use_private_key(context, own);
+  return use_own_text(context, texts.certificate + '\n' + texts.key);
 }
 
 }  // namespace witan::os

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -21,7 +22,12 @@ struct CertificateFiles {
   std::string authorities_password{};  // of a PKCS#12 or JKS file
   bool trusts_system = false;          // without `authorities`, a server also trusts those of the system
 
-  bool has_authorities() const { return !authorities.empty() || trusts_system; }
+  // From a cluster file, in PEM: further authorities, and a function that makes a new certificate and its key at each
+  // load. With the function, `certificate` only names the cluster file in messages.
+  std::string authorities_text{};
+  std::function<Result<std::string>()> issue{};
+
+  bool has_authorities() const { return !authorities.empty() || trusts_system || !authorities_text.empty(); }
 };
 
 // The same in PEM, without files.
@@ -35,6 +41,9 @@ enum class TlsUse : uint8_t { Client, Server };  // a server may also connect to
 
 // Returns the regular files of a directory, or `path` if it is no directory.
 std::vector<std::string> authority_files(const std::string& path);
+
+// Returns each certificate of a file or directory as a block of PEM. Errors: Io; Invalid.
+Result<std::vector<std::string>> authorities_in_pem(const std::string& path);
 
 // Loads all files but the revocation lists into an SSL_CTX. Error: Invalid, with the file and the cause.
 Result<> load_certificate_files(ssl_ctx_st* context, const CertificateFiles& files, TlsUse use);

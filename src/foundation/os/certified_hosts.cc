@@ -1,15 +1,13 @@
 #include "foundation/os/certified_hosts.h"
 
-#include <netdb.h>
-
 #include <algorithm>
-#include <array>
 #include <span>
 #include <utility>
 #include <vector>
 
 #include <fmt/format.h>
 
+#include "foundation/os/name_service.h"
 #include "foundation/os/names.h"
 #include "foundation/os/refusal_log.h"
 #include "foundation/os/tls_rules.h"
@@ -37,25 +35,17 @@ std::string address_of_peer(const env::PeerInfo& peer) {
   return host.starts_with(kMapped) ? host.substr(kMapped.size()) : host.substr(0, host.find('%'));
 }
 
-// Blocks. Returns an empty text if the address has no name.
-std::string look_up_address(const std::string& address) {
-  addrinfo hints{};
-  hints.ai_flags = AI_NUMERICHOST;
-  addrinfo* found = nullptr;
-  if (::getaddrinfo(address.c_str(), nullptr, &hints, &found) != 0) return {};
-  std::array<char, NI_MAXHOST> name{};
-  const int error = ::getnameinfo(found->ai_addr, found->ai_addrlen, name.data(), name.size(), nullptr, 0, NI_NAMEREQD);
-  ::freeaddrinfo(found);
-  return error == 0 ? name.data() : "";
-}
-
 // Blocks.
 bool fits_by_dns(std::span<const std::string> hosts, const std::string& address) {
   const auto resolves_to_address = [&](const std::string& host) {
     const bool is_name = host.find_first_of("*:@") == std::string::npos;  // no pattern, URI or mail address
     return is_name && std::ranges::count(look_up_host(host).value_or(Addresses()), address) > 0;
   };
-  return std::ranges::any_of(hosts, resolves_to_address) || lists_host(hosts, look_up_address(address));
+  if (std::ranges::any_of(hosts, resolves_to_address)) return true;
+  const auto is_listed = [&](const std::string& name) { return lists_host(hosts, name); };
+  if (is_listed(first_name_of_address(address))) return true;
+  const bool has_pattern = std::ranges::any_of(hosts, [](const std::string& host) { return host.contains('*'); });
+  return has_pattern && std::ranges::any_of(names_of_address(address), is_listed);
 }
 
 // A question has the hosts of a certificate and then the address, separated by NUL, which no certified name contains.

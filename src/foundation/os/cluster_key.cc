@@ -116,6 +116,11 @@ Result<std::vector<ClusterKey>> read_cluster_keys(const std::string& path, const
   return keys;
 }
 
+Result<> check_private(const std::string& path) {
+  struct stat facts{};
+  return ::stat(path.c_str(), &facts) == 0 ? check_mode(path, facts.st_mode) : Result<>();
+}
+
 std::string make_cluster_key() {
   std::array<unsigned char, kKeyBytes> bytes{};
   CHECK(RAND_bytes(bytes.data(), bytes.size()) == 1, "the system gives no random bytes");

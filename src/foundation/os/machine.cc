@@ -7,6 +7,7 @@
 #include <sys/stat.h>
 #include <sys/utsname.h>
 #include <unistd.h>
+#include <ctime>
 
 #include <algorithm>
 #include <array>
@@ -33,6 +34,14 @@ uint64_t random_seed() {
   CHECK(getrandom(&seed, sizeof(seed), 0) == sizeof(seed), "the system gives no random bytes");
   return seed;
 }
+
+Duration processor_time() {
+  timespec used{};
+  ::clock_gettime(CLOCK_PROCESS_CPUTIME_ID, &used);
+  return seconds(used.tv_sec) + Duration(used.tv_nsec);
+}
+
+WallTime wall_time() { return {std::chrono::system_clock::now().time_since_epoch() / milliseconds(1)}; }
 
 size_t raise_open_files() {
   rlimit limit{};

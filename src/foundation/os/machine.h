@@ -20,6 +20,11 @@ unsigned usable_cores();
 // Returns a number from the system's cryptographic generator (getrandom). Ends the process if there is none.
 uint64_t random_seed();
 
+// The time for which the threads of this process have run.
+Duration processor_time();
+// The system's clock, for code without a loop.
+WallTime wall_time();
+
 // Raises the soft limit of open files to the hard limit, and returns the limit that now holds.
 size_t raise_open_files();
 

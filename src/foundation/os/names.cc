@@ -123,6 +123,13 @@ void wait_for_own_name(const env::Address& listen, const Logger& log) {
   constexpr int kQuietRounds = 10;
   for (int round = 0; not_literal; ++round) {
     const Result<Addresses> found = look_up_host(listen.host);
+    const auto is_loopback = [](const std::string& address) { return env::Address{address}.is_loopback(); };
+    if (found && !listen.is_localhost() && std::ranges::all_of(*found, is_loopback)) {
+      log.warn(
+          "other machines cannot reach {}, because the name resolves to the loopback address {} here: correct "
+          "/etc/hosts, or listen on 0.0.0.0 and advertise the name",
+          listen.text(), found->front());
+    }
     if (found && std::ranges::any_of(*found, is_ours)) return;
     if (round % kQuietRounds == 0) {
       log.warn("cannot listen on {} yet: {}; waiting until the name resolves to this machine", listen.text(),

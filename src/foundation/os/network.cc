@@ -1,10 +1,13 @@
 #include "foundation/os/network.h"
 
+#include <algorithm>
+#include <array>
+#include <atomic>
+#include <list>
 #include <utility>
 #include <vector>
 
 #include <fmt/format.h>
-#include <boost/asio/connect.hpp>
 #include <boost/asio/ip/tcp.hpp>
 
 #include "foundation/base/check.h"
@@ -29,15 +32,19 @@ Loop& os_loop_of(env::Loop& loop) {
   return *ours;
 }
 
-// State of one call of connect(), owned by its timer and by the pending operation of its socket.
+// RFC 8305, 5: the head start of one address over the next, so that a dead machine does not use up the timeout.
+constexpr Duration kAddressHeadStart = milliseconds(250);
+
+// State of one call of connect(), owned by its timers and by the pending operations of its sockets.
 struct Attempt {
   Attempt(Loop& loop_of_attempt, const env::Address& to, const NetworkOptions& network_options, Done callback)
-      : loop(loop_of_attempt), address(to), options(network_options), done(std::move(callback)),
-        socket(loop.impl().context) {}
+      : loop(loop_of_attempt), address(to), options(network_options), done(std::move(callback)) {}
 
   void finish(Result<std::unique_ptr<env::Connection>> result) {
     if (!done) return;
     loop.cancel(std::exchange(timer, 0));
+    loop.cancel(std::exchange(head_start, 0));
+    sockets.clear();
     std::exchange(done, nullptr)(std::move(result));
   }
 
@@ -45,32 +52,63 @@ struct Attempt {
   const env::Address address;
   const NetworkOptions& options;
   Done done;  // null once called
-  tcp::socket socket;
-  bool found = false;  // the host's addresses are known, and connecting has begun
+  std::list<tcp::endpoint> untried;
+  std::list<tcp::socket> sockets;  // that are connecting
+  bool found = false;              // the host's addresses are known, and connecting has begun
   env::TimerId timer = 0;
+  env::TimerId head_start = 0;
 };
 using AttemptRef = std::shared_ptr<Attempt>;
 
-void connect_to(const AttemptRef& attempt, const Addresses& addresses) {
+// Requires an untried address.
+void try_next_address(const AttemptRef& attempt) {
+  Loop& loop = attempt->loop;
+  const auto socket = attempt->sockets.emplace(attempt->sockets.end(), loop.impl().context);
+  socket->async_connect(attempt->untried.front(), [attempt, socket](const error_code& error) {
+    const Loop::Impl::Turn turn(attempt->loop.impl());
+    if (!attempt->done) return;  // timed out meanwhile, or another address was quicker
+    if (!error) return attempt->finish(std::make_unique<Stream>(attempt->loop, std::move(*socket), attempt->options));
+    attempt->sockets.erase(socket);
+    if (!attempt->untried.empty()) return try_next_address(attempt);
+    if (!attempt->sockets.empty()) return;
+    const Code code = error == asio::error::connection_refused ? Code::Refused : Code::Unavailable;
+    attempt->finish(fail(code, fmt::format("cannot connect to {}: {}", attempt->address.text(), error.message())));
+  });
+  close_on_exec(socket->native_handle());
+  attempt->untried.pop_front();
+  loop.cancel(std::exchange(attempt->head_start, 0));
+  if (attempt->untried.empty()) return;
+  attempt->head_start = loop.call_at(loop.now() + kAddressHeadStart, [attempt] {
+    attempt->head_start = 0;
+    try_next_address(attempt);
+  });
+}
+
+// Each connection of the process to a name begins at the next address, because a machine may accept connections and
+// still be useless. The protocol that the system prefers stays in front. The addresses are sorted first, because DNS
+// may rotate them, too.
+void take_turns(Addresses& addresses, const env::Address& name) {
+  static std::array<std::atomic<size_t>, 64> turns;  // names with the same hash share a count
+  const bool prefers_v6 = addresses.front().contains(':');
+  const auto others = std::ranges::partition(addresses, [&](const std::string& one) {
+                        return one.contains(':') == prefers_v6;
+                      }).begin();
+  std::sort(addresses.begin(), others);
+  const size_t turn = turns[std::hash<std::string>()(name.text()) % turns.size()]++;
+  std::rotate(addresses.begin(), addresses.begin() + static_cast<ptrdiff_t>(turn) % (others - addresses.begin()),
+              others);
+}
+
+void connect_to(const AttemptRef& attempt, Addresses addresses) {
   if (std::exchange(attempt->found, true)) return;
-  std::vector<tcp::endpoint> endpoints;
+  if (addresses.size() > 1) take_turns(addresses, attempt->address);
   for (const std::string& text : addresses) {
     error_code wrong;
     const auto address = asio::ip::make_address(text, wrong);
-    if (!wrong) endpoints.emplace_back(address, attempt->address.port);
+    if (!wrong) attempt->untried.emplace_back(address, attempt->address.port);
   }
-  asio::async_connect(attempt->socket, endpoints, [attempt](const error_code& error, const tcp::endpoint&) {
-    const Loop::Impl::Turn turn(attempt->loop.impl());
-    if (!attempt->done) return;  // timed out meanwhile
-    if (error) {
-      const Code code = error == asio::error::connection_refused ? Code::Refused : Code::Unavailable;
-      return attempt->finish(
-          fail(code, fmt::format("cannot connect to {}: {}", attempt->address.text(), error.message())));
-    }
-    close_on_exec(attempt->socket.native_handle());  // Asio opens a new socket for each further endpoint
-    attempt->finish(std::make_unique<Stream>(attempt->loop, std::move(attempt->socket), attempt->options));
-  });
-  close_on_exec(attempt->socket.native_handle());
+  if (!attempt->untried.empty()) return try_next_address(attempt);
+  attempt->finish(fail(Code::NotFound, fmt::format("cannot find the host of {}: no address", attempt->address.text())));
 }
 
 void resolve(const AttemptRef& attempt, Names& names) {
@@ -113,10 +151,9 @@ void Network::connect(env::Loop& loop, const env::Address& address, Duration tim
   const auto attempt = std::make_shared<Attempt>(ours, address, *options_, std::move(done));
   attempt->timer = ours.call_at(ours.now() + timeout, [attempt, timeout] {
     attempt->timer = 0;
-    error_code ignored;
-    attempt->socket.close(ignored);
-    attempt->finish(fail(Code::Timeout, fmt::format("cannot connect to {}: no answer within {} ms",
-                                                    attempt->address.text(), timeout / milliseconds(1))));
+    attempt->finish(
+        fail(Code::Timeout, fmt::format("cannot connect to {}: no answer {}within {} ms", attempt->address.text(),
+                                        attempt->found ? "" : "of DNS ", timeout / milliseconds(1))));
   });
   error_code not_literal;
   asio::ip::make_address(address.host, not_literal);

@@ -57,6 +57,7 @@ class Names;
 // connect() fails with Timeout after `timeout`, name resolution included; with Refused if no process listens at the
 // address; with Unavailable if the address cannot be reached; with NotFound if the name has no address. Each message
 // names the address. If a name cannot be resolved within `stale_names_after`, its last known addresses are used.
+// All addresses of a name are tried, and the first connection wins.
 class Network final : public env::Network {
  public:
   explicit Network(NetworkOptions options = {});

@@ -9,6 +9,7 @@
 namespace witan::os {
 
 // Makes the kernel kill this process after `seconds` (SIGALRM), even if its threads hang. Used during a shutdown.
+// 0 cancels an earlier call.
 void kill_process_after(unsigned seconds);
 
 // While a Signals object exists, SIGTERM and SIGINT do not end the process. Each of them calls `on_signal(number)` on

@@ -21,14 +21,15 @@ class TlsConnector {
   static void begin(std::unique_ptr<TlsConnector> connector, Duration timeout) {
     TlsConnector& self = *connector;
     self.deadline_ = self.loop_.now() + timeout;
-    self.timer_ = self.loop_.call_at(self.deadline_, [connector = std::move(connector)] {
-      connector->timer_ = 0;
-      const bool with_keys = !connector->role_.uses_certificates();
-      connector->finish(fail(
-          Code::Timeout, fmt::format("cannot connect to {}: it did not {} in time", connector->address_.text(),
-                                     with_keys ? "prove that it knows the cluster key" : "finish the TLS handshake")));
-    });
+    // The timer is a little late, so that the network below reports a machine or a DNS server that is silent.
     self.connect();
+    const Instant late = self.loop_.now() + timeout + milliseconds(1);
+    self.timer_ = self.loop_.call_at(late, [connector = std::move(connector)] {
+      connector->timer_ = 0;
+      connector->finish(
+          fail(Code::Timeout, fmt::format("cannot connect to {}: it did not finish the TLS handshake in time",
+                                          connector->address_.text())));
+    });
   }
 
  private:

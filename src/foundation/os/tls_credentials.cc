@@ -132,7 +132,7 @@ Result<> TlsCredentials::read(const CertificateFiles& files) {
   std::string stamps = stamps_of(files);
   Result<std::unique_ptr<const TlsContext>> fresh = TlsContext::with_certificates(files, use_, keys_);
   CertificateExpiry expiry = fresh ? expiry_of((*fresh)->get()) : CertificateExpiry();
-  if (files_.authorities.empty()) expiry.authorities.reset();
+  if (files_.authorities.empty() && files_.authorities_text.empty()) expiry.authorities.reset();
   const std::lock_guard lock(mutex_);
   stamps_ = std::move(stamps);
   last_reload_ = {};
@@ -144,6 +144,10 @@ Result<> TlsCredentials::read(const CertificateFiles& files) {
   if (!last_reload_) return last_reload_;
   context_ = std::move(*fresh);
   expiry_ = expiry;
+  if (files_.issue && expiry.certificate) {
+    const int64_t now_ms = int64_t{std::time(nullptr)} * 1000;
+    renewal_ = WallTime{now_ms + (expiry.certificate->ms - now_ms) / 3};
+  }
   ++generation_;
   return {};
 }
@@ -160,7 +164,7 @@ Result<> TlsCredentials::replace(const CertificateTexts& texts) {
 bool TlsCredentials::has_changed() const {
   const std::string stamps = stamps_of(anchored_);
   const std::lock_guard lock(mutex_);
-  return stamps != stamps_;
+  return stamps != stamps_ || (renewal_ && renewal_->ms / 1000 <= std::time(nullptr));
 }
 
 CertificateExpiry TlsCredentials::expiry() const {

@@ -41,7 +41,8 @@ class TlsCredentials {
   Result<> last_reload() const;
   // Gives credentials without files their contents. Error: Invalid; the old contents then stay in use.
   Result<> replace(const CertificateTexts& texts);
-  // Whether a file has changed since the last attempt to read the files.
+  // Whether a file has changed since the last attempt to read the files, or a third of the time of an issued
+  // certificate has passed.
   bool has_changed() const;
 
   const CertificateFiles& files() const { return files_; }
@@ -63,6 +64,7 @@ class TlsCredentials {
   mutable std::mutex mutex_;  // for the members below; never held while a file is read
   std::shared_ptr<const TlsContext> context_;
   CertificateExpiry expiry_;
+  std::optional<WallTime> renewal_;  // of a certificate of CertificateFiles::issue
   Result<> last_reload_;
   std::string stamps_;  // of the files, taken before the last attempt to read them
 };

@@ -6,14 +6,17 @@
 #include <string>
 #include <string_view>
 #include <variant>
+#include <vector>
 
+#include <absl/strings/str_split.h>
 #include <fmt/format.h>
 
 #include "client/library/access.h"
+#include "client/library/context_options.h"
 #include "client/library/engine.h"
 #include "foundation/base/printable.h"
+#include "foundation/base/text.h"
 #include "foundation/env/tls_rejection.h"
-#include "program/cli/access/auth_calls.h"
 #include "program/cli/actions.h"
 #include "program/cli/terminal.h"
 #include "witan/troubles.h"
@@ -22,6 +25,10 @@ namespace witan::cli {
 namespace {
 
 std::string how_to_connect(const Connection& connection) {
+  if (connection.context) {
+    return printable_lines(fmt::format("\nThe context {} names {}. `witan context list` shows the other contexts.",
+                                       connection.context->name, connection.endpoints));
+  }
   const std::string question = fmt::format(
       "\nIs a server for etcd clients running at {}? --endpoints names other members", connection.endpoints);
   return question + (connection.uses_tls() ? ", and --cacert, --cert and --key the files with certificates."
@@ -60,6 +67,14 @@ Watch print_troubles(const Client& client, const Connection& connection) {
         fmt::format("witan: requests keep failing: {}{}\n", printable(error.message), advice_for(connection, error));
     std::fputs(text.c_str(), stderr);
   });
+}
+
+std::string with_https(const std::string& addresses) {
+  std::string out;
+  for (const std::string& one : std::vector<std::string>(absl::StrSplit(addresses, ',', absl::SkipEmpty()))) {
+    out += fmt::format("{}{}{}", out.empty() ? "" : ",", one.contains("://") ? "" : "https://", trimmed(one));
+  }
+  return out;
 }
 
 }  // namespace
@@ -104,9 +119,25 @@ int print_now(std::string_view text) {
   return kError;
 }
 
+void Connection::replace_credentials(const ClientOptions& from, const std::string& new_token) {
+  if (context && !options.cert.empty()) {
+    endpoints = with_https(endpoints);
+    context->text.fields["consul"] = with_https(context->text.get("consul"));
+  }
+  options.cert = from.cert;
+  options.key = from.key;
+  options.user = from.user;
+  token = new_token;
+}
+
+Result<Connection> connection_of(const os::Context& context) {
+  ClientOptions options = TRY(library::options_of(context));
+  return Connection{context.text.get("endpoints"), std::move(options), context.text.get("token"), context};
+}
+
 Client connect(const Connection& connection) {
   Client client(connection.endpoints, connection.options);
-  if (!connection.token.empty() && connection.options.user.empty()) use_token(client, connection.token);
+  if (!connection.token.empty() && connection.options.user.empty()) library::use_token(client, connection.token);
   return client;
 }
 

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "foundation/base/time.h"
+#include "foundation/os/files/contexts.h"
 #include "program/cli/subcommand.h"
 #include "witan/client.h"
 
@@ -31,11 +32,17 @@ struct Connection {
   std::string endpoints = "127.0.0.1:2379";
   ClientOptions options{};
   std::string token{};  // a login token or the secret of a Consul token; unused if `options` has a user
+  std::optional<os::Context> context{};  // from which the values come
 
+  // Replaces all credentials. A connection that has had TLS only because of its certificate keeps TLS.
+  void replace_credentials(const ClientOptions& from, const std::string& new_token);
   bool uses_tls() const {
     return endpoints.starts_with("https://") || !options.cacert.empty() || !options.cert.empty();
   }
 };
+
+// Error: Invalid.
+Result<Connection> connection_of(const os::Context& context);
 
 struct Get {
   std::string key;

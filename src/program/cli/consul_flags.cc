@@ -9,7 +9,9 @@
 #include <absl/strings/strip.h>
 #include <fmt/format.h>
 
+#include "client/library/client_config.h"
 #include "foundation/os/input_file.h"
+#include "program/cli/status.h"
 #include "program/cli/terminal.h"
 
 namespace witan::cli {
@@ -54,9 +56,65 @@ Result<os::TlsClient> read_consul_tls(const GoFlags& flags, std::string_view add
   return os::TlsClient::load(std::move(files), std::move(policy));
 }
 
+// As for the other commands: -context, or the selected context unless an address is named. Empty: none.
+Result<std::string> consul_context_of(const GoFlags& flags, const os::Contexts& contexts) {
+  if (!flags.text("context").empty()) return flags.text("context");
+  const bool names_address = !flags.text("http-addr", consul_variable("CONSUL_HTTP_ADDR")).empty() ||
+                             !consul_variable("WITAN_ENDPOINTS").empty();
+  return names_address ? std::string() : contexts.selected();
+}
+
+Result<ConsulClient> read_client_of_context(const GoFlags& flags, os::Context context) {
+  context.text.fields["consul"] = flags.text("http-addr", context.text.get("consul"));
+  Connection connection = TRY(connection_of(context));
+  // The flag -context overrides all variables.
+  const bool reads_variables = flags.text("context").empty();
+  const auto variable = [&](const char* name) { return reads_variables ? consul_variable(name) : ""; };
+  const auto flag_or = [&](const char* flag, const char* of_consul, const char* of_witan) {
+    return flags.text(flag, variable(of_consul).empty() ? variable(of_witan) : variable(of_consul));
+  };
+  const bool has_token_flag = !flags.text("token", flags.text("token-file")).empty();
+  std::string token = TRY(reads_variables || has_token_flag ? read_consul_token(flags) : std::string());
+  if (token.empty()) token = variable("WITAN_TOKEN");
+  ClientOptions given{.cacert = flags.text("ca-path", flag_or("ca-file", "CONSUL_CACERT", "WITAN_CACERT")),
+                      .cert = flag_or("client-cert", "CONSUL_CLIENT_CERT", "WITAN_CERT"),
+                      .key = flag_or("client-key", "CONSUL_CLIENT_KEY", "WITAN_KEY"),
+                      .user = variable("WITAN_USER")};
+  if (!given.user.empty() && !given.user.contains(':')) given.user += ':' + variable("WITAN_PASSWORD");
+  if (!given.cacert.empty()) connection.options.cacert = given.cacert;
+  if (!token.empty() || !given.cert.empty() || !given.user.empty()) connection.replace_credentials(given, token);
+  ConsulClient client = TRY(consul_client_of(connection));
+  client.datacenter = flags.text("datacenter");
+  client.stale = flags.is_on("stale");
+  return client;
+}
+
 }  // namespace
 
+Result<ConsulClient> consul_client_of(const Connection& connection) {
+  const std::string addresses = connection.context->text.get("consul");
+  if (addresses.empty()) {
+    return fail(Code::Invalid,
+                fmt::format("the context {} has no address of Consul's API: see --consul in `witan context add --help`",
+                            connection.context->name));
+  }
+  const library::ClientConfig consul = TRY(
+      library::parse_client_config(addresses, addresses.starts_with("http://") ? ClientOptions() : connection.options));
+  ConsulClient client{.servers = consul.endpoints, .token = connection.token};
+  if (client.token.find_first_of("\r\n") != std::string::npos) return fail(Code::Invalid, "the token has a line break");
+  client.tls = TRY(os::TlsClient::load(consul.certificates, {}));
+  if (!client.token.empty() || connection.options.user.empty()) return client;
+  // Consul's API has no passwords, but accepts the token of a login at etcd's.
+  const library::ClientConfig etcd = TRY(library::parse_client_config(connection.endpoints, connection.options));
+  const os::TlsClient tls = TRY(os::TlsClient::load_for_grpc(etcd.certificates));
+  client.token = TRY(token_for_status(etcd.endpoints, tls, connection.options.user));
+  return client;
+}
+
 Result<ConsulClient> read_consul_client(const GoFlags& flags) {
+  const os::Contexts contexts = os::Contexts::of_process();
+  const std::string context = TRY(consul_context_of(flags, contexts));
+  if (!context.empty()) return read_client_of_context(flags, TRY(contexts.read(context)));
   ConsulClient client{.datacenter = flags.text("datacenter"), .stale = flags.is_on("stale")};
   client.token = TRY(read_consul_token(flags));
   if (client.token.find_first_of("\r\n") != std::string::npos) return fail(Code::Invalid, "the token has a line break");

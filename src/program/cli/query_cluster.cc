@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include "foundation/os/name_service.h"
 #include "foundation/proto/etcd/rpc.pb.h"
 #include "program/cli/status.h"
 #include "services/status/links.h"
@@ -153,10 +154,18 @@ std::vector<env::Address> missing_addresses(const std::vector<etcdserverpb::Memb
   return out;
 }
 
+// The reason why no answer is from `member`, although no request to it has failed.
+std::string reason_for_no_answer(const etcdserverpb::Member& member) {
+  if (member.clienturls().empty()) return "it has not started yet, or has no port for etcd's clients";
+  const bool is_loopback = parse_client_url(member.clienturls(0)).value_or(env::Address()).is_loopback();
+  return is_loopback ? "its address for clients is on loopback, where another member answers: set its --etcd-listen"
+                     : "another member answers at its address for clients";
+}
+
 // Status of `member` from its own answer, or the reason why there is none.
 MemberStatus status_of(const etcdserverpb::Member& member, const std::vector<Answer>& answers) {
   MemberStatus out{.address = member.clienturls().empty() ? "-" : member.clienturls(0),
-                   .error = "it has not started yet, so its client address is not known"};
+                   .error = reason_for_no_answer(member)};
   for (const Answer& answer : answers) {
     const bool silent = !answer.status.answers() && listens_at(member, answer.status.address);
     if (answer.status.id == MemberId(member.id()) || silent) {
@@ -211,7 +220,12 @@ Result<std::string> token_for_status(const std::vector<env::Address>& endpoints,
 ClusterStatus query_cluster(const std::vector<env::Address>& endpoints, const os::TlsClient& tls,
                             const std::string& token) {
   SystemSender sender(tls);
-  return ClusterQuery{sender, endpoints, token}.settled();
+  ClusterStatus cluster = ClusterQuery{sender, endpoints, token}.settled();
+  const size_t attempts = endpoints.size() == 1 ? os::attempts_for(endpoints.front()) : 1;
+  for (size_t attempt = 1; cluster.id == 0 && attempt < attempts; ++attempt) {
+    cluster = ClusterQuery{sender, endpoints, token}.settled();
+  }
+  return cluster;
 }
 
 ServerRequest ClusterQuery::call(std::string path, std::string message) const {

@@ -73,7 +73,8 @@ std::string text_of(const ClusterStatus& cluster) {
   std::string out;
   if (cluster.id != 0) {
     const MemberStatus* const leader = cluster.leader();
-    const size_t count = cluster.members.size();
+    const auto count = std::ranges::count_if(
+        cluster.members, [&](const MemberStatus& member) { return member.listed || cluster.voters() == 0; });
     out += fmt::format("cluster {:x}, {} {}, {}\n\n", cluster.id, count, count == 1 ? "member" : "members",
                        leader == nullptr ? "no leader"
                                          : fmt::format("leader {} in term {}, revision {}", printable(name_of(*leader)),

@@ -69,8 +69,13 @@ struct CommandFamily {
   std::string_view name;
   std::string_view summary;
   std::vector<Subcommand> subcommands;
+  bool connects = true;  // false: the commands work on files, and have no flags for a connection
 };
 
+CommandFamily init_command();
+CommandFamily cluster_commands();
+CommandFamily context_commands();
+CommandFamily grant_command();
 CommandFamily auth_commands();
 CommandFamily backup_command();
 CommandFamily archive_command();

@@ -131,30 +131,16 @@ std::string misplaced_program(const CLI::App& command) {
                      command.get_option("NAME")->as<std::string>(), fmt::join(words, " "));
 }
 
-// The only place where flags become the options of a connection.
-void ClientCommands::add_connection(CLI::App& command) {
-  command
-      .add_option("--endpoints", connection_.endpoints,
-                  "etcd API addresses of some members, separated by commas (default 127.0.0.1:2379)")
-      ->type_name("ADDRESSES");
-  command.add_option("--timeout", timeout_, "longest time for a request (default 5s)")->type_name("DURATION");
-  // The names are those of etcdctl.
-  ClientOptions& options = connection_.options;
-  command.add_option("--cacert", options.cacert, "the authorities that sign the certificates of the servers (TLS)")
-      ->type_name("FILE");
-  command.add_option("--cert", options.cert, "the certificate of this client (TLS)")->type_name("FILE");
-  command.add_option("--key", options.key, "the private key of --cert")->type_name("FILE");
-  command.add_option("--user", options.user, "the user of a cluster with passwords")->type_name("NAME:PASSWORD");
-  command.add_option("--token", connection_.token, "in place of --user: a token of `witan auth login` or of Consul")
-      ->type_name("TOKEN")
-      ->envname("WITAN_TOKEN");
+bool ClientCommands::connects(const std::string& family) const {
+  const auto found = std::ranges::find(families_, family, &cli::CommandFamily::name);
+  return found == families_.end() || found->connects;
 }
 
 CLI::App* ClientCommands::add(CLI::App& app, std::string name, std::string description, std::string_view examples) {
   CLI::App* command = app.add_subcommand(std::move(name), std::move(description));
   command->allow_extras();
   command->footer(fmt::format("\n{}\n{}", examples, kExitCodesHelp));
-  add_connection(*command);
+  if (connects((app.get_parent() == nullptr ? *command : app).get_name())) connection_.declare(*command);
   command->add_flag("--json", json_, "print JSON, one object per line");
   return command;
 }
@@ -277,13 +263,11 @@ Result<cli::Hold> ClientCommands::read_hold(const CLI::App& command) const {
   return hold;
 }
 
-Result<cli::ClientCommand> ClientCommands::read(const CLI::App& command) const {
+Result<cli::ClientCommand> ClientCommands::read(const CLI::App& command,
+                                                const os::Contexts::Variables& variables) const {
   const std::string name = command.get_name();
-  cli::ClientCommand out{.connection = connection_, .json = json_};
-  out.connection.options.timeout = TRY(read_duration("--timeout", timeout_, milliseconds(1)));
-  if (std::ranges::any_of(connection_.token, [](char c) { return c <= ' ' || c > '~'; })) {
-    return fail(Code::Invalid, "the token of --token or WITAN_TOKEN has a space or a special character");
-  }
+  cli::ClientCommand out{.json = json_};
+  if (connects(name)) out.connection = TRY(connection_.read(variables));
   if (!command.get_subcommands().empty()) {
     out.action = TRY(read_subcommand(command));
     return out;

@@ -9,10 +9,7 @@
 
 #include "foundation/base/result.h"
 #include "program/cli/client_command.h"
-
-namespace CLI {
-class App;
-}
+#include "program/main/connection_flags.h"
 
 namespace witan::server {
 
@@ -33,11 +30,12 @@ class ClientCommands {
   void take_program(std::vector<std::string>& arguments);
 
   // Converts the parsed arguments of `command`. Errors: Invalid, with a line about the wrong argument.
-  Result<cli::ClientCommand> read(const CLI::App& command) const;
+  Result<cli::ClientCommand> read(const CLI::App& command, const os::Contexts::Variables& variables) const;
 
  private:
   CLI::App* add(CLI::App& app, std::string name, std::string description, std::string_view examples);
-  void add_connection(CLI::App& command);
+  // False for a family that works only on files.
+  bool connects(const std::string& family) const;
   CLI::App* add_holder(CLI::App& app, std::string name, std::string description, std::string_view examples);
   Result<cli::Hold> read_hold(const CLI::App& command) const;
   CLI::App* add_family(CLI::App& app, const cli::CommandFamily& family);
@@ -45,8 +43,7 @@ class ClientCommands {
   Result<cli::RunSubcommand> read_subcommand(const CLI::App& family) const;
 
   const std::vector<cli::CommandFamily> families_ = cli::command_families();
-  cli::Connection connection_{};
-  std::string timeout_ = "5s";
+  ConnectionFlags connection_;
   std::string key_;
   std::string value_;
   bool json_ = false;

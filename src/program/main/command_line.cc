@@ -18,6 +18,7 @@
 #include "program/main/server_command.h"
 #include "program/server/version.h"
 #include "program/settings/agent_config.h"
+#include "program/settings/cluster_settings.h"
 #include "program/settings/etcd/urls.h"
 #include "program/settings/values.h"
 #include "program/settings/zoo_file.h"
@@ -30,14 +31,10 @@ namespace {
 constexpr std::string_view kExamples = R"(Examples:
   witan serve
       runs one server on 127.0.0.1:2379 with its data in ./witan-data
-  witan serve --name n1 --data-dir /var/lib/witan \
-      --etcd-listen 0.0.0.0:2379 --etcd-advertise n1.example.net:2379 \
-      --peer-listen 0.0.0.0:2380 --peer-advertise n1.example.net:2380 \
-      --initial-cluster n1=n1.example.net:2380,n2=n2.example.net:2380,n3=n3.example.net:2380 \
-      --cluster-key-file /etc/witan/cluster.key
-      runs the first of three members, which authenticate each other with a key
-  witan key /etc/witan/cluster.key
-      creates this key; copy the file to the other members
+  witan init cluster.secret --seeds witan.example.net --members 3
+      creates the file of a secured cluster, and the context with which further commands reach that cluster
+  witan serve --cluster cluster.secret
+      founds, joins or restarts a member of that cluster; the command is the same on every machine
   witan serve --config /etc/witan/witan.toml
       reads the same settings from a file, for example data-dir = "/var/lib/witan"
   witan agent --endpoints n1.example.net:2379,n2.example.net:2379
@@ -105,6 +102,7 @@ struct Arguments {
   std::string zoo_path;              // of `witan zookeeper`
   std::vector<std::string> defined;  // the -D properties of `witan zookeeper`
   bool is_agent = false;
+  bool is_serve = false;
 
   std::span<const config::Setting> known() const { return is_agent ? config::agent_settings() : config::settings(); }
 };
@@ -217,8 +215,8 @@ Result<> apply_configuration_file(config::Config& config, const Arguments& argum
 }
 
 // Later sources override earlier ones: file, environment, flags. `arguments` has only the flags that were given.
-Result<config::Config> read_sources(const Arguments& arguments, const config::ConfigSources& sources) {
-  config::Config config = arguments.is_agent ? default_agent_config(sources) : config::Config();
+Result<config::Config> apply_sources(config::Config config, const Arguments& arguments,
+                                     const config::ConfigSources& sources) {
   config.refusals = sources.refusals;
   TRY(apply_configuration_file(config, arguments, sources));
   TRY(apply_environment(config, sources, arguments.known()));
@@ -227,6 +225,29 @@ Result<config::Config> read_sources(const Arguments& arguments, const config::Co
     const std::string& text = arguments.given.at(setting.name);
     TRY(apply_setting(config, setting, text, fmt::format("--{} {}", setting.name, text)));
   }
+  return config;
+}
+
+// A cluster file changes the defaults, and any source may name it. The text of a file is kept for the second reading,
+// because the file may be a pipe.
+Result<config::Config> apply_sources_of_serve(const Arguments& arguments, config::ConfigSources sources) {
+  std::optional<Result<std::string>> text;
+  sources.read_file = [&text, read = sources.read_file](const std::string& path) {
+    return text ? *text : text.emplace(read(path));
+  };
+  const config::Config given = TRY(apply_sources({.name = ""}, arguments, sources));
+  if (given.cluster.path.empty()) return apply_sources({}, arguments, sources);
+  config::Config config = TRY(defaults_with_cluster_file(given, sources));
+  config = TRY(apply_sources(config, arguments, sources));
+  TRY(complete_from_cluster_file(config, sources));
+  return config;
+}
+
+Result<config::Config> read_sources(const Arguments& arguments, const config::ConfigSources& sources) {
+  config::Config config = arguments.is_agent ? default_agent_config(sources) : config::Config();
+  config =
+      TRY(arguments.is_serve ? apply_sources_of_serve(arguments, sources) : apply_sources(config, arguments, sources));
+  if (arguments.is_agent) TRY(complete_agent_config(config, sources));
   TRY(read_named_files(config, sources));
   name_own_server(config, sources);
   TRY(arguments.is_agent ? check_client_agent(config) : check(config));
@@ -235,6 +256,7 @@ Result<config::Config> read_sources(const Arguments& arguments, const config::Co
 }
 
 Result<config::Config> read_config(Arguments arguments, const CLI::App& command, const config::ConfigSources& sources) {
+  arguments.is_serve = command.get_name() == "serve";
   std::erase_if(arguments.given, [&](const auto& flag) { return command.count("--" + std::string(flag.first)) == 0; });
   return read_sources(arguments, sources);
 }
@@ -482,11 +504,8 @@ Invocation print_version(const CLI::App& command) {
 }
 
 struct StatusArguments {
-  std::string endpoints = "127.0.0.1:2379";
+  ConnectionFlags connection;
   bool json = false;
-  os::CertificateFiles files{};
-  std::string user{};
-  std::string token{};
 };
 
 CLI::App* declare_status(CLI::App& app, StatusArguments& arguments) {
@@ -495,40 +514,29 @@ CLI::App* declare_status(CLI::App& app, StatusArguments& arguments) {
   status->footer(
       "\nExit code: 0 the cluster is healthy; 3 it serves its clients, but has a problem; 1 it does not serve them\n"
       "(no majority answers, or an alarm stops writes); 2 wrong usage. The last lines name the problems.");
-  status
-      ->add_option("--endpoints", arguments.endpoints,
-                   "etcd API addresses of some members, separated by commas (default 127.0.0.1:2379)")
-      ->type_name("ADDRESSES");
-  status->add_option("--cacert", arguments.files.authorities, "the authorities of the servers' certificates (TLS)")
-      ->type_name("FILE");
-  CLI::Option* cert = status->add_option("--cert", arguments.files.certificate, "the certificate of this client (TLS)");
-  CLI::Option* key = status->add_option("--key", arguments.files.key, "the private key of --cert");
-  cert->type_name("FILE")->needs(key);
-  key->type_name("FILE")->needs(cert);
-  status->add_option("--user", arguments.user, "the user of a cluster with passwords")->type_name("NAME:PASSWORD");
-  status->add_option("--token", arguments.token, "in place of --user: a token of `witan auth login` or of Consul")
-      ->type_name("TOKEN")
-      ->envname("WITAN_TOKEN");
+  arguments.connection.declare(*status, ConnectionFlags::Timeout::Without);
   status->add_flag("--json", arguments.json, "print one line of JSON");
   return status;
 }
 
-Invocation show_status(const StatusArguments& arguments) {
-  ShowStatus out{.endpoints = {}, .json = arguments.json, .user = arguments.user, .token = arguments.token};
+Invocation show_status(const StatusArguments& arguments, const config::ConfigSources& sources) {
+  const Result<cli::Connection> connection = arguments.connection.read(sources.environment);
+  if (!connection) return usage_error(one_line(connection.error().message));
+  const os::CertificateFiles files{connection->options.cacert, connection->options.cert, connection->options.key};
+  if (files.certificate.empty() != files.key.empty())
+    return usage_error(files.key.empty() ? "--cert requires --key" : "--key requires --cert");
+  ShowStatus out{.endpoints = {}, .json = arguments.json, .user = connection->options.user, .token = connection->token};
   if (!out.user.empty() && !out.user.contains(':')) return usage_error("--user: expected NAME:PASSWORD");
-  if (std::ranges::any_of(out.token, [](char c) { return c <= ' ' || c > '~'; })) {
-    return usage_error("the token of --token or WITAN_TOKEN has a space or a special character");
-  }
-  std::string_view rest = arguments.endpoints;
+  std::string_view rest = connection->endpoints;
   while (!rest.empty()) {
     const std::string_view item = rest.substr(0, rest.find(','));
     rest.remove_prefix(std::min(item.size() + 1, rest.size()));
     const bool is_https = item.starts_with("https://");
-    if (is_https || !arguments.files.authorities.empty() || !arguments.files.certificate.empty()) {
-      out.certificates = arguments.files;
+    if (is_https || !files.authorities.empty() || !files.certificate.empty()) {
+      out.certificates = files;
     }
     const auto address = cli::parse_client_url(item);
-    if (!address) return usage_error(fmt::format("--endpoints {}: {}", arguments.endpoints, address.error().message));
+    if (!address) return usage_error(fmt::format("--endpoints {}: {}", connection->endpoints, address.error().message));
     out.endpoints.push_back(*address);
   }
   if (out.endpoints.empty()) return usage_error("--endpoints: at least one address is required");
@@ -548,8 +556,8 @@ Invocation print_completion(const CLI::App& app, const CLI::App& completion) {
   return {.text = completion_script(app, completion.get_subcommands().front()->get_name())};
 }
 
-Invocation use_cluster(const ClientCommands& arguments, const CLI::App& command) {
-  Result<cli::ClientCommand> parsed = arguments.read(command);
+Invocation use_cluster(const ClientCommands& arguments, const CLI::App& command, const config::ConfigSources& sources) {
+  Result<cli::ClientCommand> parsed = arguments.read(command, sources.environment);
   if (!parsed) return usage_error(one_line(parsed.error().message));
   return {.client = std::move(*parsed)};
 }
@@ -679,7 +687,7 @@ Invocation read_command_line(std::vector<std::string> arguments, config::ConfigS
       {declare_import(app, imported), import},
       {declare_restore(app, restored), [&](const CLI::App& it) { return restore(restored, it, sources); }},
       {declare_recover(app, recovered), [&](const CLI::App& it) { return recover(recovered, it, sources); }},
-      {declare_status(app, status), [&](const CLI::App&) { return show_status(status); }},
+      {declare_status(app, status), [&](const CLI::App&) { return show_status(status, sources); }},
       {declare_key(app, key), [&](const CLI::App&) { return Invocation{.make_key = key}; }},
       {declare_cert(app, cert), [&](const CLI::App&) { return Invocation{.cert = cert}; }},
       {declare_completion(app), [&](const CLI::App& it) { return print_completion(app, it); }},
@@ -688,7 +696,7 @@ Invocation read_command_line(std::vector<std::string> arguments, config::ConfigS
   declare_import_etcd(*app.get_subcommand("import"), from_etcd);
   declare_import_consul(*app.get_subcommand("import"), from_consul);
   for (const CLI::App* command : client.declare(app)) {
-    commands.push_back({command, [&](const CLI::App& it) { return use_cluster(client, it); }});
+    commands.push_back({command, [&](const CLI::App& it) { return use_cluster(client, it, sources); }});
   }
   client.take_program(arguments);
   return read_with(app, commands, std::move(arguments));

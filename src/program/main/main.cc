@@ -16,12 +16,14 @@
 #include "foundation/os/log.h"
 #include "foundation/os/loop.h"
 #include "foundation/os/machine.h"
+#include "foundation/os/name_service.h"
 #include "foundation/os/programs/executable.h"
 #include "foundation/os/programs/watchdog.h"
 #include "program/cli/client_command.h"
 #include "program/cli/status.h"
 #include "program/cli/terminal.h"
 #include "program/main/check_command.h"
+#include "program/main/cluster_start.h"
 #include "program/main/command_line.h"
 #include "program/main/consul_agent.h"
 #include "program/main/etcd_command.h"
@@ -126,7 +128,8 @@ int run(std::vector<std::string> words) {
                                 .list = [](const std::string& path) { return os::Disk().list(path); },
                                 .interfaces = os::network_interfaces,
                                 .host_name = os::describe_host().name,
-                                .is_same_host = os::is_same_host};
+                                .is_same_host = os::is_same_host,
+                                .own_address_towards = os::own_address_towards};
   for (const std::string& variable : os::environment_with({})) {
     sources.variables.push_back(variable.substr(0, variable.find('=')));
   }
@@ -145,7 +148,7 @@ int run(std::vector<std::string> words) {
   if (invocation.word) return print_report(ask_word(*invocation.word, sources));
   if (invocation.import_consul) return cli::import_consul(*invocation.import_consul);
   if (!invocation.serve) return invocation.exit_code;
-  return serve(*invocation.serve);
+  return invocation.serve->cluster.file ? serve_with_cluster_file(*invocation.serve) : serve(*invocation.serve);
 }
 
 }  // namespace

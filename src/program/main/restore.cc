@@ -2,6 +2,7 @@
 
 #include <utility>
 
+#include <absl/strings/str_split.h>
 #include <fmt/format.h>
 
 #include "program/cli/cluster/backup_file.h"
@@ -43,8 +44,26 @@ Result<node::Backup> read_backup_file(const Restore& options, env::Disk& disk) {
 
 }  // namespace
 
+Result<node::Backup> read_for_founding(const Restore& options, env::Disk& disk, const Logger& log) {
+  log.info("no member answers, so {} is read for a new cluster", options.file);
+  RestoreReport report;
+  const bool is_archive = disk.list(options.file).has_value();
+  node::Backup backup = TRY(is_archive ? read_archive(options, disk, report) : read_backup_file(options, disk));
+  const OldClientPlan plan = plan_for_old_clients(*backup.store, 0, options.sessions, report.archive_ends);
+  backup.revision_bump = plan.revision_bump;
+  backup.plan = plan.steps;
+  const std::string text = report.text + describe(options, *backup.store) + plan.text();
+  for (const auto line : absl::StrSplit(text, '\n', absl::SkipEmpty())) log.info("{}", std::string(line));
+  return backup;
+}
+
 Result<std::string> restore(const Restore& options, const node::DiskContext& context) {
   if (options.target) {
+    if (!options.target->cluster.path.empty()) {
+      return fail(
+          Code::Invalid,
+          "the members of a cluster file restore at their start: give each an empty data directory and --restore-from");
+    }
     if (!options.target->join.empty()) {
       return fail(Code::Invalid,
                   "a member with --join needs no restore: restore a member without that setting, and then start this "

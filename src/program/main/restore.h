@@ -14,4 +14,7 @@ namespace witan::server {
 // directory and say what to do.
 Result<std::string> restore(const Restore& options, const node::DiskContext& context);
 
+// Reads the backup of `witan serve --restore-from`, with its plan for old clients, and logs the report.
+Result<node::Backup> read_for_founding(const Restore& options, env::Disk& disk, const Logger& log);
+
 }  // namespace witan::server

@@ -1,6 +1,7 @@
 #include "program/server/node_options.h"
 
 #include <algorithm>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -34,10 +35,23 @@ node::MemberWishes wishes_of(const config::Config& config) {
   if (config.spare) {
     wishes.vote = node::MemberWishes::Vote::AsSpare;
     wishes.replace_after_ms = static_cast<uint32_t>(config.replace_after / milliseconds(1));
+  } else if (config.cluster.file) {
+    wishes.vote = node::MemberWishes::Vote::WhenCaughtUp;
+    wishes.replace_after_ms = static_cast<uint32_t>(config.replace_after / milliseconds(1));
   } else if (!config.join.empty()) {
     wishes.vote = node::MemberWishes::Vote::WhenCaughtUp;
   }
   return wishes;
+}
+
+std::set<std::string> seeds_of(const config::Config& config) {
+  std::vector<env::Address> addresses;
+  if (config.cluster.file) addresses = config.cluster.file->seeds;
+  if (config.founding) addresses = config.founding->seeds;
+  for (const config::NamedAddress& member : config.initial_cluster) addresses.push_back(member.address);
+  std::set<std::string> seeds;
+  for (const env::Address& address : addresses) seeds.insert(address.text());
+  return seeds;
 }
 
 }  // namespace
@@ -60,7 +74,10 @@ node::Options node_options(const config::Config& config) {
   out.join_existing = config.join_existing;
   out.adds_itself = !config.join.empty();
   out.wishes = wishes_of(config);
-  out.token = config.initial_cluster_token;
+  if (config.peer_listen) out.seeds = seeds_of(config);
+  out.has_cluster_file = config.cluster.file.has_value();
+  out.leaves_when_slow = config.slow_leader_handover;
+  if (!config.cluster.file) out.token = config.initial_cluster_token;
   out.max_feature_level = config.max_feature_level;
   out.written_at = config.written_at;
   out.heartbeat = config.heartbeat;

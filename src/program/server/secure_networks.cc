@@ -222,6 +222,10 @@ Result<> SecureNetworks::open_members() {
     keys =
         TRY(config_.cluster_key_file.empty() ? os::parse_cluster_keys(config_.cluster_key)
                                              : os::read_cluster_keys(config_.cluster_key_file, log_.named("server")));
+    if (config_.cluster.file && !config_.cluster_key_file.empty() && !config_.cluster_key.empty()) {
+      const std::vector<os::ClusterKey> more = TRY(os::parse_cluster_keys(config_.cluster_key));
+      keys.insert(keys.end(), more.begin(), more.end());
+    }
     members_ = keep(secured(*plain_members_, keys, log_.named("peers")));
   }
   if (const auto warning = warning_of_open_peer_port(config_)) log_.warn("{}", *warning);

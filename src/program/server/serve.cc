@@ -19,6 +19,7 @@
 #include "api/consul/server.h"
 #include "api/etcd/server.h"
 #include "api/zookeeper/front_end.h"
+#include "core/node/founding/origin.h"
 #include "core/node/node.h"
 #include "foundation/base/rng.h"
 #include "foundation/env/metrics.h"
@@ -27,6 +28,7 @@
 #include "foundation/os/loop.h"
 #include "foundation/os/machine.h"
 #include "foundation/os/memory.h"
+#include "foundation/os/name_service.h"
 #include "foundation/os/network.h"
 #include "foundation/os/pooled_loop.h"
 #include "foundation/os/signals.h"
@@ -36,11 +38,13 @@
 #include "program/server/api_loop.h"
 #include "program/server/client_agent.h"
 #include "program/server/existing_data.h"
+#include "program/server/founding/arrive.h"
 #include "program/server/founding/entrance.h"
 #include "program/server/loan_returner.h"
 #include "program/server/member_access.h"
 #include "program/server/member_console.h"
 #include "program/server/member_links.h"
+#include "program/server/members_file.h"
 #include "program/server/node_options.h"
 #include "program/server/process.h"
 #include "program/server/reloader.h"
@@ -87,21 +91,28 @@ class MemberProcess {
                                                      .file_worker = file_worker_,
                                                      .log = &log,
                                                      .seed = seed_,
-                                                     .metrics = &metrics_},
+                                                     .metrics = &metrics_,
+                                                     .names = names_.get(),
+                                                     .processor_time = os::processor_time},
         machine_(loop_, {.log = config.data_dir + "/log", .snapshots = config.data_dir + "/snapshots"}),
         metrics_(&machine_) {}
 
-  int run();
+  int run(const BackupReader& read_backup);
+  // True if the cluster has removed this member of a cluster file, and the process should wait for a new admission.
+  bool waits_for_readmission() const { return waits_for_readmission_; }
 
  private:
   using ClientPort = config::ClientPort;
   using Targets = std::vector<env::AcceptTarget>;  // one for each API loop
 
-  Result<> open_node();
+  Result<> open_node(const BackupReader& read_backup);
   Result<> prepare(const node::Options& options);
   Result<> start();
   void make_api_loops();
   Result<> serve_apis();
+  Result<> serve_without_gates();
+  // Turns the error of a port that no setting has named into a warning.
+  Result<> fail_if(bool required, std::string_view flag, Result<> served);
   Result<> serve_api(std::string_view name, ClientPort port, const std::optional<env::Address>& address,
                      Targets (MemberProcess::*add)());
   Result<std::string> listen(ClientPort port, const env::Address& address, Targets targets);
@@ -119,6 +130,10 @@ class MemberProcess {
   Result<> serve_udp();
   void notify(std::string_view state) { supervisor_.notify(state); }
   void on_ready();
+  Result<> add_access_setup();
+  void on_secured();
+  // Passes waiting and later connections to the APIs, unless access control must be switched on first.
+  void open_gates();
   void on_signal(int number);
   void on_removed(const Error& error);
   void begin_to_stop();
@@ -132,6 +147,7 @@ class MemberProcess {
   const uint64_t seed_;
   // The order is the order of destruction: members use those declared before them.
   os::Disk disk_;
+  const std::unique_ptr<env::NameService> names_ = os::make_name_service();
   SecureNetworks& networks_;
   api::consul::InternalPort internal_port_;
   api::consul::InternalPortNetwork peer_network_;
@@ -150,6 +166,7 @@ class MemberProcess {
   MemberAccess access_;
   agent::SavedTokens tokens_{{loop_, file_worker_, disk_, config_.data_dir}, log_};
   std::optional<TokenExchange> token_exchange_;
+  std::optional<MembersFile> members_file_;
   std::vector<std::string> mesh_secrets_;
   os::ConnectionCounts zookeeper_addresses_;  // connections per client address, over all API loops
   std::vector<std::shared_ptr<api::zookeeper::LoopHandle>> zookeeper_handles_;  // of each API loop
@@ -166,6 +183,10 @@ class MemberProcess {
   std::optional<os::Signals> signals_;
 
   bool ready_ = false;
+  bool has_waited_for_leader_ = false;
+  bool is_secured_ = true;           // false until a cluster of a cluster file has had access control (core M18)
+  bool registry_is_secured_ = true;  // the same, on the last API loop
+  bool waits_for_readmission_ = false;
   bool stopping_ = false;
   size_t api_loops_left_ = 0;
   int exit_code_ = 0;
@@ -179,7 +200,7 @@ int MemberProcess::fail_with(const Error& error) {
 
 // Signals are handled during the wait for other servers, and after the node is open. At other times a signal simply
 // ends the process, which a restart can handle.
-int MemberProcess::run() {
+int MemberProcess::run(const BackupReader& read_backup) {
   log_.info("witan {} ({}): member {} in {}", kVersion, kCommit, config_.name, config_.data_dir);
   metrics_.add(loop_, measure_version);
   metrics_.add(loop_, [this](env::MetricPage& page) { pool_.measure(page); });
@@ -202,7 +223,7 @@ int MemberProcess::run() {
                              config_.zookeeper.admin_listen, config_.consul.listen, config_.consul.dns_listen}) {
     if (listen && !listen->host.contains('/')) os::wait_for_own_name(*listen, log_);
   }
-  if (const auto opened = open_node(); !opened) return fail_with(opened.error());
+  if (const auto opened = open_node(read_backup); !opened) return fail_with(opened.error());
   if (!node_) return 0;
   signals_.emplace(loop_, [this](int number) { on_signal(number); }, Reloader::takes_hangup(config_, supervisor_));
   loop_.post([this] {
@@ -214,6 +235,7 @@ int MemberProcess::run() {
   os::PooledLoop(pool_, loop_).wait();
   signals_.reset();
   token_exchange_.reset();
+  members_file_.reset();
   listeners_.clear();
   access_.stop();
   for (const auto& api : api_loops_) api->stop_thread();
@@ -228,7 +250,14 @@ int MemberProcess::run() {
 }
 
 // Leaves `node_` null if a signal ends the wait for other servers.
-Result<> MemberProcess::open_node() {
+Result<> MemberProcess::open_node(const BackupReader& read_backup) {
+  if (config_.cluster.file) {
+    const bool has_arrived = TRY(founding::arrive(
+        config_, options_, {loop_, environment_, internal_port_, networks_.clients(ClientPort::Etcd), supervisor_},
+        read_backup));
+    if (has_arrived) node_ = TRY(node::Node::open(options_, environment_));
+    return {};
+  }
   const std::optional<node::Options> first = TRY(entrance_.enter(options_));
   if (!first) return {};
   TRY(prepare(*first));
@@ -265,14 +294,20 @@ Result<> MemberProcess::serve_apis() {
   TRY(serve_etcd());
   TRY(serve_api("ZooKeeper", ClientPort::ZooKeeper, config_.zookeeper.listen, &MemberProcess::add_zookeeper));
   TRY(serve_metrics());
-  const auto fail_if = [this](bool required, std::string_view flag, Result<> served) -> Result<> {
-    if (served || required) return served;
-    log_.warn("the default address of {} is not served: {}", flag, served.error().message);
-    return {};
-  };
-  const config::ConsulConfig& consul = config_.consul;
-  TRY(fail_if(consul.listen_required, "--consul-listen", serve_consul()));
-  TRY(fail_if(consul.dns_required, "--dns-listen", serve_dns()));
+  TRY(fail_if(config_.consul.listen_required, "--consul-listen", serve_consul()));
+  if (config_.consul.dns_listen) add_registry();
+  return is_secured_ ? serve_without_gates() : Result<>();
+}
+
+Result<> MemberProcess::fail_if(bool required, std::string_view flag, Result<> served) {
+  if (served || required) return served;
+  log_.warn("the default address of {} is not served: {}", flag, served.error().message);
+  return {};
+}
+
+// DNS and the AdminServer answer at once, so their ports stay closed while access control must be switched on.
+Result<> MemberProcess::serve_without_gates() {
+  TRY(fail_if(config_.consul.dns_required, "--dns-listen", serve_dns()));
   if (!config_.zookeeper.admin_listen) return {};
   // The AdminServer runs on one loop only.
   std::vector<env::AcceptTarget> admin;
@@ -481,7 +516,8 @@ Result<> MemberProcess::start() {
   make_api_loops();
   // These connections do not wait until the member is ready, so that an agent can try another member at once.
   internal_port_.set_registry({&api_loops_.back()->loop(), [this](std::unique_ptr<env::Connection> connection) {
-                                 if (registry_ != nullptr) registry_->accept(std::move(connection));
+                                 if (registry_ != nullptr && registry_is_secured_)
+                                   registry_->accept(std::move(connection));
                                }});
   token_exchange_.emplace(loop_, *node_, access_.options());
   node_->on_ready([this] { token_exchange_->start([this] { on_ready(); }); });
@@ -491,30 +527,66 @@ Result<> MemberProcess::start() {
   });
   node_->on_removed([this](const Error& error) { on_removed(error); });
   console_.start(*node_, *api_loops_.back(), {metrics_, access_.options(), options_.client_memory});
+  TRY(add_access_setup());
   TRY(serve_apis());
   if (const std::string url = console_.url(); !url.empty()) log_.info("the console is at {}", url);
-  if (access_.wishes().any()) {
-    ApiLoop& api_loop = *api_loops_.front();
-    api_loop.add(node_->make_client(api_loop.loop()), [this](env::Loop& loop, node::Client& client) {
-      return std::make_unique<api::AccessSetup>(loop, client, access_.options(), access_.wishes(), log_);
-    });
-  }
+  if (!config_.cluster.members_file.empty()) members_file_.emplace(config_.cluster.members_file, loop_, *node_, log_);
   TRY(node_->start());
   loan_returner_.start();
   loop_.call_at(loop_.now() + kElectionsBeforeServing * config_.election, [this] {
     if (ready_ || stopping_) return;
     log_.warn("no leader is known yet; clients are served as far as possible without one");
-    for (const auto& api : api_loops_) api->open();
+    has_waited_for_leader_ = true;
+    open_gates();
     // A script that starts the members one after the other would otherwise wait for the first member for ever.
     notify("READY=1\nSTATUS=waiting for a leader");
   });
   return {};
 }
 
+// Must be called before any port is open.
+Result<> MemberProcess::add_access_setup() {
+  api::AccessWishes wishes = access_.wishes();
+  const std::optional<node::Identity> identity = TRY(node::read_identity(disk_, config_.data_dir));
+  if (const auto origin = node::founding::origin_of(identity ? identity->token : "")) {
+    is_secured_ = registry_is_secured_ = false;
+    wishes.founding_revision = origin->access_revision;
+    wishes.on_secured = [this] { loop_.post([this] { on_secured(); }); };
+  }
+  if (!wishes.any()) return {};
+  ApiLoop& api_loop = *api_loops_.front();
+  api_loop.add(node_->make_client(api_loop.loop()), [this, wishes](env::Loop& loop, node::Client& client) {
+    return std::make_unique<api::AccessSetup>(loop, client, access_.options(), wishes, log_);
+  });
+  return {};
+}
+
+// The state's loop has posted the new tables to all API loops when its present turn is over.
+void MemberProcess::on_secured() {
+  state_loop_.post([this] {
+    api_loops_.back()->loop().post([this] { registry_is_secured_ = true; });
+    loop_.post([this] {
+      if (stopping_) return;
+      is_secured_ = true;
+      if (const Result<> served = serve_without_gates(); !served) {
+        fatal_ = served.error();
+        return end(1);
+      }
+      if (ready_) return on_ready();
+      if (has_waited_for_leader_) open_gates();
+    });
+  });
+}
+
+void MemberProcess::open_gates() {
+  if (!is_secured_) return;
+  for (const auto& api : api_loops_) api->open();
+}
+
 void MemberProcess::on_ready() {
   ready_ = true;
-  if (stopping_) return;
-  for (const auto& api : api_loops_) api->open();
+  if (stopping_ || !is_secured_) return;
+  open_gates();
   log_.info("ready to serve client requests: {}, peers on {}, member {} of cluster {:x}", fmt::join(served_, ", "),
             config_.peer_listen ? config_.peer_listen->text() : "no port", node_->member_id(), node_->cluster_id());
   notify(fmt::format("READY=1\nSTATUS={}", fmt::join(served_, ", ")));
@@ -535,6 +607,11 @@ void MemberProcess::on_signal(int number) {
 
 // As in etcd, the exit code is 0, so that a supervisor does not start the removed member again.
 void MemberProcess::on_removed(const Error& error) {
+  if (config_.cluster.file && !stopping_) {
+    log_.warn("this member was removed from its cluster: it serves no clients, and waits until it may join again");
+    waits_for_readmission_ = true;
+    return begin_to_stop();
+  }
   log_.warn("{}", entrance_.after_removal(error));
   // A server that was removed while it was down joins at its next start, so its supervisor should start it again.
   if (entrance_.setup().address && !ready_) exit_code_ = 1;
@@ -546,7 +623,7 @@ void MemberProcess::on_removed(const Error& error) {
 void MemberProcess::begin_to_stop() {
   stopping_ = true;
   os::kill_process_after(kForceAfterS);
-  notify("STOPPING=1\nSTATUS=stopping");
+  notify(waits_for_readmission_ ? "STATUS=removed" : "STOPPING=1\nSTATUS=stopping");
   listeners_.clear();
   loop_.call_at(loop_.now() + kLongestStop, [this] {
     log_.warn("stopping takes too long; the remaining connections are closed");
@@ -570,7 +647,7 @@ void MemberProcess::end(int exit_code) {
 
 }  // namespace
 
-int serve(const config::Config& config) {
+int serve(const config::Config& config, const BackupReader& read_backup) {
   choose_krb5_file(config);
   os::LogOptions log_options{.format = config.log_format, .level = config.log_level};
   if (config.client_agent) log_options.waiting_lines /= 16;  // saves 3 MB on each machine
@@ -583,7 +660,12 @@ int serve(const config::Config& config) {
     return 1;
   }
   if (config.client_agent) return run_client_agent(config, **networks, supervisor, *log);
-  return MemberProcess(config, **networks, supervisor, *log).run();
+  for (;;) {
+    MemberProcess process(config, **networks, supervisor, *log);
+    const int exit_code = process.run(read_backup);
+    if (exit_code != 0 || !process.waits_for_readmission()) return exit_code;
+    os::kill_process_after(0);
+  }
 }
 
 }  // namespace witan::server

@@ -5,7 +5,9 @@
 #include <absl/strings/str_split.h>
 #include <fmt/format.h>
 
+#include "foundation/os/files/contexts.h"
 #include "program/settings/address_template.h"
+#include "program/settings/cluster_settings.h"
 #include "program/settings/tls_settings.h"
 #include "services/discovery/definitions.h"
 
@@ -28,14 +30,7 @@ Parsed<void> set_agent_endpoints(Config& config, std::string_view text) {
 }
 
 Parsed<void> set_agent_address(Config& config, std::string_view text) {
-  if (text.starts_with('[') && text.ends_with(']')) text = text.substr(1, text.size() - 2);
-  const env::Address address{std::string(text)};
-  if (text.empty() || address.is_wildcard() || text.find_first_of("/, {") != std::string_view::npos ||
-      std::ranges::count(text, ':') == 1) {
-    return std::unexpected("expected one IP address or host name of this machine, without a port");
-  }
-  config.client_agent->address = text;
-  return {};
+  return set_own_host(config.client_agent->address, text);
 }
 
 Parsed<void> set_agent_config_dir(Config& config, std::string_view text) {
@@ -63,11 +58,16 @@ Setting with_help(std::string_view name, std::string_view help) {
 
 std::vector<Setting> make_agent_settings() {
   std::vector<Setting> out = {
-      {"endpoints", "ADDRESSES", "etcd API addresses of the members, separated by commas (required)",
+      {"endpoints", "ADDRESSES", "etcd API addresses of the members, separated by commas (required without --context)",
        set_agent_endpoints},
+      {"context", "NAME|FILE",
+       "addresses, authority and token from witan grant --agent; --endpoints replaces the whole context (default: "
+       "none)",
+       [](Config& c, std::string_view t) { return set_filled_text(c.client_agent->context, t); }},
       with_help("name", "name of this machine's node, unique in its cluster (default: the host name)"),
       with_help("data-dir", "directory for registrations and last known answers (default ./witan-agent-data)"),
-      {"advertise", "HOST", "address of the node (default: the machine's only private address, or else 127.0.0.1)",
+      {"advertise", "HOST",
+       "address of the node (default: the machine's only private address, or else that of the route to the members)",
        set_agent_address},
       {"config-dir", "DIR", "directory of .json and .hcl files like that of --consul-definitions (default: none)",
        set_agent_config_dir},
@@ -89,6 +89,22 @@ std::vector<Setting> make_agent_settings() {
   return out;
 }
 
+// The selected context does not count, because the callers of an agent would get the rights of the operator.
+Result<> apply_agent_context(Config& config, const ConfigSources& sources) {
+  const os::Context context = TRY(os::Contexts(sources.environment).read(config.client_agent->context));
+  if (!context.text.keys.empty())
+    return fail(Code::Invalid,
+                "an agent must not use the operator's context: make its own with `witan grant NAME --agent`");
+  const os::CertificateFiles files = context.files();
+  if (!config.tls.upstream && (files.has_authorities() || !files.certificate.empty())) config.tls.upstream = files;
+  const Parsed<void> named = set_agent_endpoints(config, context.text.get("endpoints"));
+  if (!named) return fail(Code::Invalid, named.error());
+  for (std::string* const token : {&config.consul.options.acl.agent_token, &config.consul.options.acl.dns_token}) {
+    if (token->empty()) *token = context.text.get("token");
+  }
+  return {};
+}
+
 }  // namespace
 
 std::span<const Setting> agent_settings() {
@@ -99,10 +115,22 @@ std::span<const Setting> agent_settings() {
 Config default_agent_config(const ConfigSources& sources) {
   const std::vector<std::string> addresses = private_addresses(sources.interfaces());
   Config config;
-  config.client_agent = ClientAgentConfig{.address = addresses.size() == 1 ? addresses[0] : "127.0.0.1"};
+  config.client_agent = ClientAgentConfig{.address = addresses.size() == 1 ? addresses[0] : ""};
   config.name = sources.host_name;
   config.data_dir = "witan-agent-data";
   return config;
+}
+
+Result<> complete_agent_config(Config& config, const ConfigSources& sources) {
+  ClientAgentConfig& agent = *config.client_agent;
+  if (!agent.context.empty() && !agent.endpoints.empty())
+    config.warnings.emplace_back("the context has no effect, because a setting names the endpoints");
+  if (!agent.context.empty() && agent.endpoints.empty()) TRY(apply_agent_context(config, sources));
+  if (!agent.address.empty()) return {};
+  const Result<std::string> chosen = choose_own_address(agent.endpoints, sources);
+  if (!chosen) return fail(Code::Invalid, chosen.error().message + ": set --advertise");
+  agent.address = *chosen;
+  return {};
 }
 
 Result<> check_client_agent(Config& config) {

@@ -8,6 +8,7 @@
 #include "api/consul/server.h"
 #include "api/zookeeper/path.h"
 #include "foundation/base/digest.h"
+#include "program/settings/cluster_settings.h"
 #include "program/settings/tls_settings.h"
 
 namespace witan::config {
@@ -469,11 +470,15 @@ constexpr Setting kSettings[] = {
      [](Config& c, std::string_view t) { return set_addresses(c.join, t); }},
     {"spare", "", "stay a learner until a voter has failed, and then take its place (default false)",
      [](Config& c, std::string_view t) { return set_bool(c.spare, t); }},
-    {"replace-after", "DURATION", "time for which a voter must have failed before this spare replaces it (default 5m)",
+    {"replace-after", "DURATION",
+     "time for which a voter must have failed before this spare replaces it (default 5m), or before this empty server "
+     "of --cluster replaces the member of its name (default 30s)",
      set_replace_after},
     {"zone", "NAME", "location of this member; a spare of the same zone replaces it first (default: none)", set_zone},
     {"leader-priority", "N", "the healthy voter with the highest priority becomes the leader (default 0)",
      [](Config& c, std::string_view t) { return store_parsed(parse_number(t, 0, 1'000'000), c.leader_priority); }},
+    {"slow-leader-handover", "true|false", "a leader that alone is slow hands over to a healthy voter (default true)",
+     [](Config& c, std::string_view t) { return set_bool(c.slow_leader_handover, t); }},
     {"heartbeat-ms", "MS", "interval between heartbeats of the leader (default 100)",
      [](Config& c, std::string_view t) { return set_milliseconds(c.heartbeat, t); }},
     {"election-ms", "MS", "time without a heartbeat after which an election starts (default 1000)",
@@ -564,7 +569,7 @@ Result<> check_etcd(Config& config) {
 
 // Runs after check_peers().
 Result<> check_join(Config& config) {
-  if (config.spare && !config.join_existing && !config.founding) {
+  if (config.spare && !config.join_existing && !config.founding && config.cluster.path.empty()) {
     return fail(Code::Invalid, "a spare cannot found a cluster: name a running member with --join");
   }
   if (config.join.empty()) return {};
@@ -656,6 +661,8 @@ Result<> check_zookeeper(Config& config) {
 std::span<const Setting> settings() {
   static const std::vector<Setting> all = [] {
     std::vector<Setting> out(std::begin(kSettings), std::end(kSettings));
+    out.insert(std::ranges::find(out, "etcd-listen", &Setting::name), cluster_settings().begin(),
+               cluster_settings().end());
     out.insert(std::ranges::find(out, "zookeeper-listen", &Setting::name), tls_settings().begin(),
                tls_settings().end());
     out.insert(std::ranges::find(out, "dns-listen", &Setting::name), federation_settings().begin(),
@@ -688,7 +695,8 @@ Result<> apply_setting(Config& config, const Setting& setting, std::string_view 
 Result<> check(Config& config) {
   TRY(config.refusals.note(check_etcd(config)));
   TRY(check_peers(config));
-  for (const auto check_part : {check_join, check_zookeeper, check_quorum_sasl, check_tls, check_federation}) {
+  for (const auto check_part :
+       {check_cluster_settings, check_join, check_zookeeper, check_quorum_sasl, check_tls, check_federation}) {
     TRY(config.refusals.note(check_part(config)));
   }
   if (!config.consul.dns_required) close_dns_beside_client_certificates(config);
@@ -750,7 +758,8 @@ void warn_of_open_ports(Config& config) {
 }  // namespace
 
 Result<> check_exposure(Config& config) {
-  warn_of_open_ports(config);
+  const bool is_closed_from_start = config.cluster.file && config.cluster.file->founders != 0;
+  if (!is_closed_from_start) warn_of_open_ports(config);
   std::vector<env::Address> ports = config.etcd.more_peer_listen;
   if (config.peer_listen) ports.push_back(*config.peer_listen);
   const auto open = std::ranges::find_if_not(ports, is_loopback);

@@ -19,6 +19,7 @@
 #include "foundation/env/address.h"
 #include "foundation/os/log.h"
 #include "program/settings/access_config.h"
+#include "program/settings/cluster_config.h"
 #include "program/settings/federation_config.h"
 #include "program/settings/refusals.h"
 #include "program/settings/sasl_users.h"
@@ -116,11 +117,12 @@ struct EtcdConfig {
 struct ClientAgentConfig {
   std::vector<env::Address> endpoints;  // of members; not empty
   bool peer_ports = false;              // the endpoints are peer ports; false: ports for etcd clients
-  std::string address;                  // of this machine in the catalog; not empty
+  std::string address;                  // of this machine in the catalog; empty until it is chosen
   // The signal also removes the node from the catalog, as `consul leave` does.
   bool leave_on_terminate = false;
   bool leave_on_interrupt = false;
   bool auto_encrypt = false;  // the members sign TlsConfig::self_signed
+  std::string context{};      // of --context
 };
 
 // How a server of `consul agent` finds its cluster.
@@ -152,9 +154,10 @@ struct Config {
   std::optional<env::Address> peer_listen = env::Address{.host = "127.0.0.1", .port = 2380};
   std::optional<env::Address> peer_advertise;  // none: check() sets it to peer_listen
   std::string cluster_key_file;                // empty: none
-  std::string cluster_key;      // a line of such a file, from Consul's `encrypt`; counts only without the file
+  std::string cluster_key;      // lines of such a file, from a cluster file, or from Consul's `encrypt` if it has none
   bool insecure_peers = false;  // allows a peer port without a key that other machines can reach
   TlsConfig tls;
+  ClusterConfig cluster;
   EtcdConfig etcd;
   ZooKeeperConfig zookeeper;
   ConsulConfig consul;
@@ -168,6 +171,7 @@ struct Config {
   Duration replace_after = seconds(300);
   std::string zone;
   uint32_t leader_priority = 0;
+  bool slow_leader_handover = true;
   std::optional<std::string> initial_cluster_token;  // none: a new cluster uses witan-cluster
   Duration heartbeat = milliseconds(100);
   Duration election = milliseconds(1000);

@@ -23,6 +23,7 @@ struct ConfigSources {
   std::vector<std::string> variables{};                                        // the names in the environment
   std::function<bool(const std::string&, const std::string&)> is_same_host{};  // may be null
   Refusals refusals{};
+  std::function<std::string(const std::string& host)> own_address_towards{};  // may be null
 };
 
 // Applies the WITAN_ variables of the settings `known`.

@@ -183,7 +183,8 @@ Result<> check_tls(Config& config) {
     if (!need.is_set || need.is_met) continue;
     TRY(config.refusals.note(fail(Code::Invalid, fmt::format("--{} needs --{}", need.name, need.needed))));
   }
-  if (own.has_authorities()) tls.clients.clients = os::ClientCertificates::Required;
+  if (!own.authorities_text.empty()) tls.clients.clients = os::ClientCertificates::Optional;
+  if (!own.authorities.empty() || own.trusts_system) tls.clients.clients = os::ClientCertificates::Required;
   return share_revocations(tls);
 }
 

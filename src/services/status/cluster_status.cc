@@ -341,7 +341,9 @@ std::vector<std::string> advice_for(const ClusterStatus& cluster) {
     }
     out.push_back(fmt::format("start or reconnect {} of these members: {}. No data is lost then",
                               missing_voters(cluster), fmt::join(silent, ", ")));
-    out.emplace_back("only if they are lost for good, stop a remaining member and run `witan recover` on its data");
+    out.emplace_back(
+        "only if they are lost for good, stop a remaining member and run `witan recover` on its data; with a cluster "
+        "file, see --recover");
   }
   if (!broken_links(answering_members(cluster)).empty()) {
     out.emplace_back("check the firewalls and peer addresses; the log of a member says why its connections fail");

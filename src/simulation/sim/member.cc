@@ -110,6 +110,8 @@ Member::Member(Context context, MachineId machine, node::Options options, node::
       clock_(context.scheduler) {
   // Room for a few large requests and answers.
   if (context.plan.clients.greedy > 0) options_.client_memory = env::MemoryBudget(size_t{2} << 20);
+  // The bugs of elections need rival candidates, which the order makes rare.
+  options_.campaigns_in_order = !context.plan.only_leader_churn;
   options_.data_dir = "data";
   options_.peer_listen = {.host = Network::host_of(machine), .port = kPeerPort};
   options_.peer_url = options_.peer_listen.url();

@@ -71,10 +71,9 @@ void admit(const Request& request, Context& context, const std::vector<Contact>&
   }
   for (const Contact& contact : contacts) {
     const std::string listed = listed_address(contact.member);
-    if (contact.member.is_learner && !contact.member.is_spare) {
-      return respond(fail(Code::Refused, fmt::format("the server at {0} is joining; if it does not run, remove it with "
-                                                     "`consul operator raft remove-peer -address={0}`",
-                                                     listed)));
+    // A server that has died before its vote blocks no other server.
+    if (contact.member.is_learner && !contact.member.is_spare && contact.silence < kFailureSilence) {
+      return respond(fail(Code::Refused, fmt::format("the server at {} is joining first", listed)));
     }
     // A single server is listed at a port that is not its peer port.
     if (contacts.size() == 1 && own && listed != own->text()) {
@@ -89,7 +88,8 @@ void admit(const Request& request, Context& context, const std::vector<Contact>&
     if (!result) return respond(result.error());
     respond(as_spare ? text_reply(200, std::string(kJoinAsSpare)) : empty_reply());
   };
-  monitor.change(node::AddMember{.peer_urls = {address}, .learner = true}, std::move(added), request.author);
+  monitor.change(node::AddMember{.peer_urls = {address}, .learner = true, .by_itself = true}, std::move(added),
+                 request.author);
 }
 
 // ---- Removing

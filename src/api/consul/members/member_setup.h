@@ -5,19 +5,13 @@
 #include <string>
 #include <vector>
 
+#include "core/node/founding/server_report.h"
 #include "foundation/env/address.h"
 #include "foundation/env/network.h"
 
 namespace witan::api::consul {
 
-// A server as it takes part in the founding of a cluster.
-struct Founder {
-  std::string address;  // of the peer port
-  std::string name;
-  std::string directory_uuid;
-
-  friend bool operator==(const Founder&, const Founder&) = default;
-};
+using node::founding::Founder;
 
 struct MemberSetup {
   env::Network* peers = nullptr;  // reaches the peer ports, and outlives the registry; null: no member can be called

@@ -19,24 +19,8 @@ inline constexpr std::string_view kJoinPath = "/v1/internal/server/join";
 // The body of that status 200 if a spare has replaced the member in the parameter `former`. The caller must then
 // become a spare, so that the number of voters stays the same.
 inline constexpr std::string_view kJoinAsSpare = "spare";
-// The limit of each list in a report, and of the addresses that a server asks.
-inline constexpr size_t kMostServers = 254;
 
-struct ServerReport {
-  Founder self;  // a member omits the directory
-  std::string datacenter;
-  uint64_t cluster_id = 0;           // 0: the server has no data
-  size_t expect = 0;                 // the number of founders; 0: the server does not found a cluster
-  std::string token;                 // of the cluster that the server would found
-  std::vector<std::string> servers;  // the addresses of other servers
-  std::vector<Founder> founders;     // by address: the list that the server proposes, or that has founded its cluster
-
-  friend bool operator==(const ServerReport&, const ServerReport&) = default;
-};
-
-std::string encode_report(const ServerReport& report);
-// Error: Invalid, also for a bad address or a list above kMostServers.
-Result<ServerReport> decode_report(std::string_view json);
+using node::founding::ServerReport;
 
 // Both return the bytes for MemberClient::call(). `former` is the removed member whose data the server has, or 0.
 std::string report_request(std::string_view from);

@@ -13,7 +13,6 @@ namespace {
 // In election timeouts. A member that has just stopped still counts as steady for one of them.
 constexpr int kSteadyForVote = 2;
 constexpr int kSteadyForLead = 10;
-constexpr int kLeastFailure = 2;
 
 constexpr int kMostDoublings = 6;
 constexpr Duration kTransfersCountFor = seconds(3600);
@@ -46,10 +45,18 @@ std::optional<Autopilot::Promotion> Autopilot::choose_promotion(const std::vecto
   for (const Seat& learner : seats) {
     const MemberWishes& wishes = learner.record.wishes;
     if (learner.votes || !has_caught_up(learner)) continue;
+    if (wishes.vote == MemberWishes::Vote::ByOperator) continue;
+    const Duration limit = replacement_limit(wishes.replace_after_ms, parts_.driver.options().election);
+    // A learner with the name of a voter can take only that voter's place.
+    const auto namesake = std::ranges::find_if(
+        seats, [&](const Seat& seat) { return seat.votes && seat.record.name == learner.record.name; });
+    if (learner.record.has_cluster_file && namesake != seats.end()) {
+      if (namesake->health.silent >= limit || planted(Bug::LiveMemberReplaced))
+        possible.push_back({&learner, &*namesake});
+      continue;
+    }
     if (wishes.vote == MemberWishes::Vote::WhenCaughtUp) possible.push_back({&learner, nullptr});
     if (wishes.vote != MemberWishes::Vote::AsSpare) continue;
-    const Duration limit =
-        std::max<Duration>(milliseconds(wishes.replace_after_ms), kLeastFailure * parts_.driver.options().election);
     for (const Seat& voter : seats) {
       if (voter.votes && voter.health.failed() >= limit) possible.push_back({&learner, &voter});
     }
@@ -73,8 +80,9 @@ void Autopilot::promote(Promotion promotion) {
   std::string text = fmt::format("{} has caught up and becomes a voter", learner.name);
   if (const Seat* const replaced = promotion.replaced) {
     change.leaving.push_back(replaced->record.number);
-    text = fmt::format("the spare {} replaces {} ({}), which has failed for {} s", learner.name, replaced->record.name,
-                       replaced->id, replaced->health.failed() / seconds(1));
+    text = fmt::format("the {} {} replaces {} ({}), which has failed for {} s",
+                       learner.name == replaced->record.name ? "new member" : "spare", learner.name,
+                       replaced->record.name, replaced->id, replaced->health.failed() / seconds(1));
   }
   is_busy_ = true;
   parts_.membership.change(std::move(change), [this, text](const Result<ChangeAnswer>& answer) {
@@ -89,13 +97,28 @@ void Autopilot::prefer_leader(const std::vector<Seat>& seats) {
   const Duration wait = (kSteadyForLead << std::min(transfers_, kMostDoublings)) * parts_.driver.options().election;
   if (transfers_ > 0 && now - last_transfer_ < wait) return;
 
-  const Seat* best = &*std::ranges::find(seats, parts_.driver.self(), &Seat::id);
+  const PaceWatch& pace = parts_.pace;
+  const bool is_slow = parts_.leaves_when_slow && pace.is_slow_alone();
+  const auto priority_of = [](const Seat& seat) { return seat.record.wishes.leader_priority; };
+  const uint32_t own_priority = priority_of(*std::ranges::find(seats, parts_.driver.self(), &Seat::id));
+  const Seat* best = nullptr;
   for (const Seat& seat : seats) {
-    const bool is_preferred = seat.record.wishes.leader_priority > best->record.wishes.leader_priority;
-    if (is_preferred && seat.votes && seat.health.steady >= wait) best = &seat;
+    // A preferred member that is slow would give the leadership back.
+    const bool is_preferred =
+        priority_of(seat) > own_priority && !(parts_.leaves_when_slow && pace.is_much_slower(seat.id));
+    const bool is_better = is_slow ? pace.is_quick(seat.id) : is_preferred;
+    if (!is_better || !seat.votes || seat.health.steady < wait) continue;
+    if (best == nullptr || priority_of(seat) > priority_of(*best)) best = &seat;
   }
-  if (best->id == parts_.driver.self()) return;
-  parts_.log.info("transferring the leadership to {}, which has a higher --leader-priority", best->record.name);
+  if (best == nullptr) return;
+  if (is_slow) {
+    parts_.log.warn(
+        "transferring the leadership to {}, because this member alone is slow: it waits {} ms for a processor, and {} "
+        "ms for a write",
+        best->record.name, pace.own().processor_us / 1000, pace.own().disk_us / 1000);
+  } else {
+    parts_.log.info("transferring the leadership to {}, which has a higher --leader-priority", best->record.name);
+  }
   ++transfers_;
   last_transfer_ = now;
   is_busy_ = true;

@@ -1,5 +1,6 @@
 // Autopilot: the changes that a leader makes without an operator. It promotes members that have joined, replaces failed
-// voters by spares (core M12), and moves the leadership to the preferred member (core M13).
+// voters by spares or by empty servers of their names (core M12, M16), and moves the leadership to the preferred
+// member or away from a slow one (core M13, M14).
 #pragma once
 
 #include <optional>
@@ -7,13 +8,13 @@
 #include "core/node/consensus/follower_watch.h"
 #include "core/node/consensus/leadership_transfer.h"
 #include "core/node/consensus/membership_server.h"
+#include "core/node/consensus/pace_watch.h"
 #include "core/node/consensus/raft_driver.h"
 #include "core/node/membership.h"
 #include "foundation/base/log.h"
 
 namespace witan::node {
 
-// Does nothing in a cluster whose members have no MemberWishes.
 class Autopilot {
  public:
   struct Parts {
@@ -21,6 +22,8 @@ class Autopilot {
     const FollowerWatch& followers;
     MembershipServer& membership;
     LeadershipTransfer& transfer;
+    const PaceWatch& pace;
+    bool leaves_when_slow = true;
     Logger log;
   };
 
@@ -45,7 +48,8 @@ class Autopilot {
   // A replacement comes before a new voter, and a spare in the zone of the failed voter before other spares.
   std::optional<Promotion> choose_promotion(const std::vector<Seat>& seats) const;
   void promote(Promotion promotion);
-  // Transfers the leadership to the steady voter with the highest priority, if that is above this member's.
+  // Transfers the leadership to the steady voter with the highest priority, if that is above this member's or
+  // if this member alone is slow.
   void prefer_leader(const std::vector<Seat>& seats);
 
   Parts parts_;

@@ -9,11 +9,12 @@ namespace witan::node {
 Consensus::Consensus(ConsensusOptions options, raft::Initial initial, env::Loop& loop, LogWriter& log,
                      SnapshotPort& snapshots, const StateRemotes& state, Rng rng, Logger logger)
     : options_(std::move(options)), loop_(loop), log_(log), snapshots_(snapshots), state_(state.state), logger_(logger),
-      driver_(options_.raft,
-              raft::Raft(options_.raft, std::move(initial), loop.now(), std::move(rng), logger.named("raft")), loop,
+      driver_(options_.raft, raft::Raft(options_.raft, std::move(initial), loop.now(), rng, logger.named("raft")), loop,
               *this),
       clock_(options_.raft.id, options_.newest_stamp, loop.now(), logger.named("clock")),
-      proposals_(driver_, *this, appender_, state.outcomes) {
+      proposals_(driver_, *this, appender_, state.outcomes),
+      pace_(driver_, *this, options_.processor_time, rng.fork("pace")) {
+  log_.on_write([this](Duration took) { pace_.on_write(took); });
   log_.on_durable([this](raft::Persist done) { on_durable(std::move(done)); });
   log_.on_failure([this](Error error) {
     driver_.feed(raft::StepDown{"the log cannot be written"});
@@ -23,6 +24,7 @@ Consensus::Consensus(ConsensusOptions options, raft::Initial initial, env::Loop&
 
 void Consensus::start() {
   peers_->set_levels(options_.levels);
+  finder_.emplace(options_.finder, driver_, *peers_, *this, logger_);
   driver_.start();
   on_configuration(driver_.raft().configuration());
   driver_.feed(raft::Wake{});
@@ -63,6 +65,7 @@ void Consensus::on_deadline() {
   if (driver_.is_leader()) {
     followers_.observe(loop_.now(), driver_.raft().progress(), driver_.raft().last_index());
     autopilot_.run();
+    pruning_.run();
   }
   const auto since = log_.busy_since();
   if (!since || stalled_ || loop_.now() - *since < options_.raft.election) return;
@@ -78,6 +81,7 @@ void Consensus::on_deadline() {
 void Consensus::on_raft_status(const raft::Status& before, const raft::Status& now) {
   if (before.leader != now.leader || before.term != now.term) {
     followers_.forget();
+    pace_.forget();
     if (planted(Bug::ChangeForgottenWithItsLeader)) changes_.fail_all();
     if (now.leader != kNoMember && now.leader != options_.raft.id) {
       logger_.info("following leader {} in term {}", now.leader, now.term);
@@ -93,6 +97,9 @@ void Consensus::on_raft_status(const raft::Status& before, const raft::Status& n
 // ---- Members ------------------------------------------------------------------------------------
 
 void Consensus::on_configuration(const raft::Configuration& configuration) {
+  options_.on_configuration(configuration);
+  publisher_.on_configuration();
+  if (configuration.members.size() > 1) pace_.start();
   update_peers();
   clock_.set_members(configuration);
   if (options_.observer != nullptr) options_.observer->configuration(configuration);
@@ -217,7 +224,8 @@ void Consensus::call_leader(CallKind kind, peer::Priority priority, Blob payload
 
 void Consensus::on_call(MemberId from, peer::Call call, peer::Responder respond) {
   const auto kind = static_cast<CallKind>(call.kind);
-  if (from == kNoMember && kind != CallKind::AskMembers && kind != CallKind::Join) {
+  constexpr CallKind kOpenCalls[] = {CallKind::AskMembers, CallKind::Join, CallKind::Whereabouts, CallKind::Admit};
+  if (from == kNoMember && std::ranges::count(kOpenCalls, kind) == 0) {
     return respond(encode_refusal(Error{Code::Refused, "only members may send this call"}));
   }
   switch (kind) {
@@ -227,6 +235,9 @@ void Consensus::on_call(MemberId from, peer::Call call, peer::Responder respond)
     case CallKind::Publish: return membership_.answer_publish(from, call, std::move(respond));
     case CallKind::AskMembers: return membership_.answer_members(from, std::move(respond));
     case CallKind::Join: return membership_.answer_join(from, call, std::move(respond));
+    case CallKind::Admit: return admissions_.answer(from, call, std::move(respond));
+    case CallKind::Whereabouts: return respond(finder_->answer(call));
+    case CallKind::Pace: return respond(encode_pace(pace_.own()));
     case CallKind::Report:
       if (reporter_) return reporter_(std::move(respond));
       return respond(encode_refusal(Error{Code::Refused, "this member makes no reports"}));

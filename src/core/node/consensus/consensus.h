@@ -12,28 +12,37 @@
 //   LeadershipTransfer  hands leadership over
 //   FollowerWatch       which followers answer the leader, and keep up with it
 //   Autopilot           promotes joined members and spares, and prefers leaders
+//   Admissions          lets empty servers join
+//   Pruning             removes the members that the operator no longer wants
+//   PaceWatch           whether the leader alone is slow
+//   MemberFinder        finds members that have moved
 //   ClusterClock        the stamps of entries
 //   MemberLevels        the feature levels of the other members
 #pragma once
 
 #include <cstddef>
 #include <cstdint>
+#include <functional>
 #include <memory>
 #include <optional>
 #include <utility>
 #include <vector>
 
 #include "core/node/calls.h"
+#include "core/node/consensus/admissions.h"
 #include "core/node/consensus/autopilot.h"
 #include "core/node/consensus/change_requests.h"
 #include "core/node/consensus/cluster_clock.h"
 #include "core/node/consensus/leader_stats.h"
 #include "core/node/consensus/leadership_transfer.h"
 #include "core/node/consensus/log_writer.h"
+#include "core/node/consensus/member_finder.h"
 #include "core/node/consensus/member_levels.h"
 #include "core/node/consensus/membership_server.h"
+#include "core/node/consensus/pace_watch.h"
 #include "core/node/consensus/proposal_appender.h"
 #include "core/node/consensus/proposal_sender.h"
+#include "core/node/consensus/pruning.h"
 #include "core/node/consensus/raft_driver.h"
 #include "core/node/consensus/record_publisher.h"
 #include "core/node/consensus/snapshot_port.h"
@@ -60,6 +69,10 @@ struct ConsensusOptions {
   raft::Levels levels;                        // of this member at the start (core C5)
   uint32_t written_at = 0;                    // Options::written_at, unless a mark states the level of the log
   Observer* observer = nullptr;
+  FinderOptions finder;
+  bool leaves_when_slow = true;
+  PaceWatch::ProcessorTime processor_time = nullptr;
+  std::function<void(const raft::Configuration&)> on_configuration;
 };
 
 class Consensus final : public peer::Handler, public ConsensusPort, private RaftHandler {
@@ -85,6 +98,7 @@ class Consensus final : public peer::Handler, public ConsensusPort, private Raft
   const raft::Configuration& configuration() const { return driver_.raft().configuration(); }
   // Reports that no other member can connect to this one.
   void set_unreachable() { membership_.set_unreachable(); }
+  void set_wanted(WantedNames names) { wanted_ = std::move(names); }
   size_t member_count() const { return driver_.raft().configuration().members.size(); }
   // Adds the metrics of the writes that wait for this member and its followers.
   void measure(env::MetricPage& page) const;
@@ -171,7 +185,12 @@ class Consensus final : public peer::Handler, public ConsensusPort, private Raft
   RecordPublisher publisher_{driver_, *this, membership_};
   LeadershipTransfer transfer_{driver_};
   FollowerWatch followers_{options_.raft.election};
-  Autopilot autopilot_{{driver_, followers_, membership_, transfer_, logger_}};
+  PaceWatch pace_;
+  Autopilot autopilot_{{driver_, followers_, membership_, transfer_, pace_, options_.leaves_when_slow, logger_}};
+  WantedNames wanted_;
+  Admissions admissions_{{driver_, followers_, membership_, *this, wanted_, logger_}};
+  Pruning pruning_{{driver_, followers_, membership_, *this, wanted_, logger_}};
+  std::optional<MemberFinder> finder_;  // from start() on
 
   bool wrong_release_ = false;       // see MemberLevels::check_release(); all messages are dropped
   bool stalled_ = false;             // the disk of the log does not respond, and this was logged

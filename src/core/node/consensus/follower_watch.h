@@ -19,6 +19,11 @@ struct FollowerHealth {
   Duration failed() const { return std::max(silent, unacknowledged); }
 };
 
+// The failure after which a member may be replaced. A short wish must not let one pause cost a member its place.
+inline Duration replacement_limit(uint32_t wished_ms, Duration election) {
+  return std::max<Duration>(milliseconds(wished_ms), 2 * election);
+}
+
 // Only the time in which this member has led and run counts, because a follower or a paused process hears no member.
 class FollowerWatch {
  public:

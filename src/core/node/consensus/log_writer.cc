@@ -67,6 +67,7 @@ void LogWriter::start() {
 void LogWriter::count_write(Instant begun) {
   const Instant now = loop_.now();
   writes_.add(now - begun);
+  if (written_) written_(now - begun);
   if (now - std::exchange(last_write_, now) > kRecentWrites) recent_.reset();
   recent_ <<= 1;
   recent_[0] = now - begun > kHealthyWrite;

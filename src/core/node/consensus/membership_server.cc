@@ -27,18 +27,25 @@ MemberId publisher_of(const MemberRecord& record, MemberId caller, const raft::C
 
 // ---- Changes ------------------------------------------------------------------------------------
 
+void MembershipServer::change(MemberChange change, Function<void(Result<ChangeAnswer>)> done) {
+  auto plan = [change = std::move(change)](const raft::Configuration& now, const ChangeContext& context) {
+    return plan_change(now, change, context);
+  };
+  change_by(std::move(plan), std::move(done));
+}
+
 // Checks which members respond now, by the heartbeats that follow the request. Earlier contact is not enough: a member
 // that has just failed would count as active for a while, and its last message may still arrive (core M5b).
-void MembershipServer::change(MemberChange change, Function<void(Result<ChangeAnswer>)> done) {
+void MembershipServer::change_by(Plan plan, Function<void(Result<ChangeAnswer>)> done) {
   const RequestTime asked{driver_.loop().now(), driver_.raft().round()};
   driver_.confirm_leadership(
-      [this, asked, change = std::move(change), done = std::move(done)](Result<raft::Index> led) mutable {
+      [this, asked, plan = std::move(plan), done = std::move(done)](Result<raft::Index> led) mutable {
         if (!led) return done(std::unexpected(std::move(led.error())));
-        begin_change(std::move(change), asked, std::move(done));
+        begin_change(std::move(plan), asked, std::move(done));
       });
 }
 
-void MembershipServer::begin_change(MemberChange change, RequestTime asked, Function<void(Result<ChangeAnswer>)> done) {
+void MembershipServer::begin_change(Plan plan, RequestTime asked, Function<void(Result<ChangeAnswer>)> done) {
   if (!driver_.is_leader()) return done(fail(Code::NotLeader, "this member is no longer the leader"));
   env::Loop& loop = driver_.loop();
   ChangeContext context{.now = loop.wall(),
@@ -51,7 +58,7 @@ void MembershipServer::begin_change(MemberChange change, RequestTime asked, Func
   for (raft::Progress& peer : context.progress) {
     if (!planted(Bug::RemovalCountsRecentMembers)) peer.recently_active = peer.round > asked.round;
   }
-  auto planned = plan_change(driver_.raft().configuration(), change, context);
+  auto planned = plan(driver_.raft().configuration(), context);
   if (planned) return propose_change(std::move(*planned), std::move(done));
   const MemberFailure why = planned.error();
   const bool unheard = why == MemberFailure::Unhealthy || why == MemberFailure::LearnerNotReady;
@@ -60,8 +67,8 @@ void MembershipServer::begin_change(MemberChange change, RequestTime asked, Func
   }
   // A quorum has responded. The other members get a little more time.
   loop.call_at(loop.now() + driver_.options().heartbeat / 2,
-               [this, asked, change = std::move(change), done = std::move(done)]() mutable {
-                 begin_change(std::move(change), asked, std::move(done));
+               [this, asked, plan = std::move(plan), done = std::move(done)]() mutable {
+                 begin_change(std::move(plan), asked, std::move(done));
                });
 }
 
@@ -98,8 +105,11 @@ void MembershipServer::record(MemberId id, const MemberRecord& published, Functi
         fail(Code::Refused,
              fmt::format("member {:x} is known with another data directory; remove it and add it again", id.value)));
   }
-  // The version is that of /zookeeper/config, which contains only the `zookeeper` field of this record (core T4).
-  const bool shows = record.zookeeper != published.zookeeper;
+  // The version is that of /zookeeper/config, which contains only the addresses in this record (core T4).
+  const bool has_moved = published.has_cluster_file && record.peer_urls != published.peer_urls;
+  const bool shows = record.zookeeper != published.zookeeper || has_moved;
+  if (has_moved) record.peer_urls = published.peer_urls;
+  record.has_cluster_file = published.has_cluster_file;
   record.name = published.name;
   record.client_urls = published.client_urls;
   record.zookeeper = published.zookeeper;
@@ -174,14 +184,14 @@ void MembershipServer::answer_join(MemberId from, const peer::Call& call, peer::
   });
 }
 
-Blob MembershipServer::member_list(bool confirmed) const {
+MembersAnswer MembershipServer::list(bool confirmed) const {
   const raft::Configuration& newest = driver_.raft().configuration();
-  return encode_members(MembersAnswer{.cluster_id = options_.cluster_id,
-                                      .token = options_.token,
-                                      .members = list_members(newest),
-                                      .version = newest.version,
-                                      .from = driver_.self(),
-                                      .confirmed = confirmed && !newest.joint});
+  return MembersAnswer{.cluster_id = options_.cluster_id,
+                       .token = options_.token,
+                       .members = list_members(newest),
+                       .version = newest.version,
+                       .from = driver_.self(),
+                       .confirmed = confirmed && !newest.joint};
 }
 
 }  // namespace witan::node

@@ -34,6 +34,10 @@ class MembershipServer {
   // Appends a change to the log after a quorum has confirmed that this member is the leader. The error of the Result is
   // NotLeader or that of raft::ProposeMembership; a MemberFailure rejects the change itself.
   void change(MemberChange change, Function<void(Result<ChangeAnswer>)> done);
+  // The same for a change that no client can request. `plan` may be called several times.
+  using Plan = Function<std::expected<PlannedChange, MemberFailure>(const raft::Configuration&, const ChangeContext&)>;
+  void change_by(Plan plan, Function<void(Result<ChangeAnswer>)> done);
+  MembersAnswer list(bool confirmed) const;
   // Writes the record that a started member has published to the membership. Errors: NotFound; Refused: the member has
   // another data directory than before (core M1b); those of raft::ProposeMembership.
   void record(MemberId id, const MemberRecord& published, Function<void(Result<>)> done);
@@ -51,9 +55,9 @@ class MembershipServer {
     uint64_t round;  // the last heartbeat round that began before `when`
   };
 
-  void begin_change(MemberChange change, RequestTime asked, Function<void(Result<ChangeAnswer>)> done);
+  void begin_change(Plan plan, RequestTime asked, Function<void(Result<ChangeAnswer>)> done);
   void propose_change(PlannedChange planned, Function<void(Result<ChangeAnswer>)> done);
-  Blob member_list(bool confirmed) const;
+  Blob member_list(bool confirmed) const { return encode_members(list(confirmed)); }
 
   MembershipOptions options_;
   RaftDriver& driver_;

@@ -9,9 +9,16 @@ namespace witan::node {
 RecordPublisher::~RecordPublisher() { driver_.loop().cancel(timer_); }
 
 void RecordPublisher::publish(MemberRecord self, Task done) {
-  record_ = std::move(self);
+  record_ = own_ = std::move(self);
   done_ = std::move(done);
   try_again();
+}
+
+void RecordPublisher::on_configuration() {
+  const raft::Member* me = driver_.raft().configuration().find(driver_.self());
+  if (record_ || !own_.has_cluster_file || me == nullptr || record_of(*me).peer_urls == own_.peer_urls) return;
+  record_ = own_;
+  timer_ = driver_.loop().call_at(driver_.loop().now(), [this] { try_again(); });
 }
 
 void RecordPublisher::try_again() {
@@ -64,7 +71,8 @@ bool RecordPublisher::is_address_recorded() const {
 }
 
 bool RecordPublisher::are_wishes_recorded() const {
-  return record_of(*driver_.raft().configuration().find(driver_.self())).wishes == record_->wishes;
+  const MemberRecord present = record_of(*driver_.raft().configuration().find(driver_.self()));
+  return present.wishes == record_->wishes && present.has_cluster_file == record_->has_cluster_file;
 }
 
 bool RecordPublisher::is_published() const {

@@ -22,6 +22,9 @@ class RecordPublisher {
   // Runs `done` when the committed configuration contains the record. Under a leader of an older version,
   // `done` does not wait for a new peer address, which is published when a leader can record it.
   void publish(MemberRecord self, Task done);
+  // Publishes the record of a member with a cluster file again, if the configuration has another address. A member that
+  // returns to an earlier address finds that address in its own log, and learns of the last one only from the leader.
+  void on_configuration();
 
  private:
   void try_again();
@@ -35,6 +38,7 @@ class RecordPublisher {
   MemberCalls& calls_;
   MembershipServer& membership_;
   std::optional<MemberRecord> record_;  // set until it is published
+  MemberRecord own_;
   Task done_;
   std::optional<raft::Term> old_leader_;  // a term whose leader does not record peer addresses
   env::TimerId timer_ = 0;

@@ -24,8 +24,14 @@ void AccessSetup::stop(Task done) {
   loop_.post(std::move(done));
 }
 
+// The secret outlasts `auth disable`, so a later start does not undo that command.
+bool AccessSetup::awaits_securing(const auth::Tables& tables) const {
+  return on_secured_ && (tables.revision <= founding_revision_ || tables.settings.secret.empty());
+}
+
 void AccessSetup::run() {
-  const bool has_work = is_first_ || (wishes_.enable && !access_.enabled());
+  if (on_secured_ && !awaits_securing(access_.judge().tables())) std::exchange(on_secured_, nullptr)();
+  const bool has_work = is_first_ || on_secured_ || (wishes_.enable && !access_.enabled());
   if (!has_work || busy_ || stopped_ || client_.view().leader == kNoMember) return;
   busy_ = true;
   const auto planner = [this](const auth::Tables& tables, auth::Change& change) {
@@ -39,17 +45,20 @@ void AccessSetup::run() {
 // A change creates at most one user or token, so the password comes first and alone.
 void AccessSetup::plan(const auth::Tables& tables, auth::Change& change) {
   auth::Settings& settings = change.put.settings;
+  const bool secures = awaits_securing(tables);
   // Imported tables may be enabled without the secret that signs tokens.
-  if (wishes_.enable || (settings.enabled && wishes_.root_password)) access_.enable(change);
+  if (secures || wishes_.enable || (settings.enabled && wishes_.root_password)) access_.enable(change);
   settings.default_allow = wishes_.default_allow.value_or(settings.default_allow);
   const uint32_t revision = change.next_revision();
-  if (wishes_.root_password) {
+  if (wishes_.root_password || secures) {
     const auth::User* const before = tables.user(auth::kRoot);
     auth::User root = before != nullptr ? *before : auth::User{.name = std::string(auth::kRoot), .created = revision};
     if (std::ranges::count(root.roles, auth::kRoot) == 0) root.roles.emplace_back(auth::kRoot);
     std::ranges::sort(root.roles);
-    root.password = root_hash_;
-    root.credentials = revision;
+    if (wishes_.root_password) {
+      root.password = root_hash_;
+      root.credentials = revision;
+    }
     change.put.users.push_back(std::move(root));
   } else if (!wishes_.management_secret.empty() && settings.bootstrapped_at == 0 &&
              access_.judge().token_with_secret(wishes_.management_secret) == nullptr) {

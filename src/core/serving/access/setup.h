@@ -2,9 +2,11 @@
 // because an operator who can start a member can read all its data anyway.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <string>
+#include <utility>
 
 #include "core/serving/access/access_control.h"
 #include "core/serving/front_end.h"
@@ -18,8 +20,12 @@ struct AccessWishes {
   std::optional<bool> default_allow;         // set once at each start
   std::string management_secret;             // of a token of root that is created unless the cluster was bootstrapped
   std::optional<std::string> root_password;  // creates the user root, or replaces its password
+  // In a cluster that was founded from a cluster file (core M18): the revision of the tables at the founding, and a
+  // function that runs once, when this member has applied the change that first switched access control on.
+  uint32_t founding_revision = 0;
+  std::function<void()> on_secured{};
 
-  bool any() const { return enable || default_allow || !management_secret.empty() || root_password; }
+  bool any() const { return enable || default_allow || !management_secret.empty() || root_password || on_secured; }
 };
 
 // A front end without a port. It tries again each second until a change is made.
@@ -40,6 +46,8 @@ class AccessSetup final : public FrontEnd, private node::ChangeListener {
   void on_stop() override { stopped_ = true; }
 
   void run();
+  // True if access control has never been on since the founding from a cluster file.
+  bool awaits_securing(const auth::Tables& tables) const;
   void plan(const auth::Tables& tables, auth::Change& change);
   void on_changed(const Result<>& changed);
 
@@ -47,11 +55,13 @@ class AccessSetup final : public FrontEnd, private node::ChangeListener {
   node::Client& client_;
   AccessControl access_;
   AccessWishes wishes_;  // the wishes that are not fulfilled yet
+  const uint32_t founding_revision_ = wishes_.founding_revision;
+  std::function<void()> on_secured_ = std::exchange(wishes_.on_secured, nullptr);  // null after its call
   std::string root_hash_;
   const Logger log_;
   env::Timer retry_;
   std::string problem_;
-  bool is_first_ = true;
+  bool is_first_ = wishes_.any();
   bool has_failed_ = false;
   bool busy_ = false;
   bool stopped_ = false;

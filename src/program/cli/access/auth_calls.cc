@@ -165,9 +165,4 @@ Result<auth::TrialReport> AuthCalls::trial_report(bool clear) const {
   return std::move(*report);
 }
 
-void use_token(const Client& client, std::string token) {
-  library::Access::engine(client)->post(
-      [token = std::move(token)](client::Api& api) { api.channel().set_common_headers({{"token", token}}); });
-}
-
 }  // namespace witan::cli

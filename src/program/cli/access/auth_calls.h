@@ -65,7 +65,4 @@ class AuthCalls {
   const Client& client_;
 };
 
-// Adds a login token or the secret of a Consul token to all later requests of a client without a user.
-void use_token(const Client& client, std::string token);
-
 }  // namespace witan::cli

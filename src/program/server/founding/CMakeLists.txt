@@ -1,2 +1,3 @@
-witan_part(SOURCES candidacy.cc entrance.cc bootstrap_server.cc search.cc verdict.cc
-           HEADERS candidacy.h entrance.h bootstrap_server.h search.h verdict.h TESTS search_test.cc)
+witan_part(SOURCES bootstrap_server.cc entrance.cc http_messenger.cc arrive.cc
+           HEADERS bootstrap_server.h entrance.h http_messenger.h startup_wait.h arrive.h
+           TESTS search_test.cc)

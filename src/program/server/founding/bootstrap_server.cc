@@ -4,6 +4,8 @@
 
 #include <fmt/format.h>
 
+#include "api/consul/member_client.h"
+#include "api/consul/members/server_report.h"
 #include "api/consul/router.h"
 #include "core/peer/frame.h"
 
@@ -30,7 +32,7 @@ class BootstrapServer::EarlyPeer final : private env::ConnectionHandler {
   bool refused_ = false;
 };
 
-BootstrapServer::BootstrapServer(env::Loop& loop, Search& search, discovery::Options options,
+BootstrapServer::BootstrapServer(env::Loop& loop, node::founding::Search& search, discovery::Options options,
                                  const registry::Member& self)
     : loop_(loop), search_(search), options_(std::move(options)), view_(options_, {}),
       http_(loop, *this, {.idle = seconds(120), .max_connections = 1024, .max_body = discovery::kMaxBody}),

@@ -6,7 +6,7 @@
 #include <memory>
 
 #include "api/consul/reply.h"
-#include "program/server/founding/search.h"
+#include "core/node/founding/search.h"
 #include "services/discovery/view.h"
 
 namespace witan::server::founding {
@@ -14,7 +14,8 @@ namespace witan::server::founding {
 class BootstrapServer final : private api::HttpHandler {
  public:
   // `loop` and `search` must outlive the bootstrap server. `self` is the only member that the endpoints show.
-  BootstrapServer(env::Loop& loop, Search& search, discovery::Options options, const registry::Member& self);
+  BootstrapServer(env::Loop& loop, node::founding::Search& search, discovery::Options options,
+                  const registry::Member& self);
   ~BootstrapServer() override;
 
   // Both targets close their connections after the end of the bootstrap server.
@@ -29,7 +30,7 @@ class BootstrapServer final : private api::HttpHandler {
   Result<api::consul::Reply> reply_to(const wire::Http1Request& http, const env::PeerInfo& peer);
 
   env::Loop& loop_;
-  Search& search_;
+  node::founding::Search& search_;
   const discovery::Options options_;
   discovery::View view_;
   api::HttpServer http_;

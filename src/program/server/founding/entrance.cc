@@ -7,34 +7,24 @@
 #include <fmt/format.h>
 #include <fmt/ranges.h>
 
-#include "core/node/calls.h"
+#include "api/consul/members/server_report.h"
+#include "core/node/bootstrap.h"
 #include "core/node/data_directory.h"
-#include "core/node/membership.h"
+#include "core/node/founding/first_start.h"
 #include "foundation/env/replace_file.h"
-#include "foundation/os/signals.h"
 #include "program/server/founding/bootstrap_server.h"
+#include "program/server/founding/http_messenger.h"
+#include "program/server/founding/startup_wait.h"
 
 namespace witan::server::founding {
 namespace {
 
+using node::founding::Candidacy, node::founding::Founder, node::founding::Knowledge, node::founding::Verdict;
+using node::founding::erase_candidacy;
+
 constexpr std::string_view kSingleToken = "witan-cluster";  // the default of node::Options
-// A script that starts the servers one after the other would otherwise wait for the first server for ever.
-constexpr Duration kReadyWhileWaiting = seconds(1);
 
 std::string peer_url_of(const std::string& address) { return "http://" + address; }
-
-std::vector<node::Options::Initial> first_members(const std::vector<Founder>& founders) {
-  std::set<std::string> names;
-  for (const Founder& founder : founders) names.insert(founder.name);
-  std::vector<node::Options::Initial> out;
-  out.reserve(founders.size());
-  for (const Founder& founder : founders) {
-    out.push_back({.name = names.size() == founders.size() ? founder.name : founder.address,
-                   .peer_url = peer_url_of(founder.address),
-                   .directory_uuid = founder.directory_uuid});
-  }
-  return out;
-}
 
 template <class Addresses>
 node::Options joining_at(const Addresses& addresses, node::Options options) {
@@ -42,26 +32,6 @@ node::Options joining_at(const Addresses& addresses, node::Options options) {
   options.initial_cluster.clear();
   for (const std::string& address : addresses) options.initial_cluster.push_back({address, peer_url_of(address)});
   return options;
-}
-
-// The members that the directory knew when it was created.
-std::vector<Founder> first_members_of(const node::Identity& identity) {
-  std::vector<Founder> out;
-  const auto add = [&](const std::vector<std::string>& urls, const std::string& name, const std::string& uuid) {
-    if (const auto address = env::parse_address(urls.empty() ? "" : urls.front())) {
-      out.push_back({address->text(), name, uuid});
-    }
-  };
-  if (const auto joined = node::decode_members(identity.known_members)) {
-    for (const node::MemberInfo& member : joined->members) add(member.peer_urls, member.name, "");
-  }
-  if (const auto founded = raft::decode_configuration(identity.initial_configuration)) {
-    for (const raft::Member& member : founded->members) {
-      const node::MemberRecord record = node::record_of(member);
-      add(record.peer_urls, record.name, record.directory_uuid);
-    }
-  }
-  return out;
 }
 
 // An empty file in the data directory of a server that has come back after its replacement. The server is a spare at
@@ -100,7 +70,10 @@ std::set<std::string> Entrance::seeds() const {
 }
 
 Result<std::optional<node::Options>> Entrance::enter(node::Options options) {
-  if (!config_.founding) return std::optional(std::move(options));
+  if (!config_.founding) {
+    TRY(check_first_start(options));
+    return std::optional(std::move(options));
+  }
   if (config_.join_existing) return std::optional(joining_at(seeds(), std::move(options)));
   env::Disk& disk = parts_.environment.disk;
   const auto lock = TRY(node::lock_directory(options, disk));
@@ -115,12 +88,12 @@ Result<std::optional<node::Options>> Entrance::enter(node::Options options) {
     if (verdict->step == Verdict::Step::Join) {
       log_.info("joining the cluster of {} as a learner", fmt::join(verdict->members, ", "));
       // The old data is kept until now, so that a server that has left never founds a cluster.
-      if (identity) TRY(forget_former_member(disk, options.data_dir, verdict->as_spare));
+      if (identity) TRY(forget_former_member(disk, options.data_dir, verdict->admission == api::consul::kJoinAsSpare));
       TRY(erase_candidacy(disk, options.data_dir));
       return std::optional(joining_at(verdict->members, std::move(options)));
     }
     log_.info("founding a cluster of {}", fmt::join(addresses_of(verdict->founders), ", "));
-    options.initial_cluster = first_members(verdict->founders);
+    options.initial_cluster = node::first_members(verdict->founders);
     if (verdict->founders.size() > 1) return std::optional(std::move(options));
   }
   options.peer_url = setup_.address_if_alone.url();
@@ -162,20 +135,14 @@ Result<Knowledge> Entrance::recall(const std::optional<node::Identity>& removed)
 Result<std::optional<Verdict>> Entrance::search(Knowledge known) {
   os::Loop& loop = parts_.loop;
   const node::Environment& environment = parts_.environment;
-  Result<std::optional<Verdict>> result;
-  bool ended = false;  // a second stop() would end the next run of the loop
-  const os::Signals signals(loop, [&](int number) {
-    log_.info("signal {}: stopping", number);
-    result = std::optional<Verdict>();
-    if (!std::exchange(ended, true)) loop.stop();
-  });
-  Search search({loop, environment.network, environment.disk, config_.data_dir, log_}, std::move(known),
-                [&](Result<Verdict> verdict) {
-                  if (ended) return;
-                  ended = true;
-                  result = verdict ? Result<std::optional<Verdict>>(std::move(*verdict)) : verdict.error();
-                  loop.stop();
-                });
+  StartupWait wait(loop, parts_.supervisor, log_);
+  Verdict result;
+  HttpMessenger messenger(loop, environment.network);
+  node::founding::Search search({loop, messenger, environment.disk, config_.data_dir, log_, environment.names},
+                                std::move(known), [&](const Result<Verdict>& verdict) {
+                                  if (verdict) result = *verdict;
+                                  wait.end(verdict ? Result<>() : verdict.error());
+                                });
   discovery::Options options = config_.consul.options;
   options.name = config_.name;
   options.address = config_.peer_advertise->host;
@@ -193,10 +160,38 @@ Result<std::optional<Verdict>> Entrance::search(Knowledge known) {
   if (config_.consul.listen) TRY(listen(parts_.clients, *config_.consul.listen, bootstrap_server.http_target()));
   for (const env::Address& more : config_.consul.more_listen)
     TRY(listen(parts_.clients, more, bootstrap_server.http_target()));
-  env::Timer ready(loop);
-  ready.start(kReadyWhileWaiting, [this] { parts_.supervisor.notify("READY=1\nSTATUS=waiting for other servers"); });
-  loop.run();
+  const bool has_verdict = TRY(wait.run());
+  return has_verdict ? std::optional(std::move(result)) : std::nullopt;
+}
+
+// Node::prepare() reports the errors of the directory and of the settings.
+Result<> Entrance::check_first_start(const node::Options& options) {
+  if (options.join_existing || options.initial_cluster.size() < 2) return {};
+  const auto present = node::read_identity(parts_.environment.disk, options.data_dir);
+  const Result<node::Identity> self = node::make_initial_identity(options, "");
+  if (!present || *present || !self) return {};
+  Result<> result;
+  std::optional<node::founding::FirstStartCheck> check;
+  parts_.loop.post([&] {
+    check.emplace(options, parts_.environment, *self, [&](Result<> checked) {
+      result = std::move(checked);
+      parts_.loop.stop();
+    });
+  });
+  parts_.loop.run();
   return result;
+}
+
+// After changes of the membership the setting is only outdated. But lone members that each list the others are separate
+// clusters, and each of them grants the same lock.
+void Entrance::warn_of_ignored_members(const node::Node& node) const {
+  const bool lists_others = config_.initial_cluster.size() > 1 || !config_.join.empty();
+  if (!lists_others || !node.is_alone()) return;
+  log_.warn(
+      "the members in {} are ignored, because {} already has a cluster of only this member: add the others with `witan "
+      "member add`, "
+      "or empty the directory if this member should belong to their cluster",
+      config_.join.empty() ? "--initial-cluster" : "--join", config_.data_dir);
 }
 
 Result<node::Options> Entrance::settle(node::Options options) {
@@ -219,7 +214,10 @@ Result<node::Options> Entrance::settle(node::Options options) {
 }
 
 Result<> Entrance::check(const node::Node& node) const {
-  if (!config_.founding) return {};
+  if (!config_.founding) {
+    warn_of_ignored_members(node);
+    return {};
+  }
   const size_t expect = config_.founding->expect;
   if (expect == 1 && seeds().size() == 1 && !node.is_alone()) {
     log_.warn("this server founds a second cluster if it loses its disk: replace -bootstrap by -retry-join");

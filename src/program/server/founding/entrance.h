@@ -1,5 +1,5 @@
-// Entrance: the steps that the start of a server of `consul agent` has in addition to the start of any member. Without
-// Config::founding, no step changes anything. All methods run on the thread of the node's loop.
+// Entrance: the steps before the start of a member without a cluster file. Most are for a server of `consul agent`,
+// which has Config::founding. All methods run on the thread of the node's loop.
 #pragma once
 
 #include <optional>
@@ -8,10 +8,10 @@
 
 #include "api/consul/link/internal_port.h"
 #include "api/consul/members/member_setup.h"
+#include "core/node/founding/verdict.h"
 #include "core/node/identity.h"
 #include "core/node/node.h"
 #include "foundation/os/loop.h"
-#include "program/server/founding/verdict.h"
 #include "program/server/process.h"
 #include "program/settings/config.h"
 
@@ -45,8 +45,11 @@ class Entrance {
 
  private:
   std::set<std::string> seeds() const;
-  Result<Knowledge> recall(const std::optional<node::Identity>& removed) const;
-  Result<std::optional<Verdict>> search(Knowledge known);
+  Result<node::founding::Knowledge> recall(const std::optional<node::Identity>& removed) const;
+  Result<std::optional<node::founding::Verdict>> search(node::founding::Knowledge known);
+  // Refuses an empty directory if the members of the initial cluster know this member with another one.
+  Result<> check_first_start(const node::Options& options);
+  void warn_of_ignored_members(const node::Node& node) const;
 
   const config::Config& config_;
   const Parts parts_;

@@ -1,4 +1,4 @@
-#include "program/server/founding/search.h"
+#include "core/node/founding/search.h"
 
 #include <algorithm>
 #include <deque>
@@ -9,13 +9,20 @@
 #include <gtest/gtest.h>
 
 #include "api/consul/link/internal_port.h"
+#include "api/consul/members/server_report.h"
 #include "core/serving/http_server.h"
 #include "foundation/env/testing/memory_disk.h"
 #include "foundation/env/testing/test_network.h"
 #include "foundation/wire/url.h"
+#include "program/server/founding/http_messenger.h"
 
 namespace witan::server::founding {
 namespace {
+
+using node::founding::Candidacy, node::founding::Founder, node::founding::Knowledge, node::founding::Search;
+using node::founding::decode_report, node::founding::encode_report;
+using node::founding::erase_candidacy, node::founding::open_candidacy;
+using node::founding::ServerReport, node::founding::Verdict;
 
 std::string address_of_server(uint64_t number) { return fmt::format("10.0.0.1:{}", 8000 + number); }
 
@@ -44,14 +51,16 @@ class SearchingServer final : private api::HttpHandler {
                     .seeds = {address_},
                     .promised = candidacy.promised};
     for (const uint64_t seed : seeds) known.seeds.insert(address_of_server(seed));
-    search_.emplace(Search::Parts{loop_, network_, disk_, "data"}, std::move(known), [this](Result<Verdict> verdict) {
-      joined = verdict->step == Verdict::Step::Join;
-      founders = verdict->founders;
-      EXPECT_TRUE(erase_candidacy(disk_, "data"));
-    });
+    search_.emplace(Search::Parts{loop_, messenger_.emplace(loop_, network_), disk_, "data"}, std::move(known),
+                    [this](Result<Verdict> verdict) {
+                      joined = verdict->step == Verdict::Step::Join;
+                      founders = verdict->founders;
+                      EXPECT_TRUE(erase_candidacy(disk_, "data"));
+                    });
   }
   void kill() {
     search_.reset();
+    messenger_.reset();
     listener_.reset();
     if (http_) http_->close_all();
     http_.reset();
@@ -88,6 +97,7 @@ class SearchingServer final : private api::HttpHandler {
   env::testing::MemoryDisk disk_;
   std::optional<api::HttpServer> http_;
   std::unique_ptr<env::Listener> listener_;
+  std::optional<HttpMessenger> messenger_;
   std::optional<Search> search_;
 };
 
@@ -109,7 +119,7 @@ struct SearchingServers {
   size_t clusters() const {
     std::set<std::string> lists;
     for (const SearchingServer& server : all) {
-      if (!server.founders.empty()) lists.insert(api::consul::encode_report({.founders = server.founders}));
+      if (!server.founders.empty()) lists.insert(encode_report({.founders = server.founders}));
     }
     return lists.size();
   }
@@ -247,10 +257,10 @@ TEST(Founding, CrashesAndWipesNeverMakeTwoClusters) {
 TEST(ServerReport, RefusesBadTextsAndKeepsAllFields) {
   const ServerReport report{{"a:1", "a", "u"}, "dc1", UINT64_MAX, 3, "t", {"[::1]:2"}, {{"b:1", "b", "v"}}};
   const std::string text = encode_report(report);
-  EXPECT_EQ(api::consul::decode_report(text).value(), report);
-  for (size_t size = 0; size < text.size(); ++size) EXPECT_FALSE(api::consul::decode_report(text.substr(0, size)));
-  EXPECT_FALSE(api::consul::decode_report(R"({"self":{"address":"a:1"},"servers":["b"]})"));
-  EXPECT_FALSE(api::consul::decode_report(R"({"self":{"address":"a:1"},"expect":-1})"));
+  EXPECT_EQ(decode_report(text).value(), report);
+  for (size_t size = 0; size < text.size(); ++size) EXPECT_FALSE(decode_report(text.substr(0, size)));
+  EXPECT_FALSE(decode_report(R"({"self":{"address":"a:1"},"servers":["b"]})"));
+  EXPECT_FALSE(decode_report(R"({"self":{"address":"a:1"},"expect":-1})"));
 }
 
 }  // namespace

@@ -80,13 +80,15 @@ class MetricsPort final : private api::HttpHandler {
   std::unique_ptr<env::Listener> listener_;
 };
 
-Connection destination_of(const Arguments& arguments) {
+Result<Connection> destination_of(const Arguments& arguments) {
+  if (arguments.has("--to-context"))
+    return connection_of(TRY(os::Contexts::of_process().read(arguments.text("--to-context"))));
   const char* const user = std::getenv("WITAN_TO_USER");  // NOLINT(concurrency-mt-unsafe): no thread sets variables
-  return {arguments.text("--to"),
-          {.cacert = arguments.text("--to-cacert"),
-           .cert = arguments.text("--to-cert"),
-           .key = arguments.text("--to-key"),
-           .user = arguments.text("--to-user", user == nullptr ? "" : user)}};
+  return Connection{arguments.text("--to"),
+                    {.cacert = arguments.text("--to-cacert"),
+                     .cert = arguments.text("--to-cert"),
+                     .key = arguments.text("--to-key"),
+                     .user = arguments.text("--to-user", user == nullptr ? "" : user)}};
 }
 
 // The loop, the log and the connections of one mirror or verification.
@@ -98,7 +100,7 @@ struct MirrorProcess {
     sink =
         os::make_log_sink({.format = command.json ? os::LogFormat::Json : os::LogFormat::Text, .waiting_lines = 256});
     TRY(source.open(loop, network, command.connection));
-    return destination.open(loop, network, destination_of(arguments));
+    return destination.open(loop, network, TRY(destination_of(arguments)));
   }
   Logger log() const { return {sink.get(), "mirror"}; }
 
@@ -171,6 +173,8 @@ int run_verification(const ClientCommand& command, const Arguments& arguments) {
 }
 
 int run_mirror(const Client& /*client*/, const ClientCommand& command, const Arguments& arguments) {
+  if (arguments.has("--to") == arguments.has("--to-context"))
+    return fail_usage("--to is required, or --to-context in its place");
   if (arguments.has("--verify")) return run_verification(command, arguments);
   if (arguments.has("--repair")) {
     return fail_usage("--repair needs --verify");
@@ -192,7 +196,8 @@ CommandFamily mirror_command() {
   constexpr std::string_view kSummary = "Copy the keys with a prefix to another cluster, and keep the copy up to date.";
   std::vector<Parameter> parameters = {
       {"PREFIX", Kind::Text, "the prefix of the keys in the source", {}, true},
-      {"--to", Kind::Name, "the endpoints of the destination", "ENDPOINTS", true},
+      {"--to", Kind::Name, "the endpoints of the destination", "ENDPOINTS"},
+      {"--to-context", Kind::Name, "the context of the destination, in place of --to and its credentials", "NAME|FILE"},
       {"--to-prefix", Kind::Text, "the prefix in the destination (default: PREFIX)", "PREFIX"},
       {"--to-cacert", Kind::Name, "as --cacert, for the destination", "FILE"},
       {"--to-cert", Kind::Name, "as --cert, for the destination", "FILE"},

@@ -49,7 +49,7 @@ TEST(Failover, AKilledLeaderIsReplacedWithinAnElectionTimeout) {
     without_leader += world.world().scheduler().now() - death;
     world.bring_back(old);
   }
-  EXPECT_LT(without_leader / kRounds, milliseconds(400));
+  EXPECT_LT(without_leader / kRounds, milliseconds(80));
 }
 
 // A leader that refuses connections of a single follower looks like a dead leader to this follower, but not to the

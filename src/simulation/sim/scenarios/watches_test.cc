@@ -229,7 +229,10 @@ TEST(Watches, NoPutIsInProgressWhenAWorldRests) {
   Client client = world.client(world.leader());
   client.put("a", "1").expect_ok();
   world.run_for(seconds(1));
-  client.patience(std::chrono::microseconds(100)).put("a", "2").expect_unknown();
+  // The put must be in the log before its client gives up (core P6), and must not be committed by then.
+  const Instant synced = world.world().scheduler().now() + milliseconds(30);
+  for (const MachineId machine : {1U, 2U, 3U}) world.member(machine).pace().stall_until(synced);
+  client.patience(milliseconds(10)).put("a", "2").expect_unknown();
   const auto& ledger = world.world().observer().ledger();
   const uint64_t given_up_at = ledger.highest().index;
   EXPECT_FALSE(world.world().wait_for_rest(seconds(60)));

@@ -5,25 +5,27 @@
 #include <string>
 #include <vector>
 
-#include "api/consul/members/member_setup.h"
+#include "core/node/founding/server_report.h"
 #include "foundation/base/rng.h"
 #include "foundation/env/disk.h"
 
-namespace witan::server::founding {
-
-using api::consul::Founder;
+namespace witan::node::founding {
 
 struct Candidacy {
   Founder self;
   // The addresses of the only servers with which this server may found a cluster, its own included. Sorted.
   std::vector<std::string> promised;
+  // With a cluster file, in place of `promised`: the only list that this directory may found, and the token of that
+  // list.
+  std::vector<Founder> founders{};
+  std::string token{};
 };
 
 // Returns the stored candidacy if it has the name and address of `self`, or else stores a new one with a new UUID.
-// Errors: Io.
+// The address of a server with a cluster file is empty, because that server may move. Errors: Io.
 Result<Candidacy> open_candidacy(env::Disk& disk, const std::string& directory, Founder self, Rng& rng);
 // Both changes are durable when the function returns.
 Result<> store_candidacy(env::Disk& disk, const std::string& directory, const Candidacy& candidacy);
 Result<> erase_candidacy(env::Disk& disk, const std::string& directory);
 
-}  // namespace witan::server::founding
+}  // namespace witan::node::founding

@@ -8,12 +8,9 @@
 #include <string>
 #include <vector>
 
-#include "api/consul/members/server_report.h"
+#include "core/node/founding/server_report.h"
 
-namespace witan::server::founding {
-
-using api::consul::Founder;
-using api::consul::ServerReport;
+namespace witan::node::founding {
 
 // One request to each known address. Unavailable: no server was reached. After any other error a server may run there.
 using Round = std::map<std::string, Result<ServerReport>>;
@@ -25,6 +22,10 @@ struct Knowledge {
   std::vector<std::string> promised;  // see Candidacy
   uint64_t former_cluster = 0;        // has removed the member whose data is still in the directory; 0: none
   uint64_t former_member = 0;         // the id of that member
+  // With a cluster file, the promise is `own.founders`, and binds directories instead of addresses.
+  bool has_cluster_file = false;
+  std::set<std::string> named_founders{};  // empty: any `own.expect` servers
+  uint64_t abandoned_cluster = 0;          // was replaced by a recovery, so its members do not count; 0: none
 };
 
 struct Verdict {
@@ -32,11 +33,13 @@ struct Verdict {
   std::string reason;                // Wait: for the log
   std::vector<Founder> founders;     // Found: the first members. Wait: the list to propose; empty: no new proposal
   std::vector<std::string> members;  // Join: the members that have answered
-  bool as_spare = false;             // Join, after the admission: a spare has replaced the former member
+  uint64_t cluster_id = 0;           // Join
+  std::string admission{};           // Join: the answer of the cluster that has added this server
+  bool is_void = false;              // Wait: no founder has data, and the promised list can never be agreed on
 };
 
 Verdict judge(const Knowledge& known, const Round& round);
 
 std::vector<std::string> addresses_of(const std::vector<Founder>& founders);
 
-}  // namespace witan::server::founding
+}  // namespace witan::node::founding

@@ -1,6 +1,7 @@
-#include "program/server/founding/verdict.h"
+#include "core/node/founding/verdict.h"
 
 #include <algorithm>
+#include <cstdlib>
 #include <optional>
 #include <utility>
 
@@ -8,8 +9,9 @@
 #include <fmt/ranges.h>
 
 #include "foundation/base/json.h"
+#include "foundation/base/planted.h"
 
-namespace witan::server::founding {
+namespace witan::node::founding {
 namespace {
 
 using Addresses = std::vector<std::string>;
@@ -47,9 +49,10 @@ std::optional<Verdict> judge_members(const Knowledge& known, const Round& round)
       return wait_because(fmt::format("{} belongs to cluster {:x}, {}", address, report->cluster_id,
                                       known.former_cluster != 0
                                           ? "but this directory has data of another one: empty it to join that cluster"
-                                          : "but other servers to another one: correct -retry-join"));
+                                          : "but other servers to another one: correct the seeds"));
     }
     cluster = report->cluster_id;
+    verdict.cluster_id = cluster;
     verdict.members.push_back(address);
     // The others have founded the cluster with this server, which has not created its log yet.
     const std::string& uuid = known.own.self.directory_uuid;
@@ -64,7 +67,8 @@ std::optional<Verdict> judge_members(const Knowledge& known, const Round& round)
 std::string obstacle(const Knowledge& known, const Round& round) {
   const ServerReport& own = known.own;
   if (!known.had_data.empty()) {
-    return "a server with data does not answer now: " + silence_of(round, *known.had_data.begin());
+    return "a server with data does not answer now: " + silence_of(round, *known.had_data.begin()) +
+           "; if its data is gone for good, restart this server";
   }
   Addresses silent;
   size_t seeds = known.seeds.size();
@@ -78,14 +82,22 @@ std::string obstacle(const Knowledge& known, const Round& round) {
       if (report->self != own.self) return fmt::format("{} advertises the address of this server", address);
       seeds -= known.seeds.count(address);  // a second name of this server
     } else if (report->expect != 0 && (report->expect != own.expect || report->token != own.token)) {
+      if (known.has_cluster_file && report->expect == own.expect) {
+        return fmt::format("{} begins with {}, and this server with {}: check --restore-from, and make them equal",
+                           address, json_string(report->token), json_string(own.token));
+      }
       return fmt::format("{} expects {} servers with the token {}, and this server {} with {}: make them equal",
                          address, report->expect, json_string(report->token), own.expect, json_string(own.token));
     }
   }
-  // Two halves of a list that is longer than expected must not found one cluster each.
+  // Two halves of a list that is longer than expected must not found one cluster each. Named founders exist
+  // only once.
+  if (!known.named_founders.empty()) return {};
   const size_t needed = seeds == own.expect ? seeds : seeds > own.expect ? seeds / 2 + 1 : 0;
   if (seeds - silent.size() >= needed) return {};
-  return fmt::format("{} of the {} listed servers must answer: {}", needed, seeds, fmt::join(silent, "; "));
+  return fmt::format("{} of the {} listed servers must answer{}: {}", needed, seeds,
+                     known.has_cluster_file && seeds > own.expect ? ", unless the cluster file names the founders" : "",
+                     fmt::join(silent, "; "));
 }
 
 // Returns the addresses to promise. The error is the reason to wait.
@@ -110,8 +122,10 @@ Result<Addresses> choose_founders(const Knowledge& known, const Round& round) {
   }
   if (found.size() > own.expect) {
     return fail(Code::Refused, fmt::format("{} empty servers run ({}), but {} are expected: stop the others until the "
-                                           "cluster is founded, or correct bootstrap_expect on all",
-                                           found.size(), fmt::join(found, ", "), own.expect));
+                                           "cluster is founded, or {}",
+                                           found.size(), fmt::join(found, ", "), own.expect,
+                                           known.has_cluster_file ? "name the founders in the cluster file"
+                                                                  : "correct bootstrap_expect on all"));
   }
   if (!unreached.empty()) return fail(Code::Refused, silence_of(round, unreached));
   if (found.size() == own.expect) return Addresses(found.begin(), found.end());
@@ -143,6 +157,87 @@ Verdict judge_founders(const ServerReport& own, const Addresses& addresses, cons
   return verdict;
 }
 
+// ---- With a cluster file
+
+// Returns the report of the empty founder with this name, wherever that server is now.
+const ServerReport* report_by_name(const Knowledge& known, const Round& round, const std::string& name) {
+  if (name == known.own.self.name) return &known.own;
+  for (const auto& [address, report] : round) {
+    if (report && report->expect != 0 && report->self.name == name) return &*report;
+  }
+  return nullptr;
+}
+
+// Returns the reason to wait if two empty founders have one name.
+std::string duplicate_name(const Knowledge& known, const Round& round) {
+  for (const auto& [address, report] : round) {
+    if (!report || report->expect == 0) continue;
+    const Founder& first = report_by_name(known, round, report->self.name)->self;
+    if (first == report->self) continue;
+    return fmt::format("the servers at {} and {} both have the name {}: give each its own --name", first.address,
+                       report->self.address, json_string(first.name));
+  }
+  return {};
+}
+
+// Returns the reason to wait if the clock of this server differs from the clocks of all others. The limit is far above
+// the error of any synchronised clock, and below the error of a wrong time zone.
+std::string wrong_clock(const ServerReport& own, const Round& round) {
+  constexpr int64_t kMostMinutes = 10;
+  std::string reason;
+  for (const auto& [address, report] : round) {
+    if (!report || report->self == own.self) continue;
+    const int64_t minutes = (std::abs(own.clock.ms - report->clock.ms) + 30'000) / 60'000;
+    if (minutes <= kMostMinutes) return {};
+    reason = fmt::format("the clock of this machine is {} minutes {} that of {}: correct the wrong clock", minutes,
+                         own.clock > report->clock ? "ahead of" : "behind", report->self.address);
+  }
+  return reason;
+}
+
+// A UUID promises only one list, so two clusters never share a directory. The list of another server is taken
+// as it is, because its addresses may have changed since.
+Verdict propose_directories(const Knowledge& known, const Round& round) {
+  Verdict verdict{.reason = "the founders agree on their list"};
+  for (const auto& [address, report] : round) {
+    if (!report || report->expect == 0 || report->founders.empty()) continue;
+    if (std::ranges::count(report->founders, known.own.self.directory_uuid, &Founder::directory_uuid) == 0) {
+      return wait_because(report->self.address + " has agreed to found a cluster without this data directory");
+    }
+    verdict.founders = report->founders;
+  }
+  if (!verdict.founders.empty()) return verdict;
+  const Result<Addresses> addresses = choose_founders(known, round);
+  if (!addresses) return wait_because(addresses.error().message);
+  verdict.founders = judge_founders(known.own, *addresses, round).founders;
+  return verdict;
+}
+
+Verdict judge_directories(const Knowledge& known, const Round& round) {
+  const std::vector<Founder>& promised = known.own.founders;
+  Verdict verdict{.step = Verdict::Step::Found, .founders = promised};
+  std::string changed;
+  for (const Founder& founder : promised) {
+    const ServerReport* const report = report_by_name(known, round, founder.name);
+    if (report == nullptr) {
+      return wait_because(
+          fmt::format("the founder {} does not answer: start it, or empty the data directories of all founders",
+                      json_string(founder.name)));
+    }
+    if (report->founders == promised && report->self.directory_uuid == founder.directory_uuid) continue;
+    verdict = wait_because(fmt::format("{} has not agreed to the founders yet", json_string(founder.name)));
+    if (report->self.directory_uuid != founder.directory_uuid || !report->founders.empty()) changed = founder.name;
+  }
+  if (changed.empty()) return verdict;
+  return {.reason = fmt::format("the founder {} has changed, so the founding begins again", json_string(changed)),
+          .is_void = true};
+}
+
+Verdict judge_with_cluster_file(const Knowledge& known, const Round& round) {
+  if (std::string reason = duplicate_name(known, round); !reason.empty()) return wait_because(std::move(reason));
+  return known.own.founders.empty() ? propose_directories(known, round) : judge_directories(known, round);
+}
+
 }  // namespace
 
 std::vector<std::string> addresses_of(const std::vector<Founder>& founders) {
@@ -158,13 +253,18 @@ Verdict judge(const Knowledge& known, const Round& round) {
     return wait_because(fmt::format("{} is in the datacenter {}, and this server in {}: correct -retry-join", address,
                                     json_string(report->datacenter), json_string(known.own.datacenter)));
   }
+  if (std::string reason = wrong_clock(known.own, round); !reason.empty()) return wait_because(std::move(reason));
+  if (planted(Bug::FoundingIgnoresSurvivor) && known.own.expect != 0) {
+    if (Verdict verdict = judge_with_cluster_file(known, round); !verdict.founders.empty()) return verdict;
+  }
   if (std::optional<Verdict> verdict = judge_members(known, round)) return std::move(*verdict);
   if (known.own.expect == 0) {
     return wait_because("no member of a cluster answers; " + state_of_seeds(known, round));
   }
   if (std::string reason = obstacle(known, round); !reason.empty()) return wait_because(std::move(reason));
+  if (known.has_cluster_file) return judge_with_cluster_file(known, round);
   const Result<Addresses> addresses = known.promised.empty() ? choose_founders(known, round) : known.promised;
   return addresses ? judge_founders(known.own, *addresses, round) : wait_because(addresses.error().message);
 }
 
-}  // namespace witan::server::founding
+}  // namespace witan::node::founding

@@ -1,4 +1,4 @@
-#include "program/server/founding/candidacy.h"
+#include "core/node/founding/candidacy.h"
 
 #include <utility>
 
@@ -8,7 +8,7 @@
 #include "foundation/env/replace_file.h"
 #include "foundation/wire/json.h"
 
-namespace witan::server::founding {
+namespace witan::node::founding {
 namespace {
 
 constexpr size_t kLargestCandidacy = 128 << 10;
@@ -22,6 +22,10 @@ Result<Candidacy> read_candidacy(env::Disk& disk, const std::string& path) {
   const wire::JsonDocument document(text);
   const wire::Json root = document.root();
   Candidacy stored{{root["address"].text(), root["name"].text(), root["directory"].text()}, root["promised"].texts()};
+  stored.token = root["token"].text();
+  for (const wire::Json& one : root["founders"].items()) {
+    stored.founders.push_back({one["address"].text(), one["name"].text(), one["directory"].text()});
+  }
   if (document.check() && !stored.self.directory_uuid.empty()) return stored;
   return fail(Code::Corrupt, fmt::format("{} is damaged; delete the file", path));
 }
@@ -42,7 +46,15 @@ Result<> store_candidacy(env::Disk& disk, const std::string& directory, const Ca
   wire::JsonWriter out;
   out.open('{').field("address", candidacy.self.address).field("name", candidacy.self.name);
   out.field("directory", candidacy.self.directory_uuid).field("promised", candidacy.promised);
-  return env::replace_file(disk, directory, candidacy_path(directory), out.close('}').take());
+  out.field("token", candidacy.token).key("founders").open('[');
+  for (const Founder& one : candidacy.founders) {
+    out.open('{')
+        .field("address", one.address)
+        .field("name", one.name)
+        .field("directory", one.directory_uuid)
+        .close('}');
+  }
+  return env::replace_file(disk, directory, candidacy_path(directory), out.close(']').close('}').take());
 }
 
 Result<> erase_candidacy(env::Disk& disk, const std::string& directory) {
@@ -51,4 +63,4 @@ Result<> erase_candidacy(env::Disk& disk, const std::string& directory) {
   return disk.sync_directory(directory);
 }
 
-}  // namespace witan::server::founding
+}  // namespace witan::node::founding

@@ -1,0 +1,40 @@
+// Pruning: the removals that a leader makes without a command (core M16, M17). A member that has only stopped stays.
+#pragma once
+
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include "core/node/consensus/admissions.h"
+#include "foundation/base/log.h"
+
+namespace witan::node {
+
+class Pruning {
+ public:
+  explicit Pruning(Admissions::Parts parts) : parts_(std::move(parts)) {}
+
+  // Starts at most one change, and none while another change is in progress. Called at the leader's heartbeats.
+  void run();
+
+ private:
+  using Members = std::vector<MemberInfo>;
+
+  // Both return null if no such member may be removed now.
+  // A silent learner that has the name of a voter: the voter's own disk has come back.
+  const MemberInfo* abandoned_learner(const Members& members) const;
+  const MemberInfo* unwanted_member(const Members& members);
+  void remove(const MemberInfo& member, std::string_view reason);
+  // A removal by a command bars the name, so that an unchanged list does not bring the member back. A name that has
+  // left the list may return with its next listing.
+  void unbar_unlisted_names();
+  void change(MembershipServer::Plan plan, std::string report);
+
+  const Admissions::Parts parts_;
+  bool is_busy_ = false;
+  Instant next_run_;
+  std::string awaited_;  // the wanted name for which a removal waits, and which the log has
+};
+
+}  // namespace witan::node

@@ -1,0 +1,159 @@
+#include "core/node/founding/arrival.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include "core/node/bootstrap.h"
+#include "core/node/calls.h"
+#include "core/node/founding/origin.h"
+
+namespace witan::node::founding {
+namespace {
+
+// Moves the files of one folder. A folder that does not exist has none.
+Result<> move_files(env::Disk& disk, const std::string& from, const std::string& to) {
+  const Result<std::vector<std::string>> names = disk.list(from);
+  if (!names) return names.error().code == Code::NotFound ? Result<>() : names.error();
+  TRY(disk.make_directory(to));
+  for (const std::string& name : *names)
+    TRY(disk.rename(fmt::format("{}/{}", from, name), fmt::format("{}/{}", to, name)));
+  TRY(disk.sync_directory(to));
+  return disk.sync_directory(from);
+}
+
+// Returns 0 if the backup has access control already. Its clients then need not wait for a change of the tables, which
+// the hold of writes may delay for minutes.
+uint32_t access_revision_of(const store::Store& state) {
+  const auth::Tables& tables = *state.access();
+  return tables.settings.enabled && tables.user(auth::kRoot) != nullptr ? 0 : tables.revision;
+}
+
+}  // namespace
+
+void Arrival::start(Function<void(Result<>)> done) {
+  done_ = std::move(done);
+  Result<> begun = begin();
+  if (!begun || !search_) finish(std::move(begun));
+}
+
+Result<> Arrival::begin() {
+  env::Disk& disk = environment_.disk;
+  lock_ = TRY(lock_directory(options_, disk));
+  if (plan_.read_backup) TRY(end_change(disk, options_.data_dir, Change::Restore));  // this start repeats the restore
+  TRY(check_unfinished_change(disk, options_.data_dir));
+  former_ = TRY(read_identity(disk, options_.data_dir));
+  if (former_ && !former_->removed && former_->cluster_id != plan_.abandoned_cluster) return {};
+
+  Knowledge known = TRY(recall());
+  Search::Parts parts{
+      environment_.loop, messenger_, disk, options_.data_dir, log_, environment_.names, environment_.seed, [this] {
+        return load_first_state();
+      }};
+  // The seeds may lead only to this server, or DNS may be late. Running members ask for a silent member once in an
+  // election timeout (core M1f), and so get time to show that the cluster exists.
+  parts.earliest_promise = environment_.loop.now() + 3 * options_.election;
+  if (plan_.abandoned_cluster != 0) {
+    log_.warn("with --recover, this server founds and restores nothing, and waits for the survivor of that setting");
+  }
+  search_.emplace(std::move(parts), std::move(known), [this](const Result<Verdict>& verdict) {
+    if (!verdict) return finish(verdict.error());
+    finish(verdict->step == Verdict::Step::Found ? found() : join(verdict->admission));
+  });
+  Result<> listening = messenger_.listen(options_.peer_listen, *search_);
+  if (!listening) search_.reset();
+  return listening;
+}
+
+Result<Knowledge> Arrival::recall() const {
+  Rng rng = Rng(environment_.seed).fork("candidacy");
+  const Candidacy candidacy = TRY(open_candidacy(environment_.disk, options_.data_dir, {.name = options_.name}, rng));
+  Knowledge known{.own = {.self = candidacy.self},
+                  .seeds = options_.seeds,
+                  .has_cluster_file = true,
+                  .named_founders = plan_.named_founders,
+                  .abandoned_cluster = plan_.abandoned_cluster};
+  known.own.self.address = TRY(env::parse_address(options_.peer_url)).text();
+  known.seeds.insert(known.own.self.address);
+  const bool is_founder = plan_.named_founders.empty() || plan_.named_founders.contains(options_.name);
+  if (!is_founder)
+    log_.info("{} only joins, because the founders are {}", options_.name, fmt::join(plan_.named_founders, ", "));
+  const bool cluster_has_existed = former_ || plan_.abandoned_cluster != 0;
+  if (is_founder && !cluster_has_existed) known.own.expect = plan_.founders;
+  known.own.founders = candidacy.founders;
+  known.own.token = candidacy.founders.empty() ? plan_.file_id : candidacy.token;
+  if (former_ && former_->cluster_id != plan_.abandoned_cluster) known.former_cluster = former_->cluster_id;
+  if (former_ && former_->removed) known.former_member = former_->member.value;  // a recovery undoes no removal
+  return known;
+}
+
+Result<std::string> Arrival::load_first_state() {
+  if (!plan_.read_backup) return plan_.file_id;
+  backup_ = TRY(plan_.read_backup());
+  return fmt::format("{}, restoring backup {:x} at revision {}+{} with a hold of {} ms", plan_.file_id,
+                     make_cluster_id({}, backup_->checksum), backup_->store->revision(), backup_->revision_bump,
+                     backup_->plan.hold_ms);
+}
+
+// The founders take the promised list as it is, so that their first entries are equal. A founder that has moved since
+// its promise publishes its address afterwards.
+Result<> Arrival::found() {
+  const std::vector<Founder>& founders = search_->own().founders;
+  const auto self = std::ranges::find(founders, search_->own().self.directory_uuid, &Founder::directory_uuid);
+  if (self == founders.end())
+    return fail(Code::Corrupt, fmt::format("{} lacks its promise to the founders: empty it", options_.data_dir));
+  log_.info("founding a cluster of {}", fmt::join(addresses_of(founders), ", "));
+  Options founder = options_;
+  founder.peer_url = "http://" + self->address;
+  founder.initial_cluster = first_members(founders);
+  founder.token = token_of({plan_.file_id, backup_ ? access_revision_of(*backup_->store) : 0}, founders);
+  if (!backup_)
+    return initialize_directory(founder, context_, TRY(make_initial_identity(founder, self->directory_uuid)));
+  lock_.reset();  // the restore takes the lock itself
+  TRY(create_member_from_backup(founder, context_, std::move(*backup_)));
+  return {};
+}
+
+Result<> Arrival::join(std::string_view admission) {
+  const Admitted admitted = TRY(decode_admitted(admission));
+  log_.info("joining cluster {:x} as the new member {} ({})", admitted.cluster.cluster_id, options_.name, admitted.id);
+  if (std::ranges::count(admitted.cluster.members, options_.name, &MemberInfo::name) > 1) {
+    log_.info("this member gets the vote of the old member of its name, but stays a learner while that member answers");
+  }
+  // The old data stays in place until now, so that a removed server never takes part in a founding.
+  if (former_) TRY(set_old_data_aside());
+  return initialize_directory(options_, context_,
+                              {.cluster_id = admitted.cluster.cluster_id,
+                               .member = admitted.id,
+                               .name = options_.name,
+                               .directory_uuid = search_->own().self.directory_uuid,
+                               .token = admitted.cluster.token,
+                               .known_members = std::string(encode_members(admitted.cluster).view())});
+}
+
+// The identity leaves last, so that a start after a crash moves the rest instead of deleting it.
+Result<> Arrival::set_old_data_aside() {
+  env::Disk& disk = environment_.disk;
+  Options aside;
+  aside.data_dir = fmt::format("{}/former-{}", options_.data_dir, former_->member);
+  TRY(disk.make_directory(aside.data_dir));
+  TRY(write_identity(disk, aside.data_dir, *former_));
+  TRY(move_files(disk, log_directory(options_), log_directory(aside)));
+  TRY(move_files(disk, snapshot_directory(options_), snapshot_directory(aside)));
+  TRY(disk.remove(options_.data_dir + "/identity"));
+  log_.warn("the old data of this server is in {}: delete that folder when you no longer need it", aside.data_dir);
+  return disk.sync_directory(options_.data_dir);
+}
+
+void Arrival::finish(Result<> result) {
+  if (result) result = erase_candidacy(environment_.disk, options_.data_dir);
+  environment_.loop.post(guard_.wrap([this, result = std::move(result)] { done_(result); }));
+}
+
+}  // namespace witan::node::founding

@@ -1,0 +1,70 @@
+// Arrival: prepares the data directory of a server with a cluster file, in place of Node::prepare() (core M15 to M17).
+//
+//   the directory has                      the server
+//   a member                               runs as that member
+//   nothing                                joins if a member answers, and else founds the cluster with the other
+//   founders a removed member, or one of the        joins as a new member when the cluster allows that, and sets the
+//   old data aside cluster that a recovery has replaced
+#pragma once
+
+#include <cstdint>
+#include <functional>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+
+#include "core/node/data_directory.h"
+#include "core/node/founding/peer_messenger.h"
+#include "core/node/founding/search.h"
+
+namespace witan::node::founding {
+
+struct ArrivalPlan {
+  std::string file_id;
+  size_t founders = 0;                     // 0: this server only joins
+  std::set<std::string> named_founders{};  // as in Knowledge
+  uint64_t abandoned_cluster = 0;
+  std::function<Result<Backup>()> read_backup{};  // the first state of a new cluster; null: an empty one
+};
+
+// Holds the lock of the directory and the peer port, so destroy it before Node::open().
+class Arrival {
+ public:
+  Arrival(Options options, ArrivalPlan plan, const Environment& environment)
+      : options_(std::move(options)), plan_(std::move(plan)), environment_(environment) {}
+
+  // `done` runs once and later, when the directory belongs to a member that may run, and must not destroy this
+  // object. Errors: those of the disk, the peer port and the backup. Other servers cause only a wait.
+  void start(Function<void(Result<>)> done);
+  // The reason for the present wait.
+  std::string reason() const { return search_ ? search_->reason() : ""; }
+
+ private:
+  // Starts the search, unless the directory is usable as it is.
+  Result<> begin();
+  Result<Knowledge> recall() const;
+  // Reads the backup, if there is one. Returns the text on which the founders must agree.
+  Result<std::string> load_first_state();
+  Result<> found();
+  Result<> join(std::string_view admission);
+  Result<> set_old_data_aside();
+  void finish(Result<> result);
+
+  const Options options_;
+  const ArrivalPlan plan_;
+  const Environment environment_;
+  const DiskContext context_{environment_.disk, environment_.log, environment_.seed};
+  const Logger log_{environment_.log, "founding"};
+  Function<void(Result<>)> done_;
+  std::unique_ptr<env::DirectoryLock> lock_;
+  std::optional<Identity> former_;  // the member whose data is in the directory
+  std::optional<Backup> backup_;
+  PeerMessenger messenger_{environment_, options_.wishes.replace_after_ms};
+  std::optional<Search> search_;
+  Guard guard_;
+};
+
+}  // namespace witan::node::founding

@@ -1,0 +1,31 @@
+// Questions to the system's resolver and routes.
+#pragma once
+
+#include <memory>
+#include <string>
+#include <vector>
+
+#include "foundation/env/name_service.h"
+
+namespace witan::os {
+
+// The loops must be os::Loop.
+std::unique_ptr<env::NameService> make_name_service();
+
+// The connections that a client should try before it gives `address` up. Each connection to a name begins at its next
+// address, and a cluster of five works with two members that hang.
+inline size_t attempts_for(const env::Address& address) {
+  return env::is_ip_address(address.host) || address.is_localhost() ? 1 : 3;
+}
+
+// The further functions block for DNS, and return nothing after a failure.
+std::vector<std::string> addresses_of_host(const std::string& host);
+// Also looks into /etc/hosts.
+std::string first_name_of_address(const std::string& address);
+// Returns all reverse names in DNS. A pod behind two Services has two.
+std::vector<std::string> names_of_address(const std::string& address);
+// Returns the address from which this machine would reach `host`, unless that is a loopback address. Sends no packet
+// to the host.
+std::string own_address_towards(const std::string& host);
+
+}  // namespace witan::os

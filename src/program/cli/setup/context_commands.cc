@@ -1,0 +1,188 @@
+// `witan context`
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include <absl/strings/str_replace.h>
+#include <fmt/format.h>
+
+#include "client/library/client_config.h"
+#include "foundation/os/files/replace_file.h"
+#include "foundation/wire/json_object.h"
+#include "program/cli/access/password_input.h"
+#include "program/cli/setup/setup_report.h"
+#include "program/cli/status.h"
+
+namespace witan::cli {
+namespace {
+
+Result<os::CredentialText> context_of_flags(const os::Contexts& contexts, const Arguments& arguments) {
+  os::CredentialText text;
+  if (arguments.has("FILE")) {
+    const os::Context source = TRY(contexts.read(os::absolute_path(arguments.text("FILE"))));
+    text = source.text;
+    // The copy is in another folder than the files that it names.
+    const os::CertificateFiles files = source.files();
+    for (const auto& [name, path] :
+         {std::pair("cacert", files.authorities), {"cert", files.certificate}, {"key", files.key}}) {
+      if (!text.get(name).empty()) text.fields[name] = path;
+    }
+  }
+  for (const std::string name : {"endpoints", "zookeeper", "consul", "timeout", "user"}) {
+    if (arguments.has("--" + name)) text.fields[name] = arguments.text("--" + name);
+  }
+  for (const std::string name : {"cacert", "cert", "key"}) {
+    if (arguments.has("--" + name)) text.fields[name] = os::absolute_path(arguments.text("--" + name));
+  }
+  if (text.get("user").contains(':'))
+    return fail(Code::Invalid, "--user takes only the name; the password comes from a prompt or --password-file");
+  if (arguments.has("--user") || arguments.has("--password-file"))
+    text.fields["password"] = TRY(read_password(arguments.text("--password-file"), PasswordUse::Existing));
+  if (arguments.has("--token-file"))
+    text.fields["token"] = TRY(read_password(arguments.text("--token-file"), PasswordUse::Existing));
+  return text;
+}
+
+Result<SetupReport> add_context(const os::Contexts& contexts, const Arguments& arguments) {
+  const std::string name = arguments.text("NAME");
+  const std::string path = TRY(contexts.path_of(name));
+  if (std::ranges::count(contexts.names(), name) > 0 && !arguments.has("--replace")) {
+    return fail(Code::Exists, fmt::format("the context {} exists: choose another name, or add --replace", name));
+  }
+  const os::CredentialText text = TRY(context_of_flags(contexts, arguments));
+  TRY(os::format_context(text));
+  const Connection connection = TRY(connection_of({name, path, text}));
+  TRY(library::parse_client_config(connection.endpoints, connection.options));
+  TRY(contexts.write(name, text));
+  return SetupReport{fmt::format("wrote the context {0}; `witan context use {0}` selects it\n", name),
+                     wire::JsonObject().field("context", name).bytes("file", path).line()};
+}
+
+Result<SetupReport> use_context(const os::Contexts& contexts, const Arguments& arguments) {
+  if (arguments.has("NAME") == arguments.has("--none")) return fail(Code::Invalid, "name a context, or add --none");
+  const std::string name = arguments.text("NAME");
+  if (!name.empty()) {
+    TRY(contexts.path_of(name));
+    TRY(contexts.read(name));
+  }
+  TRY(contexts.select(name));
+  if (contexts.selected() != name) print_error("witan: WITAN_CONTEXT is set, and overrides the selection");
+  return SetupReport{name.empty() ? "no context is selected\n" : fmt::format("selected the context {}\n", name),
+                     wire::JsonObject().field("selected", name).line()};
+}
+
+// A damaged context is listed with its error, so that it hides no other one.
+Result<SetupReport> list_contexts(const os::Contexts& contexts, const Arguments& /*arguments*/) {
+  const std::string selected = TRY(contexts.selected());
+  std::vector<std::vector<std::string>> rows;
+  std::string json;
+  for (const std::string& name : contexts.names()) {
+    const Result<os::Context> context = contexts.read(name);
+    const std::string detail = context ? context->text.get("endpoints") : context.error().message;
+    rows.push_back({name == selected ? "*" : " ", name, detail});
+    json += wire::JsonObject()
+                .bytes("context", name)
+                .field("selected", name == selected)
+                .bytes(context ? "endpoints" : "error", detail)
+                .line();
+  }
+  return SetupReport{table(rows), json};
+}
+
+using NamedTexts = std::vector<std::pair<std::string, std::string>>;
+
+// etcdctl takes every block of --cacert for a certificate, so it cannot read a context with a private key.
+Result<NamedTexts> variables_of_context(const os::Context& context) {
+  if (!context.text.keys.empty())
+    return fail(Code::Refused, "other clients cannot use the operator's context: make one for them with `witan grant`");
+  const os::CertificateFiles files = context.files();
+  const std::string consul = context.text.get("consul");
+  return NamedTexts{{"ETCDCTL_ENDPOINTS", context.text.get("endpoints")},
+                    {"ETCDCTL_CACERT", files.authorities},
+                    {"ETCDCTL_CERT", files.certificate},
+                    {"ETCDCTL_KEY", files.key},
+                    {"ETCDCTL_USER", context.login()},
+                    {"CONSUL_HTTP_ADDR", consul.substr(0, consul.find(','))},
+                    {"CONSUL_CACERT", files.authorities},
+                    {"CONSUL_CLIENT_CERT", files.certificate},
+                    {"CONSUL_CLIENT_KEY", files.key},
+                    {"CONSUL_HTTP_TOKEN", context.text.get("token")}};
+}
+
+NamedTexts visible_fields_of(const os::Context& context) {
+  NamedTexts out = {{"context", context.name}, {"file", context.path}};
+  for (const auto& [name, value] : context.text.fields)
+    out.emplace_back(name, name == "password" || name == "token" ? "(hidden)" : value);
+  if (!context.authorities().empty())
+    out.emplace_back("authorities", fmt::format("{} in the file", context.authorities().size()));
+  if (!context.text.keys.empty()) out.emplace_back("certificate", "in the file");
+  return out;
+}
+
+Result<SetupReport> show_context(const os::Contexts& contexts, const Arguments& arguments) {
+  std::string name = arguments.text("NAME");
+  if (name.empty()) name = TRY(contexts.selected());
+  if (name.empty()) return fail(Code::NotFound, "no context is selected: see `witan context list`");
+  const os::Context context = TRY(contexts.read(name));
+  const bool exports = arguments.has("--env");
+  const NamedTexts fields = TRY(exports ? variables_of_context(context) : visible_fields_of(context));
+  std::string text;
+  wire::JsonObject json;
+  for (const auto& [field, value] : fields) {
+    if (value.empty()) {
+      text += fmt::format("unset {}\n", field);  // the shell may have the credentials of another cluster
+      continue;
+    }
+    text += exports ? fmt::format("export {}='{}'\n", field, absl::StrReplaceAll(value, {{"'", R"('\'')"}}))
+                    : fmt::format("{:<13}{}\n", field, value);
+    json.bytes(field, value);
+  }
+  return SetupReport{text, json.line()};
+}
+
+}  // namespace
+
+CommandFamily context_commands() {
+  using Kind = Parameter::Kind;
+  std::vector<Parameter> of_add = {
+      {"NAME", Kind::Name, "the name of the context", {}, true},
+      {"FILE", Kind::Name, "a context to copy, such as one of `witan grant`; flags override it"},
+      {"--endpoints", Kind::Name, "etcd API addresses of some members, separated by commas", "ADDRESSES"},
+      {"--consul", Kind::Name, "their addresses for `witan consul` and `witan grant`", "URLS"},
+      {"--zookeeper", Kind::Name, "their addresses for ZooKeeper's clients", "ADDRESSES"},
+      {"--timeout", Kind::Name, "longest time for a request (default 5s)", "DURATION"},
+      {"--cacert", Kind::Name, "the authorities that sign the certificates of the servers", "FILE"},
+      {"--cert", Kind::Name, "the certificate of this client", "FILE"},
+      {"--key", Kind::Name, "the private key of --cert", "FILE"},
+      {"--user", Kind::Name, "the user of a cluster with passwords", "NAME"},
+      {"--password-file", Kind::Name, "its password (default: a prompt, or standard input)", "FILE"},
+      {"--token-file", Kind::Name, "a token of Consul", "FILE"},
+      {"--replace", Kind::Switch, "replace a context of this name"}};
+  return {"context",
+          "Keep the addresses and credentials of clusters, and select one for all commands.",
+          {{.name = "add",
+            .summary = "Store a context",
+            .help = "  witan context add staging --endpoints 10.0.0.1:2379 --cacert ca.pem --user ops\n  witan context "
+                    "add shop shop.context\n",
+            .parameters = std::move(of_add),
+            .run = run_on_files<add_context>},
+           {.name = "use",
+            .summary = "Select the context of all commands that name no endpoints",
+            .help = "  witan context use staging\n",
+            .parameters = {{"NAME", Kind::Name, "the context"}, {"--none", Kind::Switch, "select no context"}},
+            .run = run_on_files<use_context>},
+           {.name = "list",
+            .summary = "Print the contexts; * marks the selected one",
+            .help = "  witan context list\n",
+            .run = run_on_files<list_contexts>},
+           {.name = "show",
+            .summary = "Print a context without its secrets",
+            .help = "  witan context show\n  eval \"$(witan context show shop.context --env)\"\n",
+            .parameters = {{"NAME", Kind::Name, "a name or a file (default: the selected context)"},
+                           {"--env", Kind::Switch, "print variables for etcdctl and consul, with the secrets"}},
+            .run = run_on_files<show_context>}},
+          false};
+}
+
+}  // namespace witan::cli

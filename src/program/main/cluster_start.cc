@@ -1,0 +1,129 @@
+#include "program/main/cluster_start.h"
+
+#include <optional>
+#include <string>
+#include <utility>
+
+#include <absl/strings/str_replace.h>
+#include <fmt/format.h>
+
+#include "core/node/founding/origin.h"
+#include "core/node/survivor.h"
+#include "foundation/os/disk.h"
+#include "foundation/os/log.h"
+#include "foundation/os/machine.h"
+#include "foundation/wire/json.h"
+#include "program/cli/recovery/moment.h"
+#include "program/cli/terminal.h"
+#include "program/main/restore.h"
+#include "program/server/serve.h"
+
+namespace witan::server {
+namespace {
+
+// A certificate begins with its authority, so that it is also valid for a client whose clock is behind.
+Result<> issue_own_certificates(config::Config& config) {
+  const config::ClusterConfig& cluster = config.cluster;
+  if (config.tls.clients.files.certificate != cluster.path) return {};
+  const os::Validity valid = TRY(os::validity_of_authority(cluster.file->signer()));
+  if (const WallTime now = os::wall_time(); now < valid.begin || now > valid.end) {
+    return fail(Code::Invalid, fmt::format("the clock of this machine shows {}, but the authority in {} is valid from "
+                                           "{} to {}: correct the clock, or see `witan cluster rotate --help`",
+                                           wire::time_text(now), cluster.path, wire::time_text(valid.begin),
+                                           wire::time_text(valid.end)));
+  }
+  config.tls.clients.files.issue = [cluster, valid]() -> Result<std::string> {
+    // The common name is not the member's name, which may also be that of a user.
+    const os::CertificateRequest request{.kind = os::CertificateRequest::Kind::Member,
+                                         .name = "Witan member",
+                                         .hosts = cluster.certificate_hosts,
+                                         .begin = valid.begin,
+                                         .end = {os::wall_time().ms + cluster.certificate_lifetime / milliseconds(1)}};
+    const os::CertifiedKey made = TRY(os::make_certificate(request, &cluster.file->signer()));
+    return made.certificate + made.key;
+  };
+  return {};
+}
+
+Result<> check_file_of_directory(const config::Config& config, const node::Identity& identity) {
+  const config::ClusterFile& file = *config.cluster.file;
+  const std::optional<node::founding::Origin> origin = node::founding::origin_of(identity.token);
+  if (origin ? origin->file_id == file.id : file.founders == 0) return {};
+  return fail(Code::Invalid,
+              fmt::format("the cluster in {} was not founded with {}: {}", config.data_dir, config.cluster.path,
+                          origin ? "copy the cluster file from another member, or use an empty --data-dir"
+                                 : "make a file for it with `witan init --adopt`, or use an empty --data-dir"));
+}
+
+// The recovery gives the cluster a new id, so a later start with the same setting changes nothing.
+Result<> recover_at_start(const config::Config& config, const node::Identity& identity,
+                          const node::DiskContext& context) {
+  const config::ClusterConfig& cluster = config.cluster;
+  const Logger log(context.log, "founding");
+  if (cluster.survivor != config.name) return {};
+  const bool was_interrupted = !node::check_unfinished_change(context.disk, config.data_dir);
+  if (identity.cluster_id != cluster.abandoned_cluster && !was_interrupted) {
+    log.warn("--recover has no effect, because this member belongs to cluster {:x}", identity.cluster_id);
+    return {};
+  }
+  if (identity.removed)
+    return fail(Code::Invalid, "--recover names a removed member, whose data is old: name another one");
+  node::Survivor survivor = TRY(node::read_survivor(config.data_dir, context, config.written_at));
+  const store::Revision revision = survivor.store->revision();
+  const OldClientPlan plan = plan_for_old_clients(*survivor.store, 0, {true, cluster.hold_writes}, {});
+  const node::Identity recovered = TRY(node::create_cluster_from_survivor(config.data_dir, context, std::move(survivor),
+                                                                          plan.revision_bump, plan.steps));
+  log.warn(
+      "recovered as the only member of the new cluster {:x}; writes after revision {} are lost, and new writes are "
+      "held for {} s",
+      recovered.cluster_id, revision, plan.steps.hold_ms / 1000);
+  for (const std::string& warning : plan.warnings) log.warn("{}", warning);
+  return {};
+}
+
+Result<BackupReader> backup_reader_of(const config::Config& config) {
+  const config::ClusterConfig& cluster = config.cluster;
+  if (cluster.restore_from.empty()) return BackupReader();
+  Restore restore{.file = cluster.restore_from,
+                  .key_file = cluster.restore_key_file,
+                  .history = cluster.restore_history,
+                  .sessions = {true, cluster.hold_writes},
+                  .target = config};
+  if (!cluster.restore_to.empty()) restore.to = TRY(cli::parse_moment("--restore-to", cluster.restore_to));
+  return [restore] {
+    os::Disk disk;
+    const auto log = os::make_log_sink({.format = restore.target->log_format, .level = restore.target->log_level});
+    Result<node::Backup> backup = read_for_founding(restore, disk, Logger(log.get(), "founding"));
+    if (!backup) {
+      absl::StrReplaceAll(
+          {{"--key-file", "--restore-key-file"}, {"--to", "--restore-to"}, {"--history", "--restore-history"}},
+          &backup.error().message);
+    }
+    return backup;
+  };
+}
+
+Result<BackupReader> prepare_cluster_start(config::Config& config) {
+  TRY(issue_own_certificates(config));
+  BackupReader reader = TRY(backup_reader_of(config));
+  os::Disk disk;
+  const std::optional<node::Identity> identity = TRY(node::read_identity(disk, config.data_dir));
+  if (!identity) return reader;
+  TRY(check_file_of_directory(config, *identity));
+  // A container may get a new host name with its old volume.
+  if (!config.cluster.has_name && !identity->name.empty()) config.name = identity->name;
+  const auto log = os::make_log_sink({.format = config.log_format, .level = config.log_level});
+  TRY(recover_at_start(config, *identity, {disk, log.get(), os::random_seed()}));
+  return reader;
+}
+
+}  // namespace
+
+int serve_with_cluster_file(config::Config config) {
+  const Result<BackupReader> reader = prepare_cluster_start(config);
+  if (reader) return serve(config, *reader);
+  cli::print_error("witan: " + reader.error().message);
+  return 1;
+}
+
+}  // namespace witan::server

@@ -1,0 +1,16 @@
+// arrive(): the start of a server with a cluster file, until its data directory belongs to a member.
+#pragma once
+
+#include <functional>
+
+#include "core/node/data_directory.h"
+#include "program/server/founding/entrance.h"
+
+namespace witan::server::founding {
+
+// Runs node::founding::Arrival on the loop, and meanwhile answers probes: /livez passes, and all others fail with the
+// reason of the wait. `parts.clients` is the network of the probes. Returns false if a signal has ended the wait.
+Result<bool> arrive(const config::Config& config, const node::Options& options, const Entrance::Parts& parts,
+                    std::function<Result<node::Backup>()> read_backup);
+
+}  // namespace witan::server::founding

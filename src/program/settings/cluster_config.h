@@ -1,0 +1,34 @@
+// ClusterConfig: the settings of a member that runs with a cluster file.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+#include "foundation/base/time.h"
+#include "program/settings/cluster_file.h"
+
+namespace witan::config {
+
+struct ClusterConfig {
+  std::string path;                 // empty: the member has no cluster file
+  std::optional<ClusterFile> file;  // read only by `witan serve`
+  bool has_name = false;            // a setting names the member
+  std::string bind;
+  std::string advertise;
+  std::optional<bool> tls;  // none: true, unless the file has adopted the cluster
+  std::vector<std::string> certificate_hosts;
+  Duration certificate_lifetime = std::chrono::days(90);
+  bool may_found = true;
+  std::string members_file;
+  std::string survivor;            // of --recover
+  uint64_t abandoned_cluster = 0;  // of --recover
+  std::string restore_from;        // these four as the arguments of `witan restore`
+  std::string restore_to;
+  std::string restore_history;
+  std::string restore_key_file;
+  std::optional<Duration> hold_writes;
+};
+
+}  // namespace witan::config

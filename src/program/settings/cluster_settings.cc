@@ -1,0 +1,245 @@
+#include "program/settings/cluster_settings.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <optional>
+#include <set>
+#include <span>
+#include <string>
+#include <string_view>
+#include <vector>
+
+#include <absl/strings/str_join.h>
+#include <absl/strings/str_split.h>
+#include <fmt/format.h>
+
+#include "foundation/base/text.h"
+
+namespace witan::config {
+namespace {
+
+// A pod or a service is back sooner after an ordinary restart.
+constexpr Duration kNamesakeSilence = seconds(30);
+constexpr uint16_t kProbePort = 2381;
+
+template <std::string ClusterConfig::* kText>
+Parsed<void> set_cluster_text(Config& config, std::string_view text) {
+  return set_filled_text(config.cluster.*kText, text);
+}
+
+Parsed<void> set_certificate_hosts(Config& config, std::string_view text) {
+  config.cluster.certificate_hosts = absl::StrSplit(std::string(text), absl::ByAnyChar(", "), absl::SkipEmpty());
+  if (config.cluster.certificate_hosts.empty()) return std::unexpected("expected hosts, separated by commas");
+  return {};
+}
+
+// The certificate is renewed after a third of its time, which is looked at once a second.
+Parsed<void> set_certificate_lifetime(Config& config, std::string_view text) {
+  config.cluster.certificate_lifetime = TRY(parse_duration(text));
+  if (config.cluster.certificate_lifetime < seconds(6)) return std::unexpected("the minimum is 6s");
+  return {};
+}
+
+Parsed<void> set_recovery(Config& config, std::string_view text) {
+  const size_t colon = text.rfind(':');
+  config.cluster.survivor = text.substr(0, colon);
+  config.cluster.abandoned_cluster = whole_text_as<uint64_t>(text.substr(colon + 1), 16).value_or(0);
+  if (colon != 0 && colon != std::string_view::npos && config.cluster.abandoned_cluster != 0) return {};
+  return std::unexpected(
+      "expected the survivor's name, a colon, and the id of the cluster as `witan status` prints it");
+}
+
+Parsed<void> set_hold_at_start(Config& config, std::string_view text) {
+  const Duration hold = TRY(parse_duration(text));
+  if (hold < milliseconds(1) || hold > seconds(3600)) return std::unexpected("expected 1ms to 1h");
+  config.cluster.hold_writes = hold;
+  return {};
+}
+
+constexpr Setting kClusterSettings[] = {
+    {"cluster", "FILE",
+     "file of witan init: the member then founds or joins a secured cluster by itself, named after its host, on all "
+     "addresses (default: none)",
+     set_cluster_text<&ClusterConfig::path>},
+    {"cluster-bind", "HOST", "with --cluster: the address of all ports but DNS (default: all addresses)",
+     [](Config& c, std::string_view t) { return set_own_host(c.cluster.bind, t); }},
+    {"cluster-advertise", "HOST",
+     "with --cluster: the host that is announced (default: the address of the route to the seeds)",
+     [](Config& c, std::string_view t) { return set_own_host(c.cluster.advertise, t); }},
+    {"cluster-tls", "true|false",
+     "with --cluster: the file's authority secures the ports for clients (default true, but false for a file of init "
+     "--adopt)",
+     [](Config& c, std::string_view t) { return set_bool(c.cluster.tls.emplace(), t); }},
+    {"cert-hosts", "NAMES", "with --cluster: further names and addresses in the member's certificate (default: none)",
+     set_certificate_hosts},
+    {"cert-lifetime", "DURATION",
+     "with --cluster: validity of that certificate, which is renewed after a third of it (default 90d)",
+     set_certificate_lifetime},
+    {"may-found", "true|false",
+     "with --cluster: false forbids a founding, also after the loss of all disks (default true)",
+     [](Config& c, std::string_view t) { return set_bool(c.cluster.may_found, t); }},
+    {"members-file", "FILE",
+     "with --cluster: names of the wanted members; the leader removes the others, and admits none (default: none)",
+     set_cluster_text<&ClusterConfig::members_file>},
+    {"recover", "NAME:CLUSTER",
+     "with --cluster, after the loss of a majority: the member NAME replaces the cluster with this id, once (default: "
+     "none)",
+     set_recovery},
+    {"restore-from", "PATH", "with --cluster: a founding starts from this backup or archive (default: none)",
+     set_cluster_text<&ClusterConfig::restore_from>},
+    {"restore-to", "REVISION|TIME", "the moment in that archive (default: the newest one)",
+     set_cluster_text<&ClusterConfig::restore_to>},
+    {"restore-history", "ID", "the history in that archive, if it has several (default: none)",
+     set_cluster_text<&ClusterConfig::restore_history>},
+    {"restore-key-file", "FILE", "the key of that archive (default: none)",
+     set_cluster_text<&ClusterConfig::restore_key_file>},
+    {"hold-writes", "DURATION",
+     "how long --recover and --restore-from hold writes before they end all sessions (default: 1m to 5m, by the TTLs)",
+     set_hold_at_start},
+};
+
+// The result is empty if the port is off, or listens on one address, which check() then announces.
+std::optional<env::Address> announced_for(const std::optional<env::Address>& listen, const std::string& host,
+                                          bool is_given) {
+  if (!listen || (!listen->is_wildcard() && !is_given)) return std::nullopt;
+  return env::Address{host, listen->port};
+}
+
+Result<> announce_addresses(Config& config, const ConfigSources& sources) {
+  const bool is_given = !config.cluster.advertise.empty();
+  std::string host = is_given ? config.cluster.advertise : config.peer_advertise.value_or(*config.peer_listen).host;
+  if (env::Address{host}.is_wildcard()) {
+    const Result<std::string> chosen = choose_own_address(config.cluster.file->seeds, sources);
+    if (!chosen) return fail(Code::Invalid, chosen.error().message + ": set --cluster-advertise");
+    host = *chosen;
+  }
+  if (!config.peer_advertise) config.peer_advertise = announced_for(config.peer_listen, host, is_given);
+  if (!config.zookeeper.advertise) config.zookeeper.advertise = announced_for(config.zookeeper.listen, host, is_given);
+  const std::optional<env::Address> etcd = announced_for(config.etcd_listen, host, is_given);
+  if (config.etcd_advertise.empty() && etcd) config.etcd_advertise = {*etcd};
+  if (!env::Address{host}.is_loopback() || std::ranges::all_of(config.cluster.file->seeds, &env::Address::is_loopback))
+    return {};
+  return fail(
+      Code::Invalid,
+      fmt::format("the seeds cannot reach this member at the loopback address {}: listen on another address", host));
+}
+
+void secure_client_ports(Config& config, const ConfigSources& sources) {
+  ClusterConfig& cluster = config.cluster;
+  os::CertificateFiles& files = config.tls.clients.files;
+  files.authorities_text = absl::StrJoin(cluster.file->trusted_certificates(), "");
+  if (files.certificate.empty() && files.key.empty()) files.certificate = files.key = cluster.path;
+  std::vector<std::string>& hosts = cluster.certificate_hosts;
+  hosts.insert(hosts.end(),
+               {"localhost", "127.0.0.1", "::1", config.peer_advertise.value_or(*config.peer_listen).host});
+  for (const std::string& name : {sources.host_name, config.name}) {
+    if (parse_member_names(name) == std::set{name}) hosts.push_back(name);
+  }
+  for (const env::Address& seed : cluster.file->seeds) hosts.push_back(seed.host);
+  for (const env::Address& address : config.etcd_advertise) hosts.push_back(address.host);
+  for (const auto& address :
+       {config.etcd_listen, config.zookeeper.listen, config.zookeeper.advertise, config.consul.listen}) {
+    if (address && !address->is_wildcard()) hosts.push_back(address->host);
+  }
+  for (const os::InterfaceAddress& one : sources.interfaces()) hosts.push_back(one.address);
+  std::ranges::sort(hosts);
+  hosts.erase(std::ranges::unique(hosts).begin(), hosts.end());
+}
+
+}  // namespace
+
+std::span<const Setting> cluster_settings() { return kClusterSettings; }
+
+Parsed<void> set_own_host(std::string& into, std::string_view text) {
+  if (text.starts_with('[') && text.ends_with(']')) text = text.substr(1, text.size() - 2);
+  const env::Address address{std::string(text)};
+  if (text.empty() || address.is_wildcard() || text.find_first_of("/, {") != std::string_view::npos ||
+      std::ranges::count(text, ':') == 1) {
+    return std::unexpected("expected one IP address or host name of this machine, without a port");
+  }
+  into = text;
+  return {};
+}
+
+Result<std::string> choose_own_address(const std::vector<env::Address>& others, const ConfigSources& sources) {
+  if (std::ranges::all_of(others, &env::Address::is_loopback)) return "127.0.0.1";
+  for (const env::Address& other : others) {
+    std::string routed = sources.own_address_towards ? sources.own_address_towards(other.host) : "";
+    if (!routed.empty()) return routed;
+  }
+  std::vector<std::string> of_v4;
+  std::vector<std::string> of_v6;
+  for (const os::InterfaceAddress& one : sources.interfaces()) {
+    if (os::is_external_ipv4(one.address) && one.has_default_route) return one.address;
+    if (os::is_external_ipv4(one.address)) of_v4.push_back(one.address);
+    if (one.address.contains(':') && one.address != "::1" && !one.address.starts_with("fe80:"))
+      of_v6.push_back(one.address);
+  }
+  const std::vector<std::string>& all = of_v4.empty() ? of_v6 : of_v4;
+  if (all.size() == 1) return all.front();
+  // The name of this machine may lead to loopback; Debian gives it 127.0.1.1.
+  const auto is_local = [&](const env::Address& other) {
+    return sources.is_same_host(other.host, "127.0.0.1") || sources.is_same_host(other.host, "127.0.1.1");
+  };
+  if (sources.is_same_host && std::ranges::all_of(others, is_local)) return "127.0.0.1";
+  return fail(Code::Invalid,
+              fmt::format("this machine has {} addresses for other machines, and no route to {} shows the right one",
+                          all.size(), others.front().host));
+}
+
+Result<Config> defaults_with_cluster_file(const Config& given, const ConfigSources& sources) {
+  Config config;
+  config.cluster.file = TRY(read_cluster_file(given.cluster.path));
+  config.cluster.has_name = !given.name.empty();
+  config.name = sources.host_name.substr(0, sources.host_name.find('.'));
+  if (!given.spare) config.replace_after = kNamesakeSilence;
+  if (config.cluster.file->founders == 0) return config;  // an adopted cluster keeps its ports
+  const auto is_v6 = [](const os::InterfaceAddress& one) { return one.address.contains(':'); };
+  const std::string all_addresses = std::ranges::any_of(sources.interfaces(), is_v6) ? "::" : "0.0.0.0";
+  const std::string& host = given.cluster.bind.empty() ? all_addresses : given.cluster.bind;
+  config.etcd_listen->host = config.zookeeper.listen->host = config.consul.listen->host = host;
+  config.consul.listen_required = true;
+  config.peer_listen = {host, config.cluster.file->seeds.front().port};
+  // A setting may have moved the clients to the port of the probes, and must not lose its TLS for that.
+  if (given.etcd_listen.value_or(env::Address()).port != kProbePort)
+    config.etcd.metrics_listen = config.tls.plain_addresses = {{host, kProbePort}};
+  return config;
+}
+
+Result<> complete_from_cluster_file(Config& config, const ConfigSources& sources) {
+  const ClusterFile& file = *config.cluster.file;
+  if (!config.peer_listen) return fail(Code::Invalid, "--cluster needs a peer port: remove --peer-listen off");
+  if (!config.initial_cluster.empty() || !config.join.empty()) {
+    config.warnings.emplace_back("--initial-cluster and --join only add seeds beside --cluster, and can be removed");
+  }
+  if (!config.cluster_key_file.empty() && !file.keys.empty()) {
+    config.warnings.emplace_back(
+        "the keys of --cluster-key-file stay valid after a change of the cluster file: remove that setting");
+  }
+  config.cluster_key = absl::StrJoin(file.keys, "\n");
+  TRY(announce_addresses(config, sources));
+  if (config.cluster.tls.value_or(file.founders != 0)) secure_client_ports(config, sources);
+  return {};
+}
+
+Result<> check_cluster_settings(Config& config) {
+  const ClusterConfig& cluster = config.cluster;
+  if (!cluster.file && !cluster.path.empty())
+    config.warnings.emplace_back("the setting cluster has no effect, because only `witan serve` reads a cluster file");
+  if (cluster.restore_from.empty() &&
+      !(cluster.restore_to + cluster.restore_history + cluster.restore_key_file).empty()) {
+    return fail(Code::Invalid, "--restore-to, --restore-history and --restore-key-file need --restore-from");
+  }
+  const bool changes_members =
+      !cluster.members_file.empty() || !cluster.survivor.empty() || !cluster.restore_from.empty() || !cluster.may_found;
+  const bool changes_ports =
+      !cluster.bind.empty() || !cluster.advertise.empty() || cluster.tls || !cluster.certificate_hosts.empty();
+  if (cluster.path.empty() && (changes_members || changes_ports)) {
+    return fail(Code::Invalid,
+                "--members-file, --recover, --restore-from, --may-found, --cert-hosts, and --cluster-bind, -advertise "
+                "and -tls need --cluster FILE");
+  }
+  return {};
+}
+
+}  // namespace witan::config

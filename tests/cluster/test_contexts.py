@@ -1,0 +1,90 @@
+"""Contexts, the variables for connections, and the files of `witan init`."""
+
+import json
+
+import pytest
+
+import consul_server
+import harness
+from commands import witan
+
+
+@pytest.fixture
+def at_home(tmp_path, monkeypatch):
+    """Runs `witan` with a HOME of its own. Further keywords are variables."""
+    monkeypatch.chdir(tmp_path)
+
+    def run(line, code=0, stdin="", **variables):
+        return witan(*line.split(), code=code, stdin=stdin, env={"HOME": str(tmp_path), **variables})
+
+    return run
+
+
+def test_selected_context_applies_whole_and_only_without_endpoints(at_home, tmp_path):
+    with consul_server.cluster(1, tmp_path / "a") as first, harness.Cluster("witan", 1, tmp_path / "b") as second:
+        a, b = first[0].endpoint, second[0].endpoint
+        at_home("put /consul/where b", WITAN_ENDPOINTS=b)
+        at_home(f"put /consul/where a --endpoints {a}", WITAN_ENDPOINTS=b)
+        at_home(f"auth user add root --endpoints {a}", stdin='se"cr:et ')
+        at_home(f"auth enable --endpoints {a}")
+        at_home(f"context add a --endpoints {a} --consul {first[0].consul_listen} --user root", stdin='se"cr:et ')
+        at_home(f"context add b --endpoints {b}")
+        at_home("context use a")
+        assert at_home("get /consul/where") == "a" and at_home("consul kv get where") == "a\n"
+        assert "healthy" in at_home("status")
+        assert at_home("get /consul/where", WITAN_ENDPOINTS=b) == at_home("get /consul/where", WITAN_CONTEXT="b") == "b"
+        assert at_home("get /consul/where --context a", WITAN_ENDPOINTS=b, WITAN_TOKEN="other") == "a"
+        assert "user name is empty" in at_home(f"get /consul/where --endpoints {a}", 1)
+        assert "invalid auth token" in at_home("get /consul/where --token other", 1)
+        assert at_home("get /consul/where", WITAN_ENDPOINTS=a, WITAN_USER="root", WITAN_PASSWORD='se"cr:et ') == "a"
+        assert "ACL not found" in at_home("consul kv get where", 1, WITAN_TOKEN="other")
+        assert "unset ETCDCTL_USER" in at_home("context show b --env")
+        assert "no address of Consul's API" in at_home("consul kv get -context b where", 1)
+        at_home("mirror /consul/ --to-context b --to-prefix /copy/ --once")
+        assert at_home("get /copy/where --context b") == "a"
+    assert "cr:et" not in at_home("context show") + at_home("context show --json") + at_home("context list")
+
+
+def test_init_overwrites_nothing_and_keeps_a_selection(at_home, tmp_path):
+    assert "and selected it" in at_home("init one.secret --seeds one.test")
+    assert "one.test stays selected" in at_home("init two.secret --seeds two.test")
+    files = {path: path.read_bytes() for path in tmp_path.rglob("*") if path.is_file()}
+    assert {path.stat().st_mode & 0o777 for path in files} == {0o600}
+    for line, complaint in (
+        ("init one.secret --seeds three.test", "exist"),
+        ("init three.secret --seeds one.test", "choose another --name"),
+        ("init three.secret --seeds a,b,c,d", "--founders"),
+        ("init three.secret --seeds a --members 3 --founders a,b", "2 founders are named"),
+        ("cluster rotate one.secret drop", "next step for this file is add"),
+        ("cluster trust one.secret two.test", "another cluster"),
+        ("context add one.test --endpoints a:1", "--replace"),
+        ("context add ../up --endpoints a:1", "no name for a context"),
+        ("context use three.test", "no context three.test"),
+    ):
+        assert complaint in at_home(line, 1)
+    assert files == {path: path.read_bytes() for path in tmp_path.rglob("*") if path.is_file()}
+    assert [json.loads(line)["selected"] for line in at_home("context list --json").splitlines()] == [True, False]
+
+
+def test_damaged_and_swapped_files_are_refused(at_home, tmp_path):
+    at_home("init cluster.secret --seeds localhost")
+    file, context = tmp_path / "cluster.secret", tmp_path / ".config/witan/localhost.context"
+    text, authority = file.read_text(), at_home("cluster trust cluster.secret")
+    file.write_text("\ufeff" + text.replace("\n", " \r\n  "))
+    assert at_home("cluster trust cluster.secret") == authority
+    assert "another kind of file" in at_home("get a --context ./cluster.secret", 2)
+    for damaged, complaint in (
+        (text[:-4], "copy the file again"),
+        (text.replace('keys = "', 'keys = "0'), "keys are damaged"),
+        (text.replace("seeds =", "seed ="), "line 4"),
+        (context.read_text(), "another kind of file"),
+    ):
+        file.write_text(damaged)
+        assert complaint in at_home("serve --cluster cluster.secret", 2)
+    file.write_text(text)
+    file.chmod(0o644)
+    assert "chmod 600" in at_home("serve --cluster cluster.secret", 2)
+    assert not (tmp_path / "witan-data").exists()
+    context.write_text(context.read_text()[:300])
+    assert "cannot use the context" in at_home("delete --prefix /", 2)
+    assert "cannot use the context" in at_home("context list")

@@ -1,0 +1,78 @@
+"""Names and addresses of members without a cluster file, and the messages about them."""
+
+import signal
+
+import pytest
+
+from machines import READY, SEED
+
+
+def start_listed(member, members, flags="--insecure-peers"):
+    listed = ",".join(f"{one.name}={one.address}:2380" for one in members)
+    member.start(f"witan serve --name {member.name} --peer-listen {member.address}:2380 --initial-cluster {listed} "
+                 + flags)
+
+
+def test_servers_of_consul_found_by_one_name_and_all_move(machine_network):
+    servers = machine_network.add("n1", "n2", "n3")
+    for numbers, call in (((1, 2, 3), "put kept yes"), ((51, 52, 53), "get kept"), ((52, 51, 53), "get kept")):
+        for server, number in zip(servers, numbers, strict=True):
+            server.move(number)
+        machine_network.publish(servers)
+        for server in servers:
+            server.start(f"env WITAN_INSECURE_PEERS=true witan consul agent -server -data-dir data "
+                         f"-bind {server.address} -bootstrap-expect 3 -retry-join {SEED}")
+        for server in servers:
+            server.retry(f"witan consul kv {call}")
+            server.retry(f"witan consul operator raft list-peers | grep '^{server.name} .* {server.address}:'")
+        for server in servers:
+            server.stop()
+
+
+def test_empty_members_found_no_cluster_beside_a_survivor(machine_network):
+    members = machine_network.add("n1", "n2", "n3")
+    for member in members:
+        start_listed(member, members)
+    for member in members:
+        member.logs(READY)
+    members[2].run("witan put kept yes")
+    assert "is on loopback, where another member answers" in members[0].run("witan status", 3)
+    for member in members[:2]:
+        member.wipe()
+    for member in members[:2]:
+        start_listed(member, members)
+        assert member.process.wait(30) == 1 and "has already been bootstrapped" in member.log()
+
+
+@pytest.mark.long
+def test_commands_pass_a_dead_and_a_frozen_address_of_a_name(machine_network):
+    operator, (dead, *members) = machine_network.operator, machine_network.add("dead", "n1", "n2", "n3")
+    machine_network.publish([dead, *members])
+    operator.site.run(f"ip neighbour replace {dead.address} lladdr 02:00:00:00:00:99 dev eth0")
+    for member in members:
+        start_listed(member, members, f"--insecure-peers --etcd-listen {member.address}:2379")
+    operator.retry(f"witan put kept yes --endpoints {SEED}:2379 && witan status --endpoints {SEED}:2379")
+    members[0].process.send_signal(signal.SIGSTOP)
+    assert operator.run(f"witan get kept --endpoints {SEED}:2379 --timeout 30s").endswith("yes")
+    assert "n1 does not answer" in operator.run(f"witan status --endpoints {SEED}:2379", 3)
+
+
+def test_log_names_a_silent_machine_and_an_ignored_list(machine_network):
+    one, silent = members = machine_network.add("n1", "n2")
+    one.site.run(f"ip neighbour replace {silent.address} lladdr 02:00:00:00:00:99 dev eth0")
+    one.run("witan key key")
+    start_listed(one, members, "--cluster-key-file key")
+    one.logs("cannot reach member n2")
+    assert "no answer within" in one.log() and "cluster key" not in one.log()
+    for listed, text in (([silent], READY), (members, "--initial-cluster are ignored")):
+        start_listed(silent, listed)
+        silent.logs(text)
+        silent.logs(READY)
+        silent.stop()
+
+
+def test_own_name_on_loopback_is_a_warning(machine_network):
+    (one,) = machine_network.add("n1")
+    (one.folder / "hosts").write_text("127.0.1.1 n1\n")
+    one.start("sh -c 'mount --bind hosts /etc/hosts && exec witan serve --peer-listen n1:2380 --insecure-peers'")
+    one.logs("resolves to the loopback address 127.0.1.1")

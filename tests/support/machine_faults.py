@@ -1,0 +1,27 @@
+"""A library for LD_PRELOAD that gives one process a slow disk or a wrong clock."""
+
+import library_package
+
+# Delays each sync while the file SLOW_DISK exists, and puts the wall clock CLOCK_AHEAD seconds ahead.
+FAULTS = """
+#define _GNU_SOURCE
+#include <stdlib.h>
+#include <sys/syscall.h>
+#include <time.h>
+#include <unistd.h>
+int fdatasync(int file) {
+  if (getenv("SLOW_DISK") && access(getenv("SLOW_DISK"), F_OK) == 0) usleep(120000);
+  return syscall(SYS_fdatasync, file);
+}
+int clock_gettime(clockid_t clock, struct timespec* time) {
+  const int result = syscall(SYS_clock_gettime, clock, time);
+  if (clock == CLOCK_REALTIME && getenv("CLOCK_AHEAD")) time->tv_sec += atoi(getenv("CLOCK_AHEAD"));
+  return result;
+}
+"""
+
+
+def library_in(folder):
+    library = folder / "faults.so"
+    library_package.run("gcc", "-shared", "-fPIC", "-x", "c", "-", "-o", library, input=FAULTS)
+    return str(library)

@@ -1,0 +1,142 @@
+"""Machines in network namespaces, with host names of their own, a bridge between them, and dnsmasq. Needs root."""
+
+import contextlib
+import json
+import os
+import shutil
+import signal
+import subprocess
+
+import harness
+from sites import Site
+from waiting import eventually
+
+SEED = "witan.example.net"
+READY = harness.WitanServer.ready_line
+
+
+class Machine:
+    """Runs lines of a shell in its own folder, which is also its HOME."""
+
+    def __init__(self, network, name):
+        self.network, self.name, self.address, self.process = network, name, None, None
+        self.site = Site(None)
+        network.stack.callback(os.close, self.site.namespace)
+        self.site.run("ip link set lo up")
+        self.folder = network.folder / name
+        self.folder.mkdir()
+
+    def move(self, number):
+        self.address = f"10.9.0.{number}"
+        self.site.run("ip -4 address flush dev eth0", f"ip address add {self.address}/24 dev eth0",
+                      "ip neighbour flush dev eth0")
+
+    def _popen(self, line, **streams):
+        folder = self.network.folder
+        script = f"hostname {self.name} && mount --bind {folder}/resolv.conf /etc/resolv.conf || exit; {line}"
+        variables = {"PATH": f"{folder}/bin:/usr/sbin:{os.environ['PATH']}", "HOME": str(self.folder)}
+        words = ["setpriv", "--pdeathsig", "KILL", "unshare", "--mount", "--uts", "bash", "-c", script]
+        with self.site:
+            process = subprocess.Popen(words, cwd=self.folder, env=variables, stdin=subprocess.DEVNULL,
+                                       stderr=subprocess.STDOUT, text=True, **streams)
+        self.network.stack.callback(process.wait)
+        self.network.stack.callback(process.kill)
+        return process
+
+    def run(self, line, code=0):
+        """Returns both outputs. `code` is the expected exit code; None: any."""
+        process = self._popen(line, stdout=subprocess.PIPE)
+        output = process.communicate(timeout=60)[0]
+        assert code in (None, process.returncode), f"{line}: {process.returncode}: {output}"
+        return output
+
+    def retry(self, line):
+        return eventually(lambda: [self.run(line)], 60, ignoring=AssertionError)[0]
+
+    def start(self, line):
+        """Starts the one background program of this machine, with a new log."""
+        with (self.folder / "log").open("w") as log:
+            self.process = self._popen("exec " + line, stdout=log)
+
+    def serve(self, flags=""):
+        shutil.copy(self.network.operator.folder / "cluster.secret", self.folder)
+        self.start(f"witan serve --cluster cluster.secret {flags}")
+
+    def log(self):
+        return (self.folder / "log").read_text()
+
+    def logs(self, text):
+        eventually(lambda: text in self.log(), 60, f"the log of {self.name} lacks '{text}'")
+
+    def stop(self):
+        self.process.terminate()
+        assert self.process.wait(harness.STOP_TIMEOUT_S) == 0, self.log()
+
+    def wipe(self):
+        self.process.kill()
+        self.process.wait()
+        shutil.rmtree(self.folder / "witan-data")
+
+
+class Network:
+    """The operator's machine has the bridge and the DNS server."""
+
+    def __init__(self, folder, stack):
+        self.folder, self.stack, self.machines = folder, stack, []
+        (folder / "bin").mkdir()
+        (folder / "bin/witan").symlink_to(harness.require_witan())
+        (folder / "resolv.conf").write_text("nameserver 10.9.0.200\noptions timeout:1\n")
+        (folder / "names").write_text("")
+        self.operator = Machine(self, "operator")
+        self.operator.site.run("ip link add eth0 address 02:00:00:00:00:01 type bridge", "ip link set eth0 up")
+        self.operator.move(200)
+        self.operator.start(f"dnsmasq --no-daemon --conf-file=/dev/null --no-resolv --no-hosts --local=/#/ "
+                            f"--addn-hosts={folder}/names")
+        self.operator.logs("/names")
+
+    def add(self, *names):
+        for name in names:
+            machine = Machine(self, name)
+            self.machines.append(machine)
+            namespace = f"/proc/{os.getpid()}/fd/{machine.site.namespace}"
+            self.operator.site.run(f"ip link add to-{name} type veth peer name eth0 netns {namespace}",
+                                   f"ip link set to-{name} master eth0 up")
+            machine.site.run("ip link set eth0 up")
+            machine.move(len(self.machines))
+        return self.machines[-len(names):]
+
+    def publish(self, machines):
+        """Makes SEED the name of these machines."""
+        reads = self.operator.log().count("/names")
+        (self.folder / "names").write_text("".join(f"{one.address} {SEED}\n" for one in machines))
+        self.operator.process.send_signal(signal.SIGHUP)
+        self.operator.site.run("ip neighbour flush dev eth0")
+        eventually(lambda: self.operator.log().count("/names") > reads)
+
+    def found(self, flags=""):
+        members = self.add("n1", "n2", "n3")
+        self.publish(members)
+        self.operator.run(f"witan init cluster.secret --seeds {SEED} --founders n1,n2,n3")
+        for member in members:
+            member.serve(flags)
+        self.settles(members)
+        return members
+
+    def settles(self, members):
+        """Waits until exactly these machines are healthy voters, and returns the status."""
+        def status():
+            found = json.loads(self.operator.run("witan status --json"))
+            assert [one["name"] for one in found["members"]] == [one.name for one in members], found
+            return found["voters"] == len(members) and found
+
+        return eventually(status, 60, ignoring=AssertionError)
+
+
+@contextlib.contextmanager
+def network_in(folder):
+    with contextlib.ExitStack() as stack:
+        network = Network(folder, stack)
+        yield network
+        for machine in network.machines:  # pytest shows this output after a failure
+            if machine.process:
+                print(f"---- {machine.name}\n{machine.log()[-3000:]}")
