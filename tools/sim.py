@@ -38,7 +38,7 @@ RECIPES = {
 }
 RECIPE_SHORT = (1, 15, 0)
 RECIPE_LONG = (16, 85, 20)
-KINDS = ("--library", "--consul", "--access", "--datacenters", "--restores", *RECIPES)
+KINDS = ("--library", "--consul", "--access", "--datacenters", "--restores", "--machines", *RECIPES)
 MOST = 10_000_000  # maximum number of seeds in one run
 TWICE = 20  # every 20th world runs twice, and the results are compared
 # Deliberate bugs that random worlds must find, and the highest seed at which they must have found them. It is several
@@ -123,6 +123,8 @@ FOUND_WITH_RECIPE_WITHIN = {
     "session-outlives-restore": (50, ["--restores"]),
     "query-sleeps-through-restore": (50, ["--restores"]),
     "watch-sleeps-through-restore": (50, ["--restores"]),
+    "founding-ignores-survivor": (50, ["--machines"]),
+    "live-member-replaced": (50, ["--machines"]),
 }
 
 
@@ -272,6 +274,7 @@ def add_arguments(command):
     kind.add_argument("--access", action="store_true", help="worlds in which the rights of the clients change")
     kind.add_argument("--datacenters", action="store_true", help="worlds with two datacenters, agents and proxies")
     kind.add_argument("--restores", action="store_true", help="worlds whose cluster is restored under living clients")
+    kind.add_argument("--machines", action="store_true", help="worlds whose machines found and repair their cluster")
     for flag, recipe in RECIPES.items():
         kind.add_argument(flag, action="store_true", help=f"worlds whose clients use the library's {recipe}")
     command.add_argument("--trace", action="store_true", help="with one seed: also print the log lines of the members")
@@ -289,6 +292,7 @@ def test(tally, jobs, worlds, library, consul, recipes):
     test_seeds(tally, jobs, recipes, "simulator with access control", ["--access"])
     test_seeds(tally, jobs, recipes, "simulator with two datacenters", ["--datacenters"])
     test_seeds(tally, jobs, recipes, "simulator with restores", ["--restores"])
+    test_seeds(tally, jobs, recipes, "simulator with machines", ["--machines"])
     for flag, recipe in RECIPES.items():
         test_seeds(tally, jobs, recipes, f"simulator with {recipe}", [flag])
 

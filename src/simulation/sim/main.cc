@@ -14,6 +14,7 @@
 #include "foundation/base/json.h"
 #include "foundation/base/planted.h"
 #include "simulation/sim/datacenters/world.h"
+#include "simulation/sim/machines/world.h"
 #include "simulation/sim/restores/world.h"
 #include "simulation/sim/world.h"
 
@@ -38,6 +39,7 @@ constexpr const char* kUsage =
     "  --mirror   runs worlds with competing mirrors of one prefix\n"
     "  --datacenters  runs worlds with two linked datacenters, agents and proxies, whose rights change\n"
     "  --restores  runs worlds whose cluster is restored or recovered while its clients keep running\n"
+    "  --machines  runs worlds whose machines found and repair their cluster from a cluster file\n"
     "  --twice N  runs every Nth world twice and compares the events of both runs\n"
     "  --trace    prints the log lines of all members\n"
     "  --json     prints one line of JSON per world\n"
@@ -64,6 +66,7 @@ constexpr Kind kKinds[] = {
     {" --mirror", [](uint64_t seed) { return draw_recipe_plan(seed, Recipe::Mirror); }},
     {" --datacenters", datacenters::draw_plan},
     {" --restores", restores::draw_plan},
+    {" --machines", machines::draw_plan},
 };
 
 struct Options {
@@ -185,6 +188,7 @@ int run(int argc, char** argv) {
   auto run_world = run_seed<World>;
   if (options->draw == datacenters::draw_plan) run_world = run_seed<datacenters::World>;
   if (options->draw == restores::draw_plan) run_world = run_seed<restores::World>;
+  if (options->draw == machines::draw_plan) run_world = run_seed<machines::World>;
   bool good = true;
   for (uint64_t i = 0; i < options->count; ++i) {
     good = run_world(options->first + i, *options) && good;

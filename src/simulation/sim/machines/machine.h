@@ -1,0 +1,77 @@
+// Machine: runs what `witan serve --cluster` runs, without the APIs. The file names the founders m1 to m3, and one
+// seed. Unlike a sim::Member, a machine can change its address.
+#pragma once
+
+#include <cstdint>
+#include <memory>
+#include <set>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "core/node/founding/arrival.h"
+#include "core/node/observer.h"
+#include "simulation/sim/member.h"
+
+namespace witan::sim::machines {
+
+class Machine final : private node::Observer {
+ public:
+  static constexpr Duration kReplaceAfter = seconds(4);
+
+  Machine(Context context, std::string name, MachineId address, Rng rng);
+  ~Machine() override;
+
+  void start();
+  void kill();
+  void lose_power();
+  // Both end the process first.
+  void wipe();
+  void move_to(MachineId address);
+  // Sets the answer that this machine gets for the seed, until the next call.
+  void set_dns(std::vector<std::string> hosts) { dns_ = std::move(hosts); }
+  void set_wanted(const std::set<std::string>& names);
+  // If a member runs here, writes `key`, and calls `acknowledged` with the id of the cluster after a success.
+  void write(const std::string& key, Function<void(uint64_t)> acknowledged);
+
+  const std::string& name() const { return name_; }
+  MachineId address() const { return address_; }
+  bool runs() const { return process_ != nullptr; }
+  // The error with which a process has ended. A removal is none.
+  const std::string& failure() const { return failure_; }
+  // The further functions describe the running member, and return nothing without one.
+  MemberId id() const;
+  const raft::Configuration& members() const { return members_; }
+  bool has(const std::string& key) const;
+
+ private:
+  struct Process;
+
+  void open();
+  // Ends the process in an event of its own, because its own code calls this function.
+  void end_soon(const std::string& failure);
+  void end(bool power_lost);
+
+  void applied(const raft::Entry& /*entry*/, const store::Store& /*store*/,
+               const store::ChangeBatchPtr& /*changes*/) override {}
+  void replaced(raft::Index /*index*/, const store::Store& store) override { store_ = &store; }
+  void raft_status(const raft::Status& /*status*/) override {}
+  void configuration(const raft::Configuration& configuration) override { members_ = configuration; }
+
+  const Context context_;
+  const std::string name_;
+  MachineId address_;
+  Rng rng_;
+  Disk disk_;
+  DiskPace pace_;
+  Clock clock_;
+  std::vector<std::string> dns_;
+  std::set<std::string> wanted_;
+  std::vector<std::unique_ptr<Process>> processes_;  // ended ones stay, because the network refers to their loops
+  Process* process_ = nullptr;
+  const store::Store* store_ = nullptr;
+  raft::Configuration members_;
+  std::string failure_;
+};
+
+}  // namespace witan::sim::machines

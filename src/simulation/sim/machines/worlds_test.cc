@@ -1,0 +1,26 @@
+// Worlds of machines with a cluster file, of fixed seeds.
+#include <cstdint>
+#include <map>
+#include <string>
+
+#include <gtest/gtest.h>
+
+#include "simulation/sim/machines/world.h"
+
+namespace witan::sim::machines {
+
+TEST(Machines, OneClusterRepairsItselfAndKeepsItsWrites) {
+  std::map<std::string, uint64_t> counts;
+  for (uint64_t seed = 1; seed <= 12; ++seed) {
+    const Verdict verdict = World(draw_plan(seed)).run();
+    ASSERT_TRUE(verdict.violations.empty()) << "seed " << seed << ": " << verify::describe(verdict.violations.front());
+    for (const auto& [name, count] : verdict.counts) counts[name] += count;
+  }
+  for (const char* const name :
+       {"fault: founder wiped", "fault: all moved", "fault: addresses swapped", "fault: member wiped",
+        "fault: duplicate name", "fault: all founders wiped", "shrunk", "grown"}) {
+    EXPECT_GT(counts[name], 0u) << name;
+  }
+}
+
+}  // namespace witan::sim::machines
