@@ -124,6 +124,9 @@ Result<> announce_addresses(Config& config, const ConfigSources& sources) {
       fmt::format("the seeds cannot reach this member at the loopback address {}: listen on another address", host));
 }
 
+// The ports trust the authorities of the file, also beside a certificate of the operator, so that the context of root
+// works. The own certificate gets every host by which a client may reach this member, so the addresses must be
+// announced by now. A name that is no valid host is left out, because it would make the signing fail.
 void secure_client_ports(Config& config, const ConfigSources& sources) {
   ClusterConfig& cluster = config.cluster;
   os::CertificateFiles& files = config.tls.clients.files;
