@@ -1,5 +1,7 @@
 #include "foundation/base/x509.h"
 
+#include <ctime>
+
 #include <fmt/format.h>
 
 namespace witan::x509 {
@@ -74,6 +76,11 @@ Result<Certificate> sign(const Subject& subject, X509* issuer, EVP_PKEY* issuer_
   TRY(add_name_constraints(made, subject.permitted_domains));
   TRY(check_part(X509_sign(made, issuer_key, EVP_sha256()), "an authority whose key cannot sign with SHA-256"));
   return owner;
+}
+
+WallTime wall_time_of(const ASN1_TIME* time) {
+  std::tm parts{};
+  return {ASN1_TIME_to_tm(time, &parts) == 1 ? int64_t{::timegm(&parts)} * 1000 : 0};
 }
 
 Result<> add_hosts(Subject& subject, const std::vector<std::string>& hosts) {

@@ -41,6 +41,9 @@ std::string to_pem(Write write, Arguments... arguments) {
   return text;
 }
 
+// Returns the start of 1970 for an invalid time.
+WallTime wall_time_of(const ASN1_TIME* time);
+
 enum class Use : uint8_t { SignsAuthorities, SignsLeaves, ServerAndClient, Client };
 
 struct Subject {

@@ -1,7 +1,6 @@
 #include "foundation/os/authority.h"
 
 #include <fmt/format.h>
-#include <ctime>
 
 #include "foundation/base/x509.h"
 
@@ -59,12 +58,8 @@ Result<CertifiedKey> make_certificate(const CertificateRequest& request, const C
 
 Result<Validity> validity_of_authority(const CertifiedKey& authority) {
   const Signer signer = TRY(signer_of(authority));
-  const auto wall_time_of = [](const ASN1_TIME* time) {
-    std::tm parts{};
-    return WallTime{ASN1_TIME_to_tm(time, &parts) == 1 ? int64_t{::timegm(&parts)} * 1000 : 0};
-  };
-  return Validity{wall_time_of(X509_get0_notBefore(signer.certificate.get())),
-                  wall_time_of(X509_get0_notAfter(signer.certificate.get()))};
+  return Validity{x509::wall_time_of(X509_get0_notBefore(signer.certificate.get())),
+                  x509::wall_time_of(X509_get0_notAfter(signer.certificate.get()))};
 }
 
 Result<std::string> make_revocation_list(const CertifiedKey& authority, const std::string& old_list,

@@ -12,6 +12,7 @@
 #include <fmt/format.h>
 #include <openssl/ssl.h>
 
+#include "foundation/base/x509.h"
 #include "foundation/os/tls_stream.h"
 
 namespace witan::os {
@@ -68,11 +69,7 @@ std::string stamps_of(const CertificateFiles& files) {
   return out;
 }
 
-WallTime end_of_validity(const X509* certificate) {
-  std::tm end{};
-  if (ASN1_TIME_to_tm(X509_get0_notAfter(certificate), &end) != 1) return {};
-  return {int64_t{::timegm(&end)} * 1000};
-}
+WallTime end_of_validity(const X509* certificate) { return x509::wall_time_of(X509_get0_notAfter(certificate)); }
 
 CertificateExpiry expiry_of(SSL_CTX* context) {
   CertificateExpiry out;

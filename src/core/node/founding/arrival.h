@@ -1,10 +1,10 @@
 // Arrival: prepares the data directory of a server with a cluster file, in place of Node::prepare() (core M15 to M17).
 //
-//   the directory has                      the server
-//   a member                               runs as that member
-//   nothing                                joins if a member answers, and else founds the cluster with the other
-//   founders a removed member, or one of the        joins as a new member when the cluster allows that, and sets the
-//   old data aside cluster that a recovery has replaced
+// The content of the directory decides:
+// * A member: the server runs as that member.
+// * Nothing: the server joins if a member answers, and else founds the cluster with the other founders.
+// * A removed member, or a member of the cluster that a recovery has replaced: the server joins as a new member when
+//   the cluster allows that, and sets the old data aside.
 #pragma once
 
 #include <cstdint>

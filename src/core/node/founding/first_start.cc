@@ -29,14 +29,12 @@ void FirstStartCheck::judge(const ServerReport& report) {
   for (const ReportedMember& member : report.members) {
     const bool has_address = report.cluster_id == self_.cluster_id && "http://" + member.server.address == peer_url_;
     if ((member.id != self_.member && !has_address) || member.server.directory_uuid.empty()) continue;
-    result_ = fail(Code::Exists,
-                   printable(fmt::format(
-                       "member {0} has already been bootstrapped: {1} knows it with another data directory, and this "
-                       "one is empty. Start it "
-                       "on its old directory. If that is lost, run `witan member remove {0}` and `witan member add`, "
-                       "and start it with "
-                       "--initial-cluster-state existing. If a majority has lost its data, see `witan recover --help`",
-                       member.server.name, report.self.name)));
+    const std::string message = fmt::format(
+        "member {0} has already been bootstrapped: {1} knows it with another data directory, and this one is empty. "
+        "Start it on its old directory. If that is lost, run `witan member remove {0}` and `witan member add`, and "
+        "start it with --initial-cluster-state existing. If a majority has lost its data, see `witan recover --help`",
+        member.server.name, report.self.name);
+    result_ = fail(Code::Exists, printable(message));
   }
 }
 

@@ -55,7 +55,7 @@ void Search::ask_all(const std::set<std::string>& resolved) {
   std::set<std::string> addresses = std::exchange(learned_, {});
   addresses.insert(resolved.begin(), resolved.end());
   addresses.insert(known_.seeds.begin(), known_.seeds.end());
-  addresses.insert(known_.had_data.begin(), known_.had_data.end());
+  for (const auto& [address, name] : known_.had_data) addresses.insert(address);
   addresses.insert(known_.promised.begin(), known_.promised.end());
   addresses.erase(own);
   round_.clear();
@@ -106,13 +106,11 @@ void Search::learn_from_round() {
 // With a cluster file, a server that has lost its data may return at another address.
 void Search::note_data(const std::string& address, const ServerReport& report) {
   if (report.cluster_id == 0) {
-    std::erase_if(names_with_data_, [&](const auto& had) {
+    std::erase_if(known_.had_data, [&](const auto& had) {
       return had.first == address || (known_.has_cluster_file && had.second == report.self.name);
     });
-    std::erase_if(known_.had_data, [this](const std::string& had) { return !names_with_data_.contains(had); });
   } else if (known_.had_data.size() < kMostServers) {
-    known_.had_data.insert(address);
-    names_with_data_[address] = report.self.name;
+    known_.had_data[address] = report.self.name;
   }
 }
 

@@ -79,8 +79,7 @@ class Search {
   const std::set<std::string> listed_seeds_ = known_.seeds;
   Function<void(Result<Verdict>)> done_;
   env::SeedResolver resolver_{parts_.loop, parts_.names};
-  std::set<std::string> learned_;                       // asked in the next round, and forgotten if they do not answer
-  std::map<std::string, std::string> names_with_data_;  // by the addresses of Knowledge::had_data
+  std::set<std::string> learned_;  // asked in the next round, and forgotten if they do not answer
   Round round_;
   size_t unanswered_ = 0;
   size_t join_attempts_ = 0;

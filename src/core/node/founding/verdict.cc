@@ -67,7 +67,7 @@ std::optional<Verdict> judge_members(const Knowledge& known, const Round& round)
 std::string obstacle(const Knowledge& known, const Round& round) {
   const ServerReport& own = known.own;
   if (!known.had_data.empty()) {
-    return "a server with data does not answer now: " + silence_of(round, *known.had_data.begin()) +
+    return "a server with data does not answer now: " + silence_of(round, known.had_data.begin()->first) +
            "; if its data is gone for good, restart this server";
   }
   Addresses silent;

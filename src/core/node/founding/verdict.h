@@ -17,8 +17,9 @@ using Round = std::map<std::string, Result<ServerReport>>;
 
 struct Knowledge {
   ServerReport own;
-  std::set<std::string> seeds;     // with the own address
-  std::set<std::string> had_data;  // addresses that have reported a cluster, and have not reported an empty disk since
+  std::set<std::string> seeds;  // with the own address
+  // The names of the servers that have reported a cluster, and have not reported an empty disk since, by address.
+  std::map<std::string, std::string> had_data;
   std::vector<std::string> promised;  // see Candidacy
   uint64_t former_cluster = 0;        // has removed the member whose data is still in the directory; 0: none
   uint64_t former_member = 0;         // the id of that member

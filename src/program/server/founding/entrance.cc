@@ -188,9 +188,8 @@ void Entrance::warn_of_ignored_members(const node::Node& node) const {
   const bool lists_others = config_.initial_cluster.size() > 1 || !config_.join.empty();
   if (!lists_others || !node.is_alone()) return;
   log_.warn(
-      "the members in {} are ignored, because {} already has a cluster of only this member: add the others with `witan "
-      "member add`, "
-      "or empty the directory if this member should belong to their cluster",
+      "the members in {} are ignored, because {} already has a cluster of only this member: add the others with "
+      "`witan member add`, or empty the directory if this member should belong to their cluster",
       config_.join.empty() ? "--initial-cluster" : "--join", config_.data_dir);
 }
 
