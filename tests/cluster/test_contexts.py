@@ -1,6 +1,7 @@
 """Contexts, the variables for connections, and the files of `witan init`."""
 
 import json
+import subprocess
 
 import pytest
 
@@ -53,6 +54,7 @@ def test_init_overwrites_nothing_and_keeps_a_selection(at_home, tmp_path):
     for line, complaint in (
         ("init one.secret --seeds three.test", "exist"),
         ("init three.secret --seeds one.test", "choose another --name"),
+        ("init three.secret --seeds a:2379", "a port for clients"),
         ("init three.secret --seeds a,b,c,d", "--founders"),
         ("init three.secret --seeds a --members 3 --founders a,b", "2 founders are named"),
         ("cluster rotate one.secret drop", "next step for this file is add"),
@@ -88,3 +90,14 @@ def test_damaged_and_swapped_files_are_refused(at_home, tmp_path):
     context.write_text(context.read_text()[:300])
     assert "cannot use the context" in at_home("delete --prefix /", 2)
     assert "cannot use the context" in at_home("context list")
+
+
+def test_root_without_a_password_gets_a_warning_whose_advice_works(at_home, tmp_path):
+    with harness.Cluster("witan", 1, tmp_path / "a") as cluster:
+        flag = f"--endpoints={cluster[0].endpoint}"
+        added = subprocess.run([harness.require_witan(), "auth", "user", "add", "root", "--no-password", flag],
+                               capture_output=True, text=True, check=True)
+        assert "would lock you out" in added.stderr
+        at_home(f"auth user passwd root {flag}", stdin="secret")
+        at_home(f"auth enable {flag}")
+        at_home(f"put a b {flag} --user root:secret")

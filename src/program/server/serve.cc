@@ -41,6 +41,7 @@
 #include "program/server/founding/arrive.h"
 #include "program/server/founding/entrance.h"
 #include "program/server/loan_returner.h"
+#include "program/server/loopback_warnings.h"
 #include "program/server/member_access.h"
 #include "program/server/member_console.h"
 #include "program/server/member_links.h"
@@ -202,6 +203,7 @@ int MemberProcess::fail_with(const Error& error) {
 // ends the process, which a restart can handle.
 int MemberProcess::run(const BackupReader& read_backup) {
   log_.info("witan {} ({}): member {} in {}", kVersion, kCommit, config_.name, config_.data_dir);
+  for (const std::string& warning : loopback_warnings(config_)) log_.warn("{}", warning);
   metrics_.add(loop_, measure_version);
   metrics_.add(loop_, [this](env::MetricPage& page) { pool_.measure(page); });
   metrics_.add(loop_, [this](env::MetricPage& page) { networks_.certificates().measure(page); });

@@ -56,6 +56,18 @@ int run_auth(const Client& client, const ClientCommand& command, const Arguments
   return print_auth_report(command, kAction(AuthCalls(client), arguments));
 }
 
+// The command cannot refuse, because root may log in with a certificate or with SASL at another port.
+int run_add_user(const Client& client, const ClientCommand& command, const Arguments& arguments) {
+  const int exit_code = run_auth<auth_add_user>(client, command, arguments);
+  const bool root_needs_certificate = arguments.text("NAME") == "root" && arguments.has("--no-password");
+  if (exit_code == kDone && root_needs_certificate && command.connection.options.cert.empty()) {
+    print_error(
+        "witan: root has no password, and this connection has no certificate, so `witan auth enable` would lock you "
+        "out: run `witan auth user passwd root` first");
+  }
+  return exit_code;
+}
+
 std::string access_line(bool enabled) { return enabled ? "access control is on\n" : "access control is off\n"; }
 
 template <bool kEnabled>
@@ -127,7 +139,7 @@ std::vector<Subcommand> auth_user_commands() {
        .summary = "Add a user",
        .help = "  witan auth user add web --role app --password-file web.txt\n\nThe user root gets the role root.\n",
        .parameters = {kAuthUser, no_password, kAuthPasswordFile, roles},
-       .run = run_auth<auth_add_user>},
+       .run = run_add_user},
       {.name = "user list", .summary = "List the users", .run = run_auth<auth_list_users>},
       {.name = "user show",
        .summary = "Show the roles of a user, with their rights",

@@ -101,6 +101,14 @@ Result<std::vector<std::string>> keys_of_adopted_cluster(const std::string& path
   return keys;
 }
 
+// The members listen for each other at the port of the first seed, and for clients at the default ports.
+Result<> check_peer_port(const env::Address& seed) {
+  constexpr uint16_t kClientPorts[] = {2181, 2379, 2381, 8500, 8600};
+  if (std::ranges::count(kClientPorts, seed.port) == 0) return {};
+  return fail(Code::Invalid,
+              fmt::format("the seed {} has a port for clients: name the peer port, or no port for 2380", seed.text()));
+}
+
 Result<ClusterFile> new_cluster_file(const Arguments& arguments) {
   const bool adopts = arguments.has("--adopt");
   if (adopts && (arguments.has("--members") || arguments.has("--founders")))
@@ -115,6 +123,7 @@ Result<ClusterFile> new_cluster_file(const Arguments& arguments) {
     file.keys = TRY(keys_of_adopted_cluster(arguments.text("--cluster-key-file")));
     return file;
   }
+  TRY(check_peer_port(file.seeds.front()));
   file.founders = static_cast<size_t>(
       arguments.number("--members", file.named_founders.empty() ? 3 : std::ssize(file.named_founders)));
   if (file.seeds.size() <= file.founders || !file.named_founders.empty()) return file;
