@@ -254,3 +254,53 @@ def test_running_cluster_adopts_a_file_and_keeps_its_ports(machine_network):
     members[0].logs(READY)
     assert machine_network.settles(members)["cluster_id"] == before
     assert not json.loads(operator.run("witan auth status --json"))["enabled"]
+
+
+@pytest.mark.long
+def test_promise_to_a_lost_directory_is_withdrawn(machine_network):
+    members = machine_network.add("n1", "n2", "n3")
+    machine_network.publish(members)
+    machine_network.operator.run(f"witan init cluster.secret --seeds {SEED}")
+    members[2].serve("--election-ms 50000")  # answers, but makes no promise for three election timeouts
+    for member in members[:2]:
+        member.serve()
+    for member in members[:2]:
+        member.logs('"n3" has not agreed')
+    members[2].wipe()
+    members[2].serve()
+    members[0].logs("the founding begins again")
+    machine_network.settles(members)
+
+
+@pytest.mark.long
+def test_recovery_undoes_no_removal(machine_network):
+    operator, members = machine_network.operator, machine_network.found()
+    old = machine_network.settles(members)["cluster_id"]
+    operator.run(f"witan member remove n3 --context {SEED} --endpoints {members[0].address}:2379")
+    members[2].logs("this server was removed")
+    for member in members:
+        member.stop()
+    assert "names a removed member" in members[2].run(f"witan serve --cluster cluster.secret --recover n3:{old}", 1)
+    for member in members:
+        member.serve(f"--recover n1:{old} --hold-writes 100ms")
+    members[2].logs("this server was removed")
+    assert machine_network.settles(members[:2])["cluster_id"] != old
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("handover", ["true", "false"])
+def test_leader_with_a_slow_disk_hands_over_unless_that_is_switched_off(machine_network, handover):
+    operator, members = machine_network.operator, machine_network.add("n1", "n2", "n3")
+    machine_network.publish(members)
+    operator.run(f"witan init cluster.secret --seeds {SEED}")
+    faults = machine_faults.library_in(operator.folder)
+    for member in members:
+        member.start(f"env LD_PRELOAD={faults} SLOW_DISK=slow witan serve --cluster ../operator/cluster.secret "
+                     f"--slow-leader-handover {handover}")
+    roles = [one["role"] for one in machine_network.settles(members)["members"]]
+    leader = members[roles.index("leader")]
+    (leader.folder / "slow").touch()
+    end = time.monotonic() + (120 if handover == "true" else 20)
+    while time.monotonic() < end and "alone is slow" not in leader.log():
+        operator.retry("witan put a b && sleep 0.3")
+    assert ("alone is slow" in leader.log()) == (handover == "true")

@@ -76,3 +76,59 @@ def test_own_name_on_loopback_is_a_warning(machine_network):
     (one.folder / "hosts").write_text("127.0.1.1 n1\n")
     one.start("sh -c 'mount --bind hosts /etc/hosts && exec witan serve --peer-listen n1:2380 --insecure-peers'")
     one.logs("resolves to the loopback address 127.0.1.1")
+
+
+@pytest.mark.parametrize(("flags", "warning"), [
+    ("--peer-listen 10.9.0.1:2380", "cannot reach this member at 127.0.0.1:2379"),
+    ("--initial-cluster n1=127.0.0.1:2380,n2=10.9.0.200:2380", "cannot reach this member at 127.0.0.1:2380"),
+    ("--consul-listen 0.0.0.0:8500", "get 127.0.0.1 for this node"),
+    ("--etcd-listen 10.9.0.1:2379", None),
+])
+def test_loopback_address_for_other_machines_is_a_warning(machine_network, flags, warning):
+    (one,) = machine_network.add("n1")
+    one.start(f"witan serve --name n1 --insecure-peers {flags}")
+    one.logs(warning or READY)
+    assert one.log().count("on other machines") == bool(warning)
+
+
+def start_named(member, flags="", scheme="http"):
+    member.start(f"witan etcd --name {member.name} --listen-peer-urls {scheme}://0.0.0.0:2380 "
+                 f"--initial-advertise-peer-urls {scheme}://{member.name}.peers.test:2380 "
+                 f"--initial-cluster n1={scheme}://n1.peers.test:2380,n2={scheme}://n2.peers.test:2380 {flags}")
+
+
+def test_name_that_dns_lacks_is_not_called_outdated(machine_network):
+    first, second = machine_network.add("n1", "n2")
+    machine_network.serve_dns(f"--address=/n1.peers.test/{first.address}")
+    start_named(first)
+    start_named(second)
+    first.logs("DNS did not lead to it as n2.peers.test")
+    first.logs(READY)
+    assert "member update" not in first.log()
+
+
+def test_pattern_in_a_certificate_fits_any_reverse_name(machine_network):
+    members = machine_network.add("n1", "n2")
+    records = []
+    for n in (1, 2):
+        records.append(f"--address=/n{n}.peers.test/10.9.0.{n}")
+        records += [f"--ptr-record={n}.0.9.10.in-addr.arpa,n{n}.{zone}.test" for zone in ("first", "peers", "last")]
+    machine_network.serve_dns(" ".join(records))
+    machine_network.operator.run("openssl req -x509 -newkey ed25519 -nodes -subj /CN=peer -keyout ../key -out ../cert "
+                                 "-addext 'subjectAltName=DNS:*.peers.test'")
+    for member in members:
+        start_named(member, "--peer-cert-file ../cert --peer-key-file ../key --peer-trusted-ca-file ../cert "
+                    "--peer-client-cert-auth", "https")
+    for member in members:
+        member.logs(READY)
+
+
+@pytest.mark.long
+def test_silent_learner_blocks_no_later_server_of_consul(machine_network):
+    first, second, later = machine_network.add("n1", "n2", "n3")
+    server = f"env WITAN_INSECURE_PEERS=true witan consul agent -server -data-dir data -retry-join {first.address}"
+    for one in (first, second):
+        one.start(f"env WITAN_ETCD_LISTEN=127.0.0.1:2379 {server} -bind {one.address} -bootstrap-expect 2")
+    first.retry("witan member add dead --learner --peer-urls http://10.9.0.99:8301")
+    later.start(f"{server} -bind {later.address}")
+    first.retry("witan consul operator raft list-peers | grep '^n3 .* true'")

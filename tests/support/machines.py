@@ -90,8 +90,15 @@ class Network:
         self.operator = Machine(self, "operator")
         self.operator.site.run("ip link add eth0 address 02:00:00:00:00:01 type bridge", "ip link set eth0 up")
         self.operator.move(200)
-        self.operator.start(f"dnsmasq --no-daemon --conf-file=/dev/null --no-resolv --no-hosts --local=/#/ "
-                            f"--addn-hosts={folder}/names")
+        self.serve_dns()
+
+    def serve_dns(self, flags=""):
+        """Starts or replaces the DNS server."""
+        if self.operator.process:
+            self.operator.process.kill()
+            self.operator.process.wait()
+        self.operator.start("dnsmasq --no-daemon --conf-file=/dev/null --no-resolv --no-hosts --local=/#/ "
+                            f"--addn-hosts={self.folder}/names {flags}")
         self.operator.logs("/names")
 
     def add(self, *names):

@@ -51,6 +51,20 @@ TEST(SlowLeader, LeaderStaysIfAllAreSlowOrItsTroubleIsShort) {
   EXPECT_EQ(world.leader(), old);
 }
 
+TEST(SlowLeader, PreferredMemberLeadsOnlyWhileItIsNotSlow) {
+  constexpr MachineId kPreferred = 2;  // in the worlds with spares
+  Scenario world(3, [](Plan& plan) { plan.replace_after = seconds(5); });
+  world.run_for(seconds(20));
+  ASSERT_EQ(world.leader(), kPreferred);
+  starve(world, {kPreferred}, seconds(20));
+  for (int second = 0; second < 60; ++second) {
+    ASSERT_NE(world.leader(), kPreferred);
+    starve(world, {kPreferred}, seconds(1));
+  }
+  world.run_for(seconds(60));
+  EXPECT_EQ(world.leader(), kPreferred);
+}
+
 // Core E2.
 TEST(SlowLeader, FrozenLeaderIsReplacedJustAfterOneElectionTimeout) {
   Scenario world;
