@@ -1,7 +1,5 @@
 #include "foundation/base/x509.h"
 
-#include <ctime>
-
 #include <fmt/format.h>
 
 namespace witan::x509 {
@@ -79,8 +77,11 @@ Result<Certificate> sign(const Subject& subject, X509* issuer, EVP_PKEY* issuer_
 }
 
 WallTime wall_time_of(const ASN1_TIME* time) {
-  std::tm parts{};
-  return {ASN1_TIME_to_tm(time, &parts) == 1 ? int64_t{::timegm(&parts)} * 1000 : 0};
+  const Time start(ASN1_TIME_set(nullptr, 0));
+  int days = 0;
+  int rest_s = 0;
+  if (ASN1_TIME_diff(&days, &rest_s, start.get(), time) != 1) return {};
+  return {(int64_t{days} * 86400 + rest_s) * 1000};
 }
 
 Result<> add_hosts(Subject& subject, const std::vector<std::string>& hosts) {

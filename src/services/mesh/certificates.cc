@@ -48,11 +48,7 @@ Result<KeyPair> pair_of(const x509::Key& owner) {
 }
 
 int64_t seconds_until_end(const X509* certificate, int64_t now_s) {
-  const x509::Time now(ASN1_TIME_set(nullptr, now_s));
-  int days = 0;
-  int rest = 0;
-  if (ASN1_TIME_diff(&days, &rest, now.get(), X509_get0_notAfter(certificate)) != 1) return 0;
-  return int64_t{days} * 86400 + rest;
+  return x509::wall_time_of(X509_get0_notAfter(certificate)).ms / 1000 - now_s;
 }
 
 }  // namespace
