@@ -45,6 +45,10 @@ std::optional<Verdict> judge_members(const Knowledge& known, const Round& round)
   uint64_t cluster = known.former_cluster;
   for (const auto& [address, report] : round) {
     if (!report || report->cluster_id == 0) continue;
+    // The others may have founded the cluster with this server, which has not created its log yet.
+    const std::string& uuid = known.own.self.directory_uuid;
+    const bool is_founder = !uuid.empty() && std::ranges::count(report->founders, uuid, &Founder::directory_uuid) > 0;
+    if (planted(Bug::FoundingIgnoresSurvivor) && !known.own.founders.empty() && !is_founder) continue;
     if (cluster != 0 && report->cluster_id != cluster) {
       return wait_because(fmt::format("{} belongs to cluster {:x}, {}", address, report->cluster_id,
                                       known.former_cluster != 0
@@ -54,9 +58,7 @@ std::optional<Verdict> judge_members(const Knowledge& known, const Round& round)
     cluster = report->cluster_id;
     verdict.cluster_id = cluster;
     verdict.members.push_back(address);
-    // The others have founded the cluster with this server, which has not created its log yet.
-    const std::string& uuid = known.own.self.directory_uuid;
-    if (uuid.empty() || std::ranges::count(report->founders, uuid, &Founder::directory_uuid) == 0) continue;
+    if (!is_founder) continue;
     verdict.step = Verdict::Step::Found;
     verdict.founders = report->founders;
   }
