@@ -9,6 +9,7 @@ import statistics
 import time
 from collections.abc import Iterator
 
+import _requests
 import _servers
 
 import consul_server
@@ -78,6 +79,7 @@ def sessions(server: str, options: argparse.Namespace) -> Iterator[tuple[str, fl
     if server == "witan":
         with consul_server.cluster(3, options.folder / "sessions", "--zookeeper-max-connections", "0") as cluster:
             yield from asyncio.run(outlive_leader(cluster))
+            _requests.check_no_handover(cluster)
 
 
 def spread_change(cluster: harness.Cluster, waiting: list[socket.socket], value: str) -> float:
@@ -103,3 +105,4 @@ def agents(server: str, options: argparse.Namespace) -> Iterator[tuple[str, floa
         waiting = [stack.enter_context(socket.create_connection(addresses[i % 3], 30)) for i in range(AGENTS)]
         times = [spread_change(cluster, waiting, f"change {number}") for number in range(5)]
         yield f"one change has reached {AGENTS:,} simulated agents, s", statistics.median(times)
+        _requests.check_no_handover(cluster)

@@ -75,6 +75,14 @@ def cluster(
         harness.Cluster(kind, members, directory, settings, NewestEtcd if server == "newest" else None) as started,
     ):
         yield started
+        check_no_handover(started)
+
+
+def check_no_handover(started: harness.Cluster) -> None:
+    """All members share one machine, so no load may make the leader step aside as slow (core M14)."""
+    for server in started.servers:
+        if "alone is slow" in server.output.text():
+            raise _h2load.Failed(f"{server.name} has handed its leadership over as slow")
 
 
 def leader_of(started: harness.Cluster) -> str:

@@ -53,7 +53,7 @@ def etcd_writer(server: Any) -> Iterator[Writer]:
 def zookeeper_writer(server: Any) -> Iterator[Writer]:
     retry = {"max_tries": -1, "delay": WRITE_INTERVAL_S, "backoff": 1}
     session = kazoo.client.KazooClient(server.zookeeper_endpoint, timeout=30, connection_retry=retry)
-    session.start()
+    session.start(LONGEST_PAUSE_S)  # a restarted follower may still wait for its leader
     session.ensure_path("/k")
     yield lambda acknowledged: session.set_async("/k", b"").rawlink(lambda call: call.successful() and acknowledged())
     session.stop()
